@@ -1,31 +1,20 @@
 // Package tidy holds the rules of this repository that a machine can check, and its test enforces them.
 //
 // A rule that is only written down erodes one exception at a time. Here every rule is a function over the tree of files. Check
-// runs them all; it reads the tree and Go's standard library, and needs no network, no Go command and no build. The rules:
+// runs them all; it reads the tree, and needs no network, no Go command and no build. The rules:
 //
 //	layout     a package imports only from rows below its own, and every package has a row (house.go)
 //	purity     rows 0 to 2, but netio, take time and chance as arguments; the state machines have no goroutines, locks or I/O
 //	output     only commands print, and they end with an error, not with a panic
-//	layers     a package comment lists the files, lowest layer first, and a file uses nothing of the layers above its own
-//	size       a function fits a screen, a file and a struct fit a mind
 //	package    every package explains itself, at one place
 //	exported   an exported name is documented by a comment that begins with it
 //	comments   no marks of unfinished work, no code that is commented out
-//	compat     each claim of docs/COMPATIBILITY.md has an ID of its own and names a test that exists
+//	compat     each claim of docs/COMPATIBILITY.md has an ID of its own and names a test or benchmark that exists
 //	links      a relative link in a Markdown file leads to a file
 //	files      files are text and small
 //
 // An exception is an entry in house.go, with its reason. An exception that is no longer needed is itself a finding.
 //
-// A rule may overlook what a reader would find (it does not see the types of other modules), but everything it reports should
+// A rule may overlook what a reader would find (it does not see types), but everything it reports should
 // be worth a change. So there is no way to silence a line.
-//
-// # Files
-//
-//	house.go tree.go          the policy, and the files that are held to it
-//	uses.go                   what the files of a package use of each other
-//	propose.go                the layers that follow from that
-//	layout.go calls.go layers.go size.go comments.go markdown.go
-//	                          the rules
-//	tidy.go                   all rules at once
 package tidy

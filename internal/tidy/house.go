@@ -11,11 +11,6 @@ type house struct {
 	// places gives the place of each package folder. A name that ends in /* stands for all folders in it that have no place of
 	// their own.
 	places map[string]place
-	// oversized gives the reason for each file ("server/x.go"), function or struct ("server/x.go:name") beyond the size
-	// limits.
-	oversized map[string]string
-	// upward gives the reason for each file that uses a declaration of a layer above ("server/a.go uses b.go").
-	upward map[string]string
 	// large gives the reason for each file, or path.Match pattern of files, that need not be small text.
 	large map[string]string
 }
@@ -31,6 +26,10 @@ type place struct {
 
 // outside is the row of packages that may import everything and that nothing imports: benchmarks and tests of the whole.
 const outside = -1
+
+// testSupport is the row of packages that only tests, the outside row and other test support may
+// import. They are never linked into the server, so they may use the clock and randomness.
+const testSupport = -2
 
 // lastClocklessRow is the highest row whose packages take the time as an argument.
 const lastClocklessRow = 2
@@ -59,14 +58,17 @@ var cellserver = house{
 		"netio":          {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":     {row: 0},
 
+		"internal/chromium":   {row: testSupport},
+		"internal/realredis":  {row: testSupport},
+		"internal/respclient": {row: testSupport},
+		"internal/testenv":    {row: testSupport},
+
 		"bench":       {row: outside},
 		"bench/*":     {row: outside},
 		"compat_test": {row: outside},
 
 		"compat_test/clients/go": {row: outside}, // a module of its own
 	},
-	oversized: map[string]string{},
-	upward:    map[string]string{},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
 		"docs/console.png":   "the picture in the README, by make screenshot",

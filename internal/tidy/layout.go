@@ -25,7 +25,9 @@ func checkLayout(t *tree, report report) {
 				report(t.at(spec.Pos()), "%s has no row, so it can't be imported", folder)
 			case imported.row == outside && !(own.row == outside && sameRoot(file.folder, folder)):
 				report(t.at(spec.Pos()), "nothing imports %s", folder)
-			case file.isTest || own.row == outside:
+			case file.isTest || own.row == outside || own.row == testSupport:
+			case imported.row == testSupport:
+				report(t.at(spec.Pos()), "only tests and benchmarks may import %s", folder)
 			case imported.row >= own.row:
 				report(t.at(spec.Pos()), "%s (row %d) may import from rows below only, and %s is in row %d", file.folder, own.row, folder, imported.row)
 			case !own.allows(folder):

@@ -14,7 +14,7 @@ const compatibilityPath = "docs/COMPATIBILITY.md"
 
 var (
 	claimID    = regexp.MustCompile(`^[A-Z]+-[0-9]+$`)
-	namedTest  = regexp.MustCompile("^`(Test[^`/]*)(/[^`]+)?`$")
+	namedTest  = regexp.MustCompile("^`((?:Test|Benchmark)[^`/]*)(/[^`]+)?`$")
 	tableRule  = regexp.MustCompile(`^[|:\- ]+$`)
 	inlineCode = regexp.MustCompile("`[^`]*`")
 	link       = regexp.MustCompile(`\]\(<?([^)>\s]+)|^\[[^\]]+\]:\s+(\S+)`)
@@ -39,7 +39,7 @@ func checkCompat(t *tree, report report) {
 		case seen[id]:
 			report(place, "%s is taken", id)
 		case test == nil:
-			report(place, "%s ends without the name of a test in backticks", id)
+			report(place, "%s ends without the name of a test or benchmark in backticks", id)
 		case !tests[test[1]]:
 			report(place, "%s names %s, and there is no such test", id, test[1])
 		}

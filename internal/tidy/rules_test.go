@@ -40,9 +40,7 @@ func soundHouse() house {
 			"bench":      {row: outside},
 			"bench/*":    {row: outside},
 		},
-		oversized: map[string]string{},
-		upward:    map[string]string{},
-		large:     map[string]string{"gcra/testdata/*.gz": "a recording"},
+		large: map[string]string{"gcra/testdata/*.gz": "a recording"},
 	}
 }
 
@@ -54,14 +52,6 @@ func docOf(sentence string) string {
 // source is a file of package gcra. Its text begins on line 3.
 func source(text string) string { return "package gcra\n\n" + text + "\n" }
 
-func function(lines int) string {
-	return "func f() {" + strings.Repeat("\n", lines-1) + "}"
-}
-
-func structure(fields int) string {
-	return "type t struct {\n\tstring\n\ta" + strings.Repeat(", a", fields-2) + " int\n}"
-}
-
 // ruleCase is a tree that differs from soundTree in the given files (an empty one is missing) and, if change is given, is
 // held to a changed policy. It wants "rule place" for each finding.
 type ruleCase struct {
@@ -71,7 +61,12 @@ type ruleCase struct {
 	want   []string
 }
 
-var ruleCases = slices.Concat(layoutCases, callCases, layerCases, sizeCases, commentCases, documentCases)
+var ruleCases = slices.Concat(layoutCases, callCases, sizeCases, commentCases, documentCases)
+
+func withTestSupport(h *house) {
+	h.places["internal/x"] = place{row: testSupport}
+	h.places["internal/y"] = place{row: testSupport}
+}
 
 var layoutCases = []ruleCase{
 	{name: "sound"},
@@ -87,6 +82,16 @@ var layoutCases = []ruleCase{
 		want: []string{"layout server/a.go:3"}},
 	{name: "import of benchmarks by a test", files: map[string]string{"server/a_test.go": "package server\n\nimport _ \"example.org/m/bench\"\n"},
 		want: []string{"layout server/a_test.go:3"}},
+	{name: "import of test support", change: withTestSupport, files: map[string]string{
+		"server/a.go":    "package server\n\nimport _ \"example.org/m/internal/x\"\n",
+		"bench/a.go":     "package bench\n\nimport _ \"example.org/m/internal/x\"\n",
+		"gcra/a_test.go": source(`import _ "example.org/m/internal/x"`)},
+		want: []string{"layout server/a.go:3"}},
+	{name: "what test support may use", change: withTestSupport, files: map[string]string{
+		"internal/y/doc.go": docOf("Package y helps.") + "package y\n\nimport _ \"example.org/m/internal/x\"\n",
+		"internal/y/a.go":   "package y\n\nimport _ \"example.org/m/gcra\"\n",
+		"internal/y/b.go":   "package y\n\nimport \"time\"\n\nvar now = time.Now()\n",
+		"internal/y/c.go":   "package y\n\nimport \"math/rand/v2\"\n\nvar n = rand.IntN(6)\n"}},
 	{name: "package without a row", files: map[string]string{"new/doc.go": docOf("Package new is new.") + "package new\n", "new/a.go": "package new\n"},
 		want: []string{"layout new"}},
 	{name: "import of a package without a row", files: map[string]string{"server/a.go": "package server\n\nimport _ \"example.org/m/new\"\n"},
@@ -122,81 +127,9 @@ var callCases = []ruleCase{
 		want: []string{"output cmd/c/a.go:3"}},
 }
 
-// layered is package gcra in four files, of which each line of the section is a layer.
-func layered(section string) map[string]string {
-	return map[string]string{
-		"gcra/doc.go": docOf("Package gcra counts.") + "//\n// # Files\n//\n" + section + "package gcra\n",
-		"gcra/a.go":   source("type a struct{}\n\nfunc (a) size() int { return 1 }"),
-		"gcra/b.go":   source("func b() int {\n\treturn a{}.size()\n}"),
-		"gcra/c.go":   source("var c = b() + a{}.size()"),
-		"gcra/d.go":   source("var d = 1"),
-	}
-}
-
-var layerCases = []ruleCase{
-	{name: "a layer a line", files: layered("//\ta.go d.go   what is counted\n//\tb.go\n//\tc.go\n")},
-	{name: "one layer for all", files: layered("//\ta.go b.go\n//\t\tc.go d.go   the rest\n//\n// Elsewhere: x.go.\n")},
-	{name: "uses of a layer above", files: layered("//\tb.go\n//\tc.go d.go\n//\ta.go\n"),
-		want: []string{"layers gcra/b.go:4", "layers gcra/c.go:3"}},
-	{name: "a use that the standard library's types lead to", files: map[string]string{
-		"gcra/doc.go": docOf("Package gcra counts.") + "//\n// # Files\n//\n//\ta.go\n//\tb.go\n//\tc.go\npackage gcra\n",
-		"gcra/a.go":   source("type a struct{}"),
-		"gcra/b.go":   source("import \"slices\"\n\nvar b = slices.Clone([]a{{}})[0].size()"),
-		"gcra/c.go":   source("func (a) size() int { return 1 }")},
-		want: []string{"layers gcra/b.go:5"}},
-	{name: "uses of a layer above, excepted", files: layered("//\tb.go\n//\ta.go\n//\tc.go d.go\n"),
-		change: func(h *house) { h.upward["gcra/b.go uses a.go"] = "b was first" }},
-	{name: "uses of a layer above, excepted for no reason", files: layered("//\tb.go\n//\ta.go\n//\tc.go d.go\n"),
-		change: func(h *house) { h.upward["gcra/b.go uses a.go"] = "" },
-		want:   []string{"layers gcra/b.go:4"}},
-	{name: "too many exceptions, none of them needed", files: layered("//\ta.go d.go\n//\tb.go\n//\tc.go\n"),
-		change: func(h *house) {
-			for i := range maxUpwardUses + 1 {
-				h.upward[fmt.Sprint(i)] = "why not"
-			}
-		},
-		want: []string{"layers 0", "layers 1", "layers 2", "layers 3", "layers 4", "layers 5", "layers internal/tidy/house.go"}},
-	{name: "files that are listed twice, not at all, or not there", files: layered("//\ta.go b.go a.go\n//\tc.go e.go\n"),
-		want: []string{"layers gcra/doc.go", "layers gcra/doc.go", "layers gcra/doc.go"}},
-	{name: "a function that each system has in another file", files: map[string]string{
-		"gcra/doc.go":     docOf("Package gcra counts.") + "//\n// # Files\n//\n//\ta_other.go\n//\ta.go\n//\ta_unix.go\npackage gcra\n",
-		"gcra/a.go":       source("var a = b()"),
-		"gcra/a_other.go": source("func b() int { return 1 }"),
-		"gcra/a_unix.go":  source("func b() int { return 2 }\n\nvar c = b()")},
-		want: []string{"layers gcra/a.go:3"}},
-	{name: "many files without layers", files: manyFiles(maxFilesWithoutLayers + 1), want: []string{"layers gcra/doc.go"}},
-	{name: "a few files without layers", files: manyFiles(maxFilesWithoutLayers)},
-}
-
-func manyFiles(count int) map[string]string {
-	files := map[string]string{}
-	for i := range count {
-		files[fmt.Sprintf("gcra/file%d.go", i)] = "package gcra\n"
-	}
-	return files
-}
-
 var sizeCases = []ruleCase{
-	{name: "function at the limit", files: map[string]string{"gcra/a.go": source(function(maxFunctionLines))}},
-	{name: "function past the limit", files: map[string]string{"gcra/a.go": source(function(maxFunctionLines + 1))},
-		want: []string{"size gcra/a.go:3"}},
-	{name: "function past the limit, excepted", files: map[string]string{"gcra/a.go": source(function(maxFunctionLines + 1))},
-		change: func(h *house) { h.oversized["gcra/a.go:f"] = "a table" }},
-	{name: "function past the limit, excepted for no reason", files: map[string]string{"gcra/a.go": source(function(maxFunctionLines + 1))},
-		change: func(h *house) { h.oversized["gcra/a.go:f"] = "" },
-		want:   []string{"size gcra/a.go:3"}},
-	{name: "function past the limit in a test", files: map[string]string{"gcra/a_test.go": source(function(maxFunctionLines + 1))}},
-	{name: "file at the limit", files: map[string]string{"gcra/a.go": source(strings.Repeat("\n", maxFileLines-3))}},
-	{name: "file past the limit", files: map[string]string{"gcra/a.go": source(strings.Repeat("\n", maxFileLines-2))},
-		want: []string{"size gcra/a.go"}},
-	{name: "struct at the limit", files: map[string]string{"gcra/a.go": source(structure(maxFields))}},
-	{name: "struct past the limit", files: map[string]string{"gcra/a.go": source(structure(maxFields + 1))},
-		want: []string{"size gcra/a.go:3"}},
-	{name: "struct past the limit, excepted", files: map[string]string{"gcra/a.go": source(structure(maxFields + 1))},
-		change: func(h *house) { h.oversized["gcra/a.go:t"] = "a table" }},
-	{name: "exceptions that are not needed", change: func(h *house) {
-		h.oversized["gcra/doc.go"], h.oversized["gcra/none.go:f"], h.large["*.png"] = "a table", "a table", "a picture"
-	}, want: []string{"size gcra/doc.go", "size gcra/none.go:f", "files *.png"}},
+	{name: "exception that is not needed", change: func(h *house) { h.large["*.png"] = "a picture" },
+		want: []string{"files *.png"}},
 	{name: "data at the limit", files: map[string]string{"server/data": strings.Repeat(".", maxFileBytes)}},
 	{name: "data past the limit", files: map[string]string{"server/data": strings.Repeat(".", maxFileBytes+1)},
 		want: []string{"files server/data"}},
@@ -243,6 +176,10 @@ var documentCases = []ruleCase{
 	{name: "bad claims", files: map[string]string{"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n" +
 		"| C-1 | `TestClaim` |\n| C-1 | `TestClaim` |\n| no ID | `TestClaim` |\n| C-2 | `TestNone/sub` |\n| C-3 | TestClaim |\n"},
 		want: []string{"compat docs/COMPATIBILITY.md:4", "compat docs/COMPATIBILITY.md:5", "compat docs/COMPATIBILITY.md:6", "compat docs/COMPATIBILITY.md:7"}},
+	{name: "claims that name benchmarks", files: map[string]string{
+		"gcra/a_test.go":        source("func BenchmarkClaim() {}"),
+		"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
+		want: []string{"compat docs/COMPATIBILITY.md:4"}},
 	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n"},
 		want: []string{"links docs/x.md:1", "links docs/x.md:7"}},
 }

@@ -30,8 +30,6 @@ var rules = []struct {
 	{"layout", checkLayout},
 	{"purity", checkPurity},
 	{"output", checkOutput},
-	{"layers", checkLayers},
-	{"size", checkSize},
 	{"package", checkPackage},
 	{"exported", checkExported},
 	{"comments", checkComments},

@@ -5,7 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"iter"
 	"path"
@@ -21,7 +20,6 @@ type tree struct {
 	folders  map[string]bool   // that hold a file, at any depth
 	goFiles  []*goFile         // sorted by path, testdata excepted
 	fset     *token.FileSet
-	imported map[string]*types.Package // by import path, for Import
 }
 
 // goFile is one Go source file.
@@ -38,8 +36,7 @@ type report func(place, format string, arguments ...any)
 
 // load reads all files except those of version control and those that the root's .gitignore excludes.
 func load(checkout fs.FS, policy house) (*tree, error) {
-	t := &tree{house: policy, contents: map[string][]byte{}, folders: map[string]bool{".": true}, fset: token.NewFileSet(),
-		imported: map[string]*types.Package{}}
+	t := &tree{house: policy, contents: map[string][]byte{}, folders: map[string]bool{".": true}, fset: token.NewFileSet()}
 	ignored, err := ignoredPatterns(checkout)
 	if err != nil {
 		return nil, err
@@ -87,11 +84,6 @@ func (t *tree) at(position token.Pos) string {
 	return fmt.Sprintf("%s:%d", p.Filename, p.Line)
 }
 
-// lines counts the lines that a syntax node spans.
-func (t *tree) lines(node ast.Node) int {
-	return t.fset.Position(node.End()).Line - t.fset.Position(node.Pos()).Line + 1
-}
-
 // programFiles yields the Go files that are not tests.
 func (t *tree) programFiles() iter.Seq[*goFile] {
 	return func(yield func(*goFile) bool) {
@@ -101,15 +93,6 @@ func (t *tree) programFiles() iter.Seq[*goFile] {
 			}
 		}
 	}
-}
-
-// packages returns the programFiles by folder.
-func (t *tree) packages() map[string][]*goFile {
-	packages := map[string][]*goFile{}
-	for file := range t.programFiles() {
-		packages[file.folder] = append(packages[file.folder], file)
-	}
-	return packages
 }
 
 // localNames maps the names that a file uses for its imports to their paths. If the file gives no name, it is taken to be the
