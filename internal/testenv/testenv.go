@@ -1,0 +1,40 @@
+package testenv
+
+import (
+	"flag"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// Heavy reports whether CELLSERVER_HEAVY=1 asks for the long versions of the tests.
+func Heavy() bool { return os.Getenv("CELLSERVER_HEAVY") == "1" }
+
+// Size returns short, or long if Heavy. It suits numbers of keys, seeds and rounds.
+func Size[T any](short, long T) T {
+	if Heavy() {
+		return long
+	}
+	return short
+}
+
+// SetParallel lets n parallel tests run at once, unless go test is given -parallel. The default,
+// one for each core, is too few for tests that mostly wait. Call it in TestMain, before m.Run.
+func SetParallel(n int) {
+	if err := flag.Set("test.parallel", strconv.Itoa(n)); err != nil {
+		panic(err)
+	}
+}
+
+// Report adds a figure to a benchmark's results and logs it beside its target, an upper bound.
+// A missed target does not fail the benchmark, because the figure depends on the machine.
+func Report(b *testing.B, figure, target float64, unit string) {
+	b.Helper()
+	b.ReportMetric(0, "ns/op") // hides the time of the whole scenario
+	b.ReportMetric(figure, unit)
+	verdict := "met"
+	if !(figure <= target) { // also true of NaN
+		verdict = "MISSED"
+	}
+	b.Logf("%.4g %s, target at most %.4g: %s", figure, unit, target, verdict)
+}
