@@ -1,25 +1,22 @@
 package acl
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // redis is a connection to a redis-server that lives as long as the test.
 type redis struct {
 	t testing.TB
-	net.Conn
-	in *bufio.Reader
+	*respclient.Conn
 }
 
 func startRedis(t testing.TB) *redis {
@@ -29,38 +26,17 @@ func startRedis(t testing.TB) *redis {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	return &redis{t, nc, bufio.NewReader(nc)}
+	return &redis{t, respclient.New(nc)}
 }
 
 // do sends a command and returns the reply's strings, one per line.
 func (r *redis) do(words ...string) string {
 	r.t.Helper()
-	fmt.Fprintf(r, "*%d\r\n", len(words))
-	for _, word := range words {
-		fmt.Fprintf(r, "$%d\r\n%s\r\n", len(word), word)
+	reply, err := r.Do(words...)
+	if err != nil {
+		r.t.Fatal(err)
 	}
-	var texts []string
-	for left := 1; left > 0; left-- {
-		line, err := r.in.ReadString('\n')
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		text := strings.TrimSuffix(line[1:], "\r\n")
-		n, _ := strconv.Atoi(text) // a length, where it is to be one
-		switch {
-		case line[0] == '*':
-			left += n
-			continue
-		case line[0] == '$' && n >= 0:
-			bulk := make([]byte, n+2)
-			if _, err := io.ReadFull(r.in, bulk); err != nil {
-				r.t.Fatal(err)
-			}
-			text = string(bulk[:n])
-		}
-		texts = append(texts, text)
-	}
-	return strings.Join(texts, "\n")
+	return reply.Lines()
 }
 
 // inOrder sorts the words of a line, since Redis lists single commands in random order.
@@ -91,7 +67,7 @@ func TestRedisAgreesOnRandomRules(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	ours := newStore()
 	rounds := 500
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		rounds = 5000
 	}
 	for range rounds {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // program builds the language's program if everything that it needs is installed; otherwise the test ends.
@@ -135,7 +136,7 @@ func startForClient(t *testing.T, access access) *clientServer {
 	if len(words) == 0 {
 		words = []string{binary(t, false)}
 	}
-	port := fmt.Sprint(freePort(t))
+	port := fmt.Sprint(testenv.FreePort(t))
 	words = append(words, "--bind", "127.0.0.1")
 	if access.tls {
 		words = append(words, "--port", "0", "--tls-port", port)

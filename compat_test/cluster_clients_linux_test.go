@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // clusterPrograms are the programs in compat_test/clients that use a cluster: the language's folder, and what takes the place of its main
@@ -39,11 +40,11 @@ func TestClusterClients(t *testing.T) {
 	var nodes []*process
 	var encrypted string // the port for TLS of the second node
 	for i := range 6 {
-		port := fmt.Sprint(freePort(t))
+		port := fmt.Sprint(testenv.FreePort(t))
 		if i == 1 {
 			encrypted = port
 		}
-		nodes = append(nodes, startNode(t, t.TempDir(), freePort(t),
+		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t),
 			"--cluster-node-timeout", "15000", // the default: here nobody is to take over, however busy the machine is
 			"--tls-port", port, "--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", files.authority,
 			"--tls-auth-clients", "no", "--user", "app", "on", ">"+secret, "~go-redis:*", "~rueidis:*", "+@all", "-@admin", "-@dangerous"))

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // clusterTimeout is the node-timeout of the tests, in milliseconds.
@@ -37,7 +38,7 @@ func clusterCLI(t *testing.T, arguments ...string) string {
 func createCluster(t *testing.T, n, replicas int) (nodes []*process) {
 	t.Helper()
 	for range n {
-		nodes = append(nodes, startNode(t, t.TempDir(), freePort(t)))
+		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t)))
 	}
 	joinNodes(t, nodes, replicas)
 	return nodes
@@ -66,7 +67,7 @@ func TestClusterByRedisCLI(t *testing.T) {
 	if out := clusterCLI(t, "check", nodes[1].address); !strings.Contains(out, agree) {
 		t.Error(out)
 	}
-	added := startNode(t, t.TempDir(), freePort(t))
+	added := startNode(t, t.TempDir(), testenv.FreePort(t))
 	clusterCLI(t, "add-node", added.address, nodes[0].address)
 	id, err := goRedis(t, added, nil).Do(t.Context(), "CLUSTER", "MYID").Text()
 	if err != nil {
@@ -172,7 +173,7 @@ func TestImport(t *testing.T) {
 	nodes := createCluster(t, 3, 0)
 	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}})
 	defer cluster.Close()
-	for name, from := range map[string]string{"cellserver": startAs(t, false, freePort(t)).address, "redis": realredis.Start(t).Address} {
+	for name, from := range map[string]string{"cellserver": startAs(t, false, testenv.FreePort(t)).address, "redis": realredis.Start(t).Address} {
 		source := redis.NewClient(&redis.Options{Addr: from})
 		defer source.Close()
 		const keys = 50

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -80,7 +81,7 @@ func TestUnservedAfterKill(t *testing.T) {
 // startRedisNode is startNode for Redis.
 func startRedisNode(t *testing.T, folder string, port int, more ...string) *realredis.Server {
 	t.Helper()
-	return realredis.Start(t, slices.Concat([]string{"--dir", folder, "--port", fmt.Sprint(port), "--cluster-port", fmt.Sprint(freePort(t)), "--save", "",
+	return realredis.Start(t, slices.Concat([]string{"--dir", folder, "--port", fmt.Sprint(port), "--cluster-port", fmt.Sprint(testenv.FreePort(t)), "--save", "",
 		"--cluster-enabled", "yes", "--cluster-node-timeout", fmt.Sprint(clusterTimeout), "--repl-diskless-sync-delay", "0"}, more)...)
 }
 
@@ -88,7 +89,7 @@ func (c *killedCluster) create(t *testing.T) {
 	t.Helper()
 	var addresses []string
 	for range 6 {
-		n := killedNode{folder: t.TempDir(), port: freePort(t)}
+		n := killedNode{folder: t.TempDir(), port: testenv.FreePort(t)}
 		address := fmt.Sprint("127.0.0.1:", n.port)
 		n.end = c.start(n.folder, n.port)
 		n.client = redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1, DialerRetries: 1})
@@ -281,11 +282,11 @@ func TestCostOfThreeMasters(t *testing.T) {
 		call  func(key int) []any
 	}{
 		{"cellserver", func() (int, string) {
-			p := startNode(t, t.TempDir(), freePort(t), asByDefault...)
+			p := startNode(t, t.TempDir(), testenv.FreePort(t), asByDefault...)
 			return p.command.Process.Pid, p.address
 		}, func(key int) []any { return []any{"CL.THROTTLE", key, 100, 1000, 60} }},
 		{"Redis", func() (int, string) {
-			port := freePort(t)
+			port := testenv.FreePort(t)
 			return startRedisNode(t, t.TempDir(), port, asByDefault...).PID, fmt.Sprint("127.0.0.1:", port)
 		}, func(key int) []any { return []any{"SET", key, 1, "EX", 60} }},
 	} {

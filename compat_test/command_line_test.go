@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestCommandLine(t *testing.T) {
@@ -123,7 +125,7 @@ func TestKillAndRestart(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	port, path := freePort(t), socketPath(t)
+	port, path := testenv.FreePort(t), socketPath(t)
 	p := startAs(t, false, port, "--unixsocket", path)
 	client := goRedis(t, p, nil)
 	local := goRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })

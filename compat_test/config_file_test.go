@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestConfigFile starts the server with a file, changes what it says and starts it again.
@@ -16,7 +18,7 @@ func TestConfigFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	p := startWithFile(t, path, port)
 	ctx := context.Background()
 	client := goRedis(t, p, nil)

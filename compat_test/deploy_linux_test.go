@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -57,7 +58,7 @@ func TestKubernetesConfiguration(t *testing.T) {
 		t.Fatalf("the manifest has other parts than expected: %v, %v", files, probes)
 	}
 	pod := func(number int, more ...string) *process {
-		port, metrics := freePort(t), fmt.Sprint(freePort(t))
+		port, metrics := testenv.FreePort(t), fmt.Sprint(testenv.FreePort(t))
 		path := filepath.Join(folder, fmt.Sprintf("cellserver-%d.conf", number))
 		p := launch(t, false, port, append([]string{path, "--port", fmt.Sprint(port), "--metrics-port", metrics, "--dir", t.TempDir()}, more...))
 		for _, probe := range probes {

@@ -36,7 +36,7 @@ var allowances = []allowance{
 }
 
 // sameBytes is the rule for everything else.
-func sameBytes(redis, cell reply) bool { return redis.raw == cell.raw }
+func sameBytes(redis, cell reply) bool { return redis.Raw == cell.Raw }
 
 // sameReply compares by the rule of a command.
 func sameReply(command string, redis, cell reply) bool {
@@ -71,10 +71,10 @@ func commandName(words []string) string {
 
 // sameFirst compares the first elements of arrays whose others differ.
 func sameFirst(redis, cell reply) bool {
-	return redis.isArray() && cell.isArray() && len(cell.elements) > 0 && sameBytes(redis.elements[0], cell.elements[0])
+	return redis.IsArray() && cell.IsArray() && len(cell.Elements) > 0 && sameBytes(redis.Elements[0], cell.Elements[0])
 }
 
-func bothIntegers(redis, cell reply) bool { return redis.kind == ':' && cell.kind == ':' }
+func bothIntegers(redis, cell reply) bool { return redis.Kind == ':' && cell.Kind == ':' }
 
 // unknownInScript is what cellserver appends to Redis's error for an unknown command in a script.
 var (
@@ -83,35 +83,35 @@ var (
 )
 
 func sameUnknown(redis, cell reply) bool {
-	own := unknownInScript.ReplaceAllString(cell.raw, "$1")
-	return own != cell.raw && bulkLength.ReplaceAllString(redis.raw, "$1") == bulkLength.ReplaceAllString(own, "$1")
+	own := unknownInScript.ReplaceAllString(cell.Raw, "$1")
+	return own != cell.Raw && bulkLength.ReplaceAllString(redis.Raw, "$1") == bulkLength.ReplaceAllString(own, "$1")
 }
 
 // near lets integers differ by up to the given amount.
 func near(most int64) func(redis, cell reply) bool {
 	return func(redis, cell reply) bool {
-		r, isInteger := redis.integer()
-		c, isIntegerToo := cell.integer()
+		r, isInteger := redis.Integer()
+		c, isIntegerToo := cell.Integer()
 		return isInteger && isIntegerToo && max(r-c, c-r) <= most && r >= 0 && c >= 0
 	}
 }
 
-// bothOf lets these two replies differ, as reply.String shows them.
+// bothOf lets these two replies differ, as wireForm shows them.
 func bothOf(redisSays, cellSays string) func(redis, cell reply) bool {
-	return func(redis, cell reply) bool { return redis.String() == redisSays && cell.String() == cellSays }
+	return func(redis, cell reply) bool { return wireForm(redis) == redisSays && wireForm(cell) == cellSays }
 }
 
 func sameElements(redis, cell reply) bool {
-	return redis.kind == cell.kind && strings.Join(redis.sorted(), "") == strings.Join(cell.sorted(), "")
+	return redis.Kind == cell.Kind && strings.Join(sortedElements(redis), "") == strings.Join(sortedElements(cell), "")
 }
 
 // samePairs compares what a map has in any order, in RESP2 too.
 func samePairs(redis, cell reply) bool {
-	if redis.kind != cell.kind || len(redis.elements) != len(cell.elements) {
+	if redis.Kind != cell.Kind || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
-	for i := 0; i+1 < len(redis.elements); i += 2 {
-		if value, found := cell.field(redis.elements[i].text); !found || !sameBytes(redis.elements[i+1], value) {
+	for i := 0; i+1 < len(redis.Elements); i += 2 {
+		if value, found := cell.Field(redis.Elements[i].Text); !found || !sameBytes(redis.Elements[i+1], value) {
 			return false
 		}
 	}
@@ -120,7 +120,7 @@ func samePairs(redis, cell reply) bool {
 
 // sameWords compares replies by the words in them, in any order.
 func sameWords(redis, cell reply) bool {
-	r, c := strings.Fields(redis.raw), strings.Fields(cell.raw)
+	r, c := strings.Fields(redis.Raw), strings.Fields(cell.Raw)
 	slices.Sort(r)
 	slices.Sort(c)
 	return slices.Equal(r, c)
@@ -128,12 +128,12 @@ func sameWords(redis, cell reply) bool {
 
 // sameSlowlog compares entries of number, time, duration, arguments, address and name by the arguments and the name.
 func sameSlowlog(redis, cell reply) bool {
-	if !redis.isArray() || !cell.isArray() || len(redis.elements) != len(cell.elements) {
+	if !redis.IsArray() || !cell.IsArray() || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
-	for i, entry := range redis.elements {
-		if own := cell.elements[i]; !shapeOf(entry, own) || len(entry.elements) != 6 ||
-			!sameBytes(entry.elements[3], own.elements[3]) || !sameBytes(entry.elements[5], own.elements[5]) {
+	for i, entry := range redis.Elements {
+		if own := cell.Elements[i]; !shapeOf(entry, own) || len(entry.Elements) != 6 ||
+			!sameBytes(entry.Elements[3], own.Elements[3]) || !sameBytes(entry.Elements[5], own.Elements[5]) {
 			return false
 		}
 	}
@@ -142,34 +142,34 @@ func sameSlowlog(redis, cell reply) bool {
 
 // sameScan compares a cursor and keys.
 func sameScan(redis, cell reply) bool {
-	return len(redis.elements) == 2 && len(cell.elements) == 2 && sameBytes(redis.elements[0], cell.elements[0]) &&
-		sameElements(redis.elements[1], cell.elements[1])
+	return len(redis.Elements) == 2 && len(cell.Elements) == 2 && sameBytes(redis.Elements[0], cell.Elements[0]) &&
+		sameElements(redis.Elements[1], cell.Elements[1])
 }
 
 // shapeOf compares only types and numbers of elements.
 func shapeOf(redis, cell reply) bool {
-	same := redis.kind == cell.kind && len(redis.elements) == len(cell.elements)
-	for i := 0; same && i < len(redis.elements); i++ {
-		same = shapeOf(redis.elements[i], cell.elements[i])
+	same := redis.Kind == cell.Kind && len(redis.Elements) == len(cell.Elements)
+	for i := 0; same && i < len(redis.Elements); i++ {
+		same = shapeOf(redis.Elements[i], cell.Elements[i])
 	}
 	return same
 }
 
 func sameHello(redis, cell reply) bool {
-	if redis.kind != cell.kind || len(redis.elements) != len(cell.elements) {
+	if redis.Kind != cell.Kind || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
-	for i := range redis.elements {
-		switch key := redis.elements[i&^1].text; {
+	for i := range redis.Elements {
+		switch key := redis.Elements[i&^1].Text; {
 		case key == "id" && i%2 == 1:
-			if !bothIntegers(redis.elements[i], cell.elements[i]) {
+			if !bothIntegers(redis.Elements[i], cell.Elements[i]) {
 				return false
 			}
 		case key == "modules" && i%2 == 1:
-			if !redis.elements[i].isArray() || !cell.elements[i].isArray() {
+			if !redis.Elements[i].IsArray() || !cell.Elements[i].IsArray() {
 				return false
 			}
-		case !sameBytes(redis.elements[i], cell.elements[i]):
+		case !sameBytes(redis.Elements[i], cell.Elements[i]):
 			return false
 		}
 	}
@@ -182,6 +182,6 @@ var (
 )
 
 func sameClientLines(redis, cell reply) bool {
-	plain := func(r reply) string { return laterField.ReplaceAllString(ownFields.ReplaceAllString(r.text, "$1"), "") }
-	return redis.kind == cell.kind && plain(redis) == plain(cell)
+	plain := func(r reply) string { return laterField.ReplaceAllString(ownFields.ReplaceAllString(r.Text, "$1"), "") }
+	return redis.Kind == cell.Kind && plain(redis) == plain(cell)
 }

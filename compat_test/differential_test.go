@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 // The differential tests send the same commands to a Redis 7 and to cellserver and compare the replies byte for byte. The
@@ -124,7 +125,7 @@ func (p *session) take(s sequence, steps []step) []outcome {
 	}
 	for i, step := range steps {
 		for n := 0; step.replies == untilClosed || n < step.replies; n++ {
-			r, err := readWhole(c.in)
+			r, err := respclient.Read(c.in)
 			if step.replies == untilClosed && errors.Is(connError(err), io.EOF) {
 				break
 			}
@@ -161,7 +162,7 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 	ask := func(words ...string) (r reply) {
 		if err == nil {
 			_, _ = io.WriteString(nc, encode(words...)) // an error shows in the reply
-			r, err = readWhole(c.in)
+			r, err = respclient.Read(c.in)
 		}
 		return r
 	}
@@ -169,7 +170,7 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 		ask("HELLO", "3")
 	}
 	if s.needsID(name) {
-		c.id = ask("CLIENT", "ID").text
+		c.id = ask("CLIENT", "ID").Text
 	}
 	return c, err
 }
@@ -185,7 +186,7 @@ func (c *sessionConn) finish() outcome {
 	if err = connError(err); errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return outcome{replies: []reply{{raw: string(rest)}}, err: err}
+	return outcome{replies: []reply{{Raw: string(rest)}}, err: err}
 }
 
 // compareOutcomes returns a line for each step whose outcomes differ by more than is allowed.
@@ -243,14 +244,14 @@ func (s step) hasMessages() bool {
 // sorted returns the outcome with its replies in a fixed order.
 func (o outcome) sorted() outcome {
 	o.replies = slices.Clone(o.replies)
-	slices.SortFunc(o.replies, func(a, b reply) int { return strings.Compare(a.raw, b.raw) })
+	slices.SortFunc(o.replies, func(a, b reply) int { return strings.Compare(a.Raw, b.Raw) })
 	return o
 }
 
 func (o outcome) String() string {
 	var words []string
 	for _, r := range o.replies {
-		words = append(words, r.String())
+		words = append(words, wireForm(r))
 	}
 	if o.err != nil {
 		words = append(words, fmt.Sprintf("(%v)", o.err))
@@ -270,24 +271,24 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool
 	}
 	r := redis.replies[0]
 	switch {
-	case r.raw == "+QUEUED\r\n":
+	case r.Raw == "+QUEUED\r\n":
 		q.names = append(q.names, name)
-	case name == "exec" && r.isArray() && len(r.elements) == len(q.names):
+	case name == "exec" && r.IsArray() && len(r.Elements) == len(q.names):
 		names := q.names
 		q.names = nil
 		return func(r, c reply) bool {
-			if r.kind != c.kind || len(r.elements) != len(c.elements) {
+			if r.Kind != c.Kind || len(r.Elements) != len(c.Elements) {
 				return false
 			}
 			for i, name := range names {
-				if !sameReply(name, r.elements[i], c.elements[i]) {
+				if !sameReply(name, r.Elements[i], c.Elements[i]) {
 					return false
 				}
 			}
 			return true
 		}
 	case name == "multi", name == "exec", name == "discard", name == "reset":
-		if !strings.HasPrefix(r.raw, "-ERR MULTI calls") {
+		if !strings.HasPrefix(r.Raw, "-ERR MULTI calls") {
 			q.names = nil
 		}
 	}

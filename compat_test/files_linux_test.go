@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestFewFiles: if few files may be open, maxclients is lowered by what the shards need as well, so that every client beyond it
@@ -15,7 +17,7 @@ import (
 func TestFewFiles(t *testing.T) {
 	for _, shards := range []int{1, 12} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
-			port := freePort(t)
+			port := testenv.FreePort(t)
 			limited := exec.Command("sh", "-c", fmt.Sprintf("ulimit -n 64; exec %s --bind 127.0.0.1 --port %d --shards %d",
 				binary(t, false), port, shards))
 			if err := limited.Start(); err != nil {

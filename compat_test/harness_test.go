@@ -20,10 +20,12 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// heavy is set in CI, where tests use the sizes and times that the product is meant for.
-var heavy = os.Getenv("CELLSERVER_HEAVY") == "1"
+// heavy asks for the sizes and durations that the product is meant for.
+var heavy = testenv.Heavy()
 
 // patience is how long a test waits for something that must happen.
 const patience = 20 * time.Second
@@ -92,7 +94,7 @@ type process struct {
 // start starts a server on a free port of loopback and waits until it logs that it is ready.
 func start(t testing.TB, arguments ...string) *process {
 	t.Helper()
-	return startAs(t, false, freePort(t), arguments...)
+	return startAs(t, false, testenv.FreePort(t), arguments...)
 }
 
 // startAs starts a server that is to have a certain port, where 0 means no TCP, or to be built with the race detector.
@@ -201,16 +203,6 @@ func exitCode(t testing.TB, arguments ...string) (code int, stdout, stderr strin
 		t.Fatal(err)
 	}
 	return command.ProcessState.ExitCode(), out.String(), errOut.String()
-}
-
-func freePort(t testing.TB) int {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().(*net.TCPAddr).Port
 }
 
 // socketPath returns a path for a Unix socket. The system's limit is about 100 bytes, so t.TempDir's can be too long.

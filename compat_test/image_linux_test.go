@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestImage runs what the Dockerfile's image runs, as its user, in a folder that has what the image has. A builder is not needed for that.
@@ -72,7 +73,7 @@ func TestImage(t *testing.T) {
 		return run
 	}
 	health := line(`HEALTHCHECK .* CMD (.*)`)
-	port := fmt.Sprint(freePort(t))
+	port := fmt.Sprint(testenv.FreePort(t))
 	if out, err := inside(health, "--port", port).CombinedOutput(); err == nil {
 		t.Errorf("the image is well before it runs: %s", out)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // What answers to the probes of TestBind: an address of this machine or another one of loopback, and IPv6's.
@@ -89,7 +90,7 @@ func TestRedisAgreesOnBind(t *testing.T) {
 
 func testBind(t *testing.T, use string, command []string) {
 	for _, row := range bindRows {
-		port := fmt.Sprint(freePort(t))
+		port := fmt.Sprint(testenv.FreePort(t))
 		arguments := append(command[1:len(command):len(command)], "--bind", row.bind)
 		if use == "TLS" {
 			arguments = append(arguments, "--port", "0", "--tls-port", port)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A prometheus is a real one, which scrapes servers twice a second.
@@ -39,7 +40,7 @@ func startPrometheus(t testing.TB, ports ...int) *prometheus {
 	if err := os.WriteFile(dir+"/prometheus.yml", []byte(configuration), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &prometheus{t, fmt.Sprintf("127.0.0.1:%d", freePort(t))}
+	p := &prometheus{t, fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))}
 	command := exec.Command(program, "--config.file="+dir+"/prometheus.yml", "--storage.tsdb.path="+dir+"/data", "--web.listen-address="+p.address)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
@@ -86,7 +87,7 @@ func await(condition func() bool) bool {
 
 // TestDashboard: each query of the Grafana dashboard finds something where there is something to find.
 func TestDashboard(t *testing.T) {
-	masterMetrics, replicaMetrics, nodeMetrics := freePort(t), freePort(t), freePort(t)
+	masterMetrics, replicaMetrics, nodeMetrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
 	master := start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
 	host, port, _ := strings.Cut(master.address, ":")
 	start(t, "--metrics-port", fmt.Sprint(replicaMetrics), "--replicaof", host, port)
@@ -131,7 +132,7 @@ func TestAlerts(t *testing.T) {
 	if out, err := exec.Command(realredis.Tool(t, "promtool"), "test", "rules", "../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	start(t, "--metrics-port", fmt.Sprint(port))
 	p := startPrometheus(t, port)
 	if !await(func() bool {

@@ -6,12 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestPing: cellserver ping ends with 0 only if the server that the same arguments start serves, over each of its ways in.
 func TestPing(t *testing.T) {
 	files := makeCertificates(t)
-	port, secured, socket := fmt.Sprint(freePort(t)), fmt.Sprint(freePort(t)), socketPath(t)
+	port, secured, socket := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t)), socketPath(t)
 	conf := filepath.Join(t.TempDir(), "cell.conf")
 	content := "bind *\nrequirepass x\nport " + port + "\ntls-port " + secured + "\ntls-auth-clients no\ntls-cert-file " + files.certificate + "\ntls-key-file " + files.key
 	if err := os.WriteFile(conf, []byte(content), 0o600); err != nil {
@@ -48,7 +50,7 @@ func TestPing(t *testing.T) {
 		{"", []string{"--port", port}, ""}, // it wants a password, so it serves
 		{"", []string{"--unixsocket", socket}, ""},
 		{"y", []string{"--port", port}, unwell + "AUTH: WRONGPASS invalid username-password pair or user is disabled.\n"},
-		{"", []string{"--port", fmt.Sprint(freePort(t))}, unwell + "dial tcp 127.0.0.1:"},
+		{"", []string{"--port", fmt.Sprint(testenv.FreePort(t))}, unwell + "dial tcp 127.0.0.1:"},
 		{"", []string{"--port", strange}, unwell + "PING: HTTP/1.1 400 Bad Request\n"},
 		{"", []string{"--port", "0"}, unwell + "it listens nowhere\n"},
 	} {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // abuseMemoryBound is how much memory hostile connections may cost, in bytes: the 256 MiB of replies that the server keeps for
@@ -120,7 +122,7 @@ func processTime(t *testing.T, pid int) (total time.Duration) {
 // TestScrapeCost: asking for all metrics once a second takes less than half a percent of a core.
 func TestScrapeCost(t *testing.T) {
 	const scrapes, most = 200, 5 * time.Millisecond
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port))
 	occupy(t, p.address, 50, 10_000, "CL.THROTTLE key%d 100 1 3600\r\n")
 	before := processTime(t, p.command.Process.Pid)

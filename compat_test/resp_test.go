@@ -2,51 +2,35 @@ package compat_test
 
 import (
 	"bufio"
-	"fmt"
-	"io"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
-// encode returns a command as clients send it.
-func encode(words ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, word := range words {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(word), word)
-	}
-	return b.String()
+type reply = respclient.Reply
+
+var encode = respclient.Encode
+
+// readReply reads one reply and returns it as Reply.String does.
+func readReply(in *bufio.Reader) (string, error) {
+	reply, err := respclient.Read(in)
+	return reply.String(), err
 }
 
-// readReply reads one reply of RESP2 and returns it as text.
-func readReply(in *bufio.Reader) (string, error) {
-	line, err := in.ReadString('\n')
-	if err != nil {
-		return "", err
+// wireForm returns the bytes of a reply on one line: "*2 :1 $3 abc".
+func wireForm(r reply) string {
+	quoted := strconv.Quote(strings.TrimSuffix(strings.ReplaceAll(r.Raw, "\r\n", " "), " "))
+	return quoted[1 : len(quoted)-1]
+}
+
+// sortedElements returns the bytes of a reply's elements in a fixed order.
+func sortedElements(r reply) []string {
+	elements := make([]string, len(r.Elements))
+	for i, element := range r.Elements {
+		elements[i] = element.Raw
 	}
-	kind, rest := line[0], strings.TrimSuffix(line[1:], "\r\n")
-	if kind == '+' || kind == '-' || kind == ':' {
-		return rest, nil
-	}
-	n, err := strconv.Atoi(rest)
-	if err != nil {
-		return "", fmt.Errorf("no reply: %q", line)
-	}
-	switch {
-	case n < 0:
-		return "nil", nil
-	case kind == '$':
-		bulk := make([]byte, n+2)
-		_, err := io.ReadFull(in, bulk)
-		return string(bulk[:n]), err
-	case kind == '*':
-		elements := make([]string, n)
-		for i := range elements {
-			if elements[i], err = readReply(in); err != nil {
-				return "", err
-			}
-		}
-		return "[" + strings.Join(elements, " ") + "]", nil
-	}
-	return "", fmt.Errorf("no reply: %q", line)
+	slices.Sort(elements)
+	return elements
 }

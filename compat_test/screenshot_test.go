@@ -13,6 +13,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestScreenshot: a picture of the console can be taken while the server has calls. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets
@@ -22,7 +23,7 @@ func TestScreenshot(t *testing.T) {
 	if path != "" {
 		lasts = 5 * time.Minute
 	}
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port), "--maxmemory", "256mb", "--appendonly", "yes")
 	page := chromium.Open(t, realredis.Tool(t, "chromium"))
 	page.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1080, "height": 1000, "deviceScaleFactor": 1, "mobile": false})

@@ -68,7 +68,7 @@ func TestScriptMemory(t *testing.T) {
 		asked := time.Now()
 		_, _ = io.WriteString(nc, encode("EVAL", body, "0"))
 		reply, err := readReply(in)
-		if err != nil || !strings.HasPrefix(reply, "ERR ") {
+		if err != nil || !strings.HasPrefix(reply, "-ERR ") {
 			t.Fatalf("%s: %.200q %v", body, reply, err)
 		}
 		grown := peakResidentBytes(t, pid) - before

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestNoSecretIsTold: whatever a server with passwords is asked, and even when it crashes, it tells none of them.
@@ -32,8 +34,8 @@ func TestNoSecretIsTold(t *testing.T) {
 	if err := os.WriteFile(conf, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	metrics := fmt.Sprint(freePort(t))
-	port := freePort(t)
+	metrics := fmt.Sprint(testenv.FreePort(t))
+	port := testenv.FreePort(t)
 	p := launch(t, false, port, []string{conf, "--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", metrics})
 	watcher := p.dial()
 	fmt.Fprint(watcher, encode("AUTH", "secret-1")+encode("MONITOR"))

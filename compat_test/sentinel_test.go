@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -59,7 +60,7 @@ type member struct {
 // newCellserver starts a cellserver as a member.
 func newCellserver(t *testing.T, arguments ...string) member {
 	t.Helper()
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	running := startAs(t, false, port, arguments...)
 	return member{
 		port:   strconv.Itoa(port),
@@ -72,7 +73,7 @@ func newCellserver(t *testing.T, arguments ...string) member {
 // newRedis starts a Redis without redis-cell as a member.
 func newRedis(t *testing.T, arguments ...string) member {
 	t.Helper()
-	port := strconv.Itoa(freePort(t))
+	port := strconv.Itoa(testenv.FreePort(t))
 	arguments = append(arguments, "--port", port, "--save", "", "--repl-diskless-sync-delay", "0")
 	running := realredis.Start(t, arguments...)
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})

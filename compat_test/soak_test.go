@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // soakLimits are the limits of the hot keys: slow, fast, without burst, and below a microsecond apart.
@@ -43,7 +45,7 @@ func TestSoak(t *testing.T) {
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
 			s := &soak{t: t, admitted: map[string][]admission{}}
-			s.process = startAs(t, heavy, freePort(t), append(frontEnd, "--shards", "2")...)
+			s.process = startAs(t, heavy, testenv.FreePort(t), append(frontEnd, "--shards", "2")...)
 			until := time.Now().Add(lasting)
 			var clients sync.WaitGroup
 			for number := range 24 {
@@ -130,9 +132,9 @@ func (s *soak) choose(random *rand.Rand, number int) exchange {
 	is := func(want string) func(string) bool { return func(reply string) bool { return reply == want } }
 	switch random.IntN(14) {
 	case 0:
-		return exchange{encode("ECHO", payload), is(payload), ""}
+		return exchange{encode("ECHO", payload), is(strconv.Quote(payload)), ""}
 	case 1:
-		return exchange{encode("GET", cold), func(reply string) bool { return reply == "nil" || isInteger(reply) }, ""}
+		return exchange{encode("GET", cold), func(reply string) bool { return reply == "nil" || isInteger(strings.Trim(reply, `"`)) }, ""}
 	case 2:
 		return exchange{encode("DEL", cold, cold+"x", cold+"y"), isInteger, ""}
 	case 3:
@@ -146,7 +148,7 @@ func (s *soak) choose(random *rand.Rand, number int) exchange {
 	case 7:
 		return exchange{encode("EXISTS", cold, cold+"x", "hot:0", "hot:1"), isInteger, ""}
 	case 8:
-		return exchange{encode("INFO", "stats"), func(reply string) bool { return strings.HasPrefix(reply, "# Stats") }, ""}
+		return exchange{encode("INFO", "stats"), func(reply string) bool { return strings.HasPrefix(reply, `"# Stats`) }, ""}
 	case 9, 10:
 		return exchange{encode("CL.THROTTLE", cold, "5", "100", "1"), isFive, ""}
 	}

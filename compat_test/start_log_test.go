@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -44,8 +45,8 @@ func TestReadyLines(t *testing.T) {
 		port     int
 		options  []string
 	}{
-		{readyPatterns, freePort(t), nil},
-		{readyPatterns, freePort(t), []string{"--unixsocket", path, "--appendonly", "yes", "--maxmemory-policy volatile-ttl"}},
+		{readyPatterns, testenv.FreePort(t), nil},
+		{readyPatterns, testenv.FreePort(t), []string{"--unixsocket", path, "--appendonly", "yes", "--maxmemory-policy volatile-ttl"}},
 		{socketPatterns, 0, []string{"--unixsocket", path}},
 	} {
 		p := startAs(t, false, row.port, row.options...)
@@ -67,7 +68,7 @@ func TestReadyLines(t *testing.T) {
 func TestStartIsTold(t *testing.T) {
 	files := makeCertificates(t)
 	folder, socket := t.TempDir(), socketPath(t)
-	port, tlsPort := freePort(t), freePort(t)
+	port, tlsPort := testenv.FreePort(t), testenv.FreePort(t)
 	conf := filepath.Join(folder, "cell.conf")
 	content := fmt.Sprintf("dir %s\ntls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-auth-clients no\nunixsocket %s\nshards 1\n",
 		folder, tlsPort, files.certificate, files.key, socket)

@@ -4,7 +4,6 @@ package engine
 
 import (
 	"encoding/binary"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -21,7 +21,7 @@ func TestLongestOperation(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	keys := 200_000
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		keys = 10_000_000
 	}
 	hasher := keyspace.NewHasher()

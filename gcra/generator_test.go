@@ -4,8 +4,9 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
-	"os"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // edges are the integers near which arithmetic breaks.
@@ -30,7 +31,7 @@ func newGenerator(t *testing.T) generator {
 
 // randomCalls is how many calls a comparison with a twin draws.
 func randomCalls() int {
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		return 5_000_000
 	}
 	return 300_000

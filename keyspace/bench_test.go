@@ -2,13 +2,11 @@ package keyspace
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"testing"
-)
 
-// heavy reports whether sizes of minutes and gigabytes are wanted.
-func heavy() bool { return os.Getenv("CELLSERVER_HEAVY") == "1" }
+	"github.com/cellserver/cellserver/internal/testenv"
+)
 
 // appendKey appends the i-th of a set of 16-byte keys.
 func appendKey(dst []byte, i uint64) []byte {
@@ -21,7 +19,7 @@ func appendKey(dst []byte, i uint64) []byte {
 }
 
 func benchmarkSizes() []uint64 {
-	if heavy() {
+	if testenv.Heavy() {
 		return []uint64{1_000_000, 10_000_000}
 	}
 	return []uint64{100_000}

@@ -15,11 +15,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // unitKeys is a tenth of the keys that these tests take: of 10 million, or where that would take too long, of 200,000.
 func unitKeys() uint64 {
-	if heavy() {
+	if testenv.Heavy() {
 		return 1_000_000
 	}
 	return 20_000
@@ -89,7 +91,7 @@ func TestResidentBytesUnderChurn(t *testing.T) {
 	empty := residentBytes(t)
 	table := New(hasher.Sum)
 	n, lives := int64(5*unitKeys()), int64(12)
-	if heavy() {
+	if testenv.Heavy() {
 		n, lives = 1_000_000, 100
 	}
 	var buffer [16]byte

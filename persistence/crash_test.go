@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -280,7 +280,7 @@ func (c *trial) restart(found *state) {
 // than about a second before; under no, none from before the last rewrite.
 func TestCrashes(t *testing.T) {
 	seeds := uint64(150)
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		seeds = 5000
 	}
 	for _, policy := range []Policy{Always, EverySecond, No} {

@@ -5,54 +5,22 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"github.com/cellserver/cellserver/internal/realredis"
 )
 
 // These tests compare with a real Redis (7.0.15 is known to agree). Without one
 // they are skipped, but not where CELLSERVER_REQUIRE_TOOLS=1.
 
-const redisServer = "/usr/bin/redis-server"
-
 // startRedis returns the address of a Redis that lives as long as the test.
 func startRedis(t *testing.T, options ...string) string {
 	t.Helper()
-	if _, err := os.Stat(redisServer); err != nil {
-		if os.Getenv("CELLSERVER_REQUIRE_TOOLS") == "1" {
-			t.Fatal(err)
-		}
-		t.Skip("no Redis to compare with: ", err)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	listener.Close()
-	_, port, _ := net.SplitHostPort(address)
-	arguments := append([]string{"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, options...)
-	command := exec.Command(redisServer, arguments...)
-	if err := command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		command.Process.Kill()
-		command.Wait()
-	})
-	for range 500 {
-		if connection, err := net.Dial("tcp", address); err == nil {
-			connection.Close()
-			return address
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("Redis does not start")
-	return ""
+	return realredis.Start(t, append([]string{"--save", ""}, options...)...).Address
 }
 
 // redisReplies sends all of input, says that no more will come, and returns

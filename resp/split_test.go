@@ -2,9 +2,10 @@ package resp
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestEverySplitParsesTheSame(t *testing.T) {
@@ -108,7 +109,7 @@ func TestLargeBulkInSmallPieces(t *testing.T) {
 
 func TestManyArgumentsByteByByte(t *testing.T) {
 	count := DefaultMaxArgs / 10
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		count = DefaultMaxArgs
 	}
 	input := fmt.Appendf(nil, "*%d\r\n%s", count, strings.Repeat("$1\r\na\r\n", count))

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"math"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/tidwall/redcon"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 func TestWriter(t *testing.T) {
@@ -159,29 +162,22 @@ func (w *Writer) only3(resp3, resp2 string) string {
 	return resp2
 }
 
-// readReply reads a reply of either version, and shows it.
-func readReply(b []byte) (shown string, rest []byte) {
-	line, rest, _ := bytes.Cut(b, []byte("\r\n"))
-	n, _ := strconv.Atoi(string(line[1:]))
-	list := map[byte]string{'*': "array", '~': "set", '>': "push", '%': "map"}[line[0]]
+// showReply shows a reply of either version as writeRandom does.
+func showReply(r respclient.Reply) string {
+	list := map[byte]string{'*': "array", '~': "set", '>': "push", '%': "map"}[r.Kind]
 	switch {
-	case line[0] == '_' || n == -1 && (line[0] == '$' || line[0] == '*'):
-		return "null", rest
-	case line[0] == '$' || line[0] == '=':
-		return strconv.Quote(string(rest[:n])), rest[n+len("\r\n"):]
+	case r.IsNull():
+		return "null"
+	case r.Kind == '$' || r.Kind == '=':
+		return strconv.Quote(r.Text)
 	case list == "":
-		return string(line[1:]), rest
-	}
-	if list == "map" {
-		n *= 2
+		return r.Text
 	}
 	var items []string
-	for range n {
-		var item string
-		item, rest = readReply(rest)
-		items = append(items, item)
+	for _, element := range r.Elements {
+		items = append(items, showReply(element))
 	}
-	return list + fmt.Sprint(items), rest
+	return list + fmt.Sprint(items)
 }
 
 func TestRepliesReadBack(t *testing.T) {
@@ -190,7 +186,11 @@ func TestRepliesReadBack(t *testing.T) {
 	for i := range 2000 {
 		w := Writer{Version: 2 + i%2}
 		want := writeRandom(&w, random, 3)
-		got, rest := readReply(w.Buf)
+		reply, err := respclient.Read(bufio.NewReader(bytes.NewReader(w.Buf)))
+		if err != nil {
+			t.Fatalf("seed %d, value %d: %v", seed, i, err)
+		}
+		got, rest := showReply(reply), w.Buf[len(reply.Raw):]
 		if got != want || len(rest) > 0 {
 			t.Fatalf("seed %d, value %d: got %s, want %s, %d bytes left of %q", seed, i, got, want, len(rest), w.Buf)
 		}

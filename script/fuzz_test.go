@@ -2,10 +2,11 @@ package script
 
 import (
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // pieces are what random scripts are made of.
@@ -23,7 +24,7 @@ func TestRandomScripts(t *testing.T) {
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	count := 20000
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		count = 1000000
 	}
 	r := New(Options{MaxStringBytes: 1 << 20, MaxGrowthBytes: 64 << 20})

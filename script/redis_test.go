@@ -1,9 +1,7 @@
 package script
 
 import (
-	"bufio"
 	"bytes"
-	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -13,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -24,7 +23,7 @@ func connect(t testing.TB, server *realredis.Server, version int) *redisConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	c := &redisConn{t: t, nc: nc, in: bufio.NewReader(nc)}
+	c := &redisConn{t, respclient.New(nc)}
 	if version == 3 {
 		c.do("HELLO", "3")
 	}
@@ -32,27 +31,18 @@ func connect(t testing.TB, server *realredis.Server, version int) *redisConn {
 }
 
 type redisConn struct {
-	t  testing.TB
-	nc net.Conn
-	in *bufio.Reader
+	t testing.TB
+	*respclient.Conn
 }
 
 // do sends a command and returns the bytes of its reply.
 func (c *redisConn) do(words ...string) []byte {
 	c.t.Helper()
-	w := resp.Writer{}
-	w.Array(len(words))
-	for _, word := range words {
-		w.BulkString(word)
-	}
-	if _, err := c.nc.Write(w.Buf); err != nil {
-		c.t.Fatal(err)
-	}
-	reply, err := c.read(nil)
+	reply, err := c.Do(words...)
 	if err != nil {
 		c.t.Fatalf("%v after %q", err, words)
 	}
-	return reply
+	return []byte(reply.Raw)
 }
 
 // fill makes the keys that the scripts read.
@@ -62,35 +52,6 @@ func (c *redisConn) fill() {
 	c.do("ZADD", "z", "1.5", "m")
 	c.do("SADD", "s", "m")
 	c.do("SET", "n", "1")
-}
-
-// read appends one reply to b.
-func (c *redisConn) read(b []byte) ([]byte, error) {
-	line, err := c.in.ReadBytes('\n')
-	b = append(b, line...)
-	if err != nil {
-		return b, err
-	}
-	n, _ := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
-	switch line[0] {
-	case '$', '=':
-		if n < 0 {
-			return b, nil
-		}
-		text := make([]byte, n+2)
-		_, err = io.ReadFull(c.in, text)
-		return append(b, text...), err
-	case '%':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for range n {
-			if b, err = c.read(b); err != nil {
-				return b, err
-			}
-		}
-	}
-	return b, nil
 }
 
 // proxyHost lets Redis run the commands, as commands of a script.

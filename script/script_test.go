@@ -3,11 +3,11 @@ package script
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -211,7 +211,7 @@ func TestGreed(t *testing.T) {
 		{"return select(2, pcall(function() return cjson.null.x end))", "attempt to index a userdata value"},
 		{"return select(2, pcall(function() return coroutine.create(function() end).x end))", "attempt to index a thread value"},
 	}
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		greedy = append(greedy, []script{
 			{"local t = {} for i = 1, 1e6 do t[i] = {} t[i][131000] = 1 end", "not enough memory"},
 			{"local t = {} while true do t[#t + 1] = coroutine.create(function() end) end", "not enough memory"},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestConfigCommands has the replies of redis-server 7.0.15.
@@ -211,7 +212,7 @@ func TestRenameCommandErrors(t *testing.T) {
 	}
 	for _, row := range faults {
 		broken := DefaultConfig()
-		broken.Bind, broken.Port = []string{"127.0.0.1"}, freePort(t)
+		broken.Bind, broken.Port = []string{"127.0.0.1"}, testenv.FreePort(t)
 		readLines(t, &broken, row.line)
 		_, err := New(broken)
 		want := "*** FATAL CONFIG FILE ERROR (cellserver) ***\nReading standard input, at line 1\n>>> '" + row.line + "'\n" + row.want

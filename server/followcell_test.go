@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestReplicaOfRedisCell follows a Redis with redis-cell, which sends the calls themselves. REDIS_CELL_SO may name a real one, from 0.3.0 on.
@@ -96,7 +97,7 @@ func TestReplicaOverTLS(t *testing.T) {
 	own, other := newAuthority(t), newAuthority(t)
 	own.sign("server", own.cert)
 	other.sign("server", other.cert)
-	port := strconv.Itoa(freePort(t))
+	port := strconv.Itoa(testenv.FreePort(t))
 	realredis.Start(t, "--repl-diskless-sync-delay", "0", "--tls-port", port,
 		"--tls-cert-file", own.file("server.crt"), "--tls-key-file", own.file("server.key"), "--tls-ca-cert-file", own.file("ca.crt"))
 	for _, authority := range []*authority{own, other} {

@@ -6,20 +6,20 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
 )
 
 // patience is how long a test waits for what must come.
 const patience = 20 * time.Second
 
-// heavy is set in CI, where tests take the sizes that the product is meant for.
-var heavy = os.Getenv("CELLSERVER_HEAVY") == "1"
+// heavy asks for the sizes and durations that the product is meant for.
+var heavy = testenv.Heavy()
 
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
 // ends.
@@ -36,7 +36,7 @@ func newServer(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
 	config := DefaultConfig()
 	config.Bind = []string{"127.0.0.1"}
-	config.Port = freePort(t)
+	config.Port = testenv.FreePort(t)
 	config.Dir = t.TempDir()
 	if configure != nil {
 		configure(&config)
@@ -71,7 +71,7 @@ func serve(t testing.TB, s *Server) {
 // startFails runs a server that cannot load its data, and returns why.
 func startFails(t testing.TB, config Config) error {
 	t.Helper()
-	config.Port = freePort(t)
+	config.Port = testenv.FreePort(t)
 	s, err := New(config)
 	if err != nil {
 		t.Fatal(err)
@@ -96,16 +96,6 @@ func everySetting(t *testing.T, test func(t *testing.T, configure func(*Config))
 			})
 		}
 	}
-}
-
-func freePort(t testing.TB) int {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().(*net.TCPAddr).Port
 }
 
 // A client talks to a server, or to anything that speaks RESP.
@@ -153,14 +143,7 @@ func (c *client) run(line string) string {
 	return c.do(strings.Fields(line)...)
 }
 
-func encode(words ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, word := range words {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(word), word)
-	}
-	return b.String()
-}
+var encode = respclient.Encode
 
 // reply reads one reply and returns it as text: 7, OK, "bulk", nil, -ERR text, [array of], {map: of}, ~[set of], >[push of].
 func (c *client) reply() string {
@@ -184,61 +167,10 @@ func (c *client) closed() {
 	}
 }
 
+// readReply reads one reply and returns it as Reply.String does.
 func readReply(in *bufio.Reader) (string, error) {
-	line, err := in.ReadString('\n')
-	if err != nil {
-		return "", err
-	}
-	kind, rest := line[0], strings.TrimSuffix(line[1:], "\r\n")
-	switch kind {
-	case '+', ':', ',':
-		return rest, nil
-	case '-':
-		return "-" + rest, nil
-	case '_':
-		return "nil", nil
-	case '#':
-		return map[string]string{"t": "true", "f": "false"}[rest], nil
-	}
-	n, err := strconv.Atoi(rest)
-	if err != nil {
-		return "", fmt.Errorf("reply %q", line)
-	}
-	switch {
-	case n < 0:
-		return "nil", nil
-	case kind == '$' || kind == '=':
-		bulk := make([]byte, n+2)
-		if _, err := io.ReadFull(in, bulk); err != nil {
-			return "", err
-		}
-		return strconv.Quote(string(bulk[:n])), nil
-	case kind == '*':
-		elements, err := readReplies(in, n)
-		return "[" + strings.Join(elements, " ") + "]", err
-	case kind == '>':
-		elements, err := readReplies(in, n)
-		return ">[" + strings.Join(elements, " ") + "]", err
-	case kind == '~':
-		elements, err := readReplies(in, n)
-		return "~[" + strings.Join(elements, " ") + "]", err
-	case kind == '%':
-		elements, err := readReplies(in, 2*n)
-		return "{" + strings.Join(elements, " ") + "}", err
-	}
-	return "", fmt.Errorf("reply %q", line)
-}
-
-func readReplies(in *bufio.Reader, n int) ([]string, error) {
-	elements := make([]string, n)
-	for i := range elements {
-		element, err := readReply(in)
-		if err != nil {
-			return nil, err
-		}
-		elements[i] = element
-	}
-	return elements, nil
+	reply, err := respclient.Read(in)
+	return reply.String(), err
 }
 
 // eventually waits until the condition holds.

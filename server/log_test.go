@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // startLogged starts a server whose log goes to a file, and returns what reads it.
@@ -92,7 +94,7 @@ func TestConfigSetWithoutEffect(t *testing.T) {
 // TestFailedStartIsLogged: what keeps a server from starting is in its log, in a line, and names a file once.
 func TestFailedStartIsLogged(t *testing.T) {
 	c := DefaultConfig()
-	c.Dir, c.LogFile, c.Bind, c.Port = t.TempDir(), "cell.log", []string{"127.0.0.1"}, freePort(t)
+	c.Dir, c.LogFile, c.Bind, c.Port = t.TempDir(), "cell.log", []string{"127.0.0.1"}, testenv.FreePort(t)
 	snapshot := filepath.Join(c.Dir, "dump.rdb")
 	if err := os.WriteFile(snapshot, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // withMetrics opens the metrics port on loopback.
 func withMetrics(t testing.TB) func(*Config) {
-	return func(c *Config) { c.MetricsPort, c.MetricsBind = freePort(t), []string{"127.0.0.1"} }
+	return func(c *Config) { c.MetricsPort, c.MetricsBind = testenv.FreePort(t), []string{"127.0.0.1"} }
 }
 
 // get200 asks the metrics port for a page that must be there.
@@ -149,7 +151,7 @@ func TestReadiness(t *testing.T) {
 	expect("loading", "loading the data: 0 of 0 bytes", func() { s.loading.active.Store(true) }, func() { s.loading.active.Store(false) })
 	expect("disk", "MISCONF", func() { s.snapshots.failed.Store(true) }, func() { s.snapshots.failed.Store(false) })
 	expect("no replicas", "too few replicas", run("CONFIG SET min-replicas-to-write 1"), run("CONFIG SET min-replicas-to-write 0"))
-	expect("no master", "no copy of the master's keys", run(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", freePort(t))), run("REPLICAOF NO ONE"))
+	expect("no master", "no copy of the master's keys", run(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", testenv.FreePort(t))), run("REPLICAOF NO ONE"))
 }
 
 // TestWebConnectionsAreFew: whoever opens too many connections to the metrics port takes no files from clients.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
 )
 
@@ -58,7 +59,7 @@ func newScriptedLoop(t testing.TB, connections, depth, keys int) (*loop, []*conn
 // newLoopOfCalls is newScriptedLoop for calls of any kind.
 func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key int) []string) (*loop, []*conn) {
 	config := DefaultConfig()
-	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, freePort(t), 1, netio.Goroutines
+	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, testenv.FreePort(t), 1, netio.Goroutines
 	s, err := New(config)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // An authority signs certificates for a test and keeps them in files.
@@ -110,7 +112,7 @@ func startTLS(t *testing.T, configure func(*Config), options TLSOptions) *Server
 		if configure != nil {
 			configure(c)
 		}
-		c.TLSPort, c.TLS = freePort(t), options
+		c.TLSPort, c.TLS = testenv.FreePort(t), options
 	})
 }
 
@@ -263,7 +265,7 @@ func TestHandshakesCountAgainstMaxClients(t *testing.T) {
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	s := startServer(t, func(c *Config) {
-		c.TLSPort, c.TLS, c.MaxClients = freePort(t), a.options("server", "no"), 3
+		c.TLSPort, c.TLS, c.MaxClients = testenv.FreePort(t), a.options("server", "no"), 3
 	})
 	address := fmt.Sprintf("127.0.0.1:%d", s.config().TLSPort)
 	for range 3 {

@@ -2,20 +2,20 @@ package topology
 
 import (
 	"encoding/json"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestManyNodes: a change reaches all nodes of a cluster, half of them replicas. With CELLSERVER_HEAVY=1 there are 100 instead of 10. It logs how
 // long that takes, how large the map is, and how much the nodes say to each other.
 func TestManyNodes(t *testing.T) {
 	masters, rounds, rest := 5, 3, time.Second
-	if os.Getenv("CELLSERVER_HEAVY") == "1" {
+	if testenv.Heavy() {
 		masters, rounds, rest = 50, 20, 10*time.Second
 	}
 	n := newNetwork(t)

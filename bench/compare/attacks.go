@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 // An attack is what some clients keep doing to a server that also has others to serve. Each attacker has its own connections,
@@ -152,44 +154,17 @@ func (a *attacker) send(bytes []byte, replies int) error {
 		sent <- err
 	}()
 	for range replies {
-		if err := skipReply(a.conn); err != nil {
+		if err := respclient.Skip(a.In); err != nil {
 			return err
 		}
 	}
 	return <-sent
 }
 
-// skipReply reads one reply, whatever it is. It is fast, since the client must keep the server busy.
-func skipReply(c *conn) error {
-	line, err := c.in.ReadSlice('\n')
-	if err != nil {
-		return err
-	}
-	n := 0
-	if kind := line[0]; bytes.IndexByte([]byte("$*=%>~"), kind) >= 0 {
-		if n, err = strconv.Atoi(string(line[1 : len(line)-2])); err != nil || n < 0 {
-			return err
-		}
-		switch kind {
-		case '$', '=':
-			_, err = c.in.Discard(n + 2)
-			return err
-		case '%':
-			n *= 2
-		}
-	}
-	for range n {
-		if err := skipReply(c); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func again(words ...string) func(context.Context, *attacker) error { return pipeline(1, words...) }
 
 func pipeline(depth int, words ...string) func(context.Context, *attacker) error {
-	commands := bytes.Repeat(appendCommand(nil, words...), depth)
+	commands := bytes.Repeat(respclient.Append(nil, words...), depth)
 	return func(_ context.Context, a *attacker) error { return a.send(commands, depth) }
 }
 
@@ -204,7 +179,7 @@ func manyWords(name string, count int) []byte {
 	for i := range count {
 		words = append(words, keyName(i))
 	}
-	return appendCommand(nil, words...)
+	return respclient.Append(nil, words...)
 }
 
 func wide(name string, count int) func(context.Context, *attacker) error {
@@ -213,8 +188,8 @@ func wide(name string, count int) func(context.Context, *attacker) error {
 }
 
 func watchMany(count int) func(context.Context, *attacker) error {
-	watch, transaction := manyWords("WATCH", count), appendCommand(appendCommand(nil, "MULTI"), "EXEC")
-	unwatch := appendCommand(nil, "UNWATCH")
+	watch, transaction := manyWords("WATCH", count), respclient.Append(respclient.Append(nil, "MULTI"), "EXEC")
+	unwatch := respclient.Append(nil, "UNWATCH")
 	return func(_ context.Context, a *attacker) error {
 		for _, step := range [][]byte{watch, unwatch, watch} {
 			if err := a.send(step, 1); err != nil {
@@ -232,7 +207,7 @@ func watchMany(count int) func(context.Context, *attacker) error {
 }
 
 func connectAndGo(_ context.Context, a *attacker) error {
-	if err := a.send(appendCommand(nil, "AUTH", "nobody", "wrong"), 1); err != nil {
+	if err := a.send(respclient.Append(nil, "AUTH", "nobody", "wrong"), 1); err != nil {
 		return err
 	}
 	return errSessionEnds
@@ -251,7 +226,7 @@ func openMany(ctx context.Context, port, count int, words ...string) (opened []*
 			return opened, err
 		}
 		opened = append(opened, c)
-		if err := (&attacker{conn: c}).send(appendCommand(nil, words...), 1); err != nil {
+		if err := (&attacker{conn: c}).send(respclient.Append(nil, words...), 1); err != nil {
 			return opened, err
 		}
 	}
@@ -276,7 +251,7 @@ func killMany(ctx context.Context, a *attacker) error {
 		return err
 	}
 	defer closeAll(opened)
-	return a.send(appendCommand(nil, "CLIENT", "KILL", "TYPE", "pubsub"), 1)
+	return a.send(respclient.Append(nil, "CLIENT", "KILL", "TYPE", "pubsub"), 1)
 }
 
 // idle opens connections that stay open and send nothing.
@@ -309,27 +284,27 @@ func subscribeMany(count int) func(context.Context, *attacker) error {
 }
 
 func transactions(commands int) func(context.Context, *attacker) error {
-	all := appendCommand(nil, "MULTI")
+	all := respclient.Append(nil, "MULTI")
 	for i := range commands {
-		all = appendCommand(all, "GET", keyName(i))
+		all = respclient.Append(all, "GET", keyName(i))
 	}
-	all = appendCommand(all, "EXEC")
+	all = respclient.Append(all, "EXEC")
 	return func(_ context.Context, a *attacker) error { return a.send(all, commands+2) }
 }
 
 func echoLarge(size int) func(context.Context, *attacker) error {
 	word := string(bytes.Repeat([]byte("x"), size))
-	return func(_ context.Context, a *attacker) error { return a.send(appendCommand(nil, "ECHO", word), 1) }
+	return func(_ context.Context, a *attacker) error { return a.send(respclient.Append(nil, "ECHO", word), 1) }
 }
 
 // fillAndFlush fills another database than the bystander's and empties it.
 func fillAndFlush(_ context.Context, a *attacker) error {
 	const keys = 10_000
 	tat := strconv.FormatInt(time.Now().Add(tatAhead).UnixNano(), 10)
-	all := appendCommand(nil, "SELECT", "1")
+	all := respclient.Append(nil, "SELECT", "1")
 	for i := range keys {
-		all = appendCommand(all, "SET", keyName(i), tat, "PXAT", strconv.FormatInt(time.Now().Add(tatAhead).UnixMilli(), 10))
+		all = respclient.Append(all, "SET", keyName(i), tat, "PXAT", strconv.FormatInt(time.Now().Add(tatAhead).UnixMilli(), 10))
 	}
-	all = appendCommand(all, "FLUSHDB")
+	all = respclient.Append(all, "FLUSHDB")
 	return a.send(all, keys+2)
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 // This file has the attacks by which very many keys come or go at once.
@@ -36,7 +38,7 @@ func callNewKeys() func(context.Context, *attacker) error {
 					words[j] = fmt.Sprintf("new:%012d", first+int64(i))
 				}
 			}
-			calls = appendCommand(calls, words...)
+			calls = respclient.Append(calls, words...)
 		}
 		return a.send(calls, keysAtOnce)
 	}
@@ -74,7 +76,7 @@ func (a *attacker) setNewKeys(keys int, tat time.Time) error {
 	for first := 0; first < keys && time.Now().Before(tat); first += keysAtOnce {
 		var commands []byte
 		for i := range keysAtOnce {
-			commands = appendCommand(commands, "SET", fmt.Sprintf("new:%012d", first+i), value, "PXAT", expiry)
+			commands = respclient.Append(commands, "SET", fmt.Sprintf("new:%012d", first+i), value, "PXAT", expiry)
 		}
 		if err := a.send(commands, keysAtOnce); err != nil {
 			return err
@@ -88,7 +90,7 @@ func flushOnce(ctx context.Context, a *attacker) error {
 	if err := sleep(ctx, 2*beforeCalls); err != nil {
 		return err
 	}
-	if err := a.send(appendCommand(nil, "FLUSHALL"), 1); err != nil {
+	if err := a.send(respclient.Append(nil, "FLUSHALL"), 1); err != nil {
 		return err
 	}
 	return idleOn(ctx, a)
@@ -111,7 +113,7 @@ func limitMemory(ctx context.Context, port int) error {
 
 // saveAgain asks for a snapshot, which is refused while one is being written.
 func saveAgain(ctx context.Context, a *attacker) error {
-	if err := a.send(appendCommand(nil, "BGSAVE"), 1); err != nil {
+	if err := a.send(respclient.Append(nil, "BGSAVE"), 1); err != nil {
 		return err
 	}
 	return sleep(ctx, 10*time.Millisecond)

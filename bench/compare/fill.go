@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 const (
@@ -33,7 +35,7 @@ func (s *server) fill(ctx context.Context, keys int) error {
 	sent := make(chan error, 1)
 	go func() { sent <- s.sendFill(c, keys) }()
 	for range keys {
-		if _, err := readReply(c.in); err != nil {
+		if _, err := replyText(respclient.Read(c.In)); err != nil {
 			return fmt.Errorf("%s: SET: %w", s.name, err)
 		}
 	}
@@ -46,7 +48,7 @@ func (s *server) sendFill(c *conn, keys int) error {
 	for i := range keys {
 		tat := first.Add(time.Duration(i) * time.Microsecond)
 		expiry := tat.Add(time.Millisecond).UnixMilli() // rounded up
-		buf = appendCommand(buf, "SET", keyName(i), strconv.FormatInt(s.stored(tat), 10), "PXAT", strconv.FormatInt(expiry, 10))
+		buf = respclient.Append(buf, "SET", keyName(i), strconv.FormatInt(s.stored(tat), 10), "PXAT", strconv.FormatInt(expiry, 10))
 		if len(buf) >= fillBytes || i == keys-1 {
 			if _, err := c.Write(buf); err != nil {
 				return err

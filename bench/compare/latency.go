@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 // lastingLimit lets every call on a key of a fill pass, and so change its TAT: it allows a million at once, and one per second.
@@ -53,7 +55,7 @@ func (s *steadyCalls) run(ctx context.Context) error {
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	return s.exchange(c.Conn.(*net.TCPConn))
+	return s.exchange(c.Conn.Conn.(*net.TCPConn))
 }
 
 func (s *steadyCalls) exchange(c *net.TCPConn) error {
@@ -71,7 +73,7 @@ func (s *steadyCalls) exchange(c *net.TCPConn) error {
 		before = now
 		if !stopped && now >= time.Duration(sent)*interval {
 			key := keyName(rand.IntN(s.keys))
-			out = appendCommand(out[:0], s.server.request(s.server.scriptSHA, key, lastingLimit)...)
+			out = respclient.Append(out[:0], s.server.request(s.server.scriptSHA, key, lastingLimit)...)
 			if _, err := c.Write(out); err != nil {
 				return err
 			}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
 )
 
 const (
@@ -144,13 +146,13 @@ func (b bench) change(ctx context.Context, s *server) error {
 	for sent := 0; ctx.Err() == nil; sent += changesAtOnce {
 		out = out[:0]
 		for i := range changesAtOnce {
-			out = appendCommand(out, s.request(s.scriptSHA, keyName((sent+i)%b.keys), lastingLimit)...)
+			out = respclient.Append(out, s.request(s.scriptSHA, keyName((sent+i)%b.keys), lastingLimit)...)
 		}
 		if _, err := c.Write(out); err != nil {
 			return err
 		}
 		for range changesAtOnce {
-			if _, err := readReply(c.in); err != nil {
+			if _, err := replyText(respclient.Read(c.In)); err != nil {
 				return err
 			}
 		}

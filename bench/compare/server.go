@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -69,21 +70,23 @@ func startServer(ctx context.Context, c contender, cores, parent string) (*serve
 
 // launch starts the process in the server's folder, the first time or again.
 func (s *server) launch() error {
-	var err error
-	if s.port, err = freePort(); err != nil {
-		return err
-	}
 	log, err := os.Create(s.logPath())
 	if err != nil {
 		return err
 	}
 	defer log.Close()
+	port, release, err := testenv.ReservePort()
+	if err != nil {
+		return err
+	}
+	s.port = port
 
 	// taskset replaces itself with the server, so the PID is the server's, and every thread inherits the cores.
 	argv := append([]string{"-c", s.cores}, s.argv...)
 	s.process = exec.Command("taskset", append(argv, "--port", strconv.Itoa(s.port))...)
 	s.process.Dir, s.process.Stdout, s.process.Stderr = s.folder, log, log
 	if err := s.process.Start(); err != nil {
+		release()
 		return err
 	}
 	process, exited := s.process, make(chan struct{})
@@ -91,6 +94,7 @@ func (s *server) launch() error {
 	go func() {
 		// The server's log says how it ended; here it matters only that it did.
 		_ = process.Wait()
+		release()
 		close(exited)
 	}()
 	return nil
@@ -170,7 +174,7 @@ func (s *server) tryCall(ctx context.Context) error {
 	return nil
 }
 
-// call sends one command on a new connection and returns the reply as readReply does.
+// call sends one command on a new connection and returns the reply as replyText does.
 func (s *server) call(ctx context.Context, words ...string) (string, error) {
 	c, err := dial(ctx, s.port)
 	if err != nil {
@@ -319,13 +323,4 @@ func sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	}
-}
-
-func freePort() (int, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer listener.Close()
-	return listener.Addr().(*net.TCPAddr).Port, nil
 }

@@ -2,13 +2,14 @@ package realredis
 
 import (
 	"bufio"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // Missing ends a test that needs something the machine lacks: the test is skipped, or fails in CI.
@@ -47,33 +48,22 @@ type Server struct {
 // options say otherwise, and lives as long as the test.
 func Start(t testing.TB, options ...string) *Server {
 	t.Helper()
-	address, port := freePort(t)
-	return start(t, address, "Ready to accept connections",
-		append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir()}, options...))
+	port := testenv.FreePort(t)
+	return start(t, testenv.Address(port), "Ready to accept connections",
+		append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", t.TempDir()}, options...))
 }
 
 // StartSentinel starts a Sentinel on a free port, with these lines in its configuration file, to which it adds what it learns.
 func StartSentinel(t testing.TB, lines ...string) *Server {
 	t.Helper()
-	address, port := freePort(t)
+	port := testenv.FreePort(t)
 	folder := t.TempDir()
 	path := filepath.Join(folder, "sentinel.conf")
-	text := strings.Join(append(lines, "port "+port, "bind 127.0.0.1", "dir "+folder, ""), "\n")
+	text := strings.Join(append(lines, "port "+strconv.Itoa(port), "bind 127.0.0.1", "dir "+folder, ""), "\n")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return start(t, address, "Sentinel ID is", []string{path, "--sentinel"})
-}
-
-func freePort(t testing.TB) (address, port string) {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	address = listener.Addr().String()
-	return address, strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
+	return start(t, testenv.Address(port), "Sentinel ID is", []string{path, "--sentinel"})
 }
 
 // start starts redis-server and waits until it logs the words by which it says that it is ready.
