@@ -134,7 +134,7 @@ func TestOneSlotAtATime(t *testing.T) {
 func addNeighbour(t *testing.T, s *Server) (id string) {
 	t.Helper()
 	id = strings.Repeat("b", 40)
-	if err := s.member.Change(&cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: id, Host: "10.0.0.2", Port: 7}, Slots: []cluster.Range{{First: 15000, Last: 16383}}}); err != nil {
+	if err := s.member.Change(&cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: id, Host: "127.0.0.2", Port: 7}, Slots: []cluster.Range{{First: 15000, Last: 16383}}}); err != nil {
 		t.Fatal(err)
 	}
 	s.showMap()
@@ -150,7 +150,7 @@ func TestMovingSlots(t *testing.T) {
 		})
 		c := dial(t, s)
 		other := addNeighbour(t, s)
-		const ask, moved, again = "-ASK 12182 10.0.0.2:7", "-MOVED 15495 10.0.0.2:7", "-TRYAGAIN Multiple keys request during rehashing of slot"
+		const ask, moved, again = "-ASK 12182 127.0.0.2:7", "-MOVED 15495 127.0.0.2:7", "-TRYAGAIN Multiple keys request during rehashing of slot"
 		dialogue{
 			{"CLUSTER ADDSLOTSRANGE 0 14999", "OK"},
 			{"CL.THROTTLE a 1 1 60", moved},
@@ -191,9 +191,9 @@ func TestMovingSlots(t *testing.T) {
 			{"CLUSTER SETSLOT 15495 NODE " + strings.Trim(c.run("CLUSTER MYID"), `"`), "OK"},
 			{"CL.THROTTLE a 1 1 60", "[0 2 0 -1 120]"},
 		}.run(t, c)
-		eventually(t, "the slot has moved for good", func() bool { return c.run("CL.THROTTLE foo 1 1 60") == "-MOVED 12182 10.0.0.2:7" })
+		eventually(t, "the slot has moved for good", func() bool { return c.run("CL.THROTTLE foo 1 1 60") == "-MOVED 12182 127.0.0.2:7" })
 		c.send(strings.Repeat("ASKING\r\nCL.THROTTLE foo 1 1 60\r\n", 2) + "CL.THROTTLE bar 1 1 60\r\n")
-		c.expectReplies("a pipeline", "OK -MOVED 12182 10.0.0.2:7 OK -MOVED 12182 10.0.0.2:7 [0 2 1 -1 60]")
+		c.expectReplies("a pipeline", "OK -MOVED 12182 127.0.0.2:7 OK -MOVED 12182 127.0.0.2:7 [0 2 1 -1 60]")
 	})
 }
 
@@ -213,7 +213,7 @@ func TestYieldingNodeKeepsClients(t *testing.T) {
 		return err == nil && waiting.Load() == 1
 	})
 	s.resume()
-	c.expectReplies("a call that has waited", "-MOVED 15495 10.0.0.2:7")
+	c.expectReplies("a call that has waited", "-MOVED 15495 127.0.0.2:7")
 }
 
 // TestNodeRestarts: a node that comes back has its slots and its keys.

@@ -89,7 +89,7 @@ func TestConsoleOfCluster(t *testing.T) {
 	}
 	dial(t, s).expect("CLUSTER ADDSLOTSRANGE 0 14999", "OK")
 	neighbour, replica := addNeighbour(t, s), strings.Repeat("c", 40)
-	change(cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: replica, Host: "10.0.0.3", Port: 7, Hostname: "cell-3.example"}})
+	change(cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: replica, Host: "127.0.0.3", Port: 7, Hostname: "localhost"}})
 	change(cluster.Change{Action: cluster.Replicate, By: replica, Node: neighbour})
 	b := chromium.Open(t, realredis.Tool(t, "chromium"))
 	b.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 360, "height": 700, "deviceScaleFactor": 2, "mobile": true})
@@ -103,12 +103,12 @@ func TestConsoleOfCluster(t *testing.T) {
 		}
 	}
 	shows("Ready: master", "may decide", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config().Port),
-		"10.0.0.2:7, master | 1,384 | ok", "cell-3.example (10.0.0.3:7), replica of 10.0.0.2:7 | – | ok")
+		"127.0.0.2:7, master | 1,384 | ok", "localhost (127.0.0.3:7), replica of 127.0.0.2:7 | – | ok")
 	if got := b.Eval("document.documentElement.scrollWidth"); got != "360" {
 		t.Errorf("on a phone the page is %s wide", got)
 	}
 	change(cluster.Change{Action: cluster.Fail, Node: neighbour})
-	shows("The cluster is down", "nobody serves 1,384 of them", "10.0.0.2:7, master | 1,384 | failed")
+	shows("The cluster is down", "nobody serves 1,384 of them", "127.0.0.2:7, master | 1,384 | failed")
 	for _, problem := range b.Problems {
 		t.Error(problem)
 	}

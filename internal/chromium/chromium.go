@@ -31,7 +31,8 @@ func Open(t testing.TB, program string) *Page {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(program, "--headless=new", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-		"--no-first-run", "--user-data-dir="+t.TempDir())
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
+		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-first-run", "--user-data-dir="+t.TempDir())
 	cmd.ExtraFiles = []*os.File{browserReads, browserWrites} // descriptors 3 and 4
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
