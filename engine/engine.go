@@ -38,6 +38,7 @@ type Engine struct {
 	preload   keyspace.Preload
 	sampler   sampler
 	decisions []gcra.Decision // of the last call of several limits
+	recorder  Effects         // the sink that Record attached
 }
 
 // Stats counts what happened since the engine was made.

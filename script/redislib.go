@@ -31,7 +31,7 @@ func (r *Runtime) redisFunctions() map[string]lua.LGFunction {
 		"sha1hex":            r.sha1hex,
 		"log":                r.log,
 		"setresp":            r.setresp,
-		"set_repl":           setReplication,
+		"set_repl":           r.setReplication,
 		"acl_check_cmd":      r.checkACL,
 		"replicate_commands": func(L *lua.LState) int { L.Push(lua.LTrue); return 1 },
 		"breakpoint":         func(L *lua.LState) int { L.Push(lua.LFalse); return 1 }, // no debugger is attached
@@ -189,8 +189,8 @@ func (r *Runtime) setresp(L *lua.LState) int {
 	return 0
 }
 
-// setReplication checks its argument and does nothing: what is told on is the host's affair.
-func setReplication(L *lua.LState) int {
+// setReplication checks its argument and passes it to a host that wants it.
+func (r *Runtime) setReplication(L *lua.LState) int {
 	if L.GetTop() != 1 {
 		return failed(L, "ERR redis.set_repl() requires two arguments.", true)
 	}
@@ -198,6 +198,9 @@ func setReplication(L *lua.LState) int {
 	flags := int(toInteger(float64(n)))
 	if flags&^(replAOF|replReplica) != 0 {
 		return failed(L, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.", true)
+	}
+	if setter, ok := r.host.(ReplicationSetter); ok {
+		setter.SetReplication(flags)
 	}
 	return 0
 }
