@@ -147,7 +147,6 @@ func TestErrors(t *testing.T) {
 		{"shards 257", "argument must be between 0 and 256 inclusive"},
 		{"appendonly maybe", "argument must be 'yes' or 'no'"},
 		{"loglevel loud", "argument(s) must be one of the following: debug, verbose, notice, warning"},
-		{"repl-backlog-size 0", "argument must be between 1 and 9223372036854775807 inclusive"},
 		{"repl-backlog-size 1zb", "argument must be a memory value"},
 		{"repl-backlog-size -1", "argument must be a memory value"},
 		{"repl-backlog-size 1.5gb", "argument must be a memory value"},

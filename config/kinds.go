@@ -277,6 +277,19 @@ func (k text) parse(_ string, words []string) (string, error) {
 
 func (text) lines(text string) []string { return []string{Quote(text)} }
 
+// cipherSuites is tls-ciphersuites. Go always enables its three TLS 1.3 suites, so a list of just
+// those, which is also OpenSSL's default, means the same as no list.
+type cipherSuites struct{ text }
+
+func (cipherSuites) parse(_ string, words []string) (string, error) {
+	word, err := one(words)
+	enabled := []string{"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"}
+	if slices.Equal(slices.Sorted(strings.SplitSeq(word, ":")), enabled) {
+		return "", nil
+	}
+	return word, err
+}
+
 // fileName checks the name of a file in a directory of its own; what is the directive's name in errors.
 func fileName(what, noun string) text {
 	return text{check: func(word string) error {

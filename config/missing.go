@@ -61,7 +61,7 @@ var missing = areMissing([]directive{
 // checked and neither kept nor shown: a file that has it loads with a warning, and CONFIG SET refuses it.
 var promises = []directive{
 	{name: "socket-mark-id", kind: integer{0, maxUint}, value: "0", when: atStart, promise: "sockets are not marked"},
-	{name: "tls-ciphersuites", kind: anyText, promise: "all of Go's TLS 1.3 cipher suites are in use; they cannot be chosen"},
+	{name: "tls-ciphersuites", kind: cipherSuites{}, promise: "all of Go's TLS 1.3 cipher suites are in use; they cannot be chosen"},
 }
 
 // refused are the directives of Redis 7.0 that stop the start when they ask for something that does not exist here: a server

@@ -56,7 +56,11 @@ func (c *Config) With(pairs []Pair, protectedToo bool) (*Config, error) {
 	}
 	next := c.Clone()
 	for i, d := range rows {
-		if err := d.set(next, []string{pairs[i].Value}); err != nil {
+		err := d.set(next, []string{pairs[i].Value})
+		if err == nil && d.name == "cluster-node-timeout" {
+			err = next.checkNodeTimeout()
+		}
+		if err != nil {
 			return nil, &SetError{pairs[i].Name, err}
 		}
 	}

@@ -22,6 +22,9 @@ func (c *Config) Validate() error {
 	if c.ClusterEnabled && c.ReplicaOf != "" {
 		fault("replicaof directive not allowed in cluster mode")
 	}
+	if err := c.checkNodeTimeout(); err != nil {
+		faults = append(faults, err)
+	}
 	if c.MaxClients < 1 {
 		fault("maxclients must be at least 1")
 	}
@@ -29,4 +32,12 @@ func (c *Config) Validate() error {
 		fault("io must be %s on this system", strings.Join(here, " or "))
 	}
 	return errors.Join(faults...)
+}
+
+// checkNodeTimeout refuses 0 in cluster mode only, where every lease would expire at once.
+func (c *Config) checkNodeTimeout() error {
+	if c.ClusterEnabled && c.ClusterNodeTimeoutMillis < 1 {
+		return errors.New("cluster-node-timeout must be at least 1 in cluster mode")
+	}
+	return nil
 }

@@ -230,5 +230,5 @@ func (s *Stream) trim() {
 	for r := range s.readers {
 		needed = min(needed, r.offset)
 	}
-	s.backlog.trim(s.size, needed)
+	s.backlog.trim(max(s.size, 1), needed) // a size of 0 is rounded up to one chunk too
 }

@@ -60,6 +60,25 @@ var appliers = []applier{
 		s.acl.SetChannelsByDefault(next.ACLPubSubDefault == "allchannels")
 		return nil
 	}},
+	// Last, so that other nodes never hear of an address that a later applier takes back.
+	{[]string{"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-hostname"}, (*Server).applyClusterAnnounce},
+}
+
+// applyClusterAnnounce changes the address that this node announces, if it is in cluster mode.
+func (s *Server) applyClusterAnnounce(next *Config) error {
+	self := selfInCluster(next)
+	if s.member == nil || self == selfInCluster(s.config()) {
+		return nil
+	}
+	// These would break the lines of CLUSTER NODES, on every node.
+	isSeparator := func(r rune) bool { return r <= ' ' || r == ',' || r == '@' }
+	if strings.ContainsFunc(self.Host+self.Hostname, isSeparator) {
+		return errors.New("an announced address can't contain spaces, control characters, ',' or '@'")
+	}
+	if err := s.member.Announce(self); err != nil {
+		return errors.New(strings.TrimPrefix(err.Error(), "ERR "))
+	}
+	return nil
 }
 
 // applyTLS switches new connections to tls-port to other certificates and rules. Without that port it does nothing.

@@ -18,5 +18,5 @@
 //	member.go                        what a node knows
 //	publish.go change.go silent.go give.go jobs.go lease.go meet.go
 //	                                 changes; who is silent; slots move; the right to decide; coming together and parting
-//	serve.go open.go                 answering others; the beginning and the end
+//	serve.go open.go announce.go     answering others; the beginning and the end
 package topology

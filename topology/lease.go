@@ -45,6 +45,7 @@ func (m *Member) openGroup(self string, founds *cluster.Topology) (*group, error
 	})
 	if err == nil {
 		g.duties.Go(func() { m.keepLease(g) })
+		g.duties.Go(func() { m.keepAddress(g) })
 		g.duties.Go(func() { m.keepFile(g) })
 		g.duties.Go(func() { m.spread(g) })
 		g.duties.Go(func() { m.keepMoving(g) })

@@ -59,6 +59,9 @@ type Member struct {
 	conns    connections
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
+
+	announced      atomic.Pointer[cluster.Node] // set by Announce; nil: options.Self
+	addressChanged chan struct{}                // wakes keepAddress
 }
 
 // begins waits until nobody else changes whether the member is alone. Afterwards the caller calls ends.
@@ -75,7 +78,7 @@ func (m *Member) ends() { <-m.turn }
 
 // self returns what others are told of this server. A host that it does not know itself it may have learned from others.
 func (m *Member) self(id string) *cluster.Node {
-	n := m.options.Self
+	n := m.configuredAddress()
 	n.ID = id
 	if r := m.current.Load(); n.Host == "" && r != nil && r.Map.Node(id) != nil {
 		n.Host = r.Map.Node(id).Host
@@ -138,6 +141,7 @@ func (m *Member) follow(t *cluster.Topology) {
 		m.lease.use((*cluster.Lease).Follow) // whoever this node has yielded to has taken over
 	}
 	m.current.Store(&record{ID: r.ID, Joined: true, Map: t})
+	m.checkAddresses(t, r.ID)
 	m.options.Learn()
 }
 

@@ -11,6 +11,7 @@ import (
 // Open continues as the member that the file says, or begins as the only node of a new cluster.
 func Open(o Options) (*Member, error) {
 	m := &Member{options: o, turn: make(chan struct{}, 1), messages: make(chan *Message, maxUnsentMessages)}
+	m.addressChanged = make(chan struct{}, 1)
 	m.ctx, m.end = context.WithCancel(context.Background())
 	known, err := load(o.Disk, o.Path)
 	if err != nil {
@@ -33,7 +34,7 @@ func Open(o Options) (*Member, error) {
 		return nil, err
 	}
 	m.group.Store(g)
-	g.duties.Go(m.readdress)
+	signal(m.addressChanged)
 	return m, nil
 }
 
@@ -53,28 +54,36 @@ func (m *Member) addresses() *cluster.Change {
 	return &cluster.Change{Action: cluster.Address, Joins: m.self(m.current.Load().ID)}
 }
 
-// readdress tells the cluster this node's addresses, if they have changed while it was away. It asks any other node: the leader does not get in
+// readdress tells the cluster this node's addresses, if they have changed. It asks any other node: the leader does not get in
 // touch with it before it knows where. There may be none without this node, so those that can't change the map note where it is.
-func (m *Member) readdress() {
-	for m.ctx.Err() == nil {
+func (m *Member) readdress(g *group) {
+	for g.ctx.Err() == nil {
 		current, id := m.Map()
 		known, self := current.Node(id), m.self(id)
 		if known == nil {
 			return
 		}
-		if m.options.Self.Host == "" {
+		if m.configuredAddress().Host == "" {
 			self.Host = m.findHost(known.Host)
 		}
-		if known.IsAt(self) {
+		// After Announce the local map may be stale: a node that announced a wrong address does not
+		// hear from the leader.
+		if known.IsAt(self) && m.announced.Load() == nil {
 			return
 		}
 		change := &cluster.Change{Action: cluster.Address, Joins: self}
-		if m.askAnyone(m.ctx, change) == nil || m.Change(change) == nil {
+		if g.leader() != id && m.askAnyone(g.ctx, change) == nil { // others would only relay it back to this leader
+			return
+		}
+		ctx, cancel := context.WithTimeout(g.ctx, patience)
+		_, err := m.propose(ctx, change, false)
+		cancel()
+		if err == nil {
 			return
 		}
 		select {
 		case <-time.After(askAgain):
-		case <-m.ctx.Done():
+		case <-g.ctx.Done():
 		}
 	}
 }
