@@ -72,6 +72,10 @@ var cellserver = house{
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
 		"docs/console.png":   "the picture in the README, by make screenshot",
+
+		"internal/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
+		"internal/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",
+		"internal/upgrade/testdata/*/*/*.raft/log.db":   "raft logs written by releases",
 	},
 }
 

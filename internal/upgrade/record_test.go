@@ -1,0 +1,176 @@
+//go:build record
+
+package upgrade
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+var (
+	releaseFlag = flag.String("release", "", "commit of the release, which names its folder in testdata")
+	binaryFlag  = flag.String("binary", "", "absolute path of the release's binary")
+)
+
+// isFirstRelease reports whether the binary is the one without windows and clusters.
+func isFirstRelease() bool { return *releaseFlag == "ee97e0c" }
+
+// TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
+func TestRecord(t *testing.T) {
+	check(t, os.Mkdir(filepath.Join("testdata", *releaseFlag), 0o755))
+	t.Run("rdb", func(t *testing.T) {
+		c := startRelease(t, "rdb", "")
+		c.fill("saved")
+		c.do("SAVE")
+		write(t, "rdb", "want.txt", c.databases()...)
+	})
+	t.Run("aof", func(t *testing.T) {
+		c := startRelease(t, "aof", "--appendonly yes --appendfsync always --aof-timestamp-enabled yes")
+		c.fill("base")
+		c.rewriteAOF()
+		c.script("SELECT 2", "FLUSHDB", "SWAPDB 3 4", "SELECT 5", "DEL base:5")
+		c.fill("increment")
+		c.script("MULTI", "DEL base:0", "CL.THROTTLE transaction 0 1 "+longPeriod, "EXEC")
+		write(t, "aof", "want.txt", c.databases()...)
+	})
+	t.Run("acl", func(t *testing.T) {
+		write(t, "acl", "users.acl")
+		c := startRelease(t, "acl", "--aclfile users.acl")
+		c.addUsers()
+		c.do("ACL", "SAVE")
+		write(t, "acl", "want.txt", c.users()...)
+	})
+	t.Run("conf", recordConfig)
+	if !isFirstRelease() {
+		t.Run("cluster", recordCluster)
+	}
+}
+
+func recordConfig(t *testing.T) {
+	write(t, "conf", "cellserver.conf", "# The operator's own lines.", "rename-command ECHO RENAMED-ECHO",
+		"slave-priority 7", "tcp-backlog 128")
+	c := startRelease(t, "conf", "cellserver.conf")
+	// A rewrite leaves defaults out, so change every switch and number that can be changed.
+	for pair := range slices.Chunk(c.do("CONFIG", "GET", "*").Elements, 2) {
+		name, value := pair[0].Text, pair[1].Text
+		if n, err := strconv.Atoi(value); err == nil && name != "maxmemory" && name != "maxmemory-clients" {
+			c.try("CONFIG", "SET", name, strconv.Itoa(n+1))
+		} else if other := map[string]string{"yes": "no", "no": "yes"}[value]; other != "" && name != "appendonly" {
+			c.try("CONFIG", "SET", name, other)
+		}
+	}
+	c.do("CONFIG", "SET", "timeout", "600", "maxmemory", "64gb", "maxmemory-clients", "10%",
+		"maxmemory-policy", "volatile-ttl", "save", "900 1 60 500", "notify-keyspace-events", "KEA",
+		"client-output-buffer-limit", "pubsub 1mb 512kb 30", "latency-tracking-info-percentiles", "0 99.99",
+		"masterauth", "a \"quoted\"\n\xff", "shutdown-on-sigterm", "nosave now", "loglevel", "warning",
+		"oom-score-adj-values", "1 2 3", "requirepass", "default password")
+	if isFirstRelease() {
+		c.script("CONFIG SET cluster-node-timeout 0 repl-backlog-size 0 cluster-announce-hostname localhost")
+	}
+	c.addUsers()
+	c.do("CONFIG", "REWRITE")
+	write(t, "conf", "want.txt", append(c.directives(), c.users()...)...)
+	c.do("CONFIG", "SET", "save", "")
+}
+
+func recordCluster(t *testing.T) {
+	var nodes []*client
+	for i := range 3 {
+		nodes = append(nodes, startRelease(t, fmt.Sprint("node", i), clusterArgs))
+	}
+	a, b, replica := nodes[0], nodes[1], nodes[2]
+	a.script("CLUSTER ADDSLOTSRANGE 0 8191")
+	b.script("CLUSTER MEET 127.0.0.1 "+a.port, "CLUSTER ADDSLOTSRANGE 8192 16383")
+	replica.script("CLUSTER MEET 127.0.0.1 "+a.port, "CLUSTER REPLICATE "+a.do("CLUSTER", "MYID").Text)
+	for _, c := range nodes {
+		c.await("cluster_state:ok", "CLUSTER", "INFO")
+	}
+	replica.await("master_link_status:up", "INFO")
+	// The tags are in slots 3300, 7365 and 15495.
+	for tag, c := range map[string]*client{"{b}": a, "{c}": a, "{a}": b} {
+		c.script("CL.THROTTLE gcra"+tag+" 0 1 "+longPeriod, "CL.THROTTLE window"+tag+" WINDOW 100 "+year2200+" 7")
+	}
+	b.script("CLUSTER MIGRATION IMPORT 7360 7370")
+	for _, c := range nodes {
+		c.await(" 7360-7370", "CLUSTER", "NODES")
+	}
+	waitFor(t, "the moved keys to go", func() bool { return a.do("DBSIZE").Text == "2" })
+	waitFor(t, "the replica", func() bool { return replica.do("DBSIZE").Text == "2" })
+	replica.rewriteAOF()
+	for i, c := range nodes {
+		write(t, fmt.Sprint("node", i), "want.txt", c.clusterState()...)
+	}
+}
+
+// longPeriod is 180 years in seconds.
+const longPeriod = "5680000000"
+
+// fill stores keys in every database, and keys of every encoding in database 0.
+func (c *client) fill(name string) {
+	for db := 15; db >= 0; db-- {
+		c.script(fmt.Sprint("SELECT ", db), fmt.Sprintf("CL.THROTTLE %s:%d 0 1 %s", name, db, longPeriod))
+	}
+	for i, key := range []string{"", "12345", name + "\x00\r\n\xff", strings.Repeat(name, 40)} {
+		c.do("SET", key, fmt.Sprintf("%s%09d", year2200, 100*len(name)+i))
+	}
+	c.do("SET", name+":largest", "9223372036854775807")
+	c.do("EVAL", "return redis.call('CL.THROTTLE', KEYS[1], 0, 1, ARGV[1])", "1", name+":script", longPeriod)
+	if !isFirstRelease() {
+		c.do("CL.THROTTLE", "window", "WINDOW", "100", year2200, "7")
+		c.do("CL.THROTTLE", "window:"+name, "WINDOW", "100", year2200, "100")
+	}
+}
+
+func (c *client) addUsers() {
+	c.script("ACL SETUSER app on >first >second ~app:* +cl.throttle +ping",
+		"ACL SETUSER operator on >third allkeys allchannels +@all -@dangerous +config|get",
+		"ACL SETUSER mixed on nopass %R~read:* &news:* +@read +publish (%W~write:* +del)",
+		"ACL SETUSER disabled off")
+}
+
+func (c *client) rewriteAOF() {
+	c.await("started", "BGREWRITEAOF")
+	c.await("aof_rewrite_in_progress:0", "INFO")
+}
+
+func (c *client) script(commands ...string) {
+	c.t.Helper()
+	for _, command := range commands {
+		c.do(strings.Fields(command)...)
+	}
+}
+
+func fixtureDir(t *testing.T, name string) string {
+	dir := filepath.Join("testdata", *releaseFlag, name)
+	check(t, os.MkdirAll(dir, 0o755))
+	return dir
+}
+
+// write writes sorted lines to a file of a fixture.
+func write(t *testing.T, name, file string, lines ...string) {
+	slices.Sort(lines)
+	check(t, os.WriteFile(filepath.Join(fixtureDir(t, name), file), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+}
+
+// startRelease runs the binary until the test ends. The fixture is its working directory, so that
+// no absolute path gets into the files.
+func startRelease(t *testing.T, name, args string) *client {
+	port := testenv.FreePort(t)
+	cmd := exec.Command(*binaryFlag, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
+	cmd.Dir, cmd.Stderr = fixtureDir(t, name), os.Stderr
+	check(t, cmd.Start())
+	t.Cleanup(func() {
+		check(t, cmd.Process.Signal(os.Interrupt))
+		check(t, cmd.Wait())
+	})
+	return connect(t, port)
+}
