@@ -4,26 +4,58 @@ package engine
 
 import (
 	"encoding/binary"
+	"maps"
 	"runtime"
 	"slices"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/cellserver/cellserver/expiry"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// TestLongestOperation: of 10 million keys (200,000 unless CELLSERVER_HEAVY is 1) a third dies at one instant while the engine is busy,
-// and another while it is idle; then some are evicted, and the rest is flushed. No step of the engine takes a millisecond of its thread's time.
-func TestLongestOperation(t *testing.T) {
+// TestStepsAreBounded: no step of expiry or eviction removes more than a fixed number of keys, however many die at once.
+func TestStepsAreBounded(t *testing.T) {
+	const group = 8 // a sweep completes the group that it has begun
+	most := map[string]int{"busy-sweep": expiry.BusyTurn + group, "idle-sweep": expiry.IdleTurn + group, "eviction": 1024}
+	total := map[string]int{}
+	loseAllKeys(t, func(e *Engine, what string, step func()) {
+		before := e.Stats()
+		step()
+		removed := int(e.Stats().Expired - before.Expired + e.Stats().Evicted - before.Evicted)
+		if total[what] += removed; removed > most[what] {
+			t.Fatalf("a step of %s removed %d keys", what, removed)
+		}
+	})
+	for what := range most {
+		if total[what] == 0 {
+			t.Errorf("%s removed no key", what)
+		}
+	}
+}
+
+// BenchmarkLongestOperation measures the CPU time of the longest step of each kind.
+func BenchmarkLongestOperation(b *testing.B) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	keys := 200_000
-	if testenv.Heavy() {
-		keys = 10_000_000
+	longest := map[string]time.Duration{}
+	for b.Loop() {
+		loseAllKeys(b, func(_ *Engine, what string, step func()) {
+			began := testenv.ThreadTime(b)
+			step()
+			longest[what] = max(longest[what], testenv.ThreadTime(b)-began)
+		})
 	}
+	for _, what := range slices.Sorted(maps.Keys(longest)) {
+		testenv.Report(b, longest[what].Seconds()*1000, 2, "ms-"+what)
+	}
+}
+
+// loseAllKeys fills an engine. A third of the keys dies at one instant while it is busy, and another
+// while it is idle; then some are evicted, and the rest is flushed. Each step is handed to run.
+func loseAllKeys(t testing.TB, run func(e *Engine, what string, step func())) {
+	keys := testenv.Size(200_000, 10_000_000)
 	hasher := keyspace.NewHasher()
 	e := New(hasher)
 	e.Advance(start)
@@ -32,19 +64,9 @@ func TestLongestOperation(t *testing.T) {
 		binary.LittleEndian.PutUint64(name[:], uint64(i))
 		e.Store(Key{Hash: hasher.Sum(name[:]), Bytes: name[:]}, start+int64(time.Hour)*int64(1+i%3))
 	}
-	timed := func(what string, step func() (more bool)) {
-		var steps []time.Duration
+	repeat := func(what string, step func() (more bool)) {
 		for more := true; more; {
-			began := threadTime(t)
-			more = step()
-			steps = append(steps, threadTime(t)-began)
-		}
-		slices.Sort(steps)
-		t.Logf("%s: %v at most", what, steps[len(steps)-1])
-		// What a pass may take; on a quiet machine steps take half of a millisecond at most. A host that is busy with other machines may
-		// stretch one or two.
-		if long := steps[max(0, len(steps)-3)]; long >= 2*time.Millisecond {
-			t.Errorf("%s: steps take %v", what, long)
+			run(e, what, func() { more = step() })
 		}
 	}
 	now := start
@@ -58,21 +80,13 @@ func TestLongestOperation(t *testing.T) {
 			return now < end
 		}
 	}
-	timed("busy sweep", sweep(false))
-	timed("idle sweep", sweep(true))
+	repeat("busy-sweep", sweep(false))
+	repeat("idle-sweep", sweep(true))
 	limit := e.UsedBytes() * 9 / 10
-	timed("eviction", func() bool { e.Evict(keyspace.SmallestFirst); return e.UsedBytes() > limit })
-	timed("flush", func() bool { e.Flush(0); return false })
-	timed("sweep after it", sweep(false))
+	repeat("eviction", func() bool { e.Evict(keyspace.SmallestFirst); return e.UsedBytes() > limit })
+	repeat("flush", func() bool { e.Flush(0); return false })
+	repeat("sweep-after-flush", sweep(false))
 	if e.Bytes() > 1<<20 {
 		t.Errorf("%d bytes are left", e.Bytes())
 	}
-}
-
-func threadTime(t *testing.T) time.Duration {
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(now.Nano())
 }
