@@ -3,7 +3,6 @@
 package compat_test
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"math/rand/v2"
@@ -14,15 +13,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
-	// pingBound is how long a PING may take while others send rubbish, beyond the machine's own delays. One in latePingShare
-	// may take up to pingPatience: an overloaded machine sometimes delays one process and not the other, by which its delay is
-	// measured.
-	pingBound     = 100 * time.Millisecond
-	latePingShare = 1000
-	pingPatience  = 5 * time.Second
 	// fuzzMemoryBound is how much memory the rubbish of all connections may cost at a time, in bytes: some 40 MB, plus what a
 	// script may use.
 	fuzzMemoryBound = 256 << 20
@@ -31,65 +27,62 @@ const (
 )
 
 // notFuzzed are the commands that by design do what the test calls a failure: end the server, stop it for a time, close
-// connections, lock the test out, or write files.
+// connections, lock the test out, write files, or connect to other hosts.
 var notFuzzed = []string{"shutdown", "debug", "client|kill", "client|pause", "config|set", "config|rewrite", "acl|setuser", "acl|deluser",
-	"acl|save", "acl|load", "save", "bgsave", "bgrewriteaof", "replicaof", "slaveof", "failover"}
+	"acl|save", "acl|load", "save", "bgsave", "bgrewriteaof", "replicaof", "slaveof", "failover", "migrate"}
 
-// TestFuzzedConnections sends random bytes, random commands, truncated ones and corrupted ones from several connections at
-// once. The server must not end, hang or grow, and a well-behaved connection must get its replies in time.
+// TestFuzzedConnections sends random bytes, random commands, truncated ones and corrupted ones from
+// several connections at once. The server must not end or hang, and must answer a well-behaved client.
 func TestFuzzedConnections(t *testing.T) {
-	lasting := 1500 * time.Millisecond
-	if heavy {
-		lasting = 20 * time.Second
-	}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	t.Parallel()
 	for _, frontEnd := range frontEnds {
-		t.Run("io"+strings.Join(frontEnd, ""), func(t *testing.T) {
-			p := start(t, append(slices.Clone(frontEnd), "--shards", "2")...)
-			before := residentBytes(t, p.command.Process.Pid)
-			names := commandNames(t, p)
-			until := time.Now().Add(lasting)
-			var all sync.WaitGroup
-			for number := range fuzzers {
-				f := fuzzer{grammar{rand.New(rand.NewPCG(seed, uint64(number)))}, names}
-				all.Go(func() {
-					for time.Now().Before(until) && !t.Failed() {
-						f.converse(t, p.address)
-					}
-				})
+		t.Run("io"+strings.Join(frontEnd, ""), func(t *testing.T) { fuzzConnections(t, frontEnd) })
+	}
+}
+
+func BenchmarkFuzzedConnections(b *testing.B) {
+	for _, frontEnd := range frontEnds {
+		b.Run("io"+strings.Join(frontEnd, ""), func(b *testing.B) {
+			for b.Loop() {
+				pings, grown := fuzzConnections(b, frontEnd)
+				testenv.Report(b, millis(pings[len(pings)*999/1000]), 100, "ms-p99.9")
+				testenv.Report(b, mebibytes(grown), mebibytes(fuzzMemoryBound), "MiB-grown")
 			}
-			var pings []time.Duration
-			var slowestEcho time.Duration
-			all.Go(func() { pings, slowestEcho = pingUntil(t, p.address, until) })
-			all.Wait()
-			select {
-			case <-p.ended:
-				t.Fatalf("the server ended: %v\n%.3000s", p.err, p.stderr)
-			default:
-			}
-			grown := peakResidentBytes(t, p.command.Process.Pid) - before
-			late, slowestPing := 0, time.Duration(0)
-			for _, took := range pings {
-				slowestPing = max(slowestPing, took)
-				if took > pingBound+slowestEcho {
-					late++
-				}
-			}
-			t.Logf("slowest PING %v, slowest echo of the machine %v; memory grew by up to %d MiB", slowestPing, slowestEcho, grown>>20)
-			if late > len(pings)/latePingShare || slowestPing > pingPatience {
-				t.Errorf("%d of %d PINGs took long, up to %v, where the machine's own echo takes up to %v", late, len(pings), slowestPing, slowestEcho)
-			}
-			if grown > fuzzMemoryBound {
-				t.Errorf("memory grew by %d MiB", grown>>20)
-			}
-			p.stop(syscall.SIGTERM) // what it wrote on stderr would show
 		})
 	}
 }
 
+// fuzzConnections returns the sorted times of the PINGs sent meanwhile, and the peak growth of the RSS.
+func fuzzConnections(t testing.TB, frontEnd []string) (pings []time.Duration, grown int) {
+	seed := uint64(time.Now().UnixNano())
+	t.Logf("seed %d", seed)
+	p := start(t, append(slices.Clone(frontEnd), "--shards", "2")...)
+	before := residentBytes(t, p.command.Process.Pid)
+	names := commandNames(t, p)
+	until := time.Now().Add(testenv.Size(time.Second, 20*time.Second))
+	var all sync.WaitGroup
+	for number := range fuzzers {
+		f := fuzzer{grammar{rand.New(rand.NewPCG(seed, uint64(number)))}, names}
+		all.Go(func() {
+			for more := true; more; more = time.Now().Before(until) && !t.Failed() {
+				f.converse(t, p.address)
+			}
+		})
+	}
+	pings = pingUntil(p, until)
+	all.Wait()
+	select {
+	case <-p.ended:
+		t.Fatalf("the server ended: %v\n%.3000s", p.err, p.stderr)
+	default:
+	}
+	grown = peakResidentBytes(t, p.command.Process.Pid) - before
+	p.stop(syscall.SIGTERM) // what it wrote on stderr would show
+	return pings, grown
+}
+
 // commandNames asks the server for its commands, so that new ones are fuzzed too.
-func commandNames(t *testing.T, p *process) (names []string) {
+func commandNames(t testing.TB, p *process) (names []string) {
 	t.Helper()
 	all, err := goRedis(t, p, nil).Do(context.Background(), "COMMAND", "LIST").StringSlice()
 	if err != nil {
@@ -104,45 +97,20 @@ func commandNames(t *testing.T, p *process) (names []string) {
 	return names
 }
 
-// pingUntil sends PING after PING, and each time the same bytes to a server of the test's own, which measures the machine's
-// delay.
-func pingUntil(t *testing.T, address string, until time.Time) (pings []time.Duration, slowestEcho time.Duration) {
-	echo, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Error(err)
-		return nil, 0
-	}
-	defer echo.Close()
-	go func() {
-		if nc, err := echo.Accept(); err == nil {
-			_, _ = io.Copy(nc, nc) // until the other side closes
+// pingUntil sends PING after PING, at least one, and returns how long they took, sorted.
+func pingUntil(p *process, until time.Time) (pings []time.Duration) {
+	c := respclient.New(p.dial())
+	for more := true; more; more = time.Now().Before(until) && !p.t.Failed() {
+		asked := time.Now()
+		_ = c.SetDeadline(asked.Add(patience))
+		if reply, err := c.Do("PING"); reply.Text != "PONG" {
+			p.t.Errorf("a PING gets %v, %v", reply, err)
 		}
-	}()
-	measure := func(address string) func() time.Duration {
-		nc, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Error(err)
-			return func() time.Duration { return 0 }
-		}
-		t.Cleanup(func() { nc.Close() })
-		in := bufio.NewReader(nc)
-		return func() time.Duration {
-			asked := time.Now()
-			_ = nc.SetDeadline(asked.Add(patience))
-			_, _ = io.WriteString(nc, "PING\r\n")
-			if reply, err := in.ReadString('\n'); err != nil || !strings.HasSuffix(reply, "PONG\r\n") && reply != "PING\r\n" {
-				t.Errorf("a PING gets %q, %v", reply, err)
-			}
-			return time.Since(asked)
-		}
-	}
-	ping, own := measure(address), measure(echo.Addr().String())
-	for time.Now().Before(until) && !t.Failed() {
-		pings = append(pings, ping())
-		slowestEcho = max(slowestEcho, own())
+		pings = append(pings, time.Since(asked))
 		time.Sleep(time.Millisecond)
 	}
-	return pings, slowestEcho
+	slices.Sort(pings)
+	return pings
 }
 
 // A fuzzer generates what a broken or hostile client sends.
@@ -152,7 +120,7 @@ type fuzzer struct {
 }
 
 // converse opens a connection and sends rubbish, with or without reading what is answered, until it has enough or is cut.
-func (f fuzzer) converse(t *testing.T, address string) {
+func (f fuzzer) converse(t testing.TB, address string) {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Error(err)

@@ -26,6 +26,7 @@ type language struct {
 	// installed is the folder that compat_test/clients/install filled.
 	build     func(t *testing.T, installed string) []string
 	libraries []library
+	slow      bool // building or starting it takes seconds
 	limits    bool // the program takes the step of that name
 }
 
@@ -61,7 +62,7 @@ var languages = []language{
 		},
 	},
 	{
-		folder: "java", tools: []string{"java", "javac"}, pins: "pom.xml", build: buildJava,
+		folder: "java", tools: []string{"java", "javac"}, pins: "pom.xml", build: buildJava, slow: true,
 		libraries: []library{
 			{name: "jedis", version: "8.0.2", pin: "<artifactId>jedis</artifactId>\n      <version>", resp3: true},
 			{name: "lettuce", version: "7.7.0", pin: "<artifactId>lettuce-core</artifactId>\n      <version>", resp3: true},
@@ -69,7 +70,7 @@ var languages = []language{
 		},
 	},
 	{
-		folder: "rust", tools: []string{"cargo"}, pins: "Cargo.lock", build: buildRust, limits: true,
+		folder: "rust", tools: []string{"cargo"}, pins: "Cargo.lock", build: buildRust, slow: true, limits: true,
 		libraries: []library{
 			{name: "redis-rs", version: "1.8.1", pin: "name = \"redis\"\nversion = \"", resp3: true},
 			{name: "redis-cell-rs", version: "0.3.0", pin: "name = \"redis-cell-rs\"\nversion = \"", resp3: true},
@@ -98,10 +99,14 @@ var languages = []language{
 var clientSteps = []string{"ok connect", "ok throttle", "ok pipeline", "ok transaction", "ok script", "ok limits", "restart", "ok reconnect"}
 
 // TestClientLibraries does what applications do with popular client libraries: see compat_test/clients/README.md. Without
-// CELLSERVER_HEAVY=1 it does so once per library.
+// CELLSERVER_HEAVY=1 it does so once per library, in the languages that are quick to start.
 func TestClientLibraries(t *testing.T) {
+	t.Parallel()
 	files := makeCertificates(t)
 	for _, language := range languages {
+		if language.slow && !heavy {
+			continue
+		}
 		t.Run(language.folder, func(t *testing.T) {
 			t.Parallel()
 			program := language.program(t)
@@ -119,6 +124,7 @@ func TestClientLibraries(t *testing.T) {
 
 // TestClientVersions: the versions that the tests claim are those in use, and those that the document names.
 func TestClientVersions(t *testing.T) {
+	t.Parallel()
 	document, err := os.ReadFile("../docs/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)

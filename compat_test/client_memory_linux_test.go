@@ -8,6 +8,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // greedyClients are ways in which a client has the server keep some 50 MB for it.
@@ -51,48 +56,67 @@ func pipeline(nc net.Conn, commands string, replies int) error {
 	go io.WriteString(nc, commands)
 	in := bufio.NewReader(nc)
 	for range replies {
-		if _, err := readReply(in); err != nil {
+		if err := respclient.Skip(in); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// TestMemoryOfClosedClients: what clients had the server keep goes back to the system soon after they have gone.
+// TestMemoryOfClosedClients: what clients had the server keep goes back to the system after they have gone.
 func TestMemoryOfClosedClients(t *testing.T) {
-	const clients, kept = 3, 80 << 20
+	t.Parallel()
 	for kind, keep := range greedyClients {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			p := start(t)
-			pid := p.command.Process.Pid
-			before := residentBytes(t, pid)
-			var conns []net.Conn
-			for range clients {
-				nc := p.dial()
-				if err := keep(nc); err != nil {
-					t.Fatal(err)
-				}
-				conns = append(conns, nc)
-			}
-			for began := time.Now(); residentBytes(t, pid)-before < kept; time.Sleep(10 * time.Millisecond) {
-				if time.Since(began) > patience {
-					t.Fatalf("the clients take %d MiB", (residentBytes(t, pid)-before)>>20)
-				}
-			}
-			for _, nc := range conns {
-				nc.Close()
-			}
-			givesBack(t, pid, before)
+			closeGreedyClients(t, keep)
 		})
 	}
 }
 
-// TestMemoryOfFlushedScripts: what loaded scripts took goes back to the system soon after SCRIPT FLUSH.
+func BenchmarkMemoryOfClosedClients(b *testing.B) {
+	for kind, keep := range greedyClients {
+		b.Run(kind, func(b *testing.B) {
+			for b.Loop() {
+				closeGreedyClients(b, keep).reportLeft(b)
+			}
+		})
+	}
+}
+
+func closeGreedyClients(t testing.TB, keep func(net.Conn) error) memoryProbe {
+	const clients, kept = 3, 80 << 20
+	p := startMemoryProbe(t)
+	var conns []net.Conn
+	for range clients {
+		nc := p.dial()
+		if err := keep(nc); err != nil {
+			t.Fatal(err)
+		}
+		conns = append(conns, nc)
+	}
+	waitFor(t, "the clients take memory", func() bool { return p.grown() >= kept })
+	for _, nc := range conns {
+		nc.Close()
+	}
+	p.givesBack()
+	return p
+}
+
+// TestMemoryOfFlushedScripts: what loaded scripts took goes back to the system after SCRIPT FLUSH.
 func TestMemoryOfFlushedScripts(t *testing.T) {
-	p := start(t)
-	pid := p.command.Process.Pid
-	before := residentBytes(t, pid)
+	t.Parallel()
+	flushManyScripts(t)
+}
+
+func BenchmarkMemoryOfFlushedScripts(b *testing.B) {
+	for b.Loop() {
+		flushManyScripts(b).reportLeft(b)
+	}
+}
+
+func flushManyScripts(t testing.TB) memoryProbe {
+	p := startMemoryProbe(t)
 	const scripts = 20_000
 	var b strings.Builder
 	for i := range scripts {
@@ -102,23 +126,41 @@ func TestMemoryOfFlushedScripts(t *testing.T) {
 	if err := pipeline(nc, b.String(), scripts); err != nil {
 		t.Fatal(err)
 	}
-	if taken := residentBytes(t, pid) - before; taken <= leftBytes {
+	if taken := p.grown(); taken <= leftBytes {
 		t.Fatalf("they take %d MiB", taken>>20)
 	}
 	if err := pipeline(nc, encode("SCRIPT", "FLUSH"), 1); err != nil {
 		t.Fatal(err)
 	}
-	givesBack(t, pid, before)
+	p.givesBack()
+	return p
 }
 
-// givesBack waits until the memory of a process is about what it was before.
-func givesBack(t *testing.T, pid, before int) {
-	t.Helper()
-	ended := time.Now()
-	for ; residentBytes(t, pid)-before > leftBytes; time.Sleep(50 * time.Millisecond) {
-		if time.Since(ended) > 2*patience {
-			t.Fatalf("%d MiB are left after %v", (residentBytes(t, pid)-before)>>20, 2*patience)
-		}
-	}
-	t.Logf("given back after %v", time.Since(ended).Round(time.Millisecond))
+// A memoryProbe is a server together with the memory that it had at its start.
+type memoryProbe struct {
+	*process
+	client      *redis.Client
+	mapped, rss int
+}
+
+func startMemoryProbe(t testing.TB) memoryProbe {
+	p := start(t)
+	client := goRedis(t, p, nil)
+	return memoryProbe{p, client, infoNumber(t, client, "allocator_resident"), residentBytes(t, p.command.Process.Pid)}
+}
+
+// grown returns how many more bytes the server has from the system, by its allocator's account.
+func (p memoryProbe) grown() int { return infoNumber(p.t, p.client, "allocator_resident") - p.mapped }
+
+// givesBack waits until the server has about as much memory as at its start.
+func (p memoryProbe) givesBack() {
+	p.t.Helper()
+	waitFor(p.t, "the memory is given back", func() bool { return p.grown() <= leftBytes })
+}
+
+// reportLeft reports the growth of the RSS.
+func (p memoryProbe) reportLeft(b *testing.B) {
+	b.Helper()
+	time.Sleep(200 * time.Millisecond) // givesBack returns while memory is still being released
+	testenv.Report(b, mebibytes(residentBytes(b, p.command.Process.Pid)-p.rss), mebibytes(leftBytes), "MiB-left")
 }

@@ -16,6 +16,7 @@ import (
 
 // TestGoRedis uses go-redis as an application does, in both versions of the protocol and on both front ends.
 func TestGoRedis(t *testing.T) {
+	t.Parallel()
 	for _, frontEnd := range []string{"", "goroutines"} {
 		for _, version := range []int{2, 3} {
 			t.Run(fmt.Sprintf("io=%s/resp%d", frontEnd, version), func(t *testing.T) {
@@ -86,6 +87,7 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 
 // TestDatabases: go-redis selects a database as it connects, and each has its own keys.
 func TestDatabases(t *testing.T) {
+	t.Parallel()
 	ctx := context.Background()
 	p := start(t, "--shards", "2")
 	inDatabase := func(number int) *redis.Client { return goRedis(t, p, func(o *redis.Options) { o.DB = number }) }
@@ -112,6 +114,7 @@ func TestDatabases(t *testing.T) {
 }
 
 func TestRedisCli(t *testing.T) {
+	t.Parallel()
 	cli := realredis.Tool(t, "redis-cli")
 	p := start(t)
 	port := p.address[strings.LastIndex(p.address, ":")+1:]
@@ -154,6 +157,7 @@ func TestRedisCli(t *testing.T) {
 }
 
 func TestRedisBenchmark(t *testing.T) {
+	t.Parallel()
 	benchmark := realredis.Tool(t, "redis-benchmark")
 	p := start(t, "--shards", "2")
 	port := p.address[strings.LastIndex(p.address, ":")+1:]

@@ -33,8 +33,10 @@ var clusterPrograms = []struct {
 const movingSlots = 20
 
 // TestClusterClients: client libraries, with their default settings, find all keys of a cluster while slots move from node to node. No call
-// fails, is forgotten or counted twice. The libraries in Go do so once more over TLS and as a user with few rights.
+// fails, is forgotten or counted twice. The libraries in Go do so once more over TLS and as a user with few rights. The others
+// take part only with CELLSERVER_HEAVY=1.
 func TestClusterClients(t *testing.T) {
+	t.Parallel()
 	const secret = "correct horse"
 	files := makeCertificates(t)
 	var nodes []*process
@@ -45,7 +47,6 @@ func TestClusterClients(t *testing.T) {
 			encrypted = port
 		}
 		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t),
-			"--cluster-node-timeout", "15000", // the default: here nobody is to take over, however busy the machine is
 			"--tls-port", port, "--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", files.authority,
 			"--tls-auth-clients", "no", "--user", "app", "on", ">"+secret, "~go-redis:*", "~rueidis:*", "+@all", "-@admin", "-@dangerous"))
 	}
@@ -59,7 +60,7 @@ func TestClusterClients(t *testing.T) {
 		moveSlots(t, nodes[:3], stop)
 	}()
 	t.Run("programs", func(t *testing.T) {
-		for _, each := range clusterPrograms {
+		for _, each := range testenv.Size(clusterPrograms[:1], clusterPrograms) {
 			t.Run(each.folder, func(t *testing.T) {
 				t.Parallel()
 				program := languages[slices.IndexFunc(languages, func(l language) bool { return l.folder == each.folder })].program(t)

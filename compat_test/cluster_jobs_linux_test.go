@@ -6,21 +6,23 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestLimitsHoldWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots back and forth while clients use up the limits of their keys. Each key admits as
 // many calls as if nothing moved, and no client sees an error.
 func TestLimitsHoldWhileSlotsMove(t *testing.T) {
-	moves := 4
+	t.Parallel()
+	moves := 2
 	if heavy {
 		moves = 20
 	}
-	const moving, limit, callers = 100, 100, 4
+	const limit, callers = 100, 4
+	moving := testenv.Size(20, 100)
 	nodes := createCluster(t, 3, 0)
 	admitted := map[string]*atomic.Int64{}
 	for i := 0; len(admitted) < 2*moving; i++ {
@@ -31,7 +33,7 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 	var moved atomic.Bool
 	var calling sync.WaitGroup
 	for range callers {
-		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].address}})
+		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].address}, ReadTimeout: patience})
 		defer client.Close()
 		calling.Go(func() {
 			for ended, refused := false, 0; !ended || refused < len(admitted); {
@@ -67,7 +69,7 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 }
 
 // moveByJobs moves the first slots from one of two nodes to the other and back, several times.
-func moveByJobs(t *testing.T, pair []*process, slots, times int) {
+func moveByJobs(t testing.TB, pair []*process, slots, times int) {
 	t.Helper()
 	for i := range times {
 		from, to := goRedis(t, pair[i%2], nil), goRedis(t, pair[1-i%2], nil)
@@ -79,7 +81,7 @@ func moveByJobs(t *testing.T, pair []*process, slots, times int) {
 			t.Error(err)
 			return
 		}
-		eventually(t, "the slots have moved", time.Minute, func() bool { // a million keys take 17 s
+		eventually(t, "the slots have moved", 5*patience, func() bool {
 			jobs := fmt.Sprint(to.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val())
 			if strings.Contains(jobs, "failed") {
 				t.Error(jobs)

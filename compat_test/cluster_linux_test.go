@@ -11,21 +11,23 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// clusterTimeout is the node-timeout of the tests, in milliseconds.
-const clusterTimeout = 1000
+// quickFailover is for tests that kill nodes. The others keep the default timeout, so that no node
+// seems to have failed on a busy machine.
+var quickFailover = []string{"--cluster-node-timeout", "1000"}
 
 // startNode starts a server that is a node of a cluster.
-func startNode(t *testing.T, folder string, port int, more ...string) *process {
+func startNode(t testing.TB, folder string, port int, more ...string) *process {
 	t.Helper()
-	arguments := []string{"--cluster-enabled", "yes", "--cluster-node-timeout", fmt.Sprint(clusterTimeout), "--shards", "1", "--save", ""}
+	arguments := []string{"--cluster-enabled", "yes", "--shards", "1", "--save", ""}
 	return startAs(t, false, port, slices.Concat(arguments, more, []string{"--dir", folder})...)
 }
 
 // clusterCLI runs redis-cli --cluster.
-func clusterCLI(t *testing.T, arguments ...string) string {
+func clusterCLI(t testing.TB, arguments ...string) string {
 	t.Helper()
 	out, err := exec.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...).CombinedOutput()
 	if err != nil {
@@ -35,17 +37,17 @@ func clusterCLI(t *testing.T, arguments ...string) string {
 }
 
 // createCluster starts nodes and makes a cluster of them, with as many replicas for each master.
-func createCluster(t *testing.T, n, replicas int) (nodes []*process) {
+func createCluster(t testing.TB, n, replicas int, more ...string) (nodes []*process) {
 	t.Helper()
 	for range n {
-		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t)))
+		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t), more...))
 	}
 	joinNodes(t, nodes, replicas)
 	return nodes
 }
 
 // joinNodes has redis-cli make a cluster of nodes.
-func joinNodes(t *testing.T, nodes []*process, replicas int) {
+func joinNodes(t testing.TB, nodes []*process, replicas int) {
 	t.Helper()
 	var addresses []string
 	for _, p := range nodes {
@@ -55,13 +57,14 @@ func joinNodes(t *testing.T, nodes []*process, replicas int) {
 }
 
 // join has redis-cli make a cluster of the nodes at some addresses, whatever servers they are.
-func join(t *testing.T, addresses []string, replicas int) {
+func join(t testing.TB, addresses []string, replicas int) {
 	t.Helper()
 	clusterCLI(t, slices.Concat([]string{"create"}, addresses, []string{"--cluster-replicas", fmt.Sprint(replicas), "--cluster-yes"})...)
 }
 
 // TestClusterByRedisCLI makes a cluster with redis-cli, and adds and removes a node.
 func TestClusterByRedisCLI(t *testing.T) {
+	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	const agree = "[OK] All 16384 slots covered."
 	if out := clusterCLI(t, "check", nodes[1].address); !strings.Contains(out, agree) {
@@ -84,56 +87,62 @@ func TestClusterByRedisCLI(t *testing.T) {
 }
 
 // TestClusterKill kills the master of a key without warning, again and again, while a client throttles the key through whichever node serves
-// it. Each time the replica takes over soon, and forgets next to nothing.
+// it. Each time the replica takes over, with every call that it has acknowledged and none that was not made.
 func TestClusterKill(t *testing.T) {
+	t.Parallel()
 	rounds := 2
 	if heavy {
 		rounds = 8
 	}
-	nodes, folders := createCluster(t, 6, 1), map[string]string{}
+	nodes, folders := createCluster(t, 6, 1, quickFailover...), map[string]string{}
 	for _, p := range nodes {
 		folders[p.address] = p.command.Args[len(p.command.Args)-1]
 	}
-	const burst, count, period = 1_000_000, 1, 300 // no token comes back during the test
-	const mayForget = 20                           // calls, of some 10 ms
-	answered := int64(0)
-	// throttle asks all nodes in turn, since most clients would look for the new master only after a while.
-	throttle := func(within time.Duration) (by *process, took time.Duration) {
-		began := time.Now()
-		for time.Since(began) < within {
-			for _, p := range nodes {
-				client := redis.NewClient(&redis.Options{Addr: p.address, MaxRetries: -1, DialerRetries: 1, DialTimeout: time.Second})
-				got, err := client.Do(t.Context(), "CL.THROTTLE", "k", burst, count, period).Int64Slice()
-				client.Close()
-				if err != nil {
-					continue
-				}
-				if forgotten := got[2] - (burst - answered); forgotten < 0 || forgotten > mayForget {
-					t.Fatalf("after %d calls %d are left", answered, got[2])
-				}
-				answered = burst - got[2] + 1
-				return p, time.Since(began)
-			}
+	const burst = 1_000_000 // no token comes back during the test
+	var sent, acknowledged int64
+	// serves asks one node, since most clients would look for the new master only after a while.
+	serves := func(p *process, replicas int) bool {
+		c, err := respclient.Dial(t.Context(), p.address)
+		if err != nil {
+			return false
 		}
-		t.Fatalf("no node serves the key within %v", within)
-		return nil, 0
+		defer c.Close()
+		got, err := c.Do("CL.THROTTLE", "k", fmt.Sprint(burst), "1", "3600")
+		if got.Err() != nil {
+			return false
+		}
+		if sent++; err != nil {
+			return false
+		}
+		remaining, _ := got.Elements[2].Integer()
+		counted := burst + 1 - remaining
+		if counted <= acknowledged || counted > sent {
+			t.Fatalf("%d calls are counted; %d were sent, and %d acknowledged before the last", counted, sent, acknowledged)
+		}
+		if got, _ := c.Do("WAIT", fmt.Sprint(replicas), "200"); got.Text == "1" {
+			acknowledged = counted
+			return true
+		}
+		return replicas == 0
+	}
+	throttle := func(replicas int) (by *process) {
+		waitFor(t, "a node serves the key", func() bool {
+			return slices.ContainsFunc(nodes, func(p *process) bool { by = p; return serves(p, replicas) })
+		})
+		return by
 	}
 	for range rounds {
-		var master *process
-		for began := time.Now(); time.Since(began) < 2*clusterTimeout*time.Millisecond; {
-			master, _ = throttle(20 * time.Second)
+		for range 20 {
+			throttle(1)
 		}
-		if err := master.command.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		<-master.ended
-		by, took := throttle(20 * time.Second)
-		t.Logf("%s takes over from %s after %v", by.address, master.address, took)
+		master := throttle(0)
+		master.kill()
+		throttle(0)
 		for i, p := range nodes {
 			if p == master {
 				var port int
 				fmt.Sscanf(p.address, "127.0.0.1:%d", &port)
-				nodes[i] = startNode(t, folders[p.address], port)
+				nodes[i] = startNode(t, folders[p.address], port, quickFailover...)
 			}
 		}
 	}
@@ -141,6 +150,7 @@ func TestClusterKill(t *testing.T) {
 
 // TestInterruptedMove: a move that ends halfway is completed by redis-cli --cluster fix, and no key forgets what it owes.
 func TestInterruptedMove(t *testing.T) {
+	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	a, b := goRedis(t, nodes[0], nil), goRedis(t, nodes[1], nil)
 	ctx := t.Context()
@@ -159,7 +169,7 @@ func TestInterruptedMove(t *testing.T) {
 	do(b, "CLUSTER", "SETSLOT", 5061, "IMPORTING", do(a, "CLUSTER", "MYID"))
 	do(a, "CLUSTER", "SETSLOT", 5061, "MIGRATING", do(b, "CLUSTER", "MYID"))
 	_, port, _ := strings.Cut(nodes[1].address, ":")
-	do(a, append([]any{"MIGRATE", "127.0.0.1", port, "", 0, 1000, "KEYS"}, do(a, "CLUSTER", "GETKEYSINSLOT", 5061, keys*3/4).([]any)...)...)
+	do(a, append([]any{"MIGRATE", "127.0.0.1", port, "", 0, patience.Milliseconds(), "KEYS"}, do(a, "CLUSTER", "GETKEYSINSLOT", 5061, keys*3/4).([]any)...)...)
 	clusterCLI(t, "fix", nodes[2].address)
 	for i := range keys {
 		if reply := throttle(t, b, fmt.Sprint("{bar}", i), 9, 1, 3600); reply[2] != 6 {
@@ -170,6 +180,7 @@ func TestInterruptedMove(t *testing.T) {
 
 // TestImport: redis-cli --cluster import brings the limits of a cellserver, or of a Redis with redis-cell, into a cluster.
 func TestImport(t *testing.T) {
+	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}})
 	defer cluster.Close()

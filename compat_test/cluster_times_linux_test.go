@@ -18,13 +18,8 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-const (
-	// callEvery is how often clients call while a cluster's times are measured.
-	callEvery = time.Millisecond
-	// slowCalls is the greatest p99 of calls: what a failover takes that nobody has planned. docs/PERFORMANCE.md has stricter aims, which CI
-	// can't test while other packages' tests run.
-	slowCalls = time.Second
-)
+// callEvery is how often clients call while a cluster's times are measured.
+var callEvery = testenv.Size(5*time.Millisecond, time.Millisecond)
 
 // A killedCluster is three masters with a replica each, of one kind of server.
 type killedCluster struct {
@@ -42,19 +37,15 @@ type killedNode struct {
 	client *redis.Client
 }
 
-// TestUnservedAfterKill kills the master of a key without warning, again and again, and measures how long no node serves the key. Redis does
+// BenchmarkUnservedAfterKill kills the master of a key without warning, again and again, and measures how long no node serves the key. Redis does
 // the same beside it.
-func TestUnservedAfterKill(t *testing.T) {
-	kills := 2
-	if heavy {
-		kills = 5
-	}
+func BenchmarkUnservedAfterKill(b *testing.B) {
 	clusters := []*killedCluster{
 		{name: "cellserver", call: []any{"CL.THROTTLE", "k", 1000, 1000, 60}, start: func(folder string, port int) func() {
-			return startNode(t, folder, port).kill
+			return startNode(b, folder, port, quickFailover...).kill
 		}},
 		{name: "Redis", call: []any{"SET", "k", 1}, start: func(folder string, port int) func() {
-			server := startRedisNode(t, folder, port)
+			server := startRedisNode(b, folder, port, quickFailover...)
 			return func() {
 				_ = syscall.Kill(server.PID, syscall.SIGKILL) // fails only where it has ended
 				<-server.Ended
@@ -62,30 +53,31 @@ func TestUnservedAfterKill(t *testing.T) {
 		}},
 	}
 	for _, c := range clusters {
-		c.create(t)
+		c.create(b)
 	}
-	for range kills {
-		for _, c := range clusters {
-			c.killMaster(t)
+	for b.Loop() {
+		for range testenv.Size(1, 5) {
+			for _, c := range clusters {
+				c.killMaster(b)
+			}
 		}
 	}
-	for _, c := range clusters {
-		slices.Sort(c.times)
-		t.Logf("%s: median %v, %v", c.name, c.times[kills/2], c.times)
-	}
-	if median := clusters[0].times[kills/2]; heavy && median > 2*time.Second {
-		t.Errorf("no node serves the key for %v", median)
-	}
+	testenv.Report(b, median(clusters[0].times).Seconds(), 2, "s-unserved")
+	b.ReportMetric(median(clusters[1].times).Seconds(), "Redis-s-unserved")
+}
+
+func median(times []time.Duration) time.Duration {
+	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
 // startRedisNode is startNode for Redis.
-func startRedisNode(t *testing.T, folder string, port int, more ...string) *realredis.Server {
+func startRedisNode(t testing.TB, folder string, port int, more ...string) *realredis.Server {
 	t.Helper()
 	return realredis.Start(t, slices.Concat([]string{"--dir", folder, "--port", fmt.Sprint(port), "--cluster-port", fmt.Sprint(testenv.FreePort(t)), "--save", "",
-		"--cluster-enabled", "yes", "--cluster-node-timeout", fmt.Sprint(clusterTimeout), "--repl-diskless-sync-delay", "0"}, more)...)
+		"--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0"}, more)...)
 }
 
-func (c *killedCluster) create(t *testing.T) {
+func (c *killedCluster) create(t testing.TB) {
 	t.Helper()
 	var addresses []string
 	for range 6 {
@@ -100,7 +92,7 @@ func (c *killedCluster) create(t *testing.T) {
 }
 
 // server returns the node that serves the key, or nil.
-func (c *killedCluster) server(t *testing.T) *killedNode {
+func (c *killedCluster) server(t testing.TB) *killedNode {
 	for i := range c.nodes {
 		if n := &c.nodes[i]; n.end != nil && n.client.Do(t.Context(), c.call...).Err() == nil {
 			return n
@@ -110,7 +102,7 @@ func (c *killedCluster) server(t *testing.T) *killedNode {
 }
 
 // killMaster kills the key's master once it has a replica, and starts it again when another node serves the key.
-func (c *killedCluster) killMaster(t *testing.T) {
+func (c *killedCluster) killMaster(t testing.TB) {
 	t.Helper()
 	var master *killedNode
 	waitFor(t, "the key's master has a replica", func() bool {
@@ -138,8 +130,8 @@ type timedCall struct {
 
 // callSteadily has a cluster's client throttle random keys at a steady pace, however long earlier calls take, until stop is called. No call may
 // fail.
-func callSteadily(t *testing.T, address string, keys []string) (client *redis.ClusterClient, stop func() []timedCall) {
-	client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}, PoolSize: 1000})
+func callSteadily(t testing.TB, address string, keys []string) (client *redis.ClusterClient, stop func() []timedCall) {
+	client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}, PoolSize: 1000, ReadTimeout: patience})
 	t.Cleanup(func() { client.Close() })
 	var stopped atomic.Bool
 	var calling sync.WaitGroup
@@ -186,10 +178,21 @@ func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/10
 
 // TestPlannedFailover: while CLUSTER FAILOVER has a replica take over, calls of its master's keys wait a moment, and none fails.
 func TestPlannedFailover(t *testing.T) {
-	failovers := 2
-	if heavy {
-		failovers = 20
+	t.Parallel()
+	failOverUnderLoad(t)
+}
+
+func BenchmarkPlannedFailover(b *testing.B) {
+	for b.Loop() {
+		times := failOverUnderLoad(b)
+		b.Logf("%d calls during failovers: median %v, longest %v", len(times), median(times), slices.Max(times))
+		testenv.Report(b, millis(p99(times)), 50, "ms-p99")
 	}
+}
+
+// failOverUnderLoad returns the sorted times of the calls that began during a failover.
+func failOverUnderLoad(t testing.TB) (times []time.Duration) {
+	failovers := testenv.Size(2, 20)
 	nodes := createCluster(t, 6, 1)
 	cluster, stop := callSteadily(t, nodes[0].address, []string{"k"})
 	var spans [][2]time.Time
@@ -202,28 +205,42 @@ func TestPlannedFailover(t *testing.T) {
 			return err == nil && strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
 		})
 		began := time.Now()
-		if err := replica.Do(t.Context(), "CLUSTER", "FAILOVER").Err(); err != nil {
-			t.Fatal(err)
-		}
+		waitFor(t, "the failover is accepted", func() bool {
+			err := replica.Do(t.Context(), "CLUSTER", "FAILOVER").Err()
+			if err != nil && !strings.HasSuffix(err.Error(), "try again") { // the map has changed meanwhile
+				t.Fatal(err)
+			}
+			return err == nil
+		})
 		waitFor(t, "the replica is the master", func() bool {
 			return strings.Contains(replica.Info(t.Context(), "replication").Val(), "role:master")
 		})
 		spans = append(spans, [2]time.Time{began, time.Now()})
 	}
 	calls := stop()
-	var times []time.Duration
 	for _, s := range spans {
 		times = append(times, timesOf(calls, s[0], s[1])...)
 	}
 	slices.Sort(times)
-	t.Logf("%d calls during %d failovers: median %v, p99 %v, longest %v", len(times), failovers, times[len(times)/2], p99(times), times[len(times)-1])
-	if heavy && p99(times) > slowCalls {
-		t.Error("calls take too long")
+	return times
+}
+
+// TestCallsWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots with many keys. All arrive, and no call on them fails.
+func TestCallsWhileSlotsMove(t *testing.T) {
+	t.Parallel()
+	moveUnderLoad(t, 0)
+}
+
+func BenchmarkCallsWhileSlotsMove(b *testing.B) {
+	for b.Loop() {
+		before, during := moveUnderLoad(b, testenv.Size(time.Second, 3*time.Second))
+		b.Logf("p99 %v, before %v; longest %v, before %v", p99(during), p99(before), slices.Max(during), slices.Max(before))
+		testenv.Report(b, float64(p99(during))/float64(p99(before)), 3, "p99-ratio")
 	}
 }
 
-// TestCallsWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots with many keys, and no call on these fails or takes long.
-func TestCallsWhileSlotsMove(t *testing.T) {
+// moveUnderLoad returns the sorted times of the calls in a baseline period and during the move.
+func moveUnderLoad(t testing.TB, baseline time.Duration) (before, during []time.Duration) {
 	moving, keysPerSlot := 100, 100
 	if heavy {
 		moving, keysPerSlot = 1000, 1000
@@ -232,21 +249,20 @@ func TestCallsWhileSlotsMove(t *testing.T) {
 	keys := fillSlots(t, goRedis(t, nodes[0], nil), moving, keysPerSlot)
 	_, stop := callSteadily(t, nodes[2].address, keys)
 	start := time.Now()
-	time.Sleep(3 * time.Second) // of calls to compare with
+	time.Sleep(baseline)
 	began := time.Now()
 	moveByJobs(t, nodes[:2], moving, 1)
 	ended := time.Now()
 	calls := stop()
-	before, during := timesOf(calls, start, began), timesOf(calls, began, ended)
-	t.Logf("%d slots with %d keys moved in %v; p99 of calls %v, before %v; longest %v, before %v", moving, len(keys), ended.Sub(began),
-		p99(during), p99(before), during[len(during)-1], before[len(before)-1])
-	if heavy && p99(during) > slowCalls {
-		t.Error("calls take too long")
+	t.Logf("%d slots with %d keys moved in %v", moving, len(keys), ended.Sub(began))
+	if arrived := goRedis(t, nodes[1], nil).DBSize(t.Context()).Val(); arrived != int64(len(keys)) {
+		t.Errorf("%d of %d keys have arrived", arrived, len(keys))
 	}
+	return timesOf(calls, start, began), timesOf(calls, began, ended)
 }
 
 // fillSlots sets as many keys in each of the first slots.
-func fillSlots(t *testing.T, client *redis.Client, slots, keysPerSlot int) (keys []string) {
+func fillSlots(t testing.TB, client *redis.Client, slots, keysPerSlot int) (keys []string) {
 	t.Helper()
 	tat := time.Now().Add(time.Hour)
 	filled := map[int]bool{}
@@ -271,23 +287,21 @@ func fillSlots(t *testing.T, client *redis.Client, slots, keysPerSlot int) (keys
 	return keys
 }
 
-// TestCostOfThreeMasters: a call costs three masters about what it costs one that has all slots, though each gets fewer at a time. Redis does the
+// BenchmarkCostOfThreeMasters: a call should cost three masters about what it costs one that has all slots, though each gets fewer at a time. Redis does the
 // same beside it.
-func TestCostOfThreeMasters(t *testing.T) {
-	const most = 2
-	asByDefault := []string{"--cluster-node-timeout", "15000"} // with less, they tell each other more often that they are there
+func BenchmarkCostOfThreeMasters(b *testing.B) {
 	for _, kind := range []struct {
 		name  string
 		start func() (pid int, address string)
 		call  func(key int) []any
 	}{
 		{"cellserver", func() (int, string) {
-			p := startNode(t, t.TempDir(), testenv.FreePort(t), asByDefault...)
+			p := startNode(b, b.TempDir(), testenv.FreePort(b))
 			return p.command.Process.Pid, p.address
 		}, func(key int) []any { return []any{"CL.THROTTLE", key, 100, 1000, 60} }},
 		{"Redis", func() (int, string) {
-			port := testenv.FreePort(t)
-			return startRedisNode(t, t.TempDir(), port, asByDefault...).PID, fmt.Sprint("127.0.0.1:", port)
+			port := testenv.FreePort(b)
+			return startRedisNode(b, b.TempDir(), port).PID, fmt.Sprint("127.0.0.1:", port)
 		}, func(key int) []any { return []any{"SET", key, 1, "EX", 60} }},
 	} {
 		var pids [2][]int
@@ -299,26 +313,26 @@ func TestCostOfThreeMasters(t *testing.T) {
 				pids[i], addresses = append(pids[i], pid), append(addresses, address)
 			}
 			first := redis.NewClient(&redis.Options{Addr: addresses[0]})
-			t.Cleanup(func() { first.Close() })
+			b.Cleanup(func() { first.Close() })
 			if nodes > 1 {
-				join(t, addresses, 0)
-			} else if err := first.ClusterAddSlotsRange(t.Context(), 0, slot.Count-1).Err(); err != nil {
-				t.Fatal(err)
+				join(b, addresses, 0)
+			} else if err := first.ClusterAddSlotsRange(b.Context(), 0, slot.Count-1).Err(); err != nil {
+				b.Fatal(err)
 			}
 			clients[i] = redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses[:1]})
-			t.Cleanup(func() { clients[i].Close() })
-			waitFor(t, "the cluster answers", func() bool { return clients[i].Do(t.Context(), kind.call(1)...).Err() == nil })
+			b.Cleanup(func() { clients[i].Close() })
+			waitFor(b, "the cluster answers", func() bool { return clients[i].Do(b.Context(), kind.call(1)...).Err() == nil })
 		}
-		ratio := costRatio(t, clients, pids, kind.call)
-		if kind.name == "cellserver" && ratio > most {
-			t.Errorf("more than %d times as much", most)
-		}
-		t.Logf("%s: median ratio %.2f", kind.name, ratio)
+		b.Run(kind.name, func(b *testing.B) {
+			for b.Loop() {
+				testenv.Report(b, costRatio(b, clients, pids, kind.call), 1.15, "CPU-ratio")
+			}
+		})
 	}
 }
 
 // costRatio returns what a call costs the second cluster, in processor time, by what it costs the first: the median of some rounds.
-func costRatio(t *testing.T, clients [2]*redis.ClusterClient, pids [2][]int, call func(key int) []any) float64 {
+func costRatio(t testing.TB, clients [2]*redis.ClusterClient, pids [2][]int, call func(key int) []any) float64 {
 	const calls, callers = 20_000, 50
 	rounds := 3
 	if heavy {
@@ -350,7 +364,7 @@ func costRatio(t *testing.T, clients [2]*redis.ClusterClient, pids [2][]int, cal
 }
 
 // processTimes returns the processor time of all.
-func processTimes(t *testing.T, pids []int) (total time.Duration) {
+func processTimes(t testing.TB, pids []int) (total time.Duration) {
 	for _, pid := range pids {
 		total += processTime(t, pid)
 	}

@@ -22,6 +22,7 @@ import (
 )
 
 func TestCommandLine(t *testing.T) {
+	t.Parallel()
 	rows := []struct {
 		name      string
 		arguments []string
@@ -54,6 +55,7 @@ func TestCommandLine(t *testing.T) {
 
 // TestSignals: a signal shuts the server down cleanly, with clients connected.
 func TestSignals(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
 	}
@@ -102,6 +104,7 @@ func askUntilClosed(nc net.Conn, asking chan struct{}) (answers int) {
 
 // TestUnixSocketAlone: without TCP the server serves its Unix socket, which is gone when the server has ended.
 func TestUnixSocketAlone(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
@@ -122,6 +125,7 @@ func TestUnixSocketAlone(t *testing.T) {
 
 // TestKillAndRestart: after a kill -9 the same port and socket path serve again at once, and a client reconnects.
 func TestKillAndRestart(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
@@ -155,6 +159,7 @@ func TestKillAndRestart(t *testing.T) {
 
 // TestCheckGoesOn: cellserver check reports on every file that it is given, even if an earlier one has a fault.
 func TestCheckGoesOn(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	write := func(name, content string) string {
 		path := filepath.Join(dir, name)

@@ -13,6 +13,7 @@ import (
 
 // TestConfigFile starts the server with a file, changes what it says and starts it again.
 func TestConfigFile(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	content := "# ours\nmaxclients 100\nloadmodule /usr/lib/redis/modules/libredis_cell.so\nactiverehashing yes\nrename-command FLUSHALL \"\"\n"
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -52,6 +53,7 @@ func TestConfigFile(t *testing.T) {
 
 // TestBadConfigFile: the error for a directive that Redis does not know names the file and line.
 func TestBadConfigFile(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	if err := os.WriteFile(path, []byte("port 7000\n\nnosuch 1\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ const mostExposure = "15"
 
 // TestSystemdUnit: systemd finds no fault in the unit, and little that a server taken over could do.
 func TestSystemdUnit(t *testing.T) {
+	t.Parallel()
 	analyze := realredis.Tool(t, "systemd-analyze")
 	unit := filepath.Join(t.TempDir(), "cellserver.service")
 	installed := strings.ReplaceAll(deployed(t, "cellserver.service"), "/usr/local/bin/cellserver", binary(t, false))
@@ -40,6 +41,7 @@ func TestSystemdUnit(t *testing.T) {
 // TestKubernetesConfiguration: with the files of the manifest the first pod is a master, the second one its replica, both need the
 // password, and the probes ask for what there is.
 func TestKubernetesConfiguration(t *testing.T) {
+	t.Parallel()
 	manifest := deployed(t, "kubernetes.yaml")
 	folder := t.TempDir()
 	files := map[string]string{"password.conf": "requirepass x\nmasterauth x\n"}
@@ -84,6 +86,7 @@ func TestKubernetesConfiguration(t *testing.T) {
 
 // TestVersionIsTheSame: whoever changes the version is told where else it stands.
 func TestVersionIsTheSame(t *testing.T) {
+	t.Parallel()
 	for name, line := range map[string]string{
 		"compose-cluster.yaml": "image: cellserver:" + server.Version + "\n", "kubernetes.yaml": "image: cellserver:" + server.Version + "\n", "compose.yaml": "image: cellserver:" + server.Version + "\n",
 		"../CHANGELOG.md": "\n## " + server.Version + "\n",

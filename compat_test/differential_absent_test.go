@@ -22,6 +22,7 @@ var absentCommands = []struct{ commands, reason string }{
 
 // TestAbsentCommandsAreDocumented: R-36 lists the words of absentCommands, in that order.
 func TestAbsentCommandsAreDocumented(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile("../docs/COMPATIBILITY.md")
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +45,7 @@ func TestAbsentCommandsAreDocumented(t *testing.T) {
 
 // TestAbsentCommands: every command that Redis has and cellserver lacks is listed with its reason, and no other is.
 func TestAbsentCommands(t *testing.T) {
+	t.Parallel()
 	ctx := context.Background()
 	d := startDuel(t, nil, nil)
 	list := func(server rival, filter ...any) (names []string) {

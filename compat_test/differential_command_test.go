@@ -38,6 +38,7 @@ func describe(commands []any, into map[string]string) {
 
 // TestCommandInfo: for every command that Redis has too, COMMAND says the same as in Redis.
 func TestCommandInfo(t *testing.T) {
+	t.Parallel()
 	d := startDuel(t, nil, nil)
 	redisSays, cellSays := map[string]string{}, map[string]string{}
 	describe(d.redis.ask(t, 2, "COMMAND").([]any), redisSays)
@@ -86,6 +87,7 @@ func withoutProse(list any) any {
 // TestCommandDocsArguments: for every command that Redis has too, COMMAND DOCS gives the arguments the same names, types,
 // keywords and structure as in Redis. redis-cli's hints and generated clients depend on them.
 func TestCommandDocsArguments(t *testing.T) {
+	t.Parallel()
 	d := startDuel(t, nil, nil)
 	redisSays, cellSays := map[string]string{}, map[string]string{}
 	arguments(d.redis.ask(t, 3, "COMMAND", "DOCS"), redisSays)

@@ -19,6 +19,7 @@ const shrinkRuns = 300
 
 // TestDifferentialRandom sends random commands over several connections to each server. CELLSERVER_SEED repeats a run.
 func TestDifferentialRandom(t *testing.T) {
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	if text, given := os.LookupEnv("CELLSERVER_SEED"); given {
 		var err error

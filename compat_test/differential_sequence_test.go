@@ -28,6 +28,7 @@ type step struct {
 	replies int
 	want    string // what the reply of Redis has to contain, in RESP2
 	pause   time.Duration
+	polls   bool // it is repeated until the reply contains want
 }
 
 // untilClosed, as a number of replies, means all of them until the server closes the connection.
@@ -42,6 +43,7 @@ const untilClosed = -1
 //	a*0: CLIENT REPLY OFF      and gets none
 //	a*closed: QUIT             and gets replies until the server closes the connection
 //	a!: "PING\r\n"             these very bytes are sent
+//	a?: PING -> -BUSY          the command is repeated until each server's reply contains this
 //	sleep 200ms
 //
 // In what is sent, {1} to {9} stand for a TAT in the year 2100 and the PXAT that goes with it, {v1} to {v9} for the TAT
@@ -76,7 +78,7 @@ func parseGroup(text string) (g group, err error) {
 	return g, nil
 }
 
-var stepPattern = regexp.MustCompile(`^([a-z])(?:\*(\d+|closed))?(!?):(?: (.*?))?(?: -> (.*))?$`)
+var stepPattern = regexp.MustCompile(`^([a-z])(?:\*(\d+|closed))?([!?]?):(?: (.*?))?(?: -> (.*))?$`)
 
 func parseStep(line string) (s step, err error) {
 	s.line = line
@@ -101,6 +103,7 @@ func parseStep(line string) (s step, err error) {
 	if s.words, err = splitWords(parts[4]); err != nil {
 		return s, fmt.Errorf("%w: %q", err, line)
 	}
+	s.polls = parts[3] == "?"
 	if parts[3] == "!" {
 		s.raw, s.words = strings.Join(s.words, ""), nil
 	}
@@ -127,7 +130,7 @@ func splitWords(line string) (words []string, err error) {
 }
 
 // soon is how far in the future the TAT of {soon} is.
-const soon = 150 * time.Millisecond
+const soon = 3 * time.Second
 
 var placeholder = regexp.MustCompile(`\{(v?[1-9]|soon|id:[a-z]|addr:[a-z]|.\*\d+)\}`)
 

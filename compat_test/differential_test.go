@@ -17,14 +17,12 @@ import (
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // The differential tests send the same commands to a Redis 7 and to cellserver and compare the replies byte for byte. The
 // allowed differences are in differential_allowed_test.go. The sequences are in testdata/differential, one file per feature,
 // and differential_random_test.go generates more.
-
-// replyPatience is how long one reply may take. A server that misses one would otherwise cost the test its whole time.
-const replyPatience = 5 * time.Second
 
 // A rival is one of the two servers.
 type rival struct {
@@ -87,7 +85,11 @@ func perform(server rival, s sequence) []outcome {
 		for s.pipelined && end < len(s.steps) && s.steps[end].conn == s.steps[i].conn {
 			end++
 		}
-		outcomes = append(outcomes, p.take(s, s.steps[i:end])...)
+		taken := p.take(s, s.steps[i:end])
+		for deadline := time.Now().Add(patience); s.steps[i].polls && !strings.Contains(taken[0].String(), s.steps[i].want) && time.Now().Before(deadline); {
+			taken = p.take(s, s.steps[i:end])
+		}
+		outcomes = append(outcomes, taken...)
 		i = end
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.conns)) {
@@ -119,7 +121,7 @@ func (p *session) take(s sequence, steps []step) []outcome {
 	for _, step := range steps {
 		sent.WriteString(step.bytes(p))
 	}
-	_ = c.SetDeadline(time.Now().Add(replyPatience))
+	_ = c.SetDeadline(time.Now().Add(patience))
 	if _, err := io.WriteString(c, sent.String()); err != nil && steps[0].replies != untilClosed {
 		return fail(err)
 	}
@@ -158,7 +160,7 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 	}
 	c := &sessionConn{Conn: nc, in: bufio.NewReader(nc)}
 	p.conns[name] = c
-	_ = nc.SetDeadline(time.Now().Add(replyPatience))
+	_ = nc.SetDeadline(time.Now().Add(patience))
 	ask := func(words ...string) (r reply) {
 		if err == nil {
 			_, _ = io.WriteString(nc, encode(words...)) // an error shows in the reply
@@ -178,7 +180,7 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 // finish says that no more input will come and returns what the server still had to send.
 func (c *sessionConn) finish() outcome {
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(replyPatience))
+	_ = c.SetDeadline(time.Now().Add(patience))
 	if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 		return outcome{} // closed by the server before
 	}
@@ -295,13 +297,15 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool
 	return func(r, c reply) bool { return sameReply(name, r, c) }
 }
 
-// TestDifferential runs the sequences of testdata/differential in both versions of the protocol, on both front ends.
+// TestDifferential runs the sequences of testdata/differential in both versions of the protocol, and with
+// CELLSERVER_HEAVY=1 on both front ends.
 func TestDifferential(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/differential/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no sequences: ", err)
 	}
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range testenv.Size(frontEnds[:1], frontEnds) {
 		cellOptions := append(slices.Clone(frontEnd), "--shards", "3")
 		plain := startDuel(t, cellOptions, nil)
 		for _, file := range files {
@@ -318,8 +322,12 @@ func TestDifferential(t *testing.T) {
 				for _, version := range []int{2, 3} {
 					s.resp3 = version == 3
 					t.Run(fmt.Sprintf("%s%s/%s/resp%d", feature, strings.Join(frontEnd, ""), s.name, version), func(t *testing.T) {
-						d := plain
-						if group.options != nil {
+						d, s := plain, s
+						sleeps := slices.ContainsFunc(s.steps, func(s step) bool { return s.pause > 0 })
+						if sleeps {
+							t.Parallel()
+						}
+						if group.options != nil || sleeps {
 							d = startDuel(t, cellOptions, group.options)
 						}
 						runSequence(t, d, s)

@@ -15,6 +15,7 @@ import (
 // TestFewFiles: if few files may be open, maxclients is lowered by what the shards need as well, so that every client beyond it
 // gets an error instead of being left waiting.
 func TestFewFiles(t *testing.T) {
+	t.Parallel()
 	for _, shards := range []int{1, 12} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			port := testenv.FreePort(t)
@@ -25,21 +26,14 @@ func TestFewFiles(t *testing.T) {
 			}
 			defer func() { _ = limited.Process.Kill(); _ = limited.Wait() }()
 			address := fmt.Sprintf("127.0.0.1:%d", port)
-			for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-				if nc, err := net.Dial("tcp", address); err == nil {
-					nc.Close()
-					break
-				} else if time.Now().After(deadline) {
-					t.Fatal(err)
-				}
-			}
-			time.Sleep(100 * time.Millisecond) // until that connection is gone
 			served, refused := 0, 0
 			for range 50 {
-				nc, err := net.Dial("tcp", address)
-				if err != nil {
-					t.Fatal(err)
-				}
+				var nc net.Conn
+				waitFor(t, "the server listens", func() bool {
+					var err error
+					nc, err = net.Dial("tcp", address)
+					return err == nil
+				})
 				defer nc.Close()
 				_ = nc.SetDeadline(time.Now().Add(patience))
 				_, _ = io.WriteString(nc, "PING\r\n")

@@ -1,9 +1,13 @@
 package compat_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,10 +23,12 @@ const fullDiskBytes = 300_000
 // TestFullDiskOutside makes the real binary run out of room for its log and then gives it room again. Every change that was
 // answered survives a kill, and meanwhile the server answers what it can.
 func TestFullDiskOutside(t *testing.T) {
+	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "no"} {
 		t.Run(policy, func(t *testing.T) {
+			t.Parallel()
 			folder := t.TempDir()
-			arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", folder, "--auto-aof-rewrite-percentage", "0"}
+			arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", folder, "--auto-aof-rewrite-percentage", "0", "--shards", "1"}
 			p := start(t, arguments...)
 			client := goRedis(t, p, func(o *redis.Options) { o.MaxRetries = -1 })
 			limitFiles(t, p, fullDiskBytes)
@@ -38,7 +44,7 @@ func TestFullDiskOutside(t *testing.T) {
 				return err == nil && strings.Contains(info, "aof_last_write_status:ok")
 			})
 			waitFor(t, "changes are taken again", func() bool { return throttled(client, "after") == nil })
-			time.Sleep(secondLost)
+			waitFor(t, "the last change is in the AOF", func() bool { return aofHas(folder, "after") })
 			if err := p.command.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
@@ -84,6 +90,7 @@ func fillDisk(t *testing.T, client *redis.Client) (answered []string) {
 				answered = append(answered, fmt.Sprint(command.Args()[1]))
 			}
 		}
+		time.Sleep(20 * time.Millisecond) // the AOF may be written only once a second
 		info, err := client.Info(ctx, "persistence").Result()
 		if err != nil {
 			t.Fatal("INFO while the disk is full: ", err)
@@ -114,7 +121,11 @@ func refusesChangesOnly(t *testing.T, client *redis.Client) {
 	}
 }
 
-func waitFor(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	eventually(t, what, patience, condition)
+// aofHas reports whether one of the AOF's files has a key's name.
+func aofHas(folder, key string) bool {
+	files, _ := filepath.Glob(filepath.Join(folder, "appendonlydir", "*")) // the pattern is valid
+	return slices.ContainsFunc(files, func(path string) bool {
+		content, _ := os.ReadFile(path) // a rewrite may have removed it
+		return bytes.Contains(content, []byte(key))
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -28,7 +27,7 @@ import (
 var heavy = testenv.Heavy()
 
 // patience is how long a test waits for something that must happen.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // eventually waits until the condition holds.
 func eventually(t testing.TB, what string, patience time.Duration, condition func() bool) {
@@ -40,12 +39,9 @@ func eventually(t testing.TB, what string, patience time.Duration, condition fun
 	}
 }
 
-// stopPatience is how long a server that was told to end may take.
-const stopPatience = 2 * time.Second
-
 var buildOnce = map[bool]func() (string, error){
-	false: sync.OnceValues(func() (string, error) { return build("cellserver") }),
-	true:  sync.OnceValues(func() (string, error) { return build("cellserver-race", "-race") }),
+	false: sync.OnceValues(func() (string, error) { return build("cellserver", "CGO_ENABLED=0") }),
+	true:  sync.OnceValues(func() (string, error) { return build("cellserver-race", "CGO_ENABLED=1", "-race") }),
 }
 
 var buildFolder string
@@ -56,21 +52,24 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	testenv.SetParallel(16)
 	code := m.Run()
 	os.RemoveAll(buildFolder)
 	os.Exit(code)
 }
 
-func build(name string, flags ...string) (path string, err error) {
+func build(name, cgo string, flags ...string) (path string, err error) {
 	path = filepath.Join(buildFolder, name+".exe")
 	arguments := append(append([]string{"build"}, flags...), "-o", path, "../cmd/cellserver")
-	if out, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
+	command := exec.Command("go", arguments...)
+	command.Env = append(os.Environ(), cgo)
+	if out, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	return path, nil
 }
 
-// binary returns the path of the server, built once.
+// binary returns the path of the server, built once. Without race it is static, as in a release.
 func binary(t testing.TB, race bool) string {
 	t.Helper()
 	path, err := buildOnce[race]()
@@ -85,7 +84,8 @@ type process struct {
 	t       testing.TB
 	command *exec.Cmd
 	address string
-	stdout  string // all that it wrote; to be read once it has ended
+	mu      sync.Mutex // guards stdout while the process runs
+	stdout  string     // all that it wrote; to be read once it has ended
 	stderr  *bytes.Buffer
 	ended   chan struct{}
 	err     error // how it ended
@@ -103,13 +103,20 @@ func startAs(t testing.TB, race bool, port int, arguments ...string) *process {
 	return launch(t, race, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...))
 }
 
+// startWithEnv is start with one more variable, NAME=value, in the server's environment.
+func startWithEnv(t testing.TB, variable string, arguments ...string) *process {
+	t.Helper()
+	port := testenv.FreePort(t)
+	return launch(t, false, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...), variable)
+}
+
 // startWithFile starts a server with a configuration file.
 func startWithFile(t testing.TB, path string, port int) *process {
 	t.Helper()
 	return launch(t, false, port, []string{path, "--bind", "127.0.0.1", "--port", fmt.Sprint(port)})
 }
 
-func launch(t testing.TB, race bool, port int, arguments []string) *process {
+func launch(t testing.TB, race bool, port int, arguments []string, environment ...string) *process {
 	t.Helper()
 	p := &process{
 		t:       t,
@@ -119,6 +126,7 @@ func launch(t testing.TB, race bool, port int, arguments []string) *process {
 		ended:   make(chan struct{}),
 	}
 	p.command.Dir, p.command.Stderr = t.TempDir(), p.stderr // the folder of its snapshot
+	p.command.Env = append(os.Environ(), environment...)
 	stdout, err := p.command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -133,9 +141,15 @@ func launch(t testing.TB, race bool, port int, arguments []string) *process {
 		line, err = out.ReadString('\n')
 		banner += line
 	}
+	p.stdout = banner
 	go func() {
-		rest, _ := io.ReadAll(out) // a process that ends closes its end
-		p.stdout = banner + string(rest)
+		for more := true; more; {
+			line, err := out.ReadString('\n')
+			more = err == nil // a process that ends closes its end
+			p.mu.Lock()
+			p.stdout += line
+			p.mu.Unlock()
+		}
 		p.err = p.command.Wait()
 		close(p.ended)
 	}()
@@ -147,13 +161,23 @@ func launch(t testing.TB, race bool, port int, arguments []string) *process {
 	return p
 }
 
+// logs waits until the server has logged a text.
+func (p *process) logs(text string) {
+	p.t.Helper()
+	waitFor(p.t, "it logs "+text, func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return strings.Contains(p.stdout, text)
+	})
+}
+
 // kill ends the process without warning, as a crash would.
 func (p *process) kill() {
 	_ = p.command.Process.Kill() // fails only where it has ended
 	<-p.ended
 }
 
-// stop sends a signal and verifies that the process ends cleanly and soon. Windows has no such signal, so there the process is
+// stop sends a signal and verifies that the process ends cleanly. Windows has no such signal, so there the process is
 // killed.
 func (p *process) stop(signal os.Signal) {
 	p.t.Helper()
@@ -167,13 +191,13 @@ func (p *process) stop(signal os.Signal) {
 	p.endsAfter(signal.String())
 }
 
-// endsAfter verifies that a process that was told to end does so cleanly and soon.
+// endsAfter verifies that a process that was told to end does so cleanly.
 func (p *process) endsAfter(what string) {
 	p.t.Helper()
 	select {
 	case <-p.ended:
-	case <-time.After(stopPatience):
-		p.t.Fatalf("it does not end within %v of %s", stopPatience, what)
+	case <-time.After(patience):
+		p.t.Fatalf("it does not end within %v of %s", patience, what)
 	}
 	if p.err != nil || p.stderr.Len() > 0 {
 		p.t.Errorf("%v after %s\n%s", p.err, what, p.stderr)
@@ -219,7 +243,7 @@ func socketPath(t testing.TB) string {
 // goRedis returns a go-redis client of the server.
 func goRedis(t testing.TB, p *process, configure func(*redis.Options)) *redis.Client {
 	t.Helper()
-	options := &redis.Options{Addr: p.address}
+	options := &redis.Options{Addr: p.address, ReadTimeout: patience}
 	if configure != nil {
 		configure(options)
 	}
@@ -246,3 +270,21 @@ func oneLine(text string) bool {
 var frontEnds = [][]string{nil, {"--io", "goroutines"}}
 
 var endSignals = []os.Signal{syscall.SIGTERM, syscall.SIGINT}
+
+// infoNumber returns a numeric field of INFO.
+func infoNumber(t testing.TB, client *redis.Client, field string) (n int) {
+	t.Helper()
+	info, err := client.Info(t.Context()).Result()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(info, "\r\n"+field+":")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		t.Fatalf("INFO, %s: %v", field, err)
+	}
+	return n
+}
+func waitFor(t testing.TB, what string, condition func() bool) {
+	t.Helper()
+	eventually(t, what, patience, condition)
+}

@@ -10,16 +10,15 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // maxWakeUps is how often the threads of a server that nobody calls may wake up, in a second. Redis's do so some 10 times.
 const maxWakeUps = 12
 
-// TestWakeUps: a server that nobody calls sleeps, with connections and with keys that it has to expire. With -v it tells what Redis does.
-// The quietest of a few spans counts, for while other programs want the processor, Go's runtime looks many times after each
-// of the server's wake-ups whether it may sleep.
-func TestWakeUps(t *testing.T) {
-	const span, spans = 5 * time.Second, 6
+// BenchmarkWakeUps counts how often a server that nobody calls wakes up, and Redis beside it.
+func BenchmarkWakeUps(b *testing.B) {
+	span := testenv.Size(2*time.Second, 5*time.Second)
 	rows := []struct {
 		name              string
 		connections, keys int
@@ -31,33 +30,26 @@ func TestWakeUps(t *testing.T) {
 		{name: "a log", keys: 1000, options: []string{"--save", "", "--appendonly", "yes"}},
 	}
 	for _, row := range rows {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			p := start(t, append([]string{"--shards", "2"}, row.options...)...)
-			redis := realredis.Start(t, row.options...)
-			occupy(t, p.address, row.connections, row.keys, "CL.THROTTLE key%d 100 1 3600\r\n")
-			occupy(t, redis.Address, row.connections, row.keys, "SET key%d 1 EX 3600\r\n")
-			quiet := false
-			for i := 0; i < spans && !quiet; i++ {
+		b.Run(row.name, func(b *testing.B) {
+			p := start(b, append([]string{"--shards", "2"}, row.options...)...)
+			pid, redis := p.command.Process.Pid, realredis.Start(b, row.options...)
+			occupy(b, p.address, row.connections, row.keys, "CL.THROTTLE key%d 100 1 3600\r\n")
+			occupy(b, redis.Address, row.connections, row.keys, "SET key%d 1 EX 3600\r\n")
+			time.Sleep(span) // until the loops have stopped ticking
+			ours, theirs, used := wakeUps(b, pid), wakeUps(b, redis.PID), processTime(b, pid)
+			for b.Loop() {
 				time.Sleep(span)
-				ours, theirs := wakeUps(t, p.command.Process.Pid), wakeUps(t, redis.PID)
-				used := processTime(t, p.command.Process.Pid)
-				time.Sleep(span)
-				ours, theirs = wakeUps(t, p.command.Process.Pid)-ours, wakeUps(t, redis.PID)-theirs
-				used = processTime(t, p.command.Process.Pid) - used
-				t.Logf("%.1f wake-ups a second, Redis %.1f; %.3f %% of a core",
-					float64(ours)/span.Seconds(), float64(theirs)/span.Seconds(), 100*used.Seconds()/span.Seconds())
-				quiet = ours <= maxWakeUps*int(span/time.Second) && used <= span*3/1000
 			}
-			if !quiet {
-				t.Errorf("in none of %d spans of %v, the server slept", spans, span)
-			}
+			seconds := b.Elapsed().Seconds()
+			testenv.Report(b, float64(wakeUps(b, pid)-ours)/seconds, maxWakeUps, "wakeups/s")
+			testenv.Report(b, 100*(processTime(b, pid)-used).Seconds()/seconds, 0.3, "%core")
+			b.ReportMetric(float64(wakeUps(b, redis.PID)-theirs)/seconds, "Redis-wakeups/s")
 		})
 	}
 }
 
 // occupy opens connections that say nothing and last as long as the test, and makes keys.
-func occupy(t *testing.T, address string, connections, keys int, command string) {
+func occupy(t testing.TB, address string, connections, keys int, command string) {
 	t.Helper()
 	for range connections {
 		dialUntilEnd(t, address)
@@ -78,7 +70,7 @@ func occupy(t *testing.T, address string, connections, keys int, command string)
 	}
 }
 
-func dialUntilEnd(t *testing.T, address string) net.Conn {
+func dialUntilEnd(t testing.TB, address string) net.Conn {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
@@ -89,7 +81,7 @@ func dialUntilEnd(t *testing.T, address string) net.Conn {
 }
 
 // wakeUps returns how often the threads of a process have gone to sleep by themselves, and so woke up again.
-func wakeUps(t *testing.T, pid int) (total int) {
+func wakeUps(t testing.TB, pid int) (total int) {
 	t.Helper()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 // TestImage runs what the Dockerfile's image runs, as its user, in a folder that has what the image has. A builder is not needed for that.
 func TestImage(t *testing.T) {
+	t.Parallel()
 	if os.Getuid() != 0 {
 		realredis.Missing(t, "only root may change the root folder")
 	}
@@ -44,11 +45,7 @@ func TestImage(t *testing.T) {
 	if _, err := fmt.Sscan(line(`USER (\d+):\d+`), &user); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("CGO_ENABLED", "0") // the image has no C library
-	static, err := build("cellserver-static")
-	if err != nil {
-		t.Fatal(err)
-	}
+	static := binary(t, false) // the image has no C library
 	for from, to := range map[string]string{static: line(`COPY --from=build /out/cellserver (.*)`), "../cellserver.conf": line(`COPY --from=build /src/cellserver.conf (.*)`)} {
 		copyFile(t, from, filepath.Join(root, to))
 	}

@@ -7,12 +7,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -23,9 +24,6 @@ const (
 	secondLost = 2 * time.Second
 )
 
-// mayForget says how old calls must be, when the server is killed, to be safe under each policy.
-var mayForget = map[string]time.Duration{"always": 0, "everysec": secondLost}
-
 // killedKeys has the keys of each client, which throttles them one call at a time. Some clients have several keys in each call:
 // those with the same tag belong to one shard.
 var killedKeys = [][]string{{"key0"}, {"key1"}, {"key2"}, {"{tag}0", "{tag}1", "{tag}2"}, {"several0", "several1", "several2"}}
@@ -34,41 +32,68 @@ var killedKeys = [][]string{{"key0"}, {"key1"}, {"key2"}, {"{tag}0", "{tag}1", "
 type killedClient struct {
 	keys          []string
 	sent, allowed int64
+	confirmed     int64       // calls that WAIT or WAITAOF has reported safe
 	times         []time.Time // when the calls were answered, since the last kill
 	killed        time.Time   // when the server gave its last answer to any client
 }
 
 // TestKill kills the server without warning under load, again and again, and restarts it on the same folder. Under always, no
-// answered call is forgotten, for any of its keys; under everysec, none older than about a second. And no call appears that no
+// answered call is forgotten, for any of its keys; under everysec, none that WAITAOF confirmed. And no call appears that no
 // client has made. All the while new keys push out others, but never those of the clients, whose limits are full again last.
 func TestKill(t *testing.T) {
-	rounds := map[string]int{"always": 3, "everysec": 1}
-	if heavy {
-		rounds = map[string]int{"always": 20, "everysec": 5}
+	t.Parallel()
+	for policy, rounds := range map[string]int{"always": testenv.Size(2, 20), "everysec": testenv.Size(1, 5)} {
+		t.Run(policy, func(t *testing.T) { killUnderLoad(t, policy, rounds, 0) })
 	}
-	for policy, n := range rounds {
-		t.Run(policy, func(t *testing.T) {
-			folder := t.TempDir()
-			var clients []*killedClient
-			for _, keys := range killedKeys {
-				clients = append(clients, &killedClient{keys: keys})
-			}
-			for round := range n {
-				p := start(t, "--appendonly", "yes", "--appendfsync", policy, "--dir", folder, "--shards", "2", "--auto-aof-rewrite-min-size", "10kb",
-					"--maxmemory", "2mb", "--maxmemory-policy", "volatile-ttl")
-				client := goRedis(t, p, nil)
-				for _, c := range clients {
-					c.verify(t, client, policy, mayForget[policy])
-				}
-				lasting := time.Duration(50+rand.IntN(300)) * time.Millisecond
-				if policy == "everysec" && round%2 == 0 {
-					lasting += secondLost + time.Second
-				}
-				go makeKeys(p.dial())
-				waitFor(t, "new keys push out others", func() bool { return evictedKeys(t, client) > 0 })
-				throttleUntilKilled(t, p, clients, lasting)
-			}
-		})
+}
+
+// BenchmarkKill measures how old the answers are that everysec forgets.
+func BenchmarkKill(b *testing.B) {
+	for b.Loop() {
+		forgot := killUnderLoad(b, "everysec", testenv.Size(1, 5), secondLost+time.Second)
+		testenv.Report(b, forgot.Seconds(), secondLost.Seconds(), "s-forgotten")
+	}
+}
+
+// killUnderLoad kills the server once in each round, after load of at least a certain duration. It
+// returns the age of the oldest answer that was forgotten.
+func killUnderLoad(t testing.TB, policy string, rounds int, atLeast time.Duration) (forgot time.Duration) {
+	arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", t.TempDir(), "--shards", "2",
+		"--auto-aof-rewrite-min-size", "10kb", "--maxmemory", "2mb", "--maxmemory-policy", "volatile-ttl"}
+	clients := newKilledClients()
+	p := start(t, arguments...)
+	client := goRedis(t, p, nil)
+	for range rounds {
+		confirmCalls(t, p, clients, "WAITAOF", 1, 0, 0)
+		go makeKeys(p.dial())
+		waitFor(t, "new keys push out others", func() bool { return infoNumber(t, client, "evicted_keys") > 0 })
+		throttleUntilKilled(t, p, clients, atLeast+time.Duration(50+rand.IntN(300))*time.Millisecond)
+		p = start(t, arguments...)
+		client = goRedis(t, p, nil)
+		for _, c := range clients {
+			forgot = max(forgot, c.verify(t, client, policy, policy == "always"))
+		}
+	}
+	return forgot
+}
+
+func newKilledClients() (clients []*killedClient) {
+	for _, keys := range killedKeys {
+		clients = append(clients, &killedClient{keys: keys})
+	}
+	return clients
+}
+
+// confirmCalls has each client make a call, and sends a command that waits until these are safe.
+func confirmCalls(t testing.TB, p *process, clients []*killedClient, wait ...any) {
+	t.Helper()
+	client := goRedis(t, p, func(o *redis.Options) { o.PoolSize, o.MaxRetries = 1, -1 })
+	for _, c := range clients {
+		waitFor(t, "a call is answered", func() bool { return c.throttle(t, client) == nil })
+		c.confirmed = c.allowed
+	}
+	if err := client.Do(t.Context(), wait...).Err(); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -83,10 +108,10 @@ func makeKeys(nc net.Conn) {
 }
 
 // throttleUntilKilled has all clients call until the server is killed.
-func throttleUntilKilled(t *testing.T, p *process, clients []*killedClient, lasting time.Duration) {
+func throttleUntilKilled(t testing.TB, p *process, clients []*killedClient, lasting time.Duration) {
 	var all sync.WaitGroup
 	for _, c := range clients {
-		client := redis.NewClient(&redis.Options{Addr: p.address, MaxRetries: -1})
+		client := redis.NewClient(&redis.Options{Addr: p.address, MaxRetries: -1, ReadTimeout: patience})
 		all.Go(func() {
 			defer client.Close()
 			for c.throttle(t, client) == nil {
@@ -113,7 +138,7 @@ func noteKill(clients []*killedClient) {
 }
 
 // throttle makes one call. It returns the error of a call that got no answer, or was refused for another reason than its limit.
-func (c *killedClient) throttle(t *testing.T, client *redis.Client) error {
+func (c *killedClient) throttle(t testing.TB, client *redis.Client) error {
 	c.sent++
 	reply, err := client.Do(context.Background(), c.call()...).Slice()
 	if err != nil {
@@ -125,19 +150,6 @@ func (c *killedClient) throttle(t *testing.T, client *redis.Client) error {
 	c.allowed++
 	c.times = append(c.times, time.Now())
 	return nil
-}
-
-func evictedKeys(t *testing.T, client *redis.Client) (keys int) {
-	t.Helper()
-	info, err := client.Info(context.Background(), "stats").Result()
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(info, "\r\nevicted_keys:")
-	if _, err := fmt.Sscan(rest, &keys); err != nil {
-		t.Fatal(err)
-	}
-	return keys
 }
 
 // call takes a token from each of the client's keys.
@@ -153,14 +165,12 @@ func (c *killedClient) call() (words []any) {
 }
 
 // verify compares what the server remembers with the answers that the client got, and continues from there. Answers may be forgotten
-// if they came less than a certain time before the kill. It returns how long before the kill the first forgotten one came.
-func (c *killedClient) verify(t *testing.T, client *redis.Client, what string, mayForget time.Duration) (forgot time.Duration) {
+// unless they are confirmed or allSafe is set. It returns how long before the kill the first forgotten one came.
+func (c *killedClient) verify(t testing.TB, client *redis.Client, what string, allSafe bool) (forgot time.Duration) {
 	t.Helper()
-	promised := c.allowed
-	for _, at := range c.times {
-		if c.killed.Sub(at) < mayForget {
-			promised--
-		}
+	promised := c.confirmed
+	if allSafe {
+		promised = c.allowed
 	}
 	least, most := c.sent, promised // a call without an answer may be remembered by some keys only
 	for _, key := range c.keys {

@@ -14,6 +14,7 @@ import (
 // TestRedisLoadsSeveralLimits: a real Redis loads what the commands on limits leave in the log and in a snapshot, as strings
 // with an expiry.
 func TestRedisLoadsSeveralLimits(t *testing.T) {
+	t.Parallel()
 	ctx, folder := context.Background(), t.TempDir()
 	p := start(t, "--appendonly", "yes", "--dir", folder, "--shards", "2", "--save", "3600 1")
 	cell := goRedis(t, p, nil)

@@ -76,6 +76,7 @@ var bindRows = []struct {
 // TestBind: every value of bind has the server listen where redis-server 7.0.15 listens, on port and on tls-port, or not start, for
 // the same reason.
 func TestBind(t *testing.T) {
+	t.Parallel()
 	needIPv6(t)
 	files := makeCertificates(t)
 	testBind(t, "TCP", []string{binary(t, false)})
@@ -84,6 +85,7 @@ func TestBind(t *testing.T) {
 
 // TestRedisAgreesOnBind holds the same table against redis-server.
 func TestRedisAgreesOnBind(t *testing.T) {
+	t.Parallel()
 	needIPv6(t)
 	testBind(t, "TCP", []string{realredis.Tool(t, "redis-server"), "--save", ""})
 }
@@ -173,6 +175,7 @@ func needIPv6(t *testing.T) {
 
 // TestFailedListening: why a server does not listen stands in its log, in Redis's words, and on the terminal.
 func TestFailedListening(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

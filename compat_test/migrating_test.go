@@ -59,6 +59,7 @@ func (l *expressRateLimit) allows(now, quantity int64) (bool, int64) {
 
 // TestLibrariesDecideTheSame: the arguments that docs/MIGRATING.md gives for a library's limit make cellserver decide as the library does.
 func TestLibrariesDecideTheSame(t *testing.T) {
+	t.Parallel()
 	const start = 1_800_000_000 * nanosPerSecond // where a window of a minute begins, too
 	for name, row := range map[string]struct {
 		library libraryLimit
@@ -98,6 +99,7 @@ func TestLibrariesDecideTheSame(t *testing.T) {
 
 // TestStoreForExpress: the store that docs/MIGRATING.md shows gives express-rate-limit the hits that it expects.
 func TestStoreForExpress(t *testing.T) {
+	t.Parallel()
 	realredis.Tool(t, "node")
 	installed, err := installedClients()
 	if err != nil {

@@ -87,6 +87,7 @@ func await(condition func() bool) bool {
 
 // TestDashboard: each query of the Grafana dashboard finds something where there is something to find.
 func TestDashboard(t *testing.T) {
+	t.Parallel()
 	masterMetrics, replicaMetrics, nodeMetrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
 	master := start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
 	host, port, _ := strings.Cut(master.address, ":")
@@ -129,6 +130,7 @@ func TestDashboard(t *testing.T) {
 
 // TestAlerts: each alert fires when it should, and none for a server that is well.
 func TestAlerts(t *testing.T) {
+	t.Parallel()
 	if out, err := exec.Command(realredis.Tool(t, "promtool"), "test", "rules", "../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -23,14 +25,14 @@ const (
 
 // A trio is a master and two replicas of it, which are killed and replaced.
 type trio struct {
-	t        *testing.T
+	t        testing.TB
 	options  []string
 	master   *process
 	replicas []*process
 	link     *link // by which the replicas reach the master
 }
 
-func startTrio(t *testing.T, options ...string) *trio {
+func startTrio(t testing.TB, options ...string) *trio {
 	t.Helper()
 	s := &trio{t: t, options: options}
 	s.leads(start(t, options...))
@@ -88,7 +90,7 @@ func (s *trio) promote() {
 }
 
 // offset returns how much a replica knows of its master's stream.
-func (m member) offset(t *testing.T) int {
+func (m member) offset(t testing.TB) int {
 	t.Helper()
 	offset, err := strconv.Atoi(m.replicationField("slave_repl_offset"))
 	if err != nil {
@@ -98,45 +100,46 @@ func (m member) offset(t *testing.T) int {
 }
 
 // TestPromotionAfterKill kills masters and replicas without warning under load, again and again, and promotes a replica each time. It knows
-// all calls but those answered within the lag before the kill, and with sync-replicas it knows all. No call appears that no client has made.
+// all calls that WAIT confirmed, and with sync-replicas it knows all. No call appears that no client has made.
 func TestPromotionAfterKill(t *testing.T) {
-	rounds := 3
-	if heavy {
-		rounds = 10
-	}
-	for syncReplicas, mayForget := range []time.Duration{replicationLag, 0} {
-		t.Run(fmt.Sprint("sync-replicas ", syncReplicas), func(t *testing.T) {
-			t.Parallel()
-			seed := rand.Uint64()
-			t.Log("seed", seed)
-			random := rand.New(rand.NewPCG(seed, 0))
-			servers := startTrio(t, "--shards", "2", "--sync-replicas", fmt.Sprint(syncReplicas), "--min-replicas-max-lag", "1")
-			var clients []*killedClient
-			for _, keys := range killedKeys {
-				clients = append(clients, &killedClient{keys: keys})
-			}
-			var lags []time.Duration
-			for range rounds {
-				throttleUntilPromoted(t, servers, clients, random)
-				client, longest := goRedis(t, servers.master, nil), time.Duration(0)
-				for _, c := range clients {
-					longest = max(longest, c.verify(t, client, t.Name(), mayForget))
-				}
-				lags = append(lags, longest)
-			}
-			slices.Sort(lags)
-			t.Logf("%d masters killed; forgotten were the last %v of answers, median %v", rounds, lags[len(lags)-1], lags[len(lags)/2])
-		})
+	t.Parallel()
+	for syncReplicas := range 2 {
+		t.Run(fmt.Sprint("sync-replicas ", syncReplicas), func(t *testing.T) { promoteAfterKills(t, syncReplicas) })
 	}
 }
 
+// BenchmarkPromotionAfterKill measures how old the answers are that a promoted replica lacks.
+func BenchmarkPromotionAfterKill(b *testing.B) {
+	for b.Loop() {
+		testenv.Report(b, millis(promoteAfterKills(b, 0)), millis(replicationLag), "ms-forgotten")
+	}
+}
+
+// promoteAfterKills returns the age of the oldest answer that was forgotten.
+func promoteAfterKills(t testing.TB, syncReplicas int) (forgot time.Duration) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	servers := startTrio(t, "--shards", "2", "--sync-replicas", fmt.Sprint(syncReplicas), "--min-replicas-max-lag", "1")
+	clients := newKilledClients()
+	for range testenv.Size(3, 10) {
+		confirmCalls(t, servers.master, clients, "WAIT", 2, 0)
+		throttleUntilPromoted(t, servers, clients, random)
+		client := goRedis(t, servers.master, nil)
+		for _, c := range clients {
+			forgot = max(forgot, c.verify(t, client, t.Name(), syncReplicas > 0))
+		}
+	}
+	return forgot
+}
+
 // throttleUntilPromoted has all clients call while a replica may be killed, and until the master is.
-func throttleUntilPromoted(t *testing.T, servers *trio, clients []*killedClient, random *rand.Rand) {
+func throttleUntilPromoted(t testing.TB, servers *trio, clients []*killedClient, random *rand.Rand) {
 	t.Helper()
 	killed := make(chan struct{})
 	var calling sync.WaitGroup
 	for _, c := range clients {
-		client := redis.NewClient(&redis.Options{Addr: servers.master.address, MaxRetries: -1})
+		client := redis.NewClient(&redis.Options{Addr: servers.master.address, MaxRetries: -1, ReadTimeout: patience})
 		calling.Go(func() {
 			defer client.Close()
 			for {

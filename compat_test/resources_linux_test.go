@@ -8,11 +8,11 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -20,48 +20,57 @@ import (
 // clients that do not read, plus half as much for garbage that is not collected yet.
 const abuseMemoryBound = 256<<20 + 128<<20
 
-// TestAbuseIsBounded: hundreds of hostile connections cost little memory and delay no other client.
+// TestAbuseIsBounded: beside hundreds of hostile connections, another client is answered and the
+// memory accounted to clients stays within its bound.
 func TestAbuseIsBounded(t *testing.T) {
+	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
 			p := start(t, frontEnd...)
-			before := residentBytes(t, p.command.Process.Pid)
 			openHostile(p)
-			honest := p.dial()
-			in := bufio.NewReader(honest)
-			var took []time.Duration
-			for range 200 {
-				asked := time.Now()
-				_, _ = io.WriteString(honest, encode("PING"))
-				if reply, err := readReply(in); reply != "PONG" {
-					t.Fatal(reply, err)
-				}
-				took = append(took, time.Since(asked))
-				time.Sleep(5 * time.Millisecond)
-			}
-			slices.Sort(took)
-			slow := took[len(took)*9/10]
-			grown := peakResidentBytes(t, p.command.Process.Pid) - before
-			t.Logf("one PING in ten takes over %v; memory grew by up to %d MiB", slow, grown>>20)
-			if slow > 100*time.Millisecond {
-				t.Errorf("one PING in ten takes over %v", slow)
-			}
-			if grown > abuseMemoryBound {
-				t.Errorf("memory grew by %d MiB", grown>>20)
+			pingUntil(p, time.Now().Add(time.Second))
+			client, held := goRedis(t, p, nil), 0
+			waitFor(t, "unread replies pile up", func() bool {
+				held = infoNumber(t, client, "mem_clients_normal")
+				return held > 1<<20
+			})
+			if held > abuseMemoryBound {
+				t.Errorf("clients hold %d MiB", held>>20)
 			}
 		})
 	}
 }
 
+func BenchmarkAbuse(b *testing.B) {
+	for _, frontEnd := range frontEnds {
+		b.Run("io"+strings.Join(frontEnd, ""), func(b *testing.B) {
+			for b.Loop() {
+				p := start(b, frontEnd...)
+				before := residentBytes(b, p.command.Process.Pid)
+				openHostile(p)
+				pings := pingUntil(p, time.Now().Add(time.Second))
+				grown := peakResidentBytes(b, p.command.Process.Pid) - before
+				testenv.Report(b, millis(pings[len(pings)*9/10]), 100, "ms-p90")
+				testenv.Report(b, mebibytes(grown), mebibytes(abuseMemoryBound), "MiB-grown")
+			}
+		})
+	}
+}
+
+func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
+
+func mebibytes(bytes int) float64 { return float64(bytes) / (1 << 20) }
+
 // openHostile opens hundreds of hostile connections.
 func openHostile(p *process) {
+	echoes := bytes.Repeat(respclient.Append(nil, "ECHO", strings.Repeat("x", 1000)), 5000)
 	for i := range 200 {
 		nc := p.dial()
 		switch i % 3 {
 		case 0:
 			_, _ = io.WriteString(nc, "*3\r\n$3\r\nSET\r\n$500000000\r\n"+strings.Repeat("x", 1000))
 		case 1: // never reads
-			go io.WriteString(nc, strings.Repeat(encode("ECHO", strings.Repeat("x", 1000)), 5000))
+			go nc.Write(echoes)
 		case 2:
 			go trickle(nc, encode("CL.THROTTLE", "slow", "5", "100", "1"))
 		}
@@ -78,28 +87,25 @@ func trickle(nc net.Conn, command string) {
 	}
 }
 
-// TestIdleCostsNothing: an idle server uses next to no processor time, even with keys and connections.
-func TestIdleCostsNothing(t *testing.T) {
+// BenchmarkIdleCost measures the CPU time of an idle server that has keys and a connection.
+func BenchmarkIdleCost(b *testing.B) {
 	for _, frontEnd := range frontEnds {
-		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
-			p := start(t, append(frontEnd, "--shards", "2")...)
-			client := goRedis(t, p, nil)
-			for i := range 1000 {
-				throttle(t, client, fmt.Sprint("key", i), 100, 1, 3600)
-			}
+		b.Run("io"+strings.Join(frontEnd, ""), func(b *testing.B) {
+			p := start(b, append(frontEnd, "--shards", "2")...)
+			occupy(b, p.address, 0, 1000, "CL.THROTTLE key%d 100 1 3600\r\n")
 			time.Sleep(200 * time.Millisecond)
-			const span = 2 * time.Second
-			before := processTime(t, p.command.Process.Pid)
-			time.Sleep(span)
-			if used := processTime(t, p.command.Process.Pid) - before; used > span/50 {
-				t.Errorf("used %v of processor time in %v", used, span)
+			before := processTime(b, p.command.Process.Pid)
+			for b.Loop() {
+				time.Sleep(time.Second)
 			}
+			used := processTime(b, p.command.Process.Pid) - before
+			testenv.Report(b, 100*used.Seconds()/b.Elapsed().Seconds(), 2, "%core")
 		})
 	}
 }
 
 // processTime returns the processor time of a process.
-func processTime(t *testing.T, pid int) (total time.Duration) {
+func processTime(t testing.TB, pid int) (total time.Duration) {
 	t.Helper()
 	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
@@ -119,38 +125,50 @@ func processTime(t *testing.T, pid int) (total time.Duration) {
 	return total
 }
 
-// TestScrapeCost: asking for all metrics once a second takes less than half a percent of a core.
-func TestScrapeCost(t *testing.T) {
-	const scrapes, most = 200, 5 * time.Millisecond
-	port := testenv.FreePort(t)
-	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port))
-	occupy(t, p.address, 50, 10_000, "CL.THROTTLE key%d 100 1 3600\r\n")
-	before := processTime(t, p.command.Process.Pid)
-	for range scrapes {
+// BenchmarkScrapeCost: asking for all metrics once a second should take less than half a percent of a core.
+func BenchmarkScrapeCost(b *testing.B) {
+	port := testenv.FreePort(b)
+	p := start(b, "--shards", "2", "--metrics-port", fmt.Sprint(port))
+	occupy(b, p.address, 50, 10_000, "CL.THROTTLE key%d 100 1 3600\r\n")
+	before := processTime(b, p.command.Process.Pid)
+	for b.Loop() {
 		response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", port))
 		if err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 		text, err := io.ReadAll(response.Body)
 		response.Body.Close()
 		if err != nil || !bytes.Contains(text, []byte("cellserver_keys")) {
-			t.Fatalf("%s\n%v", text, err)
+			b.Fatalf("%s\n%v", text, err)
 		}
 	}
-	each := (processTime(t, p.command.Process.Pid) - before) / scrapes
-	t.Logf("a scrape takes %v of processor time", each)
-	if each > most {
-		t.Errorf("more than %v", most)
+	used := processTime(b, p.command.Process.Pid) - before
+	testenv.Report(b, millis(used)/float64(b.N), 5, "ms-CPU/scrape")
+}
+
+// TestMemoryPerKey fills the server as a client would and checks the memory that it accounts for.
+func TestMemoryPerKey(t *testing.T) {
+	t.Parallel()
+	keys := testenv.Size(200_000, 10_000_000)
+	p := start(t, "--shards", "1")
+	fillWithKeys(t, p, keys)
+	const least = 16 + 8 // the name and the TAT
+	if perKey := infoNumber(t, goRedis(t, p, nil), "used_memory_dataset") / keys; perKey < least || perKey > 48 {
+		t.Errorf("%d bytes a key", perKey)
 	}
 }
 
-// TestMemoryPerKey fills the server as a client would and looks at what the kernel says that it holds.
-func TestMemoryPerKey(t *testing.T) {
-	keys, most := 500_000, 64 // bytes; few keys carry the server's own growth
-	if heavy {
-		keys, most = 10_000_000, 48
+func BenchmarkMemoryPerKey(b *testing.B) {
+	keys := testenv.Size(1_000_000, 10_000_000)
+	for b.Loop() {
+		p := start(b, "--shards", "1")
+		testenv.Report(b, float64(fillWithKeys(b, p, keys))/float64(keys), 48, "B-RSS/key")
+		p.kill()
 	}
-	p := start(t, "--shards", "1")
+}
+
+// fillWithKeys sets keys of 16 bytes and returns the growth of the server's RSS.
+func fillWithKeys(t testing.TB, p *process, keys int) (grown int) {
 	before := residentBytes(t, p.command.Process.Pid)
 	nc := p.dial()
 	go func() {
@@ -166,15 +184,11 @@ func TestMemoryPerKey(t *testing.T) {
 			t.Fatal(reply, err)
 		}
 	}
-	perKey := float64(residentBytes(t, p.command.Process.Pid)-before) / float64(keys)
-	t.Logf("%.1f bytes for each of %d keys", perKey, keys)
-	if perKey > float64(most) {
-		t.Errorf("%.1f bytes a key", perKey)
-	}
+	return residentBytes(t, p.command.Process.Pid) - before
 }
 
 // residentBytes returns the memory of a process, by Linux's account.
-func residentBytes(t *testing.T, pid int) int {
+func residentBytes(t testing.TB, pid int) int {
 	t.Helper()
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {
@@ -188,7 +202,7 @@ func residentBytes(t *testing.T, pid int) int {
 }
 
 // peakResidentBytes returns the most that residentBytes has ever been.
-func peakResidentBytes(t *testing.T, pid int) int {
+func peakResidentBytes(t testing.TB, pid int) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
+	"image"
 	"image/png"
 	"math"
 	"math/rand/v2"
@@ -16,9 +17,10 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestScreenshot: a picture of the console can be taken while the server has calls. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets
-// it, that takes five minutes and becomes the README's picture.
+// TestScreenshot: a picture of the console shows its plots while the server has calls. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets
+// it, that takes five minutes and becomes the picture in docs/MONITORING.md.
 func TestScreenshot(t *testing.T) {
+	t.Parallel()
 	path, lasts := os.Getenv("CELLSERVER_SCREENSHOT"), time.Second
 	if path != "" {
 		lasts = 5 * time.Minute
@@ -41,16 +43,38 @@ func TestScreenshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	waitFor(t, "calls are plotted", func() bool {
+		return page.Eval(`document.querySelector("#plot-calls .second")?.getAttribute("d")?.includes("L")`) == "true"
+	})
 	picture, err := base64.StdEncoding.DecodeString(page.Call("Page.captureScreenshot", nil)["data"].(string))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := png.Decode(bytes.NewReader(picture)); err != nil {
+	decoded, err := png.Decode(bytes.NewReader(picture))
+	if err != nil {
 		t.Fatal(err)
+	}
+	if size, colored := decoded.Bounds().Size(), coloredPixels(decoded); size != image.Pt(1080, 1000) || colored < 100 {
+		t.Errorf("the picture has the size %v and %d colored pixels", size, colored)
+	}
+	for _, problem := range page.Problems {
+		t.Error(problem)
 	}
 	if path != "" {
 		if err := os.WriteFile(path, picture, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+}
+
+// coloredPixels counts the pixels that are far from gray, such as those of plots and their legends.
+func coloredPixels(picture image.Image) (n int) {
+	for y := range picture.Bounds().Dy() {
+		for x := range picture.Bounds().Dx() {
+			if r, g, b, _ := picture.At(x, y).RGBA(); max(r, g, b)-min(r, g, b) > 0x4000 {
+				n++
+			}
+		}
+	}
+	return n
 }

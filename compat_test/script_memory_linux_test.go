@@ -1,15 +1,15 @@
 package compat_test
 
 import (
-	"bufio"
-	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// The memory that a script may use, as promised in docs/OPERATIONS.md.
+// The memory that a script may use, as promised in docs/SCRIPTING.md.
 const (
 	scriptGrowthBytes = 1 << 30
 	// leftBytes is what may be left some seconds after the script.
@@ -49,40 +49,40 @@ var heavyGreedyScripts = []string{
 
 const heavyGreedyScriptsAtOnce = 2
 
-// TestScriptMemory runs scripts that want all memory, one after the other: the process grows by no more than promised, and
-// returns the memory afterwards.
+// TestScriptMemory runs scripts that want all memory, one after the other: each fails, the server
+// has grown by no more than promised, and it returns the memory afterwards.
 func TestScriptMemory(t *testing.T) {
+	t.Parallel()
+	runGreedyScripts(t)
+}
+
+func BenchmarkScriptMemory(b *testing.B) {
+	for b.Loop() {
+		p := runGreedyScripts(b)
+		grown := peakResidentBytes(b, p.command.Process.Pid) - p.rss
+		testenv.Report(b, mebibytes(grown), mebibytes(scriptGrowthBytes), "MiB-grown")
+		p.reportLeft(b)
+	}
+}
+
+func runGreedyScripts(t testing.TB) memoryProbe {
 	var scripts []string
 	if heavy {
 		for _, i := range rand.Perm(len(heavyGreedyScripts))[:heavyGreedyScriptsAtOnce] {
 			scripts = append(scripts, heavyGreedyScripts[i])
 		}
 	}
-	scripts = append(scripts, greedyScripts...)
-	p := start(t)
-	pid := p.command.Process.Pid
-	before := residentBytes(t, pid)
-	nc := p.dial()
-	in := bufio.NewReader(nc)
+	scripts = append(scripts, testenv.Size(greedyScripts[:2], greedyScripts)...)
+	p := startMemoryProbe(t)
+	c := respclient.New(p.dial())
 	for _, body := range scripts {
-		asked := time.Now()
-		_, _ = io.WriteString(nc, encode("EVAL", body, "0"))
-		reply, err := readReply(in)
-		if err != nil || !strings.HasPrefix(reply, "-ERR ") {
-			t.Fatalf("%s: %.200q %v", body, reply, err)
+		if reply, err := c.Do("EVAL", body, "0"); !strings.HasPrefix(reply.Raw, "-ERR ") {
+			t.Fatalf("%s: %.200q %v", body, reply.Raw, err)
 		}
-		grown := peakResidentBytes(t, pid) - before
-		t.Logf("%4d MiB, %v: %.60s: %.60s", grown>>20, time.Since(asked).Round(time.Millisecond), body, reply)
-		if grown > scriptGrowthBytes {
+		if grown := p.grown(); grown > scriptGrowthBytes {
 			t.Errorf("%s: the process grew by %d MiB", body, grown>>20)
 		}
 	}
-	ended := time.Now()
-	for residentBytes(t, pid)-before > leftBytes {
-		if time.Since(ended) > patience {
-			t.Fatalf("%d MiB are left after %v", (residentBytes(t, pid)-before)>>20, patience)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	t.Logf("given back after %v", time.Since(ended).Round(time.Millisecond))
+	p.givesBack()
+	return p
 }

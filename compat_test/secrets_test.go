@@ -21,6 +21,7 @@ import (
 
 // TestNoSecretIsTold: whatever a server with passwords is asked, and even when it crashes, it tells none of them.
 func TestNoSecretIsTold(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signal that makes a program crash")
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -29,7 +31,8 @@ const (
 )
 
 // startSentinels starts three Sentinels and waits until they know the master's two replicas and one another.
-func startSentinels(t *testing.T, masterPort string) (addresses []string) {
+// Unless heavy is set, they poll and announce more often than by default.
+func startSentinels(t testing.TB, masterPort string) (addresses []string) {
 	t.Helper()
 	for range 3 {
 		addresses = append(addresses, realredis.StartSentinel(t,
@@ -37,6 +40,11 @@ func startSentinels(t *testing.T, masterPort string) (addresses []string) {
 			fmt.Sprintf("sentinel down-after-milliseconds %s %d", monitored, downAfter.Milliseconds()),
 			fmt.Sprintf("sentinel failover-timeout %s 10000", monitored),
 		).Address)
+	}
+	if !heavy {
+		for _, address := range addresses {
+			shortenPeriods(t, address)
+		}
 	}
 	for _, address := range addresses {
 		sentinel := redis.NewSentinelClient(&redis.Options{Addr: address})
@@ -49,6 +57,18 @@ func startSentinels(t *testing.T, masterPort string) (addresses []string) {
 	return addresses
 }
 
+func shortenPeriods(t testing.TB, address string) {
+	t.Helper()
+	c, err := respclient.Dial(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if reply, err := c.Do("SENTINEL", "DEBUG", "info-period", "1000", "publish-period", "700", "tilt-period", "2000"); reply.Text != "OK" {
+		t.Fatal(reply, err)
+	}
+}
+
 // A member is one of the servers that the Sentinels monitor.
 type member struct {
 	port   string
@@ -58,7 +78,7 @@ type member struct {
 }
 
 // newCellserver starts a cellserver as a member.
-func newCellserver(t *testing.T, arguments ...string) member {
+func newCellserver(t testing.TB, arguments ...string) member {
 	t.Helper()
 	port := testenv.FreePort(t)
 	running := startAs(t, false, port, arguments...)
@@ -71,12 +91,12 @@ func newCellserver(t *testing.T, arguments ...string) member {
 }
 
 // newRedis starts a Redis without redis-cell as a member.
-func newRedis(t *testing.T, arguments ...string) member {
+func newRedis(t testing.TB, arguments ...string) member {
 	t.Helper()
 	port := strconv.Itoa(testenv.FreePort(t))
 	arguments = append(arguments, "--port", port, "--save", "", "--repl-diskless-sync-delay", "0")
 	running := realredis.Start(t, arguments...)
-	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})
+	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: patience})
 	t.Cleanup(func() { client.Close() })
 	return member{
 		port:   port,
@@ -97,7 +117,7 @@ func (m member) replicationField(name string) string {
 }
 
 // follows waits until the server is a replica that has had a full copy, and its master is at that port.
-func (m member) follows(t *testing.T, masterPort string) {
+func (m member) follows(t testing.TB, masterPort string) {
 	t.Helper()
 	eventually(t, m.port+" follows "+masterPort, failoverPatience, func() bool {
 		return m.replicationField("role") == "slave" && m.replicationField("master_port") == masterPort &&
@@ -108,6 +128,7 @@ func (m member) follows(t *testing.T, masterPort string) {
 // TestSentinel: Sentinels replace a master when they are told to, and when it dies. The new master knows what the old one knew, the
 // others follow it, the old one too when it is back, and clients that ask Sentinels go on by themselves.
 func TestSentinel(t *testing.T) {
+	t.Parallel()
 	t.Run("cellservers", func(t *testing.T) {
 		t.Parallel()
 		testSentinel(t, newCellserver)
@@ -119,7 +140,7 @@ func TestSentinel(t *testing.T) {
 }
 
 // testSentinel has two cellservers and a third server, which is the first to be promoted.
-func testSentinel(t *testing.T, newThird func(*testing.T, ...string) member) {
+func testSentinel(t *testing.T, newThird func(testing.TB, ...string) member) {
 	first := newCellserver(t)
 	members := []member{
 		first,
@@ -131,7 +152,7 @@ func testSentinel(t *testing.T, newThird func(*testing.T, ...string) member) {
 		replica.follows(t, first.port)
 	}
 	sentinels := startSentinels(t, first.port)
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels, ReadTimeout: patience})
 	t.Cleanup(func() { client.Close() })
 	spent := spend(t, client)
 	var python *sentinelProgram
@@ -139,6 +160,11 @@ func testSentinel(t *testing.T, newThird func(*testing.T, ...string) member) {
 
 	sentinel := redis.NewSentinelClient(&redis.Options{Addr: sentinels[0]})
 	t.Cleanup(func() { sentinel.Close() })
+	waitFor(t, "the Sentinel knows the replicas' priorities", func() bool {
+		return slices.ContainsFunc(sentinel.Replicas(t.Context(), monitored).Val(), func(replica map[string]string) bool {
+			return replica["slave-priority"] == "1" && replica["flags"] == "slave"
+		})
+	})
 	if err := sentinel.Failover(t.Context(), monitored).Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 
 // TestHelp lists the commands and the directives, but not those that are for benchmarks alone.
 func TestHelp(t *testing.T) {
+	t.Parallel()
 	_, help, _ := exitCode(t, "--help")
 	for _, listed := range []string{"check", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
@@ -29,6 +30,7 @@ func TestHelp(t *testing.T) {
 
 // TestManualPage: the manual page has every line of --help, and groff finds no fault in it.
 func TestManualPage(t *testing.T) {
+	t.Parallel()
 	_, page, _ := exitCode(t, "man")
 	command := exec.Command(realredis.Tool(t, "groff"), "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=250n")
 	command.Stdin = strings.NewReader(page)
@@ -49,6 +51,7 @@ func TestManualPage(t *testing.T) {
 
 // TestCompletion: each shell offers commands, directives and values.
 func TestCompletion(t *testing.T) {
+	t.Parallel()
 	shells := map[string]func(script, line string) *exec.Cmd{
 		"bash": func(script, line string) *exec.Cmd {
 			return exec.Command("bash", "-c", `source "$0"; COMP_WORDS=($1); [[ $1 == *' ' ]] && COMP_WORDS+=(''); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _cellserver; echo "${COMPREPLY[@]}"`, script, line)

@@ -9,10 +9,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestStopWithDeafClient: a client that does not read its replies neither delays the shutdown nor makes it fail.
+// TestStopWithDeafClient: a client that does not read its replies neither prevents the shutdown nor makes it fail.
 func TestStopWithDeafClient(t *testing.T) {
+	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
 			p := start(t, frontEnd...)
@@ -26,6 +29,7 @@ func TestStopWithDeafClient(t *testing.T) {
 
 // TestShutdownEnds: SHUTDOWN ends the process with exit code 0, deaf clients or not, and without a reply.
 func TestShutdownEnds(t *testing.T) {
+	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
 			p := start(t, frontEnd...)
@@ -43,6 +47,7 @@ func TestShutdownEnds(t *testing.T) {
 
 // TestShutdownAnswersLast: when the connection that has sent SHUTDOWN ends, the files are complete and another server can use them.
 func TestShutdownAnswersLast(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for range 5 {
 		p := start(t, "--dir", dir, "--appendonly", "yes", "--save", "3600 1")
@@ -56,13 +61,17 @@ func TestShutdownAnswersLast(t *testing.T) {
 
 // TestStopAtOnce: a signal sent right after the line on stdout still shuts the server down cleanly.
 func TestStopAtOnce(t *testing.T) {
-	for range 50 {
+	t.Parallel()
+	for range testenv.Size(10, 50) {
 		start(t).stop(syscall.SIGTERM)
 	}
 }
 
+const cannotExit = "Error trying to save the DB, can't exit"
+
 // TestSignalThatCannotSave: the server keeps running if its keyspace can't be saved, and ends on the next signal once it can.
 func TestSignalThatCannotSave(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
 	}
@@ -77,15 +86,12 @@ func TestSignalThatCannotSave(t *testing.T) {
 	if err := p.command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(300 * time.Millisecond)
+	p.logs(cannotExit)
 	throttle(t, client, "k", 15, 30, 3600)
 	if err := os.Remove(inTheWay); err != nil {
 		t.Fatal(err)
 	}
 	p.stop(syscall.SIGTERM)
-	if !strings.Contains(p.stdout, "Error trying to save the DB, can't exit") {
-		t.Errorf("the log does not say why it went on: %s", p.stdout)
-	}
 	client = goRedis(t, start(t, "--dir", dir), nil)
 	if got := throttle(t, client, "k", 15, 30, 3600); got[2] != 13 {
 		t.Error("after the restart:", got)
@@ -94,6 +100,7 @@ func TestSignalThatCannotSave(t *testing.T) {
 
 // TestSecondInterruptEnds a server that can't save, at once and with exit code 1.
 func TestSecondInterruptEnds(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
 	}
@@ -106,7 +113,7 @@ func TestSecondInterruptEnds(t *testing.T) {
 		if err := p.command.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(300 * time.Millisecond)
+		p.logs(cannotExit)
 	}
 	<-p.ended
 	if code := p.command.ProcessState.ExitCode(); code != 1 {
@@ -116,6 +123,7 @@ func TestSecondInterruptEnds(t *testing.T) {
 
 // TestFailedStartRemovesNothing: a server that cannot start leaves the files of others alone.
 func TestFailedStartRemovesNothing(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
@@ -148,6 +156,7 @@ func TestFailedStartRemovesNothing(t *testing.T) {
 
 // TestHangUpIsIgnored: a closed terminal doesn't stop the server, as it doesn't stop Redis.
 func TestHangUpIsIgnored(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
 	}
@@ -162,6 +171,7 @@ func TestHangUpIsIgnored(t *testing.T) {
 
 // TestSocketOfSuccessorIsKept: when a server ends, it leaves alone a socket with which another server has replaced its own.
 func TestSocketOfSuccessorIsKept(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}

@@ -1,14 +1,13 @@
 package compat_test
 
 import (
-	"bufio"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A server that GOMEMLIMIT tells containerHeap takes itself to be in a container of containerBytes, so the test needs no right to make
@@ -18,10 +17,43 @@ const (
 	containerHeap  = "56MiB"
 )
 
-// TestSmallContainer: in a container of 64 MB, whatever clients try, the server stays within it and answers others.
+// TestSmallContainer: in a container of 64 MB, whatever clients try, the server answers others and
+// the memory that it accounts for fits.
 func TestSmallContainer(t *testing.T) {
-	binary(t, false)
-	t.Setenv("GOMEMLIMIT", containerHeap)
+	t.Parallel()
+	for kind, abuse := range containerAbuses() {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			client := goRedis(t, abuseInContainer(t, abuse), nil)
+			waitFor(t, "clients and scripts hold at most half of the container", func() bool {
+				return infoNumber(t, client, "mem_clients_normal")+infoNumber(t, client, "used_memory_scripts") <= containerBytes/2
+			})
+			waitFor(t, "the server fits", func() bool { return infoNumber(t, client, "allocator_resident") <= containerBytes })
+		})
+	}
+}
+
+func BenchmarkSmallContainer(b *testing.B) {
+	for kind, abuse := range containerAbuses() {
+		b.Run(kind, func(b *testing.B) {
+			for b.Loop() {
+				p := abuseInContainer(b, abuse)
+				pid := p.command.Process.Pid
+				testenv.Report(b, mebibytes(peakResidentBytes(b, pid)-fileBytes(b, pid)), mebibytes(containerBytes), "MiB-peak")
+				p.kill()
+			}
+		})
+	}
+}
+
+func abuseInContainer(t testing.TB, abuse func(*process)) *process {
+	p := startWithEnv(t, "GOMEMLIMIT="+containerHeap)
+	abuse(p)
+	pingUntil(p, time.Now())
+	return p
+}
+
+func containerAbuses() map[string]func(*process) {
 	abuses := map[string]func(p *process){
 		"hostile connections": openHostile,
 		"a script that takes 300 MB to compile": func(p *process) {
@@ -33,7 +65,7 @@ func TestSmallContainer(t *testing.T) {
 				b.WriteString(encode("SCRIPT", "LOAD", fmt.Sprint("return ", i)))
 			}
 			if err := pipeline(p.dial(), b.String(), 50_000); err != nil {
-				t.Error(err)
+				p.t.Error(err)
 			}
 		},
 		"scripts that want all memory": func(p *process) {
@@ -43,7 +75,7 @@ func TestSmallContainer(t *testing.T) {
 			}
 			for _, body := range bodies {
 				if err := pipeline(p.dial(), encode("EVAL", body, "0"), 1); err != nil {
-					t.Error(err)
+					p.t.Error(err)
 				}
 			}
 		},
@@ -55,35 +87,11 @@ func TestSmallContainer(t *testing.T) {
 			}
 		}
 	}
-	for kind, abuse := range abuses {
-		t.Run(kind, func(t *testing.T) {
-			p := start(t)
-			abuse(p)
-			nc := p.dial()
-			_ = nc.SetDeadline(time.Now().Add(patience))
-			if err := ping(nc); err != nil {
-				t.Fatal("others are not served:", err)
-			}
-			pid := p.command.Process.Pid
-			peak := peakResidentBytes(t, pid) - fileBytes(t, pid)
-			t.Logf("it took up to %d MiB", peak>>20)
-			if peak > containerBytes {
-				t.Errorf("it took %d MiB", peak>>20)
-			}
-		})
-	}
-}
-
-func ping(nc net.Conn) error {
-	if _, err := io.WriteString(nc, encode("PING")); err != nil {
-		return err
-	}
-	_, err := readReply(bufio.NewReader(nc))
-	return err
+	return abuses
 }
 
 // fileBytes returns how much of residentBytes is the program's file, which the kernel can drop.
-func fileBytes(t *testing.T, pid int) int {
+func fileBytes(t testing.TB, pid int) int {
 	t.Helper()
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

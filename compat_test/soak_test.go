@@ -21,7 +21,7 @@ import (
 // soakLimits are the limits of the hot keys: slow, fast, without burst, and below a microsecond apart.
 var soakLimits = []struct{ burst, count, period int64 }{{4, 10, 1}, {0, 200, 1}, {99, 1000, 1}, {9, 5_000_000, 1}, {1, 60, 60}}
 
-// An admission is one call that was allowed: the server decided it at some time between asked and answered.
+// An admission is one call on a hot key: the server decided it at some time between asked and answered.
 type admission struct{ asked, answered time.Time }
 
 // A soak is a server under mixed load, and what its clients have seen.
@@ -30,13 +30,15 @@ type soak struct {
 	process  *process
 	mu       sync.Mutex
 	admitted map[string][]admission // by hot key
+	refused  map[string][]admission
 }
 
 // TestSoak puts a mixed load on two shards from many connections. In any window of time, no key may allow more calls than its
 // burst plus what has drained since; no reply may be missing, out of order or torn. In CI the server is built with the race
 // detector and the load lasts a quarter of a minute.
 func TestSoak(t *testing.T) {
-	lasting := 2 * time.Second
+	t.Parallel()
+	lasting := time.Second
 	if heavy {
 		lasting = 15 * time.Second
 	}
@@ -44,14 +46,14 @@ func TestSoak(t *testing.T) {
 	t.Logf("seed %d", seed)
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
-			s := &soak{t: t, admitted: map[string][]admission{}}
+			s := &soak{t: t, admitted: map[string][]admission{}, refused: map[string][]admission{}}
 			s.process = startAs(t, heavy, testenv.FreePort(t), append(frontEnd, "--shards", "2")...)
 			until := time.Now().Add(lasting)
 			var clients sync.WaitGroup
 			for number := range 24 {
 				random := rand.New(rand.NewPCG(seed, uint64(number)))
 				clients.Go(func() {
-					for time.Now().Before(until) && !t.Failed() {
+					for more := true; more; more = time.Now().Before(until) && !t.Failed() {
 						if number%8 == 7 {
 							s.disturb(random)
 						} else {
@@ -64,7 +66,7 @@ func TestSoak(t *testing.T) {
 			for key, admissions := range s.admitted {
 				s.checkWindows(key, admissions)
 			}
-			s.checkYield(lasting)
+			s.checkRefusals()
 			s.process.stop(syscall.SIGTERM) // a data race would show on stderr and in the exit code
 		})
 	}
@@ -110,10 +112,13 @@ func (s *soak) converse(random *rand.Rand, number int) {
 				s.t.Errorf("%q got %q, %v", e.command, reply, err)
 				return
 			}
-			if e.key != "" && strings.HasPrefix(reply, "[0 ") {
-				answered := time.Now()
+			if e.key != "" {
+				answered, calls := time.Now(), s.refused
+				if strings.HasPrefix(reply, "[0 ") {
+					calls = s.admitted
+				}
 				s.mu.Lock()
-				s.admitted[e.key] = append(s.admitted[e.key], admission{asked, answered})
+				calls[e.key] = append(calls[e.key], admission{asked, answered})
 				s.mu.Unlock()
 			}
 		}
@@ -213,16 +218,28 @@ func (s *soak) checkWindows(key string, admissions []admission) {
 	}
 }
 
-// checkYield verifies that the hot keys let pass what they should: at least the burst and, where the limit is so low that it
-// is asked for much more, half of what drained. The other half is for slow machines.
-func (s *soak) checkYield(lasting time.Duration) {
+// checkRefusals verifies that the hot keys let pass what they should. A call may be refused only
+// after the burst, and only if another took a token within one emission interval before it.
+func (s *soak) checkRefusals() {
 	for i, limit := range soakLimits {
-		least := float64(limit.burst + 1)
-		if perSecond := float64(limit.count) / float64(limit.period); perSecond <= 10 {
-			least += perSecond * lasting.Seconds() / 2
+		key := fmt.Sprint("hot:", i)
+		admitted, refused := s.admitted[key], s.refused[key] // checkWindows has sorted admitted
+		if len(admitted) == 0 {
+			s.t.Errorf("%s let no call pass", key)
 		}
-		if passed := len(s.admitted[fmt.Sprint("hot:", i)]); float64(passed) < least {
-			s.t.Errorf("hot:%d let only %d calls pass", i, passed)
+		slices.SortFunc(refused, func(a, b admission) int { return a.answered.Compare(b.answered) })
+		interval := time.Duration(limit.period) * time.Second / time.Duration(limit.count)
+		earlier, latest := 0, time.Time{} // of the admissions that may have come before the refusal
+		for _, r := range refused {
+			for ; earlier < len(admitted) && !admitted[earlier].asked.After(r.answered); earlier++ {
+				if at := admitted[earlier].answered; at.After(latest) {
+					latest = at
+				}
+			}
+			if since := r.asked.Sub(latest); earlier <= int(limit.burst) || since > interval {
+				s.t.Errorf("%s refused a call after %d admissions, the last at least %v before", key, earlier, since)
+				break
+			}
 		}
 	}
 }

@@ -39,6 +39,7 @@ var failurePattern = regexp.MustCompile(`(?i)already\s+in\s+use|not\s+listen|err
 
 // TestReadyLines: tools that wait for Redis's lines find them, and nothing before that they take for a failure.
 func TestReadyLines(t *testing.T) {
+	t.Parallel()
 	path := socketPath(t)
 	for _, row := range []struct {
 		patterns map[string]string
@@ -66,6 +67,7 @@ func TestReadyLines(t *testing.T) {
 // TestStartIsTold: the log of a start names the program, the configuration, the folder of the files and what was loaded, and
 // then the addresses at which clients are served.
 func TestStartIsTold(t *testing.T) {
+	t.Parallel()
 	files := makeCertificates(t)
 	folder, socket := t.TempDir(), socketPath(t)
 	port, tlsPort := testenv.FreePort(t), testenv.FreePort(t)
@@ -109,6 +111,7 @@ func TestStartIsTold(t *testing.T) {
 
 // TestVersionLine: tools find the version of Redis and ours.
 func TestVersionLine(t *testing.T) {
+	t.Parallel()
 	_, line, _ := exitCode(t, "--version")
 	for name, pattern := range map[string]string{
 		"pytest-redis":          `^\D*(7\.0\.15)`, // the first number with dots

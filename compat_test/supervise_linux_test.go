@@ -12,6 +12,7 @@ import (
 // TestSystemd: systemd learns when the server serves, when it has reloaded its files, and when it ends, which is not before it can: where the
 // last snapshot fails the server stays at work.
 func TestSystemd(t *testing.T) {
+	t.Parallel()
 	path := socketPath(t)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
@@ -21,15 +22,14 @@ func TestSystemd(t *testing.T) {
 	expect := func(when, pattern string) {
 		t.Helper()
 		message := make([]byte, 200)
-		_ = systemd.SetReadDeadline(time.Now().Add(stopPatience))
+		_ = systemd.SetReadDeadline(time.Now().Add(patience))
 		n, err := systemd.Read(message)
 		if err != nil || !regexp.MustCompile("^"+pattern+"$").Match(message[:n]) {
 			t.Errorf("%s: %q, %v", when, message[:n], err)
 		}
 	}
-	t.Setenv("NOTIFY_SOCKET", path)
 	dir := t.TempDir()
-	p := start(t, "--supervised", "auto", "--dir", dir, "--save", "3600 1")
+	p := startWithEnv(t, "NOTIFY_SOCKET="+path, "--supervised", "auto", "--dir", dir, "--save", "3600 1")
 	expect("at the start", "STATUS=Ready to accept connections\nREADY=1\n")
 	for range 2 {
 		if err := p.command.Process.Signal(syscall.SIGHUP); err != nil {
