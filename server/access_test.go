@@ -18,6 +18,7 @@ func (t *stranger) Refuse(reply string)             { t.refused = reply }
 
 // TestProtectedMode: without a password only this machine is served, unless the configuration says otherwise.
 func TestProtectedMode(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	connects := func() bool {

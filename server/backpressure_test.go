@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
 )
 
@@ -39,10 +41,11 @@ func keepBusy(t *testing.T, s *Server) (stop func()) {
 
 // TestHalfClosed: a client that sends a pipeline and closes its side gets every reply before the connection ends.
 func TestHalfClosed(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		defer keepBusy(t, s)()
-		for round := range 60 {
+		for round := range testenv.Size(10, 60) {
 			c := dial(t, s)
 			const calls = 1000
 			var b strings.Builder
@@ -67,6 +70,7 @@ func TestHalfClosed(t *testing.T) {
 
 // TestHalfClosedAndSlow: the same where the replies are more than the sockets hold, and the client reads late.
 func TestHalfClosedAndSlow(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		const calls = 3000
@@ -77,7 +81,7 @@ func TestHalfClosedAndSlow(t *testing.T) {
 		}()
 		time.Sleep(300 * time.Millisecond)
 		for i := range calls {
-			if _, err := readReply(c.in); err != nil {
+			if err := respclient.Skip(c.in); err != nil {
 				t.Fatalf("%v after %d of %d replies", err, i, calls)
 			}
 		}
@@ -87,6 +91,7 @@ func TestHalfClosedAndSlow(t *testing.T) {
 
 // TestInputIsBounded: nothing is read from a connection while commands of it wait, however fast it sends.
 func TestInputIsBounded(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		defer keepBusy(t, s)()
@@ -95,7 +100,7 @@ func TestInputIsBounded(t *testing.T) {
 		for range 4 {
 			c := dial(t, s)
 			_ = c.SetDeadline(time.Now().Add(5 * patience))
-			const calls = 40_000
+			calls := testenv.Size(10_000, 40_000)
 			var b strings.Builder
 			for i := range calls {
 				b.WriteString(encode("CL.THROTTLE", fmt.Sprint("h", i%1000), "1000000", "1", "60"))
@@ -103,7 +108,7 @@ func TestInputIsBounded(t *testing.T) {
 			go io.WriteString(c, b.String())
 			senders.Go(func() {
 				for range calls {
-					if _, err := readReply(c.in); err != nil {
+					if err := respclient.Skip(c.in); err != nil {
 						t.Error(err)
 						return
 					}
@@ -131,6 +136,7 @@ func TestInputIsBounded(t *testing.T) {
 
 // TestSlowCommandsTakeTurns: a pipeline of slow commands delays others by one of them, not by all.
 func TestSlowCommandsTakeTurns(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		fill := dial(t, s)

@@ -4,6 +4,7 @@ import "testing"
 
 // TestFreeBuffers: buffers that have grown are kept up to a size, and all together up to another.
 func TestFreeBuffers(t *testing.T) {
+	parallel(t)
 	for _, row := range []struct {
 		size int
 		want bool

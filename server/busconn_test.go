@@ -8,6 +8,7 @@ import (
 
 // TestBus: a connection from another node leaves the clients once it speaks, and ends with the server, even if it says nothing more.
 func TestBus(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)

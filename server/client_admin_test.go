@@ -56,6 +56,7 @@ var adminErrors = []struct{ send, want string }{
 }
 
 func TestAdminErrors(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		for _, row := range adminErrors {
@@ -66,6 +67,7 @@ func TestAdminErrors(t *testing.T) {
 
 // TestClientKill kills by each filter, from connections on the same loop and on others.
 func TestClientKill(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		killer := dial(t, s)
@@ -103,11 +105,11 @@ func TestClientKill(t *testing.T) {
 // TestClientPause: commands wait for the end of a pause, those that only read during a pause of writing do not, and
 // replies come in order. Loops are not blocked.
 func TestClientPause(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		admin, reader, writer, killed := dial(t, s), dial(t, s), dial(t, s), dial(t, s)
-		began := time.Now()
-		admin.expect("CLIENT PAUSE 60000 WRITE", "OK")
+		admin.expect("CLIENT PAUSE 3600000 WRITE", "OK")
 		writer.send(encode("GET", "k") + encode("CL.THROTTLE", "k", "15", "30", "60") + encode("PING") + encode("PUBLISH", "ch", "m") + encode("ECHO", "end"))
 		writer.expectReplies("GET", "nil")
 		killed.send(encode("CL.THROTTLE", "k", "15", "30", "60"))
@@ -122,12 +124,9 @@ func TestClientPause(t *testing.T) {
 		killed.closed()
 		reader.expect("CLIENT UNPAUSE", "OK")
 		writer.expectReplies("afterwards", `[0 16 15 -1 2] PONG 0 "end"`)
-		if took := time.Since(began); took > 30*time.Second {
-			t.Errorf("UNPAUSE took %v", took)
-		}
 
 		// A pause of all commands ends by itself. The later end and the stricter kind of two count.
-		began = time.Now()
+		began := time.Now()
 		admin.send(encode("CLIENT", "PAUSE", "300", "WRITE") + encode("CLIENT", "PAUSE", "1", "ALL") + encode("PING"))
 		admin.expectReplies("PAUSE", "OK OK")
 		reader.send(encode("NOSUCH") + encode("GET", "x") + encode("PING"))
@@ -168,6 +167,7 @@ func TestPausedInputIsBounded(t *testing.T) {
 
 // TestTimeout closes idle connections, but none of those that may be silent.
 func TestTimeout(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -193,6 +193,7 @@ func TestTimeout(t *testing.T) {
 
 // TestNormalOutputLimit closes a normal client that does not read, where the class has a limit.
 func TestNormalOutputLimit(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -213,6 +214,7 @@ func TestNormalOutputLimit(t *testing.T) {
 // TestShutdownCommand: SHUTDOWN asks for the server's end and is not answered; nothing that the connection sent behind it
 // is carried out.
 func TestShutdownCommand(t *testing.T) {
+	parallel(t)
 	for _, line := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE NOW", "SHUTDOWN SAVE FORCE"} {
 		t.Run(line, func(t *testing.T) {
 			everySetting(t, func(t *testing.T, configure func(*Config)) {

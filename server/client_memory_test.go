@@ -44,6 +44,7 @@ var megabytes = regexp.MustCompile(`mem_clients_normal:\d{7}\D`)
 
 // TestClientMemory: whatever a client has the server keep is counted as its memory, and no more once the client is gone.
 func TestClientMemory(t *testing.T) {
+	parallel(t)
 	for kind, keep := range memoryKinds {
 		t.Run(kind, func(t *testing.T) {
 			everySetting(t, func(t *testing.T, configure func(*Config)) {

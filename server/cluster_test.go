@@ -18,6 +18,7 @@ func inCluster(c *Config) { c.ClusterEnabled, c.ClusterRequireFullCoverage = tru
 
 // TestNoCluster: without cluster-enabled its commands are refused as by Redis.
 func TestNoCluster(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	for _, line := range []string{"CLUSTER NODES", "CLUSTER HELP", "READONLY", "READWRITE", "ASKING", "CLUSTER KEYSLOT x"} {
 		c.expect(line, "-"+errNoCluster.Error())
@@ -26,8 +27,9 @@ func TestNoCluster(t *testing.T) {
 
 // TestLoneNode goes through the commands that a node answers by itself.
 func TestLoneNode(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, func(c *Config) {
+		s := startFrozenServer(t, time.Now(), func(c *Config) {
 			configure(c)
 			c.ClusterEnabled = true
 		})
@@ -98,6 +100,7 @@ func TestLoneNode(t *testing.T) {
 
 // TestOneSlotAtATime: a command, a transaction and a script use keys of one slot.
 func TestOneSlotAtATime(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, func(c *Config) {
 			configure(c)
@@ -143,6 +146,7 @@ func addNeighbour(t *testing.T, s *Server) (id string) {
 
 // TestMovingSlots: on a slot that is on its way, the answer depends on the keys that are here, in all ways in which a command comes.
 func TestMovingSlots(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -200,6 +204,7 @@ func TestMovingSlots(t *testing.T) {
 // TestYieldingNodeKeepsClients: while a node yields to its replica, it sends nobody there, even if the map says so already. The replica may
 // not have heard yet, and would send them back.
 func TestYieldingNodeKeepsClients(t *testing.T) {
+	parallel(t)
 	s := startServer(t, inCluster)
 	c := dial(t, s)
 	addNeighbour(t, s)
@@ -218,6 +223,7 @@ func TestYieldingNodeKeepsClients(t *testing.T) {
 
 // TestNodeRestarts: a node that comes back has its slots and its keys.
 func TestNodeRestarts(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { inCluster(c); c.AppendOnly = true })
 	c := dial(t, s)
 	dialogue{{"CLUSTER ADDSLOTSRANGE 0 16383", "OK"}, {"CL.THROTTLE foo 1 1 60", "[0 2 1 -1 60]"}}.run(t, c)
@@ -227,6 +233,7 @@ func TestNodeRestarts(t *testing.T) {
 
 // TestMigrate moves a slot's keys with all that they owe, as redis-cli does, while clients use them.
 func TestMigrate(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		nodes := startCluster(t, 2, 0, configure)
 		a, b := dial(t, nodes[0]), dial(t, nodes[1])
@@ -283,6 +290,7 @@ func TestMigrate(t *testing.T) {
 // TestKeysOnTheirWay: commands on a key that is being sent wait a moment, and then are told to try again. If the target never answers, the key
 // stays.
 func TestKeysOnTheirWay(t *testing.T) {
+	parallel(t)
 	s := startServer(t, inCluster)
 	other := addNeighbour(t, s)
 	c, mover := dial(t, s), dial(t, s)
@@ -317,6 +325,7 @@ func TestKeysOnTheirWay(t *testing.T) {
 // TestKeysStay: a key that has arrived elsewhere stays if its slot does not go there any more, for nobody would find the copy, and if another
 // master has decided on it in between, for the copy does not know that.
 func TestKeysStay(t *testing.T) {
+	parallel(t)
 	s := startServer(t, inCluster)
 	other := addNeighbour(t, s)
 	c := dial(t, s)
@@ -351,6 +360,7 @@ func TestKeysStay(t *testing.T) {
 
 // TestReportedMap: the leader hears of the map by which the loops decide, which need not be the latest.
 func TestReportedMap(t *testing.T) {
+	parallel(t)
 	s := startServer(t, inCluster)
 	s.view.Store(cluster.NewView(&cluster.Topology{Index: 7}, "", cluster.Rules{}))
 	if got := s.reportToLeader().Index; got != 7 {
@@ -360,6 +370,7 @@ func TestReportedMap(t *testing.T) {
 
 // TestCatchUp: a replica has not caught up with its master by having more of another history, nor while its keys are not of one moment.
 func TestCatchUp(t *testing.T) {
+	parallel(t)
 	s := startServer(t, inCluster)
 	end := topology.Ending{History: s.stream.History().ID, Offset: s.stream.Offset()}
 	another := topology.Ending{History: "another", Offset: end.Offset}

@@ -156,6 +156,7 @@ ACL LIST
 `
 
 func TestACLAgreesWithRedis(t *testing.T) {
+	parallel(t)
 	theirs := dialTo(t, "tcp", realredis.Start(t).Address)
 	ours := dial(t, startServer(t, nil))
 	for _, version := range []string{"", "HELLO 3"} {
@@ -193,6 +194,7 @@ func inOrder(reply string) string {
 }
 
 func TestACLLog(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	info := `"client-info" "id=1 *cmd=* user=*"`
 	dialogue{
@@ -220,6 +222,7 @@ func TestACLLog(t *testing.T) {
 
 // TestACLLogDescribesTheClient has what redis-server 7.0.15 says of the client, also where a script or EXEC was denied something.
 func TestACLLogDescribesTheClient(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	script := "redis.setresp(3) redis.call('select', 3) return redis.pcall('set', 'k', '1').err"
 	noRight := `"ERR The user executing the script can't run this command or subcommand"`
@@ -267,6 +270,7 @@ func TestACLLogDescribesTheClient(t *testing.T) {
 
 // TestUsersOfConnections: what a user may do changes at once, and a deleted user's connections end.
 func TestUsersOfConnections(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		admin := dial(t, s)
@@ -291,6 +295,7 @@ func TestUsersOfConnections(t *testing.T) {
 }
 
 func TestACLFile(t *testing.T) {
+	parallel(t)
 	path := filepath.Join(t.TempDir(), "users.acl")
 	write := func(content string) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -328,6 +333,7 @@ func TestACLFile(t *testing.T) {
 }
 
 func TestACLCommands(t *testing.T) {
+	parallel(t)
 	dialogue{
 		{"ACL CAT write", `["cl.debit" * "cl.throttle" *]`},
 		{"ACL CAT READ", `["cl.inspect" "cl.mprobe" "cl.pprobe" "cl.probe" *]`},

@@ -6,6 +6,7 @@ import (
 )
 
 func TestDebug(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -48,6 +49,7 @@ func TestDebug(t *testing.T) {
 
 // TestDebugProtection: the configuration is asked before the user's rights, and before who the user is.
 func TestDebugProtection(t *testing.T) {
+	parallel(t)
 	for setting, want := range map[string][2]string{
 		debugForNobody: {"-ERR DEBUG command not allowed. *", "-ERR DEBUG command not allowed. *"},
 		debugForLocal:  {"-NOAUTH *", "-NOPERM *"},
@@ -66,6 +68,7 @@ func TestDebugProtection(t *testing.T) {
 
 // TestSetActiveExpire: without sweeping a dead key stays counted, and with it goes.
 func TestSetActiveExpire(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, func(c *Config) { c.EnableDebugCommand = debugForAll }))
 	c.run("DEBUG SET-ACTIVE-EXPIRE 0")
 	c.run("CL.THROTTLE k 5 100 1")

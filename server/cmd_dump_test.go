@@ -15,6 +15,7 @@ import (
 
 // TestDumpAndRestore moves a key to another name and database, over shards, and refuses what Redis refuses.
 func TestDumpAndRestore(t *testing.T) {
+	parallel(t)
 	const hour = int64(time.Hour / time.Millisecond)
 	tatNanos := time.Now().Add(time.Hour).UnixNano()
 	tat, ttl, at := strconv.FormatInt(tatNanos, 10), strconv.FormatInt(hour, 10), strconv.FormatInt(tatNanos/nanosPerMilli, 10)
@@ -76,6 +77,7 @@ func TestDumpAndRestore(t *testing.T) {
 
 // TestMigrateFromRedis: MIGRATE moves limiter keys here and nothing else; a refused key stays where it was.
 func TestMigrateFromRedis(t *testing.T) {
+	parallel(t)
 	source := realredis.Start(t)
 	s := startServer(t, nil)
 	port := strconv.Itoa(s.config().Port)
@@ -97,6 +99,7 @@ func TestMigrateFromRedis(t *testing.T) {
 
 // TestMigrateToOthers: MIGRATE moves keys from any database to another cellserver or a Redis, and answers as Redis does.
 func TestMigrateToOthers(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		c.expect("SELECT 3", "OK")
@@ -139,6 +142,7 @@ func TestMigrateToOthers(t *testing.T) {
 
 // TestMigrateWhileCalled: a key that is called while it is on its way is sent again, so no call is forgotten.
 func TestMigrateWhileCalled(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c, caller := dial(t, s), dial(t, s)
 	c.expect("CL.THROTTLE k 9 1 3600", "[0 10 9 -1 3600]")

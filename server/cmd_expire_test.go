@@ -92,6 +92,7 @@ var getEXDialogue = dialogue{
 // TestExpiryIsWrittenBack: if a client reads a key's expiry, in any of the four ways, and sends it back, the reply is 1 and the
 // key keeps its TAT, wherever in a second or a millisecond that lies.
 func TestExpiryIsWrittenBack(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	for i := range 40 {
 		key := fmt.Sprint("k", i)
@@ -112,6 +113,7 @@ func TestExpiryIsWrittenBack(t *testing.T) {
 // TestForeignExpiries: the server accepts what throttled, RedisShake and redis-dump-go send for a TAT, although their expiries
 // are truncated to seconds or lie some milliseconds before the TAT. They change nothing.
 func TestForeignExpiries(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	for _, ahead := range []time.Duration{30_001 * time.Millisecond, 30_990 * time.Millisecond, 38_571_428_571, 3600 * time.Second} {
 		now := time.Now()

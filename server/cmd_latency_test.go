@@ -1,12 +1,17 @@
 package server
 
 import (
+	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // TestLatencyEvents: a slow command is an event, from the threshold on.
 func TestLatencyEvents(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -27,24 +32,33 @@ func TestLatencyEvents(t *testing.T) {
 	})
 }
 
-// TestStopOfAllLoops: DEBUG SLEEP stops every connection's loop.
+// TestStopOfAllLoops: DEBUG SLEEP holds every shard, and no loop serves a connection without its shard.
 func TestStopOfAllLoops(t *testing.T) {
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, func(c *Config) {
-			configure(c)
-			c.EnableDebugCommand = debugForLocal
-		})
-		sleeper, others := dial(t, s), []*client{dial(t, s), dial(t, s), dial(t, s), dial(t, s)}
-		sleeper.run("PING")
-		started := time.Now()
-		sleeper.send(encode("DEBUG", "SLEEP", "0.3"))
-		time.Sleep(100 * time.Millisecond)
-		for _, other := range others {
-			other.run("CL.THROTTLE k 5 1 1")
+	s := newServer(t, func(c *Config) { c.Shards = 4 })
+	t.Cleanup(s.closeListeners)
+	l := s.loops[0]
+	synctest.Test(t, func(t *testing.T) {
+		free := func() (n int) {
+			synctest.Wait()
+			for _, i := range s.shards.All() {
+				if s.shards.At(i).Borrow() {
+					s.shards.At(i).GiveBack()
+					n++
+				}
+			}
+			return n
 		}
-		if waited := time.Since(started); waited < 300*time.Millisecond {
-			t.Errorf("answered after %v", waited)
+		for _, other := range s.loops[1:] {
+			other.shard.Release()
 		}
-		sleeper.reply()
+		go debugSleep(l, nil, bytes.Fields([]byte("DEBUG SLEEP 0.3")), &resp.Writer{})
+		time.Sleep(299 * time.Millisecond)
+		if n := free(); n != 0 {
+			t.Errorf("%d shards are free during the sleep", n)
+		}
+		time.Sleep(time.Millisecond)
+		if n := free(); n != 3 {
+			t.Errorf("%d shards of the other loops are free after the sleep", n)
+		}
 	})
 }

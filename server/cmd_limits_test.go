@@ -3,6 +3,7 @@ package server
 import "testing"
 
 func TestSeveralLimits(t *testing.T) {
+	parallel(t)
 	const usage = "-Cell error: Store error: Usage: cl.mthrottle <key> <max_burst> <count per period> <period> <quantity> [<key> *"
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
@@ -42,6 +43,7 @@ func TestSeveralLimits(t *testing.T) {
 
 // TestSixtyFourLimits is the most that a call may have.
 func TestSixtyFourLimits(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, func(c *Config) { c.Shards = 3 }))
 	words := []string{"CL.MTHROTTLE"}
 	for i := range 64 {
@@ -60,6 +62,7 @@ func TestSixtyFourLimits(t *testing.T) {
 
 // TestLimitsOfManyKinds: WINDOW in the place of max_burst, what is there, what was spent, and milliseconds.
 func TestLimitsOfManyKinds(t *testing.T) {
+	parallel(t)
 	const century = "3155760000" // a window that does not end during the test
 	dialogue{
 		{"CL.THROTTLE w WINDOW 3 " + century + " 2", "[0 3 1 -1 *]"},
@@ -97,6 +100,7 @@ func TestLimitsOfManyKinds(t *testing.T) {
 
 // TestShortCallsBehindOthers: what a call of CL.THROTTLE finds in the memory of an earlier one has no effect on it.
 func TestShortCallsBehindOthers(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	for range 3 {
 		c.send(encode("CL.PTHROTTLE", "a", "WINDOW", "5", "3600000", "0"))

@@ -22,6 +22,7 @@ func logEverything(configure func(*Config)) func(*Config) {
 
 // TestSlowlog: entries are as Redis's, newest first; secrets are not in them.
 func TestSlowlog(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, logEverything(configure)))
 		c.run("CLIENT SETNAME me")
@@ -62,6 +63,7 @@ func TestSlowlog(t *testing.T) {
 }
 
 func TestSlowlogMaxLen(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, logEverything(func(c *Config) { c.SlowlogMaxLen = 3 })))
 	for i := range 10 {
 		c.run(fmt.Sprint("ECHO ", i))
@@ -75,6 +77,7 @@ func TestSlowlogMaxLen(t *testing.T) {
 }
 
 func TestRedacted(t *testing.T) {
+	parallel(t)
 	commands := newOperations(&Config{})
 	for line, want := range map[string]string{
 		"acl setuser joe >x":                           "acl setuser (redacted) (redacted)",

@@ -136,6 +136,7 @@ var msetDialogue = dialogue{
 
 // TestValuesInScripts: a script gets the errors too.
 func TestValuesInScripts(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	for _, call := range []string{
 		"'SET',KEYS[1],1,'EX',60", "'SET',KEYS[1],1,'NX','PX',30000", "'SET',KEYS[1],'x'",
@@ -155,6 +156,7 @@ func TestValuesInScripts(t *testing.T) {
 
 // TestRelativeExpiries: a TAT and an expiry that counts from now agree within a second.
 func TestRelativeExpiries(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	tat := func(seconds float64) string {
 		return fmt.Sprint(time.Now().Add(time.Duration(seconds * float64(time.Second))).UnixNano())
@@ -177,6 +179,7 @@ func TestRelativeExpiries(t *testing.T) {
 
 // TestMsetIsAtomic: keys of several shards are set together, all or none, though others set and read them meanwhile.
 func TestMsetIsAtomic(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		var names []string

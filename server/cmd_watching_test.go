@@ -8,6 +8,7 @@ import (
 
 // TestInspect: CL.INSPECT describes a key under a limit, of either kind, and changes nothing.
 func TestInspect(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	dialogue{
 		{"CL.INSPECT k 2 1 60", `["remaining" 3 "limit" 3 "owed" 0 "next_token_in" nil "full_in" nil "tat" nil]`},
@@ -26,6 +27,7 @@ func TestInspect(t *testing.T) {
 
 // TestWaitText: waits are short to read, and none that is still to pass looks like none.
 func TestWaitText(t *testing.T) {
+	parallel(t)
 	for nanos, want := range map[uint64]string{
 		0: "", 1: "1ns", 1_500_000: "1.5ms", 1_234_567_890: "1.235s", 3_723_000_400_000: "1h2m3s", 1 << 63: "2562047h47m16.854775807s",
 	} {
@@ -37,6 +39,7 @@ func TestWaitText(t *testing.T) {
 
 // TestTop: CL.TOP has the keys of the selected database that were refused most, with how often, whichever shards they are in.
 func TestTop(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		for i := range 12 {

@@ -359,8 +359,9 @@ var dialogues = map[string]dialogue{
 
 // TestCommands runs every dialogue on every front end.
 func TestCommands(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startFrozenServer(t, time.Now(), configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
 				c := dial(t, s)
@@ -373,8 +374,9 @@ func TestCommands(t *testing.T) {
 
 // TestCommandsPipelined sends each dialogue in one write: the replies must be the same, in the same order.
 func TestCommandsPipelined(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startFrozenServer(t, time.Now(), configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
 				c := dial(t, s)
@@ -395,6 +397,7 @@ func TestCommandsPipelined(t *testing.T) {
 }
 
 func TestResp3(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	dialogue{
@@ -420,6 +423,7 @@ func TestResp3(t *testing.T) {
 }
 
 func TestClientReply(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		c.send(encode("CLIENT", "REPLY", "SKIP") + encode("ECHO", "skipped") + encode("ECHO", "one") +
@@ -443,31 +447,25 @@ func TestClientReply(t *testing.T) {
 
 // TestTTL follows a key by TTL and PTTL to its end.
 func TestTTL(t *testing.T) {
-	c := dial(t, startServer(t, nil))
-	tat := time.Now().Add(1900 * time.Millisecond).UnixNano()
-	c.do("SET", "k", fmt.Sprint(tat))
-	if got := c.run("TTL k"); got != "2" {
-		t.Errorf("TTL %s", got)
+	parallel(t)
+	const life = 1900 * time.Millisecond
+	tat := time.Now().Truncate(time.Millisecond).Add(time.Microsecond)
+	s := startFrozenServer(t, tat.Add(-life), nil)
+	c := dial(t, s)
+	c.do("SET", "k", fmt.Sprint(tat.UnixNano()))
+	c.expect("TTL k", "2")
+	c.expect("PEXPIRETIME k", fmt.Sprint(tat.UnixMilli()+1))
+	// The expiry is the TAT rounded up to a millisecond, and the time is rounded down.
+	for _, row := range []struct {
+		left time.Duration
+		pttl string
+	}{{life, "1901"}, {time.Second, "1001"}, {1, "1"}, {0, "-2"}} {
+		setTime(s, tat.Add(-row.left))
+		c.expect("PTTL k", row.pttl)
 	}
-	if got := c.run("PEXPIRETIME k"); got != fmt.Sprint((tat+999_999)/1_000_000) {
-		t.Errorf("PEXPIRETIME %s of TAT %d", got, tat)
-	}
-	for last := int64(1901); ; time.Sleep(10 * time.Millisecond) {
-		sent := time.Now()
-		left, err := strconv.ParseInt(c.run("PTTL k"), 10, 64)
-		if err != nil || left == 0 || left > last {
-			t.Fatal("PTTL", left, "after", last, err)
-		}
-		if left == -2 {
-			if time.Now().UnixNano() < tat {
-				t.Error("gone before its TAT")
-			}
-			break
-		}
-		if sent.UnixNano() > tat+int64(time.Second) {
-			t.Fatal("not gone after its TAT")
-		}
-		last = left
-	}
-	eventually(t, "swept", func() bool { return c.run("DBSIZE") == "0" })
+	eventually(t, "swept", func() bool {
+		tat = tat.Add(time.Second)
+		setTime(s, tat)
+		return c.run("DBSIZE") == "0"
+	})
 }

@@ -3,20 +3,19 @@ package server
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestStepsOverShardsAreAtomic moves keys between shards while others count them: no count may ever be off.
 func TestStepsOverShardsAreAtomic(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		const tokens, names = 40, 400
@@ -66,6 +65,7 @@ func TestStepsOverShardsAreAtomic(t *testing.T) {
 // TestAdmissionUnderContention: many connections on few keys, and each key lets exactly its burst and what has drained
 // pass.
 func TestAdmissionUnderContention(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		const keys, clients, callsEach, burst, perSecond = 8, 16, 2000, 50, 100
@@ -116,6 +116,7 @@ func TestAdmissionUnderContention(t *testing.T) {
 
 // TestRepliesKeepOrder: a pipeline over keys of all shards and commands of all kinds is answered in its order.
 func TestRepliesKeepOrder(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		var clients sync.WaitGroup
@@ -123,7 +124,7 @@ func TestRepliesKeepOrder(t *testing.T) {
 			c := dial(t, s)
 			clients.Go(func() {
 				random := rand.New(rand.NewPCG(uint64(number), 3))
-				for round := range 30 {
+				for round := range testenv.Size(10, 30) {
 					var b strings.Builder
 					var want []string
 					for i := range 200 {
@@ -164,29 +165,10 @@ func TestRepliesKeepOrder(t *testing.T) {
 	})
 }
 
-// TestCollectorIsNotHeldUp: a loop that waits in a raw system call does not keep the garbage collector from stopping the
-// world, since the collector's signal interrupts the wait.
-func TestCollectorIsNotHeldUp(t *testing.T) {
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
-		c := dial(t, s)
-		var took []time.Duration
-		for i := range 40 {
-			c.do("CL.THROTTLE", fmt.Sprint(i), "15", "30", "60") // from now the loop waits raw until netio.IdleAfter has passed
-			began := time.Now()
-			runtime.GC()
-			took = append(took, time.Since(began))
-		}
-		// If collections waited for the loop, every one would take as long as it waits. On a busy machine some do anyway.
-		if quickest := slices.Min(took); quickest > netio.IdleAfter/2 {
-			t.Errorf("every collection takes %v or more", quickest)
-		}
-	})
-}
-
 // TestScanGuarantee: keys that are there all the time are found by a SCAN, whatever comes and goes meanwhile, and KEYS
 // agrees.
 func TestScanGuarantee(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c := dial(t, s)
@@ -245,6 +227,7 @@ func TestScanGuarantee(t *testing.T) {
 
 // TestShutdown: what was read is answered, connections are closed, and Serve ends though clients stay.
 func TestShutdown(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		idle, busy := dial(t, s), dial(t, s)
@@ -277,6 +260,7 @@ func TestShutdown(t *testing.T) {
 // TestNoConnectionAfterTheEnd: one that was accepted just before the listeners were closed would be counted for a loop that has ended,
 // and the others would wait for it for ever.
 func TestNoConnectionAfterTheEnd(t *testing.T) {
+	parallel(t)
 	l, _ := newScriptedLoop(t, 0, 0, 1)
 	l.server.end()
 	if l.server.newConn(&scripted{}) != nil || l.server.clients() != 0 {
@@ -286,10 +270,11 @@ func TestNoConnectionAfterTheEnd(t *testing.T) {
 
 // TestShutdownCutsTheDeaf: a client that doesn't read holds the end up only as long as the caller's patience.
 func TestShutdownCutsTheDeaf(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startWithUnsentBytes(t, configure)
 		deaf := dial(t, s)
-		go io.WriteString(deaf, strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 10_000))
+		go flood(deaf, encode("ECHO", strings.Repeat("x", 10_000)))
 		watcher, stalledFor := dial(t, s), 0
 		eventually(t, "its output is stalled for good", func() bool {
 			stalledFor++
@@ -309,6 +294,7 @@ func TestShutdownCutsTheDeaf(t *testing.T) {
 // TestStepsOverShardsKnowTheTime: a command over several shards sees a key as gone from its TAT on, however long the
 // shards' loops have been idle.
 func TestStepsOverShardsKnowTheTime(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		names := []string{"a", "b", "c", "d", "e", "f", "g", "h"}

@@ -18,6 +18,7 @@ import (
 
 // TestConfigCommands has the replies of redis-server 7.0.15.
 func TestConfigCommands(t *testing.T) {
+	parallel(t)
 	if bind := DefaultConfig().Bind; strings.Join(bind, " ") != "127.0.0.1 -::1" {
 		t.Error(bind)
 	}
@@ -52,6 +53,7 @@ func TestConfigCommands(t *testing.T) {
 
 // TestConfigSetIsUndone: a directive that the machine refuses takes those of the same command with it.
 func TestConfigSetIsUndone(t *testing.T) {
+	parallel(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no limit on open files to refuse maxclients by")
 	}
@@ -70,6 +72,7 @@ func TestConfigSetIsUndone(t *testing.T) {
 }
 
 func TestProtectedDirectives(t *testing.T) {
+	parallel(t)
 	folder := t.TempDir()
 	for _, allowed := range []string{"yes", "local"} {
 		c := dial(t, startServer(t, func(c *Config) { c.EnableProtectedConfigs = allowed }))
@@ -80,6 +83,7 @@ func TestProtectedDirectives(t *testing.T) {
 }
 
 func TestConfigRewrite(t *testing.T) {
+	parallel(t)
 	path := filepath.Join(t.TempDir(), "cell.conf")
 	if err := os.WriteFile(path, []byte("# mine\nmaxclients 100\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -110,6 +114,7 @@ func TestConfigRewrite(t *testing.T) {
 }
 
 func TestConfigResetStat(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		c.run("CL.THROTTLE k 15 30 60")
@@ -130,6 +135,7 @@ func TestConfigResetStat(t *testing.T) {
 
 // TestSoftOutputLimit closes a connection that does not read for as long as the limit says.
 func TestSoftOutputLimit(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		t.Parallel()
 		s := startServer(t, configure)
@@ -153,6 +159,7 @@ func TestSoftOutputLimit(t *testing.T) {
 
 // TestLimitsOfLiveConnections: proto-max-bulk-len and maxclients count for those that are there already.
 func TestLimitsOfLiveConnections(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c, early := dial(t, s), dial(t, s)
@@ -183,6 +190,7 @@ func readLines(t *testing.T, c *Config, lines string) {
 }
 
 func TestRenameCommand(t *testing.T) {
+	parallel(t)
 	long := strings.Repeat("x", command.MaxNameBytes)
 	c := dial(t, startServer(t, func(c *Config) {
 		readLines(t, c, "rename-command CONFIG "+long+"\nrename-command KEYS \"\"\nrename-command GET Fetch\nrename-command CL.THROTTLE Throttle\n")
@@ -205,6 +213,7 @@ func TestRenameCommand(t *testing.T) {
 }
 
 func TestRenameCommandErrors(t *testing.T) {
+	parallel(t)
 	faults := []struct{ line, want string }{
 		{"rename-command nosuch x", "No such command in rename-command"},
 		{"rename-command GET SET", "Target command name already exists"},
@@ -224,6 +233,7 @@ func TestRenameCommandErrors(t *testing.T) {
 
 // TestLog: lines have Redis's format, the level chooses among them, and a log that is moved away is begun anew.
 func TestLog(t *testing.T) {
+	parallel(t)
 	c := DefaultConfig()
 	c.Dir, c.LogFile = t.TempDir(), "cell.log"
 	log, err := newLogger(&c)
@@ -294,6 +304,7 @@ func TestFilesOfTheProcess(t *testing.T) {
 
 // TestSeveralAddresses: bind takes several, and those with a - may be missing.
 func TestSeveralAddresses(t *testing.T) {
+	parallel(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has all of 127.0.0.0/8")
 	}
@@ -311,6 +322,7 @@ func TestSeveralAddresses(t *testing.T) {
 
 // TestConfigSetFromEverywhere changes the configuration from several loops at once while others read it.
 func TestConfigSetFromEverywhere(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 4 })
 	done := make(chan error, 8)
 	for i := range 8 {
@@ -337,6 +349,7 @@ func TestConfigSetFromEverywhere(t *testing.T) {
 
 // TestConfigSetTLS: new connections get the new certificate, also where only the file's content is new; a bad one changes nothing.
 func TestConfigSetTLS(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	s := startTLS(t, nil, a.options("server", "no"))

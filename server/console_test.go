@@ -15,7 +15,8 @@ import (
 
 // TestConsole: the page shows what the server did, says who was refused, and resets a key for who has the password.
 func TestConsole(t *testing.T) {
-	s := startServer(t, func(c *Config) {
+	parallel(t)
+	s := startFrozenServer(t, time.Now(), func(c *Config) {
 		withMetrics(t)(c)
 		c.Shards, c.RequirePass = 2, "secret"
 	})
@@ -77,6 +78,7 @@ func TestConsole(t *testing.T) {
 
 // TestConsoleOfCluster: at a node the page shows all nodes, who serves how many slots, and what is wrong.
 func TestConsoleOfCluster(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.ClusterEnabled = true
@@ -149,6 +151,7 @@ func checkReach(t testing.TB, b *chromium.Page) {
 
 // TestConsoleCommands: the console's commands have the rights of who signs in, from where the browser is, and no page of another site gets in.
 func TestConsoleCommands(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withMetrics(t))
 	ask := func(change func(r *http.Request), body string) string {
 		t.Helper()

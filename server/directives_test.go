@@ -16,6 +16,7 @@ import (
 // TestFilesOfMoreDatabases: a start from a snapshot or a log that uses a database which does not exist is refused, in Redis's
 // words, and leaves the files alone; with enough databases it finds the keys.
 func TestFilesOfMoreDatabases(t *testing.T) {
+	parallel(t)
 	for _, appendOnly := range []bool{false, true} {
 		s := startServer(t, func(c *Config) {
 			c.AppendOnly, c.Save = appendOnly, []config.SavePoint{{Seconds: 3600, Changes: 1}}
@@ -44,6 +45,7 @@ func TestFilesOfMoreDatabases(t *testing.T) {
 
 // TestFlushAllOfFewDatabases: the log of a server with few databases names no others, so that Redis reads it with as few.
 func TestFlushAllOfFewDatabases(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.AppendOnly, c.AppendFsync, c.Databases = true, "always", 2 })
 	dialogue{{"CL.THROTTLE k 15 1 3600", "[0 16 15 -1 3600]"}, {"FLUSHALL", "OK"}}.run(t, dial(t, s))
 	files, err := filepath.Glob(filepath.Join(s.config().Dir, "appendonlydir", "*.incr.aof"))
@@ -59,6 +61,7 @@ func TestFlushAllOfFewDatabases(t *testing.T) {
 // TestRenameAbsentCommand: commands of Redis and Valkey that this server lacks may be disabled and renamed. Their names count
 // as taken if they do in Redis 7.0.
 func TestRenameAbsentCommand(t *testing.T) {
+	parallel(t)
 	rows := []struct {
 		lines string
 		want  string // the error's last line; empty: none
@@ -100,6 +103,7 @@ func TestRenameAbsentCommand(t *testing.T) {
 // TestWarningsAtTheStart: the log says which settings of a file have no effect, with a warning for each broken promise and one
 // line for the rest. CONFIG GET shows the actual values.
 func TestWarningsAtTheStart(t *testing.T) {
+	parallel(t)
 	s, logged := startLogged(t, func(c *Config) {
 		readLines(t, c, "maxmemory 1gb\nmaxmemory-policy volatile-ttl\nrdma-port 1\ntls-ciphersuites x\nio-threads 4\nhz 20\nrename-command SPOP x\n")
 	})
@@ -127,6 +131,7 @@ func TestWarningsAtTheStart(t *testing.T) {
 
 // TestSyslogIsDown: the server starts without the system's log, warns, and finds it when it is there.
 func TestSyslogIsDown(t *testing.T) {
+	parallel(t)
 	var lines []string
 	down := true
 	l := &logger{path: filepath.Join(t.TempDir(), "log")}
@@ -151,6 +156,7 @@ func TestSyslogIsDown(t *testing.T) {
 
 // TestLogNothing: no line is written.
 func TestLogNothing(t *testing.T) {
+	parallel(t)
 	s, logged := startLogged(t, func(c *Config) { readLines(t, c, "maxmemory 1gb\nloglevel nothing") })
 	if got := logged(); got != "" {
 		t.Error(got)
@@ -165,6 +171,7 @@ func TestLogNothing(t *testing.T) {
 // TestOptionsOfSignals: shutdown-on-sigterm and shutdown-on-sigint decide whether a snapshot is taken, and whether the server
 // ends if it can't be.
 func TestOptionsOfSignals(t *testing.T) {
+	parallel(t)
 	rows := []struct {
 		lines    string
 		signal   string
@@ -210,6 +217,7 @@ func TestOptionsOfSignals(t *testing.T) {
 // TestSecondSignalChangesNothing: the keyspace is saved once, however often the end is asked for. A signal after an end that failed
 // is another attempt.
 func TestSecondSignalChangesNothing(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		readLines(t, c, "save 3600 1")
 		c.LogFile = filepath.Join(c.Dir, "log")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A follower applies the effects of one shard, which it is told, to an engine of its own.
@@ -58,6 +59,7 @@ func sameAsFollowers(t *testing.T, s *Server, followers []*engine.Engine) {
 // TestASinkSeesAllChanges: whatever clients do, a sink receives every change, in order, without any help from the commands:
 // calls, keys that die, RENAME, COPY, FLUSHALL, SWAPDB, transactions and scripts. The log is a second sink.
 func TestASinkSeesAllChanges(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -68,7 +70,7 @@ func TestASinkSeesAllChanges(t *testing.T) {
 		t.Log("seed", seed)
 		random := rand.New(rand.NewPCG(seed, 1))
 		clients := []*client{dial(t, s), dial(t, s), dial(t, s)}
-		for step := range 3000 {
+		for step := range testenv.Size(1000, 3000) {
 			c := clients[random.IntN(len(clients))]
 			if random.IntN(20) > 0 {
 				c.do(randomChange(random)...)

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestEvictionAgainstModel: under maxmemory, random commands leave what they would leave without it, except for the keys whose eviction
 // is counted and told to the sinks of the shard, such as the log. A transaction fails if one of its watched keys was evicted.
 func TestEvictionAgainstModel(t *testing.T) {
-	const steps = 10_000
+	steps := testenv.Size[uint64](6_000, 10_000)
 	for seed, policy := range []string{"volatile-ttl", "allkeys-random", "allkeys-lru"} {
 		m := newEvictionModel(t, policy, uint64(seed))
 		for step := range steps {
@@ -182,7 +183,7 @@ var _ engine.Effects = (*evictionModel)(nil)
 
 // TestEvictionIsLogged: after a restart the evicted keys are still gone, and all others are there.
 func TestEvictionIsLogged(t *testing.T) {
-	for _, shards := range []int{1, 3} {
+	for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
 		s := startServer(t, withLog("everysec", func(c *Config) {
 			c.Shards, c.MaxMemoryPolicy, c.EnableDebugCommand = shards, "volatile-ttl", debugForAll
 		}))

@@ -22,6 +22,7 @@ func queueMegabytes(c *client, megabytes int) {
 
 // TestEviction: where clients take too much memory together, those that take most are closed, but for those that are protected.
 func TestEviction(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		log := filepath.Join(t.TempDir(), "log")
 		s := startServer(t, func(c *Config) {
@@ -55,6 +56,7 @@ func TestEviction(t *testing.T) {
 // TestEvictionWhileBusy: clients are kept within their memory while a script runs that never ends. The script's own client stays, though
 // it uses most, and so do those that use little.
 func TestEvictionWhileBusy(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -87,6 +89,7 @@ func TestEvictionWhileBusy(t *testing.T) {
 
 // TestClientsLimit has what maxmemory-clients means.
 func TestClientsLimit(t *testing.T) {
+	parallel(t)
 	large := boundsWithin(100 << 20)
 	for _, row := range []struct {
 		set    config.Share
@@ -109,6 +112,7 @@ func TestClientsLimit(t *testing.T) {
 
 // TestBounds: a machine of some gigabytes has the usual bounds, and in a small one all of them together leave room.
 func TestBounds(t *testing.T) {
+	parallel(t)
 	got := boundsWithin(8 << 30)
 	if got.scripts.MaxGrowthBytes != script.DefaultMaxGrowthBytes || got.scripts.MaxCacheBytes != script.DefaultMaxCacheBytes || got.unsent != maxUnsentBytes {
 		t.Errorf("%+v", got)

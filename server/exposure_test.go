@@ -7,6 +7,7 @@ import (
 
 // TestWarningOfExposure: the log of a start says whether strangers can use the server, or are turned away for lack of a password.
 func TestWarningOfExposure(t *testing.T) {
+	parallel(t)
 	const turnedAway, open = "so protected-mode turns away clients of other machines at 0.0.0.0:", "WARNING: anyone who reaches 0.0.0.0:"
 	for _, row := range []struct{ lines, warning string }{
 		{"bind 127.0.0.1", ""},

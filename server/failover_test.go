@@ -20,6 +20,7 @@ func hasRole(c *client, role string) {
 
 // TestFailoverErrors has the answers of Redis 7.0, in a server with one replica.
 func TestFailoverErrors(t *testing.T) {
+	parallel(t)
 	master, replica := startServer(t, nil), startServer(t, nil)
 	if got := dial(t, master).run("FAILOVER"); got != "-ERR FAILOVER requires connected replicas." {
 		t.Errorf("without replicas: %s", got)
@@ -58,6 +59,7 @@ func TestFailoverErrors(t *testing.T) {
 // TestFailover hands over back and forth while clients call. No call fails but with READONLY, after which a client looks for the new
 // master, and what was acknowledged before is there.
 func TestFailover(t *testing.T) {
+	parallel(t)
 	a, b := startServer(t, nil), startServer(t, nil)
 	follows(t, b, address(a))
 	servers := []*Server{a, b}
@@ -110,6 +112,7 @@ func TestFailover(t *testing.T) {
 
 // TestFailoverEnds: a replica that never gets to the end of the stream does not become the master, and callers wait no longer than that.
 func TestFailoverEnds(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	lazy := newFakeReplica(t, s)
 	lazy.attach()
@@ -147,6 +150,7 @@ func TestFailoverEnds(t *testing.T) {
 
 // TestFailoverWithRedis hands over to a real Redis, which hands back.
 func TestFailoverWithRedis(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	host, port, _ := net.SplitHostPort(address(s))
@@ -171,8 +175,9 @@ func TestFailoverWithRedis(t *testing.T) {
 // TestFailoverSparesOtherKeys: a Redis that has more than limits does not become the replica of a server without the rest, whether that
 // came with the first copy or later.
 func TestFailoverSparesOtherKeys(t *testing.T) {
+	parallel(t)
 	for _, later := range []bool{false, true} {
-		master := realredis.Start(t, "--save", "").Address
+		master := realredis.Start(t, "--save", "", "--repl-diskless-sync-delay", "0").Address
 		redis := dialTo(t, "tcp", master)
 		if !later {
 			redis.run("SET other x")

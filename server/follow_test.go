@@ -53,10 +53,15 @@ func allKeys(c *client) map[string]string {
 	for db := range 16 {
 		c.do("SELECT", strconv.Itoa(db))
 		names := strings.Fields(strings.Trim(c.do("KEYS", "*"), "[]"))
-		for _, quoted := range names {
-			name, _ := strconv.Unquote(quoted)
-			if value := c.do("GET", name); value != "nil" {
-				all[fmt.Sprint(db, " ", name)] = value + " until " + c.do("PEXPIRETIME", name)
+		var pipeline strings.Builder
+		for i, quoted := range names {
+			names[i], _ = strconv.Unquote(quoted)
+			pipeline.WriteString(encode("PEXPIRETIME", names[i]) + encode("GET", names[i]))
+		}
+		c.send(pipeline.String())
+		for _, name := range names {
+			if expiry, value := c.reply(), c.reply(); value != "nil" {
+				all[fmt.Sprint(db, " ", name)] = value + " until " + expiry
 			}
 		}
 	}
@@ -101,6 +106,7 @@ func tat(seconds int) (nanos int64, words []string) {
 
 // TestReplicaOfRedis follows a real Redis through everything that it does with limiter keys.
 func TestReplicaOfRedis(t *testing.T) {
+	parallel(t)
 	redis := realredis.Start(t, "--repl-diskless-sync-delay", "0")
 	master := dialTo(t, "tcp", redis.Address)
 	set := func(key string, seconds int) {

@@ -15,6 +15,7 @@ import (
 
 // TestReplicaOfRedisCell follows a Redis with redis-cell, which sends the calls themselves. REDIS_CELL_SO may name a real one, from 0.3.0 on.
 func TestReplicaOfRedisCell(t *testing.T) {
+	parallel(t)
 	t.Run("played", func(t *testing.T) {
 		s := startServer(t, func(c *Config) { c.Shards = 2 })
 		m := playMaster(t, s)
@@ -94,6 +95,7 @@ func digits(t *testing.T, c *client, key string) int64 {
 
 // TestReplicaOverTLS: each end shows its certificate, and one of another authority is refused.
 func TestReplicaOverTLS(t *testing.T) {
+	parallel(t)
 	own, other := newAuthority(t), newAuthority(t)
 	own.sign("server", own.cert)
 	other.sign("server", other.cert)

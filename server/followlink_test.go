@@ -113,6 +113,7 @@ func keepChanging(t *testing.T, address string) (stop func() int) {
 
 // TestLinkIsCut: a replica whose link is cut in the middle of changes goes on where it was.
 func TestLinkIsCut(t *testing.T) {
+	parallel(t)
 	redis := realredis.Start(t, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb")
 	wire := newWire(t, redis.Address)
 	stop := keepChanging(t, redis.Address)
@@ -136,6 +137,7 @@ func TestLinkIsCut(t *testing.T) {
 
 // TestMasterRestarts: with its old keys, then with none. The replica has what its master has.
 func TestMasterRestarts(t *testing.T) {
+	parallel(t)
 	dir := t.TempDir()
 	first := realredis.Start(t, "--repl-diskless-sync-delay", "0", "--dir", dir, "--save", "100 1")
 	wire := newWire(t, first.Address)
@@ -174,6 +176,7 @@ func TestMasterRestarts(t *testing.T) {
 
 // TestReplicaRestarts: with its snapshot it needs no copy of the keys, with its log it has them at once.
 func TestReplicaRestarts(t *testing.T) {
+	parallel(t)
 	redis := realredis.Start(t, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb")
 	master := dialTo(t, "tcp", redis.Address)
 	for _, appendOnly := range []bool{false, true} {
@@ -207,6 +210,7 @@ func TestReplicaRestarts(t *testing.T) {
 
 // TestPromotion: a replica that becomes the master goes on where the old one was.
 func TestPromotion(t *testing.T) {
+	parallel(t)
 	redis := realredis.Start(t, "--repl-diskless-sync-delay", "0")
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	stop := keepChanging(t, redis.Address)

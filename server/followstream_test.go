@@ -82,6 +82,7 @@ func (m fakeMaster) expect(command, answer string) {
 
 // TestAcknowledgements: a master is told each second how far the replica is, and at once when it asks.
 func TestAcknowledgements(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	m := playMaster(t, s)
 	ping, getAck := encode("ping"), encode("REPLCONF", "GETACK", "*")
@@ -98,6 +99,7 @@ func TestAcknowledgements(t *testing.T) {
 
 // TestOldKeysAreServed until all new ones have come.
 func TestOldKeysAreServed(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.AppendOnly = true })
 	c, file := dial(t, s), emptyFile(t)
 	c.run("CL.THROTTLE old 1 1 60")
@@ -124,6 +126,7 @@ func TestOldKeysAreServed(t *testing.T) {
 
 // TestOffsetForSentinel: a replica that waits for a copy has the keys of another history, so it must not seem to be ahead of the others.
 func TestOffsetForSentinel(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	playMaster(t, s)
 	listener := listenAsMaster(t, s)
@@ -148,6 +151,7 @@ func TestOffsetForSentinel(t *testing.T) {
 
 // TestMasterClock: the store's clock is never behind the master's, and never goes back.
 func TestMasterClock(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	m := playMaster(t, s)
 	now := time.Now().UnixNano()
@@ -167,6 +171,7 @@ func TestMasterClock(t *testing.T) {
 
 // TestMasterPublishes: what clients of the master publish reaches the replica's subscribers, and commands that no limiter needs do no harm.
 func TestMasterPublishes(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	m, subscriber := playMaster(t, s), dial(t, s)
 	subscriber.run("SUBSCRIBE news")
@@ -183,6 +188,7 @@ func TestMasterPublishes(t *testing.T) {
 
 // TestStaleData: what a replica answers without its master.
 func TestStaleData(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	m, c := playMaster(t, s), dial(t, s)
 	stale := "-" + errMasterDown.Error()
@@ -217,6 +223,7 @@ func TestStaleData(t *testing.T) {
 
 // TestReplicaAnswersLikeRedis compares a replica with a Redis that follows the same master, and then has lost it.
 func TestReplicaAnswersLikeRedis(t *testing.T) {
+	parallel(t)
 	master := realredis.Start(t, "--repl-diskless-sync-delay", "0")
 	host, port, _ := net.SplitHostPort(master.Address)
 	s := startServer(t, func(c *Config) { c.ReplicaServeStaleData = false })
@@ -260,6 +267,7 @@ func TestReplicaAnswersLikeRedis(t *testing.T) {
 
 // TestLinkIsUpWhenComplete: a copy is made while keys change, so the link is up only when the changes of that time have come too.
 func TestLinkIsUpWhenComplete(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	listener := listenAsMaster(t, s)
 	defer listener.Close()

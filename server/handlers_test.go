@@ -9,6 +9,7 @@ import (
 // TestHandlers: every row of the command table has exactly one function, except for containers, which may have none; and every
 // function has its row.
 func TestHandlers(t *testing.T) {
+	parallel(t)
 	unbound := make(map[string]bool, len(handlers))
 	for name := range handlers {
 		unbound[name] = true

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -16,19 +18,52 @@ import (
 )
 
 // patience is how long a test waits for what must come.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // heavy asks for the sizes and durations that the product is meant for.
 var heavy = testenv.Heavy()
+
+// parallelTests is how many tests run at once. Most of them wait most of the time.
+const parallelTests = 12
+
+func TestMain(m *testing.M) {
+	testenv.SetParallel(parallelTests)
+	os.Exit(m.Run())
+}
+
+// parallel is t.Parallel for tests that start servers. A loop keeps its processor while it waits, so
+// the loops of all tests need one each. Tests that look at the heap, the environment or anything
+// else that the process has only once, maxmemory included, must not call it.
+func parallel(t *testing.T) {
+	t.Parallel()
+	raiseProcessors()
+}
+
+var raiseProcessors = sync.OnceFunc(func() { setProcessors(4 * parallelTests) })
 
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
 // ends.
 func startServer(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
-	serve(t, s)
-	eventually(t, "the data is loaded", func() bool { return !s.loading.active.Load() })
+	serveLoaded(t, s)
 	return s
+}
+
+// startFrozenServer starts a server that decides every call at the given instant. An engine's time
+// never goes back, so it stands still while the server's clock is behind it.
+func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *Server {
+	t.Helper()
+	s := newServer(t, configure)
+	s.clock.ahead.Store(at.AddDate(0, 0, -1).UnixNano() - s.clock.now())
+	serveLoaded(t, s)
+	setTime(s, at)
+	return s
+}
+
+// setTime moves the time of a frozen server forward.
+func setTime(s *Server, at time.Time) {
+	s.shards.ExclusivelyAll(waitForShard, func() { s.shards.Advance(at.UnixNano()) })
 }
 
 // newServer makes a server on a free port of loopback.
@@ -68,6 +103,13 @@ func serve(t testing.TB, s *Server) {
 	})
 }
 
+// serveLoaded is serve, and waits until the server has loaded its data.
+func serveLoaded(t testing.TB, s *Server) {
+	t.Helper()
+	serve(t, s)
+	eventually(t, "the data is loaded", func() bool { return !s.loading.active.Load() })
+}
+
 // startFails runs a server that cannot load its data, and returns why.
 func startFails(t testing.TB, config Config) error {
 	t.Helper()
@@ -87,10 +129,14 @@ func startFails(t testing.TB, config Config) error {
 	return nil
 }
 
-// everySetting runs a test on every front end, with one shard and with several.
+// everySetting runs a test on every front end, with one shard and with several. Unless heavy is set,
+// the system's own front end runs with several shards and the portable one with one.
 func everySetting(t *testing.T, test func(t *testing.T, configure func(*Config))) {
 	for _, frontEnd := range netio.FrontEnds() {
 		for _, shards := range []int{1, 4} {
+			if !heavy && len(netio.FrontEnds()) > 1 && (frontEnd == netio.Goroutines) != (shards == 1) {
+				continue
+			}
 			t.Run(fmt.Sprintf("%s/shards=%d", frontEnd, shards), func(t *testing.T) {
 				test(t, func(c *Config) { c.IO, c.Shards = frontEnd, shards })
 			})
@@ -148,11 +194,17 @@ var encode = respclient.Encode
 // reply reads one reply and returns it as text: 7, OK, "bulk", nil, -ERR text, [array of], {map: of}, ~[set of], >[push of].
 func (c *client) reply() string {
 	c.t.Helper()
-	text, err := readReply(c.in)
+	return c.read().String()
+}
+
+// read reads one reply.
+func (c *client) read() respclient.Reply {
+	reply, err := respclient.Read(c.in)
 	if err != nil {
+		c.t.Helper()
 		c.t.Fatal("reply:", err)
 	}
-	return text
+	return reply
 }
 
 // closed fails the test unless the server has closed the connection without a further reply.

@@ -25,6 +25,7 @@ func withLog(policy string, configure func(*Config)) func(*Config) {
 
 // TestLogBringsKeysBack: whatever changes keys, alone, in transactions, from scripts and over shards, is there after a restart.
 func TestLogBringsKeysBack(t *testing.T) {
+	parallel(t)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		for _, policy := range []string{"always", "everysec", "no"} {
@@ -56,6 +57,7 @@ func TestLogBringsKeysBack(t *testing.T) {
 
 // TestLogTakesSnapshotOver: a server that had snapshots keeps its keys when the log is turned on at a start.
 func TestLogTakesSnapshotOver(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 1 3600")
@@ -73,6 +75,7 @@ func TestLogTakesSnapshotOver(t *testing.T) {
 
 // TestLogIsTurnedOnAndOff by CONFIG SET, under load: what was there before is kept too.
 func TestLogIsTurnedOnAndOff(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
@@ -111,6 +114,7 @@ func TestLogIsTurnedOnAndOff(t *testing.T) {
 
 // TestLogIsForOneServer: another on the same folder does not start, and CONFIG SET in another fails, until the first has ended.
 func TestLogIsForOneServer(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withLog("always", nil))
 	dial(t, s).run("CL.THROTTLE a 15 1 3600")
 	if err := startFails(t, *s.config()); !errors.Is(err, vfs.ErrLocked) {
@@ -132,6 +136,7 @@ func TestLogIsForOneServer(t *testing.T) {
 
 // TestTornLogIsToldOf in the server's log, as is one without a manifest.
 func TestTornLogIsToldOf(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withLog("always", nil))
 	dial(t, s).run("CL.THROTTLE a 15 1 3600")
 	if err := s.Shutdown(t.Context()); err != nil {
@@ -179,6 +184,7 @@ func startWithLogFile(t *testing.T, s *Server) string {
 
 // TestRewrite makes the log short while keys change.
 func TestRewriteOfLog(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, withLog("always", configure))
 		c := dial(t, s)
@@ -202,6 +208,7 @@ func TestRewriteOfLog(t *testing.T) {
 
 // TestDamagedLogStopsTheStart names the file.
 func TestDamagedLogStopsTheStart(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withLog("always", nil))
 	c := dial(t, s)
 	for i := range 50 {
@@ -228,6 +235,7 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 
 // TestLogThatIsRemoved: under always no change is answered that a start would not find, and the log is there again soon.
 func TestLogThatIsRemoved(t *testing.T) {
+	parallel(t)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	for _, policy := range []string{"always", "everysec"} {
 		for _, remove := range []func(folder string) error{

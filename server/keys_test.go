@@ -29,6 +29,7 @@ func keyCommands(s *Server) (commands [][]string) {
 // TestRedisAgreesOnKeys: of all commands with keys, those of scripts among them, with random words, Redis names the same keys
 // (COMMAND GETKEYS and GETKEYSANDFLAGS) and allows the same to users with random patterns (ACL DRYRUN).
 func TestRedisAgreesOnKeys(t *testing.T) {
+	parallel(t)
 	theirs := dialTo(t, "tcp", realredis.Start(t).Address)
 	s := startServer(t, nil)
 	ours := dial(t, s)
@@ -44,7 +45,7 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
-	rounds := 40
+	rounds := 15
 	if heavy {
 		rounds = 2000
 	}

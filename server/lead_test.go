@@ -12,15 +12,17 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 )
 
 // TestRedisFollows: a real Redis that follows the server has the same keys, at the same offset, after everything that changes keys here.
 func TestRedisFollows(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 3 })
 	master := dial(t, s)
-	for i := range 1000 {
+	for i := range testenv.Size(100, 1000) {
 		master.run(fmt.Sprintf("CL.THROTTLE before:%d 5 1 %d", i, 100+i))
 	}
 	redis := realredis.Start(t, "--replicaof", fmt.Sprintf("127.0.0.1 %d", s.config().Port), "--save", "")
@@ -48,6 +50,7 @@ func TestRedisFollows(t *testing.T) {
 
 // TestRedisCLIFollows: redis-cli makes a snapshot from a distance, and shows the stream.
 func TestRedisCLIFollows(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	master := dial(t, s)
 	for i := range 1000 {
@@ -175,6 +178,7 @@ func (f *fakeReplica) expect(commands ...string) {
 
 // TestStreamAtOnce: what is one step for clients is one for replicas, and messages have their place in it.
 func TestStreamAtOnce(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2; c.ReplPingReplicaPeriodSeconds = 1000 })
 	f := newFakeReplica(t, s)
 	f.attach()
@@ -201,6 +205,7 @@ func TestStreamAtOnce(t *testing.T) {
 
 // TestWait: WAIT answers how many replicas have all changes, as soon as there are enough of them or the time is up.
 func TestWait(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	c, other := dial(t, s), dial(t, s)
 	if got := c.run("WAIT 0 0"); got != "0" {
@@ -243,6 +248,7 @@ func TestWait(t *testing.T) {
 
 // TestWaitInVain: waiting for a replica that is not there costs the stream one question, and ends when the client leaves.
 func TestWaitInVain(t *testing.T) {
+	parallel(t)
 	s, replica := startServer(t, nil), startServer(t, nil)
 	follows(t, replica, address(s))
 	c := dial(t, s)
@@ -264,6 +270,7 @@ func TestWaitInVain(t *testing.T) {
 
 // TestWaitForDisks: WAITAOF answers when the changes are on disk, here and at replicas, and not before.
 func TestWaitForDisks(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.AppendOnly = 2, true })
 	replica := startServer(t, func(c *Config) { c.AppendOnly = true })
 	lazy := startServer(t, nil)
@@ -315,6 +322,7 @@ func TestWaitForDisks(t *testing.T) {
 // TestSyncReplicas: with sync-replicas, a change is answered when a replica has it, whichever way it came; it is refused without replicas, and
 // its connection is closed if they take too long. What changes nothing is answered at once.
 func TestSyncReplicas(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		c.Shards, c.SyncReplicas, c.MinReplicasMaxLagSeconds, c.ReplPingReplicaPeriodSeconds = 2, 1, 2, 1000
 	})
@@ -369,6 +377,7 @@ func TestSyncReplicas(t *testing.T) {
 
 // TestSyncReplicaIsHeard: a replica's answers are read while a call waits for them that came at the same time as an earlier answer.
 func TestSyncReplicaIsHeard(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.SyncReplicas = 1, 1 })
 	f := newFakeReplica(t, s)
 	f.attach()
@@ -388,6 +397,7 @@ func TestSyncReplicaIsHeard(t *testing.T) {
 
 // TestReplicaIsHeardInPause: CLIENT PAUSE holds back clients, and not what replicas say.
 func TestReplicaIsHeardInPause(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	f := newFakeReplica(t, s)
 	f.attach()
@@ -399,6 +409,7 @@ func TestReplicaIsHeardInPause(t *testing.T) {
 
 // TestPSYNC: what a replica is told that asks to go on somewhere, by the table of Redis's answers.
 func TestPSYNC(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.ReplPingReplicaPeriodSeconds = 1000 })
 	c := dial(t, s)
 	for _, row := range []struct{ words, want string }{
@@ -457,6 +468,7 @@ func TestPSYNC(t *testing.T) {
 
 // TestOldReplicas: a replica that does not know copies of unknown length gets one of known length, and the stream follows at once.
 func TestOldReplicas(t *testing.T) {
+	parallel(t)
 	for _, old := range []bool{false, true} {
 		t.Run(map[bool]string{false: "PSYNC", true: "SYNC"}[old], func(t *testing.T) {
 			s := startServer(t, func(c *Config) { c.Shards, c.ReplPingReplicaPeriodSeconds = 2, 1000 })
@@ -490,6 +502,7 @@ func TestOldReplicas(t *testing.T) {
 
 // TestReplicaFallsBehind: a replica that does not read costs no more than its limit, keeps no client waiting, and can come back.
 func TestReplicaFallsBehind(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		c.OutputLimits.Replica = config.OutputLimit{HardBytes: 4 << 20}
 		c.ReplBacklogSize = 1 << 20
@@ -517,6 +530,7 @@ func TestReplicaFallsBehind(t *testing.T) {
 
 // TestReplicasLeaveLast: at the end of the server its replicas have everything.
 func TestReplicasLeaveLast(t *testing.T) {
+	parallel(t)
 	for range 5 {
 		s := newServer(t, func(c *Config) { c.Shards = 2 })
 		serve(t, s)

@@ -9,6 +9,7 @@ import (
 // ones do, each named for one that does it so. There are no such keys here. Each script ends with an error that names the first
 // command that is missing, and leaves nothing behind.
 func TestPublicLimiters(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		for _, limiter := range []struct{ name, missing, body string }{

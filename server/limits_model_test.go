@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -168,6 +169,7 @@ func urgency(d gcra.Decision) *big.Rat {
 // TestLimitsModel: random calls on few keys get the same replies, and leave the same, as from a twin that knows neither shards nor
 // tables. Nobody runs the loop, so the test says what time it is.
 func TestLimitsModel(t *testing.T) {
+	parallel(t)
 	for _, shards := range []int{1, 3} {
 		s := newServer(t, func(c *Config) { c.Shards = shards })
 		t.Cleanup(s.closeListeners)
@@ -176,7 +178,7 @@ func TestLimitsModel(t *testing.T) {
 		twin := &limitTwin{stored: map[string]int64{}, now: s.clock.now()}
 		seed := rand.Uint64()
 		random := rand.New(rand.NewPCG(seed, 0))
-		for range 50_000 {
+		for range testenv.Size(8_000, 50_000) {
 			twin.now += random.Int64N(1 << random.IntN(34))
 			for _, i := range s.shards.All() {
 				s.shards.At(i).Engine().Advance(twin.now)

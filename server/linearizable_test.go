@@ -125,6 +125,7 @@ func keysOnShards(s *Server, round int) (keys []string) {
 // TestSeveralLimitsAreLinearizable: whatever clients are told who ask at the same time about the same limits, by CL.MTHROTTLE,
 // CL.THROTTLE and scripts, could have been told to them one after another. So no call is ever seen half.
 func TestSeveralLimitsAreLinearizable(t *testing.T) {
+	parallel(t)
 	const clients, callsEach = 4, 40
 	rounds := 40
 	if heavy {

@@ -50,6 +50,7 @@ func whileLoading(t *testing.T, configure func(*Config), test func(s *Server, ga
 
 // TestLoading: what needs the keys is refused until they are there, and what does not is carried out.
 func TestLoading(t *testing.T) {
+	parallel(t)
 	const refused = "-LOADING Redis is loading the dataset in memory"
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		whileLoading(t, configure, func(s *Server, gate chan struct{}) {
@@ -85,6 +86,7 @@ func TestLoading(t *testing.T) {
 
 // TestShortLoadIsNotTold: a client that comes while little is being loaded waits for its answer.
 func TestShortLoadIsNotTold(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		whileLoading(t, configure, func(s *Server, gate chan struct{}) {
 			c := dial(t, s)
@@ -100,6 +102,7 @@ func TestShortLoadIsNotTold(t *testing.T) {
 
 // TestEndWhileLoading: the server ends in order, and what is on disk stays as it is.
 func TestEndWhileLoading(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		for _, command := range []string{"", "SHUTDOWN", "SHUTDOWN SAVE"} {
 			whileLoading(t, configure, func(s *Server, gate chan struct{}) {
@@ -149,6 +152,7 @@ func filesOf(t *testing.T, dir string) string {
 
 // TestWhatIsLeftOutIsKept: a file of Redis with more than limiter keys is not lost to the first snapshot or rewrite.
 func TestWhatIsLeftOutIsKept(t *testing.T) {
+	parallel(t)
 	now := time.Now()
 	in := func(d time.Duration) string { return fmt.Sprint(now.Add(d).UnixMilli()) }
 	tat := fmt.Sprint(now.Add(time.Hour).UnixNano())
@@ -229,6 +233,7 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 
 // TestLoadTellsKeys: the line on a load says how many keys there are, whether they come from entries or from calls.
 func TestLoadTellsKeys(t *testing.T) {
+	parallel(t)
 	call := func(key string) string { return encode("CL.THROTTLE", key, "15", "1", "3600") }
 	tat := time.Now().Add(time.Hour)
 	dir := t.TempDir()
@@ -248,6 +253,7 @@ func TestLoadTellsKeys(t *testing.T) {
 
 // TestLogOfRenamedCommands: a log of Redis is read by the names that its rename-command lines, which are ours too, have given.
 func TestLogOfRenamedCommands(t *testing.T) {
+	parallel(t)
 	now := time.Now()
 	tat := now.Add(time.Hour)
 	content := fmt.Sprintf("#TS:%d\r\n", now.Unix()) + encode("SELECT", "0") + encode("x", "a", "15", "1", "3600") + encode("CL.THROTTLE", "b", "15", "1", "3600") +
@@ -290,6 +296,7 @@ func (c *client) storeClock() time.Time {
 // TestFilesAheadOfTheMachine: the store goes on from the files' clock and says so, or with accept-machine-clock goes by the machine's and
 // leaves each limit what it had left.
 func TestFilesAheadOfTheMachine(t *testing.T) {
+	parallel(t)
 	const hours = 1000 * time.Hour
 	for _, isLog := range []bool{false, true} {
 		dir := t.TempDir()
@@ -349,6 +356,7 @@ func TestFilesAheadOfTheMachine(t *testing.T) {
 
 // TestImpossibleClockStopsTheStart: the store does not live in another century.
 func TestImpossibleClockStopsTheStart(t *testing.T) {
+	parallel(t)
 	dir := t.TempDir()
 	var file bytes.Buffer
 	w := persistence.NewRDBWriter(&file, persistence.RDBHeader{ClockNanos: math.MaxInt64})

@@ -30,6 +30,7 @@ func startLogged(t *testing.T, configure func(*Config)) (s *Server, logged func(
 
 // TestErrorsOfTheDisk: clients get Redis's words, with a code, and the log gets the system's.
 func TestErrorsOfTheDisk(t *testing.T) {
+	parallel(t)
 	aclFile := filepath.Join(t.TempDir(), "users.acl")
 	if err := os.WriteFile(aclFile, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -69,10 +70,11 @@ func TestErrorsOfTheDisk(t *testing.T) {
 
 // TestConfigSetWithoutEffect is noted as at a start, once for each change.
 func TestConfigSetWithoutEffect(t *testing.T) {
+	parallel(t)
 	s, logged := startLogged(t, nil)
 	c := dial(t, s)
 	for _, row := range []struct{ command, note string }{
-		{"CONFIG SET maxmemory 100mb", ""}, // which is refused
+		{"CONFIG SET maxmemory 100gb", ""}, // which is refused
 		{"CONFIG SET maxmemory 0", ""},
 		{"CONFIG SET lfu-log-factor 5", " * 1 directive is not implemented and has no effect: lfu-log-factor\n"},
 		{"CONFIG SET lfu-log-factor 5", ""},
@@ -93,6 +95,7 @@ func TestConfigSetWithoutEffect(t *testing.T) {
 
 // TestFailedStartIsLogged: what keeps a server from starting is in its log, in a line, and names a file once.
 func TestFailedStartIsLogged(t *testing.T) {
+	parallel(t)
 	c := DefaultConfig()
 	c.Dir, c.LogFile, c.Bind, c.Port = t.TempDir(), "cell.log", []string{"127.0.0.1"}, testenv.FreePort(t)
 	snapshot := filepath.Join(c.Dir, "dump.rdb")
@@ -119,6 +122,7 @@ func TestFailedStartIsLogged(t *testing.T) {
 
 // TestSnapshotsAreLogged in the words and at the levels of redis-server 7.0.15.
 func TestSnapshotsAreLogged(t *testing.T) {
+	parallel(t)
 	pid := os.Getpid()
 	inBackground := fmt.Sprintf(" * Background saving started by pid %d\n * DB saved on disk\n * Background saving terminated with success\n", pid)
 	s, logged := startLogged(t, nil)

@@ -14,6 +14,7 @@ import (
 
 // TestLogLine: each format tells the same, in a line even where the text has several.
 func TestLogLine(t *testing.T) {
+	parallel(t)
 	now := time.Date(2026, 11, 30, 8, 47, 53, 984e6, time.UTC)
 	for format, want := range map[string]string{
 		config.LogLegacy: `%d:M 30 Nov 2026 08:47:53.984 # user "a" left`,
@@ -33,6 +34,7 @@ func TestLogLine(t *testing.T) {
 
 // TestLogFormat: with log-format json every line of a server's log is JSON.
 func TestLogFormat(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.LogFormat, c.LogFile = config.LogJSON, "cell.log" })
 	eventually(t, "the start is told", func() bool {
 		content, err := os.ReadFile(filepath.Join(s.config().Dir, "cell.log"))

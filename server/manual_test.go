@@ -33,18 +33,6 @@ func manualSections(t *testing.T) map[string]string {
 	return sections
 }
 
-// startFrozenServer starts a server that decides every call at the given instant. An engine's time
-// never goes back, so it stands still while the server's clock is behind it.
-func startFrozenServer(t *testing.T, at time.Time) *Server {
-	t.Helper()
-	s := newServer(t, nil)
-	s.clock.ahead.Store(at.AddDate(0, 0, -1).UnixNano() - s.clock.now())
-	serve(t, s)
-	eventually(t, "the data is loaded", func() bool { return !s.loading.active.Load() })
-	s.shards.ExclusivelyAll(waitForShard, func() { s.shards.Advance(at.UnixNano()) })
-	return s
-}
-
 // TestManualExamples runs each example of docs/COMMANDS.md on a new server and compares the replies.
 func TestManualExamples(t *testing.T) {
 	for heading, text := range manualSections(t) {
@@ -54,7 +42,7 @@ func TestManualExamples(t *testing.T) {
 		}
 		for _, example := range examples {
 			t.Run(heading, func(t *testing.T) {
-				c := dial(t, startFrozenServer(t, manualTime))
+				c := dial(t, startFrozenServer(t, manualTime, nil))
 				for _, step := range strings.Split(example[1], "\n> ")[1:] {
 					call, reply, _ := strings.Cut(step, "\n")
 					want := strings.Join(strings.Fields(reply), " ")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const errOOMReply = "-" + string(errOOM)
@@ -14,6 +15,7 @@ const errOOMReply = "-" + string(errOOM)
 // TestOutOfMemory: at maxmemory, commands that could take more memory are refused, in Redis's words and by its rules for transactions
 // and scripts. All else goes on, and so does everything once there is room.
 func TestOutOfMemory(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		const take, write = "return redis.call('cl.throttle', 'k', 1, 1, 60)", "redis.call('del', 'k') "
@@ -36,7 +38,7 @@ func TestOutOfMemory(t *testing.T) {
 			{[]string{"TTL", "k"}, errOOMReply},
 			{[]string{"EXEC"}, "-EXECABORT Transaction discarded because of previous errors."},
 			{[]string{"DEL", "k"}, "1"},
-			{[]string{"CONFIG", "SET", "maxmemory", "100mb"}, "OK"},
+			{[]string{"CONFIG", "SET", "maxmemory", "100gb"}, "OK"},
 			{[]string{"CL.THROTTLE", "k", "1", "1", "60"}, "[0 2 1 -1 60]"},
 		} {
 			if got := c.do(step.words...); !fits(step.want, got) {
@@ -62,7 +64,7 @@ func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 // TestKeysAreEvicted: with a policy that evicts, clients that make keys without end are all answered, the server stays within maxmemory, and
 // the keys that go are those whose limits are full again soonest.
 func TestKeysAreEvicted(t *testing.T) {
-	for _, shards := range []int{1, 3} {
+	for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" })
 		c := dial(t, s)
 		bound := leaveRoom(t, s, c)
@@ -130,7 +132,7 @@ func TestMaxMemoryBounds(t *testing.T) {
 // TestScriptsStayWithinMaxMemory: a script that makes keys without end takes the server at most evictionSlackBytes beyond maxmemory. Its
 // keys push out others where the policy allows that; otherwise it gets Redis's error, even if it ignores that.
 func TestScriptsStayWithinMaxMemory(t *testing.T) {
-	const greedy = "for i = 1, 60000 do redis.%s('SET', i .. string.rep('x', 1000), '" + far + "') end return 'done'"
+	const greedy = "local x = string.rep('x', 1000) for i = 1, tonumber(ARGV[1]) do redis.%s('SET', i .. x, '" + far + "') end return 'done'"
 	for _, row := range []struct {
 		policy, call, want string
 	}{
@@ -138,12 +140,12 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 		{config.NoEviction, "call", errOOMReply + " script: *"},
 		{config.NoEviction, "pcall", `"done"`},
 	} {
-		for _, shards := range []int{1, 3} {
+		for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
 			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
 			c := dial(t, s)
 			bound := leaveRoom(t, s, c) + evictionSlackBytes
 			for range 2 {
-				if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0"); !fits(row.want, got) {
+				if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(row.want, got) {
 					t.Errorf("%s, %s, %d shards: %s", row.policy, row.call, shards, got)
 				}
 				if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {
@@ -222,6 +224,7 @@ func TestHeapLeavesRoomForTables(t *testing.T) {
 
 // TestSmallHeapsGatherGarbage: up to 32 MB, or a sixteenth of a small container. Large ones go by the runtime's default.
 func TestSmallHeapsGatherGarbage(t *testing.T) {
+	parallel(t)
 	for _, row := range []struct{ allowed, heap, want int64 }{
 		{0, 0, 800}, {0, 4 << 20, 800}, {0, 4<<20 + 1, 400}, {0, 16 << 20, 200}, {0, 16<<20 + 1, 100}, {0, 1 << 40, 100},
 		{512 << 20, 0, 800}, {512<<20 - 1, 0, 400}, {64 << 20, 0, 100},

@@ -23,7 +23,8 @@ func clusterFigures(t testing.TB, s *Server) string {
 
 // TestClusterMetrics: each node tells how its cluster is, and whether it may take part in it.
 func TestClusterMetrics(t *testing.T) {
-	nodes := startCluster(t, 2, 1, withMetrics(t))
+	parallel(t)
+	nodes := startCluster(t, 2, 1, func(c *Config) { withMetrics(t)(c); quickFailover(c) })
 	const shape = `failed_nodes=%d leader_known=%d may_decide=%d moving_slots=%d nodes{role="master"}=2 nodes{role="replica"}=1 ok=%d size=2 ` +
 		`slots{served_by="nobody"}=%d slots{served_by="others"}=%d slots{served_by="this"}=%d`
 	shows := func(s *Server, figures ...any) {
@@ -65,6 +66,7 @@ func TestClusterMetrics(t *testing.T) {
 // TestReadyBeforeTheCluster: a node is ready before there is a cluster, or nobody could make one of pods. One that has just heard that another
 // has taken over from it is not, or Kubernetes would restart that one while this has no copy.
 func TestReadyBeforeTheCluster(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.ClusterEnabled = true

@@ -44,6 +44,7 @@ func getWeb(t testing.TB, s *Server, path string) (status int, body string) {
 
 // TestMetrics: what clients did is on /metrics, in Prometheus's conventions.
 func TestMetrics(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.Shards = 2
@@ -106,6 +107,7 @@ func lint(t testing.TB, text string) {
 
 // TestForeignCallsAreCounted: each call on a key of another loop's shard is counted once, by its way.
 func TestForeignCallsAreCounted(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	c := dial(t, s)
 	const calls = 200
@@ -124,6 +126,7 @@ func TestForeignCallsAreCounted(t *testing.T) {
 
 // TestReadiness: /readyz says why a server should get no calls, and /healthz that it lives all the same.
 func TestReadiness(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withMetrics(t))
 	if got := get200(t, s, "/readyz"); got != "ready\n" {
 		t.Errorf("%q", got)
@@ -156,6 +159,7 @@ func TestReadiness(t *testing.T) {
 
 // TestWebConnectionsAreFew: whoever opens too many connections to the metrics port takes no files from clients.
 func TestWebConnectionsAreFew(t *testing.T) {
+	parallel(t)
 	s := startServer(t, withMetrics(t))
 	address := fmt.Sprintf("127.0.0.1:%d", s.config().MetricsPort)
 	var open []*client

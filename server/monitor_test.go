@@ -23,6 +23,7 @@ func (c *client) fed() string {
 
 // TestMonitor checks the feed against that of redis-server 7.0.15: what is shown, what is hidden and how words are quoted.
 func TestMonitor(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		m, c := dial(t, s), dial(t, s)
@@ -80,6 +81,7 @@ func TestMonitor(t *testing.T) {
 
 // TestMonitorSeesSteps: commands of scripts and transactions are in the feed in the order of redis-server 7.0.15.
 func TestMonitorSeesSteps(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		m, c := dial(t, s), dial(t, s)
@@ -107,6 +109,7 @@ func TestMonitorSeesSteps(t *testing.T) {
 
 // TestMonitorOfALongScript: the feed of a script that does too much is not kept in memory, and its monitors are closed.
 func TestMonitorOfALongScript(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.OutputLimits.PubSub.HardBytes = 0 })
 	m, c := dial(t, s), dial(t, s)
 	m.expect("MONITOR", "OK")
@@ -121,6 +124,7 @@ func TestMonitorOfALongScript(t *testing.T) {
 // TestMonitorSeesAll: two monitors, on different loops, see each connection's commands in order, pipelined over all
 // shards; when the last is gone the loops gather nothing.
 func TestMonitorSeesAll(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		monitors := []*client{dial(t, s), dial(t, s)}
@@ -160,6 +164,7 @@ func TestMonitorSeesAll(t *testing.T) {
 
 // TestSlowMonitor closes a monitor that does not read.
 func TestSlowMonitor(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)

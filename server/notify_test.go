@@ -34,7 +34,9 @@ func eventsOf(t *testing.T, commands, subscriber *client, lines []string) (all [
 
 // TestEventsAsRedis: commands on keys cause the events that they cause in Redis, in its order.
 func TestEventsAsRedis(t *testing.T) {
-	tat := fmt.Sprint(time.Now().Add(100 * time.Second).UnixNano())
+	parallel(t)
+	now := time.Now()
+	tat := fmt.Sprint(now.Add(100 * time.Second).UnixNano())
 	lines := []string{
 		"SET a TAT EX 100", "SET a TAT PX 100000", "SET a TAT", "SET a TAT NX", "SETNX a TAT", "SETNX b TAT", "SETEX c 100 TAT", "PSETEX c 100000 TAT",
 		"GETSET c TAT", "MSET d TAT e TAT", "MSETNX d TAT f TAT", "MSETNX f TAT g TAT", "RENAME a a2", "RENAMENX a2 a3", "RENAMENX a3 b", "RENAME none x",
@@ -46,7 +48,7 @@ func TestEventsAsRedis(t *testing.T) {
 	}
 	for _, letters := range []string{"KEAn", "Eg", "K$"} {
 		theirs := realredis.Start(t, "--notify-keyspace-events", letters)
-		s := startServer(t, func(c *Config) { c.NotifyKeyspaceEvents, c.Shards = strings.Replace(letters, "KEAn", "AKEn", 1), 2 })
+		s := startFrozenServer(t, now, func(c *Config) { c.NotifyKeyspaceEvents, c.Shards = strings.Replace(letters, "KEAn", "AKEn", 1), 2 })
 		want := eventsOf(t, dialTo(t, "tcp", theirs.Address), dialTo(t, "tcp", theirs.Address), lines)
 		got := eventsOf(t, dial(t, s), dial(t, s), lines)
 		if !slices.Equal(got, want) {
@@ -63,6 +65,7 @@ func TestEventsAsRedis(t *testing.T) {
 // TestEventsOfLimits: CL.THROTTLE tells of new keys only. Keys that expire and keys that are evicted are told too. When the events are
 // turned off nothing is.
 func TestEventsOfLimits(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("PSUBSCRIBE __key*")
@@ -98,6 +101,7 @@ func TestEventsOfLimits(t *testing.T) {
 
 // TestDeniedAreTold: subscribers hear of refused calls: how many there were, whose the last was, and no more than they can bear.
 func TestDeniedAreTold(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.NotifyDenied = "sample" })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("SUBSCRIBE __cell@0__:denied")
@@ -132,6 +136,7 @@ func TestDeniedAreTold(t *testing.T) {
 
 // TestEventsAreLost: while many messages are on their way, events are counted and not sent, and the limiter goes on.
 func TestEventsAreLost(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.NotifyKeyspaceEvents = "En" })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("SUBSCRIBE __keyevent@0__:new")

@@ -22,6 +22,7 @@ func TestProcessors(t *testing.T) {
 
 // TestTooManyShards: one shard is never too many, and a part of a core is none.
 func TestTooManyShards(t *testing.T) {
+	parallel(t)
 	for _, row := range []struct {
 		shards int
 		cores  float64

@@ -9,6 +9,7 @@ import (
 // TestNothingStopsForFigures: commands that only report counters, or ask which clients there are, are answered while no shard can be
 // taken.
 func TestNothingStopsForFigures(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 4 })
 	c, other := dial(t, s), dial(t, s)
 	c.run("CL.THROTTLE k 15 30 60")
@@ -29,6 +30,7 @@ func TestNothingStopsForFigures(t *testing.T) {
 
 // TestRepliesArePublished: after a reply, INFO on any other connection has counted the command, whichever loops serve them.
 func TestRepliesArePublished(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		var clients []*client
@@ -52,6 +54,7 @@ func TestRepliesArePublished(t *testing.T) {
 
 // TestStepsSeeThemselves: INFO in a transaction or a script has counted the commands before it in the same step.
 func TestStepsSeeThemselves(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		c.send(encode("ECHO", "x") + encode("MULTI") + encode("CL.THROTTLE", "a", "15", "30", "60") + encode("INFO", "everything") + encode("EXEC"))
@@ -69,6 +72,7 @@ func TestStepsSeeThemselves(t *testing.T) {
 
 // TestSurvey: a round over many connections takes several ticks and meets each that stays, whatever others do.
 func TestSurvey(t *testing.T) {
+	parallel(t)
 	var s survey
 	conns := make([]*conn, 3*surveyedAtOnce)
 	for i := range conns {

@@ -17,6 +17,7 @@ const notWhileSubscribed = ": only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QU
 // TestSubscribe has a subscriber's replies in RESP2, recorded from redis-server 7.0.15 (except for the order in which
 // names are unsubscribed where none is given, which is up to the server). Several replies are joined by blanks.
 func TestSubscribe(t *testing.T) {
+	parallel(t)
 	rows := []struct{ send, want string }{
 		{"SUBSCRIBE a b", `["subscribe" "a" 1] ["subscribe" "b" 2]`},
 		{"SUBSCRIBE a", `["subscribe" "a" 2]`},
@@ -84,6 +85,7 @@ func (c *client) expectReplies(what, want string) {
 }
 
 func TestPublish(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		two, three, publisher := dial(t, s), dial(t, s), dial(t, s)
@@ -132,6 +134,7 @@ func TestPublish(t *testing.T) {
 // TestMessagesKeepOrder has publishers and subscribers on all loops: each subscriber hears each publisher's messages in
 // their order, all subscribers hear all messages in one order, and replies to their own commands keep theirs.
 func TestMessagesKeepOrder(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		const publishers, messages, subscribers, pings = 4, 500, 8, 200
@@ -200,6 +203,7 @@ func TestMessagesKeepOrder(t *testing.T) {
 
 // TestUnsubscribeIsFinal: after the confirmation nothing more is heard, whatever is on its way.
 func TestUnsubscribeIsFinal(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		stop := make(chan struct{})
@@ -282,6 +286,7 @@ func TestSlowSubscriber(t *testing.T) {
 // TestCongestion: while more than maxUndelivered bytes of messages are on their way to a loop, publishers wait in their
 // order, and no other client does.
 func TestCongestion(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		subscriber, publisher, other := dial(t, s), dial(t, s), dial(t, s)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // address returns where clients and replicas reach a server.
@@ -91,6 +92,7 @@ func keepCalling(t *testing.T, s *Server, connections int) (stop func()) {
 // TestReplicate has a chain of three servers, with different numbers of shards, while clients make all kinds of changes. The replicas come
 // at different times, lose their connections, and have what the master has at each offset.
 func TestReplicate(t *testing.T) {
+	parallel(t)
 	master := startServer(t, func(c *Config) { c.Shards, c.ReplBacklogSize = 3, 64<<20 })
 	stop := keepCalling(t, master, 3)
 	wires := []*wire{newWire(t, address(master))}
@@ -112,6 +114,7 @@ func TestReplicate(t *testing.T) {
 // TestRedisForgets: a Redis that follows a cellserver, or a replica of one, keeps dead keys until it is told to delete them. It is told of
 // all, though the shards forget them by themselves.
 func TestRedisForgets(t *testing.T) {
+	parallel(t)
 	master := startServer(t, nil)
 	between := startServer(t, nil)
 	follows(t, between, address(master))
@@ -138,7 +141,8 @@ func TestRedisForgets(t *testing.T) {
 // TestRandomLayouts gives five servers one random layout after the other, as Redis's test psync2 does, with links that are cut while the
 // master's keys change. All have the same keys in the end, and hardly ever is a copy needed: ids and offsets agree whoever leads.
 func TestRandomLayouts(t *testing.T) {
-	const layouts = 40
+	parallel(t)
+	layouts := testenv.Size(20, 40)
 	random := rand.New(rand.NewPCG(5, 14))
 	servers := make([]*Server, 5)
 	for i := range servers {
@@ -184,6 +188,7 @@ func TestRandomLayouts(t *testing.T) {
 
 // TestMixedChain has a Redis between two cellservers, and another behind them. What a Redis passes on is the master's stream, byte by byte.
 func TestMixedChain(t *testing.T) {
+	parallel(t)
 	master, third := startServer(t, nil), startServer(t, nil)
 	stop := keepCalling(t, master, 2)
 	behind := func(leader string) string {

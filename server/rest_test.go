@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cellserver/cellserver/config"
@@ -11,6 +12,7 @@ import (
 // TestRest: while no client calls, the loops wait for something to happen, and what time brings happens all the same: keys die and are
 // reclaimed, on all shards, a save point takes its snapshot, and clients that were silent for too long are disconnected.
 func TestRest(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		t.Parallel()
 		s := startServer(t, func(c *Config) {
@@ -47,8 +49,12 @@ func snapshotsTaken(s *Server) uint64 {
 
 // TestRestEnds: the goroutines that stand by go on as soon as a loop has work again.
 func TestRestEnds(t *testing.T) {
-	s := &Server{lifetime: lifetime{stopped: make(chan struct{})}}
+	synctest.Test(t, testRestEnds)
+}
+
+func testRestEnds(t *testing.T) {
 	began := time.Now()
+	s := &Server{lifetime: lifetime{stopped: make(chan struct{})}}
 	time.AfterFunc(10*time.Millisecond, s.bustle.goesOn)
 	if !s.standBy(time.Hour, time.Hour) {
 		t.Error("the loops have not ended")
@@ -56,7 +62,7 @@ func TestRestEnds(t *testing.T) {
 	if !s.standBy(time.Millisecond, time.Hour) {
 		t.Error("the loops have not ended")
 	}
-	if waited := time.Since(began); waited > patience {
+	if waited := time.Since(began); waited != 11*time.Millisecond {
 		t.Error("waited for", waited)
 	}
 	close(s.stopped)
@@ -68,6 +74,7 @@ func TestRestEnds(t *testing.T) {
 // TestLoopWakesAfterScript: a loop that had to wait for its shard during a long script can have been woken then, and has done nothing since. It
 // still wakes up for later messages.
 func TestLoopWakesAfterScript(t *testing.T) {
+	parallel(t)
 	l := startServer(t, nil).loops[0]
 	l.post(&envelope{Deliver: func(l *loop) {
 		l.woken.Store(true) // as busyPass may leave it

@@ -10,6 +10,7 @@ import (
 // TestSubscriptionsEndWithTheRight: once SETUSER is answered, no connection whose user lost a channel receives from it,
 // whatever its loop. The connection is closed; a user who did it to itself gets the reply first (Redis 7.0.15 crashes).
 func TestSubscriptionsEndWithTheRight(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		admin := dial(t, s)
@@ -65,6 +66,7 @@ func (c *client) rest() string {
 // TestLoadEndsSubscriptions: the default user keeps its connections when the ACL file is loaded, but not those with a channel
 // that it may not have any more (Redis 7.0.15 forgets to ask; later versions do).
 func TestLoadEndsSubscriptions(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		path := filepath.Join(t.TempDir(), "users.acl")
 		write := func(content string) {
@@ -86,6 +88,7 @@ func TestLoadEndsSubscriptions(t *testing.T) {
 
 // TestMonitorsKeepTheirFeed: the right to MONITOR is asked for once, as in Redis. ACL DELUSER and CLIENT KILL end a feed.
 func TestMonitorsKeepTheirFeed(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		admin, m := dial(t, s), dial(t, s)
@@ -104,6 +107,7 @@ func TestMonitorsKeepTheirFeed(t *testing.T) {
 // it. Later commands in the same EXEC are denied; Redis 7.0.15 executes them as the default user and cuts the reply off in the
 // middle.
 func TestDeletingOneself(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		admin := dial(t, s)

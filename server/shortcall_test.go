@@ -11,6 +11,7 @@ import (
 // TestShortCalls sends calls in the form that takes the short path, and the same ones with a + before an integer, which do not.
 // In every state of a connection the replies must be the same, even if everything arrives in one piece.
 func TestShortCalls(t *testing.T) {
+	parallel(t)
 	const call = "CL.THROTTLE user 15 30 600"
 	const several = "CL.MTHROTTLE {user}1 15 30 600 1 {user}2 15 30 600 1"
 	script := []string{
@@ -87,6 +88,7 @@ func wholeTokens(found string) string {
 
 // TestShortCallsAreSeen: a monitor sees them, a pause of writing holds them, and the last command of a client may be one.
 func TestShortCallsAreSeen(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c, other := dial(t, s), dial(t, s)

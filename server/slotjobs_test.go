@@ -21,12 +21,10 @@ func idsOf(nodes []*Server) (ids []string) {
 	return ids
 }
 
-// steady makes nodes patient: on a busy machine one could seem to have failed, which ends a job.
-func steady(c *Config) { c.ClusterNodeTimeoutMillis = 20_000 }
-
 // TestSlotJobsRefused: Valkey's and Redis's refusals in their words.
 func TestSlotJobsRefused(t *testing.T) {
-	nodes := startCluster(t, 3, 1, steady)
+	parallel(t)
+	nodes := startCluster(t, 3, 1, nil)
 	ids := idsOf(nodes)
 	a, b, d := dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[3])
 	dialogue{
@@ -71,6 +69,7 @@ func TestSlotJobsRefused(t *testing.T) {
 // TestMoveSlotsUnderLoad moves slots back and forth by the commands of Valkey and Redis while clients call. No call fails, is forgotten or
 // counted twice, not even one on several keys.
 func TestMoveSlotsUnderLoad(t *testing.T) {
+	parallel(t)
 	const callers, keysEach = 4, 20
 	var tags []string // whose slots move
 	for i := 0; len(tags) < callers*keysEach; i++ {
@@ -79,7 +78,7 @@ func TestMoveSlotsUnderLoad(t *testing.T) {
 		}
 	}
 	for _, shards := range []int{1, 4} {
-		nodes := startCluster(t, 2, 0, func(c *Config) { c.Shards = shards; steady(c) })
+		nodes := startCluster(t, 2, 0, func(c *Config) { c.Shards = shards })
 		ids := idsOf(nodes)
 		ctx, cancel := context.WithCancel(t.Context())
 		var calls atomic.Int64
@@ -165,7 +164,8 @@ func halfway(t *testing.T, a, b *Server) {
 
 // TestSlotJobCancelled: what has moved stays moved, the rest stays where it is, and nobody has keys of the other.
 func TestSlotJobCancelled(t *testing.T) {
-	nodes := startCluster(t, 2, 0, steady)
+	parallel(t)
+	nodes := startCluster(t, 2, 0, nil)
 	a, b := dial(t, nodes[0]), dial(t, nodes[1])
 	expect := owe(t, nodes[0])
 	halfway(t, nodes[0], nodes[1])
@@ -199,9 +199,10 @@ func expectOwnKeys(t *testing.T, nodes []*Server) {
 
 // TestSlotJobOutlivesFailover: whichever end dies, its replica goes on, and no key forgets what it owes.
 func TestSlotJobOutlivesFailover(t *testing.T) {
+	parallel(t)
 	for end, name := range []string{"source", "target"} {
 		t.Run(name, func(t *testing.T) {
-			nodes := startCluster(t, 2, 2, nil)
+			nodes := startCluster(t, 2, 2, quickFailover)
 			expect := owe(t, nodes[0])
 			dial(t, nodes[0]).expect("WAIT 1 0", "1")
 			halfway(t, nodes[0], nodes[1])
@@ -224,7 +225,8 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 
 // TestSlotJobWaitsForFailover: a target that has stopped for its replica takes nothing in, for the replica may take over without it.
 func TestSlotJobWaitsForFailover(t *testing.T) {
-	nodes := startCluster(t, 2, 0, steady)
+	parallel(t)
+	nodes := startCluster(t, 2, 0, nil)
 	expect := owe(t, nodes[0])
 	if _, err := nodes[1].yield(t.Context()); err != nil {
 		t.Fatal(err)
@@ -242,10 +244,15 @@ func TestSlotJobWaitsForFailover(t *testing.T) {
 
 // TestSlotJobTargetIsLost: the source goes on deciding on what it has not handed over, and the job says why it has failed.
 func TestSlotJobTargetIsLost(t *testing.T) {
-	nodes := startCluster(t, 3, 0, func(c *Config) { c.ClusterRequireFullCoverage = false })
+	parallel(t)
+	nodes := startCluster(t, 3, 0, func(c *Config) { c.ClusterRequireFullCoverage = false; quickFailover(c) })
 	ids := idsOf(nodes)
 	a := dial(t, nodes[0])
 	a.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]") // slot 5061
+	// A target that has yielded takes nothing in, so the job cannot end before the target does.
+	if _, err := nodes[2].yield(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 5061 NODE "+ids[2], "OK")
 	nodes[2].leavesAtOnce.Store(true)
 	if err := nodes[2].Shutdown(t.Context()); err != nil {
@@ -254,9 +261,5 @@ func TestSlotJobTargetIsLost(t *testing.T) {
 	eventually(t, "the job has failed", func() bool {
 		return fits(`*"state" "failed" "message" "The target has failed"*`, a.run("CLUSTER GETSLOTMIGRATIONS"))
 	})
-	if current, _ := nodes[0].member.Map(); current.Owner(5061).ID == ids[0] {
-		dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
-	} else {
-		t.Skip("all has moved before the target went")
-	}
+	dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
 }

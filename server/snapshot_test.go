@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -28,6 +29,7 @@ func restart(t *testing.T, s *Server) *Server {
 
 // TestSnapshotBringsKeysBack: each way of saving keeps all databases, and no dead key comes back.
 func TestSnapshotBringsKeysBack(t *testing.T) {
+	parallel(t)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		for _, how := range []string{"SAVE", "BGSAVE", "BGSAVE SCHEDULE", "end"} {
@@ -63,6 +65,7 @@ func TestSnapshotBringsKeysBack(t *testing.T) {
 
 // TestSavePoint: a snapshot is taken once there were enough changes, and not before.
 func TestSavePoint(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Save = []config.SavePoint{{Seconds: 1, Changes: 3}} })
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 30 60")
@@ -78,6 +81,7 @@ func TestSavePoint(t *testing.T) {
 
 // TestSnapshotThatFails leaves the last good one in its place, and says so.
 func TestSnapshotThatFails(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 30 60")
@@ -107,6 +111,7 @@ func TestSnapshotThatFails(t *testing.T) {
 
 // TestShutdownThatCannotSave leaves the server at work, unless it is forced.
 func TestShutdownThatCannotSave(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	inTheWay := filepath.Join(s.config().Dir, "temp-dump.rdb")
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
@@ -132,6 +137,7 @@ func TestShutdownThatCannotSave(t *testing.T) {
 
 // TestDamagedSnapshotStopsTheStart: nothing is served from half of the keys.
 func TestDamagedSnapshotStopsTheStart(t *testing.T) {
+	parallel(t)
 	s := startServer(t, nil)
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 30 60")
@@ -157,6 +163,7 @@ func TestDamagedSnapshotStopsTheStart(t *testing.T) {
 
 // TestClockDoesNotStepBackOverARestart: a store that was ahead of the wall clock goes on from where it was.
 func TestClockDoesNotStepBackOverARestart(t *testing.T) {
+	parallel(t)
 	dir, hourAhead := t.TempDir(), time.Now().Add(time.Hour).UnixNano()
 	file, err := os.Create(filepath.Join(dir, "dump.rdb"))
 	if err != nil {
@@ -194,11 +201,12 @@ func TestClockDoesNotStepBackOverARestart(t *testing.T) {
 
 // TestSnapshotUnderLoad takes snapshots while keys change: every key that was there throughout is in each of them.
 func TestSnapshotUnderLoad(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c, load := dial(t, s), dial(t, s)
 		later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
-		const keys = 20_000
+		keys := testenv.Size(8_000, 20_000)
 		for i := range keys {
 			c.send(encode("SET", fmt.Sprint("k", i), later))
 		}
@@ -223,6 +231,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 
 // TestSnapshotsThatCannotBeSaved are told of at the start, and when CONFIG SET asks for them, not when the first one fails.
 func TestSnapshotsThatCannotBeSaved(t *testing.T) {
+	parallel(t)
 	const told = "Snapshots can't be saved to "
 	for _, c := range []struct {
 		inTheWay bool

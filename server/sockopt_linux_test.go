@@ -5,12 +5,14 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/cellserver/cellserver/netio"
 	"golang.org/x/sys/unix"
+
+	"github.com/cellserver/cellserver/netio"
 )
 
 // TestKeepAlive: tcp-keepalive is what the kernel is told, for connections made after it is set.
 func TestKeepAlive(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.IO, c.TCPKeepAliveSeconds = netio.Epoll, 60 })
 	options := func(c *client) [3]int {
 		t.Helper()

@@ -28,6 +28,7 @@ func infoField(c *client, sections, name string) string {
 
 // TestCommandStats: calls, rejections and failures are counted by command, on whichever shard they were carried out.
 func TestCommandStats(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		var pipeline strings.Builder
@@ -82,6 +83,7 @@ func TestCommandStats(t *testing.T) {
 
 // TestBatchTimeIsDividedByKeys: in a batch of a call with 90 keys and ten with one, the first has 90% of the time.
 func TestBatchTimeIsDividedByKeys(t *testing.T) {
+	parallel(t)
 	l, conns := newScriptedLoop(t, 1, 1, 1)
 	find := func(name string) *operation { return l.server.commands.named([]byte(name)) }
 	b := l.takeBatch()
@@ -115,6 +117,7 @@ func TestBatchTimeIsDividedByKeys(t *testing.T) {
 
 // TestInfoForMonitoring: INFO has the fields that redis_exporter and RedisInsight read of Redis 7.0, each with a value.
 func TestInfoForMonitoring(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	c.run("CL.THROTTLE k 15 30 3600")
 	c.run("FOO")
@@ -152,6 +155,7 @@ func TestInfoForMonitoring(t *testing.T) {
 // TestTransactionStats: the commands of a transaction count when they are carried out, each with its own time, and EXEC
 // with the time of all.
 func TestTransactionStats(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, func(c *Config) {
 			configure(c)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -36,6 +37,7 @@ func startForStrangers(t *testing.T, configure func(*Config)) (s *Server, socket
 // TestDeafStrangers: if clients without the password send without end and never read, the server keeps next to nothing for them
 // and closes them, and they take nothing from the pool of a client that has the password.
 func TestDeafStrangers(t *testing.T) {
+	parallel(t)
 	requests := map[string]string{
 		"NOAUTH":         encode("SET", "x", "5"),
 		"AUTH":           encode("AUTH", strings.Repeat("x", 1000)),
@@ -45,7 +47,7 @@ func TestDeafStrangers(t *testing.T) {
 	}
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s, socket := startForStrangers(t, configure)
-		const each = 20
+		each := testenv.Size(4, 20)
 		deaf := int64(each * len(requests))
 		for _, request := range requests {
 			for range each {
@@ -56,7 +58,7 @@ func TestDeafStrangers(t *testing.T) {
 		c, admin := dial(t, s), dial(t, s)
 		c.expect("AUTH secret", "OK")
 		admin.expect("AUTH secret", "OK")
-		const calls = 100_000
+		calls := testenv.Size(20_000, 100_000)
 		c.send(strings.Repeat(encode("CL.THROTTLE", "k", "15", "30", "60", "0"), calls))
 		for range calls {
 			if got := c.reply(); got != "[0 16 16 -1 0]" {
@@ -78,6 +80,7 @@ func TestDeafStrangers(t *testing.T) {
 // TestStrangersThatRead: a client without the password that reads gets all replies, however many commands it sends first, and
 // may authenticate then.
 func TestStrangersThatRead(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s, socket := startForStrangers(t, configure)
 		c := dialTo(t, "unix", socket)
@@ -103,6 +106,7 @@ func TestStrangersThatRead(t *testing.T) {
 // TestStrangersTurn checks the bounds: a stranger's turn ends after strangerCommands, and no more is kept for it than the
 // limit. A client that has authenticated is not a stranger, nor is any client if no password is needed.
 func TestStrangersTurn(t *testing.T) {
+	parallel(t)
 	s := newServer(t, func(c *Config) { c.Shards, c.IO, c.RequirePass = 1, netio.Goroutines, "secret" })
 	t.Cleanup(s.closeListeners)
 	l := s.loops[0]

@@ -348,6 +348,7 @@ func TestClientListInSteps(t *testing.T) {
 
 // TestTasksOverShards: what is carried out in steps is right with several shards, while other loops are at work.
 func TestTasksOverShards(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		defer keepBusy(t, s)()

@@ -118,6 +118,7 @@ func startTLS(t *testing.T, configure func(*Config), options TLSOptions) *Server
 
 // TestTLSServesCommands: everything works as without, beside connections without.
 func TestTLSServesCommands(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
@@ -153,6 +154,7 @@ func TestTLSServesCommands(t *testing.T) {
 
 // TestTLSClientCertificates goes through tls-auth-clients.
 func TestTLSClientCertificates(t *testing.T) {
+	parallel(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	ours.sign("server", ours.cert)
 	ours.sign("client", ours.cert)
@@ -179,6 +181,7 @@ func TestTLSClientCertificates(t *testing.T) {
 }
 
 func TestTLSProtocols(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	for _, test := range []struct {
@@ -202,6 +205,7 @@ func TestTLSProtocols(t *testing.T) {
 
 // TestTLSReload: new connections get the new certificate, old ones go on, and a bad file changes nothing.
 func TestTLSReload(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("old", a.cert)
 	a.sign("new", a.cert)
@@ -232,6 +236,7 @@ func TestTLSReload(t *testing.T) {
 }
 
 func TestTLSOptionsThatCannotBe(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	good := a.options("server", "yes")
@@ -262,6 +267,7 @@ func TestTLSOptionsThatCannotBe(t *testing.T) {
 
 // TestHandshakesCountAgainstMaxClients: clients that never finish their handshake take no more room than others.
 func TestHandshakesCountAgainstMaxClients(t *testing.T) {
+	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	s := startServer(t, func(c *Config) {

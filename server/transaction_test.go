@@ -16,6 +16,7 @@ import (
 
 // TestTransactions goes through what one connection can do with MULTI. The replies are Redis 7.0's.
 func TestTransactions(t *testing.T) {
+	parallel(t)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
@@ -63,6 +64,7 @@ func TestTransactions(t *testing.T) {
 
 // TestWatch has another connection change, or not, what a connection watches.
 func TestWatch(t *testing.T) {
+	parallel(t)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
@@ -102,6 +104,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestWatchedKeyExpires(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, nil))
 	c.run("CL.THROTTLE a 0 1000 20") // full again after 20 ms
 	c.run("WATCH a gone")
@@ -114,6 +117,7 @@ func TestWatchedKeyExpires(t *testing.T) {
 
 // TestUnwatchedKeysAreForgotten: whatever way a watch ends, no shard counts changes any more.
 func TestUnwatchedKeysAreForgotten(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		for _, end := range []string{"UNWATCH", "RESET", "QUIT", "MULTI\r\nEXEC", "MULTI\r\nDISCARD"} {
@@ -138,6 +142,7 @@ func TestUnwatchedKeysAreForgotten(t *testing.T) {
 // TestTransactionsAreAtomic moves one key among several names, in transactions and over shards: at any instant it has
 // exactly one of them.
 func TestTransactionsAreAtomic(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
@@ -168,6 +173,7 @@ func TestTransactionsAreAtomic(t *testing.T) {
 
 // TestTransactionsAreBounded: what a transaction queues counts against the limit of unparsed input.
 func TestTransactionsAreBounded(t *testing.T) {
+	parallel(t)
 	const limit = 1 << 20
 	c := dial(t, startServer(t, func(config *Config) { config.MaxQueryBytes = limit }))
 	c.run("MULTI")
@@ -185,6 +191,7 @@ func TestTransactionsAreBounded(t *testing.T) {
 
 // TestManyWatchedKeys: a connection may watch very many keys, some of them twice; each is looked at, and all are let go of in the end.
 func TestManyWatchedKeys(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c, other := dial(t, s), dial(t, s)
@@ -230,6 +237,7 @@ func TestManyWatchedKeys(t *testing.T) {
 // TestNeedsOfCommands: EXEC takes the shards that the table says its commands need. One that uses another ends the server, so all
 // are tried that need none, some with arguments that make them do all they can.
 func TestNeedsOfCommands(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)

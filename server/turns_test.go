@@ -2,11 +2,9 @@ package server
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/netio"
@@ -217,6 +215,7 @@ func TestTurnsEndByWork(t *testing.T) {
 
 // TestFloodedInbox: a loop that always has messages looks at its connections all the same.
 func TestFloodedInbox(t *testing.T) {
+	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		for _, l := range s.loops {
@@ -237,45 +236,23 @@ func TestFloodedInbox(t *testing.T) {
 	})
 }
 
-// TestBystandersAreServed: while ten clients watch 20,000 keys each over and over, and go, a call takes milliseconds. The bound
-// is far above, for machines that are busy; how long it takes in truth is what bench/compare bystander measures.
+// TestBystandersAreServed: while ten clients watch 20,000 keys each, another's call is answered before they are done.
 func TestBystandersAreServed(t *testing.T) {
-	for _, frontEnd := range netio.FrontEnds() {
-		t.Run(frontEnd, func(t *testing.T) {
-			s := startServer(t, func(c *Config) { c.IO, c.Shards = frontEnd, 1 })
-			watch := wideCommand("WATCH", 20_000)
-			done := make(chan struct{})
-			for range 10 {
-				go func() {
-					for {
-						select {
-						case <-done:
-							return
-						default:
-						}
-						nc := dialTo(t, "tcp", s.listeners[0].Addr().String())
-						_, _ = io.WriteString(nc, watch+encode("UNWATCH")+watch) // may fail at the end of the test
-						for range 3 {
-							_, _ = nc.in.ReadString('\n')
-						}
-						nc.Close()
-					}
-				}()
-			}
-			c := dial(t, s)
-			var took []time.Duration
-			for range 100 {
-				time.Sleep(5 * time.Millisecond)
-				began := time.Now()
-				c.run("CL.THROTTLE k 15 30 60")
-				took = append(took, time.Since(began))
-			}
-			close(done)
-			slices.Sort(took)
-			if median := took[len(took)/2]; median > 200*time.Millisecond {
-				t.Errorf("half of the calls take %v or longer", median)
-			}
-		})
+	s := newStage(t)
+	watch := wideCommand("WATCH", 20_000)
+	var watchers []*staged
+	for range 10 {
+		c, transport := s.join()
+		s.say(c, watch+encode("UNWATCH"))
+		watchers = append(watchers, transport)
+	}
+	bystander, answers := s.join()
+	for slices.ContainsFunc(watchers, func(w *staged) bool { return w.got.String() != "+OK\r\n+OK\r\n" }) {
+		s.say(bystander, encode("CL.THROTTLE", "k", "15", "30", "60"))
+		s.turn()
+	}
+	if answered := strings.Count(answers.got.String(), "*5\r\n"); answered < len(watchers) {
+		t.Errorf("%d calls were answered meanwhile", answered)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 )
@@ -17,12 +16,16 @@ func Read(in *bufio.Reader) (Reply, error) {
 	}
 	r := Reply{Kind: line[0]}
 	var raw strings.Builder
-	raw.Grow(len(line) + size)
+	raw.Grow(len(line) + size + 8*count)
 	raw.Write(line)
-	if size > 0 {
-		if _, err := io.CopyN(&raw, in, int64(size)); err != nil {
+	for left := size; left > 0; {
+		chunk, err := in.Peek(min(left, in.Size()))
+		if err != nil {
 			return Reply{}, err
 		}
+		raw.Write(chunk)
+		n, _ := in.Discard(len(chunk)) // cannot fail after Peek
+		left -= n
 	}
 	r.Elements = make([]Reply, count)
 	for i := range r.Elements {
