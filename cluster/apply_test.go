@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestRefusals: what can't be is refused in Redis's words, and changes nothing.
@@ -218,7 +219,7 @@ func check(t *testing.T, topology *Topology) {
 // TestApplyAtRandom applies changes at random. Each map is sound, survives its encoding, and a refused change leaves it as it was.
 func TestApplyAtRandom(t *testing.T) {
 	seeds := []uint64{123} // the first once had a slot on its way to a replica
-	for range 10 {
+	for range testenv.Size(2, 10) {
 		seeds = append(seeds, rand.Uint64())
 	}
 	all := []Action{Join, Forget, Address, AddSlots, DelSlots, Import, Migrate, Stable, Give, Begin, Open, Hand, End, Replicate, Promote, Resume, Fail, Alive, BumpEpoch}

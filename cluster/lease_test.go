@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestTakeover goes through a master's silence second by second: leases last one.
@@ -226,10 +228,11 @@ func TestDepose(t *testing.T) {
 // by everybody at once. Clocks drift, messages are late or lost, the master stops at random. Whenever the replica takes over, the master's
 // last lease must have run out.
 func TestNeverTwoDeciders(t *testing.T) {
+	seeds := testenv.Size[uint64](500, 4_000)
 	const lease = time.Second
 	topology := threeMasters(t)
 	takeovers := 0
-	for seed := range uint64(4_000) {
+	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 0))
 		between := func(a, b float64) time.Duration {
 			return time.Duration((a + random.Float64()*(b-a)) * float64(time.Second))
@@ -276,7 +279,7 @@ func TestNeverTwoDeciders(t *testing.T) {
 			}
 		}
 	}
-	if takeovers < 2_000 {
+	if takeovers < int(seeds)/2 {
 		t.Errorf("only %d takeovers", takeovers)
 	}
 }

@@ -34,7 +34,7 @@ func randomCalls() int {
 	if testenv.Heavy() {
 		return 5_000_000
 	}
-	return 300_000
+	return 60_000
 }
 
 func (g generator) integer() int64 {

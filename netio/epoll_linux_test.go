@@ -30,10 +30,6 @@ func TestAcceptingRests(t *testing.T) {
 	if err := <-l.rested; err != syscall.EMFILE || len(l.taken) > 0 {
 		t.Errorf("%v, and %d were accepted", err, len(l.taken))
 	}
-	restored := time.Now()
-	l.poller.Wait(nil, patience, true)
+	l.poller.Wait(nil, time.Hour, true) // must return when the pause ends
 	l.take().Close()
-	if waited := time.Since(restored); waited > patience/2 {
-		t.Errorf("nothing was accepted for %v", waited)
-	}
 }

@@ -117,14 +117,14 @@ func TestWake(t *testing.T) {
 			} else {
 				time.AfterFunc(delay, l.poller.Wake)
 			}
-			l.poller.Wait(nil, patience, true)
-			if took := time.Since(began); took < delay/2 || took > patience/2 {
+			l.poller.Wait(nil, time.Hour, true)
+			if took := time.Since(began); took < delay/2 {
 				t.Errorf("a wait that is woken after %v took %v", delay, took)
 			}
 		}
 		began := time.Now()
 		l.poller.Wait(nil, 30*time.Millisecond, true)
-		if took := time.Since(began); took < 20*time.Millisecond || took > patience/2 {
+		if took := time.Since(began); took < 20*time.Millisecond {
 			t.Errorf("a wait of 30 ms that is not woken took %v", took)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -32,12 +33,12 @@ func watchGrowth() (most func() int64) {
 }
 
 // TestGrowth runs scripts that take memory in large pieces, most of it garbage at once: one for each way to make a long string or
-// a large table. What the process has from the system stays within the bound.
+// a large table. What the process has from the system stays within the bound. Without CELLSERVER_HEAVY=1, every third runs.
 func TestGrowth(t *testing.T) {
 	o := Options{MaxStringBytes: 8 << 20, MaxGrowthBytes: 128 << 20}
 	r := New(o)
 	const prefix = "local s, h, t = string.rep('x', 2^23), string.rep('x', 2^22 - 8), {} for i = 1, 20 do "
-	for _, body := range []string{
+	for i, body := range []string{
 		prefix + "t[i] = h .. h end", prefix + "t[i] = h .. i .. h end", prefix + "t[i] = setmetatable({}, {__concat = function() return h .. h end}) .. h end",
 		prefix + "t[i] = s:rep(1) end", prefix + "t[i] = s:upper() end", prefix + "t[i] = s:reverse() end",
 		prefix + "t[i] = table.concat({h, h}) end", prefix + "t[i] = h:gsub('^', h) end", prefix + "t[i] = h:gsub('^', function() return h end) end",
@@ -54,6 +55,9 @@ func TestGrowth(t *testing.T) {
 		"local t = {} for i = 1, 100 do t[i] = {} t[i][32767] = 1 t[i] = nil end",
 		"local h = string.rep('x', 2^22 - 8) return {h}", "local h = string.rep('x', 2^22 - 8) error(h)",
 	} {
+		if !testenv.Heavy() && i%3 != 0 {
+			continue
+		}
 		most := watchGrowth()
 		reply := run(r, body)
 		if grown := most(); grown > o.MaxGrowthBytes {

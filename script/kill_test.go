@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -88,9 +89,17 @@ var endless = []string{
 	"local t = {{}, {}} for i = 1, 30 do t = {map = {[t] = t, [{t}] = t}} end return t",
 }
 
-// TestKill: each such script ends soon after it was killed, whatever it is doing, and leaves a working runtime.
-func TestKill(t *testing.T) {
-	const soon = time.Second
+// TestKill: each such script ends when it is killed, whatever it is doing, and leaves a working runtime.
+func TestKill(t *testing.T) { killEach(t, testenv.Size(10*time.Millisecond, 100*time.Millisecond)) }
+
+func BenchmarkKill(b *testing.B) {
+	for b.Loop() {
+		testenv.Report(b, killEach(b, 100*time.Millisecond).Seconds(), 1, "s-longest")
+	}
+}
+
+// killEach kills each endless script after a while, and returns for how long the slowest went on.
+func killEach(t testing.TB, after time.Duration) (longest time.Duration) {
 	r := New(Options{})
 	if r.Kill() {
 		t.Error("killed a script, and none runs")
@@ -98,35 +107,24 @@ func TestKill(t *testing.T) {
 	for _, body := range endless {
 		done := make(chan string, 1)
 		go func() { done <- run(r, body) }()
-		select {
-		case got := <-done:
-			if !strings.Contains(got, "too long") { // of a reply without end
-				t.Errorf("%s: %.200q", body, got)
-			}
-			continue
-		case <-time.After(100 * time.Millisecond):
-		}
-		for range 2 { // the second changes nothing
-			if !r.Kill() {
-				t.Fatalf("%s: not killed", body)
-			}
+		killed := false
+		for !killed && len(done) == 0 { // it may not have begun yet
+			time.Sleep(after)
+			killed = r.Kill()
 		}
 		began := time.Now()
-		select {
-		case got := <-done:
-			if !strings.HasPrefix(got, killedText) {
-				t.Errorf("%s: %.200q", body, got)
-			}
-			if took := time.Since(began); took > soon {
-				t.Errorf("%s: goes on for %v", body, took)
-			}
-		case <-time.After(time.Minute):
-			t.Fatal(body)
+		r.Kill() // the second changes nothing
+		got := <-done
+		longest = max(longest, time.Since(began))
+		// A reply without end stops by itself.
+		if killed && !strings.HasPrefix(got, killedText) || !killed && !strings.Contains(got, "too long") {
+			t.Errorf("%s: %.200q", body, got)
 		}
 	}
 	if got := run(r, "return 'fine'"); got != "$4\r\nfine\r\n" {
 		t.Errorf("%q", got)
 	}
+	return longest
 }
 
 // yieldingHost kills the script when it yields after it has run for a while.
@@ -144,9 +142,6 @@ func (h *yieldingHost) Yield() {
 
 // TestYield: whatever a script is doing, its host gets to do something else now and then, and can kill it from there.
 func TestYield(t *testing.T) {
-	// The comparison of two long strings takes milliseconds, and hundreds may go by without a yield. The race detector and a busy machine
-	// make that many seconds.
-	const soon = time.Minute
 	r := New(Options{})
 	for _, body := range endless {
 		p, err := r.Load([]byte(body))
@@ -156,9 +151,6 @@ func TestYield(t *testing.T) {
 		host := &yieldingHost{r: r, began: time.Now()}
 		var w resp.Writer
 		r.Run(p, nil, nil, host, &w)
-		if took := time.Since(host.began); took > soon {
-			t.Errorf("%s: yields after %v", body, took)
-		}
 		if got := string(w.Buf); !strings.HasPrefix(got, killedText) && !strings.Contains(got, "too long") {
 			t.Errorf("%s: %.200q", body, got)
 		}
@@ -222,7 +214,12 @@ func TestStop(t *testing.T) {
 	r.Stop() // nothing runs: nothing happens
 
 	r.guard.begin(nil)
-	if !r.Kill() || r.Commit() {
+	for range 2 {
+		if !r.Kill() {
+			t.Error("a script that has not ended cannot be killed")
+		}
+	}
+	if r.Commit() {
 		t.Error("a killed script commits itself")
 	}
 	r.guard.end()

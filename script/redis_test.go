@@ -127,7 +127,7 @@ func differs(body string) bool {
 
 // TestRedisAgreesOnScripts runs each script of testdata/scripts.txt on Redis and here. \N stands for a new line.
 func TestRedisAgreesOnScripts(t *testing.T) {
-	server := realredis.Start(t)
+	server := realredis.Start(t, "--save", "") // or each FLUSHALL writes a file
 	host := proxyHost{connect(t, server, 2), connect(t, server, 3)}
 	content, err := os.ReadFile("testdata/scripts.txt")
 	if err != nil {

@@ -2,8 +2,11 @@ package shard
 
 import (
 	"fmt"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 type receiver struct {
@@ -44,25 +47,33 @@ func TestInboxKeepsOrder(t *testing.T) {
 
 // TestInboxLosesNothing has several senders, each of which sends one envelope again as soon as it is delivered.
 func TestInboxLosesNothing(t *testing.T) {
-	const senders, messages = 4, 10_000
+	const senders = 4
+	messages := testenv.Size[int64](2_000, 10_000)
 	var r receiver
-	delivered := 0
-	var sending sync.WaitGroup
-	for range senders {
+	var pushed [senders]atomic.Int64
+	var delivered [senders]int64
+	for i := range senders {
 		arrived := make(chan struct{}, 1)
-		e := &Envelope[*receiver]{Deliver: func(*receiver) { delivered++; arrived <- struct{}{} }}
-		sending.Go(func() {
+		e := &Envelope[*receiver]{Deliver: func(*receiver) { delivered[i]++; arrived <- struct{}{} }}
+		go func() {
 			for range messages {
 				r.inbox.Push(e)
+				pushed[i].Add(1)
 				<-arrived
 			}
-		})
+		}()
 	}
-	for delivered < senders*messages {
+	for i := 0; slices.Min(delivered[:]) < messages; i = (i + 1) % senders {
+		due := pushed[i].Load()
 		r.inbox.Drain(&r, true)
+		if delivered[i] < due || delivered[i] > pushed[i].Load()+1 {
+			t.Fatalf("sender %d had pushed %d messages before Drain, and %d are delivered", i, due, delivered[i])
+		}
 		yield(0)
 	}
-	sending.Wait()
+	if !r.inbox.IsEmpty() {
+		t.Error("more messages are there than were pushed")
+	}
 }
 
 func TestSendingAllocatesNothing(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 // TestKeysArePacked: a cargo arrives as it was sent, and so does the request behind it.
 func TestKeysArePacked(t *testing.T) {
+	t.Parallel()
 	from, to := net.Pipe()
 	sender, receiver := newLink(from), newLink(to)
 	for _, keys := range [][]Key{
@@ -33,6 +34,7 @@ func TestKeysArePacked(t *testing.T) {
 
 // TestDamagedKeys: whatever is cut off or made up is an error or keys, and nothing ends the process.
 func TestDamagedKeys(t *testing.T) {
+	t.Parallel()
 	packed := pack([]Key{{[]byte("k"), 1}, {[]byte("key"), 2}})
 	for end := 1; end < len(packed); end++ {
 		if _, err := unpack(packed[:end]); (err == nil) != (end == len("\x01k")+tatBytes) {
@@ -48,6 +50,7 @@ func TestDamagedKeys(t *testing.T) {
 
 // TestDamagedCargo: a cargo that is cut off is an error, and so is a length that can't be.
 func TestDamagedCargo(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{`{"Cargo":{"Keys":3}}ab`, `{"Cargo":{"Keys":-5}}`, `{"Cargo":{"Keys":"AWsBAAAAAAAAAA=="}}`} {
 		from, to := net.Pipe()
 		go func() {

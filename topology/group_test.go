@@ -12,6 +12,7 @@ import (
 
 // TestGetTogether does what redis-cli --cluster create does: slots first, then all meet the first node.
 func TestGetTogether(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	a, b, c := n.open("a"), n.open("b"), n.open("c")
 	for i, m := range []*Member{a, b, c} {
@@ -40,6 +41,7 @@ func TestGetTogether(t *testing.T) {
 // TestEndedGroup: whoever asks a group that has ended gets an answer, although raft gives none. Otherwise the server would wait for ever for the
 // links of other nodes to end.
 func TestEndedGroup(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	g := n.start("ab")[0].group.Load()
 	n.stop("a")
@@ -52,6 +54,7 @@ func TestEndedGroup(t *testing.T) {
 
 // TestLeaderIsLost: the others go on without any node, the leader included, and that finds its place again; a minority can't change anything.
 func TestLeaderIsLost(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	for _, m := range members[:3] {
@@ -76,6 +79,7 @@ func TestLeaderIsLost(t *testing.T) {
 
 // TestForgetAndReset does what redis-cli --cluster del-node does: the others forget the node, then it is reset, and may come back.
 func TestForgetAndReset(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abcd")
 	a, d := members[0], members[3]
@@ -102,6 +106,7 @@ func TestForgetAndReset(t *testing.T) {
 
 // TestDeadNodeIsForgotten: the group does not count on its vote any more. The others go on, even if they are only two.
 func TestDeadNodeIsForgotten(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	for _, m := range members {
@@ -117,6 +122,7 @@ func TestDeadNodeIsForgotten(t *testing.T) {
 
 // TestInvitation: a node in a cluster that is told to meet one which is alone has it join.
 func TestInvitation(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("ab")
 	c, d := n.open("c"), n.open("d")
@@ -141,6 +147,7 @@ func TestInvitation(t *testing.T) {
 
 // TestAddressChanges: a node that comes back elsewhere is found there, even if the others have no majority without it.
 func TestAddressChanges(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	for _, m := range members {
@@ -167,6 +174,7 @@ func TestAddressChanges(t *testing.T) {
 
 // TestPublish: all other nodes hear a message, once and in order.
 func TestPublish(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	for _, payload := range []string{"1", "2", "3"} {
@@ -185,6 +193,7 @@ func TestPublish(t *testing.T) {
 
 // TestAddressIsFound: a node that does not know its own address finds out from where it reaches others.
 func TestAddressIsFound(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	n.stop("b")
@@ -215,6 +224,7 @@ func (connFrom) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0
 
 // TestNewcomerGetsSnapshot: a node that joins when the log no longer has its beginning gets the map as a whole.
 func TestNewcomerGetsSnapshot(t *testing.T) {
+	t.Parallel()
 	n := newNetwork(t)
 	members := n.start("abc")
 	change(t, members[0], addSlots("a", 0, 9))
@@ -246,6 +256,7 @@ func TestNewcomerGetsSnapshot(t *testing.T) {
 
 // TestOutdated: a change that another leader has wanted was not made, and whoever has asked for it may ask again.
 func TestOutdated(t *testing.T) {
+	t.Parallel()
 	a := newNetwork(t).start("ab")[0]
 	eventually(t, errNoLeader.Error(), func() string {
 		_, err := a.group.Load().apply(&cluster.Change{Action: cluster.Fail, Node: idOf("b"), Term: 1 << 40})

@@ -7,6 +7,7 @@ import (
 )
 
 func TestGrumble(t *testing.T) {
+	t.Parallel()
 	var logged []string
 	g := &grumble{log: func(line string) { logged = append(logged, line) }, last: make(map[string]time.Duration)}
 	for _, line := range []string{"failed to reach: peer=a\n", "failed to reach: peer=b\n", "failed to reach: peer=a\n", "lost\n"} {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,15 +16,21 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 // testPatience is how long a test waits for what must come.
-const testPatience = 20 * time.Second
+const testPatience = time.Minute
+
+func TestMain(m *testing.M) {
+	testenv.SetParallel(32)
+	os.Exit(m.Run())
+}
 
 // A network connects members by pipes. The member with the letter a has port 1, b has 2, and so on, past z if there are many.
 type network struct {
-	t       *testing.T
+	t       testing.TB
 	sent    atomic.Int64 // bytes
 	folder  string
 	heard   chan string    // which member has heard what
@@ -39,12 +46,17 @@ type network struct {
 	carried func(slot int)     // called before a key is sent
 }
 
-func newNetwork(t *testing.T) *network {
+func newNetwork(t testing.TB) *network {
 	n := &network{t: t, folder: t.TempDir(), heard: make(chan string, 100), members: map[int]*Member{}, cut: map[int]bool{}, conns: map[int][]net.Conn{},
 		timeout: time.Second, cargo: map[string]string{}, carried: func(int) {}}
 	t.Cleanup(func() {
 		for port := range n.members {
 			n.stop(string(rune('a' + port - 1)))
+		}
+		if t.Failed() {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			t.Log(strings.Join(n.log, "\n"))
 		}
 	})
 	return n
@@ -88,7 +100,6 @@ func (n *network) open(letter string) *Member {
 		Dial:        func(_ context.Context, to *cluster.Node) (net.Conn, error) { return n.dial(port, to) },
 		NodeTimeout: func() time.Duration { return n.timeout },
 		Log: func(line string) {
-			n.t.Logf("%s: %s", letter, line)
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.log = append(n.log, letter+": "+line)
@@ -218,14 +229,14 @@ func describe(m *Member) string {
 }
 
 // expect waits until all members know the same.
-func expect(t *testing.T, want string, members ...*Member) {
+func expect(t testing.TB, want string, members ...*Member) {
 	t.Helper()
 	for _, m := range members {
 		eventually(t, want, func() string { return describe(m) })
 	}
 }
 
-func eventually(t *testing.T, want string, look func() string) {
+func eventually(t testing.TB, want string, look func() string) {
 	t.Helper()
 	for deadline := time.Now().Add(testPatience); ; time.Sleep(5 * time.Millisecond) {
 		if got := look(); got == want {
@@ -248,7 +259,7 @@ func voters(m *Member) string {
 }
 
 // change has a member make a change. If elections, which a slow machine causes, leave it open whether a change was made, it is made again.
-func change(t *testing.T, m *Member, c *cluster.Change) {
+func change(t testing.TB, m *Member, c *cluster.Change) {
 	t.Helper()
 	err := m.Change(c)
 	for wasOpen := false; err == errUnknown || wasOpen && err != nil && strings.HasSuffix(err.Error(), "is already busy"); err = m.Change(c) {

@@ -65,6 +65,7 @@ func expectTerms(t *testing.T, m *Member) {
 
 // TestReplicaTakesOver: if a master is cut off, its replica decides instead, and at no time do both. When the master is back, it follows.
 func TestReplicaTakesOver(t *testing.T) {
+	t.Parallel()
 	n, b, d := startWithReplica(t)
 	eventually(t, "b decides", func() string {
 		if decides(b) {
@@ -98,6 +99,7 @@ func TestReplicaTakesOver(t *testing.T) {
 
 // TestHandOver: a master that ends hands over to its replica first, and others have nobody to hand over to.
 func TestHandOver(t *testing.T) {
+	t.Parallel()
 	n, b, d := startWithReplica(t)
 	if !b.HandOver(t.Context()) || !decides(d) {
 		t.Error("nobody has taken over")
@@ -109,6 +111,7 @@ func TestHandOver(t *testing.T) {
 
 // TestMinority: a node that reaches no majority stops deciding, and says so. Nor does it say that it has no keys: its replica may have them.
 func TestMinority(t *testing.T) {
+	t.Parallel()
 	n, b, _ := startWithReplica(t)
 	n.setCut("a", true)
 	n.setCut("c", true)
@@ -135,6 +138,7 @@ func TestMinority(t *testing.T) {
 
 // TestTakeOver: a replica takes over at once from a master that yields, and from one that does not, only when its lease is over.
 func TestTakeOver(t *testing.T) {
+	t.Parallel()
 	_, b, d := startWithReplica(t)
 	caughtUp := int64(0)
 	catchUp := func(_ context.Context, end Ending) error {
@@ -160,6 +164,7 @@ func TestTakeOver(t *testing.T) {
 // TestTakeOverIsOutdated: a planned takeover fails if the master has gone on meanwhile. And a node whose map says that it follows another has
 // nothing to hand over, even if its server still acts as a master.
 func TestTakeOverIsOutdated(t *testing.T) {
+	t.Parallel()
 	_, b, d := startWithReplica(t)
 	if a := d.yield(t.Context()); a.err() == nil {
 		t.Error("a replica says that it stops deciding")
@@ -174,6 +179,7 @@ func TestTakeOverIsOutdated(t *testing.T) {
 
 // TestRestart: a node that has started decides only after the log says so, and tells the leader that it is new.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	n, b, d := startWithReplica(t)
 	before, _ := b.Map()
 	n.stop("d")

@@ -20,6 +20,7 @@ func (*sink) Close() error  { return nil }
 
 // TestMachine: a snapshot stands for the entries before it, and an entry of a later version ends the machine's trust in itself.
 func TestMachine(t *testing.T) {
+	t.Parallel()
 	var learned *cluster.Topology
 	told := 0
 	m := newMachine(func(t *cluster.Topology) { learned = t }, func(string) { told++ })

@@ -22,6 +22,7 @@ func options(disk vfs.FS, learned *int) Options {
 
 // TestAloneAcrossRestarts: what a member has said is in its file, and so is who it is; a reset forgets the one, and if hard also the other.
 func TestAloneAcrossRestarts(t *testing.T) {
+	t.Parallel()
 	disk, learned := vfs.NewDisk(1), 0
 	m, err := Open(options(disk, &learned))
 	if err != nil {
@@ -57,6 +58,7 @@ func TestAloneAcrossRestarts(t *testing.T) {
 
 // TestNoChangeWithoutFile: while the file can't be written, the map stays as it is.
 func TestNoChangeWithoutFile(t *testing.T) {
+	t.Parallel()
 	disk, learned := vfs.NewDisk(1), 0
 	m, err := Open(options(disk, &learned))
 	if err != nil {
@@ -71,6 +73,7 @@ func TestNoChangeWithoutFile(t *testing.T) {
 }
 
 func TestForeignFile(t *testing.T) {
+	t.Parallel()
 	disk, learned := vfs.NewDisk(1), 0
 	if err := vfs.Replace(disk, "nodes.conf", []byte("vars currentEpoch 1 lastVoteEpoch 0\n")); err != nil {
 		t.Fatal(err)

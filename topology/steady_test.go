@@ -23,6 +23,7 @@ func (s *brokenStore) SetUint64(key []byte, value uint64) error {
 
 // TestFullDisk: a vote that can't be saved is saved later, and the log says so once.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	told := 0
 	s := &steadyStore{StableStore: &brokenStore{raft.NewInmemStore(), 2}, ctx: t.Context(), log: func(string) { told++ }}
 	if err := s.SetUint64([]byte("CurrentTerm"), 7); err != nil {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestPersistenceReport(t *testing.T) {
@@ -118,6 +120,7 @@ func TestMemoryField(t *testing.T) {
 
 // Each mode in miniature, against redis-lua, which takes no module.
 func TestModesMiniature(t *testing.T) {
+	t.Parallel()
 	requireTools(t)
 	binary, err := cellserverBinary(t.Context(), "", t.TempDir())
 	if err != nil {
@@ -131,7 +134,11 @@ func TestModesMiniature(t *testing.T) {
 		{"load -rounds 1", 2 + 10},
 		{"snapshot -rounds 1 -seconds 0.2 -rate 2000", 2 + 8 + 2 + 6 + 2 + 4 + 2 + 8},
 	} {
+		if !testenv.Heavy() && !strings.HasPrefix(test.arguments, "load") {
+			continue // the others wait for half a minute, until each of their servers is idle
+		}
 		t.Run(strings.Fields(test.arguments)[0], func(t *testing.T) {
+			t.Parallel()
 			var report strings.Builder
 			arguments := append(strings.Fields(test.arguments), "-keys", "20000", "-cellserver", binary, "-dir", t.TempDir(), "-client-cores", "0")
 			if err := run(t.Context(), arguments, "", &report, t.Output()); err != nil {

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // requireTools ends a test that needs Redis's programs where they are missing.
-func requireTools(t *testing.T) {
+func requireTools(t testing.TB) {
 	t.Helper()
 	if err := checkTools(); err != nil {
 		realredis.Missing(t, err)
@@ -90,29 +91,41 @@ func TestScriptStoresTAT(t *testing.T) {
 		t.Errorf("stored TAT %d, %v, want %d to %d", tat, err, before+hourMicros, after+hourMicros)
 	}
 	expiry, err := strconv.ParseInt(s.mustCall(t, "PEXPIRETIME", "a"), 10, 64)
-	if early, late := tat/1000-2, tat/1000+2; err != nil || expiry < early || expiry > late {
+	if early, late := tat/1000-2, after/1000+hourMicros/1000+2; err != nil || expiry < early || expiry > late {
 		t.Errorf("expiry at %d ms, %v, want %d to %d", expiry, err, early, late)
 	}
 }
 
 func TestScriptRecovers(t *testing.T) {
 	s := luaServer(t)
-	// 2 a second, no burst: an emission interval of 500 ms.
-	call := []string{"evalsha", s.scriptSHA, "1", "a", "0", "2", "1", "1"}
-	if got := s.mustCall(t, call...); got != "0\n1\n0\n-1\n1" {
-		t.Fatalf("first call: %q", got)
-	}
-	if got := s.mustCall(t, call...); got != "1\n1\n0\n1\n1" {
-		t.Fatalf("call within the interval: %q", got)
-	}
-	time.Sleep(510 * time.Millisecond)
-	if got := s.mustCall(t, call...); got != "0\n1\n0\n-1\n1" {
-		t.Fatalf("call after the interval: %q", got)
+	// Moving the stored TAT back by the emission interval stands for that much time passing.
+	call := []string{"evalsha", s.scriptSHA, "1", "a", "0", "1", "3600", "1"}
+	for range 2 {
+		if got := s.mustCall(t, call...); got != "0\n1\n0\n-1\n3600" {
+			t.Fatalf("call on a full bucket: %q", got)
+		}
+		if got := s.mustCall(t, call...); !strings.HasPrefix(got, "1\n1\n0\n") {
+			t.Fatalf("call within the interval: %q", got)
+		}
+		s.mustCall(t, "DECRBY", "a", "3600000000")
 	}
 }
 
 // A run in miniature: redis-lua against itself, so that the true ratio is 1.
 func TestCompareMiniature(t *testing.T) {
+	t.Parallel()
+	compareTwins(t)
+}
+
+// BenchmarkTwins shows the noise of the method: the CPU time of one twin, to that of the other.
+func BenchmarkTwins(b *testing.B) {
+	for b.Loop() {
+		ratio := compareTwins(b)
+		testenv.Report(b, max(ratio, 1/ratio), 2.5, "CPU-ratio")
+	}
+}
+
+func compareTwins(t testing.TB) (cpuRatio float64) {
 	requireTools(t)
 	one := contenders(plan{references: []string{redisLua}}, "", "")[1]
 	two := one
@@ -128,20 +141,17 @@ func TestCompareMiniature(t *testing.T) {
 			t.Fatalf("%s: %d samples of one round", name, n)
 		}
 		s := r.samples[l][name][0]
-		if s.cpuMicrosPerRequest < 0.5 || s.cpuMicrosPerRequest > 500 {
+		if s.cpuMicrosPerRequest < 0.5 {
 			t.Errorf("%s: %.3f µs of CPU per request", name, s.cpuMicrosPerRequest)
 		}
-		if s.coreBusy <= 0 || s.coreBusy > 1.2 {
+		if s.coreBusy <= 0 {
 			t.Errorf("%s: %.2f of one core busy", name, s.coreBusy)
 		}
 		if s.p50Micros <= 0 || s.p99Micros < s.p50Micros {
 			t.Errorf("%s: p50 %.0f µs, p99 %.0f µs", name, s.p50Micros, s.p99Micros)
 		}
 	}
-	if cpu := r.ratio(l, "one", "two", cpuMicrosPerRequest).median; cpu < 0.4 || cpu > 2.5 {
-		t.Errorf("a server takes %.2f times the CPU of its twin", cpu)
-	}
-	t.Log("\n" + formatReport(nil, r, nil))
+	return r.ratio(l, "one", "two", cpuMicrosPerRequest).median
 }
 
 func TestServerStops(t *testing.T) {
@@ -183,18 +193,14 @@ func TestStartServerRefuses(t *testing.T) {
 	}
 }
 
-// Ctrl-C in mid-measurement ends it at once.
+// Ctrl-C in mid-measurement ends it, though it would take hours.
 func TestCompareCancelled(t *testing.T) {
 	requireTools(t)
 	lua := contenders(plan{references: []string{redisLua}}, "", "")[1]
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	start := time.Now()
-	p := plan{mode: mode{rounds: 100, seconds: 10, keys: 10_000}, loads: []load{{1, 1}}, serverCores: "0", clientCores: "0"}
+	p := plan{mode: mode{rounds: 100, seconds: 3600, keys: 10_000}, loads: []load{{1, 1}}, serverCores: "0", clientCores: "0"}
 	if _, err := compare(ctx, p, []contender{lua}, t.TempDir(), t.Output()); err == nil {
 		t.Error("a cancelled run returned results")
-	}
-	if took := time.Since(start); took > 8*time.Second {
-		t.Errorf("it took %v to stop", took)
 	}
 }

@@ -26,12 +26,13 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 var (
 	oneSeed   = flag.Uint64("seed", 0, "simulate this seed alone, and tell what happens")
 	firstSeed = flag.Uint64("first", 1, "the first seed to simulate")
-	seeds     = flag.Uint64("seeds", 250, "how many seeds to simulate")
+	seeds     = flag.Uint64("seeds", testenv.Size[uint64](25, 250), "how many seeds to simulate")
 )
 
 var errUnknown = errors.New("it is unknown whether this was done")

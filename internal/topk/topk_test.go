@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const start = int64(1_800_000_000_000_000_000)
@@ -31,7 +33,7 @@ func TestHeavyKeysAreFound(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var s Sketch
 	had := map[string]float64{}
-	for range 2_000_000 {
+	for range testenv.Size(300_000, 2_000_000) {
 		key := fmt.Sprint("light", random.IntN(1_000_000))
 		if random.IntN(4) == 0 { // 20 keys have a quarter of all
 			key = fmt.Sprint("heavy", random.IntN(20))
