@@ -2,7 +2,7 @@
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test race fuzz bench compare durability bystander clients screenshot lint ci
+.PHONY: build dist licenses test heavy race fuzz bench compare durability bystander clients screenshot lint ci
 
 # Without cgo the binary is static, so that it runs in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -18,6 +18,9 @@ licenses:
 
 test:
 	go test ./...
+
+heavy:
+	CELLSERVER_HEAVY=1 go test -timeout 30m ./...
 
 race:
 	go test -race ./...
@@ -44,7 +47,7 @@ clients:
 	compat_test/clients/install
 	CELLSERVER_HEAVY=1 go test -count=1 -run TestClient ./compat_test
 
-# The picture of the console in README.md; needs Debian's chromium.
+# The picture of the console in docs/MONITORING.md; needs Debian's chromium.
 screenshot:
 	CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
 
