@@ -42,8 +42,8 @@
 // # Memory
 //
 // A slot takes 12 bytes, and the record of a 16-byte key 18. Segments grow in small steps and are 7/8 full when they do, so
-// at any size 16-byte keys cost 34 to 38 bytes each, all told (TestResidentBytes); where every key is new and expires, up
-// to 47 for each live one (TestResidentBytesUnderChurn): room for as many as a segment has at its fullest, and a record for each slot.
+// at any size 16-byte keys cost 34 to 38 bytes each, all told (BenchmarkResidentBytes); where every key is new and expires, up
+// to 47 for each live one (BenchmarkResidentBytesUnderChurn): room for as many as a segment has at its fullest, and a record for each slot.
 //
 // Blocks are cut from slabs (package slab), which are not on Go's heap. A table that shrinks gives slabs back while it is swept: what
 // has become sparse is rebuilt smaller, blocks in the last slabs are moved to free places in the first ones, and the last are given
