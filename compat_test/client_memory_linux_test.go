@@ -65,7 +65,6 @@ func pipeline(nc net.Conn, commands string, replies int) error {
 
 // TestMemoryOfClosedClients: what clients had the server keep goes back to the system after they have gone.
 func TestMemoryOfClosedClients(t *testing.T) {
-	t.Parallel()
 	for kind, keep := range greedyClients {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()

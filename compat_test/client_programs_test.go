@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -101,7 +102,12 @@ func buildJava(t *testing.T, installed string) []string {
 	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classes + string(filepath.ListSeparator) + libraries, "Main"}
 }
 
+// rustTarget guards the folder in which all tests build.
+var rustTarget sync.Mutex
+
 func buildRust(t *testing.T, installed string) []string {
+	rustTarget.Lock()
+	defer rustTarget.Unlock()
 	needInstalled(t, installed, "Cargo.lock")
 	target := filepath.Join(installed, "target")
 	// Cargo compares the files' times, and would consider another checkout's build up to date.

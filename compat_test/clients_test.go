@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,12 +34,15 @@ func TestGoRedis(t *testing.T) {
 
 func testGoRedis(t *testing.T, client *redis.Client) {
 	ctx := context.Background()
+	began := time.Now()
 	for want := int64(2); want >= 0; want-- {
 		if reply := throttle(t, client, "user", 2, 1, 60); reply[0] != 0 || reply[2] != want {
 			t.Errorf("%v, want %d remaining", reply, want)
 		}
 	}
-	if reply := throttle(t, client, "user", 2, 1, 60); fmt.Sprint(reply) != "[1 3 0 60 180]" {
+	reply := throttle(t, client, "user", 2, 1, 60)
+	passed := 60 - reply[3] // whole seconds since the first call
+	if passed < 0 || passed > int64(time.Since(began).Seconds()+0.001) || !slices.Equal(reply, []int64{1, 3, 0, 60 - passed, 180 - passed}) {
 		t.Errorf("limited: %v", reply)
 	}
 
@@ -64,10 +68,10 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 		t.Error("GET of a missing key:", err)
 	}
 	tat, err := client.Get(ctx, "user").Int64()
-	if left := time.Until(time.Unix(0, tat)); err != nil || left < 170*time.Second || left > 181*time.Second {
+	if left := time.Until(time.Unix(0, tat)); err != nil || left < 179*time.Second-time.Since(began) || left > 181*time.Second {
 		t.Errorf("TAT in %v, %v", left, err)
 	}
-	if ttl, err := client.TTL(ctx, "user").Result(); err != nil || ttl < 170*time.Second {
+	if ttl, err := client.TTL(ctx, "user").Result(); err != nil || ttl < 179*time.Second-time.Since(began) {
 		t.Error("TTL", ttl, err)
 	}
 	found := 0

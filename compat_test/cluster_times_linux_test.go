@@ -178,7 +178,7 @@ func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/10
 
 // TestPlannedFailover: while CLUSTER FAILOVER has a replica take over, calls of its master's keys wait a moment, and none fails.
 func TestPlannedFailover(t *testing.T) {
-	t.Parallel()
+	// Not parallel: go-redis follows only a few redirects while a starved node catches up.
 	failOverUnderLoad(t)
 }
 

@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	testenv.SetParallel(16)
+	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
 	code := m.Run()
 	os.RemoveAll(buildFolder)
 	os.Exit(code)

@@ -35,7 +35,7 @@ func BenchmarkWakeUps(b *testing.B) {
 			pid, redis := p.command.Process.Pid, realredis.Start(b, row.options...)
 			occupy(b, p.address, row.connections, row.keys, "CL.THROTTLE key%d 100 1 3600\r\n")
 			occupy(b, redis.Address, row.connections, row.keys, "SET key%d 1 EX 3600\r\n")
-			time.Sleep(span) // until the loops have stopped ticking
+			time.Sleep(5 * time.Second) // until the loops have stopped ticking
 			ours, theirs, used := wakeUps(b, pid), wakeUps(b, redis.PID), processTime(b, pid)
 			for b.Loop() {
 				time.Sleep(span)

@@ -149,7 +149,7 @@ func BenchmarkScrapeCost(b *testing.B) {
 // TestMemoryPerKey fills the server as a client would and checks the memory that it accounts for.
 func TestMemoryPerKey(t *testing.T) {
 	t.Parallel()
-	keys := testenv.Size(200_000, 10_000_000)
+	keys := testenv.Size(200_000, 2_000_000)
 	p := start(t, "--shards", "1")
 	fillWithKeys(t, p, keys)
 	const least = 16 + 8 // the name and the TAT

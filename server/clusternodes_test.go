@@ -240,7 +240,7 @@ func TestChangesInTransactions(t *testing.T) {
 
 // TestMessagesInCluster: PUBLISH reaches the subscribers at all nodes, replicas included, once. A shard channel goes where its slot goes.
 func TestMessagesInCluster(t *testing.T) {
-	parallel(t)
+	// Not parallel: a node that takes 100 ms to accept a message misses it.
 	nodes := startCluster(t, 2, 1, nil)
 	var subscribers []*client
 	for _, s := range nodes {

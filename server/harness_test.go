@@ -23,11 +23,8 @@ const patience = time.Minute
 // heavy asks for the sizes and durations that the product is meant for.
 var heavy = testenv.Heavy()
 
-// parallelTests is how many tests run at once. Most of them wait most of the time.
-const parallelTests = 12
-
 func TestMain(m *testing.M) {
-	testenv.SetParallel(parallelTests)
+	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
 	os.Exit(m.Run())
 }
 
@@ -39,7 +36,7 @@ func parallel(t *testing.T) {
 	raiseProcessors()
 }
 
-var raiseProcessors = sync.OnceFunc(func() { setProcessors(4 * parallelTests) })
+var raiseProcessors = sync.OnceFunc(func() { setProcessors(4 * testenv.Parallel()) })
 
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
 // ends.

@@ -52,8 +52,8 @@ func (s *Server) bringUp() error {
 
 // loadPatience is how long clients wait for a load before they are answered LOADING. Most loads are over by then, and many
 // clients treat that answer as a failure. Redis achieves the same by size: it loads the first 2 MB before it looks at its
-// clients.
-const loadPatience = 200 * time.Millisecond
+// clients. Tests change it.
+var loadPatience = 200 * time.Millisecond
 
 // startAccepting hands the listeners to the first loop. Clients may already be waiting there.
 func (s *Server) startAccepting() {

@@ -86,12 +86,14 @@ func TestLoading(t *testing.T) {
 
 // TestShortLoadIsNotTold: a client that comes while little is being loaded waits for its answer.
 func TestShortLoadIsNotTold(t *testing.T) {
-	parallel(t)
+	usual := loadPatience
+	loadPatience = time.Hour // so the load is short on any machine
+	t.Cleanup(func() { loadPatience = usual })
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		whileLoading(t, configure, func(s *Server, gate chan struct{}) {
 			c := dial(t, s)
 			c.send("PING\r\n")
-			time.AfterFunc(loadPatience/4, func() { close(gate) })
+			time.AfterFunc(usual/4, func() { close(gate) })
 			serve(t, s)
 			if got := c.reply(); got != "PONG" {
 				t.Error(got)

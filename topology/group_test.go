@@ -176,12 +176,15 @@ func TestAddressChanges(t *testing.T) {
 func TestPublish(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
+	n.timeout = testPatience // a node that seems to have failed gets no messages
 	members := n.start("abc")
+	expect(t, "a[] b[] c[]", members...)
 	for _, payload := range []string{"1", "2", "3"} {
 		if err := members[1].Publish(&Message{Channel: []byte("c"), Payload: []byte(payload)}); err != nil {
 			t.Fatal(err)
 		}
 	}
+	eventually(t, "6 messages", func() string { return fmt.Sprint(len(n.heard), " messages") })
 	heard := ""
 	for range 6 {
 		heard += <-n.heard + " "

@@ -24,7 +24,8 @@ import (
 const testPatience = time.Minute
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(32)
+	testenv.SetParallel(8)
+	messagePatience = testPatience
 	os.Exit(m.Run())
 }
 

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-const (
-	// maxUnsentMessages is how many messages may wait to be sent to other nodes.
-	maxUnsentMessages = 10_000
-	// messagePatience is how long a node may take to accept a message before it misses it, as subscribers do that are away.
-	messagePatience = 100 * time.Millisecond
-)
+// maxUnsentMessages is how many messages may wait to be sent to other nodes.
+const maxUnsentMessages = 10_000
+
+// messagePatience is how long a node may take to accept a message before it misses it, as subscribers do that are away.
+// Tests change it.
+var messagePatience = 100 * time.Millisecond
 
 // ErrCongested means that a message can't be published because too many others are on their way.
 var ErrCongested = errors.New("ERR Too many messages are on their way to other nodes of the cluster")

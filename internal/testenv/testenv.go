@@ -26,6 +26,9 @@ func SetParallel(n int) {
 	}
 }
 
+// Parallel returns how many parallel tests may run at once.
+func Parallel() int { return flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int) }
+
 // Report adds a figure to a benchmark's results and logs it beside its target, an upper bound.
 // A missed target does not fail the benchmark, because the figure depends on the machine.
 func Report(b *testing.B, figure, target float64, unit string) {
