@@ -17,7 +17,8 @@ func TestBus(t *testing.T) {
 		client := dial(t, s)
 		clients := func() int { return strings.Count(client.run("CLIENT LIST"), "id=") }
 		node, hasty := dial(t, s), dial(t, s)
-		hasty.run("PING") // from here on the server knows all three
+		// No PING: OK could queue behind its reply, and queued output is dropped when hasty is closed.
+		eventually(t, "the server knows all three", func() bool { return clients() == 3 })
 		if got := node.run("CLUSTER BUS"); got != "OK" || clients() != 3 {
 			t.Errorf("%s, and %d clients", got, clients())
 		}
