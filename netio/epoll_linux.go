@@ -61,6 +61,12 @@ func (p *epoll) watch(fd int, events uint32) error {
 	return nil
 }
 
+// unwatch removes a descriptor from an epoll instance. Closing it is not enough: events go on while
+// any copy is open, and a child process has one between fork and exec.
+func unwatch(epoll, fd int) {
+	_ = unix.EpollCtl(epoll, unix.EPOLL_CTL_DEL, fd, nil) // fails only if it is not watched
+}
+
 func (p *epoll) Add(t Transport, handle Handle) error {
 	if secure, isStream := t.(*stream); isStream {
 		secure.start(handle)
@@ -80,7 +86,8 @@ func (p *epoll) Add(t Transport, handle Handle) error {
 
 func (p *epoll) Remove(t Transport) {
 	if s, isSocket := t.(*socket); isSocket {
-		p.handles[s.fd] = nil // closing the descriptor does the rest
+		p.handles[s.fd] = nil
+		unwatch(p.fd, s.fd)
 	}
 }
 
@@ -194,6 +201,7 @@ func (p *epoll) rest(err error) {
 
 func (p *epoll) StopAccepting() {
 	for _, fd := range p.listeners {
+		unwatch(p.fd, fd)
 		unix.Close(fd)
 	}
 	p.listeners = nil

@@ -33,3 +33,27 @@ func TestAcceptingRests(t *testing.T) {
 	l.poller.Wait(nil, time.Hour, true) // must return when the pause ends
 	l.take().Close()
 }
+
+// TestClosedDescriptorsAreUnwatched: a closed connection or listener causes no events, even while a
+// copy of its descriptor is open, as in a child process between fork and exec.
+func TestClosedDescriptorsAreUnwatched(t *testing.T) {
+	l := newLoop(t, Epoll)
+	p, c := l.poller.(*epoll), l.connect()
+	for _, fd := range []int{c.transport.(*socket).fd, p.listeners[0]} {
+		duplicate, err := unix.Dup(fd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(duplicate)
+	}
+	l.wait(0) // takes the wake-up that accepting has caused
+	p.Remove(c.transport)
+	c.transport.Close()
+	c.closed = true
+	p.StopAccepting()
+	c.Conn.Close()
+	l.dial()
+	if n := p.poll(IdleAfter, true); n != 0 {
+		t.Errorf("%d events on closed descriptors", n)
+	}
+}

@@ -94,7 +94,7 @@ func (t *socket) HasLeft() bool {
 func (t *socket) Close() { unix.Close(t.fd) }
 
 func (t *socket) Release() (net.Conn, error) {
-	changeWatch(t.epoll, t.fd, 0) // it would go on, since the connection stays open
+	unwatch(t.epoll, t.fd) // it would go on, since the connection stays open
 	file := os.NewFile(uintptr(t.fd), "socket")
 	defer file.Close() // FileConn has a descriptor of its own
 	return net.FileConn(file)

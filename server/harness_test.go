@@ -76,7 +76,13 @@ func newServer(t testing.TB, configure func(*Config)) *Server {
 	if err := config.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(config)
+	var s *Server
+	var err error
+	// After a restart, a child that another test has just forked may still hold the old listener.
+	eventually(t, "the port is free", func() bool {
+		s, err = New(config)
+		return err == nil || !strings.Contains(err.Error(), "already in use")
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
