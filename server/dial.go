@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/persistence"
@@ -59,4 +60,14 @@ func exchange(conn io.Writer, in *bufio.Reader, words ...string) (reply string, 
 		err = fmt.Errorf("%s: %w", words[0], err)
 	}
 	return reply, err
+}
+
+func (s *Server) dialMaster(k *masterLink) (*masterConn, error) {
+	ctx, cancel := context.WithTimeout(k.ctx, s.replTimeout())
+	defer cancel()
+	conn, err := s.dialServer(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), s.config().TLSReplication)
+	if err != nil {
+		return nil, err
+	}
+	return &masterConn{Conn: conn, server: s, link: k, patience: s.replTimeout}, nil
 }

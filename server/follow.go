@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/cellserver/cellserver/persistence"
@@ -133,16 +132,6 @@ func (c *masterConn) Write(data []byte) (int, error) {
 		return 0, err
 	}
 	return c.Conn.Write(data)
-}
-
-func (s *Server) dialMaster(k *masterLink) (*masterConn, error) {
-	ctx, cancel := context.WithTimeout(k.ctx, s.replTimeout())
-	defer cancel()
-	conn, err := s.dialServer(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), s.config().TLSReplication)
-	if err != nil {
-		return nil, err
-	}
-	return &masterConn{Conn: conn, server: s, link: k, patience: s.replTimeout}, nil
 }
 
 // resumeStream prepares for the rest of a stream whose beginning the server has had.
