@@ -26,6 +26,8 @@ data:
     include password.conf
     bind * -::*
     dir /data
+    # Without the AOF, a master that crashes rolls its replica back to its last snapshot.
+    appendonly yes
     # One shard, whatever the node has: it takes about two cores with the kernel's share.
     shards 1
     log-format json

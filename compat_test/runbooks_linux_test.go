@@ -1,0 +1,114 @@
+package compat_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+func runbook(t *testing.T, heading string, steps int) []string {
+	t.Helper()
+	return codeBlocks(t, "RUNBOOKS.md", heading, steps)
+}
+
+// addReplica makes an empty node the replica of a master.
+func (f *fleet) addReplica(empty, master *managedNode) {
+	f.t.Helper()
+	f.run(runbook(f.t, "A running node", 3)[0], "NODE="+master.address, "NEW="+empty.address, "MASTER_ID="+master.id())
+}
+
+func (f *fleet) wantFirstPasswordRefused() {
+	f.t.Helper()
+	for _, n := range f.nodes {
+		if _, err := n.try("AUTH", firstPassword); !redis.HasErrorPrefix(err, "WRONGPASS") {
+			f.t.Errorf("the old password at %s: %v", n.address, err)
+		}
+	}
+}
+
+// TestRunbookPassword restarts a master after each step, because open connections would hide a
+// wrong password.
+func TestRunbookPassword(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	masters := f.create(1, passwordLines)
+	for i, step := range runbook(t, "Changing the password", 3) {
+		f.spend()
+		out := f.run(step, "NODE="+masters[0].address, "NEW_PASSWORD=NEW")
+		if strings.Count(out, ": OK") != 2*len(f.nodes) {
+			t.Fatalf("not every node answered OK:\n%s", out)
+		}
+		if i == 2 {
+			f.password = "NEW"
+		}
+		masters[i].stop(os.Interrupt)
+		masters[i].start()
+		masters, _ = f.awaitRoles(3, 3)
+	}
+	f.wantFirstPasswordRefused()
+	f.wantExact()
+}
+
+func TestRunbookPasswordByRestarts(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	f.create(0, passwordLines)
+	for _, lines := range runbook(t, "With a read-only configuration", 3) {
+		f.spend()
+		for _, n := range f.nodes {
+			writeText(t, n.arguments[0], lines)
+		}
+		f.rollingRestart()
+		f.password = "NEW"
+	}
+	f.awaitRoles(3, 0)
+	f.wantFirstPasswordRefused()
+	f.wantExact()
+}
+
+// TestRunbookNodeUser: the permissions suffice to join, replicate, move slots and fail over.
+func TestRunbookNodeUser(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	masters := f.create(1, passwordLines+runbook(t, "A user for the nodes", 1)[0])
+	f.spend()
+	for _, words := range [][]any{
+		{"ACL", "SETUSER", "node", ">NEW"}, {"CONFIG", "SET", "masterauth", "NEW"}, {"ACL", "SETUSER", "node", "<SECRET"},
+	} {
+		for _, n := range f.nodes {
+			n.do(words...)
+		}
+	}
+	f.moveSlot(masters[0], masters[1])
+	masters[1].replica().do("CLUSTER", "FAILOVER")
+	f.awaitRoles(3, 3)
+	f.wantExact()
+	for _, n := range f.nodes {
+		if denied := n.do("ACL", "LOG"); strings.Contains(denied, "username node") {
+			t.Errorf("%s denied %s", n.address, denied)
+		}
+	}
+}
+
+func TestRunbookReplaceRunningNode(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	masters := f.create(1, passwordLines)
+	master := masters[0]
+	for _, old := range []*managedNode{master.replica(), master} {
+		empty := f.addNode(t.TempDir(), passwordLines)
+		variables := []string{
+			"NODE=" + masters[1].address, "NEW=" + empty.address, "OLD_ID=" + old.id(), "MASTER_ID=" + master.id(),
+		}
+		for i, step := range runbook(t, "A running node", 3) {
+			if f.spend(); i != 1 || old == master {
+				f.run(step, variables...)
+			}
+		}
+		f.lose(old)
+		f.awaitRoles(3, 3)
+	}
+	f.wantExact()
+}
