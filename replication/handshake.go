@@ -23,6 +23,10 @@ const (
 	WantsReclaimed = "wants-reclaimed" // but it has a replica that does not
 )
 
+// valkeyVersion tells a Valkey master which RDB format the replica reads. Without it Valkey 9 writes
+// an older one, and aborts the full resync at the first value that this format cannot hold.
+const valkeyVersion = "9.0.0"
+
 // Introduce tells the master who is there. A master may refuse to hear parts of that, which does no harm: it then knows less about
 // the replica. refused has these answers.
 func (l *Link) Introduce(self Introduction) (refused []string, err error) {
@@ -48,7 +52,7 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 	if self.WantsReclaimed {
 		abilities = append(abilities, "capa", WantsReclaimed)
 	}
-	commands = append(commands, abilities)
+	commands = append(commands, abilities, []string{"REPLCONF", "version", valkeyVersion})
 	if err := l.send(commands...); err != nil {
 		return nil, err
 	}
@@ -60,6 +64,7 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 		case reply[0] != '-':
 		case command[0] == "AUTH":
 			return nil, fmt.Errorf("the master refuses the password: %s", reply[1:])
+		case command[1] == "version": // only Valkey knows it
 		default:
 			refused = append(refused, fmt.Sprintf("%s %s: %s", command[0], command[1], reply[1:]))
 		}

@@ -57,23 +57,25 @@ func everyCut(t *testing.T, played script, test func(t *testing.T, l *Link)) {
 }
 
 func TestIntroduce(t *testing.T) {
-	const rest = "REPLCONF listening-port 6380 REPLCONF capa eof capa psync2 capa reclaims"
+	const abilities, version = "REPLCONF listening-port 6380 REPLCONF capa eof capa psync2 capa reclaims", " REPLCONF version 9.0.0"
+	const rest = abilities + version
 	for _, c := range []struct {
 		self    Introduction
 		script  script
 		refused int
 		err     string
 	}{
-		{Introduction{}, script{"PING", "+PONG\r\n", rest, "+OK\r\n+OK\r\n"}, 0, ""},
-		{Introduction{}, script{"PING", "\n\n+PONG\r\n", rest, "+OK\r\n\n+OK\r\n"}, 0, ""},
-		{Introduction{}, script{"PING", "-NOPERM this user has no permissions\r\n", rest, "+OK\r\n+OK\r\n"}, 0, ""},
-		{Introduction{}, script{"PING", "-ERR operation not permitted\r\n", rest, "-ERR unknown command\r\n-ERR unknown command\r\n"}, 2, ""},
-		{Introduction{Password: "p"}, script{"PING", "-NOAUTH Authentication required.\r\n", "AUTH p " + rest, "+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{}, script{"PING", "+PONG\r\n", rest, "+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{}, script{"PING", "\n\n+PONG\r\n", rest, "+OK\r\n\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{}, script{"PING", "-NOPERM this user has no permissions\r\n", rest, "+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{}, script{"PING", "-ERR operation not permitted\r\n", rest, "-ERR unknown command\r\n-ERR unknown command\r\n-ERR unknown command\r\n"}, 2, ""},
+		{Introduction{Password: "p"}, script{"PING", "-NOAUTH Authentication required.\r\n", "AUTH p " + rest, "+OK\r\n+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
 		{Introduction{User: "u", Password: "p"}, script{"PING", "-NOAUTH Authentication required.\r\n", "AUTH u p " + rest, "-WRONGPASS invalid\r\n-NOAUTH\r\n-NOAUTH\r\n"},
 			0, "the master refuses the password: WRONGPASS invalid"},
-		{Introduction{User: "u"}, script{"PING", "+PONG\r\n", rest, "+OK\r\n+OK\r\n"}, 0, ""},
-		{Introduction{WantsReclaimed: true}, script{"PING", "+PONG\r\n", rest + " capa wants-reclaimed", "+OK\r\n+OK\r\n"}, 0, ""},
-		{Introduction{Address: "10.0.0.1"}, script{"PING", "+PONG\r\n", "REPLCONF listening-port 6380 REPLCONF ip-address 10.0.0.1 REPLCONF capa eof capa psync2 capa reclaims", "+OK\r\n-ERR\r\n+OK\r\n"}, 1, ""},
+		{Introduction{}, script{"PING", "+PONG\r\n", rest, "+OK\r\n+OK\r\n-ERR Unrecognized REPLCONF option: version\r\n"}, 0, ""},
+		{Introduction{User: "u"}, script{"PING", "+PONG\r\n", rest, "+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{WantsReclaimed: true}, script{"PING", "+PONG\r\n", abilities + " capa wants-reclaimed" + version, "+OK\r\n+OK\r\n+OK\r\n"}, 0, ""},
+		{Introduction{Address: "10.0.0.1"}, script{"PING", "+PONG\r\n", "REPLCONF listening-port 6380 REPLCONF ip-address 10.0.0.1 REPLCONF capa eof capa psync2 capa reclaims" + version, "+OK\r\n-ERR\r\n+OK\r\n+OK\r\n"}, 1, ""},
 		{Introduction{}, script{"PING", "-LOADING Redis is loading\r\n"}, 0, `the master answers PING with "-LOADING Redis is loading"`},
 		{Introduction{}, script{"PING", "-DENIED Redis is running in protected mode\r\n"}, 0, `the master answers PING with "-DENIED Redis is running in protected mode"`},
 		{Introduction{}, script{"PING", "+PO"}, 0, "EOF"},
