@@ -90,7 +90,7 @@ func firstOverlap(ranges, others []cluster.Range) (first cluster.Range, overlaps
 
 // parseSlotMigration reads one job of MIGRATESLOTS, and returns the words after it. It makes Valkey's checks in Valkey's order.
 func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) (job cluster.Job, rest [][]byte, err error) {
-	if !is(words[0], "SLOTSRANGE") {
+	if !isCString(words[0], "SLOTSRANGE") {
 		return job, nil, errSyntax
 	}
 	ranges, words, err := parseSlotRanges(current, words[1:])
@@ -105,7 +105,7 @@ func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) 
 			return job, nil, replyError(fmt.Sprintf("ERR I am already migrating slot %d.", at.First))
 		}
 	}
-	if len(words) < 2 || !is(words[0], "NODE") {
+	if len(words) < 2 || !isCString(words[0], "NODE") {
 		return job, nil, errSyntax
 	}
 	id := string(words[1])
@@ -119,6 +119,10 @@ func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) 
 	}
 	return cluster.Job{ID: newID(), From: self, To: id, Slots: ranges}, words[2:], nil
 }
+
+// isCString compares a word with a keyword as Valkey does, up to the first zero byte. valkey-cli 9.1
+// relies on that: it sends SLOTSRANGE with its terminator.
+func isCString(word []byte, keyword string) bool { return strings.EqualFold(printed(word), keyword) }
 
 // parseSlotRanges reads pairs of slots up to the first word that is no number. All slots must have the same owner.
 func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluster.Range, rest [][]byte, err error) {

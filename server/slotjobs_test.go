@@ -30,6 +30,7 @@ func TestSlotJobsRefused(t *testing.T) {
 	dialogue{
 		{"CLUSTER MIGRATESLOTS SLOTSRANGE", "-ERR wrong number of arguments for 'cluster|migrateslots' command"},
 		{"CLUSTER MIGRATESLOTS INVALID 0 1", "-ERR syntax error"},
+		{"CLUSTER MIGRATESLOTS SLOTSRANGE\x00 0", "-ERR No end slot for final slot range"},
 		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0", "-ERR No end slot for final slot range"},
 		{"CLUSTER MIGRATESLOTS SLOTSRANGE 16380 16388", "-ERR Invalid or out of range slot"},
 		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 a", "-ERR Invalid or out of range slot"},
