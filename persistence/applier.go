@@ -17,10 +17,14 @@ type Applier struct {
 	Begin, End func()
 	// Source says where the current commands come from, for Event.
 	Source any
+	// Lookup, if set, returns the TAT that the sink has for a key. MOVE, COPY and RENAME need it, and
+	// are Unknown without it.
+	Lookup func(db int, key []byte) (tatNanos int64, found bool)
 
 	databases   int // number of databases
 	tell        func(Event) error
-	db          int
+	db          int // as selected; it may not exist here
+	lacksKeys   bool
 	transaction *transaction // nil outside a transaction
 	strings     waitingStrings
 	name        []byte // buffer for a name
@@ -58,7 +62,7 @@ const (
 	OtherType                  // RESTORE of a type other than string, which has deleted the key
 	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own
 	NoTime                     // CL.THROTTLE at an unknown time
-	NoDatabase                 // SELECT or SWAPDB of a database that does not exist
+	NoDatabase                 // the command names a database that does not exist, or writes a key while one is selected
 	Unknown                    // a command that is not applied, or not with these arguments
 )
 

@@ -55,7 +55,14 @@ func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
 	if command == nil || len(words) < command.minWords {
 		return a.tell(Event{Outcome: Unknown, Words: words, Source: a.Source})
 	}
-	outcome, err := command.apply(a, words, at)
+	var outcome Outcome
+	var err error
+	switch {
+	case a.exists(a.db) || command.scope == anyDatabase:
+		outcome, err = command.apply(a, words, at)
+	case command.scope == writesSelected:
+		outcome = NoDatabase
+	}
 	event := Event{Outcome: outcome, Name: command.name, Words: words, Source: a.Source}
 	switch outcome {
 	case Unknown:
@@ -90,7 +97,15 @@ func (a *Applier) ownName(word []byte) []byte {
 // InTransaction reports whether a MULTI has arrived without its EXEC.
 func (a *Applier) InTransaction() bool { return a.transaction != nil }
 
-// Database returns the database of the next command.
+// HasWaitingStrings reports whether there are strings that the sink has not received, and that have
+// not been reported as OtherString yet.
+func (a *Applier) HasWaitingStrings() bool { return len(a.strings.young)+len(a.strings.old) > 0 }
+
+// LacksKeys reports whether SWAPDB, MOVE or COPY has brought keys from a database that does not
+// exist here into one that does. The sink has not received them.
+func (a *Applier) LacksKeys() bool { return a.lacksKeys }
+
+// Database returns the database of the next command, which may not exist here.
 func (a *Applier) Database() int { return a.db }
 
 // Restart drops an open transaction and continues in a database, because another file or another connection begins. Strings

@@ -13,27 +13,41 @@ import (
 type appliedCommand struct {
 	name     string // in lower case
 	minWords int    // its name included
+	scope    scope
 	apply    func(a *Applier, words [][]byte, at Times) (Outcome, error)
 }
 
+// A scope says what becomes of a command while the selected database does not exist.
+type scope int
+
+const (
+	anyDatabase     scope = iota // it is applied, since it may change other databases
+	writesSelected               // it is left out
+	removesSelected              // there is nothing to do
+)
+
 // appliedCommands are the rows by their names.
 var appliedCommands = byName(
-	&appliedCommand{"select", 2, (*Applier).selectDB},
-	&appliedCommand{"set", 3, (*Applier).set},
-	&appliedCommand{"setex", 4, setWithTTL(1000)},
-	&appliedCommand{"psetex", 4, setWithTTL(1)},
-	&appliedCommand{"restore", 4, (*Applier).restore},
-	&appliedCommand{"del", 2, (*Applier).del},
-	&appliedCommand{"unlink", 2, (*Applier).del},
-	&appliedCommand{"getdel", 2, (*Applier).del},
-	&appliedCommand{"flushdb", 1, (*Applier).flushDB},
-	&appliedCommand{"flushall", 1, (*Applier).flushAll},
-	&appliedCommand{"swapdb", 3, (*Applier).swapDB},
-	&appliedCommand{"expire", 3, expire(1000, true)},
-	&appliedCommand{"pexpire", 3, expire(1, true)},
-	&appliedCommand{"expireat", 3, expire(1000, false)},
-	&appliedCommand{"pexpireat", 3, expire(1, false)},
-	&appliedCommand{"cl.throttle", 1, (*Applier).throttle},
+	&appliedCommand{"select", 2, anyDatabase, (*Applier).selectDB},
+	&appliedCommand{"set", 3, writesSelected, (*Applier).set},
+	&appliedCommand{"setex", 4, writesSelected, setWithTTL(1000)},
+	&appliedCommand{"psetex", 4, writesSelected, setWithTTL(1)},
+	&appliedCommand{"restore", 4, writesSelected, (*Applier).restore},
+	&appliedCommand{"del", 2, removesSelected, (*Applier).del},
+	&appliedCommand{"unlink", 2, removesSelected, (*Applier).del},
+	&appliedCommand{"getdel", 2, removesSelected, (*Applier).del},
+	&appliedCommand{"flushdb", 1, removesSelected, (*Applier).flushDB},
+	&appliedCommand{"flushall", 1, anyDatabase, (*Applier).flushAll},
+	&appliedCommand{"swapdb", 3, anyDatabase, (*Applier).swapDB},
+	&appliedCommand{"move", 3, anyDatabase, (*Applier).move},
+	&appliedCommand{"copy", 3, anyDatabase, (*Applier).copy},
+	&appliedCommand{"rename", 3, writesSelected, (*Applier).rename},
+	&appliedCommand{"renamenx", 3, writesSelected, (*Applier).rename},
+	&appliedCommand{"expire", 3, removesSelected, expire(1000, true)},
+	&appliedCommand{"pexpire", 3, removesSelected, expire(1, true)},
+	&appliedCommand{"expireat", 3, removesSelected, expire(1000, false)},
+	&appliedCommand{"pexpireat", 3, removesSelected, expire(1, false)},
+	&appliedCommand{"cl.throttle", 1, writesSelected, (*Applier).throttle},
 )
 
 func byName(rows ...*appliedCommand) map[string]*appliedCommand {
@@ -45,19 +59,24 @@ func byName(rows ...*appliedCommand) map[string]*appliedCommand {
 }
 
 func (a *Applier) selectDB(words [][]byte, _ Times) (Outcome, error) {
-	db, exists := a.database(words[1])
-	if !exists {
+	if a.db = parseDatabase(words[1]); !a.exists(a.db) {
 		return NoDatabase, nil
 	}
-	a.db = db
 	return Applied, nil
 }
 
-// database returns the database that a word names, if it exists.
-func (a *Applier) database(word []byte) (db int, exists bool) {
-	n, ok := resp.ParseRedisInt(word)
-	return int(n), ok && n >= 0 && n < int64(a.databases)
+// invalidDatabase is a number that no database of any Redis has.
+const invalidDatabase = math.MaxInt32
+
+// parseDatabase returns the database that a word names, or invalidDatabase.
+func parseDatabase(word []byte) int {
+	if n, ok := resp.ParseRedisInt(word); ok && n >= 0 {
+		return int(min(n, invalidDatabase))
+	}
+	return invalidDatabase
 }
+
+func (a *Applier) exists(db int) bool { return db < a.databases }
 
 // set handles the options that set an expiry. The others are conditions, which must have been met, since the SET was logged.
 func (a *Applier) set(words [][]byte, at Times) (Outcome, error) {
@@ -173,9 +192,13 @@ func (a *Applier) flushAll([][]byte, Times) (Outcome, error) {
 }
 
 func (a *Applier) swapDB(words [][]byte, _ Times) (Outcome, error) {
-	one, oneExists := a.database(words[1])
-	other, otherExists := a.database(words[2])
-	if !oneExists || !otherExists {
+	one, other := parseDatabase(words[1]), parseDatabase(words[2])
+	if low, high := min(one, other), max(one, other); !a.exists(high) {
+		if a.exists(low) && high != invalidDatabase {
+			a.strings.flush(low)
+			a.Sink.Flush(low)
+			a.lacksKeys = true
+		}
 		return NoDatabase, nil
 	}
 	a.strings.swap(one, other)

@@ -14,6 +14,8 @@ type Found struct {
 	Stream       StreamPlace
 	CompleteAt   int64 // see RDBWriter.CompleteAt; 0: the entries are of one moment
 
+	OtherDatabases int64 // left out: limits in databases that do not exist; see RDBOptions
+
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown
 }
@@ -42,6 +44,7 @@ func (f *Found) add(other *Found) {
 	f.OtherTypes += other.OtherTypes
 	f.OtherStrings += other.OtherStrings
 	f.LongKeys += other.LongKeys
+	f.OtherDatabases += other.OtherDatabases
 	f.Functions += other.Functions
 	f.ClockNanos = max(f.ClockNanos, other.ClockNanos)
 	f.created = other.created

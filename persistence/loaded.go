@@ -65,6 +65,7 @@ func (l *Loaded) Warning() string {
 		{l.OtherTypes, "values of other types"},
 		{l.OtherStrings, "strings that are not TATs"},
 		{l.LongKeys, "keys that are too long"},
+		{l.OtherDatabases, "limits in databases that this server does not have"},
 		{l.Functions, "libraries of functions"},
 		{l.OtherCommands, "other commands"},
 		{l.TimelessCalls, "CL.THROTTLE commands without a time (aof-timestamp-enabled records it)"},

@@ -134,13 +134,13 @@ func TestStreamPlace(t *testing.T) {
 		found, _, err := ReadRDB(bytes.NewReader(file), RDBOptions{Databases: 16}, func(int, []byte, int64) {})
 		return found, err
 	}
-	place := StreamPlace{ID: "0123456789abcdef0123456789abcdef01234567", Offset: 1 << 40, DB: 3}
+	place := StreamPlace{ID: "0123456789abcdef0123456789abcdef01234567", Offset: 1 << 40, DB: 20}
 	var file bytes.Buffer
 	must(t, NewRDBWriter(&file, RDBHeader{Version: "7.0.15", ForReplica: true, Stream: place}).Close())
 	if found, err := read(file.Bytes()); err != nil || found.Stream != place || !bytes.HasPrefix(file.Bytes(), []byte("REDIS0009")) {
 		t.Errorf("%.9s with %+v, error %v", file.Bytes(), found.Stream, err)
 	}
-	nonsense := rdbFile(10, "\xfa\x07repl-id\x03abc\xfa\x0brepl-offset\xc0\xff\xfa\x0erepl-stream-db\xc0\x10")
+	nonsense := rdbFile(10, "\xfa\x07repl-id\x03abc\xfa\x0brepl-offset\xc0\xff\xfa\x0erepl-stream-db\xc0\xff")
 	if found, err := read(nonsense); err != nil || found.Stream != (StreamPlace{}) {
 		t.Errorf("%+v, error %v", found.Stream, err)
 	}

@@ -21,6 +21,8 @@ type RDBOptions struct {
 	Databases int   // number of databases
 	Strict    bool  // anything that would be left out, except expired entries, is an error
 	AnyClock  bool  // an impossible clock reading is ignored instead of being damage
+	// SkipOtherDatabases leaves out the keys of databases that do not exist, instead of failing.
+	SkipOtherDatabases bool
 	// Progress, if set, is called about every inputBytes with the number of bytes read. If it returns an error, the reading
 	// stops.
 	Progress func(bytesRead int64) error
@@ -98,7 +100,7 @@ func (r *rdbReader) item() (done bool, err error) {
 		return true, &databasesError{r.options.Databases}
 	case opSelectDB:
 		r.db, err = r.in.plainLength()
-		r.beyond = r.beyond || r.db >= uint64(r.options.Databases)
+		r.beyond = r.beyond || r.inOtherDatabase() && !r.options.SkipOtherDatabases
 	case opResizeDB:
 		err = r.in.skipLengths(2)
 	case opExpireMillis:
@@ -126,6 +128,8 @@ func (r *rdbReader) item() (done bool, err error) {
 	}
 	return false, err
 }
+
+func (r *rdbReader) inOtherDatabase() bool { return r.db >= uint64(r.options.Databases) }
 
 // laterItem reads an opcode that Redis and Valkey use for different things, or an entry.
 func (r *rdbReader) laterItem(op byte) error {
@@ -210,7 +214,7 @@ func (r *rdbReader) auxStream(name string) error {
 		stream.ID = string(value)
 	case name == auxStreamOffset && isNumber && n >= 0:
 		stream.Offset = n
-	case name == auxStreamDB && isNumber && n >= 0 && n < int64(r.options.Databases):
+	case name == auxStreamDB && isNumber && n >= 0 && n <= invalidDatabase: // it need not exist here
 		stream.DB = int(n)
 	case name == auxCompleteAt && isNumber && n >= 0:
 		r.found.CompleteAt = n
@@ -275,6 +279,8 @@ func (r *rdbReader) entry(kind byte) error {
 		r.found.Expired++
 	case v == otherKey:
 		return r.leaveOut(&r.found.OtherStrings, name)
+	case r.inOtherDatabase():
+		return r.leaveOut(&r.found.OtherDatabases, name)
 	case longKey:
 		return r.leaveOut(&r.found.LongKeys, name)
 	default:
