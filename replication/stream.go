@@ -29,6 +29,7 @@ type Stream struct {
 	size    int64 // how many bytes are kept at least
 	db      int   // that a reader of the stream is in; -1: it needs a SELECT first
 	relayed bool  // every byte is a master's
+	leftOut bool  // see SetLeftOut
 	// reclaimedFrom is the offset behind which there is a DEL for each dead key that was reclaimed; -1: there are none.
 	reclaimedFrom int64
 	readers       map[*Reader]struct{}
@@ -47,7 +48,7 @@ func (s *Stream) Restart(history History) {
 	defer s.mu.Unlock()
 	s.loseReaders()
 	clear(s.readers)
-	s.history, s.db = history, -1
+	s.history, s.db, s.leftOut = history, -1, false
 	s.backlog.restart(history.Offset)
 	if s.reclaimedFrom >= 0 {
 		s.reclaimedFrom = history.Offset
@@ -71,6 +72,21 @@ func (s *Stream) SetRelayed(relayed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.relayed = relayed
+}
+
+// SetLeftOut records whether the history includes keys or functions that this server does not keep.
+// That outlasts a partial resync, with whichever master, but not Restart.
+func (s *Stream) SetLeftOut(leftOut bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.leftOut = leftOut
+}
+
+// LeftOut returns what SetLeftOut has recorded.
+func (s *Stream) LeftOut() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leftOut
 }
 
 // TellReclaimed says whether the stream has, from now on, a DEL for each dead key that is reclaimed. A Redis needs them: as a replica it

@@ -103,7 +103,7 @@ func (s *Server) succeedMaster(id string) error {
 		return replyError("ERR PSYNC FAILOVER can't be sent to a master.")
 	case id != history.ID:
 		return replyError("ERR PSYNC FAILOVER replid must match my replid.")
-	case s.master.link.Load().leftOut.Load():
+	case s.stream.LeftOut():
 		s.log.warning("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
 		return replyError("ERR this server keeps limits only, and your other keys would be lost.")
 	}

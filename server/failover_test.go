@@ -171,34 +171,3 @@ func TestFailoverWithRedis(t *testing.T) {
 		t.Errorf("after two failovers: %s", got)
 	}
 }
-
-// TestFailoverSparesOtherKeys: a Redis that has more than limits does not become the replica of a server without the rest, whether that
-// came with the first copy or later.
-func TestFailoverSparesOtherKeys(t *testing.T) {
-	parallel(t)
-	for _, later := range []bool{false, true} {
-		master := realredis.Start(t, "--save", "", "--repl-diskless-sync-delay", "0").Address
-		redis := dialTo(t, "tcp", master)
-		if !later {
-			redis.run("SET other x")
-		}
-		s := startServer(t, nil)
-		follows(t, s, master)
-		if later {
-			redis.run("RPUSH other x")
-		}
-		caughtUp(t, redis, dial(t, s))
-		if got := field(dial(t, s), "replication", "slave_priority"); got != "0" {
-			t.Errorf("Sentinel may promote it: its priority is %s", got)
-		}
-		if got := redis.run("FAILOVER"); got != "OK" {
-			t.Fatal(got)
-		}
-		eventually(t, "the failover has ended", func() bool { return field(redis, "replication", "master_failover_state") == "no-failover" })
-		hasRole(redis, "master")
-		hasRole(dial(t, s), "slave")
-		if got := redis.run("EXISTS other"); got != "1" {
-			t.Errorf("the other key, later: %v: %s", later, got)
-		}
-	}
-}

@@ -21,13 +21,16 @@ const (
 	// are often those of a master that is itself about to find its own.
 	reconnectSoon  = 20 * time.Millisecond
 	reconnectEvery = time.Second
+	// resyncEvery is the longest wait after full resyncs that failed, and the least time between two
+	// that the replica asks for by itself. Each costs a Redis a fork.
+	resyncEvery = time.Minute
 	// acknowledgeEvery is how often a master hears how far its replica is, and, while that loads the keys, that it is alive.
 	acknowledgeEvery = time.Second
 )
 
 // follow keeps the server connected to a master until the link ends. After a link that was up, it tries again at once.
 func (s *Server) follow(k *masterLink) {
-	wait := reconnectSoon
+	var retry backoff
 	for !k.ended() {
 		err := s.converse(k)
 		wasUp := k.state.Swap(linkWaits) == linkUp
@@ -39,16 +42,36 @@ func (s *Server) follow(k *masterLink) {
 		}
 		if wasUp {
 			s.log.warning("Connection with master lost: %v", err)
-			wait = reconnectSoon
+			retry = backoff{}
 			continue
 		}
 		s.log.warning("Error condition on socket for SYNC: %v", err)
 		select {
 		case <-k.ctx.Done():
-		case <-time.After(wait):
+		case <-time.After(retry.after(err)):
 		}
-		wait = min(2*wait, reconnectEvery)
 	}
+}
+
+// errResyncFailed marks the errors that occur after the master has begun a full resync.
+var errResyncFailed = errors.New("full resync failed")
+
+// A backoff spaces out the attempts to bring a link up. Failed full resyncs count separately, so
+// that a master that was only unreachable is found again soon.
+type backoff struct{ connect, resync time.Duration }
+
+// after returns how long to wait after an attempt that failed with err.
+func (b *backoff) after(err error) time.Duration {
+	if !errors.Is(err, errResyncFailed) {
+		b.connect = min(max(2*b.connect, reconnectSoon), reconnectEvery)
+		return b.connect
+	}
+	least := reconnectSoon
+	if errors.Is(err, persistence.ErrDamage) {
+		least = reconnectEvery // the next one is likely to be the same
+	}
+	b.resync = min(max(2*b.resync, least), resyncEvery)
+	return b.resync
 }
 
 // converse follows the master over one connection, and returns why that has ended.
@@ -74,6 +97,9 @@ func (s *Server) converse(k *masterLink) error {
 		s.log.notice("(Non critical) Master does not understand %s", answer)
 	}
 	place := s.stream.Place()
+	if s.master.needsResync.Load() || s.master.keysDropped.Load() {
+		place.ID = ""
+	}
 	takesOver := k.failover != nil && s.failover.Load() == k.failover
 	answer, err := link.Ask(place.ID, place.Offset, takesOver)
 	if takesOver {
@@ -83,11 +109,10 @@ func (s *Server) converse(k *masterLink) error {
 		return err
 	}
 	if answer.Full {
-		err = s.copyKeys(k, link, answer)
-	} else {
-		err = s.resumeStream(k, answer)
-	}
-	if err != nil {
+		if err := s.copyKeys(k, link, answer); err != nil {
+			return fmt.Errorf("%w: %w", errResyncFailed, err)
+		}
+	} else if err := s.resumeStream(k, answer); err != nil {
 		return err
 	}
 	return s.takeStream(k, conn, link, answer.Silent)
@@ -147,6 +172,7 @@ func (s *Server) resumeStream(k *masterLink, answer replication.Answer) error {
 	}) {
 		return errReplaced
 	}
+	k.lacksCopy.Store(false)
 	if isNew {
 		s.cutReplicas()
 		s.log.notice("Master replication ID changed to %s", answer.ID)
@@ -158,7 +184,8 @@ func (s *Server) resumeStream(k *masterLink, answer replication.Answer) error {
 // errReplaced ends what a link does when the server follows another master, or none.
 var errReplaced = errors.New("the server no longer follows this master")
 
-// copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served.
+// copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served,
+// if there is memory for both.
 func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replication.Answer) error {
 	s.log.notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
 	k.lacksCopy.Store(true)
@@ -174,10 +201,14 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	defer data.Discard() // afterwards it has the old keys
 	told := s.clock.uptime()
 	found, _, err := persistence.ReadRDB(payload, persistence.RDBOptions{
-		NowNanos:  s.clock.now(),
-		Databases: s.config().Databases,
+		NowNanos:           s.clock.now(),
+		Databases:          s.config().Databases,
+		SkipOtherDatabases: true,
 		Progress: func(bytesRead int64) error {
 			k.copied.Store(bytesRead)
+			if err := s.makeRoomForResync(k, data); err != nil {
+				return err
+			}
 			if now := s.clock.uptime(); now-told >= acknowledgeEvery {
 				told = now
 				return link.KeepAlive()
@@ -189,17 +220,22 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 		_, err = io.Copy(io.Discard, payload)
 	}
 	if err != nil {
-		return fmt.Errorf("the copy of the master's keys: %w", err)
+		return err
 	}
 	history := replication.History{ID: answer.ID, Offset: answer.Offset}
 	if answer.ID == "" {
 		history.ID = newID()
 	}
 	s.clock.notBefore(found.ClockNanos)
+	warning := (&persistence.Loaded{Found: found}).Warning()
 	if !s.inStep(k, func(int64) {
 		s.shards.Adopt(data)
 		s.stream.Restart(history)
 		s.stream.Relay(nil, found.Stream.DB)
+		s.stream.SetLeftOut(warning != "")
+		s.master.completeAt.Store(found.CompleteAt)
+		s.master.keysDropped.Store(false)
+		s.master.needsResync.Store(false)
 		s.play(k, true)
 		if aof := s.aof.Load(); aof != nil {
 			aof.StartOver()
@@ -207,13 +243,11 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	}) {
 		return errReplaced
 	}
-	s.master.completeAt.Store(found.CompleteAt)
 	k.lacksCopy.Store(false)
 	s.cutReplicas()
 	s.log.notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
-	if warning := (&persistence.Loaded{Found: found}).Warning(); warning != "" {
+	if warning != "" {
 		s.log.warning("Of the master's keys, %s", warning)
-		k.leftOut.Store(true)
 	}
 	return nil
 }
@@ -247,6 +281,9 @@ func (s *Server) isComplete() bool { return s.stream.Offset() >= s.master.comple
 // errWantsMore ends a connection to a master that has to learn that the server has a replica which hears of reclaimed keys.
 var errWantsMore = errors.New("the master has to tell of reclaimed keys")
 
+// errNeedsResync ends a connection so that the next one brings a full resync.
+var errNeedsResync = errors.New("keys came from a database that this server does not have, which takes a full resync")
+
 // takeStream applies what the master sends, and tells it how far the server is, until the connection ends.
 func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.Link, silent bool) error {
 	r := newReplayer(s, k, link)
@@ -265,6 +302,10 @@ func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.L
 			k.state.Store(linkUp)
 		}
 		now := s.clock.uptime()
+		if s.master.needsResync.Load() && now >= k.nextResync {
+			k.nextResync = now + resyncEvery
+			return errNeedsResync
+		}
 		if !silent && (r.mustAnswer || now-acknowledged >= acknowledgeEvery) {
 			acknowledged = now
 			if err := link.Acknowledge(s.stream.Offset(), r.saved()); err != nil {

@@ -20,6 +20,11 @@ type following struct {
 	leftOut guarded[leftOut]
 	// completeAt is the offset from which on the keys that a master has sent are those of one moment. The link is not up before.
 	completeAt atomic.Int64
+	// keysDropped is set from when the keys make room for a full resync until one succeeds, with
+	// whichever master, or the server is promoted.
+	keysDropped atomic.Bool
+	// needsResync says that the stream has referred to keys that only a full resync can bring.
+	needsResync atomic.Bool
 
 	receivedBytes atomic.Int64 // from masters
 }
@@ -53,12 +58,13 @@ type masterLink struct {
 
 	state       atomic.Int32 // linkWaits to linkUp
 	heardNs     atomic.Int64 // the server's uptime when the master last sent something
-	downSinceNs atomic.Int64 // the uptime when the link was lost; negative: it has never been up
+	downSinceNs atomic.Int64 // the uptime when the link was lost; negative: it has never been up, or the keys were dropped since
 
-	leftOut   atomic.Bool // the master has keys or functions that this server does not keep
 	lacksCopy atomic.Bool // the server's keys are those of another history, of which this master knows nothing
 
 	copied, copySize atomic.Int64 // bytes of the copy of the master's keys that is coming; its size is -1 if unknown
+
+	nextResync time.Duration // the uptime from which needsResync may end a connection; only for follow's goroutine
 }
 
 // The states of a link, in the order in which it goes through them.

@@ -25,6 +25,7 @@ type replayer struct {
 
 	mustAnswer bool // the master wants to hear at once how far the server is
 	heardClock bool // the master is a cellserver
+	leftOut    bool // the master has data that the server lacks, apart from strings that wait for an expiry
 
 	onDisk  int64 // offset up to which the log has the stream on disk
 	writing struct {
@@ -34,8 +35,10 @@ type replayer struct {
 }
 
 func newReplayer(s *Server, k *masterLink, stream *replication.Link) *replayer {
-	r := &replayer{server: s, link: k, stream: stream}
-	r.applier = persistence.NewApplier(s.config().Databases, &shard.Sink{Set: s.shards}, r.heed)
+	r := &replayer{server: s, link: k, stream: stream, leftOut: s.stream.LeftOut()}
+	sink := &shard.Sink{Set: s.shards}
+	r.applier = persistence.NewApplier(s.config().Databases, sink, r.heed)
+	r.applier.Lookup = sink.Lookup
 	r.applier.Renamed = renamed(s.config().Renames)
 	r.applier.Restart(s.stream.Place().DB)
 	return r
@@ -52,6 +55,10 @@ func (r *replayer) apply() (err error) {
 				break
 			}
 			_ = r.applier.Apply(words, persistence.Times{NowNanos: now, FromNanos: now, CallNanos: now}) // heed returns no error
+		}
+		s.stream.SetLeftOut(r.leftOut || r.applier.HasWaitingStrings())
+		if r.applier.LacksKeys() {
+			s.master.needsResync.Store(true)
 		}
 		taken := r.stream.Take()
 		done = len(taken)
@@ -98,7 +105,9 @@ func (r *replayer) heed(e persistence.Event) error {
 	case persistence.LongKey, persistence.OtherType, persistence.OtherString:
 		r.leaveOut(e.Key)
 	case persistence.NoDatabase:
-		r.leaveOut(e.Words[0])
+		if e.Name != "select" {
+			r.leaveOut(e.Words[0])
+		}
 	}
 	return nil
 }
@@ -137,6 +146,9 @@ func (r *replayer) hearClock(word []byte) {
 		s.log.warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
 	}
 	r.heardClock = true
+	// A cellserver has only limits, whatever the Redis had that it took over from.
+	_ = r.applier.Finish() // heed returns no error
+	r.leftOut = false
 	s.master.skewNs.Store(ahead)
 	s.master.hasSkew.Store(true)
 	s.clock.notBefore(nanos)
@@ -148,7 +160,7 @@ const clockSkewWarning = 100 * time.Millisecond
 // leaveOut counts something that the master has sent and the server has not applied. The log tells once a minute.
 func (r *replayer) leaveOut(example []byte) {
 	s := r.server
-	r.link.leftOut.Store(true)
+	r.leftOut = true
 	s.master.leftOut.use(func(left *leftOut) {
 		left.count++
 		left.example = printed(example)

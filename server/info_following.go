@@ -44,8 +44,8 @@ func infoFollowing(s *Server, b *strings.Builder) {
 		line(b, "master_link_down_since_seconds", down)
 	}
 	priority := c.ReplicaPriority
-	if k.leftOut.Load() {
-		priority = 0 // so that Sentinel does not make the master this server's replica, which would cost it the other keys
+	if s.stream.LeftOut() || s.master.keysDropped.Load() {
+		priority = 0 // if Sentinel promoted this server, the others would lose the keys that it lacks
 	}
 	line(b, "slave_priority", priority)
 	flagLine(b, "slave_read_only", c.ReplicaReadOnly)

@@ -137,12 +137,15 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 
 // evict removes some keys from the loop's shard, in the order that the policy asks for. The caller must hold the shard.
 func (l *loop) evict(c *Config) {
-	order := keyspace.SmallestFirst
-	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
-		order = keyspace.Shuffled
-	}
-	l.shard.Engine().Evict(order)
+	l.shard.Engine().Evict(evictionOrder(c))
 	l.weighShard()
+}
+
+func evictionOrder(c *Config) keyspace.Order {
+	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
+		return keyspace.Shuffled
+	}
+	return keyspace.SmallestFirst
 }
 
 // fillsMemory reports whether a script must not run a command that could use more memory, because the server exceeds maxmemory by

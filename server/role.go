@@ -50,8 +50,16 @@ func (s *Server) becomeMaster() {
 	}
 	k.end()
 	s.master.completeAt.Store(0)
+	s.master.needsResync.Store(false)
+	if s.master.keysDropped.Swap(false) {
+		s.log.warning("Promoted without keys: they were dropped for a full resync that did not finish")
+	}
 	s.stream.Branch(newID()) // others that have followed the old master can go on with this one
 	s.play(nil, s.replicas.isOn.Load())
+	if s.stream.LeftOut() {
+		s.stream.SetLeftOut(false)
+		s.stream.Ping(s.clock.now()) // tells replicas at once that their master has only limits
+	}
 	s.replicas.waitFrom(s.clock.uptime())
 	s.cutReplicas()
 	s.rememberMaster("")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // A Sink applies to a set what files or a master say. It is a persistence.Sink. The caller must have all shards.
@@ -28,6 +29,22 @@ func (s *Shard) TakeOver(l *Load) { s.engine = l.shards[s.index].engine }
 func (s *Set) Adopt(l *Load) {
 	for i, shard := range slices.Backward(s.shards) { // the first shard comes last: see persistence.ShardLog
 		shard.engine.Adopt(l.shards[i].engine)
+	}
+}
+
+// UsedBytes returns how much memory the loaded entries use, as maxmemory counts it.
+func (l *Load) UsedBytes() (bytes int64) {
+	for _, shard := range l.shards {
+		bytes += int64(shard.engine.UsedBytes())
+	}
+	return bytes
+}
+
+// EvictTo evicts loaded keys until the rest use at most that many bytes, or none are left.
+func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
+	for more := true; more && l.UsedBytes() > bytes; {
+		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return a.engine.UsedBytes() - b.engine.UsedBytes() })
+		_, more = fullest.engine.Evict(order)
 	}
 }
 
@@ -60,6 +77,13 @@ func (s *Sink) find(db int, bytes []byte) (*engine.Engine, engine.Key) {
 func (s *Sink) Store(db int, bytes []byte, tatNanos int64) {
 	e, key := s.find(db, bytes)
 	e.Store(key, tatNanos-s.PutBackNanos)
+}
+
+// Lookup returns the TAT of a live key.
+func (s *Sink) Lookup(db int, bytes []byte) (tatNanos int64, found bool) {
+	e, key := s.find(db, bytes)
+	tatNanos, found = e.Get(key)
+	return tatNanos + s.PutBackNanos, found
 }
 
 // Delete removes a key.
