@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // An Action says what a Change does.
@@ -28,7 +29,7 @@ const (
 	Promote   Action = "promote"   // By takes over from its master, which has failed if it is Node
 	Resume    Action = "resume"    // By goes on after a start, or after it has promised in vain to stop for a replica
 	Fail      Action = "fail"      // Node is silent
-	Alive     Action = "alive"     // Node is heard again
+	Alive     Action = "alive"     // Node is heard, and its leases last for Lease
 	SetEpoch  Action = "setepoch"  // the only node's epoch is Epoch
 	BumpEpoch Action = "bumpepoch" // By gets the greatest epoch, unless it has that
 )
@@ -50,6 +51,8 @@ type Change struct {
 	Epoch uint64    `json:",omitempty"`
 	Joins *Node     `json:",omitempty"`
 	Map   *Topology `json:",omitempty"`
+
+	Lease time.Duration `json:",omitempty"`
 
 	Jobs  []Job    `json:",omitempty"`
 	Job   string   `json:",omitempty"` // its ID

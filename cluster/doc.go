@@ -30,7 +30,7 @@
 //	change.go                  an entry of the log
 //	members.go slots.go jobs.go
 //	                           what it does to nodes, slots and jobs
-//	apply.go                   from one map to the next
+//	apply.go recover.go        from one map to the next
 //	voters.go lease.go         who votes on changes; who may decide, and who takes over
 //	view.go judge.go           what a node decides
 //	describe.go news.go        what CLUSTER and the log show

@@ -13,6 +13,8 @@ import (
 // nobody take over before W has passed since it RECEIVED the last request that it granted, and W is a little longer than L. So whatever
 // is late or lost, the lease has run out before. A new leader does not know what the one before has granted, so it waits for W first. An
 // old one that does not know yet that it was replaced must not grant: see package topology, which has it verified after each request.
+//
+// Nodes may differ in L. So the map has each node's L, and no lease is granted that is longer than the map says.
 
 const (
 	// skewPercent is how much faster the clock of one node may be than that of another.
@@ -104,14 +106,16 @@ type Report struct {
 type Watch struct {
 	since  time.Duration // when it began to lead
 	nodes  map[string]*sighting
-	barred map[string]int // how many changes are being made that rely on a node's having no lease
-	accuse string         // the node that the last change of Next is about
+	barred map[string]int           // how many changes are being made that rely on a node's having no lease
+	joined map[string]time.Duration // when nodes were added under this leader
+	accuse string                   // the node that the last change of Next is about
 }
 
 // A sighting is what a node has said last.
 type sighting struct {
 	Report
 	heard   time.Duration // the leader's time
+	booted  time.Duration // when this boot was first heard
 	granted time.Duration // when the last request came that was granted; 0: none
 	trusted string        // the boot that was granted it
 	amnesic bool          // it has restarted, and one of its replicas remembers more
@@ -119,8 +123,11 @@ type sighting struct {
 
 // NewWatch begins a leader's watch.
 func NewWatch(now time.Duration) *Watch {
-	return &Watch{since: now, nodes: make(map[string]*sighting), barred: make(map[string]int)}
+	return &Watch{since: now, nodes: make(map[string]*sighting), barred: make(map[string]int), joined: make(map[string]time.Duration)}
 }
+
+// Expect notes that a node is joining. It brings a lease of its own, and is not silent before that ends.
+func (w *Watch) Expect(id string, now time.Duration) { w.joined[id] = now }
 
 // Hear takes a node's report, which came at that time, and reports whether the node gets a lease. Not if its map is from before an entry
 // that took slots from it, not if it has just restarted while a replica has what it has forgotten, and not while anybody may rely on its having
@@ -130,9 +137,12 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	if n == nil {
 		return false
 	}
-	seen := &sighting{Report: *r, heard: at}
+	seen := &sighting{Report: *r, heard: at, booted: at}
 	if before != nil {
 		seen.granted, seen.trusted = before.granted, before.trusted
+		if before.Boot == r.Boot {
+			seen.booted = before.booted
+		}
 	}
 	w.nodes[r.Node] = seen
 	forgot := r.IsNew && r.Forgets && r.Boot != seen.trusted && n.IsMaster()
@@ -140,24 +150,34 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	if n.Failed || seen.amnesic || forgot && w.expectsReplicas(t, n, at, lease) || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
 		return false
 	}
-	seen.granted, seen.trusted = at, r.Boot
+	if r.Lease > n.Lease {
+		return false // until Next has had it recorded
+	}
+	seen.granted, seen.trusted = max(at, seen.granted), r.Boot
 	return true
 }
 
-// expectsReplicas reports whether a replica may still be heard for the first time by this leader.
+// expectsReplicas reports whether a replica may still be heard for the first time since its master has
+// restarted. What it said before may be from before it had the keys.
 func (w *Watch) expectsReplicas(t *Topology, master *Node, now, lease time.Duration) bool {
-	return now-w.since <= lease && slices.ContainsFunc(t.Replicas(master.ID), func(n *Node) bool { return !n.Failed && w.nodes[n.ID] == nil })
+	return slices.ContainsFunc(t.Replicas(master.ID), func(n *Node) bool {
+		seen := w.nodes[n.ID]
+		if seen == nil {
+			return !n.Failed && now-max(w.since, w.joined[n.ID]) <= max(lease, n.Lease)
+		}
+		return w.IsHeard(n.ID, now, lease) && (seen.heard < w.nodes[master.ID].booted || seen.IsCopy && seen.Index < n.Since)
+	})
 }
 
 // isSilent reports whether a node has no lease any more.
-func (w *Watch) isSilent(id string, now, lease time.Duration) bool {
-	return now > w.leaseEnd(id, lease)
+func (w *Watch) isSilent(n *Node, now, lease time.Duration) bool {
+	return now > w.leaseEnd(n, lease)
 }
 
 // leaseEnd returns until when a node may have a lease, if it gets no other.
-func (w *Watch) leaseEnd(id string, lease time.Duration) time.Duration {
-	last := w.since
-	if seen := w.nodes[id]; seen != nil {
+func (w *Watch) leaseEnd(n *Node, lease time.Duration) time.Duration {
+	last, lease := max(w.since, w.joined[n.ID]), max(lease, n.Lease)
+	if seen := w.nodes[n.ID]; seen != nil {
 		last, lease = max(last, seen.granted), max(lease, seen.Lease)
 	}
 	return last + WaitFor(lease)
@@ -166,7 +186,7 @@ func (w *Watch) leaseEnd(id string, lease time.Duration) time.Duration {
 // IsHeard reports whether a node was heard from lately.
 func (w *Watch) IsHeard(id string, now, lease time.Duration) bool {
 	seen := w.nodes[id]
-	return seen != nil && now-seen.heard <= lease
+	return seen != nil && now-seen.heard <= max(lease, seen.Lease)
 }
 
 // successor returns the replica that is to take over from a master, or nil.
@@ -178,17 +198,19 @@ func (w *Watch) successor(t *Topology, master *Node, now, lease time.Duration) *
 	if len(fit) == 0 {
 		return nil
 	}
-	return slices.MinFunc(fit, func(a, b *Node) int {
-		x, y := w.nodes[a.ID], w.nodes[b.ID]
-		return cmp.Or(cmp.Compare(x.Priority, y.Priority), cmp.Compare(y.Offset, x.Offset), cmp.Compare(a.ID, b.ID))
-	})
+	return slices.MinFunc(fit, func(a, b *Node) int { return compareReplicas(&w.nodes[a.ID].Report, &w.nodes[b.ID].Report) })
+}
+
+// compareReplicas puts the replica first that should take over.
+func compareReplicas(a, b *Report) int {
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Offset, a.Offset), cmp.Compare(a.Node, b.Node))
 }
 
 // Next returns the next change that the leader should make because of who is silent, or nil. The node gets no lease before Next is called
 // again: it may come back while the others still agree on the change.
 func (w *Watch) Next(t *Topology, now, lease time.Duration) *Change {
 	next := w.next(t, now, lease)
-	if w.accuse = ""; next != nil && next.Action != Alive {
+	if w.accuse = ""; next != nil && (next.Action != Alive || next.Lease != 0 && next.Lease < t.Node(next.Node).Lease) {
 		w.accuse = next.Node
 	}
 	return next
@@ -197,17 +219,20 @@ func (w *Watch) Next(t *Topology, now, lease time.Duration) *Change {
 func (w *Watch) next(t *Topology, now, lease time.Duration) *Change {
 	for i := range t.nodes {
 		n := &t.nodes[i]
-		silent, seen := w.isSilent(n.ID, now, lease), w.nodes[n.ID]
+		silent, seen := w.isSilent(n, now, lease), w.nodes[n.ID]
 		isGone := silent && !w.IsHeard(n.ID, now, lease)
 		if n.IsMaster() && (isGone || seen != nil && seen.amnesic) {
-			if heir := w.successor(t, n, now, lease); heir != nil && len(t.Slots(n.ID)) > 0 {
+			if heir := w.successor(t, n, now, lease); heir != nil && (!isGone || len(t.Slots(n.ID)) > 0) {
 				return &Change{Action: Promote, By: heir.ID, Node: n.ID, AsOf: t.Index}
 			}
 		}
 		switch {
 		case isGone && !n.Failed:
 			return &Change{Action: Fail, Node: n.ID}
-		case n.Failed && w.IsHeard(n.ID, now, lease):
+		case !w.IsHeard(n.ID, now, lease):
+		case seen.Lease > n.Lease, seen.Lease > 0 && seen.Lease < n.Lease && seen.Index == t.Index: // a late report must not shorten it
+			return &Change{Action: Alive, Node: n.ID, Lease: seen.Lease}
+		case n.Failed:
 			return &Change{Action: Alive, Node: n.ID}
 		}
 	}
@@ -222,7 +247,7 @@ func (w *Watch) Rest(t *Topology, now, lease time.Duration) time.Duration {
 		if n.Failed || w.accuse == n.ID {
 			return 0
 		}
-		rest = min(rest, w.leaseEnd(n.ID, lease)-now+1)
+		rest = min(rest, w.leaseEnd(n, lease)-now+1)
 	}
 	return max(0, rest)
 }
@@ -236,7 +261,7 @@ func (w *Watch) Admit(id string) { w.barred[id]-- }
 // Depose returns the change by which a replica takes over from a master that is barred, or nil while that may still have a lease, from this
 // leader or from one before. The map is the one with which the wait has begun.
 func (w *Watch) Depose(t *Topology, master, replica string, now, lease time.Duration) *Change {
-	if w.isSilent(master, now, lease) {
+	if w.isSilent(cmp.Or(t.Node(master), &Node{ID: master}), now, lease) {
 		return &Change{Action: Promote, By: replica, AsOf: t.Index}
 	}
 	return nil

@@ -188,6 +188,7 @@ func (t *Topology) setFailed(c *Change, failed bool) error {
 	if n == nil {
 		return refusal("Unknown node %s", c.Node)
 	}
+	n.Lease = cmp.Or(c.Lease, n.Lease)
 	if n.Failed = failed; failed {
 		t.endJobsOf(c, "has failed")
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -22,6 +23,9 @@ type Node struct {
 	Failed   bool   // it was silent for too long
 	Lost     uint64 // the last entry of the log that took slots from it
 	Since    uint64 // the last entry by which it has its part, or goes on with it. What it has said before does not count any more
+
+	// Lease is how long its leases last at most, which a new leader has to wait for; 0: not yet known.
+	Lease time.Duration `json:",omitempty"`
 }
 
 // IsAt reports whether others find two nodes in the same place.

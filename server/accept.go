@@ -29,20 +29,28 @@ func (s *Server) accept(l *loop) error {
 // admitHandshake counts the TLS handshakes under way against maxclients, so that clients that start one and never finish it can
 // take up no more than that.
 func (s *Server) admitHandshake(underWay int) bool {
-	if underWay+s.clients() > s.config().MaxClients {
+	room := s.roomForClients()
+	if s.member != nil {
+		room = max(0, room) + busReserveSize
+	}
+	if underWay > room {
 		s.rejected.Add(1)
 		return false
 	}
 	return true
 }
 
+// roomForClients returns how many more clients maxclients allows.
+func (s *Server) roomForClients() int { return s.config().MaxClients - s.clients() + s.reserve.len() }
+
 // newConn makes a connection for the loop that has the fewest. If maxclients is reached or the client may not connect, it tells
 // the client so and returns nil. It also returns nil while the server is shutting down, since the loop may have ended already.
 func (s *Server) newConn(t netio.Transport) *conn {
 	s.accepted.Add(1)
-	if s.clients() >= s.config().MaxClients {
+	isFull := s.roomForClients() <= 0
+	if isFull && s.member == nil {
 		s.rejected.Add(1)
-		t.Refuse("-ERR max number of clients reached\r\n")
+		t.Refuse("-" + errMaxClients.Error() + "\r\n")
 		return nil
 	}
 	if s.protects() && !isLocal(t) {
@@ -69,6 +77,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		transport: t,
 		loop:      chosen,
 		awaits:    netio.ForInput,
+		inReserve: isFull,
 	}
 	s.welcome(c)
 	return c

@@ -40,7 +40,10 @@ func (j *job) step(l *loop, _ [][]byte, _ *resp.Writer, until time.Duration) (do
 // need one of them.
 func (j *job) awaitIn(l *loop) {
 	done := make(chan func(w *resp.Writer), 1)
-	l.server.keepers.Go(func() { done <- j.work() })
+	l.server.keepers.Go(func() {
+		done <- j.work()
+		l.poller.Wake() // or each command of a transaction would take busyWait
+	})
 	for j.done == nil {
 		select {
 		case j.done = <-done:

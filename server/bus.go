@@ -3,10 +3,9 @@ package server
 import (
 	"bufio"
 	"context"
-	"errors"
+	"fmt"
 	"net"
 	"strconv"
-	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 )
@@ -15,27 +14,21 @@ import (
 // then on the connection is package topology's, and its loop has nothing to do with it any more: a loop that nobody else needs can rest, and one
 // that is busy keeps no node waiting. So there is one port, with one set of rules for who may come.
 
-// dialNode connects to the bus of another node. One that has a name may have moved to another address since it has said where it is.
+// dialNode connects to the bus of another node. Package topology chooses the address, and checks who answers.
 func (s *Server) dialNode(ctx context.Context, to *cluster.Node) (net.Conn, error) {
 	c := s.config()
 	port := strconv.Itoa(to.PortFor(c.TLSCluster))
 	conn, err := s.dialServer(ctx, net.JoinHostPort(to.Host, port), c.TLSCluster)
-	if err != nil && to.Hostname != "" {
-		conn, err = s.dialServer(ctx, net.JoinHostPort(to.Hostname, port), c.TLSCluster)
-	}
 	if err != nil {
 		return nil, err
 	}
-	deadline, _ := ctx.Deadline()
-	err = conn.SetDeadline(deadline)
-	if err == nil {
-		err = askForBus(conn, c.MasterUser, c.MasterAuth)
-	}
-	if err == nil {
-		err = conn.SetDeadline(time.Time{})
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err = askForBus(conn, c.MasterUser, c.MasterAuth); !stop() {
+		err = fmt.Errorf("%s does not answer: %w", conn.RemoteAddr(), ctx.Err())
 	}
 	if err != nil {
-		return nil, errors.Join(err, conn.Close())
+		_ = conn.Close()
+		return nil, err
 	}
 	return conn, nil
 }

@@ -13,6 +13,9 @@ func (l *loop) adopt(c *conn) {
 	c.charge(idleConnBytes)
 	l.survey.add(c)
 	l.server.clientIDs.add(c.id)
+	if c.inReserve {
+		l.server.reserve.add(c)
+	}
 }
 
 // close ends a connection at once; unwritten output is lost.
@@ -44,6 +47,9 @@ func (l *loop) forget(c *conn) {
 	l.stopMonitoring(c)
 	l.detach(c)
 	l.poller.Remove(c.transport)
+	if c.inReserve {
+		l.server.reserve.remove(c)
+	}
 	l.connections.Add(-1)
 	l.afterChores(func() { l.server.memory.letGo(freed) })
 }

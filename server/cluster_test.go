@@ -318,7 +318,7 @@ func TestKeysOnTheirWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	target.Close()
-	mover.expectReplies("MIGRATE", "-IOERR error or timeout reading from target instance")
+	mover.expectReplies("MIGRATE", "-IOERR error or timeout connecting to the client")
 	dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"}}.run(t, c)
 }
 

@@ -20,6 +20,9 @@ type clustering struct {
 	targets targets                      // connections to other nodes, for them
 	held    atomic.Pointer[heldSlots]    // slots that are being handed over
 	yields  atomic.Bool                  // a replica is about to take over: all clients wait
+	reserve busReserve                   // connections beyond maxclients
+	// syncedNs is the uptime at which the node last had its shard's keys before its current link to a master; 0: never.
+	syncedNs atomic.Int64
 }
 
 // mayDecide reports whether this node of a cluster may answer for its slots now.

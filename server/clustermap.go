@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"net"
 	"time"
 
@@ -131,7 +132,7 @@ func (s *Server) replaceView() (strays []int) {
 	}
 	s.shards.ExclusivelyAll(waitForShard, func() {
 		s.view.Store(view)
-		s.playInCluster(view)
+		s.playInCluster(before, view)
 	})
 	s.tell(func(l *loop) {
 		l.lookAround()
@@ -144,7 +145,7 @@ func (s *Server) replaceView() (strays []int) {
 }
 
 // playInCluster gives the server the part that it has in the map. The caller has all shards.
-func (s *Server) playInCluster(view *cluster.View) {
+func (s *Server) playInCluster(before, view *cluster.View) {
 	if view.Self == nil {
 		return // nobody asks a node that was forgotten
 	}
@@ -154,10 +155,21 @@ func (s *Server) playInCluster(view *cluster.View) {
 		return
 	}
 	host, port := master.Host, master.PortFor(s.config().TLSReplication)
-	if k := s.master.link.Load(); k == nil || k.host != host || k.port != port {
-		s.becomeReplica(host, port, nil)
+	k := s.master.link.Load()
+	if k != nil && k.host == host && k.port == port && before.Self != nil && before.Self.Master == master.ID {
+		return
 	}
+	// A master that has moved or was replaced may come back empty, and then this node's keys still count.
+	synced := time.Duration(0)
+	if was := before.Node(master.ID); was != nil && before.Self != nil && shardOf(was) == shardOf(before.Self) {
+		synced = s.lastSynced()
+	}
+	s.syncedNs.Store(int64(synced))
+	s.becomeReplica(host, port, nil)
 }
+
+// shardOf returns the ID of the master whose keys a node has.
+func shardOf(n *cluster.Node) string { return cmp.Or(n.Master, n.ID) }
 
 // keepMap shows the loops each map that the server learns of.
 func (s *Server) keepMap() {

@@ -85,7 +85,8 @@ func clusterReplicate(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	l.changeMap(args, w, cluster.Change{Action: cluster.Replicate, Node: string(args[2])})
 }
 
-// clusterFailover answers CLUSTER FAILOVER [FORCE|TAKEOVER], by which a replica takes over from its master.
+// clusterFailover answers CLUSTER FAILOVER [FORCE|TAKEOVER], by which a replica takes over from its master. TAKEOVER also
+// recovers a cluster that has lost its majority.
 func clusterFailover(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	force := len(args) == 3 && (is(args[2], "FORCE") || is(args[2], "TAKEOVER"))
 	s := l.server
@@ -99,8 +100,12 @@ func clusterFailover(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		return
 	}
+	takeOver := func() error { return s.member.TakeOver(force, s.catchUp, s.showMap) }
+	if force && is(args[2], "TAKEOVER") {
+		takeOver = func() error { return s.member.Recover(s.showMap) }
+	}
 	l.inBackground(args, w, func() func(w *resp.Writer) {
-		if err := s.member.TakeOver(force, s.catchUp, s.showMap); err != nil {
+		if err := takeOver(); err != nil {
 			return func(w *resp.Writer) { w.Error(err.Error()) }
 		}
 		return (*resp.Writer).OK

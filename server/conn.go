@@ -40,6 +40,7 @@ type conn struct {
 	monitoring    bool          // receives MONITOR's feed
 	replica       *replica      // nil: it is none
 	isNode        bool          // another node's, which has said CLUSTER BUS
+	inReserve     bool          // accepted beyond maxclients: see busReserve
 	tracking      tracking
 	surveyIndex   int // in loop.survey
 	memoryBytes   int // used by the connection: see charge

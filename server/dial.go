@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 )
@@ -31,6 +32,17 @@ func (s *Server) dialServer(ctx context.Context, address string, secured bool) (
 	}
 	_ = conn.Close()
 	return nil, fmt.Errorf("TLS: %w", err)
+}
+
+// dialChecked connects to a node of this cluster and to no other server, or, if node is nil, to whichever
+// server is at address.
+func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.Node, secured bool) (net.Conn, error) {
+	if node == nil {
+		return s.dialServer(ctx, address, secured)
+	}
+	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
+		return s.dialServer(ctx, net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
+	})
 }
 
 // logIn authenticates, unless there is no password.
@@ -65,7 +77,14 @@ func exchange(conn io.Writer, in *bufio.Reader, words ...string) (reply string, 
 func (s *Server) dialMaster(k *masterLink) (*masterConn, error) {
 	ctx, cancel := context.WithTimeout(k.ctx, s.replTimeout())
 	defer cancel()
-	conn, err := s.dialServer(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), s.config().TLSReplication)
+	var master *cluster.Node
+	if view := s.view.Load(); view != nil {
+		if view.Self == nil || view.Self.IsMaster() {
+			return nil, errReplaced
+		}
+		master = view.Node(view.Self.Master)
+	}
+	conn, err := s.dialChecked(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), master, s.config().TLSReplication)
 	if err != nil {
 		return nil, err
 	}

@@ -49,6 +49,7 @@ type gate struct {
 // gates are tried in this order, which is that of Redis's processCommand and scriptCall. A new reason to refuse commands is a
 // row here and one in TestGates.
 var gates = []gate{
+	{"maxclients", byConnection, checkBusReserve, func(_ *loop, c *conn) bool { return !c.inReserve }},
 	{"debug", byConnection, judgeDebug, nil},
 	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated && c.user.Unrestricted() }},
 	{"cluster", byConnection | byScripts, judgeSlot, func(l *loop, c *conn) bool { return l.view == nil || !l.view.IsDown && !c.asking }},

@@ -14,6 +14,10 @@ var closedGates = []struct {
 	close         func(l *loop, c *conn) error
 	want          [ways]string
 }{
+	{"maxclients", "TTL k", func(_ *loop, c *conn) error {
+		c.inReserve = true
+		return nil
+	}, [ways]string{asGiven: errMaxClients.Error(), asQueued: errMaxClients.Error()}},
 	{"debug", "DEBUG JMAP", func(*loop, *conn) error { return nil }, [ways]string{asGiven: errDebugOff.Error(), asQueued: errDebugOff.Error()}},
 	{"access", "TTL k", func(l *loop, c *conn) error {
 		err := l.server.acl.SetUser("u", []string{"on", "nopass", "~*", "+@all", "-ttl"})

@@ -72,6 +72,7 @@ func TestErrorsOfTheDisk(t *testing.T) {
 func TestConfigSetWithoutEffect(t *testing.T) {
 	parallel(t)
 	s, logged := startLogged(t, nil)
+	eventually(t, "the start is logged", func() bool { return strings.Contains(logged(), "Ready to accept connections tcp") })
 	c := dial(t, s)
 	for _, row := range []struct{ command, note string }{
 		{"CONFIG SET maxmemory 100gb", ""}, // which is refused

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/topology"
 )
 
 // This file moves keys of an open slot to another node, for MIGRATE, and has what export.go sends them with too.
@@ -66,7 +67,12 @@ func (s *Server) onShard(l *loop, do func(l *loop)) bool {
 
 // depart marks those keys that are here. Another MIGRATE may have sent some of them already: those are left to that.
 func (l *loop) depart(m *migration) (moving []*movingKey) {
-	m.move, _ = l.server.view.Load().Leaves(slot.Of(m.keys[0]))
+	view, number := l.server.view.Load(), slot.Of(m.keys[0])
+	m.move, _ = view.Leaves(number)
+	m.peer = m.move.To
+	if owner := view.Owner(number); owner != nil && owner != view.Self {
+		m.peer = owner.ID
+	}
 	l.shard.Engine().Advance(l.now)
 	for _, each := range m.keys {
 		if isMoving, _ := l.server.transit.has([][]byte{each}, l.now); isMoving {
@@ -167,7 +173,10 @@ func (t *targetConn) send(m *migration, commands []byte, moving []*movingKey) (b
 func (s *Server) dialTarget(m *migration) (*targetConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
 	defer cancel()
-	conn, err := s.dialServer(ctx, m.address, s.config().TLSCluster)
+	conn, err := s.dialChecked(ctx, m.address, m.node(), s.config().TLSCluster)
+	if errors.Is(err, topology.ErrWrongNode) {
+		return nil, replyError("ERR The target is not the other end of the slot's move: " + err.Error())
+	}
 	if err != nil {
 		return nil, errMigrateDial
 	}

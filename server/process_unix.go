@@ -16,22 +16,28 @@ const (
 	reservedFiles = 32
 	// filesPerShard is how many files an event loop opens: its epoll instance and the one that wakes it.
 	filesPerShard = 2
+	// busFiles is how many descriptors a node of a cluster keeps for the bus, if that is at most a quarter of all.
+	busFiles = 512
 )
 
 // clientsThatFit returns how many clients the limit on open files leaves room for, which may be 0 or negative. (Go raises the
 // soft limit to the hard one when the program starts.)
-func clientsThatFit(shards int) (clients, openFiles int64, err error) {
+func clientsThatFit(c *Config) (clients, openFiles int64, err error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, 0, fmt.Errorf("cannot tell how many files may be open: %w", err)
 	}
 	openFiles = int64(min(uint64(limit.Cur), math.MaxInt64))
-	return openFiles - reservedFiles - filesPerShard*int64(shards), openFiles, nil
+	clients = openFiles - reservedFiles - filesPerShard*int64(c.Shards)
+	if c.ClusterEnabled {
+		clients -= min(busFiles, openFiles/4)
+	}
+	return clients, openFiles, nil
 }
 
 // fitMaxClients lowers maxclients to what the limit on open files allows.
 func (s *Server) fitMaxClients(config *Config) error {
-	fit, openFiles, err := clientsThatFit(config.Shards)
+	fit, openFiles, err := clientsThatFit(config)
 	switch {
 	case err != nil:
 		return err
@@ -48,7 +54,7 @@ func (s *Server) fitMaxClients(config *Config) error {
 
 // checkMaxClients refuses a maxclients that the limit on open files does not allow.
 func (s *Server) checkMaxClients(next *Config) error {
-	fit, _, err := clientsThatFit(next.Shards)
+	fit, _, err := clientsThatFit(next)
 	if err == nil && fit < int64(next.MaxClients) {
 		err = fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", fit)
 	}

@@ -61,6 +61,7 @@ func (s *Server) tellEnd() {
 // after Serve has. Once ctx is done it cuts the connections whose peers don't read, and returns the context's error.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.handOverInCluster(ctx)
+	s.transferLeadership(ctx)
 	s.end()
 	select {
 	case <-s.ended:

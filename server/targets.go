@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
@@ -23,6 +24,7 @@ type migration struct {
 	inCluster  bool // the other is to decide on the keys as soon as it has them
 	keys       [][]byte
 	move       cluster.Move // of their slot, when they were sent
+	peer       string       // in a cluster, the ID of the node at the other end of that move
 }
 
 // targets are connections to other servers, kept for the next MIGRATE: there are many of them, one after the other.
@@ -42,7 +44,17 @@ const targetLasts = 10 * time.Second
 
 // target names a server, a database, and who the connection is.
 func (m *migration) target() string {
-	return fmt.Sprintf("%s\x00%d\x00%s\x00%s", m.address, m.db, m.user, m.pass)
+	return fmt.Sprintf("%s\x00%d\x00%s\x00%s\x00%s", m.address, m.db, m.user, m.pass, m.peer)
+}
+
+// node returns the node that has to answer at the address, or nil outside a cluster.
+func (m *migration) node() *cluster.Node {
+	if !m.inCluster {
+		return nil
+	}
+	host, text, _ := net.SplitHostPort(m.address)
+	port, _ := strconv.Atoi(text) // dialing port 0 fails
+	return &cluster.Node{ID: m.peer, Host: host, Port: port, TLSPort: port}
 }
 
 // take returns an idle connection to the migration's target, or nil.

@@ -105,10 +105,12 @@ func TestWatch(t *testing.T) {
 
 func TestWatchedKeyExpires(t *testing.T) {
 	parallel(t)
-	c := dial(t, startServer(t, nil))
+	now := time.Now()
+	s := startFrozenServer(t, now, nil)
+	c := dial(t, s)
 	c.run("CL.THROTTLE a 0 1000 20") // full again after 20 ms
 	c.run("WATCH a gone")
-	time.Sleep(50 * time.Millisecond)
+	setTime(s, now.Add(50*time.Millisecond))
 	c.run("MULTI")
 	if got := c.run("EXEC"); got != "nil" {
 		t.Errorf("EXEC after a watched key has expired: got %s", got)

@@ -33,6 +33,18 @@ func (s *Server) handOverInCluster(ctx context.Context) {
 	}
 }
 
+// transferLeadership has another node lead the cluster before this one ends.
+func (s *Server) transferLeadership(ctx context.Context) {
+	if s.member == nil || s.leavesAtOnce.Load() || s.closing.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
+	defer cancel()
+	if s.member.StepDown(ctx) {
+		s.log.notice("Another node leads the cluster now")
+	}
+}
+
 // reportToLeader says what the leader has to know of this node to choose who takes over.
 func (s *Server) reportToLeader() cluster.Report {
 	c := s.config()
@@ -43,12 +55,23 @@ func (s *Server) reportToLeader() cluster.Report {
 	if view := s.view.Load(); view != nil { // not the latest map: until the loops go by that, they decide by this one
 		r.Index = view.Index
 	}
-	if k := s.master.link.Load(); k != nil {
-		since := time.Duration(k.downSinceNs.Load())
-		lately := since >= 0 && s.clock.uptime()-since < copyLasts*s.nodeTimeout()
-		r.IsCopy = k.isUp() || lately
+	if synced := s.lastSynced(); synced > 0 && s.isReplica() {
+		r.IsCopy = s.clock.uptime()-synced < copyLasts*s.nodeTimeout()
 	}
 	return r
+}
+
+// lastSynced returns the uptime at which this node last had all keys of its master, or of the replica
+// that it yields to; 0 if it never had them.
+func (s *Server) lastSynced() time.Duration {
+	switch k := s.master.link.Load(); {
+	case k == nil && !s.yields.Load():
+		return 0
+	case k == nil || k.isUp():
+		return s.clock.uptime()
+	default:
+		return time.Duration(max(k.downSinceNs.Load(), s.syncedNs.Load()))
+	}
 }
 
 func (s *Server) nodeTimeout() time.Duration {

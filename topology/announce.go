@@ -2,6 +2,7 @@ package topology
 
 import (
 	"errors"
+	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 )
@@ -50,22 +51,51 @@ func (m *Member) keepAddress(g *group) {
 		select {
 		case <-m.addressChanged:
 			m.readdress(g)
+			g.wait(readdressEvery)
 		case <-g.ctx.Done():
 			return
 		}
 	}
 }
 
-// checkAddresses compares the addresses in a new map with what this member knows of them.
-func (m *Member) checkAddresses(t *cluster.Topology, self string) {
-	// A proposal that timed out can still be committed after a later one.
-	if n := t.Node(self); n != nil && m.announced.Load() != nil && !n.IsAt(m.self(self)) {
-		signal(m.addressChanged)
-	}
-	// A move that the map has overtaken must not apply again if the node returns to its old address.
-	for id, noted := range m.moved.Range {
-		if n := t.Node(id.(string)); n != nil && !n.IsAt(&noted.(*move).from) {
-			m.moved.CompareAndDelete(id, noted)
+// readdressEvery limits how often a node proposes its address.
+const readdressEvery = 100 * time.Millisecond
+
+// readdress tells the cluster this node's address. It does so even if the local map has it, since that
+// may be stale. A node with no configured host goes on until it has reached another node, which shows
+// it the host.
+func (m *Member) readdress(g *group) {
+	var told *cluster.Node
+	for ; g.ctx.Err() == nil; g.wait(readdressEvery) {
+		self, isCertain := m.self(g.self), m.configuredAddress().Host != ""
+		if host := m.localHost.Load(); !isCertain && host != nil {
+			self.Host, isCertain = *host, true
 		}
+		leads := g.leader() == g.self
+		if self.Host != "" && (isCertain || leads) && (told == nil || !told.IsAt(self)) {
+			change := &cluster.Change{Action: cluster.Address, Joins: self}
+			m.proposed.Store(self)
+			var err error
+			if leads {
+				_, err = g.apply(change)
+			} else {
+				err = m.askAnyone(g.ctx, change) // the leader may not find this node before
+			}
+			if errors.Is(err, errNoLeader) || errors.Is(err, errUnknown) {
+				continue
+			}
+			told = self
+		}
+		if isCertain {
+			return
+		}
+	}
+}
+
+// checkAddress proposes this node's address again if a new map has another. A proposal that timed out,
+// perhaps one of an earlier process, can still be committed after a later one.
+func (m *Member) checkAddress(t *cluster.Topology, self string) {
+	if n, proposed := t.Node(self), m.proposed.Load(); n != nil && proposed != nil && !n.IsAt(proposed) {
+		signal(m.addressChanged)
 	}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // This file has what members say to each other, over connections that others open for it: the bus. The first byte says what a connection is
-// for, and the ID of whoever has opened it follows. Raft has its own protocol on its connections; on the others each request is a JSON value, and so is its answer.
+// for, and the ID of whoever has opened it follows. Each request is a JSON value, and so is its answer. The first is
+// the handshake, after which raft may take the connection over. Only with bus version 1 is a connection raft's from the start.
 
 const (
 	forRaft     = 'r'
@@ -38,6 +39,15 @@ type request struct {
 	Cargo   *Cargo   // take in these keys: you will own their slots
 	Message *Message // tell your subscribers
 
+	Survey   bool      `json:",omitempty"` // what can you contribute to a recovery?
+	Recover  string    `json:",omitempty"` // recover the cluster for the node with this ID
+	Recovery *recovery `json:",omitempty"` // enter this generation
+
+	From      *greeting `json:",omitempty"` // with the first Hello of a connection
+	Raft      bool      `json:",omitempty"` // with that: the connection is raft's afterwards
+	Addresses bool      `json:",omitempty"` // with Hello: where are the other nodes?
+	Index     uint64    `json:",omitempty"` // with Yield: first learn the map with this index
+
 	Relayed bool
 }
 
@@ -53,6 +63,11 @@ type vacancy struct {
 // isRepeatable reports whether it does no harm to ask twice. A first cargo that comes late would remove those after it.
 func (q *request) isRepeatable() bool {
 	return q.Cargo == nil && (q.Change == nil || q.Change.IsRepeatable())
+}
+
+// isLeaving reports whether a node asks to be forgotten, which it may have been already.
+func (q *request) isLeaving(id string) bool {
+	return q.Change != nil && q.Change.Action == cluster.Forget && q.Change.Node == id
 }
 
 // An Ending is where a master's stream of changes ends that has stopped.
@@ -73,6 +88,11 @@ type answer struct {
 
 	ID      string // to Hello: who the other is, and whether it is alone
 	IsAlone bool
+
+	From     *greeting      `json:",omitempty"` // to Hello
+	Recovery *recovery      `json:",omitempty"` // to Hello from an earlier generation
+	Nodes    []cluster.Node `json:",omitempty"` // to Addresses
+	Survivor *survivor      `json:",omitempty"` // to Survey
 }
 
 func (a *answer) err() error {
@@ -98,11 +118,10 @@ func answerOf(index uint64, err error) *answer {
 // A link is a connection for requests.
 type link struct {
 	net.Conn
-	*json.Encoder
 	*json.Decoder
 }
 
-func newLink(conn net.Conn) *link { return &link{conn, json.NewEncoder(conn), json.NewDecoder(conn)} }
+func newLink(conn net.Conn) *link { return &link{conn, json.NewDecoder(conn)} }
 
 // ask asks the other end for something.
 func (l *link) ask(ctx context.Context, q *request) (*answer, error) {
@@ -132,6 +151,15 @@ func (l *link) send(q *request) error {
 		return err
 	}
 	_, err = l.Write(append(text, packed...))
+	return err
+}
+
+// reply sends an answer. No newline follows it, since what comes next may be raft's.
+func (l *link) reply(a *answer) error {
+	text, err := json.Marshal(a)
+	if err == nil {
+		_, err = l.Write(text)
+	}
 	return err
 }
 
@@ -190,8 +218,15 @@ func (s *links) keep(node string, l *link) {
 // close closes all links, and those that are given back later.
 func (s *links) close() {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.closed = true
+	s.mu.Unlock()
+	s.drop()
+}
+
+// drop closes the links that are idle now.
+func (s *links) drop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, idle := range s.idle {
 		for _, l := range idle {
 			_ = l.Close()

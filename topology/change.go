@@ -11,7 +11,21 @@ import (
 // This file has the map changed.
 
 // Change changes the map. It returns when Map has the change, or with the reason why it can't be, which is Redis's reply.
-func (m *Member) Change(c *cluster.Change) error { return m.changeWithin(patience, c) }
+func (m *Member) Change(c *cluster.Change) error { return m.changeWithin(m.timeoutOf(c), c) }
+
+// timeoutOf returns how long a change, which may be nil, can take. A forced failover has to wait for
+// the master's lease to run out.
+func (m *Member) timeoutOf(c *cluster.Change) time.Duration {
+	if c == nil || c.Action != cluster.Promote || c.Yielded {
+		return patience
+	}
+	current, _ := m.Map()
+	longest := m.options.NodeTimeout()
+	for _, n := range current.Nodes() {
+		longest = max(longest, n.Lease)
+	}
+	return patience + cluster.WaitFor(longest)
+}
 
 // changeWithin is Change for whoever would rather ask again soon: a leader that was cut off does not answer, and may have been replaced.
 func (m *Member) changeWithin(patience time.Duration, c *cluster.Change) error {
@@ -21,6 +35,7 @@ func (m *Member) changeWithin(patience time.Duration, c *cluster.Change) error {
 	if g == nil {
 		return m.changeAlone(ctx, c)
 	}
+	defer context.AfterFunc(g.ctx, cancel)()
 	index, err := m.propose(ctx, c, false)
 	if err == nil && g.machine.reach(ctx, index) != nil {
 		return errors.New("ERR The change was made, but this node does not hear from the cluster's leader")
@@ -73,6 +88,9 @@ func (m *Member) tryPropose(ctx context.Context, c *cluster.Change, relayed bool
 	to := m.find(leader)
 	switch {
 	case leader == g.self:
+		if c.Action == cluster.Join && c.Joins != nil {
+			g.expect(c.Joins.ID)
+		}
 		if c.Action == cluster.Promote && !c.Yielded {
 			index, err = g.depose(ctx, c.By)
 		} else {
@@ -93,20 +111,24 @@ func (m *Member) tryPropose(ctx context.Context, c *cluster.Change, relayed bool
 	return a.Index, a.err()
 }
 
+// nextNodeAfter is how long askAnyone waits for one node before it asks the next as well.
+const nextNodeAfter = 250 * time.Millisecond
+
 // askAnyone has the map changed by any other node that answers, for a member that may not hear from the leader.
 func (m *Member) askAnyone(ctx context.Context, c *cluster.Change) error {
-	current, self := m.Map()
-	err := errNoLeader
-	for _, n := range current.Nodes() {
-		if n.ID == self {
-			continue
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	a, err := firstOf(ctx, m.others(), nextNodeAfter, func(ctx context.Context, n *cluster.Node) (*answer, error) {
+		ctx, cancel := context.WithTimeout(ctx, patience/4)
+		defer cancel()
+		a, err := m.ask(ctx, n, &request{Change: c})
+		if err == nil && a.NoLeader {
+			err = errNoLeader
 		}
-		each, cancel := context.WithTimeout(ctx, patience/4)
-		a, askErr := m.ask(each, &n, &request{Change: c})
-		cancel()
-		if askErr == nil && !a.NoLeader {
-			return a.err()
-		}
+		return a, err
+	})
+	if err != nil {
+		return errNoLeader
 	}
-	return err
+	return a.err()
 }

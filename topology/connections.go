@@ -25,13 +25,14 @@ type connections struct {
 type knownConn struct {
 	net.Conn
 	Connection
-	in *connections
+	in      *connections
+	process string
 }
 
-func (s *connections) add(conn net.Conn, node string, isInbound bool) *knownConn {
+func (s *connections) add(conn net.Conn, isInbound bool) *knownConn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known := &knownConn{conn, Connection{node, isInbound, time.Now()}, s}
+	known := &knownConn{Conn: conn, Connection: Connection{IsInbound: isInbound, Opened: time.Now()}, in: s}
 	if s.ended {
 		_ = conn.Close()
 	} else {
@@ -40,11 +41,18 @@ func (s *connections) add(conn net.Conn, node string, isInbound bool) *knownConn
 	return known
 }
 
-// isFrom notes which node has opened the connection.
-func (c *knownConn) isFrom(node string) {
+// identify notes which node is at the other end, and which of its processes, if it has said. It returns
+// the connections to other processes of that node.
+func (c *knownConn) identify(node, process string) (stale []*knownConn) {
 	c.in.mu.Lock()
 	defer c.in.mu.Unlock()
-	c.Node = node
+	c.Node, c.process = node, process
+	for _, other := range c.in.open {
+		if other.Node == node && process != "" && other.process != "" && other.process != process {
+			stale = append(stale, other)
+		}
+	}
+	return stale
 }
 
 // list returns those whose node is known.

@@ -10,13 +10,17 @@
 //
 // # Files
 //
-//	record.go machine.go stream.go   the file; what raft calls: the log's state, and connections
+//	record.go store.go machine.go    the file; the Raft directory; the log's state
+//	stream.go transport.go           raft's connections and calls
 //	clock_linux.go clock_other.go grumble.go steady.go
 //	                                 the time of leases; what raft logs, and its votes
 //	group.go reign.go leader.go      a node's part in the log, and what its leader does
 //	bus.go cargo.go connections.go   what nodes say to each other
+//	handshake.go dial.go addressbook.go discover.go
+//	                                 finding a node, and checking which one was reached
 //	member.go                        what a node knows
-//	publish.go change.go silent.go give.go jobs.go lease.go meet.go
-//	                                 changes; who is silent; slots move; the right to decide; coming together and parting
+//	publish.go change.go give.go jobs.go lease.go meet.go
+//	                                 changes; slots move; the right to decide; coming together and parting
+//	recover.go generation.go         going on after a majority is lost
 //	serve.go open.go announce.go     answering others; the beginning and the end
 package topology

@@ -44,7 +44,7 @@ func (m *Member) Give(slot int, to string) error {
 // catchUp returns when this member knows everything that the leader knows now: others may have been told the same a moment ago.
 func (m *Member) catchUp(ctx context.Context) error {
 	g := m.group.Load()
-	if g == nil {
+	if g == nil || g.leader() == g.self {
 		return nil
 	}
 	to := m.find(g.leader())

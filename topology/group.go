@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -25,7 +23,7 @@ type group struct {
 	raft      *raft.Raft
 	machine   *machine
 	stream    *stream
-	transport *raft.NetworkTransport
+	transport *transport
 	store     *boltdb.BoltStore
 	folder    string
 	founds    *cluster.Topology // the map with which the log begins, if this member has founded the group
@@ -38,6 +36,9 @@ type group struct {
 
 	lease func() time.Duration // how long leases last
 	terms reign
+
+	generation uint64
+	superseded sync.Once // by a later generation
 }
 
 const (
@@ -67,31 +68,37 @@ type groupPlan struct {
 	learn    func(t *cluster.Topology)
 	dial     func(ctx context.Context, id string) (net.Conn, error)
 	log      func(line string)
+
+	generation uint64
+	applied    uint64 // an index that the log is known to have had
 }
 
 // openGroup opens the log of a member. A new one waits for a leader to send it entries, unless it founds the group.
 func openGroup(p *groupPlan) (*group, error) {
 	g := &group{log: p.log, self: p.self, folder: p.folder, founds: p.founds, lease: p.lease, stir: make(chan struct{}, 1), refused: make(chan struct{}, 1)}
 	if err := os.MkdirAll(g.folder, 0o700); err != nil {
-		return nil, err
+		return nil, explainStore(g.folder, err)
 	}
 	g.ctx, g.end = context.WithCancel(p.ctx)
 	g.machine = newMachine(p.learn, p.log)
-	g.stream = newStream(p.self, p.dial)
+	g.generation = p.generation
+	g.stream = newStream(g.ctx, p.self, p.dial)
 	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Error, Output: &grumble{log: p.log, last: make(map[string]time.Duration)}, DisableTime: true})
-	if err := g.open(log, p.election); err != nil {
+	if err := catchPanic(func() error { return g.open(log, p.election) }); err != nil {
 		g.end()
 		if g.store != nil {
 			err = errors.Join(err, g.store.Close())
 		}
-		return nil, fmt.Errorf("the cluster's log in %s: %w", g.folder, err)
+		return nil, explainStore(g.folder, err)
 	}
+	g.transport.raft.Store(g.raft)
+	g.stream.suspended.Store(g.raft.LastIndex() < p.applied)
 	g.duties.Go(g.lead)
 	return g, nil
 }
 
 func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
-	if g.store, err = boltdb.NewBoltStore(filepath.Join(g.folder, "log.db")); err != nil {
+	if g.store, err = openStore(g.folder); err != nil {
 		return err
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(g.folder, keptSnapshots, log)
@@ -102,7 +109,7 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 	config.LocalID, config.Logger, config.ShutdownOnRemove = raft.ServerID(g.self), log, false
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = election, election, election
 	config.CommitTimeout = election / 2 // apply tells the others sooner what is agreed on, and nothing else is urgent
-	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	g.transport = newTransport(g.ctx, &raft.NetworkTransportConfig{
 		Stream: g.stream, Logger: log, MaxPool: 2, Timeout: 5 * election,
 		MaxRPCsInFlight: 1, // with more, a follower can be left behind for ever: hashicorp/raft#611
 	})
@@ -150,6 +157,19 @@ var (
 	errUnknown  = errors.New("ERR It is unknown whether the change was made: the leader was replaced. Look at CLUSTER NODES")
 )
 
+// result waits for a future. raft never resolves those that it has committed but not yet applied when
+// it shuts down.
+func (g *group) result(future raft.Future) error {
+	done := make(chan error, 1)
+	go func() { done <- future.Error() }()
+	select {
+	case err := <-done:
+		return err
+	case <-g.ctx.Done():
+		return raft.ErrRaftShutdown
+	}
+}
+
 // applyTimeout is how long an entry may wait for its place in the log.
 const applyTimeout = time.Second
 
@@ -162,7 +182,7 @@ func (g *group) apply(c *cluster.Change) (index uint64, err error) {
 		panic(err) // a change has nothing that can't be encoded
 	}
 	future := g.raft.Apply(entry, applyTimeout)
-	switch err := future.Error(); {
+	switch err := g.result(future); {
 	case err == nil:
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return 0, errNoLeader

@@ -46,7 +46,7 @@ func TestEndedGroup(t *testing.T) {
 	g := n.start("ab")[0].group.Load()
 	n.stop("a")
 	for range 50 { // raft picks at random whether it refuses or says nothing
-		if g.isConfirmed() {
+		if g.isConfirmed(g.raft.CurrentTerm(), 0) {
 			t.Error("it leads")
 		}
 	}

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -61,7 +62,7 @@ func (g *group) arrange() {
 			voters = append(voters, string(server.ID))
 		}
 	}
-	if step := g.nextStep(state, members, voters); step != nil && step.Error() == nil {
+	if step := g.nextStep(state, members, voters); step != nil && g.result(step) == nil {
 		signal(g.stir)
 	}
 }
@@ -94,4 +95,48 @@ func signal(c chan struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// StepDown has another voter take over as the leader if this node leads and is about to end, so that no
+// lease runs out during an election. It reports whether another node has taken over.
+func (m *Member) StepDown(ctx context.Context) bool {
+	g := m.group.Load()
+	if g == nil {
+		return false
+	}
+	for ctx.Err() == nil && g.ctx.Err() == nil && g.raft.State() == raft.Leader {
+		successor := g.successor(ctx)
+		if successor == "" {
+			return false
+		}
+		if g.result(g.raft.LeadershipTransferToServer(successor, raft.ServerAddress(successor))) != nil {
+			g.wait(askAgain)
+			continue
+		}
+		for ; ctx.Err() == nil && g.ctx.Err() == nil; g.wait(askAgain / 4) { // the election may need this node's vote
+			if leader := g.leader(); leader != "" {
+				return leader != g.self
+			}
+		}
+	}
+	return false
+}
+
+// successor returns a voter that answers now, or nothing if the others have no majority without this
+// node. raft's own choice could be a node that is down.
+func (g *group) successor(ctx context.Context) (chosen raft.ServerID) {
+	term, since := g.raft.CurrentTerm(), bootTime()
+	g.raft.VerifyLeader()
+	g.transport.await(ctx, term, func(servers []raft.Server) bool {
+		if !isMajority(servers, func(id raft.ServerID) bool { return g.transport.hasAcked(id, term, 0) }) {
+			return true
+		}
+		for _, s := range servers {
+			if s.Suffrage == raft.Voter && g.transport.hasAcked(s.ID, term, since) {
+				chosen = s.ID
+			}
+		}
+		return chosen != ""
+	})
+	return chosen
 }

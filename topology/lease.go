@@ -16,6 +16,9 @@ const (
 	asksPerLease = 5
 	// askAgain is how soon a node asks again that got no answer.
 	askAgain = 20 * time.Millisecond
+	// reportUnsyncedEvery is how often a replica asks that lacks its master's keys: a master that has
+	// restarted waits for its report.
+	reportUnsyncedEvery = 200 * time.Millisecond
 	// yieldTime is how long a master waits for its replica to take over, as in Redis.
 	yieldTime = 5 * time.Second
 )
@@ -37,23 +40,6 @@ func (m *Member) KnowsLeader() bool {
 	return g == nil || g.leader() != ""
 }
 
-// openGroup opens the member's part in a log, which it founds with a map or otherwise has from others.
-func (m *Member) openGroup(self string, founds *cluster.Topology) (*group, error) {
-	g, err := openGroup(&groupPlan{
-		ctx: m.ctx, self: self, folder: m.options.Path + ".raft", founds: founds, lease: m.options.NodeTimeout, election: electionAfter(m.options.NodeTimeout()),
-		learn: m.follow, dial: m.dialRaft, log: m.options.Log,
-	})
-	if err == nil {
-		g.duties.Go(func() { m.keepLease(g) })
-		g.duties.Go(func() { m.keepAddress(g) })
-		g.duties.Go(func() { m.keepFile(g) })
-		g.duties.Go(func() { m.spread(g) })
-		g.duties.Go(func() { m.keepMoving(g) })
-		g.duties.Go(func() { m.keepLooking(g) })
-	}
-	return g, err
-}
-
 // What the log says of leases. With cluster-lease loose the node goes on without.
 const (
 	lostLease = "no leader confirms any more that this node may decide"
@@ -67,6 +53,9 @@ func (m *Member) keepLease(g *group) {
 		length, asked, wait := m.options.NodeTimeout(), bootTime(), askAgain
 		if m.renewLease(g, length, asked) {
 			wait = length / asksPerLease
+			if m.current.Load().isReplica() && !m.options.Report().IsCopy {
+				wait = min(wait, reportUnsyncedEvery)
+			}
 			if confirmed = asked; isTold {
 				isTold = false
 				m.options.Log(backLease)
@@ -95,13 +84,17 @@ func (m *Member) renewLease(g *group, length, now time.Duration) (renewed bool) 
 		ctx, cancel := context.WithTimeout(g.ctx, length)
 		defer cancel()
 		_, self := m.Map()
-		if _, err := m.propose(ctx, &cluster.Change{Action: cluster.Resume, By: self}, false); err == nil {
+		index, err := m.propose(ctx, &cluster.Change{Action: cluster.Resume, By: self}, false)
+		if err == nil && g.machine.reach(ctx, index) == nil { // so a node that may decide has caught up
 			m.lease.use(func(rules *cluster.Lease) { rules.Resume(number) })
 		}
 	case cluster.Renew:
 		if renewed = m.askLease(g, length, now); renewed {
 			wasDown := !m.MayDecide()
-			m.lease.use(func(rules *cluster.Lease) { rules.Extend(number, now+length) })
+			m.lease.use(func(rules *cluster.Lease) {
+				rules.Extend(number, now+length)
+				m.lease.length = length
+			})
 			if wasDown {
 				m.options.Learn()
 			}
@@ -123,14 +116,14 @@ func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 	ctx, cancel := context.WithTimeout(g.ctx, length/asksPerLease*2)
 	defer cancel()
 	a, err := m.ask(ctx, to, &request{Report: m.report(length)})
-	return err == nil && a.Granted
+	// A node that has been out of touch catches up before it counts as ready again.
+	return err == nil && a.Granted && (m.MayDecide() || g.machine.reach(ctx, a.Index) == nil)
 }
 
 func (m *Member) report(lease time.Duration) *cluster.Report {
 	r := m.options.Report()
 	_, r.Node = m.Map()
-	r.Lease = lease
-	m.lease.use(func(rules *cluster.Lease) { r.IsNew = rules.IsNew() })
+	m.lease.use(func(rules *cluster.Lease) { r.IsNew, r.Lease = rules.IsNew(), max(lease, m.lease.length) })
 	return &r
 }
 
@@ -176,7 +169,7 @@ func (m *Member) TakeOver(force bool, catchUp func(ctx context.Context, end Endi
 	}
 	promote := &cluster.Change{Action: cluster.Promote, By: self}
 	if !force {
-		a, err := m.ask(ctx, current.Node(me.Master), &request{Yield: true})
+		a, err := m.ask(ctx, current.Node(me.Master), &request{Yield: true, Index: current.Index})
 		if err != nil {
 			return errors.New("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
 		}
@@ -189,10 +182,18 @@ func (m *Member) TakeOver(force bool, catchUp func(ctx context.Context, end Endi
 			return err
 		}
 		promote.Yielded, promote.AsOf = true, min(a.Index, current.Index)
+		// The master may have gone on just before it was asked, by an entry that this node lacked.
+		if g := m.group.Load(); g != nil && g.machine.reach(late, a.Index) == nil {
+			if now := m.find(self); now != nil && now.Master == me.Master && now.Since == me.Since {
+				promote.AsOf = a.Index
+			}
+		}
 	}
 	if err := m.Change(promote); err != nil {
 		return err
 	}
+	ctx, cancel = context.WithTimeout(m.ctx, patience) // a forced change may have taken longer
+	defer cancel()
 	if err := m.awaitLease(ctx); err != nil {
 		return err
 	}

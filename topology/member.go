@@ -20,7 +20,7 @@ type Options struct {
 	Self  cluster.Node  // where others reach this server. It has no ID: that is in the file, or new
 	NewID func() string // a random ID
 	Learn func()        // Map returns something else now. It is called by any goroutine, also within Open, and must not block
-	// Dial connects to the bus of another node: what is written arrives at its Member.Serve.
+	// Dial connects to the bus of another node: what is written arrives at its Member.Serve. to.Host may be a name.
 	Dial        func(ctx context.Context, to *cluster.Node) (net.Conn, error)
 	NodeTimeout func() time.Duration // for how long a node must be silent to have failed
 	Log         func(line string)    // a warning
@@ -54,13 +54,16 @@ type Member struct {
 	group    atomic.Pointer[group] // nil: the member is alone
 	lease    lease
 	silent   atomic.Pointer[[]string]
-	moved    sync.Map // moves by the nodes' IDs
+	process  string // differs after each start
+	book     addressBook
 	links    links
 	conns    connections
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
 
 	announced      atomic.Pointer[cluster.Node] // set by Announce; nil: options.Self
+	proposed       atomic.Pointer[cluster.Node] // the address that the cluster was last told
+	localHost      atomic.Pointer[string]       // from which another node was last reached
 	addressChanged chan struct{}                // wakes keepAddress
 }
 
@@ -88,9 +91,10 @@ func (m *Member) self(id string) *cluster.Node {
 
 // A lease is a node's right to decide, by bootTime.
 type lease struct {
-	mu    sync.Mutex
-	rules cluster.Lease
-	until atomic.Int64 // when it ends, for those who must not wait for mu
+	mu     sync.Mutex
+	rules  cluster.Lease
+	length time.Duration // of the last lease, which the leader has to allow for until a shorter one replaces it
+	until  atomic.Int64  // when it ends, for those who must not wait for mu
 }
 
 // use has a function look at the lease, or change it.
@@ -130,6 +134,17 @@ func (m *Member) learn(r *record) error {
 	return nil
 }
 
+// update changes what the member knows, and leaves saving it to keepFile.
+func (m *Member) update(change func(r *record)) {
+	for {
+		before := m.current.Load()
+		next := *before
+		if change(&next); m.current.CompareAndSwap(before, &next) {
+			return
+		}
+	}
+}
+
 // follow learns the map from the log. While a newcomer reads what was before it, it keeps to its own; so does a member that has been here
 // before and starts with the log's beginning.
 func (m *Member) follow(t *cluster.Topology) {
@@ -140,8 +155,8 @@ func (m *Member) follow(t *cluster.Topology) {
 	if n := t.Node(r.ID); n != nil && !n.IsMaster() {
 		m.lease.use((*cluster.Lease).Follow) // whoever this node has yielded to has taken over
 	}
-	m.current.Store(&record{ID: r.ID, Joined: true, Map: t})
-	m.checkAddresses(t, r.ID)
+	m.update(func(r *record) { r.Joined, r.Founds, r.Map = true, false, t })
+	m.checkAddress(t, r.ID)
 	m.options.Learn()
 }
 
@@ -150,7 +165,7 @@ const saveEvery = time.Second
 
 // keepFile saves what the member learns from the log, until the group ends.
 func (m *Member) keepFile(g *group) {
-	saved := m.current.Load()
+	var saved *record
 	for ended := false; !ended; {
 		select {
 		case <-time.After(saveEvery):
@@ -167,45 +182,11 @@ func (m *Member) keepFile(g *group) {
 	}
 }
 
-// A move is from where the map has a node to where the node says that it is.
-type move struct{ from, to cluster.Node }
-
-// noteMove notes where a node says that it is, until the map has another place for it.
-func (m *Member) noteMove(to *cluster.Node) {
-	if known := m.find(to.ID); known != nil {
-		m.moved.Store(to.ID, &move{*known, *to})
-	}
-}
-
-// open connects to a member.
-func (m *Member) open(ctx context.Context, to *cluster.Node, purpose byte) (net.Conn, error) {
-	if latest, hasMoved := m.moved.Load(to.ID); hasMoved && latest.(*move).from.IsAt(to) {
-		to = &latest.(*move).to
-	}
-	conn, err := m.options.Dial(ctx, to)
-	if err != nil {
-		return nil, err
-	}
-	_, self := m.Map()
-	if _, err := conn.Write(append([]byte{purpose}, self...)); err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	return m.conns.add(conn, to.ID, false), nil
-}
-
-// dialRaft connects raft to the node with an ID.
-func (m *Member) dialRaft(ctx context.Context, id string) (net.Conn, error) {
-	to := m.find(id)
-	if to == nil {
-		return nil, fmt.Errorf("node %s is unknown", id)
-	}
-	return m.open(ctx, to, forRaft)
-}
-
 // Connections returns those to and from other nodes, the latest last.
 func (m *Member) Connections() []Connection { return m.conns.list() }
 
-// find looks for a node in what this member knows, or, while it leads others whom it does not know yet, in the log.
+// find looks for a node in what this member knows, or, while it leads others whom it does not know yet, in the log; and last
+// in the address book.
 func (m *Member) find(id string) *cluster.Node {
 	known, _ := m.Map()
 	if n := known.Node(id); n != nil {
@@ -213,9 +194,11 @@ func (m *Member) find(id string) *cluster.Node {
 	}
 	if g := m.group.Load(); g != nil {
 		state, _ := g.machine.latest()
-		return state.Node(id)
+		if n := state.Node(id); n != nil {
+			return n
+		}
 	}
-	return nil
+	return m.book.find(id)
 }
 
 // errUnreachable means that a node was not asked.
@@ -229,14 +212,15 @@ func (m *Member) ask(ctx context.Context, to *cluster.Node, q *request) (*answer
 				m.links.keep(to.ID, l)
 				return a, nil
 			}
-			_ = l.Close()
+			for ; l != nil; l = m.links.take(to.ID) { // the others would each have to time out too
+				_ = l.Close()
+			}
 		}
 	}
-	conn, err := m.open(ctx, to, forRequests)
+	l, err := m.dialLink(ctx, to)
 	if err != nil {
-		return nil, errors.Join(errUnreachable, err)
+		return nil, fmt.Errorf("%w: %w", errUnreachable, err)
 	}
-	l := newLink(conn)
 	a, err := l.ask(ctx, q)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())

@@ -2,8 +2,7 @@ package topology
 
 import (
 	"context"
-	"net"
-	"time"
+	"crypto/rand"
 
 	"github.com/cellserver/cellserver/cluster"
 )
@@ -12,6 +11,7 @@ import (
 func Open(o Options) (*Member, error) {
 	m := &Member{options: o, turn: make(chan struct{}, 1), messages: make(chan *Message, maxUnsentMessages)}
 	m.addressChanged = make(chan struct{}, 1)
+	m.process, m.book.nodes = rand.Text(), make(map[string][]cluster.Node)
 	m.ctx, m.end = context.WithCancel(context.Background())
 	known, err := load(o.Disk, o.Path)
 	if err != nil {
@@ -24,18 +24,67 @@ func Open(o Options) (*Member, error) {
 	if !known.Joined {
 		return m, m.Change(m.addresses())
 	}
-	var founds *cluster.Topology
-	if known.Founds {
-		founds = known.Map
-	}
 	m.lease.rules = cluster.NewLease()
-	g, err := m.openGroup(known.ID, founds)
-	if err != nil {
+	if err := m.resumeGroup(); err != nil {
 		return nil, err
 	}
-	m.group.Store(g)
-	signal(m.addressChanged)
 	return m, nil
+}
+
+// folder returns the Raft directory.
+func (m *Member) folder() string { return m.options.Path + ".raft" }
+
+// openGroup opens the member's part in the log that a record describes.
+func (m *Member) openGroup(r *record) (*group, error) {
+	plan := &groupPlan{
+		ctx: m.ctx, self: r.ID, folder: m.folder(), generation: r.generation(), applied: r.Map.Index,
+		lease: m.options.NodeTimeout, election: electionAfter(m.options.NodeTimeout()),
+		learn: m.follow, dial: m.dialRaft, log: m.options.Log,
+	}
+	if r.Founds {
+		plan.founds = r.Map
+	}
+	return openGroup(plan)
+}
+
+// resumeGroup takes up the member's part in the group that its file names.
+func (m *Member) resumeGroup() error {
+	if known := m.current.Load(); known.ResetsLog {
+		if err := m.resetLog(*known); err != nil {
+			return err
+		}
+	}
+	known := m.current.Load()
+	g, err := m.openGroup(known)
+	if err != nil {
+		return err
+	}
+	// The file may be a second behind the log, which raft applies only once a majority is in touch.
+	logged, _ := g.replayLog(known.Map)
+	m.book.add(logged.Nodes())
+	m.lease.use(func(rules *cluster.Lease) { rules.Yield(bootTime(), 0) })
+	m.start(g)
+	signal(m.addressChanged)
+	return nil
+}
+
+// start makes a group the member's, and starts the work that goes with it.
+func (m *Member) start(g *group) {
+	m.group.Store(g)
+	greeting, greeted := context.WithTimeout(g.ctx, electionAfter(m.options.NodeTimeout()))
+	g.duties.Go(func() { m.keepLooking(g, greeted) })
+	g.duties.Go(func() {
+		// Old nodes that return together must hear of a recovery before they grant each other leases.
+		<-greeting.Done()
+		if g.stream.suspended.Load() {
+			m.rejoinWithoutLog(g)
+		}
+		m.keepLease(g)
+	})
+	g.duties.Go(func() { m.keepAddress(g) })
+	g.duties.Go(func() { m.keepFile(g) })
+	g.duties.Go(func() { m.spread(g) })
+	g.duties.Go(func() { m.keepMoving(g) })
 }
 
 // Close ends the member's work. Whoever waits for a change gets an error.
@@ -43,6 +92,11 @@ func (m *Member) Close() error {
 	defer m.conns.end()
 	m.end()
 	m.links.close()
+	ctx, cancel := context.WithTimeout(context.Background(), closePatience)
+	defer cancel()
+	if m.begins(ctx) == nil { // so that no group is being opened
+		defer m.ends()
+	}
 	if g := m.group.Load(); g != nil {
 		return g.close()
 	}
@@ -52,60 +106,4 @@ func (m *Member) Close() error {
 // addresses is the change that tells others where this server is.
 func (m *Member) addresses() *cluster.Change {
 	return &cluster.Change{Action: cluster.Address, Joins: m.self(m.current.Load().ID)}
-}
-
-// readdress tells the cluster this node's addresses, if they have changed. It asks any other node: the leader does not get in
-// touch with it before it knows where. There may be none without this node, so those that can't change the map note where it is.
-func (m *Member) readdress(g *group) {
-	for g.ctx.Err() == nil {
-		current, id := m.Map()
-		known, self := current.Node(id), m.self(id)
-		if known == nil {
-			return
-		}
-		if m.configuredAddress().Host == "" {
-			self.Host = m.findHost(known.Host)
-		}
-		// After Announce the local map may be stale: a node that announced a wrong address does not
-		// hear from the leader.
-		if known.IsAt(self) && m.announced.Load() == nil {
-			return
-		}
-		change := &cluster.Change{Action: cluster.Address, Joins: self}
-		if g.leader() != id && m.askAnyone(g.ctx, change) == nil { // others would only relay it back to this leader
-			return
-		}
-		ctx, cancel := context.WithTimeout(g.ctx, patience)
-		_, err := m.propose(ctx, change, false)
-		cancel()
-		if err == nil {
-			return
-		}
-		select {
-		case <-time.After(askAgain):
-		case <-g.ctx.Done():
-		}
-	}
-}
-
-// findHost returns the address from which this server reaches others of the cluster, or the one that they know if it reaches none.
-func (m *Member) findHost(known string) string {
-	current, id := m.Map()
-	for _, n := range current.Nodes() {
-		if n.ID == id {
-			continue
-		}
-		ctx, cancel := context.WithTimeout(m.ctx, patience/10)
-		conn, err := m.open(ctx, &n, forRequests)
-		cancel()
-		if err != nil {
-			continue
-		}
-		host, _, err := net.SplitHostPort(conn.LocalAddr().String())
-		_ = conn.Close()
-		if err == nil {
-			return host
-		}
-	}
-	return known
 }

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +18,22 @@ type record struct {
 	Joined bool // the map is the state of a log, or will be when the member has met others
 	Founds bool // the log is to begin with this map
 	Map    *cluster.Topology
+
+	Cluster   string    `json:",omitempty"` // the cluster's ID: see nameCluster
+	Recovery  *recovery `json:",omitempty"` // the latest, if there was any
+	ResetsLog bool      `json:",omitempty"` // the Raft directory is still that of before Recovery
+}
+
+func (r *record) generation() uint64 {
+	if r.Recovery == nil {
+		return 0
+	}
+	return r.Recovery.Generation
+}
+
+func (r *record) isReplica() bool {
+	n := r.Map.Node(r.ID)
+	return n != nil && !n.IsMaster()
 }
 
 // load reads the file; nil if there is none.
@@ -33,9 +50,14 @@ func load(disk vfs.FS, path string) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
+	if bytes.Contains(content, []byte("vars currentEpoch ")) && !json.Valid(content) {
+		return nil, fmt.Errorf("%s is not a map that cellserver has written, but Redis's or Valkey's: move it away, "+
+			"and form the cluster anew as docs/RUNBOOKS.md describes", path)
+	}
 	var r record
-	if err := json.Unmarshal(content, &r); err != nil || r.ID == "" || r.Map == nil {
-		return nil, fmt.Errorf("%s is not a map that cellserver has written (%v)", path, err)
+	if err := json.Unmarshal(content, &r); err != nil || r.ID == "" || r.Map == nil || r.ResetsLog && r.Recovery == nil {
+		return nil, fmt.Errorf("%s is not a map that cellserver has written (%v): restore it, or move it away and "+
+			"replace the node as docs/RUNBOOKS.md describes", path, err)
 	}
 	return &r, nil
 }

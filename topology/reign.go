@@ -50,7 +50,7 @@ func (g *group) begin() bool {
 	if known {
 		return true
 	}
-	if g.raft.Barrier(applyTimeout).Error() != nil || g.raft.CurrentTerm() != term {
+	if g.result(g.raft.Barrier(applyTimeout)) != nil || g.raft.CurrentTerm() != term {
 		return false
 	}
 	g.terms.mu.Lock()
@@ -66,27 +66,36 @@ func (g *group) hear(r *cluster.Report, received time.Duration) (granted bool) {
 	if g.raft.State() != raft.Leader {
 		return false
 	}
-	state, trusted := g.machine.latest()
 	g.terms.mu.Lock()
+	state, trusted := g.machine.latest() // under the lock, or it could be from before a change that has barred the node
 	watch, term := g.terms.watch, g.terms.term
 	granted = trusted && watch != nil && watch.Hear(state, r, received, g.lease())
 	g.terms.mu.Unlock()
 	if !granted {
 		signal(g.refused)
 	}
-	return granted && g.isConfirmed() && g.raft.CurrentTerm() == term
+	return granted && g.isConfirmed(term, received)
 }
 
-// isConfirmed asks a majority whether this node leads. raft does not answer who asks while it is being closed.
-func (g *group) isConfirmed() bool {
-	answer := make(chan error, 1)
-	go func() { answer <- g.raft.VerifyLeader().Error() }()
-	select {
-	case err := <-answer:
-		return err == nil
-	case <-g.ctx.Done():
-		return false
-	}
+// isConfirmed reports whether a majority of voters has followed this node in a term at some time after
+// since. VerifyLeader only serves to send heartbeats now: its own answer also counts nodes that do not
+// vote, and heartbeats that were sent earlier.
+func (g *group) isConfirmed(term uint64, since time.Duration) bool {
+	ctx, cancel := context.WithTimeout(g.ctx, patience)
+	defer cancel()
+	g.raft.VerifyLeader()
+	return g.transport.await(ctx, term, func(servers []raft.Server) bool {
+		return isMajority(servers, func(id raft.ServerID) bool { return string(id) == g.self || g.transport.hasAcked(id, term, since) })
+	})
+}
+
+// expect gives a node that is joining the time of a lease to be heard.
+func (g *group) expect(id string) {
+	g.terms.use(func() {
+		if g.terms.watch != nil {
+			g.terms.watch.Expect(id, bootTime())
+		}
+	})
 }
 
 // hears reports whether a node was heard from lately.

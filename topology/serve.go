@@ -10,45 +10,96 @@ import (
 
 // Serve talks to another member that has connected to this server, until the connection ends.
 func (m *Member) Serve(from net.Conn) {
-	conn := m.conns.add(from, "", true)
+	conn := m.conns.add(from, true)
 	var head [1 + idBytes]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
 		_ = conn.Close()
 		return
 	}
-	purpose := head[0]
-	conn.isFrom(string(head[1:]))
-	switch g := m.group.Load(); {
-	case purpose == forRaft && g != nil:
-		g.stream.take(conn)
+	peer := &greeting{Version: 1, Node: cluster.Node{ID: string(head[1:])}}
+	conn.identify(peer.Node.ID, "")
+	var g *group
+	switch head[0] {
+	case forRaft:
+		g = m.groupFor(peer)
+	case forRequests:
+		g = m.serveRequests(conn, peer)
+	}
+	if g == nil {
+		_ = conn.Close()
 		return
-	case purpose == forRequests:
-		l := newLink(conn)
-		for {
-			q, err := l.receive()
-			if err != nil || l.Encode(m.answer(q)) != nil {
+	}
+	g.stream.take(conn)
+}
+
+// groupFor returns the group with which a peer may speak Raft, or nil.
+func (m *Member) groupFor(peer *greeting) *group {
+	if g := m.group.Load(); g != nil && g.generation == peer.Generation && m.accepts(peer) && !g.stream.suspended.Load() {
+		return g
+	}
+	return nil
+}
+
+// serveRequests answers requests until the connection ends or is to be handed to the group returned.
+// The peer is checked for each, since this node may have been reset or recovered since the handshake.
+func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) {
+	l := newLink(conn)
+	for handTo == nil {
+		q, err := l.receive()
+		if err != nil {
+			return nil
+		}
+		a := &answer{}
+		switch {
+		case q.From != nil:
+			if peer = q.From; m.isPeer(peer) {
+				m.notePeer(conn, peer)
+			}
+			if a = m.answerHello(conn, peer, q); !q.Raft {
 				break
 			}
+			if handTo = m.groupFor(peer); handTo == nil {
+				a.Refused = "the node takes no part in this Raft group now"
+			}
+		case q.Hello && (peer.Expects == "" || m.accepts(peer)):
+			a = m.answerHello(conn, peer, q)
+		case q.Recovery != nil && m.isPeer(peer):
+			m.supersede(q.Recovery)
+		case q.Join != nil && peer.Generation != m.current.Load().generation() && peer.Version == 1:
+			a.Refused = "ERR This cluster has been recovered, which the new node's version does not support: upgrade it first"
+		case q.Join != nil, q.Invite != nil, q.isLeaving(peer.Node.ID), m.accepts(peer):
+			a = m.answer(q)
+		default:
+			return nil
+		}
+		if l.reply(a) != nil {
+			return nil
 		}
 	}
-	_ = conn.Close()
+	return handTo
 }
 
 // answer answers a request of another member.
 func (m *Member) answer(q *request) *answer {
-	ctx, cancel := context.WithTimeout(m.ctx, patience)
+	ctx, cancel := context.WithTimeout(m.ctx, m.timeoutOf(q.Change))
 	defer cancel()
 	switch {
-	case q.Hello:
-		current, self := m.Map()
-		return &answer{ID: self, IsAlone: m.group.Load() == nil, Index: current.Index}
+	case q.Survey:
+		g := m.group.Load()
+		if g == nil {
+			return answerOf(0, errNoLeader)
+		}
+		return &answer{Survivor: m.describeSurvivor(g)}
+	case q.Recover != "":
+		return answerOf(0, m.restoreMajority(ctx, q.Recover))
 	case q.Report != nil:
 		received := bootTime()
 		g := m.group.Load()
 		if g == nil {
 			return answerOf(0, errNoLeader)
 		}
-		return &answer{Granted: g.hear(q.Report, received)}
+		state, _ := g.machine.latest()
+		return &answer{Granted: g.hear(q.Report, received), Index: state.Index}
 	case q.Message != nil:
 		m.options.Deliver(q.Message)
 		return &answer{}
@@ -57,6 +108,9 @@ func (m *Member) answer(q *request) *answer {
 	case q.Cargo != nil:
 		return answerOf(0, m.takeIn(ctx, q.Cargo))
 	case q.Yield:
+		if g := m.group.Load(); g != nil && g.machine.reach(ctx, q.Index) != nil {
+			return answerOf(0, errNoLeader)
+		}
 		return m.yield(ctx)
 	case q.Succeed:
 		return answerOf(0, m.options.Succeed())
@@ -74,8 +128,8 @@ func (m *Member) answer(q *request) *answer {
 		q.Change = q.Join
 		fallthrough
 	case q.Change != nil:
-		if q.Change.Action == cluster.Address {
-			m.noteMove(q.Change.Joins)
+		if q.Change.Action == cluster.Address && q.Change.Joins != nil {
+			m.book.add([]cluster.Node{*q.Change.Joins}) // version 1 has no other way to say where it is
 		}
 		return answerOf(m.propose(ctx, q.Change, q.Relayed))
 	}

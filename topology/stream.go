@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,15 +14,18 @@ import (
 // A stream gives raft its connections, which come and go over the ports of the clients. An address is the ID of a node, so that a node
 // that moves to another address stays who it is.
 type stream struct {
+	ctx      context.Context // ends with the group
 	self     string
 	dial     func(ctx context.Context, id string) (net.Conn, error)
 	incoming chan net.Conn
 	closed   chan struct{}
 	close    sync.Once
+
+	suspended atomic.Bool // the node has lost its log, and takes no part in Raft yet
 }
 
-func newStream(self string, dial func(ctx context.Context, id string) (net.Conn, error)) *stream {
-	return &stream{self: self, dial: dial, incoming: make(chan net.Conn), closed: make(chan struct{})}
+func newStream(ctx context.Context, self string, dial func(ctx context.Context, id string) (net.Conn, error)) *stream {
+	return &stream{ctx: ctx, self: self, dial: dial, incoming: make(chan net.Conn), closed: make(chan struct{})}
 }
 
 // take hands a connection from another node to raft.
@@ -37,7 +41,7 @@ func (s *stream) take(conn net.Conn) {
 func (s *stream) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.incoming:
-		return conn, nil
+		return s.own(conn), nil
 	case <-s.closed:
 		return nil, errors.New("the group has ended")
 	}
@@ -45,9 +49,33 @@ func (s *stream) Accept() (net.Conn, error) {
 
 // Dial connects to another node.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	if s.suspended.Load() {
+		return nil, errors.New("this node has lost its log")
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	return s.dial(ctx, string(address))
+	conn, err := s.dial(ctx, string(address))
+	if err != nil {
+		return nil, err
+	}
+	return s.own(conn), nil
+}
+
+// own has a connection closed when the group ends. raft would wait for its calls to time out, and
+// leave idle connections open.
+func (s *stream) own(conn net.Conn) net.Conn {
+	return &ownedConn{conn, context.AfterFunc(s.ctx, func() { _ = conn.Close() })}
+}
+
+type ownedConn struct {
+	net.Conn
+	disown func() bool
+}
+
+// Close closes the connection.
+func (c *ownedConn) Close() error {
+	c.disown()
+	return c.Conn.Close()
 }
 
 // Close ends Accept.

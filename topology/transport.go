@@ -1,0 +1,161 @@
+package topology
+
+import (
+	"context"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A transport is raft's network transport, with what this package needs beyond it. The reasons are in
+// docs/decisions/0011-raft.md.
+type transport struct {
+	*raft.NetworkTransport
+	ctx  context.Context           // ends with the group
+	raft atomic.Pointer[raft.Raft] // nil while it is being opened
+	rpcs chan raft.RPC             // for raft's main loop
+
+	mu      sync.Mutex
+	acks    map[raft.ServerID]ack // of the peers whose last call has not failed
+	changed chan struct{}         // closed at the next ack
+}
+
+// An ack shows that a peer knew of no later term when, or after, a request was sent.
+type ack struct {
+	term uint64
+	sent time.Duration // by bootTime
+}
+
+func newTransport(ctx context.Context, config *raft.NetworkTransportConfig) *transport {
+	t := &transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(config),
+		ctx:              ctx,
+		rpcs:             make(chan raft.RPC),
+		acks:             make(map[raft.ServerID]ack),
+		changed:          make(chan struct{}),
+	}
+	go func() {
+		for {
+			select {
+			case rpc := <-t.NetworkTransport.Consumer():
+				t.enqueue(rpc)
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return t
+}
+
+func (t *transport) enqueue(rpc raft.RPC) {
+	select {
+	case t.rpcs <- rpc:
+	case <-t.ctx.Done():
+	}
+}
+
+// Consumer returns the calls that raft's main loop has to answer.
+func (t *transport) Consumer() <-chan raft.RPC { return t.rpcs }
+
+// SetHeartbeatHandler lets heartbeats bypass raft's main loop, which may be waiting for the disk, but
+// only those that change neither term nor role. The handler would change both without a lock, while
+// the main loop votes or appends entries.
+func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		r, beat := t.raft.Load(), rpc.Command.(*raft.AppendEntriesRequest)
+		if r != nil && r.State() == raft.Follower && r.CurrentTerm() == beat.Term {
+			handle(rpc)
+		} else {
+			t.enqueue(rpc)
+		}
+	})
+}
+
+// AppendEntries sends entries or a heartbeat, and records the peer's acknowledgement.
+func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	sent := bootTime()
+	err := t.NetworkTransport.AppendEntries(id, to, q, a)
+	t.mu.Lock()
+	switch {
+	case sent < t.acks[id].sent: // a later call has overtaken this one
+	case err != nil || a.Term != q.Term:
+		delete(t.acks, id)
+	default:
+		t.acks[id] = ack{q.Term, sent}
+		close(t.changed)
+		t.changed = make(chan struct{})
+	}
+	t.mu.Unlock()
+	if isHeartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0; err != nil && !isHeartbeat {
+		t.awaitPeer(id, q.Term)
+	}
+	return err
+}
+
+// InstallSnapshot sends a snapshot.
+func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.NetworkTransport.InstallSnapshot(id, to, q, a, data)
+	if err != nil {
+		t.awaitPeer(id, q.Term)
+	}
+	return err
+}
+
+// awaitPeer delays a failure until the peer answers heartbeats again, or needs no more entries from
+// this node. After each failure raft doubles its pause, up to 10 seconds, which a returning node would
+// have to wait for the log. This way an outage counts as one failure.
+func (t *transport) awaitPeer(id raft.ServerID, term uint64) {
+	since := bootTime()
+	t.await(t.ctx, term, func(servers []raft.Server) bool {
+		return t.hasAcked(id, term, since) || !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
+	})
+}
+
+// hasAcked reports whether a peer has acknowledged a request of a term that was sent at since or later.
+func (t *transport) hasAcked(id raft.ServerID, term uint64, since time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	last := t.acks[id]
+	return last.term == term && last.sent >= since
+}
+
+// await waits for a condition on the acknowledgements and the group's members. It returns false if
+// this node stops leading in that term first, or ctx ends.
+func (t *transport) await(ctx context.Context, term uint64, holds func(servers []raft.Server) bool) bool {
+	for r := t.raft.Load(); r != nil && ctx.Err() == nil; {
+		t.mu.Lock()
+		changed := t.changed
+		t.mu.Unlock()
+		done := holds(r.GetConfiguration().Configuration().Servers)
+		if r.State() != raft.Leader || r.CurrentTerm() != term {
+			return false
+		}
+		if done {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-time.After(fastestElection):
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// isMajority reports whether something holds for more than half of the servers that vote.
+func isMajority(servers []raft.Server, holds func(id raft.ServerID) bool) bool {
+	voters, count := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		if voters++; holds(s.ID) {
+			count++
+		}
+	}
+	return count > voters/2
+}
