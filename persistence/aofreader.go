@@ -259,6 +259,10 @@ func (r *aofReader) command(end int) error {
 		switch {
 		case err == nil:
 			r.pos += n
+			if offset, ok := parseOffset(args); ok && r.blocks {
+				r.loaded.Stream.Offset = max(r.loaded.Stream.Offset, offset)
+				return nil
+			}
 			return r.applier.Apply(args, r.history.times())
 		case !errors.Is(err, resp.ErrIncomplete):
 			r.parser = resp.Parser{Limits: resp.DefaultLimits()}

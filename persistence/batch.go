@@ -31,6 +31,8 @@ const (
 	minSlots = 64
 	// keptRecords is the largest batch whose memory is reused after it has been written.
 	keptRecords = 2 * fullRecords
+	// keptSlotsPerRecord keeps small batches from clearing the table of an earlier, large one each time.
+	keptSlotsPerRecord = 1024
 )
 
 // Set records that the key has this TAT. The hash is any function of the key's bytes.
@@ -126,6 +128,9 @@ func (b *Batch) empty() {
 	if len(b.records) > keptRecords || len(b.keys) > 2*fullKeyBytes {
 		*b = Batch{}
 		return
+	}
+	if len(b.slots) > keptSlotsPerRecord*max(1, len(b.records)) {
+		b.slots = nil
 	}
 	b.records, b.keys = b.records[:0], b.keys[:0]
 	clear(b.slots)

@@ -23,10 +23,11 @@ type life struct {
 // A trial is a server that meets with accidents, and remembers what it has promised.
 type trial struct {
 	*shop
-	random *rand.Rand
-	lives  map[place]*life
-	policy Policy
-	next   int64 // TAT to give, all different
+	random       *rand.Rand
+	lives        map[place]*life
+	policy       Policy
+	writeThrough bool
+	next         int64 // TAT to give, all different
 
 	rewrite *Rewrite
 	walk    []place       // left of the rewrite's
@@ -120,6 +121,10 @@ func (c *trial) exchange() {
 func (c *trial) endPass() {
 	reached := c.reached()
 	err := c.pass()
+	if c.writeThrough {
+		c.log.RecordOffset(c.next)
+		c.log.Flush()
+	}
 	if c.policy == Always && err == nil && !c.log.Stats().WaitingForBase {
 		c.promise(reached)
 	}
@@ -295,11 +300,12 @@ func TestCrashes(t *testing.T) {
 
 func tryToDestroy(t *testing.T, policy Policy, seed uint64) {
 	c := &trial{
-		shop:   openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: policy}),
-		random: rand.New(rand.NewPCG(seed, 1)),
-		lives:  map[place]*life{},
-		policy: policy,
-		next:   later,
+		shop:         openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: policy}),
+		random:       rand.New(rand.NewPCG(seed, 1)),
+		lives:        map[place]*life{},
+		policy:       policy,
+		next:         later,
+		writeThrough: seed%2 == 1,
 	}
 	for db := range 2 {
 		for key := range 6 {
@@ -307,6 +313,7 @@ func tryToDestroy(t *testing.T, policy Policy, seed uint64) {
 		}
 	}
 	for range 3 + c.random.IntN(4) {
+		c.log.WriteThroughWhen(func() bool { return c.writeThrough })
 		for range c.random.IntN(150) {
 			c.step()
 		}

@@ -72,5 +72,6 @@
 //	logdisk.go                                 the files of a log in use
 //	logwatch.go newbase.go                     other programs may change them; a new base takes their place
 //	log.go                                     what a server has of them
+//	writethrough.go logoffset.go               writing before replies; the replication offset
 //	openlog.go rewrite.go shardlog.go          how it gets it, renews it, and writes to it
 package persistence

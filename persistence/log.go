@@ -27,15 +27,17 @@ const (
 // ErrClosed is returned by a closed log.
 var ErrClosed = errors.New("the append only file is closed")
 
-// Log is an append-only file in Redis's multi-part format. All methods are safe for concurrent use. Only Commit, Tick, Rewrite,
-// Finish and Close wait for the disk.
+// Log is an append-only file in Redis's multi-part format. All methods are safe for concurrent use. Only Commit, Flush, Tick,
+// Rewrite, Finish and Close wait for the disk.
 type Log struct {
 	place  Place
 	epoch  atomic.Uint64 // incremented when batches are due
 	clock  atomic.Int64  // the latest time passed in, Unix ns
 	always atomic.Bool   // the policy is Always
 
-	unlisted []string // see Unlisted
+	unlisted      []string    // see Unlisted
+	writesThrough func() bool // see WriteThroughWhen
+	syncing       sync.Mutex  // held during a background sync; taken before mu
 
 	mu       sync.Mutex
 	free     sync.Cond // signals that busy has become false
@@ -44,14 +46,18 @@ type Log struct {
 	queue    []item
 	writing  []item // taken from the queue by the goroutine that uses disk
 	appended uint64 // number of items ever queued
-	durable  uint64 // how many of them are as safe as the policy wants
+	written  uint64 // how many of them the operating system has
+	durable  uint64 // how many of them are synced
 	err      error  // why the last attempt failed; nil if it succeeded
 	closed   bool
-	unsynced bool   // the files may not be on disk, because of the policy No
+	unsynced bool   // something was written after the last sync began
 	swaps    uint64 // number of swaps of databases, ever
 	outdated bool   // by StartOver; the disk does not know yet
 	spare    []*Batch
 	stats    Stats
+
+	offset        int64 // see RecordOffset
+	writtenOffset int64 // its value at the last write
 
 	schedule
 	disk disk
@@ -60,6 +66,7 @@ type Log struct {
 // A schedule says when a log's timed work is due, in Unix ns.
 type schedule struct {
 	epochNanos  int64 // of the last change of epoch
+	syncNanos   int64 // of the last background sync
 	lookNanos   int64 // of the last look at the files
 	retryNanos  int64 // no retry before this
 	rewriteNext int64 // no rewrite before this
@@ -90,7 +97,7 @@ func (l *Log) Collect(b *Batch, nowNanos int64) (position uint64) {
 		b.epoch = l.epoch.Load()
 		return 0
 	}
-	if l.always.Load() || b.epoch != l.epoch.Load() || b.isFull() {
+	if l.always.Load() || l.writesThrough() || b.epoch != l.epoch.Load() || b.isFull() {
 		l.tell(nowNanos)
 		return l.Append(b)
 	}
@@ -145,34 +152,47 @@ func (l *Log) enqueue(i item) {
 	l.appended++
 }
 
-// flushQueue writes the queued items. The caller holds mu, which is released meanwhile.
-func (l *Log) flushQueue() {
+// flushQueue writes the queued items and, unless the policy is No, syncs. The caller holds mu, which is released meanwhile.
+func (l *Log) flushQueue() { l.writeQueue(true) }
+
+// writeQueue is flushQueue for callers that may not want to wait for a sync.
+func (l *Log) writeQueue(maySync bool) {
 	l.acquire()
 	defer l.release()
 	l.settle()
 	items, position := l.queue, l.appended
 	settings, clock := l.settings, l.clock.Load()
 	l.queue = nil
-	if len(items) == 0 && l.err == nil && !l.owesSync(settings) {
-		l.durable = position
+	syncs := maySync && settings.Policy != No
+	var offset int64
+	if l.offset > l.writtenOffset {
+		offset = l.offset
+	}
+	if len(items) == 0 && offset == 0 && l.err == nil && !(syncs && l.owesSync(settings)) {
+		l.written = position
 		return
 	}
 	l.writing = items
 	l.mu.Unlock()
-	records, err := l.disk.append(items, settings, clock)
+	records, err := l.disk.append(items, offset, settings, clock)
+	if err == nil && syncs {
+		err = l.disk.sync()
+	}
 	l.mu.Lock()
 	l.writing = nil
 	l.note(err)
 	switch {
 	case err == nil:
-		l.durable = position
+		l.written, l.writtenOffset = position, max(l.writtenOffset, offset)
 		l.stats.Records += records
-		l.unsynced = settings.Policy == No
-		if settings.Policy != No {
+		l.unsynced = !syncs
+		if syncs {
+			l.durable = position
 			l.stats.Syncs++
 		}
 		l.recycle(items)
 	case l.disk.file == nil: // the coming rewrite will include them
+		l.written, l.writtenOffset = position, max(l.writtenOffset, offset)
 		if l.err == nil {
 			l.durable = position // at the start, no client has been promised anything yet
 		}
@@ -188,13 +208,13 @@ func (l *Log) flushQueue() {
 func (l *Log) StartOver() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue, l.outdated = nil, true
+	l.queue, l.outdated, l.offset = nil, true, 0
 }
 
 // settle does on disk what StartOver has asked for. The caller holds mu and has acquired the disk.
 func (l *Log) settle() {
 	if l.outdated {
-		l.outdated = false
+		l.outdated, l.writtenOffset = false, 0
 		l.mu.Unlock()
 		l.disk.outdate()
 		l.mu.Lock()
@@ -267,15 +287,17 @@ func (l *Log) Commit(position uint64) error {
 	return nil
 }
 
-// owesSync reports whether the policy has become stricter since the last write.
-func (l *Log) owesSync(settings Settings) bool { return l.unsynced && settings.Policy != No }
+// owesSync reports whether the policy wants a sync for what has been appended or written.
+func (l *Log) owesSync(settings Settings) bool {
+	return (l.unsynced || l.durable < l.appended) && settings.Policy != No
+}
 
 // IsSynced reports whether everything up to a position would survive the machine. Under the policy No, nothing is known to.
 func (l *Log) IsSynced(position uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	waits := l.stats.WaitingForBase || l.outdated
-	return l.settings.Policy != No && !l.unsynced && !waits && l.err == nil && l.durable >= min(position, l.appended)
+	return l.settings.Policy != No && !waits && l.err == nil && l.durable >= min(position, l.appended)
 }
 
 // Tick does the log's timed work. A goroutine that may wait for the disk should call it about every 100 ms.
@@ -291,10 +313,19 @@ func (l *Log) Tick(nowNanos int64) {
 		l.lookNanos = nowNanos
 		l.look()
 	}
-	if l.closed || len(l.queue) == 0 && !l.owesSync(l.settings) || l.err != nil && nowNanos < l.retryNanos {
+	idle := len(l.queue) == 0 && l.offset <= l.writtenOffset && !l.owesSync(l.settings)
+	if l.closed || idle || l.err != nil && nowNanos < l.retryNanos {
 		return
 	}
-	l.flushQueue()
+	if !l.writesThrough() || l.settings.Policy == Always {
+		l.flushQueue()
+		return
+	}
+	l.writeQueue(false)
+	if l.owesSync(l.settings) && nowNanos-l.syncNanos >= syncEvery {
+		l.syncNanos = nowNanos
+		l.syncInBackground()
+	}
 }
 
 // acquire waits until the disk is free, and takes it. The caller holds mu.

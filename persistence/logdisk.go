@@ -33,6 +33,8 @@ type disk struct {
 	size    int64
 	synced  int64
 
+	background *backgroundSync // of file; nil: none
+
 	// unlisted is the name of the increment while no manifest can contain it, not even one whose writing failed with an unknown
 	// result.
 	unlisted string
@@ -53,11 +55,13 @@ type newBase struct {
 	file   vfs.File
 	writer *RDBWriter
 	incr   listed // the first increment that belongs to it
+	offset int64  // the log's replication offset when the rewrite began
 	doomed error  // why it can no longer become the log's base
 }
 
-// append writes the items and, unless the policy is No, syncs. If it fails, the file is as it was before, or abandoned.
-func (d *disk) append(items []item, settings Settings, clockNanos int64) (records uint64, err error) {
+// append writes the items and then the replication offset, unless that is 0. If it fails,
+// the file is as it was before, or abandoned.
+func (d *disk) append(items []item, offset int64, settings Settings, clockNanos int64) (records uint64, err error) {
 	if d.file == nil {
 		return 0, errNoIncrement
 	}
@@ -68,7 +72,7 @@ func (d *disk) append(items []item, settings Settings, clockNanos int64) (record
 	d.encoder.begin(clockNanos, d.synced)
 	start := d.size
 	lastSecond := d.encoder.lastSecond
-	if records, err = d.write(items); err != nil {
+	if records, err = d.write(items, offset); err != nil {
 		d.size = start
 		d.encoder.lastSecond = lastSecond
 		if cutErr := d.file.Truncate(start); cutErr != nil {
@@ -76,13 +80,10 @@ func (d *disk) append(items []item, settings Settings, clockNanos int64) (record
 		}
 		return 0, err
 	}
-	if settings.Policy == No {
-		return records, nil
-	}
-	return records, d.sync()
+	return records, nil
 }
 
-func (d *disk) write(items []item) (records uint64, err error) {
+func (d *disk) write(items []item, offset int64) (records uint64, err error) {
 	e := &d.encoder
 	for _, i := range items {
 		if i.batch == nil {
@@ -105,12 +106,18 @@ func (d *disk) write(items []item) (records uint64, err error) {
 		}
 		records += uint64(len(i.batch.records))
 	}
+	if offset > 0 {
+		e.offset(offset)
+	}
 	e.end()
 	return records, d.drain()
 }
 
 // drain writes the finished blocks.
 func (d *disk) drain() error {
+	if len(d.encoder.buf) == 0 {
+		return nil
+	}
 	n, err := d.file.Write(d.encoder.buf)
 	d.size += int64(n)
 	d.encoder.buf = d.encoder.buf[:0]
@@ -120,6 +127,9 @@ func (d *disk) drain() error {
 // sync makes the increment safe, or abandons it: after a failed sync, there is no telling which parts are on disk, and the next
 // sync may succeed without them.
 func (d *disk) sync() error {
+	if err := d.awaitSync(); err != nil {
+		return err
+	}
 	if err := d.file.Sync(); err != nil {
 		d.giveUp()
 		return err
@@ -139,7 +149,7 @@ func (d *disk) giveUp() {
 // closeIncrement closes the increment, which is then of no use until a rewrite.
 func (d *disk) closeIncrement() {
 	_ = d.file.Close()
-	d.file = nil
+	d.file, d.background = nil, nil
 	d.earlierBytes += d.synced
 	d.size, d.synced = 0, 0
 	d.waiting = true
@@ -164,7 +174,7 @@ func (d *disk) dropIncrement() {
 	if d.unlisted != "" {
 		_ = d.place.FS.Remove(d.place.path(d.unlisted))
 	}
-	d.file, d.unlisted = nil, ""
+	d.file, d.background, d.unlisted = nil, nil, ""
 	d.size, d.synced = 0, 0
 }
 

@@ -62,9 +62,14 @@ func (d *disk) nextIncrement(clockNanos int64) error {
 }
 
 // finishRewrite makes a completed base the log's, and turns everything before it into history.
-func (d *disk) finishRewrite(written *newBase) error {
+func (d *disk) finishRewrite(written *newBase, clockNanos int64) error {
 	if written.doomed != nil {
 		return written.doomed
+	}
+	if written.offset > 0 { // its record may be in an increment that the base replaces
+		if _, err := d.append(nil, written.offset, Settings{}, clockNanos); err != nil {
+			return err
+		}
 	}
 	if err := d.sync(); err != nil {
 		return err
@@ -94,6 +99,5 @@ func (d *disk) finishRewrite(written *newBase) error {
 	d.waiting = false
 	d.baseBytes, d.earlierBytes = written.writer.Written(), 0
 	d.rewriteBytes = d.total()
-	d.removeHistory()
 	return nil
 }

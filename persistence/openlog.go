@@ -9,6 +9,7 @@ import (
 // waits for a first rewrite: see RewriteDue. The log has the folder to itself until Close.
 func OpenLog(place Place, settings Settings, found *Loaded, nowNanos int64) (*Log, error) {
 	l := &Log{place: place, settings: settings, schedule: schedule{rewriteWait: retryEvery}}
+	l.writesThrough = func() bool { return false }
 	l.free.L = &l.mu
 	l.always.Store(settings.Policy == Always)
 	l.tell(nowNanos)

@@ -48,9 +48,13 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	if l.closed {
 		return nil, ErrClosed
 	}
+	l.syncAhead()
 	l.flushQueue()
 	l.acquire()
 	defer l.release()
+	if l.closed {
+		return nil, ErrClosed
+	}
 	if l.disk.rewrite != nil {
 		return nil, ErrRewriting
 	}
@@ -66,6 +70,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 		l.rewriteFailed(err)
 		return nil, err
 	}
+	base.offset = l.offset
 	l.disk.rewrite = base
 	l.updateSizes()
 	return &Rewrite{log: l, base: base, swaps: swaps}, nil
@@ -131,21 +136,42 @@ func (r *Rewrite) Finish() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.syncAhead()
 	l.acquire()
 	defer l.release()
 	l.settle()
 	l.mu.Unlock()
-	err = l.disk.finishRewrite(r.base)
+	err = l.disk.finishRewrite(r.base, l.clock.Load())
 	l.mu.Lock()
-	l.disk.rewrite = nil
 	if err != nil {
+		l.disk.rewrite = nil
 		l.rewriteFailed(err)
 		return err
 	}
 	l.err = nil
+	l.removeHistory()
+	l.disk.rewrite = nil
 	l.rewriteNext, l.rewriteWait = 0, retryEvery
 	l.stats.Rewrites++
 	l.stats.LastRewriteFail = nil
 	l.updateSizes()
 	return nil
+}
+
+// removeHistory removes the files that a rewrite has replaced. Writes continue meanwhile, since
+// removing a large file is slow. The caller holds mu and has acquired the disk.
+func (l *Log) removeHistory() {
+	history := l.disk.manifest.history
+	l.release()
+	l.mu.Unlock()
+	for _, file := range history {
+		_ = l.place.FS.Remove(l.place.path(file.name))
+	}
+	l.mu.Lock()
+	l.acquire()
+	if !l.closed && !l.disk.lost {
+		l.mu.Unlock()
+		l.disk.removeHistory() // from the manifest too
+		l.mu.Lock()
+	}
 }

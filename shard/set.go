@@ -183,7 +183,14 @@ func (s *Set) AtOnce(shards []int, step func()) (offset int64) {
 	for i, shard := range shards {
 		feeds[i] = s.shards[shard].feed
 	}
-	return replication.Step(feeds, step)
+	return replication.Step(feeds, func() {
+		step()
+		for _, i := range shards { // as in HandOver, the log gets changes before the stream does
+			if journal := s.shards[i].journal; journal != nil {
+				journal.Collect(s.shards[i].engine.Now())
+			}
+		}
+	})
 }
 
 // HandOver is Shard.HandOver for all shards. The caller must have them.

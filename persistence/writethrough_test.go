@@ -1,0 +1,149 @@
+package persistence
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/vfs"
+)
+
+func openWriteThrough(t *testing.T, disk vfs.FS, policy Policy) *shop {
+	s := openShop(t, onDisk(disk), Settings{Policy: policy})
+	s.log.WriteThroughWhen(func() bool { return true })
+	return s
+}
+
+// reply sets a new key at a replication offset, and does what a server does before it replies.
+func (s *shop) reply(offset int64) {
+	s.set(0, fmt.Sprint(offset), later)
+	_ = s.pass() // the log's Err tells
+	s.log.RecordOffset(offset)
+	s.log.Flush()
+}
+
+// survivesKill verifies that the files, synced or not, have all keys and this offset.
+func (s *shop) survivesKill(offset int64) {
+	s.t.Helper()
+	got, loaded := s.reload()
+	sameState(s.t, got, s.state)
+	if loaded.Stream.Offset != offset || loaded.Warning() != "" {
+		s.t.Errorf("offset %d, want %d; warning %q", loaded.Stream.Offset, offset, loaded.Warning())
+	}
+}
+
+func TestWriteThroughAcrossRewrites(t *testing.T) {
+	for _, policy := range []Policy{Always, EverySecond, No} {
+		s := openWriteThrough(t, vfs.NewDisk(1), policy)
+		s.reply(10)
+		s.survivesKill(10)
+		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+		must(t, err)
+		must(t, rewrite.Write(0, AppendEntry(nil, []byte("10"), later)))
+		s.reply(20)
+		s.survivesKill(20)
+		must(t, rewrite.Finish())
+		s.survivesKill(20)
+		must(t, s.rewrite())
+		s.survivesKill(20)
+
+		s.log.StartOver()
+		must(t, s.rewrite())
+		s.survivesKill(0)
+		s.reply(5)
+		s.survivesKill(5)
+	}
+}
+
+func TestWriteThroughOnFullDisk(t *testing.T) {
+	s := openWriteThrough(t, vfs.NewDisk(1), EverySecond)
+	s.reply(1)
+	s.disk.SetCapacity(0)
+	s.reply(2)
+	s.reply(3)
+	if _, loaded := s.reload(); loaded.Stream.Offset != 1 || s.log.Stats().WriteErrors != 1 {
+		t.Errorf("offset %d after %d failed writes, want 1 and 1", loaded.Stream.Offset, s.log.Stats().WriteErrors)
+	}
+	s.disk.SetCapacity(-1)
+	s.wait(2 * second)
+	s.disk.Crash()
+	s.survivesKill(3)
+}
+
+// Whatever a power cut leaves, the offset claims no change that is lost.
+func TestOffsetAfterPowerCut(t *testing.T) {
+	for seed := range uint64(testenv.Size(50, 2000)) {
+		s := openWriteThrough(t, vfs.NewDisk(seed), EverySecond)
+		for offset := range int64(29) {
+			s.reply(offset + 1)
+			s.wait(second / 10)
+		}
+		if syncs := s.log.Stats().Syncs; syncs != 3 {
+			t.Fatalf("%d syncs in three seconds", syncs)
+		}
+		s.disk.Crash()
+		if got, loaded := s.reload(); loaded.Stream.Offset != int64(len(got.tats)) || len(got.tats) < 21 {
+			t.Fatalf("seed %d: offset %d with %d keys", seed, loaded.Stream.Offset, len(got.tats))
+		}
+	}
+}
+
+// A slowSyncFS makes one sync wait for its result.
+type slowSyncFS struct {
+	vfs.FS
+	armed  atomic.Bool
+	began  chan struct{}
+	result chan error
+}
+
+type slowSyncFile struct {
+	vfs.File
+	fs *slowSyncFS
+}
+
+func (fs *slowSyncFS) Create(name string) (vfs.File, error) {
+	file, err := fs.FS.Create(name)
+	return slowSyncFile{file, fs}, err
+}
+
+func (fs *slowSyncFS) Names(name string, file vfs.File) (bool, error) {
+	return fs.FS.Names(name, file.(slowSyncFile).File)
+}
+
+func (f slowSyncFile) Sync() error {
+	if f.fs.armed.Swap(false) {
+		close(f.fs.began)
+		return <-f.fs.result
+	}
+	return f.File.Sync()
+}
+
+func TestWriteThroughDuringSync(t *testing.T) {
+	for _, result := range []error{nil, syscall.EIO} {
+		disk := &slowSyncFS{FS: vfs.NewDisk(1), began: make(chan struct{}), result: make(chan error)}
+		s := openWriteThrough(t, disk, EverySecond)
+		s.reply(1)
+		before := s.log.Position()
+		disk.armed.Store(true)
+		var ticking sync.WaitGroup
+		ticking.Go(func() { s.log.Tick(now + second) })
+		<-disk.began
+		s.reply(2)
+		s.survivesKill(2)
+		if s.log.IsSynced(before) {
+			t.Error("a running sync counts as done")
+		}
+		disk.result <- result
+		ticking.Wait()
+		if s.log.IsSynced(before) != (result == nil) || s.log.IsSynced(s.log.Position()) || s.log.Err() != result {
+			t.Errorf("after a sync with result %v: earlier write synced %v, later one %v, error %v",
+				result, s.log.IsSynced(before), s.log.IsSynced(s.log.Position()), s.log.Err())
+		}
+		s.reply(3)
+		must(t, s.rewrite())
+		s.survivesKill(3)
+	}
+}
