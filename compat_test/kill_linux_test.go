@@ -20,8 +20,6 @@ const (
 	// killedBurst is more than all calls of the test, and killedPeriod is longer than the test: so no token comes back, and
 	// CL.PROBE's answer for a key shows how many calls it had.
 	killedBurst, killedPeriod = 1_000_000_000, 360_000
-	// secondLost is how much everysec may lose: effects wait in memory for a second before they are written and synced.
-	secondLost = 2 * time.Second
 )
 
 // killedKeys has the keys of each client, which throttles them one call at a time. Some clients have several keys in each call:
@@ -37,44 +35,34 @@ type killedClient struct {
 	killed        time.Time   // when the server gave its last answer to any client
 }
 
-// TestKill kills the server without warning under load, again and again, and restarts it on the same folder. Under always, no
-// answered call is forgotten, for any of its keys; under everysec, none that WAITAOF confirmed. And no call appears that no
+// TestKill kills the server without warning under load, again and again, and restarts it on the same folder. Under any policy, no
+// answered call is forgotten, for any of its keys. And no call appears that no
 // client has made. All the while new keys push out others, but never those of the clients, whose limits are full again last.
 func TestKill(t *testing.T) {
 	t.Parallel()
-	for policy, rounds := range map[string]int{"always": testenv.Size(2, 20), "everysec": testenv.Size(1, 5)} {
-		t.Run(policy, func(t *testing.T) { killUnderLoad(t, policy, rounds, 0) })
+	for policy, rounds := range map[string]int{"always": testenv.Size(2, 20), "everysec": testenv.Size(2, 20), "no": testenv.Size(1, 5)} {
+		t.Run(policy, func(t *testing.T) { killUnderLoad(t, policy, rounds) })
 	}
 }
 
-// BenchmarkKill measures how old the answers are that everysec forgets.
-func BenchmarkKill(b *testing.B) {
-	for b.Loop() {
-		forgot := killUnderLoad(b, "everysec", testenv.Size(1, 5), secondLost+time.Second)
-		testenv.Report(b, forgot.Seconds(), secondLost.Seconds(), "s-forgotten")
-	}
-}
-
-// killUnderLoad kills the server once in each round, after load of at least a certain duration. It
-// returns the age of the oldest answer that was forgotten.
-func killUnderLoad(t testing.TB, policy string, rounds int, atLeast time.Duration) (forgot time.Duration) {
+// killUnderLoad kills the server once in each round.
+func killUnderLoad(t testing.TB, policy string, rounds int) {
 	arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", t.TempDir(), "--shards", "2",
 		"--auto-aof-rewrite-min-size", "10kb", "--maxmemory", "2mb", "--maxmemory-policy", "volatile-ttl"}
 	clients := newKilledClients()
 	p := start(t, arguments...)
 	client := goRedis(t, p, nil)
 	for range rounds {
-		confirmCalls(t, p, clients, "WAITAOF", 1, 0, 0)
+		confirmCalls(t, p, clients, "PING")
 		go makeKeys(p.dial())
 		waitFor(t, "new keys push out others", func() bool { return infoNumber(t, client, "evicted_keys") > 0 })
-		throttleUntilKilled(t, p, clients, atLeast+time.Duration(50+rand.IntN(300))*time.Millisecond)
+		throttleUntilKilled(t, p, clients, time.Duration(50+rand.IntN(300))*time.Millisecond)
 		p = start(t, arguments...)
 		client = goRedis(t, p, nil)
 		for _, c := range clients {
-			forgot = max(forgot, c.verify(t, client, policy, policy == "always"))
+			c.verify(t, client, policy, true)
 		}
 	}
-	return forgot
 }
 
 func newKilledClients() (clients []*killedClient) {

@@ -138,6 +138,10 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error(errNoMasterLink.Error())
 		return
 	}
+	if l.server.refusesRollback(c.replica, string(args[1]), next-1) {
+		w.Error(errNoRollback.Error())
+		return
+	}
 	if string(args[1]) != "?" {
 		l.server.replicas.refused.Add(1)
 	}
@@ -184,6 +188,8 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 		w.Error("NOMASTERLINK Can't SYNC while failing over")
 	case s.member != nil && !s.isReplica() && !s.mayDecide():
 		w.Error("NOMASTERLINK Can't SYNC before it is clear that this node is still the master") // a replica may know more than it
+	case s.isBehindReplica():
+		w.Error(errNoRollback.Error())
 	case !s.hasStreamFor(c.replica):
 		w.Error(errNoMasterLink.Error())
 	case len(w.Buf) > 0 || c.stalled():
@@ -214,6 +220,7 @@ func (l *loop) resume(c *conn, id string, offset int64) bool {
 	if !s.replicas.isOn.Load() {
 		return false
 	}
+	s.tagHistory()
 	reader, history := s.stream.Resume(id, offset, r.reclaims)
 	if reader == nil {
 		return false
@@ -222,7 +229,7 @@ func (l *loop) resume(c *conn, id string, offset int64) bool {
 	if r.takesNewID {
 		answer = "+CONTINUE " + history.ID + "\r\n"
 	}
-	r.first, r.reader, r.streams = []byte(answer), reader, true
+	r.first, r.reader, r.streams = []byte(answer), &streamReader{reader, s}, true
 	r.phase, r.acked = isOnline, offset
 	l.attach(c)
 	l.rouse(c)

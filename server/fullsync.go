@@ -92,6 +92,7 @@ func (t *transfer) begin() error {
 		if r.hearsOfReclaimed() {
 			s.tellReclaimed()
 		}
+		s.tagHistory()
 		reader, t.place = s.stream.Follow()
 		t.swaps = s.shards.Swaps()
 	})
@@ -102,7 +103,8 @@ func (t *transfer) begin() error {
 		if r.reader != nil {
 			r.reader.Close()
 		}
-		r.reader = reader
+		r.reader = &streamReader{reader, s}
+		s.flushAOF() // with the offset that the replica starts from
 		s.replicas.advance(r, getsCopy)
 	})
 	if err != nil {

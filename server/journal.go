@@ -36,6 +36,44 @@ func logSettings(c *Config) persistence.Settings {
 	}
 }
 
+// writeThroughByDefault says whether the AOF is written before replies even without sync-replicas.
+// docs/performance/persistence.md has the cost.
+const writeThroughByDefault = true
+
+// writesThrough reports whether flushAOF has work to do. Under appendfsync always, commit writes
+// before replies in any case.
+func (s *Server) writesThrough() bool {
+	c := s.config()
+	return c.SyncReplicas > 0 || writeThroughByDefault && c.AppendFsync != persistence.Always.String()
+}
+
+// openAOF opens the AOF that was loaded, or a new one if found is nil.
+func (s *Server) openAOF(c *Config, found *persistence.Loaded) (*persistence.Log, error) {
+	aof, err := persistence.OpenLog(logPlace(c, s), logSettings(c), found, s.clock.now())
+	if err != nil {
+		return nil, err
+	}
+	aof.WriteThroughWhen(s.writesThrough)
+	if s.guardsReplicas() {
+		aof.RecordOffset(s.stream.Offset())
+	}
+	s.tellOfUnlisted(aof)
+	return aof, nil
+}
+
+// flushAOF makes the changes so far outlive the process, if the AOF is in write-through mode. That
+// includes those of other loops and of a former master, on which a reply may rest too.
+func (s *Server) flushAOF() {
+	aof := s.aof.Load()
+	if aof == nil || !s.writesThrough() {
+		return
+	}
+	if s.guardsReplicas() {
+		aof.RecordOffset(s.stream.Offset())
+	}
+	aof.Flush()
+}
+
 func (s *Server) logHeader() persistence.RDBHeader {
 	return persistence.RDBHeader{ClockNanos: s.clock.now(), Version: redisVersion, AOFBase: true}
 }
@@ -51,6 +89,7 @@ func (s *Server) logPosition() uint64 {
 // commit makes the batch's changes as safe as the log's policy says. If that fails, the clients must not be told otherwise, so
 // they get no reply: their connections are closed. A batch that changed nothing is answered in any case.
 func (l *loop) commit(b *batch) {
+	l.server.flushAOF()
 	aof := l.server.aof.Load()
 	if aof == nil || b.position.Log == 0 {
 		return
@@ -68,6 +107,9 @@ func (l *loop) lookAtDisk() { l.misconfigured = l.server.diskTrouble() }
 
 // diskTrouble returns why changes must be refused, as the reply to them, or nil.
 func (s *Server) diskTrouble() error {
+	if s.isBehindReplica() {
+		return errBehindReplica
+	}
 	if aof := s.aof.Load(); aof != nil && s.config().AppendFsync == persistence.Always.String() {
 		if err := aof.Err(); err != nil {
 			return replyError(persistence.Misconfigured(err))
@@ -166,12 +208,11 @@ func (s *Server) applyAppendOnly(next *Config) error {
 		return errors.New("not while data is being loaded")
 	case next.AppendOnly && aof == nil:
 		s.logCloses.Wait() // the previous log has locked the folder
-		opened, err := persistence.OpenLog(logPlace(next, s), logSettings(next), nil, s.clock.now())
+		opened, err := s.openAOF(next, nil)
 		if err != nil {
 			s.log.warning("cannot open the append only file: %v", err)
 			return errors.New("Unable to turn on AOF. Check server logs.")
 		}
-		s.tellOfUnlisted(opened)
 		s.tellOnShard(func(l *loop) { l.shard.KeepIn(opened) })
 		s.aof.Store(opened) // the first rewrite is due at once, and reaches each loop after this message
 	case !next.AppendOnly && aof != nil:
@@ -199,6 +240,9 @@ func (s *Server) closeLog() error {
 		return nil
 	}
 	s.shards.HandOverRest()
+	if s.member == nil {
+		aof.RecordOffset(s.stream.Offset()) // the next start may be with sync-replicas
+	}
 	if aof.Stats().WaitingForBase { // a replica has got other keys a moment ago
 		if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
 			_ = s.writeBase(rewrite, s.askingForTime(directly)) // Close returns the error

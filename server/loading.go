@@ -148,6 +148,10 @@ func (l *load) run() (*persistence.Log, error) {
 	if !fromLog {
 		l.resume(found.Stream)
 	}
+	if s := l.server; l.config.ReplicaOf == "" && s.member == nil { // see rollback.go
+		s.stream.Restart(replication.History{ID: newID(), Offset: found.Stream.Offset})
+		s.replicas.guard.watch(found.Stream.Offset)
+	}
 	if !l.config.AppendOnly {
 		return nil, nil
 	}
@@ -156,11 +160,10 @@ func (l *load) run() (*persistence.Log, error) {
 	} else if l.data.PutBackNanos > 0 {
 		found.WantBase()
 	}
-	aof, err := persistence.OpenLog(logPlace(l.config, l.server), logSettings(l.config), found, l.server.clock.now())
+	aof, err := l.server.openAOF(l.config, found)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the append only file: %w", err)
 	}
-	l.server.tellOfUnlisted(aof)
 	return aof, nil
 }
 

@@ -28,6 +28,9 @@ func (l *loop) beginBatch() *batch {
 	l.shard.StepAside(l.pause)
 	l.drain()
 	l.lookAround()
+	if l.misconfigured == errBehindReplica {
+		l.lookAtDisk() // a remedy applies to the very next command
+	}
 	l.outOfMemory = l.server.makeRoom(l, l.now)
 	l.quietNs = l.now
 	b := l.takeBatch()
@@ -65,6 +68,7 @@ func (l *loop) serve(b *batch, c *conn) {
 	case c.life != alive || c.waiting || c.batch != nil:
 		return // it is queued again when the pause is over or its batch answered
 	case c.task != nil:
+		l.server.flushAOF() // a task replies outside the batch, and MIGRATE deletes keys
 		l.goOn(c)
 		return
 	}

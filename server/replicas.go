@@ -5,8 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cellserver/cellserver/replication"
 )
 
 // A replica is a connection that follows this server, or one that has introduced itself with REPLCONF and may do so soon. Its loop
@@ -29,10 +27,10 @@ type replica struct {
 	streams   bool // it has its copy, and gets the stream
 	stalled   bool // its peer has to read before more can be written
 
-	first  []byte              // goes before the stream: a reply, or a piece of the copy
-	sent   chan struct{}       // receives when first has been written, for the copy's goroutine
-	gone   chan struct{}       // closed with the connection
-	reader *replication.Reader // its place in the stream; nil: it has none
+	first  []byte        // goes before the stream: a reply, or a piece of the copy
+	sent   chan struct{} // receives when first has been written, for the copy's goroutine
+	gone   chan struct{} // closed with the connection
+	reader *streamReader // its place in the stream; nil: it has none
 
 	heardNs atomic.Int64 // when it last sent anything, or took a part of its copy, by the store's clock
 
@@ -66,6 +64,9 @@ type replicas struct {
 	since time.Duration // the server's uptime when the list last became empty
 
 	isOn atomic.Bool // the stream has every change of the keys; only play changes this
+
+	guard       rollbackGuard
+	savedOffset atomic.Int64 // of the stream in the last snapshot
 
 	asked atomic.Bool   // somebody waits to hear how far the replicas are
 	acks  atomic.Uint64 // answers to that
@@ -173,13 +174,16 @@ func (s *Server) replicaPatience() time.Duration {
 }
 
 // lacksReplicas reports whether changes must be refused, because fewer replicas follow closely than the configuration wants.
+// The loops ask before each batch, so this also keeps the rollback guard up to date.
 func (s *Server) lacksReplicas(nowNanos int64) bool {
 	c := s.config()
 	wanted := c.SyncReplicas
 	if c.MinReplicasMaxLagSeconds > 0 {
 		wanted = max(wanted, c.MinReplicasToWrite)
 	}
-	return wanted > 0 && !s.isReplica() && s.replicas.good(nowNanos, s.replicaPatience()) < wanted
+	lacks := wanted > 0 && !s.isReplica() && s.replicas.good(nowNanos, s.replicaPatience()) < wanted
+	s.replicas.guard.update(s.guardsReplicas(), !lacks)
+	return lacks || s.isBehindReplica()
 }
 
 // count returns how many replicas there are, and for how long there have been none.

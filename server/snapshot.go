@@ -132,9 +132,7 @@ func (p *snapshots) write(use usePiece) error {
 	var swaps uint64
 	if err := use(0, func() {
 		swaps = p.server.shards.Swaps()
-		if p.server.isReplica() {
-			header.Stream = p.server.stream.Place() // read before the keys are, which may then include later changes
-		}
+		header.Stream = p.server.snapshotPlace() // read before the keys are, which may then include later changes
 	}); err != nil {
 		return err
 	}
@@ -147,6 +145,7 @@ func (p *snapshots) write(use usePiece) error {
 		return err
 	}
 	if err = file.Finish(); err == nil {
+		p.server.replicas.savedOffset.Store(header.Stream.Offset)
 		p.server.log.notice("DB saved on disk")
 	}
 	return err
@@ -231,6 +230,9 @@ func (p *snapshots) atEnd() error {
 
 // upToDate reports whether the last snapshot includes all changes. The loops have ended.
 func (p *snapshots) upToDate() bool {
+	if s := p.server; !s.isReplica() && s.aof.Load() == nil && s.snapshotPlace().Offset > s.replicas.savedOffset.Load() {
+		return false // after a restart, the replicas would seem to be ahead
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.count > 0 && !p.failed.Load() && p.savedChanges == p.server.shards.ExactChanges()

@@ -4,6 +4,7 @@
 //	go run ./bench/compare                                     # 5 rounds against redis-lua and null, about 4 minutes
 //	REDIS_CELL_SO=/path/libredis_cell.so go run ./bench/compare -out result.md
 //	go run ./bench/compare persistence                         # what each policy of the log costs, about 4 minutes
+//	go run ./bench/compare write-through                       # what writing the AOF before replies costs, about 2 minutes
 //	go run ./bench/compare load -keys 10000000 -rounds 1       # what files cost that keep the keys, about 2 minutes
 //	go run ./bench/compare snapshot                            # latency while the keys are saved, about 4 minutes
 //	go run ./bench/compare bystander                           # latency while others attack, about 30 minutes
@@ -68,6 +69,11 @@
 //
 // Nearly every call is on a new key, so everysec saves little by writing a key only once a second. With -keys 1000 it saves a
 // lot.
+//
+// # Mode write-through
+//
+// The load of 50 clients at depth 16 under everysec, on two builds of cellserver and no reference. One writes its AOF before it
+// replies, and the other, write-behind, once a second. The bar: writing first may take 10 % more CPU time.
 //
 // # Mode load
 //
@@ -142,7 +148,7 @@
 //	setting.go bars.go results.go                  what its report consists of
 //	benchmark.go report.go                         redis-benchmark, and a report of it
 //	throughput.go persistence.go keeping.go snapshot.go bystander.go scripts.go limits.go
-//	replica.go cluster.go
+//	replica.go cluster.go writethrough.go
 //	                                               the modes
 //	modes.go main.go                               choosing one
 package main
