@@ -146,8 +146,10 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	}
 	w.nodes[r.Node] = seen
 	forgot := r.IsNew && r.Forgets && r.Boot != seen.trusted && n.IsMaster()
-	seen.amnesic = forgot && w.successor(t, n, at, lease) != nil
-	if n.Failed || seen.amnesic || forgot && w.expectsReplicas(t, n, at, lease) || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
+	waits := forgot && w.expectsReplicas(t, n, at, lease)
+	// Among several replicas, only their latest reports show which has the most.
+	seen.amnesic = forgot && w.successor(t, n, at, lease) != nil && (!waits || len(t.Replicas(n.ID)) == 1)
+	if n.Failed || seen.amnesic || waits || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
 		return false
 	}
 	if r.Lease > n.Lease {

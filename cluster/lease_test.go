@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -290,4 +291,76 @@ func stop(random *rand.Rand, between func(a, b float64) time.Duration) time.Dura
 		return between(0, 5)
 	}
 	return 0
+}
+
+// TestLeaseLengthInMap: no lease is longer than the map says, so a leader that has never heard a node
+// knows how long to wait for it.
+func TestLeaseLengthInMap(t *testing.T) {
+	const short, long = time.Second, 15 * time.Second
+	topology, w := threeMasters(t), NewWatch(0)
+	hear := func(lease time.Duration, index uint64) bool {
+		return w.Hear(topology, &Report{Node: idA, Lease: lease, Index: index}, 1, short)
+	}
+	if hear(long, topology.Index) {
+		t.Error("a lease is granted before the map has its length")
+	}
+	if topology = apply(t, topology, *w.Next(topology, 1, short)); !hear(long, topology.Index) {
+		t.Error("no lease is granted afterwards")
+	}
+	for now, want := range map[time.Duration]bool{WaitFor(long): false, WaitFor(long) + 1: true} {
+		if got := NewWatch(0).Depose(topology, idA, idD, now, short) != nil; got != want {
+			t.Errorf("the next leader replaces a after %v: %t", now, got)
+		}
+	}
+	if hear(short, topology.Index-1); w.Next(topology, 1, short) != nil {
+		t.Error("a late report shortens the lease")
+	}
+	hear(short, topology.Index)
+	if next := w.Next(topology, 1, short); next == nil || next.Lease != short || hear(long, topology.Index) {
+		t.Errorf("the lease is not shortened, or a long one is granted meanwhile: %+v", next)
+	}
+}
+
+// TestRestartWaitsForFreshReport: the replica's last report is from before it had synced.
+func TestRestartWaitsForFreshReport(t *testing.T) {
+	const lease = time.Second
+	topology := threeMasters(t)
+	a := &Report{Node: idA, Boot: "2", IsNew: true, Forgets: true, Index: topology.Index}
+	for _, hasSynced := range []bool{false, true} {
+		w := NewWatch(0)
+		w.Hear(topology, &Report{Node: idD, Priority: 1, Index: topology.Index}, 1, lease)
+		if w.Hear(topology, a, 2, lease) {
+			t.Error("a gets a lease before d has reported again")
+		}
+		w.Hear(topology, &Report{Node: idD, IsCopy: hasSynced, Priority: 1, Index: topology.Index}, 3, lease)
+		if granted := w.Hear(topology, a, 4, lease); granted == hasSynced {
+			t.Errorf("d has synced: %t; a gets a lease: %t", hasSynced, granted)
+		}
+	}
+}
+
+// TestNewcomerIsNotSilent: a node that joins under an old leader has the time of a lease.
+func TestNewcomerIsNotSilent(t *testing.T) {
+	topology, w := New(nodeOf(idA)), NewWatch(0)
+	w.Expect(idA, time.Hour)
+	if w.Next(topology, time.Hour+time.Second, time.Second) != nil || w.Next(topology, time.Hour+2*time.Second, time.Second) == nil {
+		t.Error("it does not fail when its first lease has ended")
+	}
+}
+
+// TestRestartPromotesLatestReplica: the replica that was ahead at the last reports is behind at the end.
+func TestRestartPromotesLatestReplica(t *testing.T) {
+	e := nodeOf(idOf('e'))
+	topology := apply(t, threeMasters(t), Change{Action: Join, Joins: &e}, Change{Action: Replicate, By: e.ID, Node: idA})
+	a := Report{Node: idA, Boot: "2", IsNew: true, Forgets: true}
+	w := NewWatch(0)
+	var next *Change
+	for i, r := range []Report{{Node: idD, Offset: 2}, {Node: e.ID, Offset: 1}, a, {Node: idD, Offset: 3}, a, {Node: e.ID, Offset: 4}, a} {
+		r.IsCopy, r.Priority, r.Index = true, 1, topology.Index
+		w.Hear(topology, &r, time.Duration(i), time.Second)
+		next = cmp.Or(next, w.Next(topology, time.Duration(i), time.Second))
+	}
+	if next == nil || next.By != e.ID {
+		t.Errorf("the leader does %+v", next)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -221,6 +222,12 @@ func (t *Topology) count(self string) Census {
 		}
 	}
 	return c
+}
+
+// Equal reports whether two maps say the same.
+func (t *Topology) Equal(other *Topology) bool {
+	return t.Index == other.Index && t.Epoch == other.Epoch && t.owners == other.owners && slices.Equal(t.nodes, other.nodes) &&
+		maps.Equal(t.moves, other.moves) && slices.Equal(t.forgotten, other.forgotten) && reflect.DeepEqual(t.jobs, other.jobs)
 }
 
 func (t *Topology) clone() *Topology {

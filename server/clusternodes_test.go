@@ -296,3 +296,34 @@ func TestIdleNodesRest(t *testing.T) {
 		return true
 	})
 }
+
+// TestMigrateToWrongNode: keys stay if the address leads to a server that would accept them, but is not
+// the slot's target.
+func TestMigrateToWrongNode(t *testing.T) {
+	parallel(t)
+	nodes := startCluster(t, 2, 0, nil)
+	foreign, standalone := startCluster(t, 1, 0, nil)[0], startServer(t, nil)
+	_, target := nodes[0].member.Map()
+	to := func(s *Server) string { return fmt.Sprintf("MIGRATE 127.0.0.1 %d foo 0 60000", s.config().Port) }
+	dialogue{
+		{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"},
+		{"CLUSTER SETSLOT 12182 MIGRATING " + target, "OK"},
+		{to(foreign), "-ERR The target is not the other end of the slot's move: wrong node at *"},
+		{to(nodes[1]), "-ERR The target is not the other end of the slot's move: wrong node at *"},
+		{to(standalone), "-ERR Target instance replied with error: ERR This instance has cluster support disabled"},
+		{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"},
+	}.run(t, dial(t, nodes[1]))
+}
+
+// TestReplicaOfMovedMaster: a replica that can't reach its master's new address can still take over.
+func TestReplicaOfMovedMaster(t *testing.T) {
+	parallel(t)
+	nodes := startCluster(t, 1, 1, nil)
+	eventually(t, "the replica has synced", func() bool { return nodes[1].reportToLeader().IsCopy })
+	port := startServer(t, nil).config().Port
+	dial(t, nodes[0]).expect(fmt.Sprint("CONFIG SET cluster-announce-port ", port), "OK")
+	eventually(t, "it looks for the master there", func() bool { return nodes[1].master.link.Load().port == port })
+	if !nodes[1].reportToLeader().IsCopy {
+		t.Error("its keys no longer count")
+	}
+}

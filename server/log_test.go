@@ -72,7 +72,7 @@ func TestErrorsOfTheDisk(t *testing.T) {
 func TestConfigSetWithoutEffect(t *testing.T) {
 	parallel(t)
 	s, logged := startLogged(t, nil)
-	eventually(t, "the start is logged", func() bool { return strings.Contains(logged(), "Ready to accept connections tcp") })
+	awaitStartLogged(t, logged)
 	c := dial(t, s)
 	for _, row := range []struct{ command, note string }{
 		{"CONFIG SET maxmemory 100gb", ""}, // which is refused
@@ -127,6 +127,7 @@ func TestSnapshotsAreLogged(t *testing.T) {
 	pid := os.Getpid()
 	inBackground := fmt.Sprintf(" * Background saving started by pid %d\n * DB saved on disk\n * Background saving terminated with success\n", pid)
 	s, logged := startLogged(t, nil)
+	awaitStartLogged(t, logged)
 	c := dial(t, s)
 	for _, row := range []struct {
 		command []string
@@ -148,4 +149,10 @@ func TestSnapshotsAreLogged(t *testing.T) {
 			return b.String() == row.want
 		})
 	}
+}
+
+// awaitStartLogged waits for the last line of the start, which may come after the first reply.
+func awaitStartLogged(t *testing.T, logged func() string) {
+	t.Helper()
+	eventually(t, "the start is logged", func() bool { return strings.Contains(logged(), "Ready to accept connections tcp") })
 }

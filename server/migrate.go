@@ -174,11 +174,8 @@ func (s *Server) dialTarget(m *migration) (*targetConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
 	defer cancel()
 	conn, err := s.dialChecked(ctx, m.address, m.node(), s.config().TLSCluster)
-	if errors.Is(err, topology.ErrWrongNode) {
-		return nil, replyError("ERR The target is not the other end of the slot's move: " + err.Error())
-	}
 	if err != nil {
-		return nil, errMigrateDial
+		return nil, dialError(err)
 	}
 	fresh := &targetConn{Conn: conn, in: bufio.NewReader(conn)}
 	if err = conn.SetDeadline(time.Now().Add(m.timeout)); err == nil {
@@ -191,10 +188,18 @@ func (s *Server) dialTarget(m *migration) (*targetConn, error) {
 		return fresh, nil
 	}
 	_ = conn.Close()
-	if refused := answeredError(""); errors.As(err, &refused) {
-		return nil, targetError(string(refused))
+	return nil, dialError(err)
+}
+
+// dialError returns MIGRATE's reply for a connection that could not be set up.
+func dialError(err error) error {
+	if errors.Is(err, topology.ErrWrongNode) {
+		return replyError("ERR The target is not the other end of the slot's move: " + err.Error())
 	}
-	return nil, errMigrateDial
+	if refused := answeredError(""); errors.As(err, &refused) {
+		return targetError(string(refused))
+	}
+	return errMigrateDial
 }
 
 func targetError(reply string) error {

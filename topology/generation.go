@@ -17,7 +17,7 @@ import (
 
 // A recovery is the start of a generation. Every node begins its new log with this same snapshot.
 type recovery struct {
-	// Generation counts the recoveries, followed by tieBreakBits random bits, which decide between two
+	// Generation counts the recoveries, followed by tieBreakBits that decide between two
 	// that were made on different sides of a partition. A cluster's first generation is 0.
 	Generation uint64
 	Voters     []string
@@ -25,7 +25,9 @@ type recovery struct {
 }
 
 const (
+	// The tie-break is random, but for placeBits with the declaring node's place in the map.
 	tieBreakBits = 16
+	placeBits    = 6
 	// indexBits is the width of the range of log indexes that each generation has. A map of a later
 	// generation so counts as the newer one, however far an earlier generation has gone on.
 	indexBits = 32

@@ -50,6 +50,8 @@ const (
 	fastestElection = 100 * time.Millisecond
 	// keptSnapshots is how many snapshots of the map are kept: one more than needed, for the case that it is damaged.
 	keptSnapshots = 2
+	// cachedEntries is how many of the latest entries raft finds in memory.
+	cachedEntries = 64
 )
 
 // electionAfter returns for how long a leader must be silent to be replaced.
@@ -83,7 +85,12 @@ func openGroup(p *groupPlan) (*group, error) {
 	g.machine = newMachine(p.learn, p.log)
 	g.generation = p.generation
 	g.stream = newStream(g.ctx, p.self, p.dial)
-	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Error, Output: &grumble{log: p.log, last: make(map[string]time.Duration)}, DisableTime: true})
+	whileOpen := func(line string) {
+		if g.ctx.Err() == nil { // afterwards raft complains of the connections that were closed on purpose
+			p.log(line)
+		}
+	}
+	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Error, Output: &grumble{log: whileOpen, last: make(map[string]time.Duration)}, DisableTime: true})
 	if err := catchPanic(func() error { return g.open(log, p.election) }); err != nil {
 		g.end()
 		if g.store != nil {
@@ -119,7 +126,11 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 			return errors.Join(err, g.transport.Close())
 		}
 	}
-	g.raft, err = raft.NewRaft(config, g.machine, g.store, &steadyStore{g.store, g.ctx, g.log}, snapshots, g.transport)
+	cached, err := raft.NewLogCache(cachedEntries, g.store)
+	if err != nil {
+		return errors.Join(err, g.transport.Close())
+	}
+	g.raft, err = raft.NewRaft(config, g.machine, cached, &steadyStore{g.store, g.ctx, g.log}, snapshots, g.transport)
 	if err != nil {
 		return errors.Join(err, g.transport.Close())
 	}
@@ -175,6 +186,9 @@ const applyTimeout = time.Second
 
 // apply has an entry agreed on, and returns its index. It returns errNoLeader, and has done nothing, if this node does not lead.
 func (g *group) apply(c *cluster.Change) (index uint64, err error) {
+	if state, refused := g.dryRun(c); state != nil {
+		return state.Index, refused
+	}
 	stamped := *c
 	stamped.Time = time.Now().UnixMilli()
 	entry, err := json.Marshal(&stamped)

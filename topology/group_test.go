@@ -239,7 +239,7 @@ func TestNewcomerGetsSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "the snapshot is taken", func() string {
-			change(t, m, &cluster.Change{Action: cluster.Stable}) // for raft takes none right after a change of the group
+			change(t, m, &cluster.Change{Action: cluster.Resume}) // for raft takes none right after a change of the group
 			if err := log.Snapshot().Error(); err != nil {
 				return err.Error()
 			}

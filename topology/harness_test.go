@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
@@ -39,6 +41,8 @@ type network struct {
 	mu      sync.Mutex
 	members map[int]*Member
 	cut     map[int]bool
+	apart   map[int]bool       // members that reach only each other
+	drops   bool               // addresses without a member are silent instead of refusing
 	silent  int                // the port of a member that neither hears nor says anything more, which the others notice only by that
 	conns   map[int][]net.Conn // by port, of either end
 	log     []string           // each line with the letter of its member
@@ -70,8 +74,14 @@ func idOf(letter string) string { return strings.Repeat(letter, 40/len(letter)) 
 // open opens the member with a letter.
 func (n *network) open(letter string) *Member {
 	n.t.Helper()
+	return n.openWith(letter, func(*Options) {})
+}
+
+// openWith opens the member with a letter, with other options than the usual ones.
+func (n *network) openWith(letter string, configure func(o *Options)) *Member {
+	n.t.Helper()
 	port, id := portOf(letter), idOf(letter)
-	m, err := Open(Options{
+	o := Options{
 		Disk: vfs.OS{}, Path: filepath.Join(n.folder, letter+".conf"), Self: cluster.Node{Host: "h" + letter, Port: port},
 		NewID: func() string {
 			defer func() { id = idOf(strings.ToUpper(letter)) }()
@@ -105,7 +115,9 @@ func (n *network) open(letter string) *Member {
 			defer n.mu.Unlock()
 			n.log = append(n.log, letter+": "+line)
 		},
-	})
+	}
+	configure(&o)
+	m, err := Open(o)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -153,16 +165,22 @@ func (n *network) carry(slots []cluster.Range, ship func(keys []Key) error) erro
 func (n *network) dial(from int, to *cluster.Node) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	other := n.members[to.Port]
-	if other == nil || n.cut[from] || n.cut[to.Port] || other.options.Self.Host != "" && other.options.Self.Host != to.Host {
+	var other *Member
+	reached := to.Port
+	for usual, m := range n.members {
+		if at := m.options.Self; at.Port == to.Port && (at.Host == "" || at.Host == to.Host || at.Hostname == to.Host) {
+			other, reached = m, usual
+		}
+	}
+	if other == nil && !n.drops || n.cut[from] || n.cut[reached] || n.apart[from] != n.apart[reached] {
 		return nil, errors.New("connection refused")
 	}
 	near, far := net.Pipe()
-	if n.silent == from || n.silent == to.Port {
+	if other == nil || n.silent == from || n.silent == reached {
 		go io.Copy(io.Discard, far)
 		return near, nil
 	}
-	n.conns[from], n.conns[to.Port] = append(n.conns[from], near), append(n.conns[to.Port], far)
+	n.conns[from], n.conns[reached] = append(n.conns[from], near), append(n.conns[reached], far)
 	go other.Serve(meteredConn{far, &n.sent})
 	return meteredConn{near, &n.sent}, nil
 }
@@ -176,6 +194,58 @@ func (n *network) setCut(letter string, cut bool) {
 		conn.Close()
 	}
 	n.conns[portOf(letter)] = nil
+}
+
+// partition lets some members reach only each other; none: all reach all.
+func (n *network) partition(letters string) {
+	n.mu.Lock()
+	n.apart = map[int]bool{}
+	for _, letter := range letters {
+		n.apart[portOf(string(letter))] = true
+	}
+	n.mu.Unlock()
+	for _, letter := range letters {
+		n.setCut(string(letter), false) // closes its connections
+	}
+}
+
+// startVoters starts members and waits until all know that the first count of them vote.
+func (n *network) startVoters(letters string, count int) []*Member {
+	n.t.Helper()
+	members := n.start(letters)
+	await(n.t, "all know the voters", func() bool {
+		return !slices.ContainsFunc(members, func(m *Member) bool {
+			known, _ := m.Map()
+			return len(known.Nodes()) != len(members) || len(voters(m)) != count || voters(m) != voters(members[0])
+		})
+	})
+	return members
+}
+
+func await(t testing.TB, what string, holds func() bool) {
+	t.Helper()
+	eventually(t, what+": true", func() string { return fmt.Sprint(what, ": ", holds()) })
+}
+
+// awaitLeases waits until each member may decide.
+func awaitLeases(t testing.TB, members ...*Member) {
+	t.Helper()
+	for _, m := range members {
+		await(t, letterOf(m)+" has a lease", m.MayDecide)
+	}
+}
+
+func letterOf(m *Member) string { return m.current.Load().ID[:1] }
+
+// leaderOf waits until one of the members leads, and returns it and the others.
+func leaderOf(t testing.TB, members []*Member) (leader *Member, others []*Member) {
+	t.Helper()
+	var i int
+	await(t, "one leads", func() bool {
+		i = slices.IndexFunc(members, func(m *Member) bool { return m.group.Load().raft.State() == raft.Leader })
+		return i >= 0
+	})
+	return members[i], slices.Delete(slices.Clone(members), i, i+1)
 }
 
 // logs waits until a member has logged a line that begins like that.

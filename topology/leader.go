@@ -113,9 +113,12 @@ func (m *Member) StepDown(ctx context.Context) bool {
 			g.wait(askAgain)
 			continue
 		}
-		for ; ctx.Err() == nil && g.ctx.Err() == nil; g.wait(askAgain / 4) { // the election may need this node's vote
-			if leader := g.leader(); leader != "" {
-				return leader != g.self
+		// The successor may need this node's vote until it grants leases.
+		for ; ctx.Err() == nil && g.ctx.Err() == nil && g.leader() != g.self; g.wait(askAgain / 4) {
+			if to := m.find(g.leader()); to != nil && to.ID != g.self {
+				if a, err := m.ask(ctx, to, &request{Report: m.report(m.options.NodeTimeout())}); err != nil || a.Granted {
+					return true
+				}
 			}
 		}
 	}

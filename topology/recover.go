@@ -175,8 +175,9 @@ func (m *Member) declareGeneration(ctx context.Context, g *group, latest *cluste
 	if g.ctx.Err() != nil {
 		return errRetry
 	}
+	place := slices.IndexFunc(latest.Nodes(), func(n cluster.Node) bool { return n.ID == g.self })
 	count := m.current.Load().generation()>>tieBreakBits + 1
-	r := &recovery{Generation: count<<tieBreakBits | rand.Uint64N(1<<tieBreakBits)}
+	r := &recovery{Generation: count<<tieBreakBits | (rand.Uint64()<<placeBits|uint64(place))%(1<<tieBreakBits)}
 	r.Map = latest.Recover(survivors, preferred, r.Generation<<indexBits)
 	r.Voters = slices.DeleteFunc(r.Map.Voters(g.self, nil), func(id string) bool { return r.Map.Node(id).Failed })
 	m.supersede(r)

@@ -89,6 +89,24 @@ func (g *group) isConfirmed(term uint64, since time.Duration) bool {
 	})
 }
 
+// dryRun answers a change that would leave the map as it is, without an entry in the log. It returns
+// the current map and the refusal, if any, or nil if the change needs an entry. redis-cli --cluster fix
+// asks for two or three such changes for each slot.
+func (g *group) dryRun(c *cluster.Change) (state *cluster.Topology, refused error) {
+	if c.Action != cluster.DelSlots && c.Action != cluster.Stable && c.Action != cluster.BumpEpoch {
+		return nil, nil
+	}
+	var term uint64 // in which this node has applied all entries of earlier leaders
+	g.terms.use(func() { term = g.terms.term })
+	asked := bootTime()
+	state, trusted := g.machine.latest()
+	next, refused := state.Apply(c, state.Index)
+	if !trusted || !next.Equal(state) || !g.isConfirmed(term, asked) {
+		return nil, nil
+	}
+	return state, refused
+}
+
 // expect gives a node that is joining the time of a lease to be heard.
 func (g *group) expect(id string) {
 	g.terms.use(func() {
