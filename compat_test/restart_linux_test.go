@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -138,6 +139,23 @@ func TestRestartKeepsCalls(t *testing.T) {
 			test.restart(master)
 			admitsPerKey(t, master.client, 100, 0)
 		})
+	}
+}
+
+// Wherever a kill falls among calls and rewrites, the replica is not ahead of the AOF.
+func TestRestartUnderLoad(t *testing.T) {
+	t.Parallel()
+	master := newRestartable(t, "--sync-replicas", "1", "--appendonly", "yes", "--auto-aof-rewrite-min-size", "10kb")
+	newCellserver(t, "--replicaof", "127.0.0.1 "+master.port)
+	clients := newKilledClients()
+	admitsPerKey(t, master.client, 101, 100)
+	for round := range testenv.Size(3, 40) {
+		throttleUntilKilled(t, master.process, clients, time.Duration(200+7*round)*time.Millisecond)
+		master.start()
+		admitsPerKey(t, master.client, 1, 0)
+		for _, c := range clients {
+			c.verify(t, master.client, "sync-replicas", true)
+		}
 	}
 }
 
