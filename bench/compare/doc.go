@@ -67,9 +67,6 @@
 // policy. A reference that does not log its calls, such as redis-cell before 0.3.0, is refused, since it would be fast with any
 // policy.
 //
-// Nearly every call is on a new key, so everysec saves little by writing a key only once a second. With -keys 1000 it saves a
-// lot.
-//
 // # Mode write-through
 //
 // The load of 50 clients at depth 16 under everysec, on two builds of cellserver and no reference. One writes its AOF before it
