@@ -68,6 +68,7 @@ var cellserver = house{
 		"compat_test": {row: outside},
 
 		"compat_test/clients/go": {row: outside}, // a module of its own
+		"internal/faulttest":     {row: outside},
 	},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",

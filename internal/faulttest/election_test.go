@@ -1,0 +1,86 @@
+//go:build linux
+
+package faulttest
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// A leader that started with a long timeout is slow to notice a partition. It must not renew its
+// own lease meanwhile on the word of a non-voter.
+func TestLeaseNeedsVoters(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, settings{shards: 1, replicas: 3})
+	for _, n := range c.nodes {
+		n.config = append(n.config, "cluster-node-timeout 600")
+	}
+	founder := c.nodes[0]
+	founder.config = append(founder.config, "cluster-node-timeout 15000")
+	c.create()
+	founder.do("CONFIG SET cluster-node-timeout 600")
+	l := c.startLoad()
+	c.hold(3200 * time.Millisecond) // the long lease is due for renewal after 3 s
+	voters := c.awaitVoters()
+	minority := append(without(c.nodes, voters...), voters[0])
+	c.isolate(drop, minority...)
+	c.masterAmong(voters[1:])
+	c.hold(nodeTimeout)
+	c.heal()
+	c.settle()
+	l.verify()
+}
+
+func TestElectionAtMaxClients(t *testing.T) {
+	t.Parallel()
+	const maxClients = 20
+	c := startCluster(t, settings{shards: 1, replicas: 2}, fmt.Sprint("maxclients ", maxClients))
+	q := c.useHalf()
+	leader := c.leader()
+	followers := without(c.nodes, leader)
+	c.network.cut(reset, followers[:1], followers[1:]) // so that the election needs new connections
+	for _, n := range followers {
+		eventually(t, n.name+" to be full", func() error {
+			for range maxClients {
+				if conn, err := n.dial(); err == nil {
+					t.Cleanup(func() { conn.Close() })
+					if reply, err := conn.Do("PING"); err == nil && reply.Err() == nil {
+						continue
+					}
+				}
+				return n.reports("INFO clients", fmt.Sprint("connected_clients:", maxClients))
+			}
+			t.Fatalf("%v serves more than maxclients", n)
+			return nil
+		})
+	}
+	kill(leader)
+	c.heal()
+	eventually(t, "an election", func() error { return c.replaced(leader) })
+	q.exhaust()
+}
+
+func (c *cluster) replaced(leader *node) error {
+	if c.leader() == leader {
+		return fmt.Errorf("no node has led since %v", leader)
+	}
+	return nil
+}
+
+// The followers cannot reach each other, so one can come to lead only while the leader still runs.
+func TestLeaderHandsOverAtSIGTERM(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, settings{shards: 3, appendfsync: "everysec"}, "cluster-node-timeout 15000")
+	q := c.useHalf()
+	leader := c.leader()
+	followers := without(c.nodes, leader)
+	c.network.cut(reset, followers[:1], followers[1:])
+	stop(syscall.SIGTERM, leader)
+	eventually(t, "the handover", func() error { return c.replaced(leader) })
+	c.heal()
+	leader.start()
+	c.settle()
+	q.exhaust()
+}
