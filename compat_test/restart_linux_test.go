@@ -284,3 +284,33 @@ func TestFirstReplicaWithOwnKeys(t *testing.T) {
 	}
 	admitsPerKey(t, master.client, 101, 100)
 }
+
+// Sentinel replaces a master that is back at once without its keys, and makes it a replica.
+func TestRestartUnderSentinel(t *testing.T) {
+	t.Parallel()
+	master := newRestartable(t, "--sync-replicas", "1", "--save", "")
+	for range 2 {
+		newCellserver(t, "--sync-replicas", "1", "--replicaof", "127.0.0.1 "+master.port).follows(t, master.port)
+	}
+	sentinels := startSentinels(t, master.port)
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels, ReadTimeout: patience})
+	t.Cleanup(func() { client.Close() })
+	admitsPerKey(t, client, 60, 60)
+	master.crash()
+	eventually(t, "the old master is a healthy replica", failoverPatience, func() bool {
+		return master.replicationField("master_link_status") == "up" && master.client.Ping(t.Context()).Err() == nil
+	})
+	admitsPerKey(t, client, 100, 40)
+}
+
+// A replica that is killed along with its master has what it acknowledged in its AOF.
+func TestRestartBeforePromotion(t *testing.T) {
+	t.Parallel()
+	master, replica := newRestartable(t, "--sync-replicas", "1"), newRestartable(t, "--appendonly", "yes")
+	replica.do("REPLICAOF", "127.0.0.1", master.port)
+	replica.awaitRewrite()
+	admitsPerKey(t, master.client, 60, 60)
+	master.kill()
+	replica.crash()
+	admitsPerKey(t, replica.client, 100, 40)
+}

@@ -237,7 +237,7 @@ func judgeMemory(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 }
 
 func judgeDisk(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
-	if l.misconfigured != nil && c.does(cmd, command.Write) {
+	if l.misconfigured != nil && c.does(cmd, command.Write) || l.misconfigured == errBehindReplica && cmd.Name == "ping" {
 		return l.misconfigured
 	}
 	return nil

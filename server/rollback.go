@@ -14,7 +14,7 @@ import (
 // So a replica with a higher offset shows that the files have lost something, whatever the cause.
 // None of this applies in a cluster, whose leader promotes the replica of a restarted master.
 
-// errBehindReplica is the reply to writes.
+// errBehindReplica is the reply to writes and to PING. The latter makes Sentinel fail over.
 const errBehindReplica = replyError("NOREPLICAS This master restarted with older data than a replica has. " +
 	"Promote the replica, or accept the loss with CONFIG SET sync-replicas 0.")
 
@@ -75,8 +75,8 @@ func (s *Server) refusesRollback(r *replica, id string, offset int64) bool {
 		return false
 	}
 	s.log.warning("Refusing to roll back replica %s: it is at offset %d, but this master restarted with data up to offset %d. "+
-		"Writes get NOREPLICAS. Promote the replica with the highest offset and make this server its replica, "+
-		"or accept the loss with CONFIG SET sync-replicas 0.", r.name(), offset, loaded)
+		"Writes and PING get NOREPLICAS. Promote the replica with the highest offset and make this server its replica, "+
+		"as Sentinel will, or accept the loss with CONFIG SET sync-replicas 0.", r.name(), offset, loaded)
 	s.tell((*loop).lookAtDisk)
 	return true
 }
