@@ -62,10 +62,10 @@ func (s *Server) reportToLeader() cluster.Report {
 }
 
 // lastSynced returns the uptime at which this node last had all keys of its master, or of the replica
-// that it yields to; 0 if it never had them.
+// that it yields to; 0 if it never had them, or has dropped them.
 func (s *Server) lastSynced() time.Duration {
 	switch k := s.master.link.Load(); {
-	case k == nil && !s.yields.Load():
+	case k == nil && !s.yields.Load(), s.master.keysDropped.Load():
 		return 0
 	case k == nil || k.isUp():
 		return s.clock.uptime()
