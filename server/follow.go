@@ -229,7 +229,7 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	s.clock.notBefore(found.ClockNanos)
 	warning := (&persistence.Loaded{Found: found}).Warning()
 	if !s.inStep(k, func(int64) {
-		s.shards.Adopt(data)
+		s.replaceKeys(data)
 		s.stream.Restart(history)
 		s.stream.Relay(nil, found.Stream.DB)
 		s.stream.SetLeftOut(warning != "")
@@ -237,9 +237,6 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 		s.master.keysDropped.Store(false)
 		s.master.needsResync.Store(false)
 		s.play(k, true)
-		if aof := s.aof.Load(); aof != nil {
-			aof.StartOver()
-		}
 	}) {
 		return errReplaced
 	}

@@ -30,6 +30,15 @@ func isProcessFull() bool {
 	return allowed > 0 && int64(allocatedBytes()) > allowed/100*containerPercent
 }
 
+// replaceKeys swaps in the loaded keys. The AOF keeps the old ones, with their replication offset,
+// until it has been rewritten. The caller has all shards.
+func (s *Server) replaceKeys(loaded *shard.Load) {
+	s.shards.Adopt(loaded)
+	if aof := s.aof.Load(); aof != nil {
+		aof.StartOver()
+	}
+}
+
 // dropKeys frees the memory of all keys. The server first gives up its replication history, so that
 // no master, replica, Sentinel, cluster leader or snapshot takes the empty keyspace for that history.
 func (s *Server) dropKeys(k *masterLink) error {
@@ -51,7 +60,7 @@ func (s *Server) dropKeys(k *masterLink) error {
 	}
 	empty := s.shards.NewLoad()
 	defer empty.Discard() // afterwards it has the old keys
-	if !s.inStep(k, func(int64) { s.shards.Adopt(empty) }) {
+	if !s.inStep(k, func(int64) { s.replaceKeys(empty) }) {
 		return errReplaced
 	}
 	s.log.warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")
