@@ -1,0 +1,187 @@
+package compat_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// expectLoss restarts the count for the keys of a master whose only copy is about to be lost.
+func (f *fleet) expectLoss(master *managedNode) {
+	keys := master.keys()
+	for key := range fleetKeys {
+		if slices.Contains(keys, fleetKey(key)) {
+			f.admitted[key] = 0
+		}
+	}
+}
+
+// replaceMasters gives the slots of lost masters, which had no replicas, to new nodes.
+func (f *fleet) replaceMasters(ids ...string) {
+	f.t.Helper()
+	for _, id := range ids {
+		empty := f.addNode(f.t.TempDir(), passwordLines)
+		f.run(runbook(f.t, "A lost master without a replica", 1)[0],
+			"NODE="+f.nodes[0].address, "NEW="+empty.address, "OLD_ID="+id)
+	}
+}
+
+func TestRunbookDamagedRaftLog(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	damaged := f.create(0, passwordLines)[0]
+	f.spend()
+	damaged.stop(os.Interrupt)
+	writeText(t, filepath.Join(damaged.dir, "nodes.conf.raft", "log.db"), "damaged")
+	f.run(runbook(t, "A damaged Raft log", 1)[0], "DIR="+damaged.dir)
+	damaged.start()
+	f.awaitRoles(3, 0)
+	f.wantExact()
+}
+
+// TestRunbookReplaceLostNode: a master comes back at once on its address with an empty disk. Once
+// it is a replica, it has the keys.
+func TestRunbookReplaceLostNode(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	masters := f.create(1, passwordLines)
+	f.spend()
+	lost := masters[0]
+	id, replica := lost.id(), lost.replica()
+	f.lose(lost)
+	if err := os.RemoveAll(lost.dir); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(lost.dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	lost.start()
+	f.run(runbook(t, "A lost node", 1)[0], "NODE="+masters[1].address, "OLD_ID="+id)
+	f.addReplica(lost, replica)
+	f.awaitRoles(3, 3)
+	f.spend()
+	lost.do("CLUSTER", "FAILOVER")
+	f.wantExact()
+}
+
+// TestRunbookLostMaster: the slots are served again, and a backup brings their keys back.
+func TestRunbookLostMaster(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	lost := f.create(0, passwordLines)[0]
+	f.spend()
+	f.moveSlot(f.nodes[1], lost) // CLUSTER NODES has another form for a single slot
+	id, backup := lost.id(), f.backUp(lost.address)
+	f.lose(lost)
+	f.replaceMasters(id)
+	f.awaitRoles(3, 0)
+	f.importBackup(backup)
+	f.wantExact()
+}
+
+// loseMajority kills nodes and waits until the others have stopped serving. It returns their IDs.
+func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
+	f.t.Helper()
+	for _, n := range nodes {
+		ids = append(ids, n.id())
+	}
+	f.lose(nodes...)
+	for _, n := range f.nodes {
+		waitFor(f.t, "the cluster is down", func() bool { return n.says("cluster_state:fail", "CLUSTER", "INFO") })
+	}
+	return ids
+}
+
+// TestRunbookLostMajority loses three of five voters, or two of three.
+func TestRunbookLostMajority(t *testing.T) {
+	t.Parallel()
+	steps := runbook(t, "Recovering a lost majority", 2)
+	takeOver, awaitService := steps[0], steps[1]
+
+	t.Run("all masters are replaced", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		masters := f.create(1, passwordLines)
+		f.spend()
+		ids := f.loseMajority(masters...)
+		node := "NODE=" + f.nodes[0].address
+		f.run(takeOver+awaitService, node)
+		for _, id := range ids {
+			f.run(runbook(t, "A lost node", 1)[0], node, "OLD_ID="+id)
+		}
+		f.spend()
+		f.addReplica(f.addNode(t.TempDir(), passwordLines), f.nodes[0])
+		f.rollingRestart()
+		f.awaitRoles(3, 1)
+		f.wantExact()
+	})
+
+	t.Run("the survivors have restarted", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		masters := f.create(1, passwordLines)
+		f.spend()
+		f.loseMajority(masters...)
+		for _, n := range f.nodes {
+			n.stop(os.Interrupt)
+			n.start()
+		}
+		for _, n := range f.nodes {
+			f.run(takeOver, "NODE="+n.address)
+		}
+		f.wantExact()
+	})
+
+	t.Run("one master is left", func(t *testing.T) {
+		t.Parallel()
+		f := newFleet(t)
+		masters := f.create(0, passwordLines)
+		f.spend()
+		f.expectLoss(masters[0])
+		f.expectLoss(masters[1])
+		ids := f.loseMajority(masters[:2]...)
+		node := "NODE=" + masters[2].address
+		f.run(takeOver, node)
+		f.replaceMasters(ids...)
+		f.run(awaitService, node)
+		f.awaitRoles(3, 0)
+		f.wantExact()
+		masters[0].start() // forgotten nodes that return must not serve their old slots
+		masters[1].start()
+		f.wantExact()
+	})
+
+	// The old masters are a majority of the old voters, and their keys still have tokens.
+	for name, script := range map[string]string{
+		"in turn": "for NODE in $SURVIVORS; do\n" + takeOver + "done",
+		"at once": "jobs=; for NODE in $SURVIVORS; do {\n" + takeOver + `} & jobs="$jobs $!"; done
+			for job in $jobs; do wait $job; done`,
+	} {
+		t.Run("all masters return after takeovers "+name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t)
+			masters := f.create(1, passwordLines)
+			f.spend()
+			f.loseMajority(masters...)
+			survivors := "SURVIVORS="
+			for _, n := range f.nodes {
+				survivors += " " + n.address
+			}
+			f.run(script, survivors)
+			f.wantExact()
+			for _, n := range masters {
+				n.start()
+			}
+			for _, n := range masters {
+				waitFor(t, "the old master is a replica", func() bool {
+					f.offer(allFleetKeys())
+					return n.says("master_link_status:up", "INFO", "replication")
+				})
+			}
+			f.awaitRoles(3, 3)
+			masters[0].do("CLUSTER", "FAILOVER")
+			f.wantExact()
+		})
+	}
+}
