@@ -134,7 +134,7 @@ func TestStreamPlace(t *testing.T) {
 		found, _, err := ReadRDB(bytes.NewReader(file), RDBOptions{Databases: 16}, func(int, []byte, int64) {})
 		return found, err
 	}
-	place := StreamPlace{ID: "0123456789abcdef0123456789abcdef01234567", Offset: 1 << 40, DB: 20}
+	place := StreamPlace{ID: "0123456789abcdef0123456789abcdef01234567", Offset: 1 << 40, DB: 20, LeftOut: true}
 	var file bytes.Buffer
 	must(t, NewRDBWriter(&file, RDBHeader{Version: "7.0.15", ForReplica: true, Stream: place}).Close())
 	if found, err := read(file.Bytes()); err != nil || found.Stream != place || !bytes.HasPrefix(file.Bytes(), []byte("REDIS0009")) {

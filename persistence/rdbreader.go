@@ -173,7 +173,7 @@ func (r *rdbReader) aux() error {
 		unitNanos = 1
 	case auxCreated:
 		unitNanos = nanosPerSecond
-	case auxStreamID, auxStreamOffset, auxStreamDB, auxCompleteAt:
+	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:
 		return r.auxStream(string(name))
 	default:
 		return r.in.skipStrings(1)
@@ -216,6 +216,8 @@ func (r *rdbReader) auxStream(name string) error {
 		stream.Offset = n
 	case name == auxStreamDB && isNumber && n >= 0 && n <= invalidDatabase: // it need not exist here
 		stream.DB = int(n)
+	case name == auxLeftOut:
+		stream.LeftOut = isNumber && n == 1
 	case name == auxCompleteAt && isNumber && n >= 0:
 		r.found.CompleteAt = n
 	}

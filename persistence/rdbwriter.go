@@ -22,6 +22,8 @@ const (
 	auxStreamDB     = "repl-stream-db"
 	// auxCompleteAt is the name of the field that CompleteAt writes.
 	auxCompleteAt = "cellserver-complete-at"
+	// auxLeftOut is the name of the field for StreamPlace.LeftOut.
+	auxLeftOut = "cellserver-left-out"
 	// writerBytes is the size of a write.
 	writerBytes = 64 << 10
 )
@@ -46,6 +48,8 @@ type StreamPlace struct {
 	ID     string // of the stream's history; "": the keys are from no stream
 	Offset int64  // in bytes
 	DB     int    // the database that the stream has selected there
+
+	LeftOut bool // the history includes keys or functions that the file lacks
 }
 
 // RDBWriter writes an RDB file to out, piece by piece. Only one goroutine may use it.
@@ -78,6 +82,9 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		w.aux(auxStreamDB, strconv.Itoa(stream.DB))
 		w.aux(auxStreamID, stream.ID)
 		w.aux(auxStreamOffset, strconv.FormatInt(stream.Offset, 10))
+		if stream.LeftOut {
+			w.aux(auxLeftOut, "1")
+		}
 	}
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
 	w.aux(auxClock, strconv.FormatInt(header.ClockNanos, 10))

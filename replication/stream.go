@@ -149,7 +149,7 @@ func (s *Stream) Place() persistence.StreamPlace {
 }
 
 func (s *Stream) place() persistence.StreamPlace {
-	return persistence.StreamPlace{ID: s.history.ID, Offset: s.history.Offset, DB: max(0, s.db)}
+	return persistence.StreamPlace{ID: s.history.ID, Offset: s.history.Offset, DB: max(0, s.db), LeftOut: s.leftOut}
 }
 
 // Backlog returns the offset of the first byte that the stream still has, and how many there are.

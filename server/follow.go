@@ -232,7 +232,7 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 		s.replaceKeys(data)
 		s.stream.Restart(history)
 		s.stream.Relay(nil, found.Stream.DB)
-		s.stream.SetLeftOut(warning != "")
+		s.stream.SetLeftOut(warning != "" || found.Stream.LeftOut)
 		s.master.completeAt.Store(found.CompleteAt)
 		s.master.keysDropped.Store(false)
 		s.master.needsResync.Store(false)

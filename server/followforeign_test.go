@@ -259,3 +259,40 @@ func TestResumeInOtherDatabase(t *testing.T) {
 	keepsLimit(t, chained)
 	expectField(redis, "stats", "sync_full", "1")
 }
+
+// TestOtherKeysOutlastRestart: a replica that never saw the other keys learns of them from its
+// snapshot, or from the replica that it follows.
+func TestOtherKeysOutlastRestart(t *testing.T) {
+	parallel(t)
+	master, redis := startRedisMaster(t)
+	dir := t.TempDir()
+	configure := func(c *Config) { c.Dir, c.ReplicaOf = dir, strings.Replace(master, ":", " ", 1) }
+	t.Run("before", func(t *testing.T) {
+		s := startServer(t, configure)
+		linkIsUp(t, s)
+		mustRun(redis, "SET other x")
+		caughtUp(t, redis, dial(t, s))
+	})
+	s, chained := startServer(t, configure), startServer(t, nil)
+	follows(t, chained, address(s))
+	expectField(redis, "stats", "sync_full", "1")
+	expectField(dial(t, chained), "replication", "slave_priority", "0")
+	refusesFailover(t, redis, dial(t, s))
+}
+
+// TestPendingResyncOutlastsRestart: a snapshot that lacks keys is no basis for a partial resync.
+func TestPendingResyncOutlastsRestart(t *testing.T) {
+	parallel(t)
+	dir, id := t.TempDir(), ""
+	var master string
+	t.Run("before", func(t *testing.T) {
+		s := startServer(t, func(c *Config) { c.Dir = dir })
+		playMaster(t, s).send(encode("SWAPDB", "0", "16"))
+		eventually(t, "a full resync is due", s.master.needsResync.Load)
+		id, master = s.stream.History().ID, s.config().ReplicaOf
+	})
+	s := startServer(t, func(c *Config) { c.Dir, c.ReplicaOf = dir, master })
+	if s.stream.History().ID == id {
+		t.Error("it continues the old history")
+	}
+}

@@ -265,6 +265,7 @@ func (l *load) resume(place persistence.StreamPlace) {
 		l.server.stream.Restart(replication.History{ID: place.ID, Offset: place.Offset})
 		l.server.stream.SetRelayed(true)
 		l.server.stream.Relay(nil, place.DB)
+		l.server.stream.SetLeftOut(place.LeftOut)
 	}
 }
 

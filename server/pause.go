@@ -56,7 +56,7 @@ func (l *loop) lookAround() {
 	l.monitored = l.server.monitors.Load() > 0
 	if master := l.server.master.link.Load(); master != nil {
 		c := l.server.config()
-		l.readOnly, l.stale = c.ReplicaReadOnly, !c.ReplicaServeStaleData && !master.isUp()
+		l.readOnly, l.stale = c.ReplicaReadOnly, !c.ReplicaServeStaleData && !master.isUp() || l.server.master.keysDropped.Load()
 	} else {
 		l.readOnly, l.stale = false, false
 	}

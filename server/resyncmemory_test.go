@@ -76,6 +76,9 @@ func TestResyncDropsKeys(t *testing.T) {
 		if s.entryMemory() != 0 || len(s.obstacles()) == 0 || s.reportToLeader().IsCopy {
 			t.Fatalf("%d bytes of keys, obstacles %q, report %+v", s.entryMemory(), s.obstacles(), s.reportToLeader())
 		}
+		for _, read := range []string{"GET 1", "CL.PROBE 1 1 1 1", "DBSIZE", "EVAL return(1) 0"} {
+			c.expect(read, "-"+errMasterDown.Error())
+		}
 		expectField(c, "replication", "slave_priority", "0")
 		expectField(c, "replication", "slave_repl_offset", "0")
 	}
