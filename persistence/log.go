@@ -215,6 +215,7 @@ func (l *Log) StartOver() {
 func (l *Log) settle() {
 	if l.outdated {
 		l.outdated, l.writtenOffset = false, 0
+		l.stats.WaitingForBase = true
 		l.mu.Unlock()
 		l.disk.outdate()
 		l.mu.Lock()

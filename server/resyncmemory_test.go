@@ -132,6 +132,25 @@ func TestPromotionWithoutKeys(t *testing.T) {
 	dial(t, startServer(t, configure)).expect("DBSIZE", "1")
 }
 
+// TestAOFWithoutKeys: an offset that the AOF recorded for the old keys goes with them.
+func TestAOFWithoutKeys(t *testing.T) {
+	parallel(t)
+	dir := t.TempDir()
+	configure := func(c *Config) { c.Dir, c.AppendOnly = dir, true }
+	t.Run("drop", func(t *testing.T) {
+		s := startServer(t, configure)
+		mustRun(dial(t, s), "SET k $LIMIT")
+		s.aof.Load().RecordOffset(1000)
+		defer listenAsMaster(t, s).Close()
+		if err := s.dropKeys(s.master.link.Load()); err != nil {
+			t.Fatal(err)
+		}
+	})
+	c := dial(t, startServer(t, configure))
+	c.expect("DBSIZE", "0")
+	expectField(c, "replication", "master_repl_offset", "0")
+}
+
 // TestResyncEvicts while it loads, if the replica is told to keep to maxmemory.
 func TestResyncEvicts(t *testing.T) {
 	for _, ignores := range []bool{true, false} {
