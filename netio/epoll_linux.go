@@ -177,7 +177,8 @@ func duplicate(listener net.Listener) (fd int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return fd, listener.Close()
+	_ = listener.Close() // a shutdown may have closed it already; fd must not be lost over that
+	return fd, nil
 }
 
 func (p *epoll) watchListeners() error {

@@ -64,7 +64,7 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 		case reply[0] != '-':
 		case command[0] == "AUTH":
 			return nil, fmt.Errorf("the master refuses the password: %s", reply[1:])
-		case command[1] == "version": // only Valkey knows it
+		case command[1] == "version": // Redis does not know it
 		default:
 			refused = append(refused, fmt.Sprintf("%s %s: %s", command[0], command[1], reply[1:]))
 		}

@@ -60,6 +60,7 @@ func (r *replica) introduce(s *Server, option, value []byte) error {
 		r.takesNewID = r.takesNewID || is(value, "PSYNC2")
 		r.reclaims = r.reclaims || is(value, replication.Reclaims)
 		r.wantsReclaimed = r.wantsReclaimed || is(value, replication.WantsReclaimed)
+	case is(option, "VERSION"): // every version reads the RDB format that this server writes
 	case is(option, "RDB-ONLY"):
 		only, ok := resp.ParseRedisInt(value)
 		switch {

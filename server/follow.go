@@ -33,10 +33,11 @@ func (s *Server) follow(k *masterLink) {
 	var retry backoff
 	for !k.ended() {
 		err := s.converse(k)
-		wasUp := k.state.Swap(linkWaits) == linkUp
-		if wasUp {
+		wasUp := k.isUp()
+		if wasUp { // first, or the link would seem for a moment never to have been up
 			k.downSinceNs.Store(int64(s.clock.uptime()))
 		}
+		k.state.Store(linkWaits)
 		if k.ended() {
 			return
 		}

@@ -61,7 +61,8 @@ func (s *Server) startAccepting() {
 		if s.closing.Load() {
 			return
 		}
-		if s.acceptFailed = s.accept(l); s.acceptFailed != nil {
+		if err := s.accept(l); err != nil && !s.closing.Load() { // a shutdown closes the listeners
+			s.acceptFailed = err
 			s.end()
 		}
 	}})

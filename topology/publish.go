@@ -13,6 +13,9 @@ const maxUnsentMessages = 10_000
 // Tests change it.
 var messagePatience = 100 * time.Millisecond
 
+// firstMessageTimeout applies instead until a node has missed a message. It leaves time to connect.
+const firstMessageTimeout = time.Second
+
 // ErrCongested means that a message can't be published because too many others are on their way.
 var ErrCongested = errors.New("ERR Too many messages are on their way to other nodes of the cluster")
 
@@ -31,6 +34,7 @@ func (m *Member) Publish(message *Message) error {
 
 // spread sends the messages until the group ends.
 func (m *Member) spread(g *group) {
+	missed := make(map[string]bool) // the nodes that missed the last message
 	for {
 		select {
 		case message := <-m.messages:
@@ -40,8 +44,13 @@ func (m *Member) spread(g *group) {
 				if to.ID == self || to.Failed {
 					continue
 				}
-				ctx, cancel := context.WithTimeout(g.ctx, messagePatience)
-				_, _ = m.ask(ctx, to, &request{Message: message}) // or else its subscribers miss the message
+				timeout := messagePatience
+				if !missed[to.ID] {
+					timeout = max(timeout, firstMessageTimeout)
+				}
+				ctx, cancel := context.WithTimeout(g.ctx, timeout)
+				_, err := m.ask(ctx, to, &request{Message: message})
+				missed[to.ID] = err != nil
 				cancel()
 			}
 		case <-g.ctx.Done():
