@@ -83,7 +83,7 @@ func (g *group) nextStep(state *cluster.Topology, members, voters []string) raft
 	if i := slices.IndexFunc(members, func(id string) bool { return state.Node(id) == nil }); i >= 0 {
 		return g.raft.RemoveServer(raft.ServerID(members[i]), 0, arrangeEvery)
 	}
-	if i := slices.IndexFunc(voters, func(id string) bool { return !slices.Contains(wanted, id) }); i >= 0 {
+	if i := slices.IndexFunc(voters, func(id string) bool { return !slices.Contains(wanted, id) }); i >= 0 && len(voters) > len(wanted) {
 		return g.raft.DemoteVoter(raft.ServerID(voters[i]), 0, arrangeEvery)
 	}
 	return nil

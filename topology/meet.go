@@ -35,7 +35,13 @@ func (m *Member) meet(ctx context.Context, other *cluster.Node) error {
 	}
 	defer l.Close()
 	current, self := m.Map()
-	belongs := m.group.Load() != nil && current.Index > 0
+	g := m.group.Load()
+	if g != nil { // after a crash the file may lack nodes, even the cluster, that the log has
+		if logged, _ := g.replayLog(current); logged.Node(self) != nil {
+			current = logged
+		}
+	}
+	belongs := g != nil && current.Index > 0
 	switch {
 	case hello.ID == self:
 		return errors.New("ERR I can't meet myself")
