@@ -136,3 +136,16 @@ func TestAllAddressesNew(t *testing.T) {
 		})
 	}
 }
+
+// A node's files must know its cluster as soon as it has joined.
+func TestMeetAfterEarlyCrash(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, settings{shards: 3, appendfsync: "everysec"})
+	c.join()
+	q := c.useHalf()
+	kill(c.nodes...)
+	c.startElsewhere(refusing, c.nodes...)
+	c.nodes[2].meet(c.nodes[:2]...)
+	c.settle()
+	q.exhaust()
+}

@@ -80,6 +80,13 @@ func (c *cluster) newNode() *node {
 func (c *cluster) firstSlot(shard int) int { return shard * slot.Count / c.shards }
 
 func (c *cluster) create() {
+	c.join()
+	c.awaitVoters()
+	c.settle()
+}
+
+// join starts the nodes and gives each its role.
+func (c *cluster) join() {
 	for i, n := range c.nodes {
 		n.start()
 		if i < c.shards {
@@ -92,8 +99,6 @@ func (c *cluster) create() {
 	for _, n := range c.nodes[c.shards:] {
 		n.do("CLUSTER REPLICATE %s", c.nodes[n.shard].id)
 	}
-	c.awaitVoters()
-	c.settle()
 }
 
 func (c *cluster) close() {

@@ -4,9 +4,12 @@ package faulttest
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A leader that started with a long timeout is slow to notice a partition. It must not renew its
@@ -81,6 +84,37 @@ func TestLeaderHandsOverAtSIGTERM(t *testing.T) {
 	eventually(t, "the handover", func() error { return c.replaced(leader) })
 	c.heal()
 	leader.start()
+	c.settle()
+	q.exhaust()
+}
+
+// Two voters share an address in the map, so the leader would rather have the non-voter vote. That
+// one is down, but the new leader does not know it yet.
+func TestVoterStaysUntilReplaced(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, settings{shards: 4, appendfsync: "everysec"}, "cluster-node-timeout 15000")
+	q := c.useHalf()
+	voters, moved := c.awaitVoters(), c.leader()
+	nonVoter := without(c.nodes, voters...)[0]
+	kill(nonVoter)
+	stop(syscall.SIGTERM, moved)
+	eventually(t, "an election", func() error { return c.replaced(moved) })
+	displaced := without(c.running(), c.leader())[0]
+	kill(displaced)
+	moved.startAt(displaced.ip)
+	eventually(t, "the moved node", moved.ready)
+	c.hold(2 * time.Second)
+	eventually(t, "the Raft log", func() error {
+		servers, err := moved.raftServers()
+		servers = slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+		if err == nil && len(servers) < len(voters) {
+			t.Fatalf("only %d of %d voters are left", len(servers), len(voters))
+		}
+		return err
+	})
+
+	displaced.startAt(c.network.newIP())
+	nonVoter.start()
 	c.settle()
 	q.exhaust()
 }
