@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // A deposed master must not get a majority from a non-voter that answers at a voter's old address.
@@ -100,7 +101,11 @@ func TestReplicaKeepsKeys(t *testing.T) {
 		c, q := start(t)
 		master := c.master(1)
 		kill(master)
+		// The replica learns the new address before the leader learns of the restart.
+		c.network.cut(reset, []*node{master}, []*node{c.leader()})
 		c.startElsewhere(refusing, master)
+		c.hold(1500 * time.Millisecond)
+		c.heal()
 		c.settle()
 		q.exhaust()
 	})

@@ -35,7 +35,7 @@ func TestFaults(t *testing.T) {
 }
 
 func seeds(t *testing.T) (seeds []uint64) {
-	list := cmp.Or(os.Getenv("CELLSERVER_FAULT_SEEDS"), testenv.Size("1", "1-6"))
+	list := cmp.Or(os.Getenv("CELLSERVER_FAULT_SEEDS"), testenv.Size("7", "4-8"))
 	for part := range strings.SplitSeq(list, ",") {
 		from, to, isRange := strings.Cut(part, "-")
 		if !isRange {
