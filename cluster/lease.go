@@ -146,9 +146,8 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	}
 	w.nodes[r.Node] = seen
 	forgot := r.IsNew && r.Forgets && r.Boot != seen.trusted && n.IsMaster()
-	waits := forgot && w.expectsReplicas(t, n, at, lease)
-	// Among several replicas, only their latest reports show which has the most.
-	seen.amnesic = forgot && w.successor(t, n, at, lease) != nil && (!waits || len(t.Replicas(n.ID)) == 1)
+	waits := forgot && w.expectsReplicas(t, n, seen.booted, at, lease)
+	seen.amnesic = forgot && !waits && w.successor(t, n, at, lease) != nil
 	if n.Failed || seen.amnesic || waits || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
 		return false
 	}
@@ -159,15 +158,15 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	return true
 }
 
-// expectsReplicas reports whether a replica may still be heard for the first time since its master has
-// restarted. What it said before may be from before it had the keys.
-func (w *Watch) expectsReplicas(t *Topology, master *Node, now, lease time.Duration) bool {
+// expectsReplicas reports whether a replica may still be heard for the first time since its master was
+// lost. What it said before does not show which keys it has, nor that it has outlived the master.
+func (w *Watch) expectsReplicas(t *Topology, master *Node, lost, now, lease time.Duration) bool {
 	return slices.ContainsFunc(t.Replicas(master.ID), func(n *Node) bool {
 		seen := w.nodes[n.ID]
 		if seen == nil {
 			return !n.Failed && now-max(w.since, w.joined[n.ID]) <= max(lease, n.Lease)
 		}
-		return w.IsHeard(n.ID, now, lease) && (seen.heard < w.nodes[master.ID].booted || seen.IsCopy && seen.Index < n.Since)
+		return w.IsHeard(n.ID, now, lease) && seen.heard < lost
 	})
 }
 
@@ -223,6 +222,10 @@ func (w *Watch) next(t *Topology, now, lease time.Duration) *Change {
 		n := &t.nodes[i]
 		silent, seen := w.isSilent(n, now, lease), w.nodes[n.ID]
 		isGone := silent && !w.IsHeard(n.ID, now, lease)
+		// Half a lease after its last report, a master has missed the next.
+		if isGone && seen != nil && w.expectsReplicas(t, n, seen.heard+max(lease, seen.Lease)/2, now, lease) {
+			continue
+		}
 		if n.IsMaster() && (isGone || seen != nil && seen.amnesic) {
 			if heir := w.successor(t, n, now, lease); heir != nil && (!isGone || len(t.Slots(n.ID)) > 0) {
 				return &Change{Action: Promote, By: heir.ID, Node: n.ID, AsOf: t.Index}

@@ -73,7 +73,8 @@ func TestRest(t *testing.T) {
 		if rest > lease || rest > 0 && w.Next(topology, now+rest-1, lease) != nil {
 			t.Fatalf("a rest of %v is too long", rest)
 		}
-		if rest < lease && w.Next(topology, now+rest, lease) == nil {
+		waitsForReplica := w.isSilent(topology.Node(idA), now+rest, lease) && w.IsHeard(idD, now+rest, lease)
+		if rest < lease && w.Next(topology, now+rest, lease) == nil && !waitsForReplica {
 			t.Fatalf("a rest of %v is too short", rest)
 		}
 	}
@@ -102,7 +103,7 @@ func TestWhoGetsNoLease(t *testing.T) {
 	} {
 		w := NewWatch(0)
 		for _, id := range []string{idA, idB, idC, idD} {
-			w.Hear(after, &Report{Node: id, Boot: "1", Index: after.Index, IsCopy: true, Priority: 1, Forgets: true}, 1, lease)
+			w.Hear(after, &Report{Node: id, Boot: "1", Index: after.Index, IsCopy: true, Priority: 1, Forgets: true}, 2, lease)
 		}
 		if got := w.Hear(after, &row.report, 2, lease); got != row.granted {
 			t.Errorf("%s: granted %t", name, got)
@@ -362,5 +363,25 @@ func TestRestartPromotesLatestReplica(t *testing.T) {
 	}
 	if next == nil || next.By != e.ID {
 		t.Errorf("the leader does %+v", next)
+	}
+}
+
+// TestDeadReplicaIsNotPromoted: the replica is killed along with its master, just after a report.
+func TestDeadReplicaIsNotPromoted(t *testing.T) {
+	const lease = time.Second
+	for _, restarts := range []bool{false, true} {
+		topology, w := threeMasters(t), NewWatch(0)
+		w.Hear(topology, &Report{Node: idA, Boot: "1", Index: topology.Index}, 1, lease)
+		w.Hear(topology, &Report{Node: idD, IsCopy: true, Priority: 1, Index: topology.Index}, lease/5, lease)
+		granted := false
+		for now := lease / 4; now < 2*lease; now += lease / 100 {
+			granted = restarts && w.Hear(topology, &Report{Node: idA, Boot: "2", IsNew: true, Forgets: true, Index: topology.Index}, now, lease)
+			if next := w.Next(topology, now, lease); next != nil {
+				topology = apply(t, topology, *next)
+			}
+		}
+		if a := topology.Node(idA); !a.IsMaster() || a.Failed == restarts || granted != restarts {
+			t.Errorf("restart %t: a is %+v, and has a lease: %t", restarts, a, granted)
+		}
 	}
 }

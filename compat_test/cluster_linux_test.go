@@ -29,7 +29,9 @@ func startNode(t testing.TB, folder string, port int, more ...string) *process {
 // clusterCLI runs redis-cli --cluster.
 func clusterCLI(t testing.TB, arguments ...string) string {
 	t.Helper()
-	out, err := exec.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...).CombinedOutput()
+	cli := exec.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...)
+	cli.Stdin = strings.NewReader("yes\n") // fix asks even with --cluster-yes
+	out, err := cli.CombinedOutput()
 	if err != nil {
 		t.Fatalf("redis-cli --cluster %s: %v\n%s", strings.Join(arguments, " "), err, out)
 	}

@@ -370,3 +370,54 @@ func processTimes(t testing.TB, pids []int) (total time.Duration) {
 	}
 	return total
 }
+
+// BenchmarkFix measures how long redis-cli --cluster fix takes to spread unowned slots over three
+// masters, beside Redis. With CELLSERVER_HEAVY=1 they are a third of all slots.
+func BenchmarkFix(b *testing.B) {
+	unowned := testenv.Size(100, 5461)
+	var ours, theirs []time.Duration
+	for b.Loop() {
+		ours = append(ours, fixSlots(b, unowned, func(port int) { startNode(b, b.TempDir(), port) }))
+		theirs = append(theirs, fixSlots(b, unowned, func(port int) { startRedisNode(b, b.TempDir(), port) }))
+	}
+	testenv.Report(b, median(ours).Seconds(), 60, "s")
+	b.ReportMetric(median(theirs).Seconds(), "Redis-s")
+}
+
+// TestFixUnownedSlots: redis-cli --cluster fix gives every slot an owner.
+func TestFixUnownedSlots(t *testing.T) {
+	t.Parallel()
+	fixSlots(t, 30, func(port int) { startNode(t, t.TempDir(), port) })
+}
+
+// fixSlots creates a cluster, takes its first slots away, and returns how long it takes to fix that.
+func fixSlots(t testing.TB, unowned int, start func(port int)) time.Duration {
+	t.Helper()
+	var addresses []string
+	var clients []*redis.Client
+	for range 3 {
+		port := testenv.FreePort(t)
+		start(port)
+		address := fmt.Sprint("127.0.0.1:", port)
+		client := redis.NewClient(&redis.Options{Addr: address, ReadTimeout: patience})
+		defer client.Close()
+		addresses, clients = append(addresses, address), append(clients, client)
+	}
+	join(t, addresses, 0)
+	sees := func(client *redis.Client, assigned int) bool {
+		return strings.Contains(client.ClusterInfo(t.Context()).Val(), fmt.Sprintf("cluster_slots_assigned:%d\r", assigned))
+	}
+	for _, client := range clients { // each Redis node has to be told
+		eventually(t, "the slots have no owner", patience, func() bool {
+			client.Do(t.Context(), "CLUSTER", "DELSLOTSRANGE", 0, unowned-1)
+			return sees(client, 16384-unowned)
+		})
+	}
+	began := time.Now()
+	clusterCLI(t, "fix", addresses[0])
+	took := time.Since(began)
+	for _, client := range clients {
+		eventually(t, "all slots have an owner", patience, func() bool { return sees(client, 16384) })
+	}
+	return took
+}

@@ -28,6 +28,9 @@ const (
 
 // carry has all calls on slots wait, and ships all their keys.
 func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) error) error {
+	if s.loading.active.Load() {
+		return errLoading // the shards are still empty
+	}
 	held, numbers := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.now()}, cluster.SlotsOf(slots)
 	for _, slot := range numbers {
 		held.slots[slot] = true
@@ -120,18 +123,25 @@ func (s *Server) changeKeys(keys []shard.Entry, change func(e *engine.Engine, ea
 	return nil
 }
 
-// awaitCopy waits until a replica has everything that is here now. It takes over if this node falls silent, when the source has forgotten the
-// keys. A replica that does not follow closely is not waited for.
-func (s *Server) awaitCopy() {
-	if s.replicas.reached(1, false) == 0 {
-		return
+// awaitCopy waits until a replica has everything that is here now. It takes over if this node falls silent, when the source has
+// forgotten the keys. A replica that does not follow closely is not waited for, but it is an error if fewer than sync-replicas have the keys.
+func (s *Server) awaitCopy() error {
+	required := s.config().SyncReplicas
+	online, have := s.replicas.reached(0, false), 0
+	if online > 0 {
+		offset := s.streamedUntil()
+		s.replicas.asked.Store(true)
+		s.wakeFeeders()
+		for began := s.clock.uptime(); ; time.Sleep(failoverLook) {
+			if have = s.replicas.reached(offset, false); have >= max(1, required) || s.clock.uptime()-began >= copyPatience {
+				break
+			}
+		}
 	}
-	offset := s.streamedUntil()
-	s.replicas.asked.Store(true)
-	s.wakeFeeders()
-	for began := s.clock.uptime(); s.replicas.reached(offset, false) == 0 && s.clock.uptime()-began < copyPatience; {
-		time.Sleep(failoverLook)
+	if have < required {
+		return errNoReplicas
 	}
+	return nil
 }
 
 const errYields = replyError("ERR The target is stopping for a replica that is to take over")
@@ -143,6 +153,9 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	}
 	if cargo.Job == "" {
 		return nil
+	}
+	if s.loading.active.Load() {
+		return errLoading // the loaded data would replace the keys
 	}
 	view := s.view.Load()
 	if err := view.TakesIn(cargo.Job, cargo.Since); err != nil {
@@ -176,7 +189,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 		return err
 	}
 	if len(cargo.Keys) > 0 {
-		s.awaitCopy()
+		return s.awaitCopy()
 	}
 	return nil
 }

@@ -208,6 +208,9 @@ func targetError(reply string) error {
 
 // vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.
 func (s *Server) vacates(number int) (empty bool) {
+	if s.loading.active.Load() {
+		return false
+	}
 	s.onShard(s.loops[s.shards.OfSlot(number)], func(l *loop) {
 		l.shard.Engine().Advance(l.now)
 		empty = true

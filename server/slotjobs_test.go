@@ -264,3 +264,36 @@ func TestSlotJobTargetIsLost(t *testing.T) {
 	})
 	dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
 }
+
+// TestSlotJobWaitsForSafeEnds: no slot moves while an end is loading its keys, or the target lacks the
+// replicas that sync-replicas requires.
+func TestSlotJobWaitsForSafeEnds(t *testing.T) {
+	parallel(t)
+	for name, row := range map[string]struct {
+		end int
+		why replyError
+	}{"source loads": {1, errLoading}, "target loads": {0, errLoading}, "target lacks replicas": {0, errNoReplicas}} {
+		t.Run(name, func(t *testing.T) {
+			nodes := startCluster(t, 2, 0, nil)
+			end, target := nodes[row.end], dial(t, nodes[0])
+			hinder := func(level int) {
+				if row.why == errLoading {
+					end.loading.active.Store(level > 0)
+				} else {
+					target.expect(fmt.Sprint("CONFIG SET sync-replicas ", level), "OK")
+				}
+			}
+			dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"}}.run(t, dial(t, nodes[1]))
+			hinder(1)
+			if row.why == errLoading && end.vacates(0) {
+				t.Error("a node that is loading says that a slot is empty")
+			}
+			target.run("CLUSTER MIGRATION IMPORT 12182 12182")
+			job := func() cluster.Job { return nodes[0].view.Load().Jobs()[0] }
+			eventually(t, "the job is held up", func() bool { return job().Why == row.why.Error() })
+			hinder(0)
+			eventually(t, "the job is done", func() bool { return job().State == cluster.Done })
+			dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"}}.run(t, target)
+		})
+	}
+}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -138,6 +139,9 @@ func (m *Member) ship(g *group, to string, cargo *Cargo) error {
 func (m *Member) takeIn(ctx context.Context, cargo *Cargo) error {
 	if g := m.group.Load(); g == nil || g.machine.reach(ctx, cargo.Since) != nil {
 		return errNoLeader
+	}
+	if cargo.Job != "" && !m.MayDecide() { // after a restart, a replica that lacks the keys may be about to take over
+		return errors.New("ERR The target may not decide now")
 	}
 	return m.options.TakeIn(cargo)
 }

@@ -16,9 +16,10 @@ const (
 	asksPerLease = 5
 	// askAgain is how soon a node asks again that got no answer.
 	askAgain = 20 * time.Millisecond
-	// reportUnsyncedEvery is how often a replica asks that lacks its master's keys: a master that has
-	// restarted waits for its report.
-	reportUnsyncedEvery = 200 * time.Millisecond
+	// A replica reports every quickReport, for quickReportsLast, when its master has restarted: the
+	// leader waits for a report that is later than the master's first.
+	quickReport      = 50 * time.Millisecond
+	quickReportsLast = time.Second
 	// yieldTime is how long a master waits for its replica to take over, as in Redis.
 	yieldTime = 5 * time.Second
 )
@@ -49,12 +50,13 @@ const (
 // keepLease asks for leases until the group ends.
 func (m *Member) keepLease(g *group) {
 	confirmed, isTold := bootTime(), false
+	quickUntil := confirmed + quickReportsLast // the master may be starting too
 	for g.ctx.Err() == nil {
 		length, asked, wait := m.options.NodeTimeout(), bootTime(), askAgain
 		if m.renewLease(g, length, asked) {
 			wait = length / asksPerLease
-			if m.current.Load().isReplica() && !m.options.Report().IsCopy {
-				wait = min(wait, reportUnsyncedEvery)
+			if asked < quickUntil {
+				wait = min(wait, quickReport)
 			}
 			if confirmed = asked; isTold {
 				isTold = false
@@ -66,6 +68,8 @@ func (m *Member) keepLease(g *group) {
 		}
 		select {
 		case <-time.After(wait):
+		case <-m.masterResumed:
+			quickUntil = bootTime() + quickReportsLast
 		case <-g.ctx.Done():
 		}
 	}

@@ -124,6 +124,9 @@ func TestMinority(t *testing.T) {
 	if err := b.vacate(t.Context(), &vacancy{Slot: 5}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
 		t.Errorf("b is asked whether it has keys: %v", err)
 	}
+	if err := b.takeIn(t.Context(), &Cargo{Job: "j"}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
+		t.Errorf("b is sent keys: %v", err)
+	}
 	n.logs("b", lostLease)
 	eventually(t, "ac", func() (silent string) {
 		for _, id := range slices.Sorted(slices.Values(b.Silent())) {

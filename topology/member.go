@@ -65,6 +65,7 @@ type Member struct {
 	proposed       atomic.Pointer[cluster.Node] // the address that the cluster was last told
 	localHost      atomic.Pointer[string]       // from which another node was last reached
 	addressChanged chan struct{}                // wakes keepAddress
+	masterResumed  chan struct{}                // wakes keepLease
 }
 
 // begins waits until nobody else changes whether the member is alone. Afterwards the caller calls ends.
@@ -154,6 +155,9 @@ func (m *Member) follow(t *cluster.Topology) {
 	}
 	if n := t.Node(r.ID); n != nil && !n.IsMaster() {
 		m.lease.use((*cluster.Lease).Follow) // whoever this node has yielded to has taken over
+		if t.Node(n.Master).Since > r.Map.Index {
+			signal(m.masterResumed)
+		}
 	}
 	m.update(func(r *record) { r.Joined, r.Founds, r.Map = true, false, t })
 	m.checkAddress(t, r.ID)

@@ -10,7 +10,7 @@ import (
 // Open continues as the member that the file says, or begins as the only node of a new cluster.
 func Open(o Options) (*Member, error) {
 	m := &Member{options: o, turn: make(chan struct{}, 1), messages: make(chan *Message, maxUnsentMessages)}
-	m.addressChanged = make(chan struct{}, 1)
+	m.addressChanged, m.masterResumed = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.process, m.book.nodes = rand.Text(), make(map[string][]cluster.Node)
 	m.ctx, m.end = context.WithCancel(context.Background())
 	known, err := load(o.Disk, o.Path)
