@@ -11,7 +11,7 @@
 // # Files
 //
 //	record.go store.go machine.go    the file; the Raft directory; the log's state
-//	stream.go transport.go           raft's connections and calls
+//	stream.go transport.go commit.go raft's connections and calls
 //	clock_linux.go clock_other.go grumble.go steady.go
 //	                                 the time of leases; what raft logs, and its votes
 //	group.go reign.go leader.go      a node's part in the log, and what its leader does

@@ -117,7 +117,7 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = election, election, election
 	config.CommitTimeout = election / 2 // apply tells the others sooner what is agreed on, and nothing else is urgent
 	g.transport = newTransport(g.ctx, &raft.NetworkTransportConfig{
-		Stream: g.stream, Logger: log, MaxPool: 2, Timeout: 5 * election,
+		Stream: g.stream, Logger: log, MaxPool: 3, Timeout: 5 * election,
 		MaxRPCsInFlight: 1, // with more, a follower can be left behind for ever: hashicorp/raft#611
 	})
 	if g.founds != nil {
@@ -203,8 +203,7 @@ func (g *group) apply(c *cluster.Change) (index uint64, err error) {
 	default:
 		return 0, errUnknown
 	}
-	// Others learn with the next entry that this one is agreed on. Until then they would send clients back to where this one sends them.
-	g.raft.Barrier(applyTimeout)
+	g.transport.announceCommit()
 	refused, _ := future.Response().(error)
 	if errors.Is(refused, cluster.ErrOutdated) {
 		return 0, errNoLeader

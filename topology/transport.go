@@ -22,6 +22,8 @@ type transport struct {
 	mu      sync.Mutex
 	acks    map[raft.ServerID]ack // of the peers whose last call has not failed
 	changed chan struct{}         // closed at the next ack
+
+	notices map[raft.ServerID]raft.AppendEntriesRequest // see announceCommit
 }
 
 // An ack shows that a peer knew of no later term when, or after, a request was sent.
@@ -37,6 +39,7 @@ func newTransport(ctx context.Context, config *raft.NetworkTransportConfig) *tra
 		rpcs:             make(chan raft.RPC),
 		acks:             make(map[raft.ServerID]ack),
 		changed:          make(chan struct{}),
+		notices:          make(map[raft.ServerID]raft.AppendEntriesRequest),
 	}
 	go func() {
 		for {
@@ -90,6 +93,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 		t.changed = make(chan struct{})
 	}
 	t.mu.Unlock()
+	if err == nil && a.Success && len(q.Entries) > 0 {
+		t.noteStored(id, q)
+	}
 	if isHeartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0; err != nil && !isHeartbeat {
 		t.awaitPeer(id, q.Term)
 	}
