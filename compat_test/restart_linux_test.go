@@ -65,7 +65,7 @@ func admitsPerKey(t *testing.T, client *redis.Client, calls, want int) {
 	ctx := t.Context()
 	waitFor(t, "writes are accepted", func() bool { return client.Del(ctx, "none").Err() == nil })
 	for i := range 6 {
-		key, pipe := fmt.Sprint("key", i), client.Pipeline()
+		key, pipe := fmt.Sprint("quota", i), client.Pipeline()
 		words := []any{"CL.THROTTLE", key, 99, 1, 3600}
 		switch i % 3 {
 		case 1:

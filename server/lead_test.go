@@ -418,7 +418,8 @@ func TestPSYNC(t *testing.T) {
 		{"REPLCONF capa", "-ERR syntax error"},
 		{"REPLCONF capa eof capa unheard-of listening-port 7000", "OK"},
 		{"REPLCONF listening-port x", "-ERR value is not an integer or out of range"},
-		{"REPLCONF version 8.1", "-ERR Unrecognized REPLCONF option: version"},
+		{"REPLCONF version 8.1", "OK"},
+		{"REPLCONF colour red", "-ERR Unrecognized REPLCONF option: colour"},
 		{"REPLCONF rdb-only 2", "-ERR value is out of range, value must between 0 and 1"},
 		{"REPLCONF rdb-filter-only functions", "OK"},
 	} {
