@@ -119,9 +119,10 @@ func answerOf(index uint64, err error) *answer {
 type link struct {
 	net.Conn
 	*json.Decoder
+	group *group // for which its handshake was made
 }
 
-func newLink(conn net.Conn) *link { return &link{conn, json.NewDecoder(conn)} }
+func newLink(conn net.Conn) *link { return &link{Conn: conn, Decoder: json.NewDecoder(conn)} }
 
 // ask asks the other end for something.
 func (l *link) ask(ctx context.Context, q *request) (*answer, error) {
@@ -191,15 +192,20 @@ type links struct {
 // maxIdleLinks is how many links to a node are kept: one for each of the few who ask at the same time.
 const maxIdleLinks = 4
 
-func (s *links) take(node string) *link {
+// take returns an idle link to a node, or nil. It closes those made for another group than g: the node
+// would take this one for what it was before a reset or a recovery.
+func (s *links) take(node string, g *group) *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	idle := s.idle[node]
-	if len(idle) == 0 {
-		return nil
+	for idle := s.idle[node]; len(idle) > 0; idle = s.idle[node] {
+		l := idle[len(idle)-1]
+		s.idle[node] = idle[:len(idle)-1]
+		if l.group == g {
+			return l
+		}
+		_ = l.Close()
 	}
-	s.idle[node] = idle[:len(idle)-1]
-	return idle[len(idle)-1]
+	return nil
 }
 
 func (s *links) keep(node string, l *link) {

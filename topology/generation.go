@@ -80,7 +80,6 @@ func (m *Member) replaceGroup(old *group, r *recovery) error {
 	if err := m.learn(next); err != nil {
 		return err
 	}
-	m.links.drop()
 	return m.resumeGroup()
 }
 

@@ -71,7 +71,11 @@ func (m *Member) handshake(ctx context.Context, at *cluster.Node, wantsRaft bool
 	if host := localHost(conn); host != "" {
 		m.localHost.Store(&host)
 	}
-	switch r := m.current.Load(); {
+	r := m.current.Load()
+	if a.From.Version > 1 && a.From.Generation != r.generation() {
+		m.otherGenerations.Add(1)
+	}
+	switch {
 	case a.Recovery != nil:
 		m.supersede(a.Recovery)
 	case a.From.Generation < r.generation():

@@ -169,3 +169,16 @@ func TestClusterGetsID(t *testing.T) {
 		t.Error(ids)
 	}
 }
+
+// TestLinkOfEarlierGroup: a link that was in use during a recovery is not used after it.
+func TestLinkOfEarlierGroup(t *testing.T) {
+	var idle links
+	before, now := new(group), new(group)
+	for _, g := range []*group{now, before} {
+		conn, _ := net.Pipe()
+		idle.keep("a", &link{Conn: conn, group: g})
+	}
+	if l := idle.take("a", now); l == nil || l.group != now || idle.take("a", now) != nil {
+		t.Error("the link of the current group is not the only one")
+	}
+}

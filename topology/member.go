@@ -61,6 +61,9 @@ type Member struct {
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
 
+	// otherGenerations counts the handshakes with nodes that were in another generation.
+	otherGenerations atomic.Uint64
+
 	announced      atomic.Pointer[cluster.Node] // set by Announce; nil: options.Self
 	proposed       atomic.Pointer[cluster.Node] // the address that the cluster was last told
 	localHost      atomic.Pointer[string]       // from which another node was last reached
@@ -210,13 +213,14 @@ var errUnreachable = errors.New("the node can't be reached")
 
 // ask asks a node one thing. A link that was used before may be dead, so it is only for what may be asked twice.
 func (m *Member) ask(ctx context.Context, to *cluster.Node, q *request) (*answer, error) {
+	g := m.group.Load()
 	if q.isRepeatable() {
-		if l := m.links.take(to.ID); l != nil {
+		if l := m.links.take(to.ID, g); l != nil {
 			if a, err := l.ask(ctx, q); err == nil {
 				m.links.keep(to.ID, l)
 				return a, nil
 			}
-			for ; l != nil; l = m.links.take(to.ID) { // the others would each have to time out too
+			for ; l != nil; l = m.links.take(to.ID, g) { // the others would each have to time out too
 				_ = l.Close()
 			}
 		}
@@ -225,6 +229,7 @@ func (m *Member) ask(ctx context.Context, to *cluster.Node, q *request) (*answer
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnreachable, err)
 	}
+	l.group = g
 	a, err := l.ask(ctx, q)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())

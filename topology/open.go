@@ -25,6 +25,8 @@ func Open(o Options) (*Member, error) {
 		return m, m.Change(m.addresses())
 	}
 	m.lease.rules = cluster.NewLease()
+	m.turn <- struct{}{} // the first handshake may tell of a recovery before the group has fully started
+	defer m.ends()
 	if err := m.resumeGroup(); err != nil {
 		return nil, err
 	}

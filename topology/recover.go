@@ -77,7 +77,7 @@ func (m *Member) Recover(ready func()) error {
 }
 
 // errRetry means that a survey has not settled whether the cluster needs a recovery.
-var errRetry = errors.New("ERR This node reaches no majority of voters, but others still follow a leader: nothing was recovered")
+var errRetry = errors.New("ERR This node reaches no majority of voters, but others still follow a leader or are entering a recovery: try again")
 
 // restoreMajority returns once a majority of voters can be reached, if need be in a new generation, in
 // which preferred replaces its master if that is lost.
@@ -105,8 +105,12 @@ func (m *Member) tryRecovery(ctx context.Context, preferred string) error {
 		return nil
 	}
 	survivors := map[string]*survivor{}
+	before := m.otherGenerations.Load()
 	answers := m.askAll(ctx, surveyTimeout, &request{Survey: true})
+	// A node that is just changing its generation is not lost, though it can't answer.
+	isChanging := m.otherGenerations.Load() != before
 	for id, a := range answers {
+		isChanging = isChanging || a.NoLeader
 		if a.Survivor != nil {
 			survivors[id] = a.Survivor
 		}
@@ -120,7 +124,7 @@ func (m *Member) tryRecovery(ctx context.Context, preferred string) error {
 	}
 	maps.DeleteFunc(survivors, func(id string, _ *survivor) bool { return latest.Map.Node(id) == nil })
 	switch {
-	case ctx.Err() != nil || g.ctx.Err() != nil: // the survey was cut short
+	case ctx.Err() != nil || g.ctx.Err() != nil || isChanging: // the survey is incomplete
 		return errRetry
 	case survivors[g.self] == nil:
 		return errors.New("ERR This node is not a member of the cluster")

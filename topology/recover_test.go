@@ -151,3 +151,23 @@ func TestRecoverWithoutLog(t *testing.T) {
 	a = n.open("a")
 	await(t, "a decides", func() bool { return decides(a) })
 }
+
+// TestSlowSurvivorIsNotLost: a second command comes while a survivor is still entering the generation.
+func TestSlowSurvivorIsNotLost(t *testing.T) {
+	t.Parallel()
+	n, members := startForRecovery(t)
+	d, e := members[3], members[4]
+	for _, letter := range []string{"a", "b", "c"} {
+		n.stop(letter)
+	}
+	if err := errors.Join(e.begins(t.Context()), d.restoreMajority(t.Context(), idOf("d"))); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "d has entered it", func() bool { return d.group.Load().generation > 0 })
+	g := d.group.Load()
+	if err := d.tryRecovery(t.Context(), idOf("d")); err != errRetry || g.ctx.Err() != nil {
+		t.Errorf("d recovers once more, without e: %v", err)
+	}
+	e.ends()
+	expect(t, recovered, d, e)
+}

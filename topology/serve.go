@@ -86,7 +86,7 @@ func (m *Member) answer(q *request) *answer {
 	switch {
 	case q.Survey:
 		g := m.group.Load()
-		if g == nil {
+		if g == nil || g.ctx.Err() != nil {
 			return answerOf(0, errNoLeader)
 		}
 		return &answer{Survivor: m.describeSurvivor(g)}
