@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -73,7 +72,7 @@ func (m *Member) join(ctx context.Context, l *link, host string, hello *answer) 
 	me := *before.Map.Node(before.ID)
 	me.Lease = m.options.NodeTimeout()
 	if me.Host == "" {
-		me.Host, _, _ = net.SplitHostPort(l.LocalAddr().String())
+		me.Host = localHost(l)
 	}
 	g := m.group.Load()
 	if g == nil {
