@@ -45,10 +45,8 @@ func TestFullDiskOutside(t *testing.T) {
 			})
 			waitFor(t, "changes are taken again", func() bool { return throttled(client, "after") == nil })
 			waitFor(t, "the last change is in the AOF", func() bool { return aofHas(folder, "after") })
-			if err := p.command.Process.Kill(); err != nil {
-				t.Fatal(err)
-			}
-			<-p.ended
+			p.logs("AOF write error looks solved") // it follows a sync, which writes do not wait for
+			p.kill()
 			for _, line := range []string{"Error writing to the AOF file: ", "AOF write error looks solved"} {
 				if strings.Count(p.stdout, line) != 1 {
 					t.Errorf("%q is not once in the log: %s", line, p.stdout)
