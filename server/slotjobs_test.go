@@ -152,11 +152,11 @@ func owe(t *testing.T, s *Server) (expect func(by *Server)) {
 	return func(by *Server) { t.Helper(); throttle(by, 8) }
 }
 
-// halfway has these slots move from a to b, and returns when some have.
-func halfway(t *testing.T, a, b *Server) {
+// halfway has the first count slots move from a to b, and returns when some have.
+func halfway(t *testing.T, a, b *Server, count int) {
 	t.Helper()
 	_, to := b.member.Map()
-	dial(t, a).expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE 0 %d NODE %s", movedSlots-1, to), "OK")
+	dial(t, a).expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE 0 %d NODE %s", count-1, to), "OK")
 	eventually(t, "some slots have moved", func() bool {
 		current, _ := b.member.Map()
 		return current.Owner(movedSlots/10).ID == to
@@ -169,12 +169,13 @@ func TestSlotJobCancelled(t *testing.T) {
 	nodes := startCluster(t, 2, 0, nil)
 	a, b := dial(t, nodes[0]), dial(t, nodes[1])
 	expect := owe(t, nodes[0])
-	halfway(t, nodes[0], nodes[1])
+	const count = 8000 // far more than move before the cancellation arrives
+	halfway(t, nodes[0], nodes[1], count)
 	a.expect("CLUSTER CANCELSLOTMIGRATIONS", "OK")
 	for c, want := range map[*client]string{a: `*"state" "cancelled"*`, b: `*"operation" "IMPORT"*"state" "cancelled"*`} {
 		eventually(t, "both know it", func() bool { return fits(want, c.run("CLUSTER GETSLOTMIGRATIONS")) })
 	}
-	if current, self := nodes[0].member.Map(); current.Owner(movedSlots-1).ID != self {
+	if current, self := nodes[0].member.Map(); current.Owner(count-1).ID != self {
 		t.Error("all have moved")
 	}
 	expectOwnKeys(t, nodes)
@@ -206,7 +207,7 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 			nodes := startCluster(t, 2, 2, quickFailover)
 			expect := owe(t, nodes[0])
 			dial(t, nodes[0]).expect("WAIT 1 0", "1")
-			halfway(t, nodes[0], nodes[1])
+			halfway(t, nodes[0], nodes[1], movedSlots)
 			nodes[end].leavesAtOnce.Store(true)
 			if err := nodes[end].Shutdown(t.Context()); err != nil {
 				t.Fatal(err)

@@ -42,7 +42,7 @@ func (m *Member) keepMoving(g *group) {
 			continue
 		}
 		began := bootTime()
-		var held time.Duration
+		var held holdTime
 		if held, failure = m.moveBatch(g, job, current.NextBatch(job, slots), failure); failure == nil {
 			failing, slots = 0, nextBatchSlots(slots, held)
 			g.wait(bootTime() - began) // as long as it took: so callers notice half as much
@@ -61,9 +61,13 @@ func (m *Member) keepMoving(g *group) {
 	}
 }
 
+// A holdTime is how long calls on a batch waited for its keys to be sent, and then for Raft.
+type holdTime struct{ transfer, commit time.Duration }
+
 // nextBatchSlots returns how many slots to move at once, after calls on so many were held that long.
-func nextBatchSlots(slots int, held time.Duration) int {
-	switch {
+// A smaller batch does not commit sooner, so a slow commit counts only in part.
+func nextBatchSlots(slots int, last holdTime) int {
+	switch held := last.transfer + min(last.commit, batchTime/4); {
 	case held > batchTime:
 		return max(1, slots/2)
 	case held < batchTime/2:
@@ -82,39 +86,40 @@ func (g *group) wait(while time.Duration) {
 
 // moveBatch moves a batch of slots to a job's target, and returns how long calls on them were held. Until the source hands them over, it can go
 // on as if nothing had been.
-func (m *Member) moveBatch(g *group, job *cluster.Job, batch []cluster.Range, before error) (held time.Duration, err error) {
+func (m *Member) moveBatch(g *group, job *cluster.Job, batch []cluster.Range, before error) (held holdTime, err error) {
 	open := &cluster.Change{Action: cluster.Open, By: g.self, Job: job.ID, Slots: batch}
 	if before != nil {
 		open.Why = before.Error()
 	}
 	if err := m.Change(open); err != nil {
-		return 0, err
+		return held, err
 	}
 	current, _ := m.Map()
 	if job = current.Job(job.ID); job == nil || job.From != g.self || len(job.Batch) == 0 { // it has ended, or another source has opened it
-		return 0, nil
+		return held, nil
 	}
 	defer m.options.Release()
 	cargo := &Cargo{Job: job.ID, Since: job.Since, IsFirst: true}
 	if err := m.ship(g, job.To, cargo); err != nil {
-		return 0, err
+		return held, err
 	}
 	began := bootTime()
 	if err := m.options.Carry(job.Batch, func(keys []Key) error {
 		return m.ship(g, job.To, &Cargo{Job: job.ID, Since: job.Since, Keys: keys})
 	}); err != nil {
-		return 0, err
+		return held, err
 	}
+	held.transfer = bootTime() - began
 	hand := &cluster.Change{Action: cluster.Hand, By: g.self, Node: job.To, Job: job.ID, Since: job.Since}
 	for m.changeWithin(handPatience, hand) != nil { // until it is known whether it was made, nobody can decide
 		if latest, _ := m.Map(); !latest.IsOpen(job.ID, job.Since) {
 			break
 		}
 		if g.wait(jobAgain); g.ctx.Err() != nil {
-			return 0, g.ctx.Err()
+			return held, g.ctx.Err()
 		}
 	}
-	held = bootTime() - began
+	held.commit = bootTime() - began - held.transfer
 	latest, _ := m.Map()
 	_ = m.ship(g, job.To, &Cargo{Since: latest.Index}) // or else clients are sent back and forth until it hears that it owns the slots
 	return held, nil

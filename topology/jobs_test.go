@@ -109,8 +109,32 @@ func TestBatchSlots(t *testing.T) {
 		held  time.Duration
 		next  int
 	}{{1, batchTime/2 - 1, 2}, {1, batchTime / 2, 1}, {8, batchTime, 8}, {8, batchTime + 1, 4}, {1, time.Minute, 1}, {maxBatchSlots, 0, maxBatchSlots}} {
-		if next := nextBatchSlots(row.slots, row.held); next != row.next {
+		if next := nextBatchSlots(row.slots, holdTime{transfer: row.held}); next != row.next {
 			t.Errorf("after %d slots in %v: %d, want %d", row.slots, row.held, next, row.next)
+		}
+	}
+}
+
+func TestBatchSlotsOnSlowDisks(t *testing.T) {
+	const ms = time.Millisecond
+	for name, row := range map[string]struct {
+		perSlot, commit time.Duration
+		want            int
+	}{
+		"few keys":             {ms / 100, ms, maxBatchSlots},
+		"few keys, slow disk":  {ms / 100, 100 * ms, maxBatchSlots},
+		"many keys":            {3 * ms / 2, ms, 8},
+		"many keys, slow disk": {4 * ms, 100 * ms, 2},
+		"huge slots":           {50 * ms, ms, 1},
+	} {
+		for _, first := range []int{1, maxBatchSlots} {
+			slots := first
+			for range 10 {
+				slots = nextBatchSlots(slots, holdTime{time.Duration(slots) * row.perSlot, row.commit})
+			}
+			if slots != row.want {
+				t.Errorf("%s: batches go from %d to %d slots, want %d", name, first, slots, row.want)
+			}
 		}
 	}
 }
