@@ -23,7 +23,14 @@ var quickFailover = []string{"--cluster-node-timeout", "1000"}
 func startNode(t testing.TB, folder string, port int, more ...string) *process {
 	t.Helper()
 	arguments := []string{"--cluster-enabled", "yes", "--shards", "1", "--save", ""}
-	return startAs(t, false, port, slices.Concat(arguments, more, []string{"--dir", folder})...)
+	p := startAs(t, false, port, slices.Concat(arguments, more, []string{"--dir", folder})...)
+	t.Cleanup(func() {
+		if t.Failed() {
+			p.kill()
+			t.Logf("log of %s:\n%s%s", p.address, p.stdout, p.stderr)
+		}
+	})
+	return p
 }
 
 // clusterCLI runs redis-cli --cluster.

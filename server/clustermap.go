@@ -177,7 +177,11 @@ func (s *Server) keepMap() {
 	for {
 		select {
 		case <-s.learned:
-			s.showMap()
+			// Acting on a past map could promote a replica, or drop the keys of a slot that has since
+			// come back. Only with cluster-lease loose does a node serve while it catches up.
+			if s.mayDecide() || !s.member.IsCatchingUp() {
+				s.showMap()
+			}
 		case <-s.stopped:
 			return
 		}

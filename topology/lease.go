@@ -41,6 +41,21 @@ func (m *Member) KnowsLeader() bool {
 	return g == nil || g.leader() != ""
 }
 
+// IsCatchingUp reports whether this node has restarted and is getting the Raft log from a leader.
+// Meanwhile Map passes through past states. Options.Learn is called when it has caught up.
+func (m *Member) IsCatchingUp() (behind bool) {
+	g, r := m.group.Load(), m.current.Load()
+	if g == nil || g.leader() == "" || r.Map.Node(r.ID) == nil {
+		return false
+	}
+	m.lease.use(func(rules *cluster.Lease) {
+		step, _ := rules.Next(bootTime())
+		behind = rules.IsNew() && step == cluster.GoOn
+	})
+	_, trusted := g.machine.latest()
+	return behind && trusted
+}
+
 // What the log says of leases. With cluster-lease loose the node goes on without.
 const (
 	lostLease = "no leader confirms any more that this node may decide"
@@ -91,6 +106,7 @@ func (m *Member) renewLease(g *group, length, now time.Duration) (renewed bool) 
 		index, err := m.propose(ctx, &cluster.Change{Action: cluster.Resume, By: self}, false)
 		if err == nil && g.machine.reach(ctx, index) == nil { // so a node that may decide has caught up
 			m.lease.use(func(rules *cluster.Lease) { rules.Resume(number) })
+			m.options.Learn()
 		}
 	case cluster.Renew:
 		if renewed = m.askLease(g, length, now); renewed {

@@ -4,7 +4,9 @@ package faulttest
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -32,6 +34,42 @@ func TestReadyNodeHasCurrentMap(t *testing.T) {
 			q.exhaust()
 		})
 	}
+}
+
+// nodes.conf can lag behind the Raft log. A replica that acted on the entries in between would be a
+// master for a moment, and then no longer count as being in sync.
+func TestRestartSkipsPastRoles(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, settings{shards: 3, replicas: 1, appendfsync: "everysec"}, slowFailover)
+	q := c.useHalf()
+	master, replica := c.master(1), c.replica(1)
+	stop(syscall.SIGTERM, replica)
+	path := filepath.Join(replica.dir, "nodes.conf")
+	stale, err := os.ReadFile(path)
+	must(t, err)
+	replica.start()
+	c.settle()
+	replica.do("CLUSTER FAILOVER")
+	c.settle()
+	owner := c.master(0).id
+	for range 150 { // so that replaying its time as a master takes a while
+		replica.do("CLUSTER SETSLOT 0 IMPORTING %s", owner)
+		replica.do("CLUSTER SETSLOT 0 STABLE")
+	}
+	master.do("CLUSTER FAILOVER")
+	c.settle()
+	kill(replica)
+	must(t, os.WriteFile(path, stale, 0o600))
+	c.isolate(reset, replica)
+	logged := len(replica.log())
+	replica.start()
+	eventually(t, "the stale role", func() error { return replica.reports("INFO replication", "role:slave") })
+	c.heal()
+	c.settle()
+	if strings.Contains(replica.log()[logged:], "MASTER MODE enabled") {
+		t.Errorf("%v was promoted by an old entry", replica)
+	}
+	q.exhaust()
 }
 
 func TestUnusableRaftStore(t *testing.T) {
