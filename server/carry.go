@@ -188,6 +188,9 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	}); err != nil {
 		return err
 	}
+	if err := s.commitAOF(); err != nil { // the source is about to delete the keys
+		return err
+	}
 	if len(cargo.Keys) > 0 {
 		return s.awaitCopy()
 	}

@@ -306,7 +306,7 @@ func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.L
 		}
 		if !silent && (r.mustAnswer || now-acknowledged >= acknowledgeEvery) {
 			acknowledged = now
-			s.flushAOF() // the server may be killed, restarted and promoted
+			s.writeAOF() // the server may be killed, restarted and promoted
 			if err := link.Acknowledge(s.stream.Offset(), r.saved()); err != nil {
 				return err
 			}

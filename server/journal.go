@@ -64,14 +64,32 @@ func (s *Server) openAOF(c *Config, found *persistence.Loaded) (*persistence.Log
 // flushAOF makes the changes so far outlive the process, if the AOF is in write-through mode. That
 // includes those of other loops and of a former master, on which a reply may rest too.
 func (s *Server) flushAOF() {
+	if s.aof.Load() != nil && s.writesThrough() {
+		s.writeAOF()
+	}
+}
+
+// writeAOF is flushAOF for changes outside a batch, which no commit writes under appendfsync always.
+func (s *Server) writeAOF() {
 	aof := s.aof.Load()
-	if aof == nil || !s.writesThrough() {
+	if aof == nil {
 		return
 	}
 	if s.guardsReplicas() {
 		aof.RecordOffset(s.stream.Offset())
 	}
 	aof.Flush()
+}
+
+// commitAOF makes the changes so far as safe as those that a client has a reply for.
+func (s *Server) commitAOF() error {
+	s.flushAOF()
+	if aof := s.aof.Load(); aof != nil {
+		if err := aof.Commit(aof.Position()); err != nil {
+			return replyError(persistence.Misconfigured(err))
+		}
+	}
+	return nil
 }
 
 func (s *Server) logHeader() persistence.RDBHeader {

@@ -105,6 +105,9 @@ func (l *loop) settle(m *migration, moving []*movingKey, sent error) error {
 		s.transit.end(each.name)
 	}
 	l.shard.HandOver(l.now)
+	if err := s.commitAOF(); err != nil { // before calls are redirected: a restart must not restore the keys
+		return err
+	}
 	if sent == nil && stay {
 		return replyError("ERR The slot has not gone on moving all the time: keys stay here")
 	}

@@ -68,7 +68,7 @@ func (l *loop) serve(b *batch, c *conn) {
 	case c.life != alive || c.waiting || c.batch != nil:
 		return // it is queued again when the pause is over or its batch answered
 	case c.task != nil:
-		l.server.flushAOF() // a task replies outside the batch, and MIGRATE deletes keys
+		l.server.writeAOF() // a task replies outside the batch, and may have deleted keys
 		l.goOn(c)
 		return
 	}
