@@ -124,8 +124,7 @@ func (p *epoll) poll(timeout time.Duration, idle bool) int {
 	var n uintptr
 	var errno syscall.Errno
 	if idle {
-		n, _, errno = syscall.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.events[0])),
-			maxEvents, uintptr(timeout.Milliseconds()), 0, 0)
+		n, errno = p.pollIdle(timeout)
 	} else {
 		n, _, errno = syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.events[0])),
 			maxEvents, uintptr(timeout.Milliseconds()), 0, 0)
@@ -137,6 +136,20 @@ func (p *epoll) poll(timeout time.Duration, idle bool) int {
 		return 0
 	}
 	return int(n)
+}
+
+// pollIdle waits for an event or for the whole timeout. The kernel never restarts epoll_pwait after
+// a signal, and the Go runtime sends signals to preempt goroutines.
+func (p *epoll) pollIdle(timeout time.Duration) (uintptr, syscall.Errno) {
+	deadline := time.Now().Add(timeout)
+	for {
+		n, _, errno := syscall.Syscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd),
+			uintptr(unsafe.Pointer(&p.events[0])), maxEvents, uintptr(timeout.Milliseconds()), 0, 0)
+		if errno != unix.EINTR {
+			return n, errno
+		}
+		timeout = max(time.Until(deadline), 0) + time.Millisecond - 1 // rounded up
+	}
 }
 
 func (p *epoll) Wake() {

@@ -1,6 +1,9 @@
 package netio
 
 import (
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -56,4 +59,30 @@ func TestClosedDescriptorsAreUnwatched(t *testing.T) {
 	if n := p.poll(IdleAfter, true); n != 0 {
 		t.Errorf("%d events on closed descriptors", n)
 	}
+}
+
+// TestIdleWaitOutlastsSignals: signals neither end an idle wait early nor restart its timeout.
+func TestIdleWaitOutlastsSignals(t *testing.T) {
+	l := newLoop(t, Epoll)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	thread := unix.Gettid()
+	var done atomic.Bool
+	var sender sync.WaitGroup
+	sender.Go(func() {
+		for ; !done.Load(); time.Sleep(100 * time.Microsecond) {
+			if err := unix.Tgkill(unix.Getpid(), thread, unix.SIGURG); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	const timeout = 50 * time.Millisecond
+	began := time.Now()
+	l.poller.Wait(nil, timeout, true)
+	if took := time.Since(began); took < timeout {
+		t.Errorf("a wait of %v ended after %v", timeout, took)
+	}
+	done.Store(true)
+	sender.Wait()
 }
