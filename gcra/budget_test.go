@@ -36,10 +36,10 @@ var budgetStories = []struct {
 		{0, "throttle k WINDOW 10 60 -3", "0 10 10 -1 0"},
 		{0, "throttle k WINDOW 10 60 0", "0 10 10 -1 0"},
 	}},
-	{"a window's count lowered below what was taken: it refuses, but can be looked at and given back to", []step{
+	{"a window's count lowered below what was taken: it refuses a look too, but can be given back to", []step{
 		{0, "throttle k WINDOW 10 60 9", "0 10 1 -1 60"},
 		{0, "throttle k WINDOW 5 60 1", "1 5 0 60 60"},
-		{0, "throttle k WINDOW 5 60 0", "0 5 0 -1 60"},
+		{0, "throttle k WINDOW 5 60 0", "1 5 0 60 60"},
 		{0, "throttle k WINDOW 5 60 -1", "0 5 0 -1 60"},
 		{0, "throttle k WINDOW 5 60 -4", "0 5 1 -1 60"},
 	}},

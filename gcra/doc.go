@@ -56,14 +56,21 @@
 // nanoseconds behind the end of the window:
 //
 //	length  = period·10⁹;  end = now - now mod length + length
-//	used    = stored - end  if end < stored <= end + length, else 0
-//	limited = quantity > 0 and used + quantity > count;  retry_after = end - now, or -1 where quantity > count
+//	most    = min(length, max(10⁹-1, 1000·count))
+//	used    = stored - end  if end < stored <= end + most, else 0
+//	limited = quantity >= 0 and used + quantity > count;  retry_after = end - now, or -1 where quantity > count
 //	allowed:  used = max(0, used + quantity);  stored = end + used, or no key at 0
 //
 // When the window ends, stored lies at the end of the next one or before it, and so counts nothing any more; used nanoseconds
 // later the key expires by itself. What keeps, copies and sweeps keys need not know that there are windows. Up to 2·count tokens
-// can pass around the end of a window, which a bucket never allows. A key that is used with another period, or as a bucket, reads
-// as empty or as used up: use a separate key for each kind of limit.
+// can pass around the end of a window, which a bucket never allows.
+//
+// Debit can overdraw a window, up to most, and the debt ends with the window. The bound tells a
+// count from the number that another period has left: the ends of windows are whole seconds apart,
+// so that number reads as 10⁹ or more, and a fresh window starts. This fails only where the two ends
+// are less than a second, or less than 1000·count nanoseconds, apart. Then the key reads as used up
+// until the earlier end. A bucket reads a window's number as debt: use a separate key for each kind
+// of limit.
 //
 // # Leases
 //

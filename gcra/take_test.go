@@ -39,7 +39,12 @@ func (c call) takeTwin() (Decision, error) {
 
 func (c call) debitTwin() (Decision, error) {
 	if c.quantity < 0 {
-		if d, err := c.twin(); err != nil || !d.Limited {
+		d, err := c.twin()
+		if err == nil && c.limit.Window {
+			a := c.account()
+			d.Limited = add(a.debt, big.NewInt(c.quantity)).Cmp(a.capacity) > 0
+		}
+		if err != nil || !d.Limited {
 			return d, err
 		}
 		return c.chargeTwin(c.quantity, true)
@@ -64,6 +69,9 @@ func (c call) chargeTwin(taken int64, limited bool) (Decision, error) {
 			return Decision{}, ErrLongPeriod
 		}
 		return Decision{}, ErrQuantity
+	}
+	if c.limit.Window && debt.Cmp(c.plausible()) > 0 {
+		debt, tat = c.plausible(), add(a.from, c.plausible())
 	}
 	d := Decision{Limited: limited, Limit: a.capacity.Int64(), RetryAfter: -1, TAT: c.now}
 	if debt.Sign() > 0 {

@@ -2,11 +2,20 @@ package gcra
 
 import "math"
 
+// A key does not record its period. What another period has left in it reads as a count of the
+// nanoseconds between the ends of two windows: 10⁹ or more, if periods are whole seconds. So a
+// number above both of these bounds is not taken for a count, and Debit stops at the larger one.
+const (
+	maxSmallCount     = nanosPerSecond - 1 // tokens
+	maxOverdraftRatio = 1000               // times the limit's count
+)
+
 // window is the period of a limit in which an instant lies, and what a key's number can say about it.
 type window struct {
 	end       int64  // the instant at which the next one begins, Unix ns
 	nanosLeft uint64 // until end
 	most      uint64 // tokens that it can count: end+most fits an int64 and is no later than the end of the next window
+	plausible uint64 // the largest number that is taken for a count; not above most
 }
 
 // decideInWindow is Decide for a limit that counts in windows. doc.go has the formulas.
@@ -22,7 +31,7 @@ func (l *Limit) decideInWindow(stored, now, quantity int64, decision *Decision) 
 	switch {
 	case quantity < 0:
 		after -= min(distance(quantity, 0), used)
-	case uint64(quantity) <= left:
+	case used <= count && uint64(quantity) <= left:
 		if after += uint64(quantity); after > w.most {
 			return w.errTooFar()
 		}
@@ -90,13 +99,17 @@ func (l *Limit) windowAt(now int64) window {
 	if length.shorterThan(w.most) {
 		w.most = length.nanos
 	}
+	w.plausible = w.most
+	if overdraft := (span{nanos: uint64(l.Count)}).times(maxOverdraftRatio); overdraft.shorterThan(w.most) {
+		w.plausible = min(w.most, max(maxSmallCount, overdraft.nanos))
+	}
 	return w
 }
 
 // used is how many tokens a key's number says were taken in the window: how far it lies behind the end. A number of an earlier
-// window lies at the end or before it.
+// window lies at the end or before it, and one of another period too far behind.
 func (w *window) used(stored int64) uint64 {
-	if stored <= w.end || distance(w.end, stored) > w.most {
+	if stored <= w.end || distance(w.end, stored) > w.plausible {
 		return 0
 	}
 	return distance(w.end, stored)
