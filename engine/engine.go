@@ -110,15 +110,16 @@ func (e *Engine) Preload() { e.preload.Run(e.now) }
 // Throttle applies one CL.THROTTLE call and puts the outcome into decision. An error changes nothing; its text is the reply.
 func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
 	table := e.databases[key.DB]
-	entry := table.FindAt(key.place, key.Hash, key.Bytes)
+	entry := table.EntryAt(key.place, key.Hash, key.Bytes)
 	stored := e.now
-	if entry != nil {
-		stored = *entry
+	if entry.Exists() {
+		stored = *entry.Value()
 	}
 	e.countLookup(stored)
 	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
 		return err
 	}
+	markUse(entry, decision)
 	switch {
 	case quantity <= 0: // it looks, or gives back
 	case decision.Limited:
@@ -132,8 +133,8 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		table.Delete(key.Hash, key.Bytes)
 		e.deleted(key)
 	case gcra.Store:
-		if entry != nil {
-			*entry = decision.TAT
+		if entry.Exists() {
+			*entry.Value() = decision.TAT
 		} else {
 			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now)
 		}
@@ -144,8 +145,12 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 
 // Probe puts into decision what Throttle would, and changes nothing.
 func (e *Engine) Probe(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
-	_, stored := e.lookUp(key)
-	return gcra.Decide(stored, e.now, limit, quantity, decision)
+	entry, stored := e.lookUp(key)
+	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
+		return err
+	}
+	markUse(entry, decision)
+	return nil
 }
 
 // Take applies one CL.TAKE call, as Throttle does CL.THROTTLE.
@@ -154,6 +159,7 @@ func (e *Engine) Take(key *Key, limit *gcra.Limit, quantity int64, decision *gcr
 	if err := gcra.Take(stored, e.now, limit, quantity, decision); err != nil {
 		return err
 	}
+	markUse(entry, decision)
 	e.carryOut(key, entry, min(quantity, max(1, decision.Taken)), decision)
 	return nil
 }
@@ -164,13 +170,14 @@ func (e *Engine) Debit(key *Key, limit *gcra.Limit, quantity int64, decision *gc
 	if err := gcra.Debit(stored, e.now, limit, quantity, decision); err != nil {
 		return err
 	}
+	markUse(entry, decision)
 	e.carryOut(key, entry, quantity, decision)
 	return nil
 }
 
 // carryOut counts a decision whose maker has stored nothing yet, and does to the key what it says. The entry is what find returns
 // for the key.
-func (e *Engine) carryOut(key *Key, entry *int64, quantity int64, decision *gcra.Decision) {
+func (e *Engine) carryOut(key *Key, entry keyspace.Entry, quantity int64, decision *gcra.Decision) {
 	switch decision.Write {
 	case gcra.Keep:
 		if quantity > 0 && decision.Limited {
@@ -186,17 +193,17 @@ func (e *Engine) carryOut(key *Key, entry *int64, quantity int64, decision *gcra
 	}
 }
 
-// find returns the key's entry, alive or dead, or nil if it has none. The entry is good until any key is inserted or this one is
+// find returns the key's entry, alive or dead, if it has one. The entry is good until any key is inserted or this one is
 // deleted.
-func (e *Engine) find(key *Key) *int64 {
-	return e.databases[key.DB].FindAt(key.place, key.Hash, key.Bytes)
+func (e *Engine) find(key *Key) keyspace.Entry {
+	return e.databases[key.DB].EntryAt(key.place, key.Hash, key.Bytes)
 }
 
 // lookUp returns the key's entry and the TAT to decide on, and counts a hit or a miss.
-func (e *Engine) lookUp(key *Key) (entry *int64, storedNanos int64) {
+func (e *Engine) lookUp(key *Key) (entry keyspace.Entry, storedNanos int64) {
 	entry, storedNanos = e.find(key), e.now
-	if entry != nil {
-		storedNanos = *entry
+	if entry.Exists() {
+		storedNanos = *entry.Value()
 	}
 	e.countLookup(storedNanos)
 	return entry, storedNanos
@@ -209,6 +216,16 @@ func (e *Engine) Get(key Key) (tatNanos int64, live bool) {
 	return tatNanos, live
 }
 
+// Touch is Get for a read that counts as a use of the key when keys are evicted.
+func (e *Engine) Touch(key Key) (tatNanos int64, live bool) {
+	entry, stored := e.lookUp(&key)
+	if stored <= e.now {
+		return e.now, false
+	}
+	entry.Mark(keyspace.Reused)
+	return stored, true
+}
+
 // Live says whether a key is alive. It counts neither as a hit nor as a miss.
 func (e *Engine) Live(key Key) bool {
 	_, live := e.peek(&key)
@@ -218,10 +235,10 @@ func (e *Engine) Live(key Key) bool {
 // peek is Get without counting a hit or a miss. A key that is not live has the TAT of a full bucket, the engine's time.
 func (e *Engine) peek(key *Key) (tatNanos int64, live bool) {
 	entry := e.find(key)
-	if entry == nil || *entry <= e.now {
+	if !entry.Exists() || *entry.Value() <= e.now {
 		return e.now, false
 	}
-	return *entry, true
+	return *entry.Value(), true
 }
 
 func (e *Engine) countLookup(storedNanos int64) {
@@ -232,18 +249,25 @@ func (e *Engine) countLookup(storedNanos int64) {
 	}
 }
 
-// Store gives the key this TAT. A TAT in the past means no key, so it deletes.
-func (e *Engine) Store(key Key, tatNanos int64) { e.store(&key, e.find(&key), tatNanos) }
+// Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key, so a
+// replica learns which keys are busy.
+func (e *Engine) Store(key Key, tatNanos int64) {
+	entry := e.find(&key)
+	if entry.Exists() {
+		entry.Mark(keyspace.Reused)
+	}
+	e.store(&key, entry, tatNanos)
+}
 
 // store is Store for a caller who has looked for the key's entry.
-func (e *Engine) store(key *Key, entry *int64, tatNanos int64) {
+func (e *Engine) store(key *Key, entry keyspace.Entry, tatNanos int64) {
 	before := e.now
 	switch {
 	case tatNanos <= e.now:
 		e.Delete(*key)
 		return
-	case entry != nil:
-		before, *entry = *entry, tatNanos
+	case entry.Exists():
+		before, *entry.Value() = *entry.Value(), tatNanos
 	default:
 		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // This file decides calls of several limits, each with a key of its own: all give their tokens, at one instant, or none does.
@@ -26,7 +27,7 @@ type Request struct {
 	Limit    gcra.Limit
 	Quantity int64
 
-	entry *int64 // the key's, as Decide has found it; nil: the key had none
+	entry keyspace.Entry // the key's, as Decide has found it
 }
 
 // CheckKeys returns an error, whose text is the reply, unless the requests can be those of one call: not too many, and all on
@@ -56,13 +57,13 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
 	for i := range requests {
-		if r := &requests[i]; r.entry != nil {
+		if r := &requests[i]; r.entry.Exists() {
 			e.carryOut(&r.Key, r.entry, r.Quantity, &decisions[i])
 		}
 	}
 	for i := range requests {
-		if r := &requests[i]; r.entry == nil {
-			e.carryOut(&r.Key, nil, r.Quantity, &decisions[i])
+		if r := &requests[i]; !r.entry.Exists() {
+			e.carryOut(&r.Key, r.entry, r.Quantity, &decisions[i])
 		}
 	}
 	return decisions, nil
@@ -95,7 +96,11 @@ func (e *Engine) ProbeAll(requests []Request) ([]gcra.Decision, error) {
 func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 	entry, stored := e.lookUp(&r.Key)
 	r.entry = entry
-	return gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision)
+	if err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision); err != nil {
+		return err
+	}
+	markUse(entry, decision)
+	return nil
 }
 
 // Refuse makes the decision on one request that of a call that was refused: a limit that would have let it pass answers what is

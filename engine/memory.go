@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -30,6 +31,19 @@ func (e *Engine) UsedBytes() int {
 type eviction struct {
 	db     int
 	cursor uint64
+	aging  keyspace.Aging // of all databases together
+}
+
+// markUse records a decision on a key that had an entry before it. A caller that is being refused
+// gains the most from an eviction, so its key is kept the longest.
+func markUse(entry keyspace.Entry, decision *gcra.Decision) {
+	use := keyspace.Reused
+	if decision.Limited {
+		use = keyspace.Favored
+	}
+	if entry.Exists() {
+		entry.Mark(use)
+	}
 }
 
 // evictedSegments is the most segments that a step of Evict looks at. It can nearly always free memory in the first.
@@ -39,22 +53,27 @@ const evictedSegments = 64
 // as an insertion that rebuilds a part of the table. It returns by how much UsedBytes has dropped, and whether there are keys
 // left. To free more, call it again, as often as a pass has time for. Each removal is an effect, like one by Delete.
 //
-// keyspace.SmallestFirst removes the keys whose buckets will be full soonest, because that loses the least; it corresponds to
-// Redis's volatile-ttl. The engine does not know when a key was last used, but each call that takes tokens moves the key's TAT.
-// So for keys with similar limits this order is close to the order of last use, and it is also the best match for allkeys-lru
-// and allkeys-lfu. keyspace.Shuffled is allkeys-random.
+// keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
+// does that among the keys that were used once or not lately; a step that finds none only ages
+// keys and frees nothing. keyspace.Shuffled removes any keys.
 func (e *Engine) Evict(order keyspace.Order) (freedBytes int, more bool) {
 	at := &e.eviction
 	for range evictedSegments {
-		if e.databases[at.db].Len() > 0 {
-			at.cursor, freedBytes = e.databases[at.db].Evict(at.cursor, e.now, order, e.evicted)
-		} else {
-			at.cursor = 0
+		table, cursor := e.databases[at.db], at.cursor
+		ages := order == keyspace.StaleOnly && table.Len() > 0
+		at.cursor = 0
+		if table.Len() > 0 {
+			at.cursor, freedBytes = table.Evict(cursor, e.now, order, e.evicted)
+		}
+		if ages {
+			table.Age(cursor, &at.aging)
 		}
 		if at.cursor == 0 {
-			at.db = (at.db + 1) % Databases
+			if at.db = (at.db + 1) % Databases; at.db == 0 {
+				at.aging.NextRound()
+			}
 		}
-		if freedBytes > 0 {
+		if freedBytes > 0 || ages {
 			break
 		}
 	}

@@ -7,7 +7,8 @@ const (
 	// recordHeaderBytes holds the key's length, little-endian.
 	recordHeaderBytes = 2
 	// maxArenaBytes bounds the bytes that one rebuild copies; a segment whose live records would pass it splits.
-	maxArenaBytes = 1 << 20
+	// The rest of what an offset can reach is for a segment that has to wait for its split.
+	maxArenaBytes = 1 << recordBits / 4
 	// recordBits is the width of the offset of a record.
 	recordBits = 16 + recordMiscBits
 	// noRecord is an offset that no record has, for a slot that never had one: the first byte is not used.
@@ -58,7 +59,7 @@ func (a *arena) append(key []byte, pool *pool[arenaBlock]) uint32 {
 	record := a.used
 	end := int(record) + recordBytes(len(key))
 	if end > 1<<recordBits {
-		panic("keyspace: a segment holds 4 MiB of keys: the hash does not tell them apart")
+		panic("keyspace: a segment holds 1 MiB of keys: the hash does not tell them apart")
 	}
 	for len(a.blocks)*arenaBlockBytes < end {
 		a.blocks = append(a.blocks, pool.take())

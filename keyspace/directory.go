@@ -12,6 +12,22 @@ func (t *Table) maySplit(s *segment) bool {
 	return s.depth < t.depth || 2*len(t.directory) <= 16+2*t.entries
 }
 
+// splitOverfull returns the segment for a new record of n bytes, split as often as it takes to stay
+// well within the reach of a record's offset. Long keys of one cluster slot need that: their
+// positions begin alike, so the first splits leave them all on one side, and they are too few for
+// maySplit. Here the directory must remain in proportion to the keys' bytes instead.
+func (t *Table) splitOverfull(hash uint64, n int) *segment {
+	const keyBytesPerIndex = 64 // an eighth of that goes to the directory
+	for {
+		s := t.segmentOf(hash)
+		if s.arena.live()+n <= 2*maxArenaBytes || s.depth == maxDepth ||
+			s.depth == t.depth && 2*len(t.directory)*keyBytesPerIndex > t.arenaPool.used*arenaBlockBytes {
+			return s
+		}
+		t.split(s, t.gather(s), false)
+	}
+}
+
 // split halves the segment's range and moves its entries, gathered before, into s and a new segment for the upper half.
 func (t *Table) split(s *segment, entries []entry, churning bool) {
 	if s.depth == t.depth {

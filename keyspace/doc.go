@@ -11,7 +11,7 @@
 // segment; a segment that is full is split in two, and the directory doubles when a split needs one more bit than it
 // has. A segment is a small open-addressing table of at most 1,152 slots, after the model of Swiss tables:
 //
-//	group, 96 bytes:  tags 8 x 1 byte | records 8 x 22 bits, 16 bits of bookkeeping | values 8 x int64
+//	group, 96 bytes:  tags 8 x 1 byte | records 8 x 20 bits, uses 8 x 2 bits, 16 bits of bookkeeping | values 8 x int64
 //	record:           length uint16 | key
 //
 // A tag is 7 bits of the hash and a flag, and the eight tags of a group are compared at once. A slot's record is the offset
@@ -51,8 +51,8 @@
 //
 // # No pause
 //
-// An insertion that finds no room rebuilds its segment, or splits it: at most 1,008 entries and 1 MiB of records move,
-// which takes some tens of microseconds. Everything else touches one segment, or the directory's pointers. The table is
+// An insertion that finds no room rebuilds its segment, or splits it: at most 1,008 entries and 512 KiB of records move,
+// which takes some tens of microseconds. (Very long keys of one cluster slot can take a dozen splits at once.) Everything else touches one segment, or the directory's pointers. The table is
 // never copied as a whole.
 //
 // # The dead
@@ -66,6 +66,11 @@
 // Where memory is short, Evict makes one segment a block smaller and takes out the entries with the smallest values in it, some 50 of
 // 900. A segment is a random sample of the table, so these are nearly the smallest of all, without any order kept among entries. Redis
 // compares five keys at a time; here it is hundreds, since their values lie side by side.
+//
+// Values alone would let a flood of keys that are used once push out the keys in use. So each entry
+// has a Use, and the order StaleOnly chooses among the entries that Age has lowered to Stale. This
+// is segmented LRU, approximated by a clock hand. Uses are kept whether or not anything is evicted:
+// they share a cache line with the tags, and they are known when memory first runs short.
 //
 // # Rejected
 //
@@ -86,6 +91,6 @@
 //	rebuild.go directory.go      moving a segment's entries; splitting it, and joining two
 //	operations.go                Find, Insert, Delete
 //	sweep.go scan.go random.go   going through all entries, or picking one
-//	evict.go                     making room where memory is short
+//	evict.go use.go              making room where memory is short; which entries to spare
 //	preload.go                   many lookups at once
 package keyspace

@@ -8,6 +8,7 @@ type Order int
 const (
 	SmallestFirst Order = iota // by value
 	Shuffled                   // each entry is as likely as any other
+	StaleOnly                  // by value, among the entries whose Use is Stale; see Aging
 )
 
 // Evict makes one segment smaller, by a block of slots and its records, and removes as many entries as necessary: first dead
@@ -19,32 +20,41 @@ const (
 // among the smallest of all: see TestEvictionOrder.
 //
 // Each step on a segment with entries removes at least one entry or frees a block. So repeated calls get below any limit, at
-// the latest when the table is empty.
+// the latest when the table is empty. With StaleOnly that takes calls of Age too: a step removes no more than the stale entries,
+// and leaves a segment alone that has none.
 func (t *Table) Evict(
 	cursor uint64, now int64, order Order, evicted func(hash uint64, key []byte),
 ) (next uint64, freedBytes int) {
-	s := t.directory[t.index(cursor&(1<<positionBits-1))]
+	s := t.segmentAt(cursor)
 	next = s.end() & (1<<positionBits - 1)
 	if s.live == 0 {
 		return next, 0
 	}
 	before := t.UsedBytes()
 	t.dropDead(s, now)
-	entries := t.gather(s)
-	victims := len(entries) - entriesIn(len(s.groups)-1)
+	victims := int(s.live) - entriesIn(len(s.groups)-1)
 	switch {
 	case victims < 0:
 		victims = 0
 	case len(s.groups) == 1:
-		victims = (len(entries) + 1) / 2
+		victims = (int(s.live) + 1) / 2
 	}
-	if order == Shuffled {
+	if order == StaleOnly && victims > 0 {
+		if victims = min(victims, s.stale()); victims == 0 {
+			return next, 0
+		}
+	}
+	entries := t.gather(s)
+	switch order {
+	case Shuffled:
 		rotate(entries, scatter(t.rebuilds))
-	} else {
+	case StaleOnly:
+		selectSmallest(staleFirst(entries), victims)
+	default:
 		selectSmallest(entries, victims)
 	}
 	old := t.detachArena(s)
-	t.refill(s, blocksFor(len(entries)-victims), entries[victims:], &old)
+	t.refill(s, min(len(s.groups), blocksFor(len(entries)-victims)), entries[victims:], &old)
 	t.entries -= victims
 	for _, e := range entries[:victims] {
 		evicted(e.hash, old.key(e.record, &t.keyScratch))
@@ -61,6 +71,18 @@ func entriesIn(blocks int) int {
 		n++
 	}
 	return n
+}
+
+// staleFirst moves the stale entries to the front of the list, and returns that part.
+func staleFirst(entries []entry) []entry {
+	n := 0
+	for i, e := range entries {
+		if e.use == Stale {
+			entries[i], entries[n] = entries[n], e
+			n++
+		}
+	}
+	return entries[:n]
 }
 
 // rotate begins the list at a random entry.

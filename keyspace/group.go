@@ -18,8 +18,8 @@ const (
 // or in the middle, so it is never spread over three.
 type group struct {
 	tags uint64 // byte i: tagFree, or tagFull | 7 bits of slot i's hash
-	// misc is, from the low end: 6 bits more of each slot's record, a bit for each slot whose entry has another home
-	// group, and 8 bits that count the entries whose probes have passed this group.
+	// misc is, from the low end: 4 bits more of each slot's record, each slot's Use in 2 bits, a bit for each slot whose
+	// entry has another home group, and 8 bits that count the entries whose probes have passed this group.
 	misc       uint64
 	recordsLow [slotsPerGroup]uint16 // where the slot's record begins in the segment's arena, without the bits in misc
 	values     [slotsPerGroup]int64
@@ -38,6 +38,16 @@ func (g *group) setRecord(slot int, record uint32) {
 	g.recordsLow[slot] = uint16(record)
 	g.misc = g.misc&^(recordMiscMask<<shift) | uint64(record>>16)<<shift
 }
+
+func (g *group) use(slot int) Use { return Use(g.misc >> useShiftOf(slot) & useMask) }
+
+func (g *group) setUse(slot int, use Use) {
+	shift := useShiftOf(slot)
+	g.misc = g.misc&^(useMask<<shift) | uint64(use)<<shift
+}
+
+// useShiftOf returns where a slot's Use is in misc. The remainder spares the shifts a range check.
+func useShiftOf(slot int) uint { return useShift + uint(slot)%slotsPerGroup*useBits }
 
 // displaced reports whether the slot's entry has another home group.
 func (g *group) displaced(slot int) bool { return g.misc>>(displacedShift+slot)&1 != 0 }
@@ -75,9 +85,12 @@ func (g *group) unpass() {
 }
 
 const (
-	recordMiscBits = 6
+	recordMiscBits = 4
 	recordMiscMask = 1<<recordMiscBits - 1
-	displacedShift = slotsPerGroup * recordMiscBits
+	useBits        = 2
+	useMask        = 1<<useBits - 1
+	useShift       = slotsPerGroup * recordMiscBits
+	displacedShift = useShift + slotsPerGroup*useBits
 	passedShift    = displacedShift + slotsPerGroup
 	maxPassed      = 1<<(64-passedShift) - 1
 )

@@ -36,13 +36,15 @@ type model struct {
 	table *Table
 	hash  func([]byte) uint64
 	want  map[string]int64
+	uses  map[string]Use // of the keys in want
+	aging Aging
 	now   int64
 	sweep uint64
 	ops   int
 }
 
 func newModel(t testing.TB, hash func([]byte) uint64) *model {
-	return &model{t: t, table: New(hash), hash: hash, want: map[string]int64{}, now: 1000}
+	return &model{t: t, table: New(hash), hash: hash, want: map[string]int64{}, uses: map[string]Use{}, now: 1000}
 }
 
 // set inserts the key or updates it through the pointer.
@@ -50,7 +52,10 @@ func (m *model) set(key string, value int64) {
 	k := []byte(key)
 	if p := m.find(key); p != nil {
 		*p = value
+		m.uses[key] = Use(value % uses)
+		m.table.EntryAt(nil, m.hash(k), k).Mark(m.uses[key])
 	} else {
+		m.uses[key] = Fresh
 		m.table.Insert(m.hash(k), k, value, m.now)
 		m.dropDead()
 	}
@@ -64,6 +69,9 @@ func (m *model) find(key string) *int64 {
 	want, ok := m.want[key]
 	if (p != nil) != ok || p != nil && *p != want {
 		m.t.Fatalf("Find(%.20q) = %v, want %d, %t", key, p, want, ok)
+	}
+	if e := m.table.EntryAt(nil, m.hash(k), k); ok && e.group.use(e.slot) != m.uses[key] {
+		m.t.Fatalf("%.20q has the use %d, want %d", key, e.group.use(e.slot), m.uses[key])
 	}
 	return p
 }
@@ -118,24 +126,37 @@ func (m *model) evict(at uint64, order Order) {
 	before, used := m.table.Len(), m.table.UsedBytes()
 	_, freed := m.table.Evict(position(at<<4), m.now, order, func(hash uint64, key []byte) {
 		value, ok := m.want[string(key)]
-		if !ok || value <= m.now || hash != m.hash(key) {
+		if !ok || value <= m.now || hash != m.hash(key) || order == StaleOnly && m.uses[string(key)] != Stale {
 			m.t.Fatalf("Evict removes %.20q of %d, %t, at %d", key, value, ok, m.now)
 		}
 		largest = max(largest, value)
 		delete(m.want, string(key))
 	})
 	m.dropDeadOf(m.table.Len())
-	if freed != used-m.table.UsedBytes() || freed < 0 || before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before {
+	if freed != used-m.table.UsedBytes() || freed < 0 ||
+		before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before && (order != StaleOnly || s.stale() > 0) {
 		m.t.Fatalf("Evict frees %d, %d are gone, %d entries of %d left", freed, used-m.table.UsedBytes(), m.table.Len(), before)
 	}
-	if order != SmallestFirst {
+	if order == Shuffled {
 		return
 	}
 	for _, e := range m.table.gather(s) {
-		if e.value < largest {
+		if e.value < largest && (order == SmallestFirst || e.use == Stale) {
 			m.t.Fatalf("Evict takes a value of %d and leaves one of %d", largest, e.value)
 		}
 	}
+}
+
+// age ages one segment, as a round of its own.
+func (m *model) age(at uint64) {
+	s := m.table.segmentOf(at << 4)
+	for key := range m.want {
+		if use := m.uses[key]; Stale < use && use <= m.aging.lowered && m.table.segmentOf(m.hash([]byte(key))) == s {
+			m.uses[key]--
+		}
+	}
+	m.table.Age(position(at<<4), &m.aging)
+	m.aging.NextRound()
 }
 
 func (m *model) scanAll(count int) {
@@ -199,7 +220,8 @@ func (m *model) step(op byte, id, keys uint32, arg uint16) {
 	case op < 197:
 		m.delete(key)
 	case op < 199:
-		m.evict(uint64(id)<<12, Order(arg%2))
+		m.evict(uint64(id)<<12, Order(arg%3))
+		m.age(uint64(id) << 12)
 	case op < 200:
 		if arg%32 == 0 {
 			m.table.Clear()

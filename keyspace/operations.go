@@ -8,6 +8,14 @@ func (t *Table) Find(hash uint64, key []byte) *int64 { return t.FindAt(nil, hash
 
 // FindAt is Find for a caller who may know the key's place already; afterwards the caller does. A nil place is one that nobody knows.
 func (t *Table) FindAt(place *Place, hash uint64, key []byte) *int64 {
+	if e := t.EntryAt(place, hash, key); e.Exists() {
+		return e.Value()
+	}
+	return nil
+}
+
+// EntryAt is FindAt for a caller who may also mark the entry's use.
+func (t *Table) EntryAt(place *Place, hash uint64, key []byte) Entry {
 	if place == nil {
 		place = new(Place)
 	}
@@ -15,10 +23,7 @@ func (t *Table) FindAt(place *Place, hash uint64, key []byte) *int64 {
 		t.locate(place, hash)
 	}
 	g, slot := place.segment.find(place.group, hash, key)
-	if g == nil {
-		return nil
-	}
-	return &g.values[slot]
+	return Entry{g, slot}
 }
 
 // Insert adds a key that Find did not find. It uses the slot of a dead entry (value <= now) if its probe meets one. If it
@@ -52,7 +57,7 @@ func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64
 	to, ok := s.vacancyFor(hash, len(key), now)
 	if !ok {
 		t.makeRoom(s, recordBytes(len(key)), now)
-		s = t.segmentOf(hash) // after a split perhaps the other half
+		s = t.splitOverfull(hash, recordBytes(len(key))) // after a split perhaps the other half
 		to, _ = s.vacancyFor(hash, len(key), now)
 	}
 	before := s.live
@@ -79,7 +84,7 @@ func (t *Table) put(s *segment, to vacancy, hash uint64, key []byte, value int64
 		}
 		record = s.arena.append(key, &t.arenaPool)
 	}
-	s.occupy(g, slot, hash, value, record)
+	s.occupy(g, slot, entry{hash, value, record, Fresh})
 }
 
 // makeRoom makes a record of n bytes fit into the segment: it drops the dead entries, and where that is not enough it
@@ -112,7 +117,7 @@ func (t *Table) makeRoom(s *segment, n int, now int64) {
 	}
 	t.regroup(s, blocks)
 	for _, e := range entries {
-		s.put(e.hash, e.value, e.record)
+		s.put(e)
 	}
 	t.moves.entries += len(entries)
 }

@@ -15,7 +15,7 @@ func (t *Table) entriesFrom(s *segment, from uint64) []entry {
 				slot := m.first()
 				hash := t.hash(s.arena.key(g.record(slot), &t.keyScratch))
 				if position(hash) >= from {
-					entries = append(entries, entry{hash, g.values[slot], g.record(slot)})
+					entries = append(entries, entry{hash, g.values[slot], g.record(slot), g.use(slot)})
 				}
 			}
 		}
@@ -45,7 +45,8 @@ func (t *Table) refill(s *segment, blocks int, entries []entry, old *arena) {
 	t.regroup(s, blocks)
 	for _, e := range entries {
 		key := old.key(e.record, &t.keyScratch)
-		s.put(e.hash, e.value, s.arena.append(key, &t.arenaPool))
+		e.record = s.arena.append(key, &t.arenaPool)
+		s.put(e)
 	}
 	s.arena.limit = max(maxArenaBytes, s.arena.used+s.arena.used/8)
 	t.moves.entries += len(entries)
@@ -60,7 +61,7 @@ func (t *Table) absorb(lower, upper *segment, now int64) {
 	entries := t.gather(lower)
 	t.regroup(lower, blocks)
 	for _, e := range entries {
-		lower.put(e.hash, e.value, e.record)
+		lower.put(e)
 	}
 	t.moves.entries += len(entries)
 
@@ -68,7 +69,8 @@ func (t *Table) absorb(lower, upper *segment, now int64) {
 	entries = t.gather(upper)
 	for _, e := range entries {
 		key := upper.arena.key(e.record, &t.keyScratch)
-		lower.put(e.hash, e.value, lower.arena.append(key, &t.arenaPool))
+		e.record = lower.arena.append(key, &t.arenaPool)
+		lower.put(e)
 	}
 	lower.arena.limit = max(maxArenaBytes, lower.arena.limit)
 	t.moves.entries += len(entries)

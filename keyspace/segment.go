@@ -157,6 +157,7 @@ func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64)
 			grown = 1
 		}
 		g.setTag(slot, tagOf(hash))
+		g.setUse(slot, Fresh)
 		g.values[slot] = value
 		return grown, true
 	}
@@ -164,22 +165,23 @@ func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64)
 }
 
 // put puts an entry whose record is in the arena into the first free slot on its probe.
-func (s *segment) put(hash uint64, value int64, record uint32) {
-	for p := s.home(hash); ; p = s.next(p) {
+func (s *segment) put(e entry) {
+	for p := s.home(e.hash); ; p = s.next(p) {
 		if g := s.at(p); g.free() != 0 {
-			s.occupy(g, g.free().first(), hash, value, record)
+			s.occupy(g, g.free().first(), e)
 			return
 		}
 	}
 }
 
 // occupy gives the entry a free slot.
-func (s *segment) occupy(g *group, slot int, hash uint64, value int64, record uint32) {
-	g.setTag(slot, tagOf(hash))
-	g.setRecord(slot, record)
-	g.values[slot] = value
+func (s *segment) occupy(g *group, slot int, e entry) {
+	g.setTag(slot, tagOf(e.hash))
+	g.setRecord(slot, e.record)
+	g.setUse(slot, e.use)
+	g.values[slot] = e.value
 	s.live++
-	if p := s.home(hash); s.at(p) != g {
+	if p := s.home(e.hash); s.at(p) != g {
 		g.setDisplaced(slot)
 		for ; s.at(p) != g; p = s.next(p) {
 			s.at(p).pass()

@@ -36,6 +36,7 @@ type entry struct {
 	hash   uint64
 	value  int64
 	record uint32
+	use    Use
 }
 
 // moves counts what rebuilds have moved since the table was made: the bound on one operation is tested by it.
@@ -65,6 +66,11 @@ func (t *Table) TellReclaimed(reclaimed func(key []byte)) { t.reclaimed = reclai
 
 // segmentOf returns the segment of the entries with this hash.
 func (t *Table) segmentOf(hash uint64) *segment { return t.directory[t.index(position(hash))] }
+
+// segmentAt returns the segment at a cursor of Evict.
+func (t *Table) segmentAt(cursor uint64) *segment {
+	return t.directory[t.index(cursor&(1<<positionBits-1))]
+}
 
 // index returns where in the directory the segment of the position is.
 func (t *Table) index(position uint64) uint64 { return position >> (positionBits - t.depth) }

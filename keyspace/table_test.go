@@ -237,7 +237,7 @@ func TestInsertMovesBoundedPieces(t *testing.T) {
 				most.bytes = max(most.bytes, table.moves.bytes-before.bytes)
 			}
 			t.Logf("at most %d entries, %d bytes; %d segments", most.entries, most.bytes, table.segments)
-			if most.entries > 1024 || most.bytes > maxArenaBytes {
+			if most.entries > 1024 || most.bytes > 2*maxArenaBytes {
 				t.Errorf("one Insert moved %d entries, one %d bytes", most.entries, most.bytes)
 			}
 			if limit := 16 + 2*table.Len(); len(table.directory) > limit {
@@ -259,4 +259,21 @@ func TestCollidingHashDoesNotInflate(t *testing.T) {
 		t.Errorf("%d bytes a key", perKey)
 	}
 	mustCheck(t, table)
+}
+
+// Long keys with one hash tag share the first bits of their positions on a node of a cluster.
+func TestLongKeysOfOneSlot(t *testing.T) {
+	for _, keyBytes := range []int{1_000, 9_000, MaxKeyBytes} {
+		table := New(func(key []byte) uint64 { return HashOfSlot(1234) | goodHash(key[:16])>>(16+slotPositionBits) })
+		padding := bytes.Repeat([]byte("p"), keyBytes-16)
+		keys := scaled(12 << 20 / keyBytes)
+		for i := range uint64(keys) {
+			key := append(appendKey(nil, i), padding...)
+			table.Insert(table.hash(key), key, 1, never)
+		}
+		if table.Len() != keys || table.Bytes() > keys*keyBytes*5/4+2<<20 {
+			t.Errorf("%d of %d keys of %d bytes take %d bytes", table.Len(), keys, keyBytes, table.Bytes())
+		}
+		mustCheck(t, table)
+	}
 }

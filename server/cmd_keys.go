@@ -48,10 +48,15 @@ func del(s *Server, c *call, w *resp.Writer) {
 	w.Int(deleted)
 }
 
-func exists(s *Server, c *call, w *resp.Writer) {
+func exists(s *Server, c *call, w *resp.Writer) { countLive(s, c, w, (*engine.Engine).Get) }
+
+func touch(s *Server, c *call, w *resp.Writer) { countLive(s, c, w, (*engine.Engine).Touch) }
+
+// countLive replies with the number of the call's keys that read finds alive.
+func countLive(s *Server, c *call, w *resp.Writer, read func(*engine.Engine, engine.Key) (int64, bool)) {
 	found := int64(0)
 	s.eachKey(c, func(e *engine.Engine, key engine.Key) {
-		if _, live := e.Get(key); live {
+		if _, live := read(e, key); live {
 			found++
 		}
 	})

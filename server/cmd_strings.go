@@ -13,13 +13,21 @@ import (
 // would be answered with OK and then be lost.
 
 func get(s *Server, c *call, w *resp.Writer) {
-	writeTAT(s.shards.EngineOf(c.key), c.key, w)
+	writeTAT(s.shards.EngineOf(c.key), c, c.key, w)
 }
 
 // writeTAT replies with a key's TAT, or null.
-func writeTAT(e *engine.Engine, key engine.Key, w *resp.Writer) {
-	tatNanos, live := e.Get(key)
+func writeTAT(e *engine.Engine, c *call, key engine.Key, w *resp.Writer) {
+	tatNanos, live := c.read(e, key)
 	writeValue(tatNanos, live, w)
+}
+
+// read returns a key's TAT. That is a use of the key, unless the client has set CLIENT NO-TOUCH.
+func (c *call) read(e *engine.Engine, key engine.Key) (tatNanos int64, live bool) {
+	if c.conn != nil && c.conn.noTouch {
+		return e.Get(key)
+	}
+	return e.Touch(key)
 }
 
 func writeValue(tatNanos int64, live bool, w *resp.Writer) {
@@ -33,7 +41,7 @@ func writeValue(tatNanos int64, live bool, w *resp.Writer) {
 
 func mget(s *Server, c *call, w *resp.Writer) {
 	w.Array(len(c.args) - 1)
-	s.eachKey(c, func(e *engine.Engine, key engine.Key) { writeTAT(e, key, w) })
+	s.eachKey(c, func(e *engine.Engine, key engine.Key) { writeTAT(e, c, key, w) })
 }
 
 // valueOf returns a key's value as text, or an empty string for a missing key.
@@ -144,13 +152,13 @@ func getSet(s *Server, c *call, w *resp.Writer) {
 		return
 	}
 	e := s.shards.EngineOf(c.key)
-	writeTAT(e, c.key, w)
+	writeTAT(e, c, c.key, w)
 	s.put(e, c.key, tatNanos, false)
 }
 
 func getDel(s *Server, c *call, w *resp.Writer) {
 	e := s.shards.EngineOf(c.key)
-	writeTAT(e, c.key, w)
+	writeTAT(e, c, c.key, w)
 	s.remove(e, c.key)
 }
 
@@ -163,7 +171,7 @@ func getEX(s *Server, c *call, w *resp.Writer) {
 		return
 	}
 	e := s.shards.EngineOf(c.key)
-	tatNanos, live := e.Get(c.key)
+	tatNanos, live := c.read(e, c.key)
 	if !live {
 		w.Null()
 		return

@@ -19,7 +19,7 @@ const (
 )
 
 // A conn is one client's connection. It belongs entirely to its loop, with two exceptions: a loop that executes one of its
-// calls reads version, and a loop that holds all shards may read the connection and kill it.
+// calls reads version and noTouch, and a loop that holds all shards may read the connection and kill it.
 type conn struct {
 	session
 	profile
@@ -92,7 +92,7 @@ const (
 // end closes the connection once its output is written.
 func (c *conn) end() { c.life = max(c.life, ending) }
 
-// A profile is what CLIENT LIST shows about a connection. Nothing else depends on it.
+// A profile is what CLIENT LIST shows about a connection. Only noEvict and noTouch change how it is served.
 type profile struct {
 	id              int64
 	name            string

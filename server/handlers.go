@@ -40,7 +40,7 @@ var handlers = map[string]handler{
 	"del":             {keyed: del},
 	"unlink":          {keyed: del},
 	"exists":          {keyed: exists},
-	"touch":           {keyed: exists},
+	"touch":           {keyed: touch},
 	"type":            {keyed: typeOf},
 	"ttl":             {keyed: ttl},
 	"pttl":            {keyed: pttl},

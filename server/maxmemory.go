@@ -145,7 +145,7 @@ func evictionOrder(c *Config) keyspace.Order {
 	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
 		return keyspace.Shuffled
 	}
-	return keyspace.SmallestFirst
+	return keyspace.StaleOnly
 }
 
 // fillsMemory reports whether a script must not run a command that could use more memory, because the server exceeds maxmemory by

@@ -62,7 +62,7 @@ func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 }
 
 // TestKeysAreEvicted: with a policy that evicts, clients that make keys without end are all answered, the server stays within maxmemory, and
-// the keys that go are those whose limits are full again soonest.
+// of keys that were used once, those go whose limits are full again soonest.
 func TestKeysAreEvicted(t *testing.T) {
 	for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" })
@@ -103,6 +103,45 @@ func TestKeysAreEvicted(t *testing.T) {
 		if _, err := fmt.Sscan(rest, &evicted); err != nil || evicted < rounds*calls/4 {
 			t.Errorf("%d shards: %d evicted, %v", shards, evicted, err)
 		}
+	}
+}
+
+// TestEvictionSparesKeysInUse: under each policy that is not random, a flood of day-long keys frees
+// no caller who is being refused, and no key that a client has read.
+func TestEvictionSparesKeysInUse(t *testing.T) {
+	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
+	for _, policy := range policies[:testenv.Size(2, len(policies))] {
+		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 2, policy })
+		c := dial(t, s)
+		leaveRoom(t, s, c)
+		for _, command := range []string{"GET", "TOUCH", "TTL"} {
+			c.run("CL.THROTTLE " + command + " 4 5 3600")
+			c.run(command + " " + command)
+		}
+		c.run("CL.THROTTLE untouched 4 5 3600")
+		dialogue{{"CLIENT NO-TOUCH ON", "OK"}, {"GET untouched", "*"}}.run(t, c)
+		const rounds, calls = 32, 5000
+		allowed := 0
+		for i := range rounds {
+			c = dial(t, s) // whose deadline is a new one
+			for caller := range 10 {
+				if strings.HasPrefix(c.run(fmt.Sprintf("CL.THROTTLE caller:%d 4 5 3600", caller)), "[0 ") {
+					allowed++
+				}
+			}
+			var b strings.Builder
+			for n := range calls {
+				b.WriteString(encode("CL.THROTTLE", fmt.Sprintf("flood:%02d:%06d", i, n), "9", "1", "86400"))
+			}
+			c.send(b.String())
+			for range calls {
+				c.reply()
+			}
+		}
+		if allowed != 50 {
+			t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
+		}
+		dialogue{{"EXISTS GET TOUCH", "2"}, {"EXISTS TTL untouched", "0"}}.run(t, c)
 	}
 }
 

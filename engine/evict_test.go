@@ -1,0 +1,145 @@
+package engine
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
+)
+
+// A flood fills an engine with day-long keys, which it evicts as a server at maxmemory does.
+type flood struct {
+	*Engine
+	t    *testing.T
+	keys int
+}
+
+const (
+	floodRoomBytes = 300 << 10
+	floodRoomKeys  = 10_000 // about as many as fit
+)
+
+var (
+	dayLimit  = gcra.Limit{MaxBurst: 9, Count: 1, Period: 86400}
+	hourLimit = gcra.Limit{MaxBurst: 4, Count: 5, Period: 3600}
+)
+
+func newFlood(t *testing.T) *flood {
+	f := &flood{Engine: New(keyspace.NewHasher()), t: t}
+	f.Advance(start)
+	return f
+}
+
+func (f *flood) key(db int, name string) Key {
+	return Key{DB: db, Hash: f.hasher.Sum([]byte(name)), Bytes: []byte(name)}
+}
+
+// allows makes a call for one token.
+func (f *flood) allows(key Key, limit gcra.Limit) bool {
+	var decision gcra.Decision
+	if err := f.Throttle(&key, &limit, 1, &decision); err != nil {
+		f.t.Fatal(err)
+	}
+	return !decision.Limited
+}
+
+// add makes new keys, with that many calls each.
+func (f *flood) add(keys, calls int) {
+	for range keys {
+		f.keys++
+		f.Advance(f.Now() + 1000)
+		for range calls {
+			f.allows(f.key(0, fmt.Sprintf("flood:%09d", f.keys)), dayLimit)
+		}
+		for f.UsedBytes() > floodRoomBytes {
+			f.Evict(keyspace.StaleOnly)
+		}
+	}
+}
+
+// TestFloodFreesNoCaller: callers that keep calling get exactly their limit, whichever database
+// they are in and however often the flood uses each of its keys.
+func TestFloodFreesNoCaller(t *testing.T) {
+	for _, test := range []struct{ db, calls int }{{0, 1}, {0, 2}, {0, 3}, {5, 1}, {5, 2}} {
+		f, allowed := newFlood(t), 0
+		for range 200 {
+			for caller := range 10 {
+				if f.allows(f.key(test.db, fmt.Sprint("caller:", caller)), hourLimit) {
+					allowed++
+				}
+			}
+			f.add(floodRoomKeys/50, test.calls)
+		}
+		if allowed != 50 || f.Stats().Evicted < 2*floodRoomKeys {
+			t.Errorf("%+v: %d calls were allowed, want 50; %d keys were evicted", test, allowed, f.Stats().Evicted)
+		}
+	}
+}
+
+// TestUsedKeysOutlastFlood: any second use keeps a key through a flood of keys that are used once,
+// even if its caller then waits. Merely inspecting it does not.
+func TestUsedKeysOutlastFlood(t *testing.T) {
+	f := newFlood(t)
+	var d gcra.Decision
+	uses := map[string]func(Key){
+		"throttle": func(k Key) { f.Throttle(&k, &hourLimit, 1, &d) },
+		"refused":  func(k Key) { f.Throttle(&k, &hourLimit, 5, &d) },
+		"probe":    func(k Key) { f.Probe(&k, &hourLimit, 1, &d) },
+		"take":     func(k Key) { f.Take(&k, &hourLimit, 1, &d) },
+		"debit":    func(k Key) { f.Debit(&k, &hourLimit, 1, &d) },
+		"several":  func(k Key) { f.ThrottleAll([]Request{{Key: k, Limit: hourLimit, Quantity: 5}}) },
+		"store":    func(k Key) { f.Store(k, start+60e9) },
+		"touch":    func(k Key) { f.Touch(k) },
+		"get":      func(k Key) { f.Get(k) },
+	}
+	for name, use := range uses {
+		f.allows(f.key(0, name), hourLimit)
+		use(f.key(0, name))
+	}
+	f.add(4*floodRoomKeys, 1)
+	for name := range uses {
+		if live := f.Live(f.key(0, name)); live != (name != "get") {
+			t.Errorf("%s: live = %t", name, live)
+		}
+	}
+}
+
+// TestNewKeysGetTimeForSecondUse: a caller that arrives during a flood is not evicted at once for
+// having the nearest expiry.
+func TestNewKeysGetTimeForSecondUse(t *testing.T) {
+	f := newFlood(t)
+	f.add(2*floodRoomKeys, 1)
+	for caller := range 100 {
+		key := f.key(0, fmt.Sprint("caller:", caller))
+		f.allows(key, hourLimit)
+		if f.add(floodRoomKeys/50, 1); !f.Live(key) {
+			t.Errorf("caller %d was evicted", caller)
+		}
+	}
+}
+
+// TestUnusedKeysAge: keys that were refused long ago give way to keys that are in use.
+func TestUnusedKeysAge(t *testing.T) {
+	f := newFlood(t)
+	old := f.key(0, "old")
+	for f.allows(old, hourLimit) {
+	}
+	if f.add(5*floodRoomKeys, 2); f.Live(old) {
+		t.Error("the key is still there")
+	}
+}
+
+// TestEvictionOfRefusedKeysEnds: memory is freed even if every key is being refused.
+func TestEvictionOfRefusedKeysEnds(t *testing.T) {
+	f := newFlood(t)
+	f.add(floodRoomKeys/2, 11)
+	for steps, more := 0, true; more; steps++ {
+		if _, more = f.Evict(keyspace.StaleOnly); steps > 1000 {
+			t.Fatalf("%d keys are left", f.Len(0))
+		}
+	}
+	if f.UsedBytes() != 0 {
+		t.Errorf("%d bytes are in use", f.UsedBytes())
+	}
+}
