@@ -159,6 +159,8 @@ type Process struct {
 	Supervised     string // upstart, systemd, auto or no
 	// Which SHUTDOWN options SIGINT and SIGTERM stand for, separated by spaces; "default": none.
 	ShutdownOnSIGINT, ShutdownOnSIGTERM string
+
+	AvailabilityZone string // where the server runs, for clients that prefer a near one; may be empty
 }
 
 // TLSOptions are the tls- directives, with Redis's meanings. Path makes the files' names absolute.

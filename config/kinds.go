@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/cellserver/cellserver/resp"
 )
@@ -276,6 +277,15 @@ func (k text) parse(_ string, words []string) (string, error) {
 }
 
 func (text) lines(text string) []string { return []string{Quote(text)} }
+
+// oneLine is text that INFO shows. Clients split that reply at line ends, and some at other control
+// characters too.
+var oneLine = text{check: func(word string) error {
+	if strings.ContainsFunc(word, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
+		return errors.New("argument can't contain line ends or other control characters")
+	}
+	return nil
+}}
 
 // cipherSuites is tls-ciphersuites. Go always enables its three TLS 1.3 suites, so a list of just
 // those, which is also OpenSSL's default, means the same as no list.

@@ -36,7 +36,6 @@ var laterInert = []directive{
 var laterMissing = []directive{
 	{name: "aof-load-corrupt-tail-max-size", kind: anyBytes, value: "0"},
 	{name: "auto-failover-on-shutdown", kind: boolean{}, value: "no"},
-	{name: "availability-zone", kind: anyText},
 	{name: "backup-sealed-ttl", kind: long, value: "0"},
 	{name: "backupdirname", kind: fileName("backupdirname", "dirname"), value: "backupdir", when: atStart},
 	{name: "close-on-replica-write", alias: "close-on-slave-write", kind: boolean{}, value: "yes"},

@@ -178,3 +178,24 @@ func TestRewriteErrors(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAvailabilityZone(t *testing.T) {
+	c, err := load(t, "availability-zone eu-1a\n")
+	if err != nil || c.AvailabilityZone != "eu-1a" || len(c.Notes) > 0 || len(c.Get("avail*")) != 1 {
+		t.Fatal(err, c.AvailabilityZone, c.Notes, c.Get("avail*"))
+	}
+	for _, zone := range []string{"rack 7, Zürich", ""} {
+		if err := with(t, c, "availability-zone", zone).Rewrite(nil); err != nil {
+			t.Fatal(err)
+		}
+		again := Default()
+		if err := again.Load([]string{c.File}, nil); err != nil || again.AvailabilityZone != zone {
+			t.Errorf("%q is read as %q: %v", zone, again.AvailabilityZone, err)
+		}
+	}
+	for _, zone := range []string{"a\nrole:master", "a\rb", "a\x00"} {
+		if _, err := c.With([]Pair{{"availability-zone", zone}}, false); err == nil {
+			t.Errorf("%q is accepted", zone)
+		}
+	}
+}

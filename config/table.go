@@ -170,6 +170,7 @@ var working = []directive{
 		field: func(c *Config) any { return &c.SyslogFacility }},
 	{name: "pidfile", kind: anyText, when: atStart, help: "path of a file for the process ID", field: func(c *Config) any { return &c.PIDFile }},
 	{name: "supervised", kind: choice{"upstart", "systemd", "auto", "no"}, value: "no", when: atStart, field: func(c *Config) any { return &c.Supervised }},
+	{name: "availability-zone", kind: oneLine, field: func(c *Config) any { return &c.AvailabilityZone }},
 	{name: "shutdown-on-sigint", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGINT }},
 	{name: "shutdown-on-sigterm", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGTERM }},
 
