@@ -3,12 +3,16 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
+
+const checkUsage = "usage: cellserver check [--fix] FILE..."
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
@@ -19,12 +23,14 @@ func check(args []string) error {
 	for _, arg := range args {
 		if arg == "--fix" {
 			fix = true
+		} else if _, err := os.Stat(arg); err != nil && strings.HasPrefix(arg, "-") {
+			return fmt.Errorf("unknown option %s; %s", arg, checkUsage)
 		} else {
 			paths = append(paths, arg)
 		}
 	}
 	if len(paths) == 0 {
-		return errors.New("usage: cellserver check [--fix] FILE...")
+		return errors.New(checkUsage)
 	}
 	options := persistence.LoadOptions{NowNanos: time.Now().UnixNano(), Databases: engine.Databases} // the defaults of a start
 	bad := 0

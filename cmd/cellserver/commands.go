@@ -27,6 +27,15 @@ func commands() []command {
 	}
 }
 
+// runOrExplain runs the command, or prints its usage if the first argument asks for help.
+func (c command) runOrExplain(args []string) error {
+	if len(args) == 0 || args[0] != "--help" && args[0] != "-h" || strings.HasPrefix(c.names[0], "-") {
+		return c.run(args)
+	}
+	fmt.Printf("Usage: %s\n\n%s\n", strings.TrimSpace("cellserver "+c.names[0]+" "+c.arguments), c.help)
+	return nil
+}
+
 const (
 	synopsis = "[/path/to/redis.conf | -] [--directive value]... [-]"
 	about    = "A rate limiter that speaks Redis's protocol: CL.THROTTLE key max_burst count period [quantity]."

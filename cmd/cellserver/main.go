@@ -40,7 +40,7 @@ func run(args []string) error {
 	if len(args) > 0 {
 		for _, command := range commands() {
 			if slices.Contains(command.names, args[0]) {
-				return command.run(args[1:])
+				return command.runOrExplain(args[1:])
 			}
 		}
 	}
@@ -49,6 +49,8 @@ func run(args []string) error {
 
 // serve starts the server that the arguments describe, and returns when it has ended.
 func serve(args []string) error {
+	// Go ends a process that writes to a standard output whose reader has gone, such as a log collector.
+	signal.Ignore(syscall.SIGPIPE)
 	settings := server.DefaultConfig()
 	if err := settings.Load(args, os.Stdin); err != nil {
 		return err
