@@ -14,6 +14,7 @@ COPY . .
 ARG TARGETOS TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags='-s -w' -o /out/cellserver ./cmd/cellserver
 RUN go run github.com/google/go-licenses/v2@v2.0.1 save ./cmd/cellserver --save_path /out/licenses
+RUN cp "$(go env GOROOT)/LICENSE" /out/licenses/go
 RUN mkdir /out/data
 
 FROM scratch
