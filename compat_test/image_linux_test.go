@@ -14,13 +14,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestImage runs what the Dockerfile's image runs, as its user, in a folder that has what the image has. A builder is not needed for that.
-func TestImage(t *testing.T) {
-	t.Parallel()
+// An imageRoot is a folder with what the Dockerfile's image has. A builder is not needed for that.
+type imageRoot struct {
+	t          *testing.T
+	lastStage  string // of the Dockerfile
+	root, data string
+	user       uint32
+}
+
+func newImage(t *testing.T) *imageRoot {
+	t.Helper()
 	if os.Getuid() != 0 {
 		realredis.Missing(t, "only root may change the root folder")
 	}
@@ -28,59 +37,162 @@ func TestImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, last, _ := strings.Cut(string(content), "FROM scratch\n")
-	line := func(pattern string) string {
-		found := regexp.MustCompile(`(?m)^` + pattern + `$`).FindStringSubmatch(last)
-		if found == nil {
-			t.Fatalf("the Dockerfile has no line %s", pattern)
+	i := &imageRoot{t: t}
+	_, i.lastStage, _ = strings.Cut(string(content), "FROM scratch\n")
+	if i.root, err = os.MkdirTemp("", "image"); err != nil { // t.TempDir's parent is closed to others
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(i.root) })
+	if _, err := fmt.Sscan(i.line(`USER (\d+):\d+`), &i.user); err != nil {
+		t.Fatal(err)
+	}
+	// The image has no C library, so the binary is the static one.
+	copyFile(t, binary(t, false), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
+	copyFile(t, "../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
+	i.data = i.line(`WORKDIR (.*)`)
+	i.addVolume(i.data)
+	if err := os.Chmod(i.root, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return i
+}
+
+// line returns the group of a pattern that matches a line of the Dockerfile.
+func (i *imageRoot) line(pattern string) string {
+	return submatch(i.t, `(?m)^`+pattern+`$`, i.lastStage)
+}
+
+func submatch(t *testing.T, pattern, text string) string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("nothing matches %s", pattern)
+	}
+	return found[1]
+}
+
+// addVolume makes a folder that the image's user may write to.
+func (i *imageRoot) addVolume(path string) {
+	if err := os.MkdirAll(filepath.Join(i.root, path), 0o755); err != nil {
+		i.t.Fatal(err)
+	}
+	if err := os.Chown(filepath.Join(i.root, path), int(i.user), int(i.user)); err != nil {
+		i.t.Fatal(err)
+	}
+}
+
+func (i *imageRoot) addFile(path, content string) {
+	i.addVolume(filepath.Dir(path))
+	if err := os.WriteFile(filepath.Join(i.root, path), []byte(content), 0o644); err != nil {
+		i.t.Fatal(err)
+	}
+}
+
+// command returns what runs inside the image, as its user.
+func (i *imageRoot) command(words ...string) *exec.Cmd {
+	run := exec.Command(words[0], words[1:]...)
+	run.Dir, run.Env = i.data, []string{}
+	run.SysProcAttr = &syscall.SysProcAttr{Chroot: i.root, Credential: &syscall.Credential{Uid: i.user, Gid: i.user}}
+	return run
+}
+
+func jsonWords(t *testing.T, list string) (words []string) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(list), &words); err != nil {
+		t.Fatal(err)
+	}
+	return words
+}
+
+// TestShippedFilesBoundMemory starts the server as each deployment file does, in a control group of
+// 256 MiB. The default of maxmemory has to apply.
+func TestShippedFilesBoundMemory(t *testing.T) {
+	t.Parallel()
+	listAfter := func(t *testing.T, file, key string) []string {
+		text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(t, file), "x")
+		return jsonWords(t, submatch(t, `(?s)`+key+`:\s+(\[.*?\])`, text))
+	}
+	pod := func(i *imageRoot, name, file string) []string {
+		m := readManifest(i.t, name)
+		i.addFile("/etc/cellserver/password.conf", "requirepass x\n")
+		files, _ := filepath.Glob(filepath.Join(m.configDir, "*.conf"))
+		for _, each := range files {
+			if content, _ := os.ReadFile(each); filepath.Base(each) != "password.conf" {
+				text := regexp.MustCompile(`(?m)^(dir|metrics-port) .*$`).ReplaceAllString(string(content), "")
+				i.addFile("/etc/cellserver/"+filepath.Base(each), text)
+			}
 		}
-		return found[1]
+		return []string{"/cellserver", "/etc/cellserver/" + file}
 	}
-	root, err := os.MkdirTemp("", "image") // t.TempDir's parent is closed to others
-	if err != nil {
-		t.Fatal(err)
+	for name, words := range map[string]func(i *imageRoot) []string{
+		"compose": func(i *imageRoot) []string {
+			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), listAfter(i.t, "compose.yaml", "command")...)
+		},
+		"compose cluster":    func(i *imageRoot) []string { return listAfter(i.t, "compose-cluster.yaml", "entrypoint") },
+		"kubernetes":         func(i *imageRoot) []string { return pod(i, "kubernetes.yaml", "cellserver-0.conf") },
+		"kubernetes cluster": func(i *imageRoot) []string { return pod(i, "kubernetes-cluster.yaml", "node.conf") },
+		"systemd": func(i *imageRoot) []string {
+			words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, deployed(i.t, "cellserver.service")))
+			copyFile(i.t, binary(i.t, false), filepath.Join(i.root, words[0]))
+			copyFile(i.t, "../cellserver.conf", filepath.Join(i.root, words[1]))
+			i.addVolume(words[len(words)-1])
+			return append(words, "--requirepass", "x")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := newImage(t)
+			i.addFile("/proc/meminfo", "MemTotal: 8000000 kB\n")
+			i.addFile("/proc/self/cgroup", "0::/\n")
+			i.addFile("/proc/self/mountinfo", "30 24 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n")
+			i.addFile("/sys/fs/cgroup/memory.max", "268435456\n")
+			port := fmt.Sprint(testenv.FreePort(t))
+			server := i.command(append(words(i), "--bind", "127.0.0.1", "--port", port)...)
+			server.Stderr = os.Stderr
+			if err := server.Start(); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() {
+				_ = server.Process.Kill()
+				_ = server.Wait()
+			})
+			client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, Password: "x"})
+			defer client.Close()
+			var got map[string]string
+			waitFor(t, "the server answers", func() bool {
+				got = client.ConfigGet(t.Context(), "*").Val()
+				return len(got) > 0
+			})
+			want := 256 << 20 / 100 * 75
+			if got["appendonly"] == "yes" {
+				want -= 16 << 20
+			}
+			if got["maxmemory"] != fmt.Sprint(want) || got["maxmemory-policy"] != "volatile-ttl" {
+				t.Errorf("maxmemory %s with %s, want %d", got["maxmemory"], got["maxmemory-policy"], want)
+			}
+		})
 	}
-	t.Cleanup(func() { os.RemoveAll(root) })
-	var user uint32
-	if _, err := fmt.Sscan(line(`USER (\d+):\d+`), &user); err != nil {
-		t.Fatal(err)
-	}
-	static := binary(t, false) // the image has no C library
-	for from, to := range map[string]string{static: line(`COPY --from=build /out/cellserver (.*)`), "../cellserver.conf": line(`COPY --from=build /src/cellserver.conf (.*)`)} {
-		copyFile(t, from, filepath.Join(root, to))
-	}
-	data := line(`WORKDIR (.*)`)
-	if err := os.Mkdir(filepath.Join(root, data), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chown(filepath.Join(root, data), int(user), int(user)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(root, 0o755); err != nil {
-		t.Fatal(err)
-	}
+}
+
+// TestImage runs what the Dockerfile's image runs, as its user.
+func TestImage(t *testing.T) {
+	t.Parallel()
+	i := newImage(t)
 	inside := func(words string, more ...string) *exec.Cmd {
-		var command []string
-		if err := json.Unmarshal([]byte(words), &command); err != nil {
-			t.Fatal(err)
-		}
-		run := exec.Command(command[0], append(command[1:], more...)...)
-		run.Dir, run.Env = data, []string{}
-		run.SysProcAttr = &syscall.SysProcAttr{Chroot: root, Credential: &syscall.Credential{Uid: user, Gid: user}}
-		return run
+		return i.command(append(jsonWords(t, words), more...)...)
 	}
-	health := line(`HEALTHCHECK .* CMD (.*)`)
+	health := i.line(`HEALTHCHECK .* CMD (.*)`)
 	port := fmt.Sprint(testenv.FreePort(t))
 	if out, err := inside(health, "--port", port).CombinedOutput(); err == nil {
 		t.Errorf("the image is well before it runs: %s", out)
 	}
-	server := inside(line(`ENTRYPOINT (.*)`), "--requirepass", "x", "--port", port)
+	server := inside(i.line(`ENTRYPOINT (.*)`), "--requirepass", "x", "--port", port)
 	var log strings.Builder
 	server.Stdout, server.Stderr = &log, &log
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}
 	var out []byte
+	var err error
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if out, err = inside(health, "--port", port).CombinedOutput(); err == nil {
 			break
@@ -102,7 +214,7 @@ func TestImage(t *testing.T) {
 	if err := server.Wait(); err != nil {
 		t.Errorf("%v: %s", err, log.String())
 	}
-	if _, err := os.Stat(filepath.Join(root, data, "dump.rdb")); err != nil {
+	if _, err := os.Stat(filepath.Join(i.root, i.data, "dump.rdb")); err != nil {
 		t.Error(err)
 	}
 }

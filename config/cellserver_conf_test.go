@@ -19,15 +19,19 @@ func TestCellserverConf(t *testing.T) {
 	if len(c.Notes) > 0 {
 		t.Error(c.Notes)
 	}
-	for i := range directives {
-		d := &directives[i]
-		if effective := d.field != nil && !d.hidden; c.Given(d.name) != effective {
-			t.Errorf("%s: documented: %v, takes effect: %v", d.name, c.Given(d.name), effective)
-		}
-	}
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for i := range directives {
+		d := &directives[i]
+		documented := c.Given(d.name)
+		if d.name == "maxmemory" || d.name == "maxmemory-policy" { // a container has other defaults
+			documented = !documented && strings.Contains(string(content), "\n#"+d.name+" "+d.value+"\n")
+		}
+		if effective := d.field != nil && !d.hidden; documented != effective {
+			t.Errorf("%s: documented: %v, takes effect: %v", d.name, documented, effective)
+		}
 	}
 	commented := false
 	for number, line := range strings.Split(string(content), "\n") {
