@@ -114,7 +114,15 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	}
 	c.version = int(version)
 	w.Version = c.version
-	w.Map(7)
+	role, zone := "master", l.server.config().AvailabilityZone
+	if l.server.isReplica() {
+		role = "replica"
+	}
+	if zone == "" {
+		w.Map(7)
+	} else {
+		w.Map(8)
+	}
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -126,9 +134,13 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.BulkString("mode")
 	w.BulkString(l.server.mode())
 	w.BulkString("role")
-	w.BulkString("master")
+	w.BulkString(role)
 	w.BulkString("modules")
 	writeModules(w)
+	if zone != "" { // as in Valkey
+		w.BulkString("availability_zone")
+		w.BulkString(zone)
+	}
 }
 
 // The module that the server stands in for. Clients look for it in MODULE LIST, HELLO and INFO.

@@ -83,7 +83,7 @@ func (c *conn) feed() {
 		n, err := c.put(due[:min(len(due), allowed)])
 		allowed -= n
 		r.pass(n)
-		l.server.replicas.sentBytes.Add(int64(n))
+		l.server.replicas.sentBytes.Add(l.now, int64(n))
 		if err != nil && err != netio.ErrWouldBlock {
 			l.close(c)
 			return

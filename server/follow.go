@@ -147,7 +147,7 @@ func (c *masterConn) Read(data []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(data)
 	if n > 0 {
-		c.server.master.receivedBytes.Add(int64(n))
+		c.server.master.receivedBytes.Add(c.server.clock.now(), int64(n))
 		c.link.heardNs.Store(int64(c.server.clock.uptime()))
 	}
 	return n, err

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/meter"
 )
 
 // following is the server's part as a replica.
@@ -26,7 +28,7 @@ type following struct {
 	// needsResync says that the stream has referred to keys that only a full resync can bring.
 	needsResync atomic.Bool
 
-	receivedBytes atomic.Int64 // from masters
+	receivedBytes meter.Counter // from masters
 }
 
 // A failover is a FAILOVER that is under way: the server waits for a replica, or already follows it and asks it to take over.

@@ -113,6 +113,7 @@ func TestOldKeysAreServed(t *testing.T) {
 		if got := c.run("EXISTS old"); got != "1" {
 			t.Errorf("whole %t: the old key is gone too soon", whole)
 		}
+		expectFields(c, "persistence", map[string]string{"loading": "0", "async_loading": "1"})
 		if !whole {
 			m.Close()
 			continue

@@ -33,7 +33,11 @@ func infoFollowing(s *Server, b *strings.Builder) {
 		line(b, "master_sync_total_bytes", max(0, size))
 		line(b, "master_sync_read_bytes", copied)
 		line(b, "master_sync_left_bytes", max(0, size-copied))
-		line(b, "master_sync_perc", fmt.Sprintf("%.2f", 100*float64(copied)/float64(max(1, size))))
+		percent := 0.0 // a diskless master does not tell the size
+		if size > 0 {
+			percent = 100 * float64(copied) / float64(size)
+		}
+		line(b, "master_sync_perc", fmt.Sprintf("%.2f", percent))
 		line(b, "master_sync_last_io_seconds_ago", since(k.heardNs.Load()))
 	}
 	if state != linkUp {

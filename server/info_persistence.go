@@ -9,6 +9,9 @@ import (
 // infoPersistence reports on loading, the snapshots and the log. Redis's counts of forks for modules are always 0 here.
 func infoPersistence(s *Server, t *totals, b *strings.Builder) {
 	s.loading.info(b)
+	link := s.master.link.Load()
+	// A replica serves its old keys while it loads those of a full resync.
+	flagLine(b, "async_loading", link != nil && link.state.Load() == linkCopies && !s.master.keysDropped.Load())
 	s.snapshots.info(b, t.engine.Changes)
 	s.infoLog(b)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")
@@ -44,7 +47,6 @@ func (p *snapshots) info(b *strings.Builder, changes uint64) {
 // info writes INFO's lines on whether data is being loaded.
 func (l *loading) info(b *strings.Builder) {
 	flagLine(b, "loading", l.active.Load())
-	never(b, "async_loading")
 }
 
 // infoProgress writes INFO's lines on the progress of a load. As in Redis, they appear only during one.

@@ -69,9 +69,9 @@ func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	line(b, "multiplexing_api", s.config().IO)
 	line(b, "go_version", runtime.Version())
 	line(b, "process_id", os.Getpid())
-	line(b, "process_supervised", "no")
+	line(b, "process_supervised", s.supervisor())
 	line(b, "run_id", s.runID)
-	line(b, "tcp_port", s.config().Port)
+	line(b, "tcp_port", cmp.Or(s.config().Port, s.config().TLSPort))
 	line(b, "server_time_usec", s.clock.now()/1000)
 	line(b, "uptime_in_seconds", uptime)
 	line(b, "uptime_in_days", uptime/(24*3600))
@@ -81,18 +81,23 @@ func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	line(b, "executable", executable)
 	line(b, "config_file", s.config().File)
 	never(b, "io_threads_active")
+	line(b, "availability_zone", s.config().AvailabilityZone)
 }
 
 func infoClients(s *Server, t *totals, b *strings.Builder) {
 	replicas, _ := s.replicas.count(0)
 	line(b, "connected_clients", s.clients()-replicas)
-	never(b, "cluster_connections")
+	busConnections := 0
+	if s.member != nil {
+		busConnections = len(s.member.Connections())
+	}
+	line(b, "cluster_connections", busConnections)
 	line(b, "maxclients", s.config().MaxClients)
 	line(b, "client_recent_max_input_buffer", t.clients.LongestInput)
 	line(b, "client_recent_max_output_buffer", t.clients.LongestOutput)
 	line(b, "blocked_clients", t.clients.Waiting)
 	line(b, "tracking_clients", t.clients.Tracking)
-	never(b, "clients_in_timeout_table")
+	line(b, "clients_in_timeout_table", t.clients.WithTimeout)
 }
 
 func infoMemory(s *Server, t *totals, b *strings.Builder) {
@@ -156,17 +161,21 @@ func human(bytes uint64) string {
 
 func infoStats(s *Server, t *totals, b *strings.Builder) {
 	kilobytes := func(rate float64) string { return fmt.Sprintf("%.2f", rate/1024) }
+	now := s.clock.now()
+	replInput, replInputRate := s.master.receivedBytes.Read(now)
+	replOutput, replOutputRate := s.replicas.sentBytes.Read(now)
+	exceeded, exceeding := s.memory.exceeded.Read(now)
 	line(b, "total_connections_received", s.accepted.Load())
 	line(b, "total_commands_processed", t.Commands)
 	line(b, "instantaneous_ops_per_sec", int64(t.commandRate))
 	line(b, "total_net_input_bytes", t.InputBytes)
 	line(b, "total_net_output_bytes", t.OutputBytes)
-	line(b, "total_net_repl_input_bytes", s.master.receivedBytes.Load())
-	line(b, "total_net_repl_output_bytes", s.replicas.sentBytes.Load())
+	line(b, "total_net_repl_input_bytes", replInput)
+	line(b, "total_net_repl_output_bytes", replOutput)
 	line(b, "instantaneous_input_kbps", kilobytes(t.inputRate))
 	line(b, "instantaneous_output_kbps", kilobytes(t.outputRate))
-	line(b, "instantaneous_input_repl_kbps", kilobytes(0))
-	line(b, "instantaneous_output_repl_kbps", kilobytes(0))
+	line(b, "instantaneous_input_repl_kbps", kilobytes(replInputRate))
+	line(b, "instantaneous_output_repl_kbps", kilobytes(replOutputRate))
 	line(b, "rejected_connections", s.rejected.Load())
 	line(b, "sync_full", s.replicas.copies.Load())
 	line(b, "sync_partial_ok", s.replicas.resumed.Load())
@@ -177,14 +186,16 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 	line(b, "expire_cycle_cpu_milliseconds", t.SweepNanos/int64(time.Millisecond))
 	line(b, "evicted_keys", t.engine.Evicted)
 	line(b, "evicted_clients", t.EvictedClients)
-	never(b, "total_eviction_exceeded_time", "current_eviction_exceeded_time")
+	line(b, "total_eviction_exceeded_time", exceeded.Milliseconds())
+	line(b, "current_eviction_exceeded_time", exceeding.Milliseconds())
 	line(b, "keyspace_hits", t.engine.Hits)
 	line(b, "keyspace_misses", t.engine.Misses)
 	line(b, "pubsub_channels", s.pubsub.size(plainChannel))
 	line(b, "pubsub_patterns", s.pubsub.size(channelPattern))
 	line(b, "pubsubshard_channels", s.pubsub.size(shardChannel))
-	never(b, "latest_fork_usec", "total_forks", "migrate_cached_sockets",
-		"slave_expires_tracked_keys", "active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
+	never(b, "latest_fork_usec", "total_forks")
+	line(b, "migrate_cached_sockets", s.targets.len())
+	never(b, "slave_expires_tracked_keys", "active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
 		"total_active_defrag_time", "current_active_defrag_time", "tracking_total_keys", "tracking_total_items",
 		"tracking_total_prefixes", "unexpected_error_replies")
 	line(b, "total_error_replies", t.ErrorReplies)

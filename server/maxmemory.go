@@ -117,7 +117,9 @@ func (s *Server) logBufferBytes() int {
 // commands that could use more memory. The caller must hold the shard.
 func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	c := s.config()
-	if !s.isOverLimit(c) {
+	isOver := s.isOverLimit(c)
+	s.memory.exceeded.Set(now, isOver)
+	if !isOver {
 		return false
 	}
 	if c.MaxMemoryPolicy == config.NoEviction {
@@ -132,6 +134,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	}
 	s.noteEvent(observe.EventEvictionCycle, spent)
 	excess := s.usedMemory() - c.MaxMemoryBytes
+	s.memory.exceeded.Set(now+int64(spent), excess > 0)
 	return excess > evictionSlackBytes || excess > 0 && s.entryMemory() == 0
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/meter"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/observe"
 )
@@ -76,8 +77,9 @@ type memoryWatch struct {
 	released atomic.Int64 // bytes that connections have released since memory was last returned to the system
 	isOwing  atomic.Bool  // memory will be returned soon, or was recently
 
-	otherBytes atomic.Int64 // in use besides tables and clients, at the last tick: see maxmemory.go
-	heapLimit  atomic.Int64 // as fitHeap has last set it
+	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick: see maxmemory.go
+	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
+	heapLimit  atomic.Int64    // as fitHeap has last set it
 
 	garbagePercent atomic.Int64 // as paceCollector has last set it
 }

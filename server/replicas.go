@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/meter"
 )
 
 // A replica is a connection that follows this server, or one that has introduced itself with REPLCONF and may do so soon. Its loop
@@ -74,7 +76,7 @@ type replicas struct {
 	copies    atomic.Int64 // begun
 	resumed   atomic.Int64 // replicas that went on without a copy
 	refused   atomic.Int64 // replicas that wanted to, and could not
-	sentBytes atomic.Int64
+	sentBytes meter.Counter
 }
 
 // add adds a replica that has just asked for the stream or for a copy.

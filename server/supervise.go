@@ -23,6 +23,14 @@ const (
 	notifyPatience = time.Second
 )
 
+// supervisor returns INFO's name for what supervises the process.
+func (s *Server) supervisor() string {
+	if mode := s.config().Supervised; (mode == "systemd" || mode == "auto") && os.Getenv("NOTIFY_SOCKET") != "" {
+		return "systemd"
+	}
+	return "no"
+}
+
 // tellSupervisor sends a message to systemd, if systemd supervises the server.
 func (s *Server) tellSupervisor(message string) {
 	socket := os.Getenv("NOTIFY_SOCKET")

@@ -70,4 +70,6 @@ func TestSystemdGivesTime(t *testing.T) {
 	if got := nextMessage(t, systemd); !strings.HasSuffix(got, "\nREADY=1\n") {
 		t.Errorf("after the load: %q", got)
 	}
+	expectFields(dial(t, s), "server", map[string]string{"process_supervised": "systemd"})
+	expectFields(dial(t, startServer(t, nil)), "server", map[string]string{"process_supervised": "no"})
 }

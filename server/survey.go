@@ -59,6 +59,12 @@ func (c *conn) figures() observe.Clients {
 	if c.waiting {
 		f.Waiting = 1
 	}
+	if c.waiting && c.task != nil {
+		// A wait without a timeout has the longest one there is.
+		if wait, ok := c.task.steps.(*replicaWait); ok && wait.untilNs-c.loop.now < int64(longestPause/2) {
+			f.WithTimeout = 1
+		}
+	}
 	if c.follows() {
 		f.ReplicaBytes = f.MemoryBytes
 	}

@@ -57,6 +57,13 @@ func (m *migration) node() *cluster.Node {
 	return &cluster.Node{ID: m.peer, Host: host, Port: port, TLSPort: port}
 }
 
+// len returns the number of idle connections.
+func (t *targets) len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.idle)
+}
+
 // take returns an idle connection to the migration's target, or nil.
 func (t *targets) take(m *migration) *targetConn {
 	t.mu.Lock()

@@ -87,4 +87,10 @@ func (l *loop) resetStatistics() {
 	l.server.accepted.Store(0)
 	l.server.rejected.Store(0)
 	l.server.strangers.Store(0)
+	l.server.replicas.copies.Store(0)
+	l.server.replicas.resumed.Store(0)
+	l.server.replicas.refused.Store(0)
+	l.server.replicas.sentBytes.Reset()
+	l.server.master.receivedBytes.Reset()
+	l.server.memory.exceeded.Reset(l.now)
 }
