@@ -101,7 +101,7 @@ func hintAtOption(args []string) string {
 	case name == "sentinel" || name == "check-system" || name == "test-memory":
 		return ": cellserver has no " + args[0]
 	case find(name) != nil && meant != strings.Join(args, " "):
-		return ": write " + meant
+		return ": write " + withoutSecrets(meant)
 	case !isOption(args[0]):
 		return ": options begin with --; cellserver --help lists them"
 	}

@@ -132,7 +132,7 @@ func TestHints(t *testing.T) {
 		{"-p7000", bad + ": options begin with --; cellserver --help lists them"},
 		{"-port|7000", bad + ": write --port 7000"},
 		{"---port|7000", bad + ": write --port 7000"},
-		{"-a|secret", bad + ": write --requirepass secret"},
+		{"-a|secret", bad + ": write --requirepass (redacted)"},
 		{"-x", bad + ": options begin with --; cellserver --help lists them"},
 		{"--port|7000|--version", bad + ": --version must be the first argument"},
 		{"--port|7000|--help", bad + ": --help must be the first argument"},

@@ -137,7 +137,7 @@ func TestErrors(t *testing.T) {
 		{"nosuch 1", "Bad directive or wrong number of arguments"},
 		{"port", "wrong number of arguments"},
 		{"port 1 2", "wrong number of arguments"},
-		{"port 1 # one", "wrong number of arguments"},
+		{"port 1 # one", "wrong number of arguments; a comment needs a line of its own"},
 		{"port x", "argument couldn't be parsed into an integer"},
 		{"port +1", "argument couldn't be parsed into an integer"},
 		{"port 65536", "argument must be between 0 and 65535 inclusive"},

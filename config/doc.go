@@ -26,6 +26,9 @@
 // sets one class of clients at a time. Units are 1k = 1000, 1kb = 1024, and so on for m and g, in any case; there are no
 // fractions.
 //
+// A file may have a UTF-8 byte order mark, and LF, CRLF or CR line ends. UTF-16 is refused, and so is a comment after a value.
+// Only ASCII white space separates words: a no-break space is part of one, and is named in the line's error or in a warning.
+//
 // The command line is the same language: --name begins a line, and what follows to the next -- are its words. Name and words may be
 // one argument: "--save 60 1". A first word without - names a file, which is read first; - as the first or last word stands for
 // standard input, which is read between the two.
@@ -43,6 +46,7 @@
 //	secrets.go                     what of a line may be shown
 //	validate.go                    do the values fit together
 //	reader.go                      lines
+//	editors.go                     line ends, and errors whose cause cannot be seen
 //	arguments.go                   the command line
 //	load.go                        the start: all lines, and what the log says about them
 //	set.go rewrite.go              CONFIG SET and REWRITE

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -68,17 +68,21 @@ func (r *reader) read(name string, content []byte) error {
 	if len(content) > maxFileBytes {
 		return fmt.Errorf("the configuration in '%s' is longer than %d bytes", name, maxFileBytes)
 	}
-	number := 0
-	for line := range bytes.Lines(content) {
-		number++
-		source := Source{name, number}
-		text := strings.Trim(string(line), " \t\r\n")
+	if err := textfile.CheckEncoding(string(content)); err != nil {
+		return fmt.Errorf("can't read the configuration in '%s': %w", name, err)
+	}
+	for _, line := range linesOf(string(content)) {
+		source, text := Source{name, line.Number}, line.Trimmed()
 		words, err := splitLine(text)
+		r.warnOfInvisible(line, source)
 		if err == nil && len(words) > 0 {
 			err = r.apply(Line{words, text, source})
 		}
+		if _, included := errors.AsType[*Error](err); included {
+			return err
+		}
 		if err != nil {
-			return locate(err, source, text)
+			return locate(explain(err, line), source, text)
 		}
 	}
 	return nil

@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // redacted stands for a secret in everything that is told.
 const redacted = "(redacted)"
@@ -20,30 +23,39 @@ func withoutSecrets(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// lineWithoutSecrets decides by the directive's name, and by what that looks like where it is unknown because of a typing error.
-func lineWithoutSecrets(line string) string {
-	end := strings.IndexAny(line, " \t=")
-	if end < 0 {
-		return line
-	}
-	name := strings.ToLower(strings.TrimLeft(line[:end], "-"))
-	d := find(name)
-	switch {
-	case d != nil && d.secret, d == nil && (strings.Contains(name, "pas") || strings.Contains(name, "auth")):
-		return line[:end+1] + redacted
-	case name == "user":
-		return line[:end+1] + withoutPasswords(line[end+1:])
-	}
-	return line
-}
+var (
+	// firstName matches up to the end of what should be a directive's name.
+	firstName = regexp.MustCompile(`^[-"'\pZ\p{Cf}]*([\w-]*)["']?`)
+	// beforeSecret matches what a secret follows, anywhere in a line: lines may have run together.
+	beforeSecret = regexp.MustCompile(`(?i)(requirepass|(master|primary)(auth|user)|key-file-pass)["']?[ \t=]?|[>\r]`)
+	// harmless matches the values that are shown after an unknown name: too short for a password.
+	harmless = regexp.MustCompile(`^([ \t=]\d{1,5})?$`)
+)
 
-// withoutPasswords hides the passwords, and their hashes, among a user's rules.
-func withoutPasswords(rules string) string {
-	words := strings.Fields(rules)
-	for i, word := range words {
-		if rule := strings.TrimLeft(word, `"'`); rule != "" && strings.ContainsRune("><#!", rune(rule[0])) {
-			words[i] = redacted
+// lineWithoutSecrets cuts a line where a secret may begin. The line has an error, so its words may
+// not be what they seem: an unknown name may be a misspelt requirepass, or the rest of a user's line.
+func lineWithoutSecrets(line string) string {
+	match := firstName.FindStringSubmatch(line)
+	name, rest := strings.ToLower(match[1]), line[len(match[0]):]
+	end := len(line)
+	switch {
+	case strings.Contains(line, "\x00"), name == "" && rest != "":
+		return redacted
+	case name == "user":
+		if i := strings.IndexAny(line, "><#!"); i >= 0 {
+			end = i
+		}
+	case !isDirective(name) && (!harmless.MatchString(rest) || strings.Contains(name, "pas") || strings.Contains(name, "auth")):
+		end = len(match[0])
+		if rest != "" && strings.ContainsAny(rest[:1], " \t=") {
+			end++
 		}
 	}
-	return strings.Join(words, " ")
+	if found := beforeSecret.FindStringIndex(line); found != nil {
+		end = min(end, found[1])
+	}
+	if end == len(line) {
+		return line
+	}
+	return strings.TrimSuffix(line[:end], "\r") + redacted
 }

@@ -17,13 +17,36 @@ func TestErrorsHideSecrets(t *testing.T) {
 		"port x":                         "port x",
 		"nosuch":                         "nosuch",
 		"--port x\nrequirepass hunter2":  "--port x\nrequirepass (redacted)",
-		`user joe on >hunter2 "#ab" ~* `: "user joe on (redacted) (redacted) ~*",
+		`user joe on >hunter2 "#ab" ~* `: "user joe on (redacted)",
+		"user joe on \">a hunter2":       "user joe on \"(redacted)",
+		"user\u00a0joe\u00a0>hunter2":    "user\u00a0joe\u00a0(redacted)",
+		"usr joe on >hunter2":            "usr (redacted)",
+		">hunter2 ~* +@all":              "(redacted)",
+		"; requirepass hunter2":          "(redacted)",
+		"r\x00e\x00q\x00 \x00h\x00":      "(redacted)",
+		"requirepass\u00a0hunter2":       "requirepass(redacted)",
+		"\u00a0requirepass hunter2":      "\u00a0requirepass (redacted)",
+		"requirepasshunter2":             "requirepass(redacted)",
+		"requirepass:hunter2":            "requirepass(redacted)",
+		`"requirepass" a hunter2`:        `"requirepass" (redacted)`,
+		"requirpss hunter2":              "requirpss (redacted)",
+		"requirepas 1234":                "requirepas (redacted)",
+		"port 1 masterauth hunter2":      "port 1 masterauth (redacted)",
+		"prot 7000":                      "prot 7000",
 	} {
 		if got := withoutSecrets(line); got != shown {
 			t.Errorf("%s is shown as %s, not %s", line, got, shown)
 		}
 	}
-	for _, args := range [][]string{{"--requirepass", "a", "hunter2"}, {"--requirepas", "hunter2"}} {
+	for i := range directives {
+		d := &directives[i]
+		for _, name := range []string{d.name, d.alias, d.later} {
+			if d.secret && name != "" && strings.Contains(withoutSecrets(name+" hunter2"), "hunter2") {
+				t.Errorf("the value of %s is shown", name)
+			}
+		}
+	}
+	for _, args := range [][]string{{"--requirepass", "a", "hunter2"}, {"--requirepas", "hunter2"}, {"--requirepass=hunter2"}, {"-a", "hunter2"}} {
 		c := Default()
 		if err := c.Load(args, nil); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", args, err)

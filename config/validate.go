@@ -25,6 +25,13 @@ func (c *Config) Validate() error {
 	if err := c.checkNodeTimeout(); err != nil {
 		faults = append(faults, err)
 	}
+	// These take any number of words, so a comment after them has been read as addresses.
+	if (c.Port != 0 || c.TLSPort != 0) && slices.ContainsFunc(c.Bind, beginsComment) {
+		fault("bind has an address that begins with #: %s", commentsStandAlone)
+	}
+	if c.MetricsPort != 0 && slices.ContainsFunc(c.MetricsBind, beginsComment) {
+		fault("metrics-bind has an address that begins with #: %s", commentsStandAlone)
+	}
 	if c.MaxClients < 1 {
 		fault("maxclients must be at least 1")
 	}

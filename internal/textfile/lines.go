@@ -1,0 +1,57 @@
+package textfile
+
+import (
+	"errors"
+	"strings"
+)
+
+// BOM is the byte order mark in UTF-8.
+const BOM = "\ufeff"
+
+// ErrEncoding is the error for a file in UTF-16 or UTF-32.
+var ErrEncoding = errors.New("the text is in UTF-16 or UTF-32: save it as UTF-8")
+
+// CheckEncoding returns ErrEncoding if content begins with a byte order mark of UTF-16 or UTF-32,
+// or as ASCII does in these encodings: with a zero byte beside each of the first two characters.
+func CheckEncoding(content string) error {
+	if strings.HasPrefix(content, "\xff\xfe") || strings.HasPrefix(content, "\xfe\xff") || strings.HasPrefix(content, "\x00\x00") ||
+		len(content) >= 4 && (content[0]|content[2] == 0 || content[1]|content[3] == 0) {
+		return ErrEncoding
+	}
+	return nil
+}
+
+// A Line is a line of a file.
+type Line struct {
+	Number int    // from 1
+	Text   string // without its end and without a byte order mark
+	End    string // "\r\n" if the line ends so, else "\n"
+}
+
+// Trimmed returns the text without the white space around it.
+func (l Line) Trimmed() string { return strings.Trim(l.Text, " \t\r") }
+
+// Lines splits content into lines. Any line may begin with a byte order mark, as it does where
+// files were concatenated.
+//
+// LF always ends a line. A CR alone may end one too, or be part of a password, and only the file's
+// grammar can tell which. So areLines gets the parts between the CRs of each line that has some, and
+// says whether they are lines of their own.
+func Lines(content string, areLines func(parts []string) bool) []Line {
+	var lines []Line
+	for text := range strings.Lines(content) {
+		end := "\n"
+		if strings.HasSuffix(text, "\r\n") {
+			end = "\r\n"
+		}
+		text = strings.TrimRight(strings.TrimPrefix(text, BOM), "\r\n")
+		parts := strings.Split(text, "\r")
+		if len(parts) > 1 && !areLines(parts) {
+			parts = []string{text}
+		}
+		for _, part := range parts {
+			lines = append(lines, Line{len(lines) + 1, strings.TrimPrefix(part, BOM), end})
+		}
+	}
+	return lines
+}

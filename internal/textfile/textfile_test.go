@@ -1,0 +1,43 @@
+package textfile
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestCheckEncoding(t *testing.T) {
+	for content, refused := range map[string]bool{
+		"": false, "#\n": false, BOM + "port 1": false, "# caf\xe9\n": false, "# a\x00b": false,
+		"\xff\xfe": true, "\xfe\xff\x00#": true, "#\x00 \x00": true, "\x00#\x00 ": true,
+		"\xff\xfe\x00\x00": true, "\x00\x00\xfe\xff": true, "#\x00\x00\x00": true,
+	} {
+		if err := CheckEncoding(content); (err != nil) != refused {
+			t.Errorf("%q: %v", content, err)
+		}
+	}
+}
+
+func TestLines(t *testing.T) {
+	got := Lines(BOM+"a\r\n\nb\r\rc\n"+BOM+"one\rline\nd\r", func(parts []string) bool { return parts[0] != "one" })
+	want := []Line{{1, "a", "\r\n"}, {2, "", "\n"}, {3, "b", "\n"}, {4, "", "\n"}, {5, "c", "\n"}, {6, "one\rline", "\n"}, {7, "d", "\n"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestInvisible(t *testing.T) {
+	for line, want := range map[string]string{
+		"a\tb à \xe9": "",
+		"é\u00a0b":    "a no-break space (U+00A0) in column 2",
+		"ab\xa0":      "a no-break space (byte 0xA0) in column 3",
+		"\u200ba":     "an invisible character (U+200B) in column 1",
+		"a\rb":        "a carriage return (CR) in column 2",
+	} {
+		if got := Invisible(line); got != want {
+			t.Errorf("%q: %q", line, got)
+		}
+	}
+	if got := Fields("\u00a0a\u3000b c\xa0à"); !slices.Equal(got, []string{"a", "b", "c", "à"}) {
+		t.Errorf("%q", got)
+	}
+}
