@@ -144,6 +144,16 @@ func (k memory) parse(_ string, words []string) (string, error) {
 
 func (memory) lines(text string) []string { return []string{spellBytes(text)} }
 
+// bytesOrUnlimited is a number of bytes, or -1 for no limit.
+type bytesOrUnlimited struct{ memory }
+
+func (k bytesOrUnlimited) parse(current string, words []string) (string, error) {
+	if slices.Equal(words, []string{"-1"}) {
+		return "-1", nil
+	}
+	return k.memory.parse(current, words)
+}
+
 // units are those of sizes, the longer names first.
 var units = []struct {
 	name  string

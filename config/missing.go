@@ -35,7 +35,7 @@ var missing = areMissing([]directive{
 	{name: "rdb-save-incremental-fsync", kind: boolean{}, value: "yes"},
 	{name: "rdbchecksum", kind: boolean{}, value: "yes", when: atStart},
 	{name: "repl-disable-tcp-nodelay", kind: boolean{}, value: "no"},
-	{name: "repl-diskless-load", kind: widened{choice{"disabled", "on-empty-db", "swapdb"}, choice{"flush-before-load"}}, value: "disabled"},
+	{name: "repl-diskless-load", kind: widened{choice{"disabled", "on-empty-db", "swapdb"}, choice{"flush-before-load", "flushdb"}}, value: "disabled"},
 	{name: "repl-diskless-sync", kind: boolean{}, value: "yes"},
 	{name: "repl-diskless-sync-delay", kind: count, value: "5"},
 	{name: "repl-diskless-sync-max-replicas", kind: count, value: "0"},
