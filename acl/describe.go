@@ -153,7 +153,7 @@ func (s *selector) describeCommands(c *Catalogue) []string {
 			rules = append(rules, "+"+c.Name(id)+"|"+argument)
 		}
 	}
-	return rules
+	return append(rules, s.later...)
 }
 
 // bestCategory returns the category, of those not taken, which has more commands with the wanted permission than without

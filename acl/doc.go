@@ -27,6 +27,12 @@
 // and ours agree. So that they agree on commands which are not served here too, the [Catalogue] knows all of Redis
 // 7.0's by name.
 //
+// # Later versions
+//
+// Rules may name the commands and categories that Redis 8.8 and Valkey 9.1 have added. Those that are not served here
+// stay outside the catalogue, where they would change the text of LIST; their rules are kept and listed last. Any other
+// name is an error. Valkey's alldbs is accepted. Its db= and resetdbs are refused, because nothing here enforces them.
+//
 // # Concurrency
 //
 // A [Store] may be used from many goroutines. What a [User] may do is an immutable profile behind an atomic pointer: a
@@ -41,6 +47,7 @@
 //	selector.go                         one set of permissions
 //	user.go                             a user's profile: passwords and selectors
 //	rules.go                            what each rule does to a profile
+//	later.go                            rules of later versions
 //	store.go                            all users
 //	check.go describe.go                may a user run this; what a user may do, as rules
 //	file.go                             ACL files

@@ -142,6 +142,11 @@ func (s *selector) apply(c *Catalogue, rule string) error {
 	case "resetchannels":
 		s.setAllChannels(false)
 		return nil
+	case "alldbs": // Valkey's, and true of every user here
+		return nil
+	}
+	if restrictsDatabases(rule) {
+		return errDatabases
 	}
 	switch rule[0] {
 	case '+', '-':
@@ -159,13 +164,18 @@ func (s *selector) applyCommand(c *Catalogue, name string, allow bool) error {
 	if categoryName, isCategory := strings.CutPrefix(name, "@"); isCategory {
 		category, known := categoryOf(categoryName)
 		if !known {
-			return errUnknownName
+			return s.applyLater(name, allow)
 		}
 		s.setCategory(c, category, allow)
+		s.forgetLater(name, allow)
 		return nil
 	}
 	if id, known := c.ID(name); known {
 		s.set(c, id, allow)
+		s.forgetLater(name, allow)
+		return nil
+	}
+	if s.applyLater(name, allow) == nil {
 		return nil
 	}
 	bar := strings.LastIndexByte(name, '|')

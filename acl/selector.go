@@ -31,6 +31,7 @@ type selector struct {
 	firstArguments map[CommandID][]string
 	keys           []keyPattern
 	channels       []string
+	later          []string // rules on commands and categories of later versions, in their order
 }
 
 func newSelector(c *Catalogue, allChannels bool) *selector {
@@ -42,6 +43,7 @@ func (s *selector) clone() *selector {
 	copied.commands = slices.Clone(s.commands)
 	copied.keys = slices.Clone(s.keys)
 	copied.channels = slices.Clone(s.channels)
+	copied.later = slices.Clone(s.later)
 	copied.firstArguments = maps.Clone(s.firstArguments)
 	for id, arguments := range copied.firstArguments {
 		copied.firstArguments[id] = slices.Clone(arguments)
@@ -52,7 +54,7 @@ func (s *selector) clone() *selector {
 func (s *selector) equal(other *selector) bool {
 	return s.allKeys == other.allKeys && s.allChannels == other.allChannels && s.fromAll == other.fromAll &&
 		slices.Equal(s.commands, other.commands) && slices.Equal(s.keys, other.keys) && slices.Equal(s.channels, other.channels) &&
-		maps.EqualFunc(s.firstArguments, other.firstArguments, slices.Equal[[]string])
+		slices.Equal(s.later, other.later) && maps.EqualFunc(s.firstArguments, other.firstArguments, slices.Equal[[]string])
 }
 
 // unrestricted says whether the selector allows everything.
@@ -70,7 +72,7 @@ func (s *selector) allows(id CommandID) bool { return s.commands[id/64]>>(id%64)
 // setAll carries out +@all and -@all.
 func (s *selector) setAll(allow bool) {
 	s.fromAll = allow
-	s.firstArguments = nil
+	s.firstArguments, s.later = nil, nil
 	for i := range s.commands {
 		s.commands[i] = 0
 		if allow {
