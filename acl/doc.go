@@ -51,4 +51,5 @@
 //	store.go                            all users
 //	check.go describe.go                may a user run this; what a user may do, as rules
 //	file.go                             ACL files
+//	editors.go                          their lines and words as editors save them; errors without passwords
 package acl

@@ -6,9 +6,11 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -21,6 +23,9 @@ func (s *Store) Load(path string) (replaced []*User, err error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %s", path, reason(err))
+	}
+	if err := textfile.CheckEncoding(string(content)); err != nil {
+		return nil, fmt.Errorf("Error loading ACLs, reading file '%s': %w", path, err)
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -66,24 +71,30 @@ func reason(err error) string {
 func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 	profiles := make(map[string]*profile)
 	var faults strings.Builder
-	number := 0
-	for line := range strings.Lines(content) {
-		number++
-		line = strings.Trim(line, " \t\r\n")
-		if line == "" {
+	lines := linesOf(content)
+	hasDefault := slices.ContainsFunc(lines, func(line textfile.Line) bool {
+		name, _, _ := s.splitLine(line.Trimmed())
+		return name == DefaultUser
+	})
+	for _, line := range lines {
+		if line.Trimmed() == "" || isComment(line.Trimmed()) {
 			continue
 		}
-		place := fmt.Sprintf("%s:%d", path, number)
-		words := strings.Split(line, " ")
-		switch {
-		case words[0] != "user" || len(words) < 2:
+		place, before := fmt.Sprintf("%s:%d", path, line.Number), faults.Len()
+		switch name, words, ok := s.splitLine(line.Trimmed()); {
+		case !ok:
 			fmt.Fprintf(&faults, "%s should start with user keyword followed by the username. ", place)
-		case profiles[words[1]] != nil:
-			fmt.Fprintf(&faults, "WARNING: Duplicate user '%s' found on line %d. ", words[1], number)
-		case hasSpaces(words[1]):
-			fmt.Fprintf(&faults, "'%s: username '%s' contains invalid characters. ", place, words[1])
+		case hasSpaces(name): // not shown: the rules may be part of it
+			fmt.Fprintf(&faults, "%s: username contains invalid characters. ", place)
+		case s.isJoined(name, words, hasDefault):
+			fmt.Fprintf(&faults, "%s: %v. ", place, errName)
+		case profiles[name] != nil:
+			fmt.Fprintf(&faults, "WARNING: Duplicate user '%s' found on line %d. ", name, line.Number)
 		default:
-			profiles[words[1]] = s.parseRules(&faults, place, words[2:])
+			profiles[name] = s.parseRules(&faults, place, words)
+		}
+		if invisible := textfile.Invisible(line.Text); invisible != "" && faults.Len() > before {
+			fmt.Fprintf(&faults, "%s has %s. ", place, invisible)
 		}
 	}
 	if faults.Len() > 0 {
@@ -101,10 +112,14 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 		fmt.Fprintf(faults, "%s: Unmatched parenthesis in selector definition. ", place)
 	}
 	for _, rule := range rules {
+		if looksLikeComment(rule) {
+			fmt.Fprintf(faults, "%s: %v. ", place, errComment)
+			break
+		}
 		switch err := p.apply(s.catalogue, rule, s.channelsByDefault); err {
 		case nil:
-		case errUnknownName:
-			fmt.Fprintf(faults, "%s: Error in applying operation '%s': %v. ", place, rule, err)
+		case errUnknownName, errDatabases:
+			fmt.Fprintf(faults, "%s: Error in applying operation '%s': %v. ", place, shownRule(rule), err)
 		default:
 			fmt.Fprintf(faults, "%s: %v. ", place, err)
 		}
@@ -115,7 +130,7 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 // newFileMode is for a new ACL file, which holds hashes of passwords.
 const newFileMode = 0o600
 
-// Save writes all users to an ACL file, in one step.
+// Save writes all users to an ACL file, in one step. It keeps the comments that the file has.
 func (s *Store) Save(path string) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -123,5 +138,36 @@ func (s *Store) Save(path string) error {
 	if old, err := os.Stat(path); err == nil {
 		mode = old.Mode().Perm()
 	}
-	return vfs.ReplaceAs(vfs.OS{}, path, []byte(strings.Join(s.List(), "\n")+"\n"), mode)
+	lines := s.List()
+	if old, err := os.ReadFile(path); err == nil && textfile.CheckEncoding(string(old)) == nil {
+		lines = s.amongComments(lines, linesOf(string(old)))
+	}
+	return vfs.ReplaceAs(vfs.OS{}, path, []byte(strings.Join(lines, "\n")+"\n"), mode)
+}
+
+// amongComments returns the lines of an old file with each user's line replaced by the one in list,
+// and new users at the end. Without comments to keep it returns list, which is sorted.
+func (s *Store) amongComments(list []string, old []textfile.Line) (lines []string) {
+	if !slices.ContainsFunc(old, func(line textfile.Line) bool { return isComment(line.Trimmed()) }) {
+		return list
+	}
+	nameIn := func(line string) string { return strings.SplitN(line, " ", 3)[1] }
+	left := make(map[string]string, len(list))
+	for _, line := range list {
+		left[nameIn(line)] = line
+	}
+	for _, line := range old {
+		if text := line.Trimmed(); text == "" || isComment(text) {
+			lines = append(lines, line.Text)
+		} else if name, _, ok := s.splitLine(text); ok && left[name] != "" {
+			lines = append(lines, left[name])
+			delete(left, name)
+		}
+	}
+	for _, line := range list {
+		if left[nameIn(line)] != "" {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }

@@ -90,6 +90,7 @@ func TestLoadReplaces(t *testing.T) {
 }
 
 // The text is redis-server 7.0.15's, except where that crashes: on a line without a name, and on an open parenthesis.
+// Comments are allowed, and an invalid name is not shown.
 func TestLoadFaults(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	s := newStore()
@@ -100,14 +101,14 @@ user y on
 user z <x +foo
 user w (+foo) baz
 
-user v	on
+user v`+"\v"+`on
 user t ~* ~x
 user s &* &y
-user r #x
+user r #0123456789abcdef
 user q +config|get|x
 user p (+get ~x
 user
-# no comments
+# a comment
 `)
 	want := strings.ReplaceAll("F:1: Error in applying operation '+foo': Unknown command or category name in ACL. "+
 		"F:1: Syntax error. "+
@@ -119,14 +120,13 @@ user
 		"F:5: Error in applying operation '+foo': Unknown command or category name in ACL. "+
 		"F:6: Error in applying operation '(+foo)': Unknown command or category name in ACL. "+
 		"F:6: Syntax error. "+
-		"'F:8: username 'v	on' contains invalid characters. "+
+		"F:8: username contains invalid characters. F:8 has an invisible character (U+000B) in column 7. "+
 		"F:9: Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an empty list of patterns. "+
 		"F:10: Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels. "+
 		"F:11: The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters. "+
 		"F:12: Allowing first-arg of a subcommand is not supported. "+
 		"F:13: Unmatched parenthesis in selector definition. "+
 		"F:14 should start with user keyword followed by the username. "+
-		"F:15 should start with user keyword followed by the username. "+
 		"WARNING: ACL errors detected, no change to the previously active ACL rules was performed", "F:", path+":")
 	if _, err := s.Load(path); err == nil || err.Error() != want {
 		t.Errorf("\n got %v\nwant %s", err, want)

@@ -95,23 +95,26 @@ func (s *Store) SetUser(name string, words []string) error {
 }
 
 // Define makes the user of a line "user <name> <rule>..." of redis.conf, where each can be defined once. Its errors are
-// SetUser's and that of a second definition.
+// SetUser's, without what may be a password, and those of a second definition and of a name that is not what it seems.
 func (s *Store) Define(name string, words []string) error {
 	rules, err := rulesFor(name, words)
 	if err != nil {
-		return err
+		return withoutPasswords(err, words)
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	if s.configured[name] {
 		return errDuplicate
 	}
+	if s.isJoined(name, words, s.configured[DefaultUser]) {
+		return errName
+	}
 	if name == DefaultUser {
 		rules = append([]string{"reset"}, rules...)
 	}
 	defined := newProfile(s.catalogue, s.channelsByDefault)
 	if err := s.applyAll(defined, rules); err != nil {
-		return err
+		return withoutPasswords(err, words)
 	}
 	s.configured[name] = true
 	s.putUser(name, defined)
