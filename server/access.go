@@ -43,6 +43,7 @@ func (s *Server) loadUsers(c *Config) error {
 				return fmt.Errorf("%s: %w", line.Source, err)
 			}
 		}
+		s.warnOfUsers(c)
 		return nil
 	}
 	if len(c.Users) > 0 {
@@ -51,6 +52,7 @@ func (s *Server) loadUsers(c *Config) error {
 	if _, err := s.acl.Load(c.Path(c.ACLFile)); err != nil {
 		return fmt.Errorf("cannot start because of ACL errors: %w", err)
 	}
+	s.warnOfUsers(c)
 	return nil
 }
 

@@ -158,6 +158,7 @@ func aclLoad(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 		w.Error("ERR " + err.Error())
 		return
 	}
+	l.server.warnOfUsers(l.server.config())
 	l.disconnect(c, replaced)
 	l.endSubscriptions(c, l.server.acl.Default()) // the default user keeps its connections
 	w.OK()

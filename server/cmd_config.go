@@ -208,10 +208,14 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		return
 	}
 	var users []string // if an ACL file defines them, the lines stay as they are
+	var err error
 	if current.ACLFile == "" {
-		users = s.acl.List()
+		users, err = s.userLines(current)
 	}
-	if err := current.Rewrite(users); err != nil {
+	if err == nil {
+		err = current.Rewrite(users)
+	}
+	if err != nil {
 		s.log.warning("CONFIG REWRITE failed: %v", err)
 		var broken *config.Error
 		if errors.As(err, &broken) {

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/textfile"
+)
+
+// This file writes users for CONFIG REWRITE, and warns of users that may not be what their files meant.
+
+// tabAfterPassword matches where package acl may take a tab for part of a password.
+var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
+
+// warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
+func (s *Server) warnOfUsers(c *Config) {
+	if c.RequirePass != "" && s.acl.Default().NeedsNoPassword() {
+		s.log.warning("requirepass has no effect and the default user needs no password: " +
+			"an ACL file or a 'user default' line overrides it, so give the password there")
+	}
+	if c.ACLFile == "" {
+		return
+	}
+	path := c.Path(c.ACLFile)
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return // it has been loaded, and has gone since
+	}
+	onlyCR := !strings.Contains(string(content), "\n")
+	for _, line := range textfile.Lines(string(content), func([]string) bool { return onlyCR }) {
+		switch invisible := textfile.Invisible(line.Text); {
+		case strings.HasPrefix(line.Trimmed(), "#"):
+		case invisible != "":
+			s.log.warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
+		case tabAfterPassword.MatchString(line.Trimmed()):
+			s.log.warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
+		}
+	}
+}
+
+// userLines returns the user lines that CONFIG REWRITE puts into the configuration file. It leaves out
+// users that an included file defines, because a second definition would stop the next start. If one
+// of them has changed, the main file cannot say so, and that is an error.
+func (s *Server) userLines(c *Config) ([]string, error) {
+	files := config.Default()
+	if _, err := os.Stat(c.File); err == nil { // Rewrite reports a missing file
+		if err := files.Load([]string{c.File}, nil); err != nil {
+			return nil, err
+		}
+	}
+	included := acl.NewStore(s.acl.Catalogue())
+	included.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
+	lines := s.acl.List()
+	for _, line := range files.Users {
+		if line.Source.File == c.File {
+			continue
+		}
+		name := line.Words[1]
+		if err := included.Define(name, line.Words[2:]); err != nil {
+			return nil, fmt.Errorf("%s: %w", line.Source, err)
+		}
+		i := slices.IndexFunc(lines, func(each string) bool { return strings.HasPrefix(each, "user "+name+" ") })
+		if i < 0 || !slices.Contains(included.List(), lines[i]) {
+			return nil, fmt.Errorf("user %s has changed, and is defined in %s: edit or remove that line first", name, line.Source)
+		}
+		lines = slices.Delete(lines, i, i+1)
+	}
+	for i, line := range lines {
+		lines[i] = quoteRules(line)
+	}
+	return lines, nil
+}
+
+// quoteRules turns a line of ACL LIST into one of redis.conf, where quotes are special and an empty
+// name needs them.
+func quoteRules(line string) string {
+	words := strings.Split(line, " ")
+	for i, word := range words {
+		if word == "" || strings.ContainsAny(word, `"'`) {
+			words[i] = config.Quote(word)
+		}
+	}
+	return strings.Join(words, " ")
+}
