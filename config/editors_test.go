@@ -69,6 +69,8 @@ func TestErrorsNameTheCause(t *testing.T) {
 		" \u00a0requirepass hunter2":           "no-break space (U+00A0) in column 2",
 		"\u00a0# requirepass hunter2":          "no-break space (U+00A0) in column 1",
 		"timeout 30\u200b":                     "invisible character (U+200B) in column 11",
+		"include *.secret\u00a0":               "no-break space (U+00A0) in column 17",
+		"include “*.secret”":                   "typographic quotes",
 		"timeout 30 # s":                       "a comment needs a line of its own",
 		"save 60 1\t#often":                    "a comment needs a line of its own",
 		"requirepass hunter2 # don't tell":     "a comment needs a line of its own",

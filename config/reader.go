@@ -211,6 +211,7 @@ func (r *reader) include(pattern string, source Source) error {
 	if r.depth == maxIncludes {
 		return fmt.Errorf("files include each other more than %d deep", maxIncludes)
 	}
+	written := pattern
 	if !filepath.IsAbs(pattern) && source.File != "" && source.File != stdinName {
 		pattern = filepath.Join(filepath.Dir(source.File), pattern)
 	}
@@ -219,6 +220,10 @@ func (r *reader) include(pattern string, source Source) error {
 		var err error
 		if paths, err = filepath.Glob(pattern); err != nil {
 			return err
+		}
+		// A pattern may match nothing, but this one was probably meant to, and the password may be in those files.
+		if at, _ := textfile.Index(written); len(paths) == 0 && (at >= 0 || strings.ContainsAny(written, "“”‘’")) {
+			return errors.New("the pattern matches no file, and has an invisible character or typographic quotes")
 		}
 	}
 	r.depth++
