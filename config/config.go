@@ -43,6 +43,7 @@ type Config struct {
 // Network says where to listen, for how many clients, and how much each may send and leave unread.
 type Network struct {
 	Bind                []string // addresses; one that starts with '-' may be unavailable
+	BindSourceAddr      string   // IP address that outgoing connections come from; empty: the system chooses
 	Port                int      // TCP port; 0: none
 	UnixSocket          string   // path; empty: none
 	UnixSocketPerm      fs.FileMode
@@ -170,6 +171,10 @@ type TLSOptions struct {
 	AuthClients           string // "yes", "optional" or "no"
 	Protocols             string // "TLSv1.2", "TLSv1.3" or both, separated by spaces; empty: both
 	Ciphers               string // OpenSSL's names, separated by colons, for TLS 1.2; empty: Go's choice
+	SessionCaching        string // "no": clients cannot resume sessions
+
+	// The certificate for outgoing connections. Unless both are set, they use CertFile and KeyFile.
+	ClientCertFile, ClientKeyFile string
 }
 
 // A SavePoint asks for a snapshot once both this many changes and this many seconds have passed since the last one.

@@ -87,7 +87,6 @@ var laterMissing = []directive{
 	{name: "slot-migration-max-failover-repl-bytes", kind: bytesOrUnlimited{}, value: "0"},
 	{name: "slowlog-entry-max-argc", kind: integer{2, maxLong}, value: "32"},
 	{name: "slowlog-entry-max-string-len", kind: long, value: "128"},
-	{name: "tls-expected-peer-name", kind: anyText},
 }
 
 // laterPromises are those that promise something that cellserver does not do.
@@ -95,6 +94,7 @@ var laterPromises = []directive{
 	{name: "hide-user-data-from-log", kind: boolean{}, value: "no", promise: "the log shows what scripts write to it, and may name keys that a load leaves out"},
 	{name: "rdma-port", kind: port, value: "0", promise: "nothing listens for RDMA"},
 	{name: "tls-auto-reload-interval", kind: count, value: "0", promise: "certificates are reloaded on SIGHUP and by CONFIG SET"},
+	{name: "tls-expected-peer-name", kind: anyText, promise: "any certificate that the authorities have signed is trusted, whatever its name"},
 	{name: "unixsocketgroup", kind: anyText, when: atStart, promise: "the socket belongs to the process's group"},
 }
 

@@ -29,6 +29,7 @@ var directives = slices.Concat(working, inert, missing, promises, areMissing(ref
 var working = []directive{
 	{name: "bind", kind: addresses{}, value: "127.0.0.1 -::1", when: atStart, help: "addresses to listen on; one that starts with '-' may be unavailable",
 		field: func(c *Config) any { return &c.Bind }},
+	{name: "bind-source-addr", kind: anyText, field: func(c *Config) any { return &c.BindSourceAddr }},
 	{name: "port", kind: port, value: "6379", when: atStart, help: "TCP port to listen on, 0 for none",
 		field: func(c *Config) any { return &c.Port }},
 	{name: "unixsocket", kind: anyText, when: atStart, help: "path of a Unix socket to listen on",
@@ -57,11 +58,14 @@ var working = []directive{
 		field: func(c *Config) any { return &c.TLSPort }},
 	{name: "tls-cert-file", kind: anyText, field: func(c *Config) any { return &c.TLS.CertFile }},
 	{name: "tls-key-file", kind: anyText, field: func(c *Config) any { return &c.TLS.KeyFile }},
+	{name: "tls-client-cert-file", kind: anyText, field: func(c *Config) any { return &c.TLS.ClientCertFile }},
+	{name: "tls-client-key-file", kind: anyText, field: func(c *Config) any { return &c.TLS.ClientKeyFile }},
 	{name: "tls-ca-cert-file", kind: anyText, field: func(c *Config) any { return &c.TLS.CACertFile }},
 	{name: "tls-ca-cert-dir", kind: anyText, field: func(c *Config) any { return &c.TLS.CACertDir }},
 	{name: "tls-auth-clients", kind: choice{"no", "yes", "optional"}, value: "yes", field: func(c *Config) any { return &c.TLS.AuthClients }},
 	{name: "tls-protocols", kind: anyText, field: func(c *Config) any { return &c.TLS.Protocols }},
 	{name: "tls-ciphers", kind: anyText, field: func(c *Config) any { return &c.TLS.Ciphers }},
+	{name: "tls-session-caching", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.TLS.SessionCaching }},
 
 	{name: "requirepass", secret: true, kind: anyText, help: "password of the default user", field: func(c *Config) any { return &c.RequirePass }},
 	{name: "aclfile", kind: anyText, when: atStart, field: func(c *Config) any { return &c.ACLFile }},

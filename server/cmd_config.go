@@ -24,7 +24,14 @@ var appliers = []applier{
 		s.log.level.Store(int32(logLevels[next.LogLevel]))
 		return nil
 	}},
-	{[]string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-protocols", "tls-ciphers"}, (*Server).applyTLS},
+	{[]string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-protocols", "tls-ciphers", "tls-session-caching"}, (*Server).applyTLS},
+	{[]string{"tls-client-cert-file", "tls-client-key-file", "tls-replication", "tls-cluster"}, func(s *Server, next *Config) error {
+		return s.refuseTLS(s.checkClientCertificate(next))
+	}},
+	{[]string{"bind-source-addr"}, func(s *Server, next *Config) error {
+		s.checkSourceAddress(next)
+		return nil
+	}},
 	{[]string{"proto-max-bulk-len"}, func(s *Server, next *Config) error {
 		s.tell(func(l *loop) {
 			for _, c := range l.conns {
@@ -86,11 +93,16 @@ func (s *Server) applyTLS(next *Config) error {
 	if next.TLSPort == 0 {
 		return nil
 	}
-	if err := s.ReloadTLS(tlsOptions(next)); err != nil {
-		s.log.warning("Failed to configure TLS: %v", err)
-		return errors.New("Unable to update TLS configuration. Check server logs.")
+	return s.refuseTLS(s.ReloadTLS(tlsOptions(next)))
+}
+
+// refuseTLS logs why TLS cannot be configured, and returns Redis's error for the client; nil for nil.
+func (s *Server) refuseTLS(err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	s.log.warning("Failed to configure TLS: %v", err)
+	return errors.New("Unable to update TLS configuration. Check server logs.")
 }
 
 // configGet answers CONFIG GET pattern... .

@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 
@@ -19,7 +22,7 @@ import (
 
 // dialServer connects to another server, over TLS if it is to be secured: see masterTLS.
 func (s *Server) dialServer(ctx context.Context, address string, secured bool) (net.Conn, error) {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := dialFrom(ctx, s.config().BindSourceAddr, address)
 	if err != nil || !secured {
 		return conn, err
 	}
@@ -32,6 +35,41 @@ func (s *Server) dialServer(ctx context.Context, address string, secured bool) (
 	}
 	_ = conn.Close()
 	return nil, fmt.Errorf("TLS: %w", err)
+}
+
+// dialFrom connects from the address of bind-source-addr. As in Redis, the system chooses another one where that
+// cannot be used.
+func dialFrom(ctx context.Context, source, address string) (net.Conn, error) {
+	if ip, err := netip.ParseAddr(source); err == nil {
+		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))}
+		conn, err := dialer.DialContext(ctx, "tcp", address)
+		_, otherFamily := errors.AsType[*net.AddrError](err)
+		call, failed := errors.AsType[*os.SyscallError](err)
+		if !otherFamily && (!failed || call.Syscall != "bind") {
+			return conn, err
+		}
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+}
+
+// checkSourceAddress warns if connections cannot come from bind-source-addr.
+func (s *Server) checkSourceAddress(c *Config) {
+	if c.BindSourceAddr == "" {
+		return
+	}
+	if ip, err := netip.ParseAddr(c.BindSourceAddr); err == nil {
+		if socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))); err == nil {
+			_ = socket.Close() // it was opened only to see whether the address can be bound
+			return
+		}
+	}
+	s.log.warning("bind-source-addr %q is not an IP address of this machine: outgoing connections come from another", c.BindSourceAddr)
+}
+
+// checkOutgoing checks, at the start, the directives of connections to other servers.
+func (s *Server) checkOutgoing(c *Config) error {
+	s.checkSourceAddress(c)
+	return s.checkClientCertificate(c)
 }
 
 // dialChecked connects to a node of this cluster and to no other server, or, if node is nil, to whichever

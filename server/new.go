@@ -49,6 +49,9 @@ func newWithLog(config Config, log *logger) (*Server, error) {
 	if err := s.loadUsers(&config); err != nil {
 		return nil, err
 	}
+	if err := s.checkOutgoing(&config); err != nil {
+		return nil, err
+	}
 	renames := newRenamer(s.commands.names, s.acl.Catalogue().Absent())
 	if err := renames.rename(config.Renames); err != nil {
 		return nil, err

@@ -50,6 +50,14 @@ func dialOwn(config *Config) (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		// The client certificate comes first. The server's own is presented if only its authority is accepted.
+		if hasClientCertificate(&options) && options.AuthClients != "no" {
+			certificate, err := loadClientCertificate(&options)
+			if err != nil {
+				return nil, err
+			}
+			own.Certificates = append([]tls.Certificate{certificate}, own.Certificates...)
+		}
 		// The address is this machine's own, so there is nobody else whose certificate could be taken for the server's.
 		client = &tls.Config{Certificates: own.Certificates, MinVersion: own.MinVersion, MaxVersion: own.MaxVersion, InsecureSkipVerify: true}
 		port = config.TLSPort

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
 )
 
-// This file turns the tls- directives into the configuration that serves connections to tls-port.
+// This file turns the tls- directives into the configuration that serves connections to tls-port, and the one for
+// connections to other servers.
 
 // TLSOptions are the tls- directives, with Redis's meanings.
 type TLSOptions = config.TLSOptions
@@ -20,7 +22,7 @@ type TLSOptions = config.TLSOptions
 // tlsOptions returns the tls- directives of a configuration, with absolute file names.
 func tlsOptions(c *Config) TLSOptions {
 	options := c.TLS
-	for _, name := range []*string{&options.CertFile, &options.KeyFile, &options.CACertFile, &options.CACertDir} {
+	for _, name := range []*string{&options.CertFile, &options.KeyFile, &options.CACertFile, &options.CACertDir, &options.ClientCertFile, &options.ClientKeyFile} {
 		*name = c.Path(*name)
 	}
 	return options
@@ -49,7 +51,48 @@ func loadTLS(o *TLSOptions) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert-file or tls-key-file: %w", err)
 	}
-	config := &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}
+	return tlsWith(certificate, o)
+}
+
+// hasClientCertificate says whether outgoing connections have a certificate of their own. As in Redis that takes both
+// directives, so that CONFIG SET can give them one at a time.
+func hasClientCertificate(o *TLSOptions) bool { return o.ClientCertFile != "" && o.ClientKeyFile != "" }
+
+// loadClientCertificate reads tls-client-cert-file and its key.
+func loadClientCertificate(o *TLSOptions) (tls.Certificate, error) {
+	certificate, err := tls.LoadX509KeyPair(o.ClientCertFile, o.ClientKeyFile)
+	if err == nil {
+		return certificate, nil
+	}
+	if key, _ := os.ReadFile(o.ClientKeyFile); strings.Contains(string(key), "ENCRYPTED") { // in both of PEM's forms
+		err = errors.New("cellserver does not read encrypted keys; openssl pkey removes the password")
+	}
+	return certificate, fmt.Errorf("tls-client-cert-file or tls-client-key-file: %w", err)
+}
+
+// checkClientCertificate returns an error if outgoing connections need the client certificate and it cannot be read. Where
+// none needs it, or only one of the two directives is set, it logs a warning.
+func (s *Server) checkClientCertificate(c *Config) error {
+	options := tlsOptions(c)
+	if !hasClientCertificate(&options) {
+		if options.ClientCertFile+options.ClientKeyFile != "" {
+			s.log.warning("tls-client-cert-file and tls-client-key-file take effect only together: outgoing connections use tls-cert-file")
+		}
+		return nil
+	}
+	_, err := loadClientCertificate(&options)
+	if err != nil && !c.TLSReplication && !c.TLSCluster {
+		s.log.warning("tls-replication and tls-cluster cannot be turned on: %v", err)
+		return nil
+	}
+	return err
+}
+
+// tlsWith returns the configuration that presents a certificate, by the other directives.
+func tlsWith(certificate tls.Certificate, o *TLSOptions) (*tls.Config, error) {
+	config := &tls.Config{
+		Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12, SessionTicketsDisabled: o.SessionCaching == "no",
+	}
 	if err := tlsProtocols(o, config); err != nil {
 		return nil, err
 	}
@@ -98,7 +141,15 @@ func tlsClientAuth(o *TLSOptions, config *tls.Config) error {
 		if err != nil {
 			return fmt.Errorf("tls-ca-cert-dir: %w", err)
 		}
-		files = append(files, inDir...)
+		// Only files count, also behind links. A Kubernetes volume has folders too, and while it is
+		// updated, links that lead nowhere.
+		inDir = slices.DeleteFunc(inDir, func(path string) bool {
+			info, err := os.Stat(path)
+			return errors.Is(err, os.ErrNotExist) || err == nil && !info.Mode().IsRegular()
+		})
+		if files = append(files, inDir...); len(files) == 0 {
+			return fmt.Errorf("tls-ca-cert-dir: no files in %s", o.CACertDir)
+		}
 	}
 	if len(files) == 0 {
 		return errors.New("either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-auth-clients is enabled")
@@ -120,11 +171,23 @@ func tlsClientAuth(o *TLSOptions, config *tls.Config) error {
 	return nil
 }
 
-// masterTLS returns the configuration for a connection to a master. As in Redis, each end shows the server's certificate, and trusts
-// whatever the configured authorities have signed, for any name.
+// loadOutgoingTLS is loadTLS with the client certificate, if there is one, instead of the server's.
+func loadOutgoingTLS(o *TLSOptions) (*tls.Config, error) {
+	if !hasClientCertificate(o) {
+		return loadTLS(o)
+	}
+	certificate, err := loadClientCertificate(o)
+	if err != nil {
+		return nil, err
+	}
+	return tlsWith(certificate, o)
+}
+
+// masterTLS returns the configuration for a connection to another server. As in Redis, it trusts whatever the configured
+// authorities have signed, for any name. It reads the files each time, so a renewed certificate needs no reload.
 func masterTLS(o TLSOptions) (*tls.Config, error) {
 	o.AuthClients = "yes" // so that the authorities are read
-	own, err := loadTLS(&o)
+	own, err := loadOutgoingTLS(&o)
 	if err != nil {
 		return nil, err
 	}
@@ -167,6 +230,9 @@ func (s *Server) Reload() {
 // keeps the old certificates.
 func (s *Server) reloadCertificates() {
 	config := s.config()
+	if err := s.checkClientCertificate(config); err != nil {
+		s.log.warning("New connections to other servers will fail: %v", err)
+	}
 	if config.TLSPort == 0 {
 		return
 	}
