@@ -228,5 +228,12 @@ func (c *Config) Path(name string) string {
 	return filepath.Join(c.Dir, name)
 }
 
-// Given says whether a file or the command line has given a directive, by its first name.
+// Given says whether a file, the command line or CONFIG SET has given a directive, by its first name.
 func (c *Config) Given(name string) bool { return c.given[name] }
+
+func (c *Config) markGiven(d *directive) {
+	if c.given == nil {
+		c.given = make(map[string]bool)
+	}
+	c.given[d.name] = true
+}

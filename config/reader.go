@@ -186,10 +186,7 @@ func (r *reader) set(name string, values []string) error {
 	if err != nil && !errors.As(err, &broken) {
 		return err
 	}
-	if r.config.given == nil {
-		r.config.given = make(map[string]bool)
-	}
-	r.config.given[d.name] = true
+	r.config.markGiven(d)
 	said := given{d, name, broken}
 	if i := slices.IndexFunc(r.given, func(each given) bool { return each.directive == d }); i >= 0 {
 		r.given[i] = said

@@ -64,10 +64,11 @@ func (c *Config) rewrite(content []byte, said *Config, users []string) ([]byte, 
 	return []byte(text.String()), nil
 }
 
-// differences returns the directives that have another value in other.
+// differences returns the directives that have another value in other, or may have in a container.
 func (c *Config) differences(other *Config) (different []*directive) {
 	for i := range directives {
-		if d := &directives[i]; d.get(c) != d.get(other) {
+		d := &directives[i]
+		if d.get(c) != d.get(other) || d.containerDefault && c.Given(d.name) && !other.Given(d.name) {
 			different = append(different, d)
 		}
 	}

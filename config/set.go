@@ -63,6 +63,7 @@ func (c *Config) With(pairs []Pair, protectedToo bool) (*Config, error) {
 		if err != nil {
 			return nil, &SetError{pairs[i].Name, err}
 		}
+		next.markGiven(d)
 	}
 	return next, nil
 }

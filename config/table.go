@@ -48,9 +48,9 @@ var working = []directive{
 	{name: "client-output-buffer-limit", kind: outputLimits{}, value: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
 		field: func(c *Config) any { return &c.OutputLimits }},
 	{name: "maxmemory", kind: memoryBound{}, value: "0", help: "bytes that the server may use, or a share such as 75%; 0 for no limit",
-		field: func(c *Config) any { return &c.MaxMemoryBytes }},
+		field: func(c *Config) any { return &c.MaxMemoryBytes }, containerDefault: true},
 	{name: "maxmemory-policy", kind: maxMemoryPolicies, value: NoEviction, help: "which keys go when maxmemory is reached, noeviction for none",
-		field: func(c *Config) any { return &c.MaxMemoryPolicy }},
+		field: func(c *Config) any { return &c.MaxMemoryPolicy }, containerDefault: true},
 	{name: "maxmemory-clients", kind: memory{percent: true}, value: "0", field: func(c *Config) any { return &c.MaxMemoryClients }},
 	{name: "databases", kind: databaseCount{integer{1, maxInt}}, value: "16", when: atStart, field: func(c *Config) any { return &c.Databases }},
 

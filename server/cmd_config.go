@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -225,7 +226,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		users, err = s.userLines(current)
 	}
 	if err == nil {
-		err = current.Rewrite(users)
+		err = withoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)
 	}
 	if err != nil {
 		s.log.warning("CONFIG REWRITE failed: %v", err)

@@ -83,6 +83,20 @@ func defaultMaxMemory(c *Config, containerBytes int64) bool {
 	return true
 }
 
+// withoutDefaultMaxMemory undoes defaultMaxMemory for CONFIG REWRITE. Written to the file, the default
+// would no longer follow the container's limit.
+func withoutDefaultMaxMemory(c *Config, inContainer bool) *Config {
+	if !inContainer || c.Given("maxmemory") {
+		return c
+	}
+	c = c.Clone()
+	c.MaxMemoryBytes = 0
+	if !c.Given("maxmemory-policy") {
+		c.MaxMemoryPolicy = config.NoEviction
+	}
+	return c
+}
+
 // usedMemory returns how many bytes count towards maxmemory. Any goroutine may call it.
 func (s *Server) usedMemory() int64 {
 	return s.clientMemory() + s.memory.otherBytes.Load() + s.entryMemory()

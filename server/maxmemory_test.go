@@ -2,6 +2,8 @@ package server
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -221,6 +223,42 @@ func TestMemoryInContainers(t *testing.T) {
 		readLines(t, &c, row.lines+"\n")
 		if defaultMaxMemory(&c, row.limit); c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
 			t.Errorf("%q with a limit of %d: %d, %s", row.lines, row.limit, c.MaxMemoryBytes, c.MaxMemoryPolicy)
+		}
+	}
+}
+
+// TestRewriteInContainer: after CONFIG REWRITE the default of maxmemory still follows the container,
+// and what CONFIG SET has set holds, even if it is the default outside containers.
+func TestRewriteInContainer(t *testing.T) {
+	const before, after = 400 << 20, 200 << 20
+	for _, row := range []struct {
+		name, value string
+		bytes       int64
+		policy      string
+	}{
+		{"timeout", "5", after / 100 * 75, "volatile-ttl"},
+		{"maxmemory", "0", 0, "volatile-ttl"},
+		{"maxmemory", "10mb", 10 << 20, "volatile-ttl"},
+		{"maxmemory-policy", config.NoEviction, after / 100 * 75, config.NoEviction},
+	} {
+		path := filepath.Join(t.TempDir(), "cellserver.conf")
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		start := func(containerBytes int64) *Config {
+			c := DefaultConfig()
+			if err := c.Load([]string{path}, nil); err != nil {
+				t.Fatal(err)
+			}
+			defaultMaxMemory(&c, containerBytes)
+			return &c
+		}
+		changed, err := start(before).With([]config.Pair{{Name: row.name, Value: row.value}}, false)
+		if err == nil {
+			err = withoutDefaultMaxMemory(changed, true).Rewrite(nil)
+		}
+		if c := start(after); err != nil || c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
+			t.Errorf("%s %s: %d with %s, %v", row.name, row.value, c.MaxMemoryBytes, c.MaxMemoryPolicy, err)
 		}
 	}
 }
