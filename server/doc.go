@@ -97,7 +97,7 @@
 //	server.go following.go clustering.go replicas.go loop.go conn.go turns.go execution.go operation.go batch.go several.go subscriptions.go survey.go
 //	                                            the state of a server; all these types know each other
 //	stats.go chores.go pause.go maxmemory.go      counting and timing; work put off; CLIENT PAUSE; evicting keys
-//	profile.go access.go                        who a client is, and what it may do
+//	profile.go access.go userfiles.go           who a client is, and what it may do
 //	watch.go attach.go close.go                 watched keys; replicas come and go; the end of a connection
 //	unsent.go output.go input.go                its bytes
 //	publish.go notify.go monitor.go feed.go busconn.go
