@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net"
@@ -32,6 +34,11 @@ const (
 	maxConsoleRequest = 512 << 10
 	// wrongPasswordPause slows down whoever tries passwords.
 	wrongPasswordPause = time.Second
+)
+
+var (
+	errConsoleNeedsPassword = errors.New("a password is needed, as the console was not opened by an IP address or as localhost")
+	errConsoleNoPassUser    = fmt.Errorf("%w, and this user has none", errConsoleNeedsPassword)
 )
 
 // serveConsole adds the console's pages.
@@ -88,7 +95,7 @@ func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request) {
 	case len(request.Words) == 0 || !slices.Contains(consoleCommands, request.Words[0]):
 		err = errors.New("the console may not use this command")
 	case request.Password == "" && !namesNumber(r.Host):
-		err = errors.New("a password is needed, as the console was not opened by an IP address or as localhost")
+		err = errConsoleNeedsPassword
 	default:
 		answer.Reply, err = s.answerConsole(r, &request)
 	}
@@ -120,17 +127,31 @@ func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (any, e
 	}
 	defer client.Close()
 	if request.Password != "" {
-		user := request.User
-		if user == "" {
-			user = "default"
-		}
-		if _, err := client.do("AUTH", user, request.Password); err != nil {
-			time.Sleep(wrongPasswordPause)
+		verified, err := s.signIn(client, cmp.Or(request.User, "default"), request.Password)
+		if err != nil {
 			return nil, err
+		}
+		if !verified && !namesNumber(r.Host) {
+			return nil, errConsoleNoPassUser
 		}
 	}
 	if _, err := client.do("SELECT", strconv.Itoa(request.DB)); err != nil {
 		return nil, err
 	}
 	return client.do(request.Words...)
+}
+
+// signIn authenticates the client, and reports whether that has verified the password: AUTH accepts
+// any password for a nopass user.
+func (s *Server) signIn(client *consoleClient, name, password string) (verified bool, err error) {
+	hasPassword := func() bool {
+		user := s.acl.User(name)
+		return user != nil && !user.HasNoPassword()
+	}
+	hadPassword := hasPassword() // asked before and after, since the user may be changed meanwhile
+	if _, err := client.do("AUTH", name, password); err != nil {
+		time.Sleep(wrongPasswordPause)
+		return false, err
+	}
+	return hadPassword && hasPassword(), nil
 }
