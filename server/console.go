@@ -34,11 +34,15 @@ const (
 	maxConsoleRequest = 512 << 10
 	// wrongPasswordPause slows down whoever tries passwords.
 	wrongPasswordPause = time.Second
+	// maxConsoleCommands is how many commands run at a time. A command outlives a connection that is
+	// closed to make room, so maxWebConns bounds neither them nor the rate of password guesses.
+	maxConsoleCommands = 16
 )
 
 var (
 	errConsoleNeedsPassword = errors.New("a password is needed, as the console was not opened by an IP address or as localhost")
 	errConsoleNoPassUser    = fmt.Errorf("%w, and this user has none", errConsoleNeedsPassword)
+	errConsoleBusy          = errors.New("too many console commands are running, try again")
 )
 
 // serveConsole adds the console's pages.
@@ -57,7 +61,9 @@ func (s *Server) serveConsole(mux *http.ServeMux) {
 		page.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /cluster", s.answerNodes)
-	mux.Handle("POST /command", http.NewCrossOriginProtection().Handler(http.HandlerFunc(s.runForConsole)))
+	running := make(chan struct{}, maxConsoleCommands)
+	run := func(w http.ResponseWriter, r *http.Request) { s.runForConsole(w, r, running) }
+	mux.Handle("POST /command", http.NewCrossOriginProtection().Handler(http.HandlerFunc(run)))
 }
 
 // answerNodes answers /cluster as CLUSTER NODES does.
@@ -85,8 +91,8 @@ type consoleAnswer struct {
 	Error string `json:"error,omitempty"`
 }
 
-// runForConsole runs a command for the page.
-func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request) {
+// runForConsole runs a command for the page. running is the semaphore for maxConsoleCommands.
+func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request, running chan struct{}) {
 	var request consoleRequest
 	var answer consoleAnswer
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxConsoleRequest)).Decode(&request)
@@ -97,7 +103,13 @@ func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request) {
 	case request.Password == "" && !namesNumber(r.Host):
 		err = errConsoleNeedsPassword
 	default:
-		answer.Reply, err = s.answerConsole(r, &request)
+		select {
+		case running <- struct{}{}:
+			answer.Reply, err = s.answerConsole(r, &request)
+			<-running
+		default:
+			err = errConsoleBusy
+		}
 	}
 	if err != nil {
 		answer.Error = err.Error()

@@ -156,28 +156,3 @@ func TestReadiness(t *testing.T) {
 	expect("no replicas", "too few replicas", run("CONFIG SET min-replicas-to-write 1"), run("CONFIG SET min-replicas-to-write 0"))
 	expect("no master", "no copy of the master's keys", run(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", testenv.FreePort(t))), run("REPLICAOF NO ONE"))
 }
-
-// TestWebConnectionsAreFew: whoever opens too many connections to the metrics port takes no files from clients.
-func TestWebConnectionsAreFew(t *testing.T) {
-	parallel(t)
-	s := startServer(t, withMetrics(t))
-	address := fmt.Sprintf("127.0.0.1:%d", s.config().MetricsPort)
-	var open []*client
-	for range maxWebConns {
-		c := dialTo(t, "tcp", address)
-		c.send("GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
-		if line, err := c.in.ReadString('\n'); err != nil || !strings.Contains(line, "200") {
-			t.Fatal(line, err)
-		}
-		open = append(open, c)
-	}
-	dialTo(t, "tcp", address).closed()
-	open[0].Close()
-	eventually(t, "there is a place again", func() bool {
-		response, err := http.Get("http://" + address + "/healthz")
-		if err == nil {
-			response.Body.Close()
-		}
-		return err == nil
-	})
-}

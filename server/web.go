@@ -31,10 +31,10 @@ func (w *web) open(to *logger) {
 	w.server.ReadTimeout, w.server.WriteTimeout, w.server.IdleTimeout = webPatience, webPatience, time.Minute
 	w.server.MaxHeaderBytes = maxHeaderBytes
 	w.server.ErrorLog = log.New(webLog{to}, "", 0)
-	free := make(chan struct{}, maxWebConns)
+	w.server.ConnState = newWebConns().track
 	for _, listener := range w.listeners {
 		to.notice("The console, metrics and health are on http://%s", listener.Addr())
-		w.serving.Go(func() { _ = w.server.Serve(&fewConns{listener, free}) }) // ends with close; the log has had any other error
+		w.serving.Go(func() { _ = w.server.Serve(listener) }) // ends with close; the log has had any other error
 	}
 }
 
@@ -53,38 +53,4 @@ type webLog struct{ log *logger }
 func (w webLog) Write(line []byte) (int, error) {
 	w.log.warning("metrics-port: %s", line[:max(0, len(line)-1)])
 	return len(line), nil
-}
-
-// fewConns accepts no more connections at a time than the capacity of used.
-type fewConns struct {
-	net.Listener
-	used chan struct{}
-}
-
-// Accept returns the next connection for which there is a place, and closes the others.
-func (f *fewConns) Accept() (net.Conn, error) {
-	for {
-		nc, err := f.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case f.used <- struct{}{}:
-			return &placedConn{Conn: nc, leave: sync.OnceFunc(func() { <-f.used })}, nil
-		default:
-			nc.Close()
-		}
-	}
-}
-
-// A placedConn gives its place back when it is closed.
-type placedConn struct {
-	net.Conn
-	leave func()
-}
-
-// Close closes the connection, and may be called several times.
-func (c *placedConn) Close() error {
-	defer c.leave()
-	return c.Conn.Close()
 }
