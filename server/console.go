@@ -83,12 +83,14 @@ type consoleRequest struct {
 	User, Password string // no password: as a client that does not authenticate
 	DB             int
 	Words          []string
+	Quoted         bool // keys are written as quoteKey does, in Words and in the answer's Keys
 }
 
 // A consoleAnswer has the reply or the error.
 type consoleAnswer struct {
-	Reply any    `json:"reply"`
-	Error string `json:"error,omitempty"`
+	Reply any          `json:"reply"`
+	Error string       `json:"error,omitempty"`
+	Keys  []consoleKey `json:"keys,omitempty"` // of CL.TOP, if the request has Quoted
 }
 
 // runForConsole runs a command for the page. running is the semaphore for maxConsoleCommands.
@@ -105,7 +107,7 @@ func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request, running c
 	default:
 		select {
 		case running <- struct{}{}:
-			answer.Reply, err = s.answerConsole(r, &request)
+			answer, err = s.answerConsole(r, &request)
 			<-running
 		default:
 			err = errConsoleBusy
@@ -127,30 +129,34 @@ func namesNumber(host string) bool {
 	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
-func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (any, error) {
+func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (answer consoleAnswer, err error) {
 	peer, err := net.ResolveTCPAddr("tcp", r.RemoteAddr)
 	if err != nil {
-		return nil, err
+		return answer, err
 	}
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // net/http always sets it
 	client, err := s.connect(peer, local)
 	if err != nil {
-		return nil, err
+		return answer, err
 	}
 	defer client.Close()
 	if request.Password != "" {
 		verified, err := s.signIn(client, cmp.Or(request.User, "default"), request.Password)
 		if err != nil {
-			return nil, err
+			return answer, err
 		}
 		if !verified && !namesNumber(r.Host) {
-			return nil, errConsoleNoPassUser
+			return answer, errConsoleNoPassUser
 		}
 	}
 	if _, err := client.do("SELECT", strconv.Itoa(request.DB)); err != nil {
-		return nil, err
+		return answer, err
 	}
-	return client.do(request.Words...)
+	if request.Quoted {
+		return s.doQuoted(client, request.Words)
+	}
+	answer.Reply, err = client.do(request.Words...)
+	return answer, err
 }
 
 // signIn authenticates the client, and reports whether that has verified the password: AUTH accepts

@@ -157,21 +157,24 @@ async function showCluster(m) {
   }));
 }
 
-// ask runs a command on a key, as the user who has signed in.
+// ask runs a command on a key, as the user who has signed in. Names that are not plain text are in quotes, both ways.
 async function ask(...words) {
-  const body = { User: $("user").value, Password: $("password").value, DB: Number($("db").value), Words: words };
+  const body = { User: $("user").value, Password: $("password").value, DB: Number($("db").value), Words: words, Quoted: true };
   const response = await fetch("command", { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
   if (!response.ok) throw new Error(await response.text());
-  const { reply, error } = await response.json();
-  if (error) throw new Error(error);
-  return reply;
+  const answer = await response.json();
+  if (answer.error) throw new Error(answer.error);
+  return answer;
 }
 
-let top = []; // keys and counts, in turn
+let top = []; // of { name, score, inexact }
 
 async function lookAtTop() {
+  const db = $("db").value;
   try {
-    top = await ask("CL.TOP", "100", $("ranking").value, "WITHSCORES");
+    const { keys = [] } = await ask("CL.TOP", "100", $("ranking").value, "WITHSCORES");
+    if (db !== $("db").value) return; // in another database these names are other keys
+    top = keys;
     $("top-note").textContent = top.length ? "" : "None lately.";
   } catch (error) {
     top = [];
@@ -181,27 +184,59 @@ async function lookAtTop() {
 }
 
 function showTop() {
-  const rows = [], wanted = $("search").value.toLowerCase();
-  for (let i = 0; i < top.length && rows.length < 20; i += 2) {
-    if (!top[i].toLowerCase().includes(wanted)) continue;
-    const button = document.createElement("button");
-    button.type = "button";
-    button.textContent = top[i];
-    button.addEventListener("click", () => {
-      $("key").value = button.textContent;
-      $("key").focus();
-      inspect();
-    });
-    rows.push(row(button, number(top[i + 1])));
-  }
+  const wanted = $("search").value.toLowerCase();
+  const shown = top.filter(({ name }) => name.toLowerCase().includes(wanted)).slice(0, 20);
+  const rows = shown.map((key) => row(key.inexact ? inexactName(key) : keyButton(key.name), number(key.score)));
   if (!$("top").contains(document.activeElement)) $("top").replaceChildren(...rows); // do not take the focus away from who uses the keyboard
 }
 
+function keyButton(name) {
+  const button = document.createElement("button");
+  button.type = "button";
+  button.className = "name";
+  button.textContent = name;
+  button.addEventListener("click", () => {
+    $("key").value = name;
+    $("key").focus();
+    inspect();
+  });
+  return button;
+}
+
+// inexactName offers no action: what is left of the name may be the name of another key.
+function inexactName({ name, inexact }) {
+  const text = document.createElement("span"), note = document.createElement("span");
+  text.className = "name";
+  note.className = "note";
+  note.textContent = inexact === "cut" ? " (name is cut)" : " (name is masked)";
+  text.append(name, note);
+  return text;
+}
+
+// forgetKey clears what the page says about a key, and returns a function that tells whether that is still the latest change of subject.
+// A late answer must not appear beside another key or limit.
+let subject = 0;
+function forgetKey() {
+  const mine = ++subject;
+  $("key-note").textContent = "";
+  fill($("standing"), []);
+  return () => mine === subject;
+}
+
+// inspect judges the key by the limit in the form. The server stores no limits, so without one there is nothing to say.
 async function inspect() {
+  const isLatest = forgetKey();
+  const limit = ["burst", "count", "period"].map((id) => $(id).value.trim());
+  if (limit.includes("")) {
+    $("key-note").textContent = "To inspect the key, enter the limit that its callers use.";
+    return;
+  }
   try {
-    const reply = await ask("CL.INSPECT", $("key").value, $("burst").value, $("count").value, $("period").value);
+    const { reply } = await ask("CL.INSPECT", $("key").value, ...limit);
+    if (!isLatest()) return;
     const s = Object.fromEntries(reply.flatMap((name, i) => (i % 2 ? [] : [[name, reply[i + 1]]])));
-    $("key-note").textContent = s.remaining > 0 ? "The next call passes." : "The next call is refused.";
+    const verdict = s.remaining > 0 ? "The next call passes." : "The next call is refused.";
+    $("key-note").textContent = `${verdict} This assumes the limit that you entered: ${limit.join(" ")}.`;
     fill($("standing"), [
       ["Tokens left", `${s.remaining} of ${s.limit}` + (s.owed ? `, and ${s.owed} are owed` : "")],
       ["One more in", s.next_token_in ?? "–"],
@@ -209,20 +244,27 @@ async function inspect() {
       ["TAT", s.tat ?? "none: the key is not in use"],
     ]);
   } catch (error) {
-    fill($("standing"), []);
-    $("key-note").textContent = error.message;
+    if (isLatest()) $("key-note").textContent = error.message;
   }
 }
 
 async function reset() {
-  if (!$("inspect").reportValidity()) return;
+  if (!$("key").reportValidity()) return;
+  const isLatest = forgetKey();
+  let note;
   try {
-    const deleted = await ask("DEL", $("key").value);
-    await inspect();
-    $("key-note").textContent = deleted ? "Reset: all tokens are back." : "There was nothing to reset.";
+    const { reply: deleted } = await ask("DEL", $("key").value);
+    note = deleted ? "Reset: all tokens are back." : "There was nothing to reset.";
   } catch (error) {
-    $("key-note").textContent = error.message;
+    note = error.message;
   }
+  if (isLatest()) $("key-note").textContent = note;
+}
+
+function changeDatabase() {
+  forgetKey();
+  top = [];
+  showTop();
 }
 
 const on = (id, event, act) => $(id).addEventListener(event, (e) => {
@@ -230,6 +272,8 @@ const on = (id, event, act) => $(id).addEventListener(event, (e) => {
   act();
 });
 on("inspect", "submit", inspect);
+on("inspect", "input", forgetKey);
+on("db", "input", changeDatabase);
 on("reset", "click", reset);
 on("search", "input", showTop);
 on("top-form", "submit", lookAtTop);
