@@ -181,6 +181,11 @@ var storageMetrics = []metricRow{
 		saved, _ := s.snapshots.last()
 		return float64(saved.UnixNano()) / nanosPerSecond
 	}),
+	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *Server, _ *totals) float64 {
+		s.snapshots.mu.Lock()
+		defer s.snapshots.mu.Unlock()
+		return float64(s.snapshots.count)
+	}),
 	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *totals) float64 { return flag(s.snapshots.failed.Load()) }),
 	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *Server, t *totals) float64 {
 		_, changes := s.snapshots.last()

@@ -123,9 +123,12 @@ function showShards(m) {
 }
 
 function showServer(m) {
-  const ago = duration(Date.now() / 1000 - m.value("cellserver_snapshot_timestamp_seconds")) + " ago";
+  // Until the first snapshot, the timestamp is that of the server's start.
+  const ago = duration(Math.max(0, Date.now() / 1000 - m.value("cellserver_snapshot_timestamp_seconds"))) + " ago";
+  const saved = m.value("cellserver_snapshots_total") > 0;
+  const good = saved ? ago : `none since the server started, ${ago}`;
   fill($("persistence"), [
-    ["Last snapshot", m.value("cellserver_snapshot_failed") ? `failed; the last good one ${ago}` : ago],
+    ["Last snapshot", m.value("cellserver_snapshot_failed") ? `failed; last good one: ${good}` : good],
     ["Changes since then", number(m.value("cellserver_unsaved_changes"))],
     ["Log of changes", !m.value("cellserver_log_enabled") ? "off" : m.value("cellserver_log_failed") ? "can't be written" : bytes(m.value("cellserver_log_size_bytes"))],
   ]);

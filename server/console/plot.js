@@ -1,10 +1,11 @@
 // Plots of one or two lines over the last samples, as SVG.
 
-const width = 600, height = 170, left = 60, bottom = 20, above = 8;
+const height = 145, left = 66, bottom = 20, above = 8;
 
 // plot draws the series, whose newest values are at the right end of a place for `kept` values; undefined ones are gaps. `write` writes a
 // value for the axis. The axis begins at 0 or, if `least` is given, there, and is logarithmic.
 export function plot(svg, series, kept, write, least = 0) {
+  const width = svg.clientWidth; // one unit is one pixel, so that labels keep their size on a narrow screen
   const most = Math.max(...series.flat().filter((value) => value !== undefined), 10 * least) || 1;
   const part = (value) => (least ? Math.log(Math.max(value, least) / least) / Math.log(most / least) : value / most);
   const x = (i, length) => left + ((width - left) * (kept - length + i)) / (kept - 1);

@@ -1,0 +1,57 @@
+package server
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// TestConsoleLastSnapshot: the server's start, which LASTSAVE reports at first, is not shown as a
+// snapshot.
+func TestConsoleLastSnapshot(t *testing.T) {
+	parallel(t)
+	s := startServer(t, withMetrics(t))
+	c := dial(t, s)
+	c.expect("CONFIG SET stop-writes-on-bgsave-error no", "OK") // the page would log /readyz's 503
+	p := openConsole(t, s)
+	p.shows("persistence", "Last snapshotnone since the server started")
+	s.snapshots.failed.Store(true)
+	p.shows("persistence", "failed; last good one: none since the server started")
+	c.expect("SAVE", "OK")
+	eventually(t, "the snapshot is shown", func() bool {
+		text := p.text("persistence")
+		return strings.Contains(text, " ago") && !strings.Contains(text, "none") && !strings.Contains(text, "failed")
+	})
+}
+
+// TestConsoleIsLegible: at any width, no word of a table's head is broken, the plots' labels have
+// their full size, and a long key does not widen the page.
+func TestConsoleIsLegible(t *testing.T) {
+	parallel(t)
+	s := startServer(t, withMetrics(t))
+	exhaust(dial(t, s), strings.Repeat("x", 100))
+	exhaust(dial(t, s), strings.Repeat("y", 200))
+	p := openConsole(t, s)
+	p.shows("top", "name is cut")
+	const brokenWords = `[...document.querySelectorAll("th")].flatMap((th) =>
+		[...th.textContent.matchAll(/\S+/g)].filter((word) => {
+			const range = new Range()
+			range.setStart(th.firstChild, word.index)
+			range.setEnd(th.firstChild, word.index + word[0].length)
+			return range.getClientRects().length > 1
+		}))`
+	const unscaled = `[...document.querySelectorAll("svg")].every((svg) =>
+		svg.querySelector("text") && Math.abs(svg.getScreenCTM().a - 1) < 0.01)`
+	for _, width := range []int{320, 375, 1280} {
+		p.Call("Emulation.setDeviceMetricsOverride", map[string]any{
+			"width": width, "height": 700, "deviceScaleFactor": 1, "mobile": true,
+		})
+		eventually(t, "the plots are drawn at their size", func() bool { return p.Eval(unscaled) == "true" })
+		if got := p.Eval(brokenWords); got != "" {
+			t.Errorf("broken at %d px: %s", width, got)
+		}
+		if p.Eval("document.documentElement.scrollWidth") != strconv.Itoa(width) {
+			t.Errorf("the page is wider than %d px", width)
+		}
+	}
+}
