@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/cellserver/cellserver/config"
 )
 
 // obstacles returns why a load balancer should send no clients now, or nothing if CL.THROTTLE is answered as configured. They follow
@@ -24,6 +26,7 @@ func (s *Server) obstacles() (found []string) {
 		add(true, "changes are refused: %v", err)
 	}
 	add(s.lacksReplicas(s.clock.now()), "changes are refused: too few replicas follow")
+	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	const noCopy = "no copy of the master's keys yet"
 	master := s.master.link.Load()
 	if master != nil && !master.isUp() {
@@ -35,6 +38,19 @@ func (s *Server) obstacles() (found []string) {
 		add(master == nil && s.isToFollow(), noCopy)
 	}
 	return found
+}
+
+// isOutOfMemory reports whether a master is over maxmemory and eviction cannot help. One that is
+// still evicting must stay ready, even if it refuses calls until it has caught up: a Service may have
+// no other server. A replica takes no calls that need memory.
+func (s *Server) isOutOfMemory() bool {
+	c := s.config()
+	if s.isReplica() || !s.isOverLimit(c) {
+		return false
+	}
+	// Not usedMemory minus entryMemory, which would read the entries twice while they are evicted.
+	withoutKeys := s.clientMemory() + s.memory.otherBytes.Load()
+	return c.MaxMemoryPolicy == config.NoEviction || withoutKeys > c.MaxMemoryBytes
 }
 
 // isToFollow reports whether the cluster has made this node a replica, which it may learn only after a start. The loops hear it a moment later.
