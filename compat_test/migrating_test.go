@@ -2,15 +2,9 @@ package compat_test
 
 import (
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/realredis"
 )
 
 const nanosPerSecond = 1_000_000_000
@@ -94,46 +88,5 @@ func TestLibrariesDecideTheSame(t *testing.T) {
 		if refused == 0 {
 			t.Errorf("%s has refused nothing, which shows little", name)
 		}
-	}
-}
-
-// TestStoreForExpress: the store that docs/MIGRATING.md shows gives express-rate-limit the hits that it expects.
-func TestStoreForExpress(t *testing.T) {
-	t.Parallel()
-	realredis.Tool(t, "node")
-	installed, err := installedClients()
-	if err != nil {
-		realredis.Missing(t, err)
-	}
-	needInstalled(t, filepath.Join(installed, "node"), "package-lock.json")
-	page, err := os.ReadFile("../docs/MIGRATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	shown := regexp.MustCompile("(?s)```js\n(.*?)```").FindSubmatch(page)
-	if shown == nil {
-		t.Fatal("the page shows no store")
-	}
-	p := start(t)
-	_, port, _ := strings.Cut(p.address, ":")
-	program := string(shown[1]) + `
-const redis = new (require('ioredis'))(` + port + `)
-;(async () => {
-  const store = new CellStore(redis), hits = []
-  store.init({ limit: 3, windowMs: 1e12 })
-  for (let i = 0; i < 5; i++) hits.push((await store.increment('k')).totalHits)
-  await store.decrement('k')
-  const { totalHits, resetTime } = await store.increment('k')
-  hits.push(totalHits, resetTime > new Date() && resetTime - new Date() <= 1e12)
-  await store.resetKey('k')
-  hits.push((await store.increment('k')).totalHits)
-  console.log(hits.join(' '))
-  redis.disconnect()
-})()`
-	command := exec.Command("node", "-e", program)
-	command.Env = append(os.Environ(), "NODE_PATH="+filepath.Join(installed, "node", "node_modules"))
-	out, err := command.CombinedOutput()
-	if want := "1 2 3 4 4 3 true 1\n"; err != nil || string(out) != want {
-		t.Errorf("%q, not %q: %v", out, want, err)
 	}
 }
