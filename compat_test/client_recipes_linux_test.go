@@ -1,0 +1,138 @@
+package compat_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// TestFirstCallRecipe runs the first example of docs/CLIENTS.md.
+func TestFirstCallRecipe(t *testing.T) {
+	t.Parallel()
+	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "CLIENTS.md", "Clients", 1)[0])
+	runRecipe(t, program, start(t).address)
+}
+
+// TestTimeoutRecipes: with the settings in docs/CLIENTS.md, a call whose reply is late or lost fails,
+// and is sent only once. Java's libraries take part only with CELLSERVER_HEAVY=1.
+func TestTimeoutRecipes(t *testing.T) {
+	t.Parallel()
+	extensions := map[string]string{
+		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
+	}
+	for _, row := range tableRows(t, "CLIENTS.md", "Timeouts and retries", len(extensions)) {
+		library := strings.Fields(row[0])[0]
+		if extensions[library] == ".java" && !heavy {
+			continue
+		}
+		t.Run(library, func(t *testing.T) {
+			t.Parallel()
+			p := start(t)
+			for _, disconnects := range []bool{false, true} {
+				// A timeout that passes before the client has reconnected would hide a resend.
+				timeout := strings.NewReplacer()
+				if disconnects {
+					timeout = strings.NewReplacer("100", "20000", "0.1", "20")
+				}
+				fills := []string{"@MILLISECONDS@", timeout.Replace("100")}
+				for i, code := range codeSpans(row[2]) {
+					fills = append(fills, fmt.Sprintf("@%d@", i+1), timeout.Replace(code))
+				}
+				program := recipeProgram(t, "timeout-"+library+extensions[library], fills...)
+				proxy := &replyLoser{target: p.address, disconnects: disconnects}
+				address := proxy.listen(t)
+				// On a busy machine the timeout can pass before the call is sent.
+				waitFor(t, "the call is sent", func() bool {
+					runRecipe(t, program, address)
+					return proxy.calls.Load() > 0
+				})
+				if calls := proxy.calls.Load(); calls != 1 {
+					t.Errorf("the call was sent %d times (connection lost: %v)", calls, disconnects)
+				}
+			}
+		})
+	}
+}
+
+// A replyLoser is a proxy that counts calls of CL.THROTTLE and lets none be answered. It either
+// disconnects, or holds the call back until the client has given up and sends something else.
+type replyLoser struct {
+	target      string
+	disconnects bool
+	calls       atomic.Int64
+}
+
+func (l *replyLoser) listen(t *testing.T) (address string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go l.serve(client)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func (l *replyLoser) serve(client net.Conn) {
+	defer client.Close()
+	server, err := net.Dial("tcp", l.target)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	go func() { _, _ = io.Copy(client, server) }() // ends when either is closed
+	var held []byte
+	for buffer := make([]byte, 4096); ; {
+		n, err := client.Read(buffer)
+		if err != nil {
+			return
+		}
+		held = append(held, buffer[:n]...)
+		calls := bytes.Count(buffer[:n], []byte("CL.THROTTLE"))
+		l.calls.Add(int64(calls))
+		if calls > 0 && l.disconnects {
+			return
+		}
+		if calls == 0 {
+			_, _ = server.Write(held) // if this fails, the client's next call does
+			held = nil
+		}
+	}
+}
+
+// TestClusterRecipes: the code in docs/CLIENTS.md sends each call straight to the key's node.
+func TestClusterRecipes(t *testing.T) {
+	t.Parallel()
+	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
+	blocks := codeBlocks(t, "CLIENTS.md", "Sentinel and Cluster", len(templates))
+	nodes := createCluster(t, 3, 0)
+	for _, p := range nodes {
+		client := goRedis(t, p, nil)
+		waitFor(t, "the cluster is up", func() bool {
+			return strings.Contains(client.ClusterInfo(t.Context()).Val(), "cluster_state:ok")
+		})
+	}
+	for i, template := range templates {
+		t.Run(template, func(t *testing.T) {
+			runRecipe(t, recipeProgram(t, "cluster-"+template, "@1@", blocks[i]), nodes[0].address)
+			for _, p := range nodes {
+				client := goRedis(t, p, nil)
+				if errors := client.Info(t.Context(), "errorstats").Val(); strings.Contains(errors, "MOVED") {
+					t.Errorf("calls were redirected: %s", errors)
+				}
+				client.ConfigResetStat(t.Context())
+			}
+		})
+	}
+}
