@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} runs, and does not answer calls as configured"
-          why: It is still loading, can't save, lacks replicas, has no copy of its master's keys or is cut off from its cluster.
+          why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its cluster.
           todo: The path /readyz on the metrics port names the reason.
 
       - alert: CellserverRefusesChanges
