@@ -9,7 +9,6 @@ import (
 func (r *Runtime) baseFunctions() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		concatName:       r.concat,
-		lengthName:       length,
 		"assert":         baseAssert,
 		"collectgarbage": collectGarbage,
 		"error":          r.error,
@@ -152,10 +151,10 @@ func (r *Runtime) next(L *lua.LState, function string) int {
 	return 2
 }
 
-// isHidden tells the names of the functions that operators became.
+// isHidden tells the name of the function that .. becomes.
 func isHidden(key lua.LValue) bool {
 	name, ok := key.(lua.LString)
-	return ok && (name == concatName || name == lengthName)
+	return ok && name == concatName
 }
 
 func (r *Runtime) pairs(L *lua.LState) int {

@@ -60,7 +60,7 @@ func TestCacheBytes(t *testing.T) {
 // TestCodeIsMadeAgain: scripts run as before after their code gave way to that of others, and what is kept stays within its bound.
 func TestCodeIsMadeAgain(t *testing.T) {
 	r := New(Options{})
-	const n = 5000
+	const n = 12000
 	for round := range 2 {
 		for i := range n {
 			p, err := r.Load([]byte(fmt.Sprintf("#!lua flags=no-writes\nlocal x = function() return %d end return x()", i)))
@@ -111,7 +111,7 @@ func TestLargestScript(t *testing.T) {
 	}
 }
 
-// TestScriptLimits: the compiler takes kilobytes for each function, and for the constants time that grows with their square.
+// TestScriptLimits: a script with too many functions or constants is refused before its code takes much memory.
 func TestScriptLimits(t *testing.T) {
 	r := New(Options{})
 	if _, err := r.Load([]byte(strings.Repeat("x=function()end ", maxFunctions))); err != nil {

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
+	"iter"
 
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
@@ -15,23 +14,18 @@ import (
 // chunkName is what scripts are called in their errors.
 const chunkName = "user_script"
 
-// The hidden functions, under names that no script can write.
-const (
-	concatName = "\x00concat"
-	lengthName = "\x00length"
-)
-
-// maxConcatArgs is how many operands one call of the hidden concatenation takes; a longer chain is cut.
-const maxConcatArgs = 100
-
 // compile turns a body into code, or says what is wrong with it in the words of Lua: "name:line: text".
 func compile(body []byte, name string) (proto *lua.FunctionProto, err error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("%s:1: script is longer than %d bytes", name, MaxBodyBytes)
 	}
 	defer func() {
-		if bug := recover(); bug != nil {
-			proto, err = nil, fmt.Errorf("%s:1: %v", name, bug)
+		switch problem := recover().(type) {
+		case nil:
+		case codeError:
+			proto, err = nil, fmt.Errorf("%s:%d: %s", name, problem.line, problem.text)
+		default:
+			proto, err = nil, fmt.Errorf("%s:1: %v", name, problem)
 		}
 	}()
 	chunk, err := parseSource(body, name)
@@ -43,13 +37,7 @@ func compile(body []byte, name string) (proto *lua.FunctionProto, err error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	proto, err = lua.Compile(chunk, name)
-	if err != nil {
-		return nil, syntaxError(err, body, name)
-	}
-	proto.IsVarArg &^= lua.VarArgNeedsArg // a script has no table arg, and making one would be half of the cost of a run
-	trim(proto)
-	return proto, nil
+	return generate(chunk, name), nil
 }
 
 // parseSource makes a syntax tree. What is wrong before an escape sequence that is too large is told first, as in Lua.
@@ -71,23 +59,12 @@ func parseSource(source []byte, name string) ([]ast.Stmt, error) {
 	return chunk, nil
 }
 
-// trim gives back what the compiler has reserved, a few kilobytes for each function, and what only debuggers and stack traces
-// use: neither exists here.
-func trim(code *lua.FunctionProto) {
-	code.Code, code.DbgSourcePositions = slices.Clone(code.Code), slices.Clone(code.DbgSourcePositions)
-	code.Constants, code.FunctionPrototypes = slices.Clone(code.Constants), slices.Clone(code.FunctionPrototypes)
-	code.DbgLocals, code.DbgCalls, code.DbgUpvalues = nil, nil, nil
-	for _, inner := range code.FunctionPrototypes {
-		trim(inner)
-	}
-}
-
-// sizeOf is about the memory that code takes after trim.
+// sizeOf is about the memory that code takes.
 func sizeOf(code *lua.FunctionProto) int {
 	const (
-		function    = 320 + 32*16 // what describes it, and the list of strings that the machine keeps to itself: for 32 at least
-		instruction = 4 + 8       // and its line
-		constant    = 3 * 16      // in both lists, and what the first points to
+		function    = 320    // what describes it
+		instruction = 4 + 8  // and its line
+		constant    = 3 * 16 // in both lists, and what the first points to
 	)
 	n := function + len(code.Code)*instruction + len(code.Constants)*constant
 	for _, v := range code.Constants {
@@ -103,7 +80,6 @@ func sizeOf(code *lua.FunctionProto) int {
 
 func syntaxError(err error, body []byte, name string) error {
 	var parsing *parse.Error
-	var compiling *lua.CompileError
 	switch {
 	case errors.As(err, &parsing) && parsing.Pos.Line == parse.EOF:
 		return fmt.Errorf("%s:%d: unexpected symbol near '<eof>'", name, lineAt(body, len(body)))
@@ -114,13 +90,11 @@ func syntaxError(err error, body []byte, name string) error {
 		return fmt.Errorf("%s:%d: %s near '%s'", name, line, parsing.Message, parsing.Token)
 	case errors.As(err, &parsing):
 		return fmt.Errorf("%s:%d: %s near '%s'", name, parsing.Pos.Line, parsing.Message, parsing.Token)
-	case errors.As(err, &compiling):
-		return fmt.Errorf("%s:%d: %s", name, compiling.Line, compiling.Message)
 	}
 	return fmt.Errorf("%s:1: %v", name, err)
 }
 
-// rewriter replaces operators by calls of hidden functions, and refuses what would take the compiler too long or too deep.
+// rewriter reads numbers, folds constants, and refuses what is too large or too deep for the code generator.
 type rewriter struct {
 	name      string
 	depth     int
@@ -222,11 +196,11 @@ func (r *rewriter) expression(e ast.Expr) ast.Expr {
 	switch e := e.(type) {
 	case *ast.NumberExpr:
 		r.constant(e.Line())
-		if n, ok := parseNumber(e.Value); ok {
-			e.Value = strconv.FormatFloat(float64(n), 'g', -1, 64) // the machine takes 010 for 8
-		} else {
+		n, ok := parseNumber(e.Value)
+		if !ok {
 			r.fail(e.Line(), "malformed number near '"+e.Value+"'")
 		}
+		return newNumeral(n, e)
 	case *ast.StringExpr:
 		r.constant(e.Line())
 	case *ast.AttrGetExpr:
@@ -248,20 +222,25 @@ func (r *rewriter) expression(e ast.Expr) ast.Expr {
 		r.expressions(e.Args)
 	case *ast.LogicalOpExpr:
 		e.Lhs, e.Rhs = r.expression(e.Lhs), r.expression(e.Rhs)
+		return foldLogical(e)
 	case *ast.RelationalOpExpr:
 		e.Lhs, e.Rhs = r.expression(e.Lhs), r.expression(e.Rhs)
 	case *ast.ArithmeticOpExpr:
 		e.Lhs, e.Rhs = r.expression(e.Lhs), r.expression(e.Rhs)
+		return foldArithmetic(e)
 	case *ast.UnaryMinusOpExpr:
 		e.Expr = r.expression(e.Expr)
+		return foldMinus(e)
 	case *ast.UnaryNotOpExpr:
 		e.Expr = r.expression(e.Expr)
 	case *ast.FunctionExpr:
 		r.function(e)
 	case *ast.UnaryLenOpExpr:
-		return hiddenCall(lengthName, e, r.expression(e.Expr))
+		e.Expr = r.expression(e.Expr)
 	case *ast.StringConcatOpExpr:
-		return r.concat(e)
+		for operand := range concatOperands(e) {
+			*operand = r.expression(*operand)
+		}
 	}
 	return e
 }
@@ -272,34 +251,16 @@ func (r *rewriter) constant(line int) {
 	}
 }
 
-// concat makes one call of a chain of concatenations, which to the parser is a..(b..(c..d)).
-func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
-	operands := []ast.Expr{r.expression(e.Lhs)}
-	rest := e.Rhs
-	for len(operands) < maxConcatArgs-1 {
-		next, more := rest.(*ast.StringConcatOpExpr)
-		if !more {
-			break
+// concatOperands lists the operands of a chain of concatenations, which to the parser is a..(b..(c..d)).
+func concatOperands(e *ast.StringConcatOpExpr) iter.Seq[*ast.Expr] {
+	return func(yield func(*ast.Expr) bool) {
+		for link := e; yield(&link.Lhs); {
+			next, more := link.Rhs.(*ast.StringConcatOpExpr)
+			if !more {
+				yield(&link.Rhs)
+				return
+			}
+			link = next
 		}
-		operands = append(operands, r.expression(next.Lhs))
-		rest = next.Rhs
 	}
-	return hiddenCall(concatName, e, append(operands, r.expression(rest))...)
-}
-
-// hiddenCall calls a hidden function with operands of the expression that it replaces. The last gives one value only.
-func hiddenCall(name string, replaced ast.Expr, operands ...ast.Expr) ast.Expr {
-	switch last := operands[len(operands)-1].(type) {
-	case *ast.FuncCallExpr:
-		last.AdjustRet = true
-	case *ast.Comma3Expr:
-		last.AdjustRet = true
-	}
-	function := &ast.IdentExpr{Value: name}
-	call := &ast.FuncCallExpr{Func: function, Args: operands, AdjustRet: true}
-	for _, node := range []ast.Expr{function, call} {
-		node.SetLine(replaced.Line())
-		node.SetLastLine(replaced.LastLine())
-	}
-	return call
 }

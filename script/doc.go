@@ -3,7 +3,7 @@
 //
 // # A run
 //
-//	body -> Load: shebang, parse, rewrite, compile -> Program, cached by SHA1, its code for as long as there is room
+//	body -> Load: shebang, parse, fold, generate code -> Program, cached by SHA1, its code for as long as there is room
 //	Run: KEYS, ARGV -> function call -> redis.call -> Host.Call -> RESP bytes -> Lua value
 //	                                 -> result -> RESP in the client's version
 //
@@ -15,9 +15,11 @@
 //
 // The Lua machine is github.com/yuin/gopher-lua. It differs from Lua 5.1 in
 // many details (number formats, patterns, errors, lengths) and its libraries
-// trust the script. Therefore all libraries here are our own, and the syntax
-// tree is rewritten before it is compiled: a..b and #a become calls of hidden
-// functions that format, measure and bound as Redis's Lua does. What is called
+// trust the script. Therefore all libraries here are our own. So is the code
+// generator, for gopher-lua's computes wrong values. It takes the tree of
+// gopher-lua's parser, and emits the machine's instructions with Lua 5.1's order
+// of evaluation. a..b, #a, a%b and the bounds of a for loop become calls of
+// hidden functions that do as Redis's Lua does (operators.go). What is called
 // protected runs on a thread of its own (protect.go), and lists from replies
 // have a form of their own where they are long (longtable.go).
 //
@@ -37,7 +39,9 @@
 // # Files
 //
 //	limits.go literals.go number.go program.go   what a script is, and how long it may be
-//	compile.go cache.go                          its code
+//	compile.go fold.go cache.go                  its syntax tree, and the cache of its code
+//	emit.go scope.go expressions.go conditions.go assignment.go statements.go
+//	                                             the code generator
 //	guard.go                                     what it may still take
 //	args.go errors.go                            Lua's arguments and errors
 //	reuse.go sandbox.go random.go jsonoptions.go the state that a run finds

@@ -13,7 +13,7 @@ var arithmeticEvents = map[string]lua.LGFunction{
 	"__sub": arithmetic("__sub", func(a, b float64) float64 { return a - b }),
 	"__mul": arithmetic("__mul", func(a, b float64) float64 { return a * b }),
 	"__div": arithmetic("__div", func(a, b float64) float64 { return a / b }),
-	"__mod": arithmetic("__mod", func(a, b float64) float64 { return a - math.Floor(a/b)*b }),
+	"__mod": arithmetic("__mod", remainder),
 	"__pow": arithmetic("__pow", math.Pow),
 	"__unm": arithmetic("__unm", func(a, _ float64) float64 { return -a }),
 }
@@ -68,9 +68,6 @@ func refuseType(L *lua.LState, action string) int {
 
 // machineErrors are the texts of the machine that have a fixed counterpart in Lua.
 var machineErrors = strings.NewReplacer(
-	"for statement init must be a number", "'for' initial value must be a number",
-	"for statement limit must be a number", "'for' limit must be a number",
-	"for statement step must be a number", "'for' step must be a number",
 	"attempt to call a non-function object", "attempt to call a table value",
 	"__unm undefined", "attempt to perform arithmetic on a table value",
 	"registry overflow", "stack overflow",

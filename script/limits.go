@@ -38,11 +38,15 @@ const (
 	maxCStack = 8000
 	// maxSyntaxDepth bounds the recursion of the compiler. Lua's is 200 for all but chains of operators.
 	maxSyntaxDepth = 1000
-	// maxConstants of one script: the compiler searches all of them for each. This many take it 0.4 s, during which no client is
-	// answered and SCRIPT KILL has no effect.
+	// maxConstants and maxFunctions of one script bound the size of its code.
 	maxConstants = 10000
-	// maxFunctions of one script: the compiler reserves 8 KB for each.
 	maxFunctions = 5000
+	// maxLocals is how many local variables a function may have in scope, and maxFrameRegisters how many values with the
+	// temporary ones. Both are Lua's limits; an instruction can name 256 registers.
+	maxLocals         = 200
+	maxFrameRegisters = 249
+	// maxUpvalues is how many variables of enclosing functions a function may use: the machine counts them in a byte. Lua's is 60.
+	maxUpvalues = 255
 	// maxCodeBytes bounds the compiled code that is kept for the next run: enough for some thousand scripts, of which a server has
 	// seldom more than a dozen in use. Compiling takes as long as 10 to 100 runs.
 	maxCodeBytes = 8 << 20

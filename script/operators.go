@@ -1,6 +1,22 @@
 package script
 
-import lua "github.com/yuin/gopher-lua"
+import (
+	"math"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// This file has the functions that code calls where the machine's instruction differs from Lua's.
+
+// concatName is the global that holds concat, which needs its Runtime. No script can write the name.
+const concatName = "\x00concat"
+
+// The other functions are constants of the code. All states share them, and no script sees them.
+var (
+	lengthFunction    = &lua.LFunction{IsG: true, GFunction: length}
+	moduloFunction    = &lua.LFunction{IsG: true, GFunction: modulo}
+	forBoundsFunction = &lua.LFunction{IsG: true, GFunction: forBounds}
+)
 
 // concat is the operator .. for two or more operands.
 func (r *Runtime) concat(L *lua.LState) int {
@@ -66,6 +82,54 @@ func (r *Runtime) concatByMetatables(L *lua.LState, n int) int {
 	}
 	L.Push(right)
 	return 1
+}
+
+// modulo is the operator %. The machine's is C's fmod with the sign corrected, which gives -0 for
+// -4%2, and other values than Lua for fractions, infinity and numbers beyond 2^53.
+func modulo(L *lua.LState) int {
+	a, okA := L.Get(1).(lua.LNumber)
+	b, okB := L.Get(2).(lua.LNumber)
+	if okA && okB {
+		L.Push(numberValue(remainder(float64(a), float64(b))))
+		return 1
+	}
+	if t, ok := L.Get(1).(*lua.LTable); ok {
+		if handler := L.GetMetaField(t, "__mod"); handler != lua.LNil {
+			L.Insert(handler, 1)
+			L.Call(2, 1)
+			return 1
+		}
+	}
+	return arithmeticEvents["__mod"](L)
+}
+
+// remainder is Lua 5.1's definition of %. The conversion keeps Go from fusing the product with the
+// subtraction, so that all processors give the same result.
+func remainder(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }
+
+// numberValue saves the allocation for a small integer. It does not take -0 for one.
+func numberValue(f float64) lua.LValue {
+	if f <= maxSmallInteger && !math.Signbit(f) && f == math.Trunc(f) {
+		return integer(int64(f))
+	}
+	return lua.LNumber(f)
+}
+
+// forBounds converts the initial value, the limit and the step of a for loop: the machine takes no
+// strings for them.
+func forBounds(L *lua.LState) int {
+	for i, name := range [...]string{"initial value", "limit", "step"} {
+		v := L.Get(i + 1)
+		if _, ok := v.(lua.LNumber); ok {
+			continue
+		}
+		n, ok := toNumber(v)
+		if !ok {
+			raise(L, "'for' %s must be a number", name)
+		}
+		L.Replace(i+1, n)
+	}
+	return 3
 }
 
 // length is the operator #.
