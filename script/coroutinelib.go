@@ -24,7 +24,6 @@ func (r *Runtime) coroutineFunctions() map[string]lua.LGFunction {
 		"running": coroutineRunning,
 		"status":  coroutineStatus,
 		"wrap":    r.wrap,
-		"yield":   r.yield,
 	}
 }
 
@@ -70,7 +69,7 @@ const (
 
 // createCoroutine makes a coroutine of a function in Lua, as Redis's Lua does, and puts it under the same guard.
 func (r *Runtime) createCoroutine(L *lua.LState, function string) int {
-	if f, ok := L.Get(1).(*lua.LFunction); !ok || f.IsG {
+	if f, ok := L.Get(1).(*lua.LFunction); !ok || f.IsG || f.Proto == yieldCode {
 		argError(L, 1, function, "Lua function expected")
 	}
 	r.guard.allocate(L, coroutineBytes)
@@ -134,11 +133,4 @@ func (r *Runtime) wrap(L *lua.LState) int {
 		return 0
 	}))
 	return 1
-}
-
-func (r *Runtime) yield(L *lua.LState) int {
-	if L.Parent == nil {
-		L.Error(lua.LString("attempt to yield across metamethod/C-call boundary"), 0)
-	}
-	return machineCoroutines["yield"](L)
 }

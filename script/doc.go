@@ -47,7 +47,7 @@
 //	reuse.go sandbox.go random.go jsonoptions.go the state that a run finds
 //	runtime.go                                   what all functions of the libraries have at hand
 //	buffer.go longtable.go                       strings and long lists
-//	protect.go coroutinelib.go                   threads within a script
+//	protect.go yield.go coroutinelib.go          threads within a script
 //	operators.go baselib.go loadlib.go           Lua's functions without a library
 //	mathlib.go tablesort.go tablelib.go pattern.go matching.go format.go stringlib.go
 //	                                             its libraries

@@ -109,7 +109,18 @@ var languageCases = map[string][]languageCase{
 		{"local a=5%math.huge return a~=a", "true"},
 		{"local t=setmetatable({},{__mod=function(a,b) return type(a) end}) return t%1,1%t,'7'%'4'", "table number 3"},
 	},
+	"yield": {
+		{"local f=coroutine.wrap(function() local a,b=coroutine.yield() return a,b end) f() return f(1)", "1 nil"},
+		{"local f=coroutine.wrap(function() return type((coroutine.yield())) end) f() return f()", "nil"},
+		{"local f=coroutine.wrap(function() return coroutine.yield(1) end) return f(),f(2,3)", "1 2 3"},
+		{"return (pcall(coroutine.wrap,coroutine.yield))", "false"},
+		{"return coroutine.resume(coroutine.create(function() for k in coroutine.yield do end end))", noYield},
+		{"return coroutine.resume(coroutine.create(function() table.sort({1,2},function() coroutine.yield() end) end))", noYield},
+		{"return coroutine.resume(coroutine.create(function() return setmetatable({},{__index=coroutine.yield}).x end))", noYield},
+	},
 }
+
+const noYield = "false attempt to yield across metamethod/C-call boundary"
 
 func TestLanguage(t *testing.T) {
 	r := New(Options{})

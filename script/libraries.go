@@ -41,7 +41,7 @@ func newSandbox(r *Runtime) *sandbox {
 	s.setBasicMetatables(s.library("string", r.stringFunctions(), nil))
 	s.library("table", r.tableFunctions(), nil)
 	s.library("math", r.mathFunctions(), mathConstants)
-	s.library("coroutine", r.coroutineFunctions(), nil)
+	s.library("coroutine", r.coroutineFunctions(), map[string]lua.LValue{"yield": L.NewFunctionFromProto(yieldCode)})
 	s.library("redis", r.redisFunctions(), redisConstants)
 	s.library("bit", bitFunctions, nil)
 	s.library("struct", r.structFunctions(), nil)
