@@ -92,7 +92,7 @@
 //	transit.go targets.go clock.go bustle.go guarded.go client_ids.go words.go buffers.go processors.go rename.go
 //	                                            what knows neither connections nor loops
 //	config.go shutdown_options.go log.go logline.go syslog_unix.go syslog_other.go memory.go bounds.go published.go web.go
-//	privacy.go
+//	web_conns.go privacy.go
 //	                                            and what is built on that
 //	server.go following.go clustering.go replicas.go loop.go conn.go turns.go execution.go operation.go batch.go several.go subscriptions.go survey.go
 //	                                            the state of a server; all these types know each other
@@ -128,7 +128,7 @@
 //	ping.go                                     whether another server is well
 //	totals.go info_sections.go info_persistence.go info_following.go info_replication.go
 //	                                            what INFO tells
-//	health.go metrics_cluster.go metrics.go console_client.go console.go metrics_export.go
+//	health.go metrics_cluster.go metrics.go console_client.go console_keys.go console.go metrics_export.go
 //	                                            what the metrics port does
 //	cmd_limits.go cmd_keys.go cmd_expire.go cmd_strings.go cmd_dump.go
 //	                                            commands on keys
