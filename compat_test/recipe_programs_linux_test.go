@@ -20,12 +20,7 @@ import (
 // caller says how many rows it runs, so one that is added there cannot go untested.
 func tableRows(t *testing.T, page, heading string, want int) (rows [][]string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "docs", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
+	section := docSection(t, page, heading)
 	for _, line := range regexp.MustCompile(`(?m)^\| (.*) \|$`).FindAllStringSubmatch(section, -1) {
 		rows = append(rows, strings.Split(line[1], " | "))
 	}

@@ -14,9 +14,8 @@ import (
 	"github.com/cellserver/cellserver/internal/realredis"
 )
 
-// codeBlocks returns the fenced blocks between a heading of a page in docs/ and the next heading.
-// The caller says how many it runs, so a step that is added there cannot go untested.
-func codeBlocks(t *testing.T, page, heading string, want int) (blocks []string) {
+// docSection returns the text between a heading of a page in docs/ and the next heading.
+func docSection(t *testing.T, page, heading string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "docs", page))
 	if err != nil {
@@ -24,6 +23,14 @@ func codeBlocks(t *testing.T, page, heading string, want int) (blocks []string) 
 	}
 	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
+	return section
+}
+
+// codeBlocks returns the fenced blocks between a heading of a page in docs/ and the next heading.
+// The caller says how many it runs, so a step that is added there cannot go untested.
+func codeBlocks(t *testing.T, page, heading string, want int) (blocks []string) {
+	t.Helper()
+	section := docSection(t, page, heading)
 	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?) *```").FindAllStringSubmatch(section, -1) {
 		blocks = append(blocks, block[1])
 	}

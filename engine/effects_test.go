@@ -160,7 +160,7 @@ func operate(t *testing.T, random *rand.Rand, e *Engine, hasher keyspace.Hasher)
 	case 6:
 		e.Sweep(true)
 		if random.IntN(4) == 0 {
-			e.Evict(keyspace.Order(random.IntN(2)))
+			e.Evict(keyspace.Order(random.IntN(3)))
 		}
 	case 7:
 		if e.Watched() == 0 {
