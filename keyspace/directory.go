@@ -41,7 +41,7 @@ func (t *Table) split(s *segment, entries []entry, churning bool) {
 	}
 	t.assign(upper)
 
-	n := partition(entries, upper.start)
+	n := partition(entries, func(e entry) bool { return position(e.hash) < upper.start })
 	old := t.detachArena(s)
 	t.refill(s, blocksWith(n+1, churning), entries[:n], &old)
 	t.refill(upper, blocksWith(len(entries)-n+1, churning), entries[n:], &old)
@@ -49,11 +49,11 @@ func (t *Table) split(s *segment, entries []entry, churning bool) {
 	t.checkAfter(upper)
 }
 
-// partition reorders entries so that those of a position below start come first, and returns their number.
-func partition(entries []entry, start uint64) int {
+// partition reorders entries so that those for which first is true come first, and returns their number.
+func partition(entries []entry, first func(entry) bool) int {
 	n := 0
 	for i, e := range entries {
-		if position(e.hash) < start {
+		if first(e) {
 			entries[i], entries[n] = entries[n], e
 			n++
 		}

@@ -49,7 +49,8 @@ func (t *Table) Evict(
 	case Shuffled:
 		rotate(entries, scatter(t.rebuilds))
 	case StaleOnly:
-		selectSmallest(staleFirst(entries), victims)
+		stale := partition(entries, func(e entry) bool { return e.use == Stale })
+		selectSmallest(entries[:stale], victims)
 	default:
 		selectSmallest(entries, victims)
 	}
@@ -71,18 +72,6 @@ func entriesIn(blocks int) int {
 		n++
 	}
 	return n
-}
-
-// staleFirst moves the stale entries to the front of the list, and returns that part.
-func staleFirst(entries []entry) []entry {
-	n := 0
-	for i, e := range entries {
-		if e.use == Stale {
-			entries[i], entries[n] = entries[n], e
-			n++
-		}
-	}
-	return entries[:n]
 }
 
 // rotate begins the list at a random entry.
