@@ -58,6 +58,13 @@ var cellserver = house{
 		"netio":          {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":     {row: 0},
 
+		"limiter/httplimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
+		"limiter/grpclimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
+		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
+		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "internal/slot"}},
+		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
+		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace"}},
+
 		"internal/chromium":   {row: testSupport},
 		"internal/realredis":  {row: testSupport},
 		"internal/respclient": {row: testSupport},

@@ -1,0 +1,112 @@
+package limiter
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+)
+
+// Config configures a Limiter. The zero Config decides in process.
+type Config struct {
+	// URL locates the store. If it is empty, limits hold for this Limiter alone.
+	//
+	//	redis://user:password@host:6379/0          a single server, or any node of a cluster
+	//	rediss://host:6379                         the same with TLS
+	//	redis://host1:6379?addr=host2:6379         further nodes of a cluster to start from
+	//	redis://host1:26379?addr=host2:26379&master_set=name   Sentinels
+	//	unix:///run/cellserver.sock?db=0
+	//
+	// With master_set, the user and password are the master's; those of the Sentinels go in the
+	// parameters sentinel_username and sentinel_password. Any other parameter is an error.
+	URL string
+
+	// TLS supplies certificate authorities, client certificates and other settings. Setting it
+	// turns TLS on, whatever the scheme of URL.
+	TLS *tls.Config
+
+	// Timeout is how long a call waits for the store before its failure mode applies. The default
+	// is 5 ms. It should be several times the network's round trip.
+	Timeout time.Duration
+
+	// ConnectTimeout bounds an attempt to connect, and so how long New blocks. The default is 1 s.
+	ConnectTimeout time.Duration
+
+	// MaxPending is the number of commands that may be queued or unanswered for each master.
+	// Further calls fail over at once. The default is 10,000.
+	MaxPending int
+
+	// Prefix begins every stored key that is not Verbatim. The default is "rl:". It may not
+	// contain braces.
+	Prefix string
+
+	// LocalShare is the share of each limit, from 0.0001 to 1, that FailLocal grants in this
+	// process. With n instances, 1/n keeps their sum near the limit. The default is 1.
+	LocalShare float64
+
+	// MaxLocalBytes bounds the memory for decisions made in process. When it runs short, the keys
+	// that were used least are forgotten. The default is 64 MiB, and the minimum 8 MiB.
+	MaxLocalBytes int
+
+	// DisableDenyCache sends every call to the store, even if it was refused a moment ago.
+	DisableDenyCache bool
+
+	// Logger gets a record when a master fails and when it recovers. The default is slog.Default().
+	Logger *slog.Logger
+
+	// Observer, if set, is told of every decision and of the store's health.
+	Observer Observer
+}
+
+// An Observer collects metrics or traces. Package promlimit has one for Prometheus.
+//
+// Its methods are called concurrently. They must return quickly and must not call the Limiter.
+type Observer interface {
+	// ObserveDecision is called before Allow or Wait returns d. For Wait, elapsed covers only the
+	// last attempt.
+	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
+
+	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, and
+	// with nil when it uses that master again or no longer needs it.
+	ObserveHealth(addr string, err error)
+}
+
+const (
+	minLocalShare = 0.0001
+	minLocalBytes = 8 << 20
+	maxPrefix     = 256 // bytes
+)
+
+func (c *Config) setDefaults() {
+	c.Timeout = cmp.Or(c.Timeout, 5*time.Millisecond)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, time.Second)
+	c.MaxPending = cmp.Or(c.MaxPending, 10_000)
+	c.Prefix = cmp.Or(c.Prefix, "rl:")
+	c.LocalShare = cmp.Or(c.LocalShare, 1)
+	c.MaxLocalBytes = cmp.Or(c.MaxLocalBytes, 64<<20)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+}
+
+// validate returns all faults of a Config whose defaults are set.
+func (c *Config) validate() error {
+	var faults []error
+	check := func(ok bool, fault string) {
+		if !ok {
+			faults = append(faults, errors.New("limiter: "+fault))
+		}
+	}
+	check(c.Timeout >= 10*time.Microsecond && c.Timeout <= time.Hour,
+		"Timeout must be from 10µs to 1h")
+	check(c.ConnectTimeout >= time.Millisecond && c.ConnectTimeout <= time.Hour,
+		"ConnectTimeout must be from 1ms to 1h")
+	check(c.MaxPending > 0, "MaxPending is negative")
+	check(!strings.ContainsAny(c.Prefix, "{}"), "Prefix contains a brace")
+	check(len(c.Prefix) <= maxPrefix, "Prefix is longer than 256 bytes")
+	check(c.LocalShare >= minLocalShare && c.LocalShare <= 1, "LocalShare must be from 0.0001 to 1")
+	check(c.MaxLocalBytes >= minLocalBytes, "MaxLocalBytes is below 8 MiB")
+	check(c.TLS == nil || c.URL != "", "TLS is set, but URL is empty")
+	return errors.Join(faults...)
+}

@@ -1,0 +1,121 @@
+package local
+
+import (
+	"sync"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
+)
+
+const (
+	// checkEveryBytes is how much the table may grow between two looks at its size. It is less than
+	// one step of eviction frees.
+	checkEveryBytes = 1024
+
+	// sweepSteps bounds one Sweep. The lock is released between steps.
+	sweepSteps = 1024
+)
+
+// A Table holds the state of limits. It is safe for concurrent use. Times are Unix nanoseconds.
+type Table struct {
+	hasher    keyspace.Hasher
+	softBytes int // above this, stale keys are evicted
+	hardBytes int // above this, any keys are
+
+	mu         sync.Mutex
+	engine     *engine.Engine
+	addedBytes int // at most so much was added since the last look at the size
+}
+
+// New returns a Table that takes less than maxBytes, which must be several MiB. The margin covers
+// the engine's reserve of free blocks and the Limiter's other tables.
+func New(maxBytes int) *Table {
+	hasher := keyspace.NewHasher()
+	hard := maxBytes/4*3 - 2<<20
+	return &Table{hasher: hasher, softBytes: hard / 16 * 15, hardBytes: hard, engine: engine.New(hasher)}
+}
+
+// Key returns the engine's form of a key.
+func (t *Table) Key(key []byte) engine.Key { return engine.Key{Hash: t.hasher.Sum(key), Bytes: key} }
+
+// Throttle takes tokens from all limits or from none, and appends a decision for each to out.
+func (t *Table) Throttle(now int64, requests []engine.Request, out []gcra.Decision) ([]gcra.Decision, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Advance(now)
+	decisions, err := t.engine.ThrottleAll(requests)
+	out = append(out, decisions...)
+	for i := range decisions {
+		t.grew(requests[i].Key.Bytes)
+	}
+	return out, err
+}
+
+// Debit takes tokens even if that overdraws the limit, or gives them back if quantity is negative.
+// A refund is dropped if the table's time has reached refundBy.
+func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy int64) error {
+	k := t.Key(key)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Advance(now)
+	if quantity < 0 && t.engine.Now() >= refundBy {
+		return nil
+	}
+	var decision gcra.Decision
+	err := t.engine.Debit(&k, &limit, quantity, &decision)
+	t.grew(key)
+	return err
+}
+
+// Delete forgets a key.
+func (t *Table) Delete(key []byte) {
+	k := t.Key(key)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Delete(k)
+}
+
+// grew notes that a key may have been added, and makes room if the table is too large. Looking for
+// stale keys can take many steps, so each call does a few; the hard bound holds regardless.
+func (t *Table) grew(key []byte) {
+	if t.addedBytes += keyspace.EntryBytes(len(key)); t.addedBytes < checkEveryBytes {
+		return
+	}
+	t.addedBytes = 0
+	for range 4 {
+		if t.engine.UsedBytes() <= t.softBytes {
+			return
+		}
+		t.engine.Evict(keyspace.StaleOnly)
+	}
+	for more := true; more && t.engine.UsedBytes() > t.hardBytes; {
+		_, more = t.engine.Evict(keyspace.SmallestFirst)
+	}
+}
+
+// Sweep frees keys whose limits are full again, and returns unused memory to the system.
+func (t *Table) Sweep(now int64) {
+	for more, step := true, 0; more && step < sweepSteps; step++ {
+		t.mu.Lock()
+		t.engine.Advance(now)
+		more = t.engine.Sweep(true)
+		t.mu.Unlock()
+	}
+}
+
+// Clear forgets all keys and returns their memory to the system.
+func (t *Table) Clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Flush(0)
+	for t.engine.Sweep(true) {
+	}
+}
+
+// Bytes returns the memory that the table holds.
+func (t *Table) Bytes() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.engine.Bytes()
+}

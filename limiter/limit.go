@@ -1,0 +1,157 @@
+package limiter
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A Limit is one rule applied to one caller. Name, Count and Period are required.
+//
+// The store keeps no definitions: every call carries its limits, so they can differ by caller and
+// change at any time.
+type Limit struct {
+	// Name identifies the rule in stored keys, headers and metrics, so it should be one of a few
+	// fixed strings. Limits with different names never share state.
+	Name string
+
+	// Key identifies the caller: a user, an API key, an address. It may hold any bytes. The empty
+	// Key is a caller like any other, and suits a limit that all callers share.
+	Key string
+
+	// Count tokens are granted every Period. Period is a whole number of milliseconds, or of
+	// seconds for a Window.
+	Count  int64
+	Period time.Duration
+
+	// Burst is the number of tokens that can be taken at once. It defaults to Count, and a Window
+	// can have no other.
+	Burst int64
+
+	// Cost is the number of tokens that this call takes. It defaults to 1.
+	Cost int64
+
+	// Algorithm defaults to GCRA.
+	Algorithm Algorithm
+
+	// OnFailure says how to decide when the store does not. It defaults to FailLocal.
+	OnFailure FailureMode
+
+	// Headroom, from 0 to 0.99, refuses this call unless that share of Burst would remain after
+	// it. Set it on low-priority calls, so that they are refused before the others on the same key.
+	Headroom float64
+
+	// Lease lets the Limiter take tokens for a busy key in advance, and spend them without asking
+	// the store. It holds at most an eighth of Burst, for at most 100 ms. Keys with fewer than 80
+	// calls a second, and calls that cost over a sixteenth of Burst, still go to the store.
+	Lease bool
+
+	// Split, from 2 to 64, divides the limit into that many equal parts in different hash slots,
+	// and calls them in turn. That spreads one busy key over the shards and nodes of the store. A
+	// part may refuse a call while another has room.
+	Split int
+
+	// Verbatim uses Key as the stored key, without prefix or escaping, to share state with other
+	// callers of CL.THROTTLE. Keeping limits and callers apart is then up to you.
+	Verbatim bool
+}
+
+// An Algorithm is a way to count tokens.
+type Algorithm uint8
+
+const (
+	// GCRA is a bucket of Burst tokens that refills steadily.
+	GCRA Algorithm = iota
+
+	// Window grants Count tokens at the start of each Period. Periods are aligned to the Unix
+	// epoch, so days begin at midnight UTC.
+	Window
+)
+
+// A FailureMode says how a limit decides when the store is slow, unreachable or answers an error.
+type FailureMode uint8
+
+const (
+	// FailLocal applies the limit, times [Config.LocalShare], in this process.
+	FailLocal FailureMode = iota
+
+	// FailOpen allows the call.
+	FailOpen
+
+	// FailClosed refuses the call.
+	FailClosed
+)
+
+// ErrInvalidLimit is wrapped by the errors of [Limit.Validate], and by the Err of a call that was
+// refused for one.
+var ErrInvalidLimit = errors.New("limiter: invalid limit")
+
+const (
+	maxTokens      = 1_000_000_000_000_000 // still fits an int64 when scaled from ms to seconds
+	maxRefill      = 100 * 365 * 24 * time.Hour
+	maxHeadroom    = 0.99 // a window reads usage above 1,000 times its count as another period's
+	maxSplit       = 64
+	maxVerbatimKey = 65535 // bytes, the server's bound
+)
+
+// Validate reports whether the limit can be applied. Allow refuses every call with an invalid
+// limit, so check limits that come from configuration when you load them.
+func (lim Limit) Validate() error {
+	lim.setDefaults()
+	return lim.validate()
+}
+
+func (lim *Limit) setDefaults() {
+	if lim.Burst == 0 {
+		lim.Burst = lim.Count
+	}
+	if lim.Cost == 0 {
+		lim.Cost = 1
+	}
+}
+
+func (lim *Limit) validate() error {
+	if fault := lim.fault(); fault != "" {
+		return fmt.Errorf("%w %q: %s", ErrInvalidLimit, lim.Name, fault)
+	}
+	return nil
+}
+
+// fault returns what is wrong with a limit whose defaults are set, or "".
+func (lim *Limit) fault() string {
+	switch {
+	case lim.Name == "":
+		return "Name is empty"
+	case lim.Algorithm > Window:
+		return "unknown Algorithm"
+	case lim.OnFailure > FailClosed:
+		return "unknown OnFailure"
+	case lim.Count < 1 || lim.Count > maxTokens:
+		return "Count must be from 1 to 10^15"
+	case lim.Burst < 1 || lim.Burst > maxTokens:
+		return "Burst must be from 1 to 10^15"
+	case lim.Cost < 0:
+		return "Cost is negative; Settle gives tokens back"
+	case lim.Period <= 0 || lim.Period > maxRefill || lim.Period%time.Millisecond != 0:
+		return "Period must be a whole number of milliseconds, from 1 ms to 100 years"
+	case lim.Count > int64(lim.Period):
+		return "the rate is above one token a nanosecond"
+	case lim.Algorithm == Window && lim.Period%time.Second != 0:
+		return "the Period of a Window must be a whole number of seconds"
+	case lim.Algorithm == Window && lim.Burst != lim.Count:
+		return "a Window has no Burst other than its Count"
+	case float64(lim.Burst)*float64(lim.Period) > float64(maxRefill)*float64(lim.Count):
+		return "Burst would take over 100 years to refill"
+	case !(lim.Headroom >= 0 && lim.Headroom <= maxHeadroom):
+		return "Headroom must be from 0 to 0.99"
+	case lim.Verbatim && len(lim.Key) > maxVerbatimKey:
+		return "a Verbatim Key is longer than 65535 bytes"
+	case lim.Split < 0 || lim.Split > maxSplit:
+		return "Split must be from 0 to 64"
+	case lim.Split > 1 && lim.Verbatim:
+		return "a Verbatim Key cannot be Split"
+	case lim.Split > 1 && int64(lim.Split) > lim.Burst:
+		return "Split is larger than Burst"
+	}
+	return ""
+}
