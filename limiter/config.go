@@ -51,7 +51,8 @@ type Config struct {
 	// that were used least are forgotten. The default is 64 MiB, and the minimum 8 MiB.
 	MaxLocalBytes int
 
-	// DisableDenyCache sends every call to the store, even if it was refused a moment ago.
+	// DisableDenyCache has the store asked even about a call that it refused a moment ago. Without
+	// it, a reset or refund by another process can take a second to be seen.
 	DisableDenyCache bool
 
 	// Logger gets a record when a master fails and when it recovers. The default is slog.Default().

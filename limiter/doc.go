@@ -11,5 +11,15 @@
 //		// Refuse the call; it can pass after d.RetryAfter.
 //	}
 //
+// [Limiter.Allow] always returns a decision. If the store has not answered within
+// [Config.Timeout], each limit's [FailureMode] decides, and a circuit breaker for each master then
+// spares later calls the wait. Without a URL, the server's own engine decides in process.
+//
+// Concurrent calls share pipelines on one connection to each master. A command is never sent
+// twice, so no call is charged twice. A refusal is repeated locally for up to a second, and
+// [Limit.Lease] and [Limit.Split] take load off a single busy key.
+//
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
+// docs/LIBRARY.md in the repository says how to choose a failure mode, and how many extra calls
+// each mechanism can admit.
 package limiter

@@ -48,7 +48,7 @@ type Limit struct {
 
 	// Split, from 2 to 64, divides the limit into that many equal parts in different hash slots,
 	// and calls them in turn. That spreads one busy key over the shards and nodes of the store. A
-	// part may refuse a call while another has room.
+	// part may refuse a call while another has room, and refuses any that costs more than it holds.
 	Split int
 
 	// Verbatim uses Key as the stored key, without prefix or escaping, to share state with other

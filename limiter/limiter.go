@@ -3,67 +3,191 @@ package limiter
 import (
 	"context"
 	"errors"
+	"fmt"
+	"hash/maphash"
+	"net"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/limiter/internal/denycache"
+	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/local"
+	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
-// ErrClosed is the error of calls on a Limiter that was closed.
-var ErrClosed = errors.New("limiter: closed")
+var (
+	// ErrClosed is the error of calls on a Limiter that was closed.
+	ErrClosed = errors.New("limiter: closed")
 
-// A Limiter decides whether calls may go ahead. It is safe for concurrent use.
+	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command. Redis
+	// with redis-cell decides on one GCRA limit at a time, without Lease or Settle.
+	ErrUnsupported = store.ErrUnsupported
+)
+
+// sweepInterval is how often keys whose limits are full again are freed from the local table.
+const sweepInterval = time.Second
+
+// A Limiter decides whether calls may go ahead. It is safe for concurrent use, and a program needs
+// only one: the more calls share it, the deeper its pipelines.
 type Limiter struct {
-	config Config
-	local  *local.Table
+	config   Config
+	epoch    time.Time // instants are durations since then, by the monotonic clock
+	seed     maphash.Seed
+	requests sync.Pool // of *request
+	local    *local.Table
+	log      *logger
+
+	// These are nil without a URL.
+	remote *remote
+	denied *denycache.Cache // also if disabled
+	leases *lease.Table
+	turns  *[1024]atomic.Uint32 // of split limits, by the hash of their key
+
+	closeOnce sync.Once
+	closed    atomic.Bool
+	stop      chan struct{}
+	sweeping  sync.WaitGroup
 }
 
-// New returns a Limiter.
-func New(config Config) (*Limiter, error) {
+// New returns a Limiter, which must be closed after use. It blocks until it has connected, for at
+// most ConnectTimeout. Only a faulty Config is an error: if the store is down, the Limiter starts
+// with its failure modes and connects when it can.
+func New(config Config) (*Limiter, error) { return newLimiter(config, nil) }
+
+// newLimiter is New with a replacement for the network, for tests.
+func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limiter, error) {
 	config.setDefaults()
 	if err := config.validate(); err != nil {
 		return nil, err
 	}
-	if config.URL != "" {
-		return nil, errors.New("limiter: only the in-process mode exists")
+	l := &Limiter{
+		config: config,
+		epoch:  time.Now(),
+		seed:   maphash.MakeSeed(),
+		local:  local.New(config.MaxLocalBytes),
+		log:    &logger{Logger: config.Logger},
+		stop:   make(chan struct{}),
 	}
-	return &Limiter{config: config, local: local.New(config.MaxLocalBytes)}, nil
+	if config.URL != "" {
+		target, err := store.ParseURL(config.URL)
+		if err != nil {
+			return nil, fmt.Errorf("limiter: URL: %w", err)
+		}
+		if !config.DisableDenyCache {
+			l.denied = new(denycache.Cache)
+		}
+		l.leases = lease.NewTable(l.now, config.Timeout/2)
+		l.turns = new([1024]atomic.Uint32)
+		l.remote = &remote{epoch: l.epoch, log: l.log, client: store.Open(store.Options{
+			Target:         target,
+			TLSConfig:      config.TLS,
+			ConnectTimeout: config.ConnectTimeout,
+			DeadTimeout:    3 * l.longTimeout(),
+			MaxPending:     config.MaxPending,
+			OnHealth:       l.healthChanged,
+			Dial:           dial,
+		})}
+	}
+	l.sweeping.Go(l.sweep)
+	return l, nil
 }
 
-// Close releases the Limiter's memory.
-func (l *Limiter) Close() error { l.local.Clear(); return nil }
-
-// Allow takes tokens from all limits or from none.
-func (l *Limiter) Allow(ctx context.Context, limits ...Limit) (d Decision) {
-	start := time.Now()
-	if o := l.config.Observer; o != nil {
-		defer func() { o.ObserveDecision(ctx, d, time.Since(start)) }()
-	}
-	d = Decision{Limits: make([]Status, len(limits)), Decisive: -1}
-	var requests []engine.Request
-	for i := range limits {
-		s := &d.Limits[i]
-		s.Limit = limits[i]
-		s.setDefaults()
-		if d.Err = errors.Join(s.validate(), ctx.Err()); d.Err != nil {
-			d.Decisive = i
-			return d
+// Close gives leased tokens back and closes the connections. Later calls are refused with
+// ErrClosed. It may be called more than once, and always returns nil.
+func (l *Limiter) Close() error {
+	l.closeOnce.Do(func() {
+		l.closed.Store(true)
+		close(l.stop)
+		if l.remote != nil {
+			l.leases.Close()
+			l.remote.client.Close()
 		}
-		key := l.local.Key(appendKey(nil, l.config.Prefix, &s.Limit, whole))
-		requests = append(requests, engine.Request{Key: key, Limit: s.localRule(1).inMilliseconds(), Quantity: s.Cost})
-	}
-	var decisions []gcra.Decision
-	if decisions, d.Err = l.local.Throttle(start.UnixNano(), requests, nil); d.Err != nil {
+		l.sweeping.Wait()
+		l.local.Clear()
+	})
+	return nil
+}
+
+// Allow takes each limit's Cost from all of the limits, or from none if one refuses. There may be
+// up to 64, each with a name or key of its own.
+//
+// It waits at most [Config.Timeout] for the store, and then decides by each limit's failure mode.
+// The store may still charge a call that timed out, once. A call with an invalid limit, or whose
+// context ends before the store has answered, is refused.
+//
+// In a cluster, limits with different Keys, and limits with Split, are checked separately, and
+// refunded if another refuses. That is not atomic: a concurrent call may miss those tokens.
+func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
+	start := l.now()
+	d := l.decide(ctx, start, limits)
+	l.observe(ctx, d, l.since(start))
+	return d
+}
+
+// Wait is like Allow, but while the call is over a limit it sleeps and tries again, until the call
+// passes or ctx ends. It returns at once if waiting cannot help: the call costs more than a limit
+// ever holds, a limit is invalid, or one fails closed. Waiters are not served in order.
+func (l *Limiter) Wait(ctx context.Context, limits ...Limit) Decision {
+	for {
+		start := l.now()
+		d := l.decide(ctx, start, limits)
+		elapsed := l.since(start)
+		if d.RetryAfter > 0 {
+			select {
+			case <-time.After(d.RetryAfter):
+				continue
+			case <-ctx.Done():
+				d.Err = ctx.Err()
+			case <-l.stop:
+				d.Err = ErrClosed
+			}
+			d.RetryAfter = max(time.Millisecond, d.RetryAfter-(l.now()-start))
+		}
+		l.observe(ctx, d, elapsed)
 		return d
 	}
-	for i, g := range decisions {
-		s := &d.Limits[i]
-		s.Source, s.Exceeded, s.Remaining = SourceLocal, g.Limited, g.Remaining
-		s.RetryAfter = time.Duration(max(g.RetryAfter, 0)) * time.Millisecond
-		s.ResetAfter = time.Duration(g.ResetAfter) * time.Millisecond
-		d.consider(i)
+}
+
+func (l *Limiter) observe(ctx context.Context, d Decision, elapsed time.Duration) {
+	if o := l.config.Observer; o != nil {
+		o.ObserveDecision(ctx, d, elapsed)
 	}
-	d.conclude()
-	return d
+}
+
+// since returns the time since start. Only an Observer needs it, so it is 0 without one.
+func (l *Limiter) since(start time.Duration) time.Duration {
+	if l.config.Observer == nil {
+		return 0
+	}
+	return l.now() - start
+}
+
+func (l *Limiter) healthChanged(addr string, cause error) {
+	l.log.health(addr, cause)
+	if o := l.config.Observer; o != nil {
+		o.ObserveHealth(addr, cause)
+	}
+}
+
+func (l *Limiter) now() time.Duration { return time.Since(l.epoch) }
+
+// unixNanos converts an instant for the local table. Like the server, the Limiter reads the wall
+// clock once, so that a step of that clock neither frees nor locks out anyone.
+func (l *Limiter) unixNanos(instant time.Duration) int64 { return l.epoch.UnixNano() + int64(instant) }
+
+// longTimeout is for commands that no request is waiting for.
+func (l *Limiter) longTimeout() time.Duration { return max(l.config.Timeout, l.config.ConnectTimeout) }
+
+func (l *Limiter) sweep() {
+	ticker := time.NewTicker(sweepInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			l.local.Sweep(l.unixNanos(l.now()))
+		case <-l.stop:
+			return
+		}
+	}
 }

@@ -74,12 +74,12 @@ func (lim *Limit) reserveOf(burst int64) int64 {
 // capacity is the number of tokens that the call may use.
 func (r rule) capacity() int64 { return r.burst - r.reserve }
 
-// interval is the time in which a bucket gains a token, or 0 for a window.
-func (r rule) interval() time.Duration {
+// timeFor is the time in which a bucket gains so many tokens, or 0 for a window.
+func (r rule) timeFor(tokens int64) time.Duration {
 	if r.window {
 		return 0
 	}
-	return time.Duration(float64(r.periodMs) * float64(time.Millisecond) / float64(r.count))
+	return time.Duration(float64(tokens) * float64(r.periodMs) * float64(time.Millisecond) / float64(r.count))
 }
 
 // inMilliseconds returns the arguments for CL.PTHROTTLE and its kin.

@@ -1,0 +1,146 @@
+package limiter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+)
+
+// Settle corrects an estimate once the real cost is known. For the limits of d that have this name,
+// it charges or refunds the difference between cost and what d has paid so far. A charge may
+// overdraw the limit, which then refuses calls until the debt is paid off or the window ends. A
+// refund is dropped if the window that was charged has ended.
+//
+// It may be called again with a later total, but not concurrently for one Decision. It does nothing
+// for a call that was refused or that failed open, and corrects a local decision locally.
+//
+// The correction is made even if ctx has ended, so a client cannot avoid it by disconnecting. It
+// waits at most [Config.Timeout]. After an error the store may or may not have applied it, and it
+// is not sent again; under FailLocal, a charge is then applied in process.
+func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int64) error {
+	if cost < 0 {
+		return fmt.Errorf("limiter: the cost for %q is negative", name)
+	}
+	if l.closed.Load() {
+		return ErrClosed
+	}
+	var errs []error
+	found, deadline := false, l.now()+l.config.Timeout
+	for i := range d.Limits {
+		if s := &d.Limits[i]; s.Name == name {
+			found = true
+			if d.Allowed && s.Source.Counted() {
+				errs = append(errs, l.settle(s, cost, deadline))
+			}
+		}
+	}
+	if !found {
+		return fmt.Errorf("limiter: the decision has no limit named %q", name)
+	}
+	return errors.Join(errs...)
+}
+
+func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
+	if err := s.validate(); err != nil {
+		return err
+	}
+	tokens := s.clampDebit(cost - s.charged)
+	if s.charged += tokens; tokens == 0 {
+		return nil
+	}
+	if s.Source == SourceLocal || l.remote == nil {
+		return l.debitLocal(s, tokens)
+	}
+	err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), s.storeRule(s.part), tokens, s.windowEnd, deadline)
+	if err != nil && tokens > 0 && s.OnFailure == FailLocal {
+		return errors.Join(err, l.debitLocal(s, tokens))
+	}
+	return err
+}
+
+// clampDebit bounds a charge by what a key can record. The store would reject a larger one, and the
+// call would cost nothing.
+func (lim *Limit) clampDebit(tokens int64) int64 {
+	if lim.Algorithm == Window {
+		return min(tokens, max(int64(lim.Period)-lim.Count, int64(lim.Period)/2))
+	}
+	most := float64(maxRefill) / float64(lim.Period) * float64(lim.Count) / float64(max(lim.Split, 1))
+	return min(tokens, int64(most))
+}
+
+func (l *Limiter) debitLocal(s *Status, tokens int64) error {
+	share, refundBy := l.config.LocalShare, int64(math.MaxInt64)
+	if l.remote == nil {
+		share = 1
+	}
+	if s.Algorithm == Window {
+		refundBy = l.unixNanos(s.windowEnd)
+	}
+	key := appendKey(nil, l.config.Prefix, &s.Limit, whole)
+	if err := l.local.Debit(l.unixNanos(l.now()), key, s.localRule(share).inMilliseconds(), tokens, refundBy); err != nil {
+		return fmt.Errorf("limiter: %w", err)
+	}
+	return nil
+}
+
+// debit charges or refunds tokens in the store.
+func (l *Limiter) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
+	err := l.remote.debit(key, rule, tokens, windowEnd, deadline)
+	if tokens < 0 {
+		hash := l.hash(key)
+		l.forgetRefusal(hash)
+		if held := l.leases.Get(l.leaseID(hash, rule)); held != nil {
+			held.Refunded()
+		}
+	}
+	return err
+}
+
+// giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits
+// nobody; the breaker or the log reports the cause.
+func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.Duration) {
+	_ = l.debit(key, rule, -tokens, windowEnd, l.now()+l.longTimeout())
+}
+
+// Reset forgets what the limits have counted, in the store and in this Limiter, so that they are
+// full again. Other Limiters may go on refusing from their deny caches for up to a second.
+//
+// It waits for the store until ctx ends, and at most [Config.ConnectTimeout] or [Config.Timeout],
+// whichever is longer.
+func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
+	var wholeKeys, keys [][]byte
+	for _, lim := range limits {
+		if err := lim.Validate(); err != nil {
+			return err
+		}
+		key := appendKey(nil, l.config.Prefix, &lim, whole)
+		wholeKeys = append(wholeKeys, key)
+		if lim.Split <= 1 {
+			keys = append(keys, key)
+			continue
+		}
+		for part := range lim.Split {
+			keys = append(keys, appendKey(nil, l.config.Prefix, &lim, part))
+		}
+	}
+	if l.closed.Load() {
+		return ErrClosed
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	for _, key := range wholeKeys {
+		l.local.Delete(key)
+	}
+	if l.remote == nil {
+		return nil
+	}
+	err := l.remote.delete(ctx, keys, l.now()+l.longTimeout())
+	for _, key := range keys {
+		l.forgetRefusal(l.hash(key))
+		l.leases.Discard(l.hash(key))
+	}
+	return err
+}

@@ -1,0 +1,84 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/redis/rueidis"
+)
+
+var errNotConnected = errors.New("not connected")
+
+// A batch is the calls of one pipeline. A sender reuses its batch.
+type batch struct {
+	calls    []*Call
+	commands []rueidis.Completed
+}
+
+// send writes the commands and stores each reply in its call. It blocks until the server has
+// answered or the connection has failed.
+func (b *batch) send(conn rueidis.Client) {
+	if conn == nil {
+		for _, call := range b.calls {
+			call.err = errNotConnected
+		}
+		return
+	}
+	if len(b.calls) == 0 {
+		return
+	}
+	builder := conn.B()
+	for _, call := range b.calls {
+		if call.asking {
+			b.commands = append(b.commands, builder.Asking().Build())
+		}
+		b.commands = append(b.commands, builder.Arbitrary(call.Args...).Build())
+	}
+	results := conn.DoMulti(context.Background(), b.commands...)
+	for _, call := range b.calls {
+		if call.asking { // if ASKING was refused, the command was redirected back
+			results = results[1:]
+		}
+		call.reply, call.err = readReply(call.reply[:0], &results[0])
+		results = results[1:]
+	}
+}
+
+// finish wakes the callers and empties the batch.
+func (b *batch) finish() {
+	for _, call := range b.calls {
+		call.done <- struct{}{}
+	}
+	clear(b.calls)
+	clear(b.commands)
+	b.calls, b.commands = b.calls[:0], b.commands[:0]
+}
+
+func readReply(to []int64, result *rueidis.RedisResult) ([]int64, error) {
+	if err := result.NonRedisError(); err != nil {
+		return to, translate(err)
+	}
+	message, err := result.ToMessage()
+	if err != nil && !message.IsNil() {
+		text, _ := message.ToString() // unlike err, with its code
+		return to, ReplyError(text)
+	}
+	return appendIntegers(to, &message)
+}
+
+func appendIntegers(to []int64, message *rueidis.RedisMessage) ([]int64, error) {
+	if message.IsInt64() {
+		n, err := message.ToInt64()
+		return append(to, n), err
+	}
+	elements, err := message.ToArray()
+	if err != nil {
+		return to, errReply
+	}
+	for i := range elements {
+		if to, err = appendIntegers(to, &elements[i]); err != nil {
+			break
+		}
+	}
+	return to, err
+}

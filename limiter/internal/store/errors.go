@@ -1,0 +1,46 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+var (
+	// ErrUnsupported is wrapped by the error for a command that the server does not know.
+	ErrUnsupported = errors.New("limiter: the store lacks a command")
+
+	// ErrTimeout is wrapped by the error for a call whose deadline passed.
+	ErrTimeout = errors.New("no reply within the timeout")
+
+	errQueueFull = errors.New("too many commands are pending")
+	errClosed    = errors.New("the connection is closed")
+	errReply     = errors.New("unexpected reply")
+)
+
+// A ReplyError is an error reply of the server.
+type ReplyError string
+
+func (e ReplyError) Error() string { return string(e) }
+
+func (e ReplyError) code() string {
+	code, _, _ := strings.Cut(string(e), " ")
+	return code
+}
+
+// isFailure reports whether the reply means that the server cannot serve, rather than that it
+// rejects or redirects this one command. Unknown codes count as failures.
+func (e ReplyError) isFailure() bool {
+	switch e.code() {
+	case "ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "MOVED", "ASK", "TRYAGAIN":
+		return false
+	}
+	return true
+}
+
+// translate turns an error of rueidis into one of ours. The original is not wrapped: a timeout in
+// dialing must not be taken for the end of the caller's context.
+func translate(err error) error { return errors.New(err.Error()) }
+
+// errorAt names the master in an error.
+func errorAt(addr string, err error) error { return fmt.Errorf("limiter: store %s: %w", addr, err) }

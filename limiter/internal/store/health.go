@@ -1,0 +1,64 @@
+package store
+
+import "sync"
+
+// health tells the Client's owner when an address begins and ceases to fail, once for each change.
+type health struct {
+	changed func(addr string, cause error)
+
+	mu      sync.Mutex
+	nodes   map[*node]bool // those in use; a closed node's last calls must not report
+	failing map[string]bool
+}
+
+func newHealth(changed func(addr string, cause error)) *health {
+	return &health{changed: changed, nodes: map[*node]bool{}, failing: map[string]bool{}}
+}
+
+func (h *health) add(n *node) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.nodes[n] = true
+}
+
+// remove forgets a node that is no longer a master. If it was failing, that ends here.
+func (h *health) remove(n *node) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.nodes, n)
+	h.setLocked(n.addr, nil)
+}
+
+// silence ends the reports about all nodes.
+func (h *health) silence() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.changed = func(string, error) {}
+}
+
+func (h *health) set(n *node, cause error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.nodes[n] {
+		h.setLocked(n.addr, cause)
+	}
+}
+
+// setAddr reports on an address that has no node yet.
+func (h *health) setAddr(addr string, cause error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.setLocked(addr, cause)
+}
+
+func (h *health) setLocked(addr string, cause error) {
+	if h.failing[addr] == (cause != nil) {
+		return
+	}
+	if cause != nil {
+		h.failing[addr] = true
+	} else {
+		delete(h.failing, addr)
+	}
+	h.changed(addr, cause)
+}

@@ -1,0 +1,236 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/rueidis"
+
+	"github.com/cellserver/cellserver/internal/slot"
+)
+
+const (
+	// The slot map is read every fastRefresh while calls are redirected or a master is failing, and
+	// otherwise every slowRefresh.
+	fastRefresh = 250 * time.Millisecond
+	slowRefresh = 10 * time.Second
+
+	// nextServerDelay is how long a server may take before the next one is asked as well.
+	nextServerDelay = 100 * time.Millisecond
+
+	// unusedNodeLifetime is how long a node without slots is kept. It may be the target of a slot's
+	// migration, or missing only from the map of a server that lags.
+	unusedNodeLifetime = time.Second
+)
+
+// A topology is what a server says about the store that it belongs to.
+type topology struct {
+	single   string      // the address, if there is no cluster
+	ranges   []slotRange // cover all slots; a later range overrides an earlier one
+	replicas []string
+}
+
+type slotRange struct {
+	first, last int
+	master      string
+}
+
+// watchTopology finds out what the store is and, if it is a cluster, keeps its slot map current.
+// It closes tried after the first attempt.
+func (c *Client) watchTopology(tried chan<- struct{}) {
+	var known topology
+	var lastRead time.Time
+	read := func() {
+		t, err := c.askAny(known)
+		if err != nil {
+			c.mu.Lock()
+			c.failDiscoveryLocked(err)
+			c.mu.Unlock()
+			return
+		}
+		known, lastRead = t, time.Now()
+		c.apply(t)
+	}
+	read()
+	close(tried)
+	for {
+		select {
+		case <-c.stop:
+			return
+		case <-time.After(fastRefresh):
+		}
+		select {
+		case <-c.refresh:
+			read()
+		default:
+			if lastRead.IsZero() || c.Clustered() && (time.Since(lastRead) >= slowRefresh || c.failing()) {
+				read()
+			}
+		}
+	}
+}
+
+// failing reports whether a master cannot be used, or has failed a call since it was last asked.
+func (c *Client) failing() bool {
+	failing := false
+	for _, n := range c.masters() {
+		failing = n.breaker.failed.Swap(false) || n.healthy() == nil || failing
+	}
+	return failing
+}
+
+// askAny returns the first answer from any server. It begins with the masters that work, and goes
+// on to the URL's addresses and the other known nodes.
+func (c *Client) askAny(known topology) (topology, error) {
+	type server struct {
+		addr string
+		conn rueidis.Client // nil: needs a connection of its own
+	}
+	var working, others []server
+	addrs := slices.Concat(c.options.Addrs, known.replicas)
+	for _, n := range c.masters() {
+		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == n.addr })
+		if conn := n.healthy(); conn != nil {
+			working = append(working, server{n.addr, conn})
+		} else {
+			others = append(others, server{addr: n.addr})
+		}
+	}
+	rand.Shuffle(len(working), func(i, j int) { working[i], working[j] = working[j], working[i] })
+	servers := working
+	for _, addr := range addrs {
+		servers = append(servers, server{addr: addr})
+	}
+	servers = append(servers, others...)
+
+	type answer struct {
+		topology
+		err error
+	}
+	answers := make(chan answer, len(servers))
+	var firstErr error
+	for asked, failed := 0, 0; failed < len(servers); {
+		var askNext <-chan time.Time
+		if asked < len(servers) {
+			s := servers[asked]
+			c.running.Go(func() {
+				t, err := c.ask(s.addr, s.conn)
+				answers <- answer{t, err}
+			})
+			asked++
+			askNext = time.After(nextServerDelay)
+		}
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				return a.topology, nil
+			}
+			if failed++; firstErr == nil {
+				firstErr = translate(a.err)
+			}
+		case <-askNext:
+		case <-c.stop:
+			return topology{}, errClosed
+		}
+	}
+	if firstErr == nil {
+		firstErr = errClosed
+	}
+	return topology{}, firstErr
+}
+
+// ask asks one server for the topology.
+func (c *Client) ask(addr string, conn rueidis.Client) (t topology, err error) {
+	if conn == nil {
+		if conn, err = c.connect(addr); err != nil {
+			return t, err
+		}
+		defer conn.Close()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.options.ConnectTimeout)
+	defer cancel()
+
+	// HELLO needs no permission, so the user of a single server needs none for CLUSTER.
+	hello, err := conn.Do(ctx, conn.B().Arbitrary("HELLO", "3").Build()).AsMap()
+	if err != nil {
+		return t, err
+	}
+	field := hello["mode"]
+	switch mode, _ := field.ToString(); {
+	case mode == "sentinel":
+		return t, errors.New("this is a Sentinel: add master_set to the URL")
+	case mode == "cluster" && c.options.Network != "tcp":
+		return t, errors.New("a cluster cannot be reached through a Unix socket")
+	case mode == "cluster":
+		reply, err := conn.Do(ctx, conn.B().ClusterSlots().Build()).ToArray()
+		if err != nil {
+			return t, err
+		}
+		return parseSlots(reply, addr)
+	case len(c.options.Addrs) > 1:
+		return t, errors.New("the URL has several addresses, but this server is not in a cluster")
+	case addr != c.options.Addrs[0]:
+		return t, fmt.Errorf("%s has left the cluster", addr)
+	}
+	return topology{single: addr}, nil
+}
+
+// parseSlots reads the reply to CLUSTER SLOTS from the server at addr. Slots without a master go to
+// some master, which will redirect their calls or answer CLUSTERDOWN.
+func parseSlots(reply []rueidis.RedisMessage, addr string) (t topology, err error) {
+	t.ranges = []slotRange{{0, slot.Count - 1, addr}}
+	for _, entry := range reply {
+		fields, _ := entry.ToArray()
+		if len(fields) < 3 {
+			return t, errReply
+		}
+		first, err1 := fields[0].ToInt64()
+		last, err2 := fields[1].ToInt64()
+		if err1 != nil || err2 != nil || first < 0 || last >= slot.Count {
+			return t, errReply
+		}
+		for i := range fields[2:] {
+			switch member, ok := memberAddr(&fields[2+i], addr); {
+			case ok && i == 0:
+				t.ranges = append(t.ranges, slotRange{int(first), int(last), member})
+			case ok && !slices.Contains(t.replicas, member):
+				t.replicas = append(t.replicas, member)
+			}
+		}
+	}
+	if len(t.ranges) > 1 {
+		t.ranges[0].master = t.ranges[1].master
+	}
+	return t, nil
+}
+
+func memberAddr(member *rueidis.RedisMessage, asked string) (addr string, ok bool) {
+	fields, _ := member.ToArray()
+	if len(fields) < 2 {
+		return "", false
+	}
+	host, _ := fields[0].ToString()
+	port, _ := fields[1].ToInt64()
+	return announcedAddr(host+":"+strconv.FormatInt(port, 10), asked)
+}
+
+// announcedAddr turns a "host:port" from the server at asked into an address to dial. Servers write
+// IPv6 without brackets, no host for their own, and "?" for one that they do not know.
+func announcedAddr(announced, asked string) (addr string, ok bool) {
+	i := strings.LastIndexByte(announced, ':')
+	if i < 0 {
+		return "", false
+	}
+	host, port := strings.Trim(announced[:i], "[]"), announced[i+1:]
+	if host == "" {
+		host, _, _ = net.SplitHostPort(asked)
+	}
+	return net.JoinHostPort(host, port), host != "?" && port != "0"
+}

@@ -1,0 +1,73 @@
+package limiter
+
+import (
+	"bytes"
+	"context"
+	"hash/maphash"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/lease"
+)
+
+// leaseDivisor makes an eighth of a bucket the most that one Limiter holds.
+const leaseDivisor = 8
+
+func (l *Limiter) leaseID(hash uint64, r rule) lease.ID {
+	return lease.ID{Key: hash, Rule: maphash.Comparable(l.seed, r)}
+}
+
+// askLeases decides on the limits whose leases can, until one refuses.
+func (r *request) askLeases(ctx context.Context) {
+	for i := range r.items {
+		s, it := &r.Limits[i], &r.items[i]
+		if !s.Lease || s.Cost > it.rule.capacity()/leaseDivisor/2 || r.remote.basic(r.start) {
+			continue
+		}
+		id := r.leaseID(it.hash, it.rule)
+		if it.lease = r.leases.Get(id); it.lease == nil {
+			if it.lease = r.leases.Add(id, r.bucket(bytes.Clone(it.key), it.rule)); it.lease == nil {
+				continue
+			}
+		}
+		var ok bool
+		if it.spent, ok = it.lease.Spend(ctx, s.Cost, r.start); !ok {
+			continue
+		}
+		s.Source, s.Exceeded, s.windowEnd = SourceLease, it.spent.Refused, it.spent.WindowEnd
+		s.setRemaining(it.spent.Remaining)
+		s.ResetAfter = roundUp(it.spent.ResetAt - r.start)
+		if s.Exceeded {
+			s.RetryAfter = roundUp(it.spent.RetryAt - r.start)
+			r.consider(i)
+			return
+		}
+		s.charged = s.Cost
+		r.consider(i)
+	}
+}
+
+// bucket returns a lease's way to a key in the store.
+func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
+	return lease.Bucket{
+		MaxTokens: rule.capacity() / leaseDivisor,
+		Interval:  rule.timeFor(1),
+		Take: func(tokens int64) (lease.Reply, error) {
+			// A reply that comes too late for spending still tells what to give back.
+			asked := l.now()
+			answer, err := l.remote.do("CL.PTAKE", key, rule, tokens, asked+l.longTimeout(), false)
+			now := l.now()
+			taken := lease.Reply{
+				Taken:     min(answer.first, tokens),
+				Remaining: answer.remaining,
+				RetryAt:   now + answer.retryAfter,
+				ResetAt:   now + answer.resetAfter,
+				WindowEnd: lease.Never,
+			}
+			if rule.window {
+				taken.WindowEnd = answer.windowEnd(asked)
+			}
+			return taken, err
+		},
+		Return: func(tokens int64, windowEnd time.Duration) { l.giveBack(key, rule, tokens, windowEnd) },
+	}
+}

@@ -1,0 +1,156 @@
+package limiter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// basicInterval is how long CL.THROTTLE is used once a store has not known CL.PTHROTTLE. After that
+// the Limiter tries again, so it notices when redis-cell has been replaced.
+const basicInterval = 10 * time.Second
+
+// A remote speaks the CL.* commands to the store. Instants are on the Limiter's clock.
+type remote struct {
+	client     *store.Client
+	epoch      time.Time
+	log        *logger
+	basicUntil atomic.Int64
+}
+
+// A reply is the five integers that the store answers for one limit.
+type reply struct {
+	first      int64 // whether the call was refused or, from CL.PTAKE, the tokens taken
+	remaining  int64
+	retryAfter time.Duration // 0 if the call passed or never can
+	resetAfter time.Duration
+	unit       time.Duration // to which both times were rounded up
+}
+
+const replyIntegers = 5
+
+func parseReply(integers []int64, unit time.Duration) reply {
+	r := reply{first: integers[0], remaining: max(0, integers[2]), unit: unit}
+	longest := int64(2 * maxRefill / unit)
+	if integers[3] >= 0 { // redis-cell before 0.3 rounds down, to 0
+		r.retryAfter = time.Duration(min(max(integers[3], 1), longest)) * unit
+	}
+	r.resetAfter = time.Duration(min(max(integers[4], 0), longest)) * unit
+	return r
+}
+
+// windowEnd returns an instant before which the window of a call made at asked does not end.
+func (r reply) windowEnd(asked time.Duration) time.Duration { return asked + r.resetAfter - r.unit }
+
+func (r *remote) now() time.Duration { return time.Since(r.epoch) }
+
+// basic reports whether the store is believed to know only CL.THROTTLE.
+func (r *remote) basic(now time.Duration) bool { return int64(now) < r.basicUntil.Load() }
+
+// command returns a call that needs only its limits.
+func (r *remote) command(name string) *store.Call {
+	call := r.client.NewCall()
+	call.Args = append(call.Args, name)
+	return call
+}
+
+// appendLimit adds a key, a limit and a quantity to a command. One allocation holds all five.
+func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64) {
+	var buffer [256]byte
+	var ends [5]int
+	b := append(buffer[:0], key...)
+	ends[0] = len(b)
+	for i, n := range [...]int64{limit.MaxBurst, limit.Count, limit.Period, quantity} {
+		if i == 0 && limit.Window {
+			b = append(b, "WINDOW"...)
+		} else {
+			b = strconv.AppendInt(b, n, 10)
+		}
+		ends[i+1] = len(b)
+	}
+	text, start := string(b), 0
+	for _, end := range ends {
+		call.Args = append(call.Args, text[start:end])
+		start = end
+	}
+}
+
+// wait returns the reply to a call that was started, which must have so many integers.
+func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {
+	integers, err := call.Wait(ctx, r.epoch.Add(deadline))
+	switch {
+	case err == nil && len(integers) != want:
+		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
+		r.log.rejected(r.now(), err)
+	case call.Args[0] == "CL.PTHROTTLE" && errors.Is(err, ErrUnsupported):
+		// The caller may get by with CL.THROTTLE.
+	case err != nil && store.Rejected(err):
+		r.log.rejected(r.now(), err)
+	}
+	return integers, err
+}
+
+// do runs one of the commands that take a limit in milliseconds. With keep, the command is sent
+// even if the deadline passes first.
+func (r *remote) do(name string, key []byte, rule rule, quantity int64, deadline time.Duration, keep bool) (reply, error) {
+	call := r.command(name)
+	defer call.Release()
+	appendLimit(call, key, rule.inMilliseconds(), quantity)
+	call.Keep = keep
+	call.Start()
+	integers, err := r.wait(context.Background(), call, deadline, replyIntegers)
+	if err != nil {
+		return reply{}, err
+	}
+	return parseReply(integers, time.Millisecond), nil
+}
+
+// refundMargin is the time that a refund is allowed for reaching the store before its window ends.
+const refundMargin = 5 * time.Millisecond
+
+// debit charges tokens, or refunds them if they are negative. A refund to a window is dropped
+// unless the window that ends no earlier than windowEnd is still the current one.
+func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
+	if tokens > 0 || !rule.window {
+		_, err := r.do("CL.PDEBIT", key, rule, tokens, deadline, true)
+		return err
+	}
+	if asked := r.now(); asked+refundMargin >= windowEnd {
+		// windowEnd may be up to a second early, so ask when the current window ends. The next one
+		// would end a whole period after windowEnd, or later.
+		nextEnd := windowEnd + time.Duration(rule.periodMs)*time.Millisecond
+		if asked >= nextEnd {
+			return nil
+		}
+		current, err := r.do("CL.PPROBE", key, rule, 0, deadline, false)
+		now := r.now()
+		if windowEnd = current.windowEnd(asked); err != nil || now+current.resetAfter >= nextEnd || now+refundMargin >= windowEnd {
+			return err
+		}
+	}
+	_, err := r.do("CL.PDEBIT", key, rule, tokens, min(deadline, windowEnd), false)
+	return err
+}
+
+// delete removes keys, one command each, since they may be in different slots.
+func (r *remote) delete(ctx context.Context, keys [][]byte, deadline time.Duration) (err error) {
+	calls := make([]*store.Call, len(keys))
+	for i, key := range keys {
+		calls[i] = r.command("DEL")
+		calls[i].Args = append(calls[i].Args, string(key))
+		calls[i].Start()
+	}
+	for _, call := range calls {
+		if _, failure := r.wait(ctx, call, deadline, 1); err == nil {
+			err = failure
+		}
+		call.Release()
+	}
+	return err
+}

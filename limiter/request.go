@@ -1,0 +1,234 @@
+package limiter
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/limiter/internal/lease"
+)
+
+// A request is the work on one call. Its slices are reused from call to call.
+type request struct {
+	*Limiter
+	Decision
+	start time.Duration
+	items []item // one for each of Limits
+	keys  []byte // holds the items' keys
+
+	groups    []group
+	inLocal   []int // indexes of the limits that the local table decides
+	locals    []engine.Request
+	decisions []gcra.Decision
+}
+
+// An item is what a request knows about a limit besides its Status.
+type item struct {
+	wholeKey []byte // in the local table, where limits are not split
+	key      []byte // in the store
+	hash     uint64 // of key
+	rule     rule
+	group    int // index in groups, or -1 if the store is not asked
+
+	lease *lease.Lease
+	spent lease.Answer
+}
+
+// decide asks each source in turn, the cheapest first, and stops at the first that refuses.
+func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
+	r, ok := l.requests.Get().(*request)
+	if !ok {
+		r = &request{Limiter: l}
+	}
+	defer r.release()
+	r.start = start
+	r.Decision = Decision{Limits: make([]Status, len(limits)), Decisive: -1}
+
+	if r.Err = r.prepare(ctx, limits); r.Err != nil {
+		r.Decisive = min(max(r.Decisive, 0), len(limits)-1)
+		return r.Decision
+	}
+	if l.remote == nil {
+		for i := range r.Limits {
+			r.inLocal = append(r.inLocal, i)
+		}
+		r.askLocal(1)
+		r.conclude()
+		return r.Decision
+	}
+
+	r.askDenyCache()
+	if !r.refused() {
+		r.askLeases(ctx)
+	}
+	cancelled := false
+	if !r.refused() {
+		cancelled = r.askStore(ctx)
+	}
+	if !r.refused() && !cancelled {
+		r.askLocal(l.config.LocalShare)
+	}
+	if r.refused() || cancelled {
+		r.refund()
+	}
+	if cancelled && !r.refused() {
+		r.Decisive = max(r.Decisive, 0)
+		return r.Decision
+	}
+	r.conclude()
+	return r.Decision
+}
+
+func (r *request) release() {
+	clear(r.items)
+	r.Decision = Decision{}
+	r.items, r.keys, r.inLocal = r.items[:0], r.keys[:0], r.inLocal[:0]
+	r.requests.Put(r)
+}
+
+// prepare checks the call and works out its keys and rules. If a limit is at fault, it is made the
+// decisive one.
+func (r *request) prepare(ctx context.Context, limits []Limit) error {
+	for i := range limits {
+		r.Limits[i].Limit = limits[i]
+		r.Limits[i].setDefaults()
+	}
+	for i := range r.Limits {
+		if err := r.addItem(&r.Limits[i]); err != nil {
+			r.Decisive = i
+			r.log.invalid(r.start, err)
+			return err
+		}
+	}
+	if r.closed.Load() {
+		return ErrClosed
+	}
+	return ctx.Err()
+}
+
+func (r *request) addItem(s *Status) error {
+	if len(r.items) == engine.MaxLimits {
+		return fmt.Errorf("%w %q: a call can have only %d limits", ErrInvalidLimit, s.Name, engine.MaxLimits)
+	}
+	if err := s.validate(); err != nil {
+		return err
+	}
+	s.part = whole
+	key := r.addKey(s)
+	for i := range r.items {
+		if bytes.Equal(r.items[i].wholeKey, key) {
+			return fmt.Errorf("%w %q: the call has it twice for one key", ErrInvalidLimit, s.Name)
+		}
+	}
+	r.items = append(r.items, item{wholeKey: key, key: key, group: -1})
+	if r.remote == nil {
+		return nil
+	}
+	it := &r.items[len(r.items)-1]
+	it.hash = r.hash(key)
+	if s.Split > 1 {
+		// The hash differs between processes, so they do not all begin with the same part.
+		turn := r.turns[it.hash%uint64(len(r.turns))].Add(1)
+		s.part = int((uint64(turn) + it.hash>>32) % uint64(s.Split))
+		it.key = r.addKey(s)
+		it.hash = r.hash(it.key)
+	}
+	it.rule = s.storeRule(s.part)
+	return nil
+}
+
+func (r *request) addKey(s *Status) []byte {
+	from := len(r.keys)
+	r.keys = appendKey(r.keys, r.config.Prefix, &s.Limit, s.part)
+	return r.keys[from:]
+}
+
+func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
+
+// askLocal decides on the limits of inLocal in process, all or nothing.
+func (r *request) askLocal(share float64) {
+	if len(r.inLocal) == 0 {
+		return
+	}
+	r.locals = r.locals[:0]
+	for _, i := range r.inLocal {
+		s := &r.Limits[i]
+		r.locals = append(r.locals, engine.Request{
+			Key:      r.local.Key(r.items[i].wholeKey),
+			Limit:    s.localRule(share).inMilliseconds(),
+			Quantity: s.Cost,
+		})
+	}
+	now := r.start
+	if r.remote != nil {
+		now = r.now()
+	}
+	var err error
+	if r.decisions, err = r.local.Throttle(r.unixNanos(now), r.locals, r.decisions[:0]); err != nil {
+		// Valid limits fail only if their state would reach past the year 2262.
+		r.Err = fmt.Errorf("limiter: %w", err)
+		r.Limits[r.inLocal[0]].Source = SourceFailClosed
+		r.consider(r.inLocal[0])
+		return
+	}
+	decisive, _ := gcra.Decisive(r.decisions)
+	for j, i := range r.inLocal {
+		s, g := &r.Limits[i], &r.decisions[j]
+		s.Source, s.Exceeded, s.Remaining = SourceLocal, g.Limited, g.Remaining
+		s.RetryAfter = time.Duration(max(g.RetryAfter, 0)) * time.Millisecond
+		s.ResetAfter = time.Duration(g.ResetAfter) * time.Millisecond
+		if !r.decisions[decisive].Limited {
+			s.charged = s.Cost
+		}
+		if s.Algorithm == Window { // the table stores the window's end plus the tokens used
+			used := r.locals[j].Limit.Count - g.Remaining
+			s.windowEnd = time.Duration(g.TAT - used - r.unixNanos(0))
+		}
+	}
+	r.consider(r.inLocal[decisive])
+}
+
+// setRemaining reports the tokens left in the part that was called as those of the whole limit.
+func (s *Status) setRemaining(tokens int64) {
+	if s.part != whole {
+		tokens *= int64(s.Split)
+	}
+	s.Remaining = min(max(tokens, 0), s.Burst)
+}
+
+// refund gives back what a refused call has taken from leases and from the store. It waits for the
+// store within the call's timeout, so that the caller's next call finds the tokens.
+func (r *request) refund() {
+	var refunds *sync.WaitGroup
+	for i := range r.Limits {
+		s, it := &r.Limits[i], &r.items[i]
+		if s.charged == 0 {
+			continue
+		}
+		s.charged, s.Remaining = 0, min(s.Remaining+s.Cost, s.Burst)
+		if s.Source == SourceLease && it.lease.Undo(it.spent, s.Cost) {
+			continue
+		}
+		if refunds == nil {
+			refunds = new(sync.WaitGroup)
+		}
+		l, key, rule, tokens, windowEnd := r.Limiter, bytes.Clone(it.key), it.rule, s.Cost, s.windowEnd
+		refunds.Go(func() { l.giveBack(key, rule, tokens, windowEnd) })
+	}
+	if refunds == nil {
+		return
+	}
+	done := make(chan struct{})
+	go func(refunds *sync.WaitGroup) { refunds.Wait(); close(done) }(refunds)
+	select {
+	case <-done:
+	case <-time.After(r.deadline() - r.now()):
+	}
+}
+
+func (r *request) deadline() time.Duration { return r.start + r.config.Timeout }

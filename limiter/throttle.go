@@ -1,0 +1,169 @@
+package limiter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// A group is the limits of a call that one command decides: all of them on a single server, and
+// those of one slot in a cluster.
+type group struct {
+	slot  int
+	size  int
+	first int // index of its first limit
+	unit  time.Duration
+	call  *store.Call
+}
+
+var errNoLeases = fmt.Errorf("%w: it does not know CL.PTAKE, so Lease has no effect", ErrUnsupported)
+
+// askStore sends the limits that no lease has decided to the store, and applies the failure mode
+// of those that it does not answer. It reports whether ctx ended first.
+func (r *request) askStore(ctx context.Context) (cancelled bool) {
+	r.formGroups()
+	for g := range r.groups {
+		r.send(g)
+	}
+	for g := range r.groups {
+		err := r.receive(ctx, g)
+		if r.groups[g].unit == time.Millisecond && errors.Is(err, ErrUnsupported) {
+			err = r.tryBasic(ctx, g, err)
+		}
+		switch {
+		case err == nil:
+		case err == ctx.Err():
+			r.Err, cancelled = err, true
+		default:
+			r.fail(g, err)
+		}
+	}
+	return cancelled
+}
+
+func (r *request) formGroups() {
+	r.groups = r.groups[:0]
+	bySlot := len(r.items) > 1 && r.remote.client.Clustered()
+	for i := range r.items {
+		it, inSlot := &r.items[i], 0
+		if r.Limits[i].Source != SourceNone {
+			continue
+		}
+		if bySlot {
+			inSlot = slot.Of(it.key)
+		}
+		if it.group = slices.IndexFunc(r.groups, func(g group) bool { return g.slot == inSlot }); it.group < 0 {
+			it.group = len(r.groups)
+			r.groups = append(r.groups, group{slot: inSlot, first: i})
+		}
+		r.groups[it.group].size++
+	}
+}
+
+// fitsBasic reports whether redis-cell can decide the call.
+func (r *request) fitsBasic() bool { return len(r.items) == 1 && !r.items[0].rule.window }
+
+func (r *request) send(index int) {
+	g := &r.groups[index]
+	switch {
+	case g.size > 1:
+		g.call, g.unit = r.remote.command("CL.MTHROTTLE"), time.Second
+	case r.remote.basic(r.start) && r.fitsBasic():
+		g.call, g.unit = r.remote.command("CL.THROTTLE"), time.Second
+		if r.Limits[0].Lease {
+			r.Err = errNoLeases
+		}
+	default:
+		g.call, g.unit = r.remote.command("CL.PTHROTTLE"), time.Millisecond
+	}
+	for i := g.first; i < len(r.items); i++ {
+		if it := &r.items[i]; it.group == index && g.unit == time.Second {
+			appendLimit(g.call, it.key, it.rule.inSeconds(), r.Limits[i].Cost)
+		} else if it.group == index {
+			appendLimit(g.call, it.key, it.rule.inMilliseconds(), r.Limits[i].Cost)
+		}
+	}
+	g.call.Start()
+}
+
+// tryBasic asks again with CL.THROTTLE, if it can, after the store has not known CL.PTHROTTLE.
+func (r *request) tryBasic(ctx context.Context, g int, unsupported error) error {
+	if !r.fitsBasic() {
+		r.log.rejected(r.now(), unsupported)
+		return unsupported
+	}
+	r.remote.basicUntil.Store(int64(r.now() + basicInterval))
+	r.send(g)
+	return r.receive(ctx, g)
+}
+
+// receive waits for a group's reply and fills in the status of its limits.
+func (r *request) receive(ctx context.Context, index int) error {
+	g := &r.groups[index]
+	defer func() { g.call.Release(); g.call = nil }()
+	header := 0 // CL.MTHROTTLE begins with: refused, decisive limit, its wait in milliseconds
+	if g.size > 1 {
+		header = 3
+	}
+	integers, err := r.remote.wait(ctx, g.call, r.deadline(), header+g.size*replyIntegers)
+	if err != nil {
+		return err
+	}
+	refused, decisive := integers[0] != 0, 0
+	if g.size > 1 {
+		decisive = int(min(max(integers[1], 0), int64(g.size-1)))
+	}
+	for i, n := g.first, 0; n < g.size; i++ {
+		if r.items[i].group != index {
+			continue
+		}
+		answer := parseReply(integers[header+n*replyIntegers:], g.unit)
+		s := &r.Limits[i]
+		s.Source, s.Exceeded = SourceStore, answer.first != 0 || refused && n == decisive
+		s.setRemaining(answer.remaining)
+		s.ResetAfter, s.windowEnd = answer.resetAfter, answer.windowEnd(r.start)
+		if !refused {
+			s.charged = s.Cost
+		}
+		if s.Exceeded {
+			if n == decisive && g.size > 1 && integers[2] > 0 {
+				answer.retryAfter = min(answer.retryAfter, time.Duration(integers[2])*time.Millisecond)
+				answer.unit = time.Millisecond
+			}
+			s.RetryAfter = answer.retryAfter
+			r.rememberRefusal(i, answer)
+		}
+		if n == decisive {
+			r.consider(i)
+		}
+		n++
+	}
+	return nil
+}
+
+// fail applies the failure modes of a group's limits. askLocal decides on those with FailLocal.
+func (r *request) fail(group int, err error) {
+	if r.Err == nil || r.Err == errNoLeases {
+		r.Err = err
+	}
+	for i := range r.items {
+		if r.items[i].group != group {
+			continue
+		}
+		switch s := &r.Limits[i]; s.OnFailure {
+		case FailLocal:
+			r.inLocal = append(r.inLocal, i)
+		case FailOpen:
+			s.Source = SourceFailOpen
+			r.consider(i)
+		case FailClosed:
+			s.Source = SourceFailClosed
+			r.consider(i)
+		}
+	}
+}
