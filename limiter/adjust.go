@@ -46,28 +46,19 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 	if err := s.validate(); err != nil {
 		return err
 	}
-	tokens := s.clampDebit(cost - s.charged)
+	rule := s.storeRule(s.part)
+	tokens := min(cost-s.charged, rule.maxDebit())
 	if s.charged += tokens; tokens == 0 {
 		return nil
 	}
 	if s.Source == SourceLocal || l.remote == nil {
 		return l.debitLocal(s, tokens)
 	}
-	err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), s.storeRule(s.part), tokens, s.windowEnd, deadline)
+	err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), rule, tokens, s.windowEnd, deadline)
 	if err != nil && tokens > 0 && s.OnFailure == FailLocal {
 		return errors.Join(err, l.debitLocal(s, tokens))
 	}
 	return err
-}
-
-// clampDebit bounds a charge by what a key can record. The store would reject a larger one, and the
-// call would cost nothing.
-func (lim *Limit) clampDebit(tokens int64) int64 {
-	if lim.Algorithm == Window {
-		return min(tokens, max(int64(lim.Period)-lim.Count, int64(lim.Period)/2))
-	}
-	most := float64(maxRefill) / float64(lim.Period) * float64(lim.Count) / float64(max(lim.Split, 1))
-	return min(tokens, int64(most))
 }
 
 func (l *Limiter) debitLocal(s *Status, tokens int64) error {
@@ -78,8 +69,9 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 	if s.Algorithm == Window {
 		refundBy = l.unixNanos(s.windowEnd)
 	}
-	key := appendKey(nil, l.config.Prefix, &s.Limit, whole)
-	if err := l.local.Debit(l.unixNanos(l.now()), key, s.localRule(share).inMilliseconds(), tokens, refundBy); err != nil {
+	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(share)
+	tokens = min(tokens, rule.maxDebit())
+	if err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
 		return fmt.Errorf("limiter: %w", err)
 	}
 	return nil

@@ -82,6 +82,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 		l.remote = &remote{epoch: l.epoch, log: l.log, client: store.Open(store.Options{
 			Target:         target,
 			TLSConfig:      config.TLS,
+			Timeout:        config.Timeout,
 			ConnectTimeout: config.ConnectTimeout,
 			DeadTimeout:    3 * l.longTimeout(),
 			MaxPending:     config.MaxPending,

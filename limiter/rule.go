@@ -82,6 +82,15 @@ func (r rule) timeFor(tokens int64) time.Duration {
 	return time.Duration(float64(tokens) * float64(r.periodMs) * float64(time.Millisecond) / float64(r.count))
 }
 
+// maxDebit is the largest charge that a key can record. A larger one would be rejected, and so cost
+// nothing.
+func (r rule) maxDebit() int64 {
+	if r.window {
+		return r.periodMs * int64(time.Millisecond) / 2
+	}
+	return int64(float64(maxRefill.Milliseconds()) / float64(r.periodMs) * float64(r.count))
+}
+
 // inMilliseconds returns the arguments for CL.PTHROTTLE and its kin.
 func (r rule) inMilliseconds() gcra.Limit {
 	if r.window {

@@ -15,6 +15,7 @@ import (
 type Options struct {
 	Target
 	TLSConfig      *tls.Config
+	Timeout        time.Duration // that calls usually have
 	ConnectTimeout time.Duration
 	DeadTimeout    time.Duration // a connection that answers nothing for so long is replaced
 	MaxPending     int           // for each master

@@ -3,8 +3,8 @@
 //
 // Each master has one connection, one bounded queue and one circuit breaker, so a master that
 // stalls holds up no other. A caller adds its Call to the queue and waits. Senders take all that
-// is queued and write it as one pipeline; no timer is involved. A caller whose deadline passes
-// leaves, and the connection stays. Its command is dropped if it was not written yet.
+// is queued and write it as one pipeline, at once if nothing is in flight. A caller whose deadline
+// passes leaves, and the connection stays. Its command is dropped if it was not written yet.
 //
 // A command that may have been executed is never sent again, since that would charge twice. Only
 // MOVED, ASK and TRYAGAIN, with which a server says that it did nothing, lead to another attempt.

@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// senders is the number of batches that can be in flight on a connection. With one, a call
-	// would wait for the round trip of the batch before it.
-	senders  = 4
+	// senders is the number of batches that can be in flight on a connection. A batch collects calls
+	// until the one before it is answered, but for no more than Timeout/senders. So batches are
+	// deep on a fast network, and on a slow one no call has to wait for two round trips.
+	senders  = 16
 	maxBatch = 512 // commands
 
 	// redialPause doubles after each failed attempt to connect, up to maxRedialPause.
@@ -31,6 +32,7 @@ type node struct {
 	errTimeout error
 	tried      chan struct{} // closed after the first attempt to connect
 	wake       chan struct{} // has a sender collect the queue
+	idle       chan struct{} // tells that sender that no batch is in flight
 	stop       chan struct{}
 	lastNeeded time.Time // when it last had slots or was redirected to; guarded by the Client's lock
 
@@ -39,6 +41,7 @@ type node struct {
 	down       error          // why no call is accepted: not connected yet, or closed
 	queue      []*Call
 	pending    int  // calls that are queued or in flight
+	inFlight   int  // batches
 	collecting bool // a sender was woken and has not taken the queue yet
 }
 
@@ -49,6 +52,7 @@ func (c *Client) startNode(addr string) *node {
 		errTimeout: errorAt(addr, ErrTimeout),
 		tried:      make(chan struct{}),
 		wake:       make(chan struct{}, 1),
+		idle:       make(chan struct{}, 1),
 		stop:       make(chan struct{}),
 	}
 	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) })
@@ -157,6 +161,7 @@ func (n *node) enqueue(call *Call) error {
 // send writes batches until the node is closed and its queue is empty.
 func (n *node) send() {
 	var b batch
+	timer := time.NewTimer(0)
 	for {
 		select {
 		case <-n.wake:
@@ -167,15 +172,44 @@ func (n *node) send() {
 				return
 			}
 		}
+		if n.busy() {
+			timer.Reset(n.client.options.Timeout / senders)
+			select {
+			case <-n.idle:
+			case <-timer.C:
+			}
+			timer.Stop()
+		}
 		// The scheduler runs a woken goroutine next, ahead of the callers that are about to add to
 		// the queue. Yielding lets them go first, and costs a lone caller next to nothing.
 		runtime.Gosched()
 		conn, taken := n.collect(&b)
 		b.send(conn)
-		n.mu.Lock()
-		n.pending -= taken
-		n.mu.Unlock()
+		n.answered(taken)
 		b.finish()
+	}
+}
+
+// busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
+func (n *node) busy() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	select {
+	case <-n.idle:
+	default:
+	}
+	return n.inFlight > 0 && len(n.queue) < maxBatch
+}
+
+func (n *node) answered(taken int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pending -= taken
+	if n.inFlight--; n.inFlight == 0 {
+		select {
+		case n.idle <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -189,6 +223,7 @@ func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 			b.calls = append(b.calls, call)
 		}
 	}
+	n.inFlight++
 	left := copy(n.queue, n.queue[taken:])
 	clear(n.queue[left:])
 	n.queue = n.queue[:left]

@@ -1,0 +1,71 @@
+package local
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const (
+	start    = 1_800_000_000e9
+	maxBytes = 8 << 20
+)
+
+func allow(t *testing.T, table *Table, key []byte) bool {
+	limit := gcra.Limit{MaxBurst: 2, Count: 1, Period: 3600}
+	decisions, err := table.Throttle(start, []engine.Request{{Key: table.Key(key), Limit: limit, Quantity: 1}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return !decisions[0].Limited
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	for name, c := range map[string]struct{ keyBytes, keys, callsEach int }{
+		"keys used once": {24, testenv.Size(300_000, 2_000_000), 1},
+		"refused keys":   {24, 200_000, 5},
+		"longest keys":   {65535, 1000, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			table := New(maxBytes)
+			key := make([]byte, c.keyBytes)
+			passed := 0
+			for i := range c.keys {
+				copy(key, fmt.Sprint(i))
+				for range c.callsEach {
+					allow(t, table, key)
+				}
+				if i%100 == 0 && allow(t, table, []byte("limited")) {
+					passed++
+				}
+				if i%100 == 0 && table.Bytes() > maxBytes-1<<20 {
+					t.Fatalf("%d bytes after %d keys", table.Bytes(), i)
+				}
+			}
+			if name == "keys used once" && passed != 3 {
+				t.Errorf("a limited caller passed %d times in the flood, want 3", passed)
+			}
+			if table.Clear(); table.Bytes() > 64<<10 {
+				t.Errorf("%d bytes after Clear", table.Bytes())
+			}
+		})
+	}
+}
+
+func TestSweepFreesFullBuckets(t *testing.T) {
+	table := New(64 << 20)
+	for i := range 200_000 {
+		allow(t, table, fmt.Append(nil, "a rather long key, number ", i))
+	}
+	full := table.Bytes()
+	for second := range int64(30) {
+		table.Sweep(start + int64(time.Hour) + second*1e9)
+	}
+	if table.Bytes() > full/3 {
+		t.Errorf("%d of %d bytes are left after 30 sweeps", table.Bytes(), full)
+	}
+}
