@@ -232,6 +232,27 @@ func TestStoreThatIsDownAtFirst(t *testing.T) {
 	}
 }
 
+// After a failover, a DNS name or a Kubernetes Service leads new connections to the new master.
+func TestConnectionToADemotedMasterIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, r := f.limiter(t, Config{})
+		f.set(func() {
+			dials := f.dials
+			f.intercept = func(string, []string) string {
+				if f.dials == dials {
+					return "-READONLY You can't write against a read only replica."
+				}
+				return ""
+			}
+		})
+		if d, _ := callFor(l, 1500*time.Millisecond, ample); d.Source != SourceStore {
+			t.Errorf("got %s, %v", summary(d), d.Err)
+		}
+		r.wantHealth(t, "a:1 false", "a:1 true")
+	})
+}
+
 func TestSlowConnectDoesNotDegradeFirstCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore("a:1", "b:1")

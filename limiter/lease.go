@@ -29,8 +29,12 @@ func (r *request) askLeases(ctx context.Context) {
 				continue
 			}
 		}
+		now := r.start
+		if i > 0 { // an earlier lease may have made the call wait
+			now = r.now()
+		}
 		var ok bool
-		if it.spent, ok = it.lease.Spend(ctx, s.Cost, r.start); !ok {
+		if it.spent, ok = it.lease.Spend(ctx, s.Cost, r.start, now); !ok {
 			continue
 		}
 		s.Source, s.Exceeded, s.windowEnd = SourceLease, it.spent.Refused, it.spent.WindowEnd
@@ -55,6 +59,9 @@ func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
 			answer, err := l.remote.do("CL.PTAKE", key, rule, tokens, asked+l.longTimeout(), false)
+			if answer.first > 0 { // other calls may have been refused for want of these tokens
+				l.forgetRefusal(l.hash(key))
+			}
 			now := l.now()
 			taken := lease.Reply{
 				Taken:     min(answer.first, tokens),

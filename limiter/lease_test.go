@@ -111,6 +111,23 @@ func TestLeaseEndsWhileTheStoreIsAway(t *testing.T) {
 	})
 }
 
+func TestSeveralLeasesShareOneTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, _ := f.limiter(t, Config{})
+		var limits []Limit
+		for _, name := range []string{"a", "b", "c", "d"} {
+			limits = append(limits, with(leased, func(l *Limit) { l.Name = name }))
+		}
+		admitted(l, 7, limits...)
+		f.stop(fakeAddr)
+		start := time.Now()
+		if d := l.Allow(t.Context(), limits...); d.Source != SourceLocal || time.Since(start) != 5*time.Millisecond {
+			t.Errorf("got %s in %v", summary(d), time.Since(start))
+		}
+	})
+}
+
 func TestLeaseIsNotSpentByARefusedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()

@@ -107,20 +107,20 @@ func (d *demand) size() int64 {
 	return max(d.tokens[0], d.tokens[1])
 }
 
-// Spend decides on a call made at now. It may wait for one Take. If it returns false, the lease
-// cannot decide and the store must.
-func (l *Lease) Spend(ctx context.Context, cost int64, now time.Duration) (Answer, bool) {
+// Spend decides on a call that began at start. It may wait for one Take. If it returns false, the
+// lease cannot decide and the store must.
+func (l *Lease) Spend(ctx context.Context, cost int64, start, now time.Duration) (Answer, bool) {
 	l.mu.Lock()
 	l.demand.add(cost, l.bucket.MaxTokens, now)
 	l.lastCall = max(l.lastCall, now)
 	answer, ok := l.spendLocked(cost, now)
-	taking, wait := l.taking, l.askedAt+l.table.maxWait-now
+	taking, wait := l.taking, min(l.askedAt, start)+l.table.maxWait-now
 	l.mu.Unlock()
 	if ok || taking == nil || wait <= 0 {
 		return answer, ok
 	}
 
-	timer := time.NewTimer(min(wait, l.table.maxWait))
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case <-taking:

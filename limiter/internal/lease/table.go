@@ -24,8 +24,8 @@ type Table struct {
 	leases map[ID]*Lease // nil once closed
 }
 
-// NewTable returns an empty Table. now is a monotonic clock, to which all instants refer. Calls wait
-// for tokens until maxWait after these were asked for.
+// NewTable returns an empty Table. now is a monotonic clock, to which all instants refer. A call
+// waits for tokens until maxWait after it began or they were asked for, whichever was first.
 func NewTable(now func() time.Duration, maxWait time.Duration) *Table {
 	return &Table{now: now, maxWait: maxWait, leases: map[ID]*Lease{}}
 }

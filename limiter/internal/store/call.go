@@ -97,6 +97,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
 		if !isReply || reply.isFailure() {
+			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
+				c.node.demoted.Store(true)
+			}
 			c.report(err)
 			return nil, err
 		}

@@ -2,20 +2,14 @@ package store
 
 import (
 	"context"
-	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/rueidis"
 )
 
 const (
-	// senders is the number of batches that can be in flight on a connection. A batch collects calls
-	// until the one before it is answered, but for no more than Timeout/senders. So batches are
-	// deep on a fast network, and on a slow one no call has to wait for two round trips.
-	senders  = 16
-	maxBatch = 512 // commands
-
 	// redialPause doubles after each failed attempt to connect, up to maxRedialPause.
 	redialPause    = 50 * time.Millisecond
 	maxRedialPause = 500 * time.Millisecond
@@ -34,11 +28,13 @@ type node struct {
 	wake       chan struct{} // has a sender collect the queue
 	idle       chan struct{} // tells that sender that no batch is in flight
 	stop       chan struct{}
-	lastNeeded time.Time // when it last had slots or was redirected to; guarded by the Client's lock
+	demoted    atomic.Bool // the server has answered as a replica does
+	lastNeeded time.Time   // when it last had slots or was redirected to; guarded by the Client's lock
 
 	mu         sync.Mutex
 	conn       rueidis.Client // nil until the first connection is made
 	down       error          // why no call is accepted: not connected yet, or closed
+	closed     bool
 	queue      []*Call
 	pending    int  // calls that are queued or in flight
 	inFlight   int  // batches
@@ -61,37 +57,46 @@ func (c *Client) startNode(addr string) *node {
 	return n
 }
 
-// run keeps the node connected until it is closed.
+// run serves the node until it is closed.
 func (n *node) run() {
-	var sending sync.WaitGroup
-	conn, err := n.client.connect(n.addr)
-	n.connected(conn, err)
+	n.connect()
 	close(n.tried)
+	var working sync.WaitGroup
+	working.Go(n.keepConnected)
 	for range senders {
-		sending.Go(n.send)
+		working.Go(n.send)
 	}
-	for pause := redialPause; conn == nil && n.sleep(pause); pause = min(2*pause, maxRedialPause) {
-		conn, err = n.client.connect(n.addr)
-		n.connected(conn, err)
-	}
-	sending.Go(func() {
-		for n.sleep(pingInterval) {
-			conn.Do(context.Background(), conn.B().Ping().Build())
-		}
-	})
+	done := make(chan struct{})
+	go func() { working.Wait(); close(done) }()
 
 	// Calls that were queued before the end are still sent, but cannot hold it up for long.
-	sent := make(chan struct{})
-	go func() { sending.Wait(); close(sent) }()
 	<-n.stop
 	select {
-	case <-sent:
+	case <-done:
 	case <-time.After(n.client.options.ConnectTimeout):
 	}
-	if conn != nil {
+	if conn := n.connection(); conn != nil {
 		conn.Close()
 	}
-	<-sent
+	<-done
+}
+
+// keepConnected makes the first connection, and then replaces it if it is lost while no call would
+// notice, or leads to a replica: after a failover, the same address may lead to the new master.
+func (n *node) keepConnected() {
+	for pause := redialPause; n.connection() == nil; pause = min(2*pause, maxRedialPause) {
+		if !n.sleep(pause) {
+			return
+		}
+		n.connect()
+	}
+	for n.sleep(pingInterval) {
+		if n.demoted.Swap(false) {
+			n.connect()
+		}
+		conn := n.connection()
+		conn.Do(context.Background(), conn.B().Ping().Build())
+	}
 }
 
 // sleep pauses, and reports whether the node is still in use.
@@ -104,29 +109,38 @@ func (n *node) sleep(d time.Duration) bool {
 	}
 }
 
-// connected records the outcome of an attempt to make the first connection.
-func (n *node) connected(conn rueidis.Client, err error) {
+// connect makes a connection, which replaces the present one if there is one.
+func (n *node) connect() {
+	conn, err := n.client.connect(n.addr)
 	if err != nil {
 		err = errorAt(n.addr, translate(err))
 	}
+	unused := conn
 	n.mu.Lock()
-	n.conn = conn
-	select {
-	case <-n.stop:
-	default:
-		n.down = err
+	first := n.conn == nil
+	if !n.closed && (first || err == nil) {
+		unused, n.conn, n.down = n.conn, conn, err
 	}
 	n.mu.Unlock()
-	if err != nil || !n.breaker.open.Load() {
+	if unused != nil {
+		unused.Close()
+	}
+	if first && (err != nil || !n.breaker.open.Load()) {
 		n.client.health.set(n, err)
 	}
+}
+
+func (n *node) connection() rueidis.Client {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.conn
 }
 
 // close refuses further calls. Those that are queued are still answered.
 func (n *node) close() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.down = errorAt(n.addr, errClosed)
+	n.closed, n.down = true, errorAt(n.addr, errClosed)
 	close(n.stop)
 }
 
@@ -138,97 +152,4 @@ func (n *node) healthy() rueidis.Client {
 		return nil
 	}
 	return n.conn
-}
-
-func (n *node) enqueue(call *Call) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.down != nil {
-		return n.down
-	}
-	if n.pending >= n.client.options.MaxPending {
-		return errorAt(n.addr, errQueueFull)
-	}
-	n.pending++
-	n.queue = append(n.queue, call)
-	if !n.collecting {
-		n.collecting = true
-		n.wake <- struct{}{}
-	}
-	return nil
-}
-
-// send writes batches until the node is closed and its queue is empty.
-func (n *node) send() {
-	var b batch
-	timer := time.NewTimer(0)
-	for {
-		select {
-		case <-n.wake:
-		case <-n.stop:
-			select {
-			case <-n.wake:
-			default:
-				return
-			}
-		}
-		if n.busy() {
-			timer.Reset(n.client.options.Timeout / senders)
-			select {
-			case <-n.idle:
-			case <-timer.C:
-			}
-			timer.Stop()
-		}
-		// The scheduler runs a woken goroutine next, ahead of the callers that are about to add to
-		// the queue. Yielding lets them go first, and costs a lone caller next to nothing.
-		runtime.Gosched()
-		conn, taken := n.collect(&b)
-		b.send(conn)
-		n.answered(taken)
-		b.finish()
-	}
-}
-
-// busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
-func (n *node) busy() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	select {
-	case <-n.idle:
-	default:
-	}
-	return n.inFlight > 0 && len(n.queue) < maxBatch
-}
-
-func (n *node) answered(taken int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.pending -= taken
-	if n.inFlight--; n.inFlight == 0 {
-		select {
-		case n.idle <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// collect moves calls from the queue to the batch, and returns how many left the queue. The batch
-// may get fewer: calls whose callers have given up are dropped.
-func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for ; taken < len(n.queue) && len(b.calls) < maxBatch; taken++ {
-		if call := n.queue[taken]; call.taken.CompareAndSwap(false, true) {
-			b.calls = append(b.calls, call)
-		}
-	}
-	n.inFlight++
-	left := copy(n.queue, n.queue[taken:])
-	clear(n.queue[left:])
-	n.queue = n.queue[:left]
-	if n.collecting = left > 0; n.collecting {
-		n.wake <- struct{}{}
-	}
-	return n.conn, taken
 }

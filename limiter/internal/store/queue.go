@@ -1,0 +1,109 @@
+package store
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/redis/rueidis"
+)
+
+const (
+	// senders is the number of batches that can be in flight on a connection. A batch collects calls
+	// until the one before it is answered, but for no more than Timeout/senders. So batches are
+	// deep on a fast network, and on a slow one no call has to wait for two round trips.
+	senders  = 16
+	maxBatch = 512 // commands
+)
+
+func (n *node) enqueue(call *Call) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.down != nil {
+		return n.down
+	}
+	if n.pending >= n.client.options.MaxPending {
+		return errorAt(n.addr, errQueueFull)
+	}
+	n.pending++
+	n.queue = append(n.queue, call)
+	if !n.collecting {
+		n.collecting = true
+		n.wake <- struct{}{}
+	}
+	return nil
+}
+
+// send writes batches until the node is closed and its queue is empty.
+func (n *node) send() {
+	var b batch
+	timer := time.NewTimer(0)
+	for {
+		select {
+		case <-n.wake:
+		case <-n.stop:
+			select {
+			case <-n.wake:
+			default:
+				return
+			}
+		}
+		if n.busy() {
+			timer.Reset(n.client.options.Timeout / senders)
+			select {
+			case <-n.idle:
+			case <-timer.C:
+			}
+			timer.Stop()
+		}
+		// The scheduler runs a woken goroutine next, ahead of the callers that are about to add to
+		// the queue. Yielding lets them go first, and costs a lone caller next to nothing.
+		runtime.Gosched()
+		conn, taken := n.collect(&b)
+		b.send(conn)
+		n.answered(taken)
+		b.finish()
+	}
+}
+
+// busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
+func (n *node) busy() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	select {
+	case <-n.idle:
+	default:
+	}
+	return n.inFlight > 0 && len(n.queue) < maxBatch
+}
+
+func (n *node) answered(taken int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pending -= taken
+	if n.inFlight--; n.inFlight == 0 {
+		select {
+		case n.idle <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// collect moves calls from the queue to the batch, and returns how many left the queue. The batch
+// may get fewer: calls whose callers have given up are dropped.
+func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for ; taken < len(n.queue) && len(b.calls) < maxBatch; taken++ {
+		if call := n.queue[taken]; call.taken.CompareAndSwap(false, true) {
+			b.calls = append(b.calls, call)
+		}
+	}
+	n.inFlight++
+	left := copy(n.queue, n.queue[taken:])
+	clear(n.queue[left:])
+	n.queue = n.queue[:left]
+	if n.collecting = left > 0; n.collecting {
+		n.wake <- struct{}{}
+	}
+	return n.conn, taken
+}
