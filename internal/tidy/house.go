@@ -58,12 +58,14 @@ var cellserver = house{
 		"netio":          {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":     {row: 0},
 
-		"limiter/httplimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
-		"limiter/grpclimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
+		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
+		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
 		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "internal/slot"}},
 		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace"}},
+
+		"limiter/internal/middleware": {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
 
 		"internal/chromium":   {row: testSupport},
 		"internal/realredis":  {row: testSupport},

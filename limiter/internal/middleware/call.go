@@ -1,0 +1,87 @@
+package middleware
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/internal/shadow"
+)
+
+// Validate checks the settings that both transports have. hasFunc says whether LimitsFunc is set.
+func Validate(l *limiter.Limiter, fixed []limiter.Limit, hasFunc bool) error {
+	switch {
+	case l == nil:
+		return errors.New("the Limiter is nil")
+	case hasFunc == (len(fixed) > 0):
+		return errors.New("set either Limits or LimitsFunc")
+	case hasFunc:
+		return nil
+	}
+	// Some faults, such as a repeated limit, are those of a whole call. A scratch Limiter finds them
+	// by the real rules, without charging l or reporting to its Observer.
+	scratch, err := limiter.New(limiter.Config{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	defer scratch.Close()
+	if err := scratch.Allow(context.Background(), fixed...).Err; errors.Is(err, limiter.ErrInvalidLimit) {
+		return err
+	}
+	return nil
+}
+
+// WithKey returns a copy of limits in which every empty Key is the result of key. It calls key at
+// most once.
+func WithKey(limits []limiter.Limit, key func() string) []limiter.Limit {
+	limits = slices.Clone(limits)
+	caller, known := "", false
+	for i := range limits {
+		if limits[i].Key != "" {
+			continue
+		}
+		if !known {
+			caller, known = key(), true
+		}
+		limits[i].Key = caller
+	}
+	return limits
+}
+
+// Allow asks l. In shadow mode only this call is marked, and not the handler's own.
+func Allow(
+	ctx context.Context, l *limiter.Limiter, limits []limiter.Limit, inShadow bool,
+) limiter.Decision {
+	if inShadow {
+		ctx = shadow.Mark(ctx)
+	}
+	return l.Allow(ctx, limits...)
+}
+
+type contextKey struct{}
+
+// decisions lists the decisions of nested middleware, from the innermost.
+type decisions struct {
+	limiter.Decision
+	outer *decisions
+}
+
+// NewContext returns a context that holds d in addition to the decisions in ctx.
+func NewContext(ctx context.Context, d limiter.Decision) context.Context {
+	outer, _ := ctx.Value(contextKey{}).(*decisions)
+	return context.WithValue(ctx, contextKey{}, &decisions{d, outer})
+}
+
+// FromContext returns the innermost decision in ctx that has a limit of that name.
+func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
+	for d, _ := ctx.Value(contextKey{}).(*decisions); d != nil; d = d.outer {
+		for i := range d.Limits {
+			if d.Limits[i].Name == name {
+				return d.Decision, true
+			}
+		}
+	}
+	return limiter.Decision{}, false
+}

@@ -1,0 +1,111 @@
+package middleware
+
+import (
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// This file alone knows the format of the fields of draft-ietf-httpapi-ratelimit-headers-10, which
+// are lists of structured field items (RFC 9651):
+//
+//	RateLimit-Policy: "burst";q=10;w=1, "daily";q=1000;w=86400
+//	RateLimit: "burst";r=9;t=1, "daily";r=999;t=7200
+
+// The names of the fields.
+const (
+	PolicyField = "RateLimit-Policy"
+	QuotaField  = "RateLimit"
+)
+
+// maxInteger is the largest integer of a structured field.
+const maxInteger = 999_999_999_999_999
+
+// Policy returns the value of RateLimit-Policy, which has an item for each valid limit.
+func Policy(d limiter.Decision) string {
+	var b []byte
+	for i := range d.Limits {
+		s := &d.Limits[i]
+		if !s.Source.Counted() && s.Validate() != nil {
+			continue
+		}
+		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
+		// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
+		ms := s.Period.Milliseconds()
+		factor := 1000 / gcd(ms, 1000)
+		b = appendItem(b, s.Name)
+		b = appendParameter(b, "q", s.Count*factor)
+		b = appendParameter(b, "w", ms*factor/1000)
+	}
+	return string(b)
+}
+
+// Quota returns the value of RateLimit, which has an item for each limit with figures. A limit that
+// has all its tokens will get no more, so it has no t.
+func Quota(d limiter.Decision) string {
+	var b []byte
+	for i := range d.Limits {
+		s := &d.Limits[i]
+		if !s.Source.Counted() {
+			continue
+		}
+		b = appendItem(b, s.Name)
+		b = appendParameter(b, "r", s.Remaining)
+		if wait := untilMoreQuota(s); wait > 0 {
+			b = appendParameter(b, "t", Seconds(wait))
+		}
+	}
+	return string(b)
+}
+
+// quotaItem matches the whole name too, so that text within a name is not taken for parameters.
+var quotaItem = regexp.MustCompile(`"(?:[^"\\]|\\.)*";r=(\d+)(?:;t=(\d+))?`)
+
+// ExhaustedFor returns the largest t, in seconds, among the items of a RateLimit value that have no
+// quota left.
+func ExhaustedFor(quota string) int64 {
+	var longest int64
+	for _, item := range quotaItem.FindAllStringSubmatch(quota, -1) {
+		if t, err := strconv.ParseInt(item[2], 10, 64); err == nil && item[1] == "0" {
+			longest = max(longest, min(t, int64(maxWait/time.Second)))
+		}
+	}
+	return longest
+}
+
+// PolicyName returns a limit's name as clients see it. A structured field string holds printable
+// ASCII only, so other bytes are percent-encoded, and so is "%" to keep names distinct.
+func PolicyName(name string) string {
+	const hex = "0123456789ABCDEF"
+	b := make([]byte, 0, 64)
+	for i := range len(name) {
+		if c := name[i]; c < ' ' || c > '~' || c == '%' {
+			b = append(b, '%', hex[c>>4], hex[c&15])
+		} else {
+			b = append(b, c)
+		}
+	}
+	return string(b)
+}
+
+func appendItem(b []byte, name string) []byte {
+	if len(b) > 0 {
+		b = append(b, ", "...)
+	}
+	// In printable ASCII, Go escapes the same two bytes as RFC 9651 does, in the same way.
+	return strconv.AppendQuote(b, PolicyName(name))
+}
+
+func appendParameter(b []byte, key string, n int64) []byte {
+	b = append(append(append(b, ';'), key...), '=')
+	return strconv.AppendInt(b, min(max(n, 0), maxInteger), 10)
+}
+
+func gcd(a, b int64) int64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
