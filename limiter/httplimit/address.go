@@ -1,0 +1,40 @@
+package httplimit
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+
+	"github.com/cellserver/cellserver/limiter/internal/middleware"
+)
+
+// ClientAddress finds the IP address of a request's client. The zero value uses the peer of the
+// connection and ignores X-Forwarded-For, which any client can send.
+type ClientAddress struct {
+	// TrustedProxies are the networks of your own proxies, each of which must append its peer to
+	// X-Forwarded-For. If the request comes from one, that header is read from the right, and the
+	// first address outside these networks is the client. At an entry that is no address, or at the
+	// start of the header, the last proxy that was reached counts as the client.
+	TrustedProxies []netip.Prefix
+
+	// TrustUnixSocket makes the peer of a Unix socket a trusted proxy. Otherwise its requests have
+	// no address.
+	TrustUnixSocket bool
+
+	// IPv6Bits, from 1 to 128, is the length of the prefix that identifies an IPv6 client. Any other
+	// value means 64, since a subscriber can use every address of a /64.
+	IPv6Bits int
+}
+
+// Addr returns the client's address, without a zone and with IPv4 unmapped. It returns the zero
+// Addr if the request has none.
+func (c ClientAddress) Addr(r *http.Request) netip.Addr {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return middleware.Addresses(c).Client(local, r.RemoteAddr, r.Header["X-Forwarded-For"])
+}
+
+// Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
+// "2001:db8::/64", or "unknown" for all requests without an address.
+func (c ClientAddress) Key(r *http.Request) string {
+	return middleware.Addresses(c).Key(c.Addr(r))
+}

@@ -1,0 +1,96 @@
+package httplimit
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/internal/middleware"
+)
+
+// The names are in canonical form, which spares http.Header a conversion on every use.
+const (
+	limitField     = "X-Ratelimit-Limit"
+	remainingField = "X-Ratelimit-Remaining"
+	resetField     = "X-Ratelimit-Reset"
+)
+
+var (
+	policyField = http.CanonicalHeaderKey(middleware.PolicyField)
+	quotaField  = http.CanonicalHeaderKey(middleware.QuotaField)
+)
+
+// SetHeaders adds the header fields for d to h. Call it once for each decision.
+//
+//	RateLimit-Policy       for each limit, its rate: q tokens in w seconds
+//	RateLimit              for each limit, r tokens left and t seconds until there are more
+//	X-RateLimit-Limit      the Burst of the decisive limit
+//	X-RateLimit-Remaining  its tokens left
+//	X-RateLimit-Reset      when it has all its tokens again
+//	Retry-After            over a limit, the seconds to wait, unless the request can never pass
+//	Cache-Control          no-store, on every refusal
+//
+// A limit without figures, such as one that failed open, appears in RateLimit-Policy only. Bytes of
+// a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter
+// of up to a fifth of the wait, or a second if that is more.
+//
+// If h has the fields of an earlier decision, the two lists are extended, and the X-RateLimit
+// fields show the limit that is exceeded or else has the smaller share of its tokens left.
+func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
+	if !d.Allowed {
+		h.Set("Cache-Control", "no-store")
+		if wait := middleware.RetryAfter(d); wait > 0 {
+			// The request may have taken the last token of an earlier decision's limit.
+			wait = max(wait, middleware.ExhaustedFor(h.Get(quotaField)))
+			h.Set("Retry-After", strconv.FormatInt(wait, 10))
+		}
+	}
+	extendList(h, policyField, middleware.Policy(d))
+	extendList(h, quotaField, middleware.Quota(d))
+
+	if d.Decisive < 0 || d.Decisive >= len(d.Limits) {
+		return
+	}
+	if s := &d.Limits[d.Decisive]; s.Source.Counted() && (s.Exceeded || isTighter(s, h)) {
+		h.Set(limitField, strconv.FormatInt(s.Burst, 10))
+		h.Set(remainingField, strconv.FormatInt(s.Remaining, 10))
+		h.Set(resetField, strconv.FormatInt(p.reset(s), 10))
+	}
+}
+
+// extendList keeps a list on one line, because many clients and proxies read only the first.
+func extendList(h http.Header, field, items string) {
+	if items == "" {
+		return
+	}
+	if earlier := h[field]; len(earlier) > 0 {
+		items = strings.Join(earlier, ", ") + ", " + items
+	}
+	h.Set(field, items)
+}
+
+// isTighter reports whether s has a smaller share of its tokens left than the limit shown in h, if
+// there is one. The Limiter picks the decisive limit of one call by the same rule.
+func isTighter(s *limiter.Status, h http.Header) bool {
+	if len(h[limitField]) == 0 {
+		return true
+	}
+	burst, burstErr := strconv.ParseFloat(h.Get(limitField), 64)
+	remaining, remainingErr := strconv.ParseFloat(h.Get(remainingField), 64)
+	return burstErr != nil || remainingErr != nil ||
+		float64(s.Remaining)*burst < remaining*float64(s.Burst)
+}
+
+func (p Responder) reset(s *limiter.Status) int64 {
+	if p.DeltaReset {
+		return middleware.Seconds(s.ResetAfter)
+	}
+	full := time.Now().Add(s.ResetAfter)
+	if s.Algorithm == limiter.Window {
+		// A window ends on a whole second, and ResetAfter is rounded up already.
+		return full.Round(time.Second).Unix()
+	}
+	return full.Add(time.Second - time.Nanosecond).Unix()
+}

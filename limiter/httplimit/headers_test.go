@@ -1,0 +1,117 @@
+package httplimit_test
+
+import (
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dunglas/httpsfv"
+
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/httplimit"
+)
+
+func TestPolicy(t *testing.T) {
+	for want, lim := range map[string]limiter.Limit{
+		`"a";q=100;w=60`:                  {Name: "a", Count: 100, Burst: 5, Period: time.Minute},
+		`"a";q=50;w=1`:                    {Name: "a", Count: 5, Period: 100 * time.Millisecond},
+		`"a";q=2;w=3`:                     {Name: "a", Count: 1, Period: 1500 * time.Millisecond},
+		`"a";q=1000;w=7`:                  {Name: "a", Count: 1, Period: 7 * time.Millisecond},
+		`"\"\\ %0A%C3%A9%25";q=1;w=1`:     {Name: "\"\\ \né%", Count: 1, Period: time.Second},
+		`"a";q=999999999999999;w=8640000`: {Name: "a", Count: 1e15, Period: 2400 * time.Hour},
+	} {
+		h := wrap(t, httplimit.Config{Limits: []limiter.Limit{lim}}, hello)
+		expect(t, serve(h, request()), 200, "RateLimit-Policy", want)
+	}
+}
+
+func TestSeveralLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := wrap(t, httplimit.Config{
+			Limits: []limiter.Limit{
+				{Name: "day", Count: 100, Period: 24 * time.Hour, Algorithm: limiter.Window},
+				{Name: "burst", Count: 1, Burst: 2, Period: 10 * time.Second},
+			},
+			Responder: httplimit.Responder{DeltaReset: true},
+		}, hello)
+		serve(h, request())
+		time.Sleep(3500 * time.Millisecond)
+		serve(h, request())
+		w := serve(h, request())
+		expect(t, w, 429,
+			"RateLimit-Policy", `"day";q=100;w=86400, "burst";q=1;w=10`,
+			"RateLimit", `"day";r=98;t=86397, "burst";r=0;t=7`,
+			"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "17")
+		if wait := w.Header().Get("Retry-After"); wait != "7" && wait != "8" {
+			t.Errorf("Retry-After %q, want 7 or 8", wait)
+		}
+	})
+}
+
+func TestResetInUnixTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		midnight := time.Now().Unix()
+		time.Sleep(10*time.Second + 234567*time.Microsecond)
+		for algorithm, seconds := range map[limiter.Algorithm]int64{limiter.GCRA: 71, limiter.Window: 60} {
+			limits := []limiter.Limit{{Name: "a", Count: 1, Period: time.Minute, Algorithm: algorithm}}
+			expect(t, serve(wrap(t, httplimit.Config{Limits: limits}, hello), request()), 200,
+				"X-RateLimit-Reset", strconv.FormatInt(midnight+seconds, 10))
+		}
+	})
+}
+
+func TestDecisionWithoutLimits(t *testing.T) {
+	h := http.Header{}
+	httplimit.Responder{}.SetHeaders(h, newLimiter(t, limiter.Config{}).Allow(t.Context()))
+	if len(h) > 0 {
+		t.Errorf("got %v", h)
+	}
+}
+
+// The fields parse for any name and figures, and the name can be recovered from them.
+func FuzzFields(f *testing.F) {
+	for _, name := range []string{"a", `"`, `\`, `a", "b";q=1`, "a\r\nSet-Cookie: x", "é", "\x00\x7f\xff", "%41", " "} {
+		f.Add(name, int64(5), int64(100), int64(4), int64(time.Second))
+	}
+	f.Add("a", int64(1e15), int64(1e9+1), int64(math.MaxInt64), int64(math.MaxInt64))
+	f.Add("a", int64(1), int64(1), int64(-1), int64(-1))
+	f.Fuzz(func(t *testing.T, name string, count, periodMs, remaining, reset int64) {
+		lim := limiter.Limit{
+			Name: name, Count: count, Burst: count, Cost: 1, Period: time.Duration(periodMs) * time.Millisecond,
+		}
+		s := limiter.Status{Limit: lim}
+		want := 0
+		if lim.Validate() == nil {
+			s.Source, s.Remaining, s.ResetAfter, want = limiter.SourceStore, remaining, time.Duration(reset), 2
+		}
+		h := http.Header{}
+		for range 2 {
+			httplimit.Responder{}.SetHeaders(h, limiter.Decision{Allowed: true, Limits: []limiter.Status{s}})
+		}
+		for field, required := range map[string]string{"RateLimit-Policy": "q", "RateLimit": "r"} {
+			list, err := httpsfv.UnmarshalList(h.Values(field))
+			if err != nil || len(list) != want {
+				t.Fatalf("%s: %q has %d items, want %d: %v", field, h.Values(field), len(list), want, err)
+			}
+			for _, member := range list {
+				item := member.(httpsfv.Item)
+				if got, err := url.PathUnescape(item.Value.(string)); err != nil || got != name {
+					t.Errorf("%s: the name is %q, want %q: %v", field, got, name, err)
+				}
+				if _, ok := item.Params.Get(required); !ok {
+					t.Errorf("%s: %q lacks %s", field, h.Get(field), required)
+				}
+				for _, key := range item.Params.Names() {
+					value, _ := item.Params.Get(key)
+					if n, ok := value.(int64); !ok || n < 0 || n == 0 && key != "r" {
+						t.Errorf("%s: %s is %v", field, key, value)
+					}
+				}
+			}
+		}
+	})
+}
