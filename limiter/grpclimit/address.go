@@ -1,0 +1,46 @@
+package grpclimit
+
+import (
+	"context"
+	"net/netip"
+
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+
+	"github.com/cellserver/cellserver/limiter/internal/middleware"
+)
+
+// ClientAddress finds the IP address of a call's client. The zero value uses the peer of the
+// connection and ignores the metadata x-forwarded-for, which any client can send.
+type ClientAddress struct {
+	// TrustedProxies are the networks of your own proxies, each of which must append its peer to
+	// x-forwarded-for. If the call comes from one, that list is read from the right, and the first
+	// address outside these networks is the client. At an entry that is no address, or at the start
+	// of the list, the last proxy that was reached counts as the client.
+	TrustedProxies []netip.Prefix
+
+	// TrustUnixSocket makes the peer of a Unix socket a trusted proxy. Otherwise its calls have no
+	// address.
+	TrustUnixSocket bool
+
+	// IPv6Bits, from 1 to 128, is the length of the prefix that identifies an IPv6 client. Any other
+	// value means 64, since a subscriber can use every address of a /64.
+	IPv6Bits int
+}
+
+// Addr returns the client's address, without a zone and with IPv4 unmapped. It returns the zero
+// Addr if the call has none.
+func (c ClientAddress) Addr(ctx context.Context) netip.Addr {
+	p, ok := peer.FromContext(ctx)
+	if !ok || p.Addr == nil {
+		return netip.Addr{}
+	}
+	forwardedFor := metadata.ValueFromIncomingContext(ctx, "x-forwarded-for")
+	return middleware.Addresses(c).Client(p.LocalAddr, p.Addr.String(), forwardedFor)
+}
+
+// Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
+// "2001:db8::/64", or "unknown" for all calls without an address.
+func (c ClientAddress) Key(ctx context.Context, _ string) string {
+	return middleware.Addresses(c).Key(c.Addr(ctx))
+}

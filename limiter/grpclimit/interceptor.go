@@ -1,0 +1,102 @@
+package grpclimit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/internal/middleware"
+)
+
+// Config configures an Interceptor. Either Limits or LimitsFunc is required.
+type Config struct {
+	// Limits apply to every call, health checks included, all or nothing. A limit with an empty Key
+	// gets the call's key. One with a Key keeps it, and so is shared by all callers.
+	Limits []limiter.Limit
+
+	// LimitsFunc returns the limits of one call, for plans and costs that vary. It gets the full
+	// name of the method and the request message, which is nil when a stream opens. Empty Keys are
+	// filled in as for Limits, in a copy of the slice. A call without limits is exempt.
+	LimitsFunc func(ctx context.Context, method string, request any) []limiter.Limit
+
+	// Key identifies the caller. The default is ClientAddress{}.Key.
+	Key KeyFunc
+
+	// PerMessage also charges each message that is received from a streaming client. The first one
+	// that is refused ends the stream: RecvMsg returns the refusal from then on, and the client gets
+	// it whatever the handler returns.
+	PerMessage bool
+
+	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
+	// sets no metadata. Use it to try a limit on real traffic, under a Name that no enforced limit
+	// has.
+	Shadow bool
+}
+
+// An Interceptor limits the calls of a gRPC server. Install both its Unary and Stream methods.
+type Interceptor struct {
+	limiter *limiter.Limiter
+	config  Config
+}
+
+// New returns an Interceptor that limits calls with l. It returns an error if config, or one of its
+// Limits, is invalid.
+func New(l *limiter.Limiter, config Config) (*Interceptor, error) {
+	if err := middleware.Validate(l, config.Limits, config.LimitsFunc != nil); err != nil {
+		return nil, fmt.Errorf("grpclimit: %w", err)
+	}
+	if config.LimitsFunc == nil {
+		fixed := slices.Clone(config.Limits)
+		config.LimitsFunc = func(context.Context, string, any) []limiter.Limit { return fixed }
+	}
+	if config.Key == nil {
+		config.Key = ClientAddress{}.Key
+	}
+	return &Interceptor{l, config}, nil
+}
+
+// Unary is a [grpc.UnaryServerInterceptor].
+func (in *Interceptor) Unary(
+	ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
+) (any, error) {
+	d, exempt := in.decide(ctx, info.FullMethod, request)
+	if exempt {
+		return handler(ctx, request)
+	}
+	// SetTrailer fails only if there is no client to tell, so its error is ignored.
+	if in.refuses(d) {
+		r := newRefusal(ctx, d)
+		_ = grpc.SetTrailer(ctx, r.trailer)
+		return nil, r.err
+	}
+	if !in.config.Shadow {
+		_ = grpc.SetTrailer(ctx, quotaMetadata(d))
+	}
+	return handler(middleware.NewContext(ctx, d), request)
+}
+
+// decide applies the limits of a call or message, if it has any.
+func (in *Interceptor) decide(
+	ctx context.Context, method string, request any,
+) (d limiter.Decision, exempt bool) {
+	key := func() string { return in.config.Key(ctx, method) }
+	limits := middleware.WithKey(in.config.LimitsFunc(ctx, method, request), key)
+	if len(limits) == 0 {
+		return limiter.Decision{Allowed: true, Decisive: -1}, true
+	}
+	return middleware.Allow(ctx, in.limiter, limits, in.config.Shadow), false
+}
+
+func (in *Interceptor) refuses(d limiter.Decision) bool { return !d.Allowed && !in.config.Shadow }
+
+// FromContext returns the decision that applied the limit called name to a call, given the
+// handler's context. For a stream it is the decision that opened it. FromContext reports false if
+// there is none, as for an exempt call. In shadow mode the decision may be a refusal.
+//
+// Pass the decision to [limiter.Limiter.Settle] once the real cost of the call is known.
+func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
+	return middleware.FromContext(ctx, name)
+}
