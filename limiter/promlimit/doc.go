@@ -1,0 +1,18 @@
+// Package promlimit exports the decisions and health of a [limiter.Limiter] to Prometheus.
+//
+//	cellserver_limiter_decisions_total{limit, result, source}   counter
+//	cellserver_limiter_decision_duration_seconds{source}        histogram, one sample a call
+//	cellserver_limiter_store_errors_total                       counter
+//	cellserver_limiter_degraded{address}                        gauge
+//
+// An allowed call counts once for each of its limits, with the result "allowed". A refused call
+// counts for the limits that refused it: as "limited" if it was over them, and as "failed" if the
+// cause was an error. The middleware's shadow mode gives "shadow_allowed", "shadow_limited" and
+// "shadow_failed". The source is a [limiter.Source], such as "store", "local" or "fail_open".
+//
+// A store error is a call that was decided by a failure mode, whether or not it was allowed. The
+// gauge appears when a master first fails: it is 1 while the Limiter does without that master, and
+// 0 afterwards.
+//
+// A key is never a label, and the numbers of limit names and of addresses are bounded.
+package promlimit
