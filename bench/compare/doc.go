@@ -12,6 +12,7 @@
 //	go run ./bench/compare cluster                             # what it costs to be a node of a cluster, about 2 minutes
 //	go run ./bench/compare limits                              # three limits in one call, about 2 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
+//	go run ./bench/compare library                             # package limiter beside redis_rate, about 3 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset, and Debian's redis-server and
 // redis-benchmark (7.0). Each server has its own folder below a temporary one in -dir, which should be on a real disk; the
@@ -130,6 +131,42 @@
 // The loads of 50 clients at depths 1 and 16, on a cellserver that is a node of a cluster and has all slots, and on one without a cluster. The
 // bar: at depth 16, a call may take 5 % more CPU time on a node.
 //
+// # Mode library
+//
+// Package limiter on cellserver, beside github.com/go-redis/redis_rate on redis-server. go-redis has
+// its defaults and a connection for each caller. Each measurement runs in a new process on the
+// clients' core, and CPU time is that of this process plus the server's. -loads selects from:
+//
+//	keys         64 callers on -keys keys, all allowed     CPU at most 0.15 of redis_rate's
+//	single       one caller on the same keys               p50 at most redis_rate's
+//	lease        64 callers on one key with Lease,         CPU under 0.02 of redis_rate's, and at
+//	             all allowed                               least 50 decisions per store call
+//	lease-over   the same, far over 10,000 a second        the same
+//	denied       64 callers on one key, over 10 a minute   CPU under 0.02 of redis_rate's
+//	outage       the store is stopped and continued        see below
+//	memory       -distinct keys with the store stopped     peak RSS grows by at most 64 MiB
+//
+// In the first five, both libraries get the same limit and are called as fast as they answer. Each
+// creates its keys before the first round, and they outlive the run. The Limiter's timeout is 1 s.
+// The run fails if a decision is degraded, if a call is refused that should pass, or if more pass
+// than the limit grants. Store calls are counted by INFO commandstats. So that the clock adds little
+// to the CPU time, one call in 7 is timed in keys, and one in 61 on a single key. Callers that may
+// never block yield after every 64 calls.
+//
+// The last two measure only the Limiter, with its defaults. In outage, 64 callers together make
+// -rate calls per second. The store gets SIGSTOP, and SIGCONT once the breaker has been open for
+// three times -seconds. The targets: until the breaker opens, p99 is within the timeout plus 2 ms;
+// then it is under 1 ms; from early to late in the stop, the live heap grows by at most 256 KiB and
+// the goroutines by at most 4; and the store decides again within 2 s. The heap includes the
+// callers' records, which have a fixed size. In memory, growth counts from before the Limiter
+// exists and includes garbage, and the target applies to every round, not to the median.
+//
+// -cpuprofile writes a profile of the Limiter's process for each load and round. Profiling costs CPU
+// time and memory, so take figures from a run without it.
+//
+//	go run ./bench/compare library -loads keys -cpuprofile cpu
+//	go tool pprof -top cpu.keys.*.pprof
+//
 // # The bars
 //
 // For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard and the loads above; see
@@ -147,5 +184,11 @@
 //	throughput.go persistence.go keeping.go snapshot.go bystander.go scripts.go limits.go
 //	replica.go cluster.go writethrough.go
 //	                                               the modes
+//	library.go library_plan.go                     mode library, and its loads and flags
+//	library_targets.go library_report.go           its report
+//	library_linux.go library_other.go              stopping its store
+//	library_process.go library_clients.go          its client process, and the two libraries
+//	library_calls.go library_outage.go library_memory.go
+//	                                               what that process does
 //	modes.go main.go                               choosing one
 package main

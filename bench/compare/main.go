@@ -36,6 +36,9 @@ func run(ctx context.Context, arguments []string, cellModule string, stdout, pro
 	if len(arguments) > 0 && arguments[0] == attackName {
 		return runAttack(ctx, arguments[1:])
 	}
+	if len(arguments) > 0 && arguments[0] == libraryClientName {
+		return runLibraryClient(ctx, arguments[1:])
+	}
 	p, err := parsePlan(arguments, cellModule)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ func modes() []mode {
 		{name: "replica", rounds: 5, seconds: 1, depths: "16,128", keys: 1_000_000, measure: measureReplica},
 		{name: "cluster", rounds: 10, seconds: 1, depths: "1,16", keys: 1_000_000, measure: measureCluster},
 		{name: "bystander", rounds: 3, seconds: 3, keys: 1_000_000, rate: 1000, measure: measureBystander},
+		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
 	}
 }
 
@@ -36,7 +37,12 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	flags := flag.NewFlagSet("compare "+p.name, flag.ContinueOnError)
 	flags.SetOutput(os.Stderr)
 	p.define(flags)
-	names := flags.String("references", strings.Join(p.defaultReferences(cellModule), ","), "what to compare with; redis-cell needs REDIS_CELL_SO")
+	names := strings.Join(p.defaultReferences(cellModule), ",")
+	if p.name == "library" {
+		p.library.define(flags)
+	} else {
+		flags.StringVar(&names, "references", names, "what to compare with; redis-cell needs REDIS_CELL_SO")
+	}
 	attackNames := ""
 	if p.name == "bystander" {
 		flags.StringVar(&attackNames, "attacks", "", "which attacks, by name (default: all)")
@@ -62,7 +68,7 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	if p.attacks, err = parseAttacks(attackNames); err != nil {
 		return plan{}, err
 	}
-	p.references = strings.Split(*names, ",")
+	p.references = strings.Split(names, ",")
 	return p, p.validate(cellModule)
 }
 
