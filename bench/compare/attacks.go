@@ -51,37 +51,43 @@ const beforeCalls = 500 * time.Millisecond
 // newConns is how many connections an attacker opens and closes at once.
 const newConns = 200
 
-var attacks = []attack{
-	{name: "nobody", what: "nobody attacks"},
-	{name: "watch", clients: 10, what: "WATCH of 20,000 keys, then UNWATCH, EXEC or the end of the connection", client: watchMany(20_000), barP99: 10 * time.Millisecond},
-	{name: "connect", clients: 50, what: "connections that fail to authenticate and end", client: connectAndGo, barP99: 10 * time.Millisecond},
-	{name: "crowd", clients: 4, what: "200 connections at once, which end at once", client: crowd},
-	{name: "keys", clients: 1, what: "KEYS *", client: again("KEYS", "*"), barP999: keyspaceBar},
-	{name: "grow", clients: 2, what: "calls on new keys, as fast as they are answered", client: callNewKeys(), lasts: 15 * time.Second, barP999: keyspaceBar},
-	{name: "expire", clients: 1, what: "5 million keys expire at the same instant", prepare: fillToExpire(5_000_000), client: idleOn, barP999: keyspaceBar},
-	{name: "flushall", clients: 1, what: "one FLUSHALL", client: flushOnce, barP999: keyspaceBar},
-	{name: "evict", clients: 2, what: "calls on new keys, for which others are evicted", prepare: limitMemory, client: callNewKeys(), barP999: keyspaceBar},
-	{name: "save", clients: 1, what: "BGSAVE, again and again", client: saveAgain, barP999: keyspaceBar},
-	{name: "scan", clients: 4, what: "SCAN 0 COUNT 1000000000", client: again("SCAN", "0", "COUNT", "1000000000")},
-	{name: "exists", clients: 4, what: "EXISTS of 100,000 keys", client: wide("EXISTS", 100_000)},
-	{name: "mget", clients: 4, what: "MGET of 100,000 keys", client: wide("MGET", 100_000)},
-	{name: "del", clients: 4, what: "DEL of 100,000 keys", client: wide("DEL", 100_000)},
-	{name: "exec", clients: 4, what: "MULTI, 10,000 GET, EXEC", client: transactions(10_000)},
-	{name: "subscribe", clients: 10, what: "SUBSCRIBE to 20,000 channels, then the end of the connection", client: subscribeMany(20_000)},
-	{name: "publish", clients: 4, what: "PUBLISH to 1,000 subscribers", prepare: subscribers(1000), client: pipeline(16, "PUBLISH", "news", "0123456789")},
-	{name: "list", clients: 4, what: "CLIENT LIST with 5,000 connections", prepare: idle(5000), client: again("CLIENT", "LIST")},
-	{name: "kill", clients: 2, what: "200 connections that CLIENT KILL ends", client: killMany},
-	{name: "ping", clients: 20, what: "PING, 10,000 at a time", client: pipeline(10_000, "PING")},
-	{name: "inline", clients: 20, what: "inline PING, 10,000 at a time", client: inlinePings},
-	{name: "info", clients: 20, what: "INFO", client: again("INFO")},
-	{name: "command", clients: 4, what: "COMMAND DOCS", client: again("COMMAND", "DOCS")},
-	{name: "echo", clients: 2, what: "ECHO of 64 MB", client: echoLarge(64 << 20)},
-	{name: "flush", clients: 2, what: "SET of 10,000 keys, FLUSHDB, in another database", client: fillAndFlush},
-	{name: "lua", clients: 10, what: "EVAL of 1,000 GET", client: again("EVAL", "for i=1,1000 do redis.call('GET','key:'..i) end", "0")},
+// attacks returns all attacks. Their commands take 80 MB, so they are built on first use: in a client
+// of mode library that much live heap would make garbage collections rare, and hide their cost.
+var attacks = sync.OnceValue(newAttacks)
+
+func newAttacks() []attack {
+	return []attack{
+		{name: "nobody", what: "nobody attacks"},
+		{name: "watch", clients: 10, what: "WATCH of 20,000 keys, then UNWATCH, EXEC or the end of the connection", client: watchMany(20_000), barP99: 10 * time.Millisecond},
+		{name: "connect", clients: 50, what: "connections that fail to authenticate and end", client: connectAndGo, barP99: 10 * time.Millisecond},
+		{name: "crowd", clients: 4, what: "200 connections at once, which end at once", client: crowd},
+		{name: "keys", clients: 1, what: "KEYS *", client: again("KEYS", "*"), barP999: keyspaceBar},
+		{name: "grow", clients: 2, what: "calls on new keys, as fast as they are answered", client: callNewKeys(), lasts: 15 * time.Second, barP999: keyspaceBar},
+		{name: "expire", clients: 1, what: "5 million keys expire at the same instant", prepare: fillToExpire(5_000_000), client: idleOn, barP999: keyspaceBar},
+		{name: "flushall", clients: 1, what: "one FLUSHALL", client: flushOnce, barP999: keyspaceBar},
+		{name: "evict", clients: 2, what: "calls on new keys, for which others are evicted", prepare: limitMemory, client: callNewKeys(), barP999: keyspaceBar},
+		{name: "save", clients: 1, what: "BGSAVE, again and again", client: saveAgain, barP999: keyspaceBar},
+		{name: "scan", clients: 4, what: "SCAN 0 COUNT 1000000000", client: again("SCAN", "0", "COUNT", "1000000000")},
+		{name: "exists", clients: 4, what: "EXISTS of 100,000 keys", client: wide("EXISTS", 100_000)},
+		{name: "mget", clients: 4, what: "MGET of 100,000 keys", client: wide("MGET", 100_000)},
+		{name: "del", clients: 4, what: "DEL of 100,000 keys", client: wide("DEL", 100_000)},
+		{name: "exec", clients: 4, what: "MULTI, 10,000 GET, EXEC", client: transactions(10_000)},
+		{name: "subscribe", clients: 10, what: "SUBSCRIBE to 20,000 channels, then the end of the connection", client: subscribeMany(20_000)},
+		{name: "publish", clients: 4, what: "PUBLISH to 1,000 subscribers", prepare: subscribers(1000), client: pipeline(16, "PUBLISH", "news", "0123456789")},
+		{name: "list", clients: 4, what: "CLIENT LIST with 5,000 connections", prepare: idle(5000), client: again("CLIENT", "LIST")},
+		{name: "kill", clients: 2, what: "200 connections that CLIENT KILL ends", client: killMany},
+		{name: "ping", clients: 20, what: "PING, 10,000 at a time", client: pipeline(10_000, "PING")},
+		{name: "inline", clients: 20, what: "inline PING, 10,000 at a time", client: inlinePings},
+		{name: "info", clients: 20, what: "INFO", client: again("INFO")},
+		{name: "command", clients: 4, what: "COMMAND DOCS", client: again("COMMAND", "DOCS")},
+		{name: "echo", clients: 2, what: "ECHO of 64 MB", client: echoLarge(64 << 20)},
+		{name: "flush", clients: 2, what: "SET of 10,000 keys, FLUSHDB, in another database", client: fillAndFlush},
+		{name: "lua", clients: 10, what: "EVAL of 1,000 GET", client: again("EVAL", "for i=1,1000 do redis.call('GET','key:'..i) end", "0")},
+	}
 }
 
 func attackNamed(name string) (attack, error) {
-	for _, a := range attacks {
+	for _, a := range attacks() {
 		if a.name == name {
 			return a, nil
 		}

@@ -75,7 +75,7 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 // parseAttacks reads a list of names; an empty one means all attacks.
 func parseAttacks(names string) (chosen []attack, err error) {
 	if names == "" {
-		return slices.Clone(attacks), nil
+		return slices.Clone(attacks()), nil
 	}
 	for name := range strings.SplitSeq(names, ",") {
 		a, err := attackNamed(name)

@@ -84,7 +84,7 @@ func TestPlansOfModes(t *testing.T) {
 
 func TestAttacksOfPlan(t *testing.T) {
 	p, err := parsePlan([]string{"bystander"}, "")
-	if err != nil || len(p.attacks) != len(attacks) {
+	if err != nil || len(p.attacks) != len(attacks()) {
 		t.Errorf("%d attacks by default, %v", len(p.attacks), err)
 	}
 	p, err = parsePlan([]string{"bystander", "-attacks", "keys,watch"}, "")
