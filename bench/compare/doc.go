@@ -12,7 +12,7 @@
 //	go run ./bench/compare cluster                             # what it costs to be a node of a cluster, about 2 minutes
 //	go run ./bench/compare limits                              # three limits in one call, about 2 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
-//	go run ./bench/compare library                             # package limiter beside redis_rate, about 3 minutes
+//	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset, and Debian's redis-server and
 // redis-benchmark (7.0). Each server has its own folder below a temporary one in -dir, which should be on a real disk; the
@@ -158,8 +158,8 @@
 // three times -seconds. The targets: until the breaker opens, p99 is within the timeout plus 2 ms;
 // then it is under 1 ms; from early to late in the stop, the live heap grows by at most 256 KiB and
 // the goroutines by at most 4; and the store decides again within 2 s. The heap includes the
-// callers' records, which have a fixed size. In memory, growth counts from before the Limiter
-// exists and includes garbage, and the target applies to every round, not to the median.
+// callers' records, which have a fixed size. The load memory runs once, whatever -rounds says. Its
+// growth counts from before the Limiter exists, and includes garbage.
 //
 // -cpuprofile writes a profile of the Limiter's process for each load and round. Profiling costs CPU
 // time and memory, so take figures from a run without it.

@@ -34,10 +34,11 @@ func measureLibrary(ctx context.Context, b bench) (string, error) {
 	if r.compared, err = b.compareLibraries(ctx); err != nil {
 		return "", err
 	}
-	if r.outages, err = measureStopped[outageSample](ctx, b, outageLoad); err != nil {
+	if r.outages, err = measureStopped[outageSample](ctx, b, outageLoad, b.rounds); err != nil {
 		return "", err
 	}
-	if r.memory, err = measureStopped[memorySample](ctx, b, memoryLoad); err != nil {
+	// This load takes up to a minute, and other activity on the machine hardly changes its figure.
+	if r.memory, err = measureStopped[memorySample](ctx, b, memoryLoad, 1); err != nil {
 		return "", err
 	}
 	return formatLibrary(b, r), nil
@@ -170,13 +171,13 @@ func parseStoreCalls(stats string) (int64, error) {
 }
 
 // measureStopped measures a load that has its store stopped, if the plan has that load.
-func measureStopped[S any](ctx context.Context, b bench, load string) ([]S, error) {
+func measureStopped[S any](ctx context.Context, b bench, load string, rounds int) ([]S, error) {
 	if !b.library.has(load) {
 		return nil, nil
 	}
-	samples := make([]S, b.rounds)
+	samples := make([]S, rounds)
 	for round := range samples {
-		fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, b.rounds, load)
+		fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, rounds, load)
 		if err := b.runStopped(ctx, load, round, &samples[round]); err != nil {
 			return nil, fmt.Errorf("%s: %w", load, err)
 		}

@@ -17,7 +17,7 @@ import (
 
 const (
 	// warmUpShare is the share of a measurement's length for which the same load runs beforehand,
-	// so that connections are open and a hot key is known to be hot.
+	// so that connections are open and buffers have grown.
 	warmUpShare = 0.2
 
 	// yieldEvery is how many calls a caller makes before it lets the others run, as a request

@@ -132,13 +132,11 @@ func (r libraryResults) writeOutage(text *strings.Builder, p plan) {
 }
 
 func (r libraryResults) writeMemory(text *strings.Builder, distinct int) {
-	fmt.Fprintf(text, "\n## memory: %d distinct keys while degraded; median [range] of %d rounds\n\n",
-		distinct, len(r.memory))
+	fmt.Fprintf(text, "\n## memory: %d distinct keys while degraded, measured once\n\n", distinct)
 	text.WriteString("| RSS before, MiB | peak RSS, MiB | µs per decision |\n| ---: | ---: | ---: |\n")
-	fmt.Fprintf(text, "| %v | %v | %v |\n",
-		spreadOver(r.memory, func(s memorySample) float64 { return mebibytes(s.Before) }),
-		spreadOver(r.memory, func(s memorySample) float64 { return mebibytes(s.Peak) }),
-		spreadOver(r.memory, func(s memorySample) float64 { return micros(s.Took) / float64(distinct) }))
+	for _, s := range r.memory {
+		fmt.Fprintf(text, "| %.1f | %.1f | %.2f |\n", mebibytes(s.Before), mebibytes(s.Peak), micros(s.Took)/float64(distinct))
+	}
 }
 
 func writeTargets(text *strings.Builder, targets []target, rounds int) {
@@ -151,7 +149,7 @@ func writeTargets(text *strings.Builder, targets []target, rounds int) {
 			met++
 			verdict = "met"
 		}
-		fmt.Fprintf(text, "| %s | %s | %v | %v | %s |\n", t.load, t.figure, t.measured, t, verdict)
+		fmt.Fprintf(text, "| %s | %s | %v | %s %g | %s |\n", t.load, t.figure, t.measured, t.relation, t.bound, verdict)
 	}
 	fmt.Fprintf(text, "\nTargets: %d of %d met.\n", met, len(targets))
 }

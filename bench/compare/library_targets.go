@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // A relation is how a figure must compare to its bound.
 type relation string
@@ -20,14 +17,10 @@ type target struct {
 	measured     spread
 	relation     relation
 	bound        float64
-	everyRound   bool // the largest figure counts, not the median
 }
 
 func (t target) met() bool {
 	figure := t.measured.median
-	if t.everyRound {
-		figure = t.measured.max
-	}
 	switch t.relation {
 	case atLeast:
 		return figure >= t.bound
@@ -35,13 +28,6 @@ func (t target) met() bool {
 		return figure < t.bound
 	}
 	return figure <= t.bound
-}
-
-func (t target) String() string {
-	if t.everyRound {
-		return fmt.Sprintf("%s %g in every round", t.relation, t.bound)
-	}
-	return fmt.Sprintf("%s %g", t.relation, t.bound)
 }
 
 // A heap and a number of goroutines count as flat up to this growth: a probe of the store may be
@@ -54,7 +40,7 @@ const (
 // targets returns the targets of the loads that were measured.
 func (r libraryResults) targets() (all []target) {
 	add := func(load, figure string, measured spread, relation relation, bound float64) {
-		all = append(all, target{load: load, figure: figure, measured: measured, relation: relation, bound: bound})
+		all = append(all, target{load, figure, measured, relation, bound})
 	}
 	for _, l := range libraryLoads {
 		ours, theirs := r.compared[libraryRow{l.name, ourLibrary}], r.compared[libraryRow{l.name, redisRate}]
@@ -91,7 +77,7 @@ func (r libraryResults) targets() (all []target) {
 	}
 	if len(r.memory) > 0 {
 		growth := spreadOver(r.memory, func(s memorySample) float64 { return mebibytes(s.Peak - s.Before) })
-		all = append(all, target{memoryLoad, "growth of peak RSS, MiB", growth, atMost, mebibytes(defaultLocalBytes), true})
+		add(memoryLoad, "growth of peak RSS, MiB", growth, atMost, mebibytes(defaultLocalBytes))
 	}
 	return all
 }

@@ -134,7 +134,7 @@ func TestLibraryReport(t *testing.T) {
 			{"lease", redisRate}:  sample(50*time.Microsecond, limiter.SourceStore, 1000),
 		},
 		outages: []outageSample{{WaitedP99: 8 * time.Millisecond, Late: footprint{1 << 20, 1}, Back: time.Second}},
-		memory:  []memorySample{{Peak: 60 << 20}, {Peak: 61 << 20}, {Before: 5 << 20, Peak: 70 << 20}},
+		memory:  []memorySample{{Before: 5 << 20, Peak: 70 << 20}},
 	}
 	report := formatLibrary(bench{plan: p}, r)
 	for _, want := range []string{
@@ -145,7 +145,7 @@ func TestLibraryReport(t *testing.T) {
 		"| lease | decisions per store call | 50.00 [50.00..50.00] | at least 50 | met |\n",
 		"| outage | p99 until the breaker opens, ms | 8.00 [8.00..8.00] | at most 7 | MISSED |\n",
 		"| outage | growth of the heap, KiB | 1024.00 [1024.00..1024.00] | at most 256 | MISSED |\n",
-		"| memory | growth of peak RSS, MiB | 61.00 [60.00..65.00] | at most 64 in every round | MISSED |\n",
+		"| memory | growth of peak RSS, MiB | 65.00 [65.00..65.00] | at most 64 | MISSED |\n",
 		"\nTargets: 5 of 9 met.\n",
 	} {
 		if !strings.Contains(report, want) {
