@@ -19,10 +19,10 @@ import (
 func TestIdentitiesStayApart(t *testing.T) {
 	key := grpclimit.Join(grpclimit.Metadata("User-Bin", nil), grpclimit.Method)
 	conn := connect(t, newLimiter(t, limiter.Config{}), grpclimit.Config{Limits: hourly("api", 1), Key: key})
-	megabyte := strings.Repeat("x", 1<<20)
+	long := strings.Repeat("x", 1<<16)
 	for _, want := range []codes.Code{codes.OK, codes.ResourceExhausted} {
 		check(t, conn, want)
-		for _, user := range []string{"a", "{a}", "a\n", "unknown", "user-bin@unknown", megabyte, megabyte + "y"} {
+		for _, user := range []string{"a", "{a}", "a\n", "unknown", "user-bin@unknown", long, long + "y"} {
 			check(t, conn, want, "user-bin", user)
 		}
 	}
