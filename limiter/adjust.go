@@ -104,7 +104,8 @@ func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.D
 func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
 	var wholeKeys, keys [][]byte
 	for _, lim := range limits {
-		if err := lim.Validate(); err != nil {
+		lim.setDefaults()
+		if err := lim.validate(); err != nil {
 			return err
 		}
 		key := appendKey(nil, l.config.Prefix, &lim, whole)

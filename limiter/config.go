@@ -76,6 +76,7 @@ type Observer interface {
 }
 
 const (
+	defaultPrefix = "rl:"
 	minLocalShare = 0.0001
 	minLocalBytes = 8 << 20
 	maxPrefix     = 256 // bytes
@@ -85,7 +86,7 @@ func (c *Config) setDefaults() {
 	c.Timeout = cmp.Or(c.Timeout, 5*time.Millisecond)
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, time.Second)
 	c.MaxPending = cmp.Or(c.MaxPending, 10_000)
-	c.Prefix = cmp.Or(c.Prefix, "rl:")
+	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	c.LocalShare = cmp.Or(c.LocalShare, 1)
 	c.MaxLocalBytes = cmp.Or(c.MaxLocalBytes, 64<<20)
 	c.Logger = cmp.Or(c.Logger, slog.Default())

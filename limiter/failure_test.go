@@ -232,6 +232,25 @@ func TestStoreThatIsDownAtFirst(t *testing.T) {
 	}
 }
 
+func TestCloseWhileTheStoreIsStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, r := f.limiter(t, Config{})
+		admitted(l, 100, leased)
+		f.stop(fakeAddr)
+		callFor(l, time.Second, ample)
+		start := time.Now()
+		l.Close()
+		if took := time.Since(start); took > 3*time.Second {
+			t.Errorf("Close took %v", took)
+		}
+		// The Observer's gauge goes back to 0, but the log does not claim a recovery.
+		if !slices.Equal(r.health, []string{"a:1 false", "a:1 true"}) || r.logged("leaving") != 0 {
+			t.Errorf("health reports %q, and the log is:\n%s", r.health, &r.log)
+		}
+	})
+}
+
 // After a failover, a DNS name or a Kubernetes Service leads new connections to the new master.
 func TestConnectionToADemotedMasterIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

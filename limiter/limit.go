@@ -82,7 +82,7 @@ const (
 	FailClosed
 )
 
-// ErrInvalidLimit is wrapped by the errors of [Limit.Validate], and by the Err of a call that was
+// ErrInvalidLimit is wrapped by the errors of [Validate], and by the Err of a call that was
 // refused for one.
 var ErrInvalidLimit = errors.New("limiter: invalid limit")
 
@@ -94,11 +94,19 @@ const (
 	maxVerbatimKey = 65535 // bytes, the server's bound
 )
 
-// Validate reports whether the limit can be applied. Allow refuses every call with an invalid
-// limit, so check limits that come from configuration when you load them.
-func (lim Limit) Validate() error {
-	lim.setDefaults()
-	return lim.validate()
+// Validate reports whether the limits can be those of one call: each is valid, none is there twice
+// for one Key, and there are at most 64. Allow refuses every other call, so check limits that come
+// from configuration when you load them.
+func Validate(limits ...Limit) error {
+	r := request{Limiter: &Limiter{config: Config{Prefix: defaultPrefix}}}
+	for _, lim := range limits {
+		s := Status{Limit: lim}
+		s.setDefaults()
+		if err := r.addItem(&s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (lim *Limit) setDefaults() {

@@ -165,7 +165,9 @@ func (l *Limiter) since(start time.Duration) time.Duration {
 }
 
 func (l *Limiter) healthChanged(addr string, cause error) {
-	l.log.health(addr, cause)
+	if !l.closed.Load() {
+		l.log.health(addr, cause)
+	}
 	if o := l.config.Observer; o != nil {
 		o.ObserveHealth(addr, cause)
 	}

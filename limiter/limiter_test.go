@@ -191,6 +191,9 @@ func TestCallsThatAreNotChecked(t *testing.T) {
 			if d.Allowed || d.OverLimit() || !errors.Is(d.Err, ErrInvalidLimit) || d.Decisive != len(limits)-1 {
 				t.Errorf("got %s, %v, limit %d", summary(d), d.Err, d.Decisive)
 			}
+			if err := Validate(limits...); !errors.Is(err, ErrInvalidLimit) {
+				t.Errorf("Validate returns %v for a call that fails with %v", err, d.Err)
+			}
 		}
 		wantDecision(t, l.Allow(t.Context(), many[:64]...), "allowed by "+source+", 4 left")
 		d := l.Allow(t.Context(), hourly)
@@ -232,7 +235,7 @@ func TestInvalidLimits(t *testing.T) {
 	} {
 		for _, change := range changes {
 			lim := with(hourly, change)
-			if err := lim.Validate(); !errors.Is(err, ErrInvalidLimit) || !strings.Contains(err.Error(), want) {
+			if err := Validate(lim); !errors.Is(err, ErrInvalidLimit) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want an error about %q", err, want)
 			}
 		}
@@ -283,7 +286,7 @@ func TestExtremeLimitsAreDecided(t *testing.T) {
 				Period: time.Duration(number()%4e12) * time.Millisecond, Algorithm: Algorithm(random.IntN(2)),
 				Headroom: maxHeadroom * float64(random.IntN(2)), Split: 64 * random.IntN(2),
 			}
-			if lim.Validate() != nil {
+			if Validate(lim) != nil {
 				continue
 			}
 			valid++

@@ -85,7 +85,7 @@ func FuzzFields(f *testing.F) {
 		}
 		s := limiter.Status{Limit: lim}
 		want := 0
-		if lim.Validate() == nil {
+		if limiter.Validate(lim) == nil {
 			s.Source, s.Remaining, s.ResetAfter, want = limiter.SourceStore, remaining, time.Duration(reset), 2
 		}
 		h := http.Header{}

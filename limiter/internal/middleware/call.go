@@ -3,7 +3,6 @@ package middleware
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 
 	"github.com/cellserver/cellserver/limiter"
@@ -17,20 +16,8 @@ func Validate(l *limiter.Limiter, fixed []limiter.Limit, hasFunc bool) error {
 		return errors.New("the Limiter is nil")
 	case hasFunc == (len(fixed) > 0):
 		return errors.New("set either Limits or LimitsFunc")
-	case hasFunc:
-		return nil
 	}
-	// Some faults, such as a repeated limit, are those of a whole call. A scratch Limiter finds them
-	// by the real rules, without charging l or reporting to its Observer.
-	scratch, err := limiter.New(limiter.Config{Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return err
-	}
-	defer scratch.Close()
-	if err := scratch.Allow(context.Background(), fixed...).Err; errors.Is(err, limiter.ErrInvalidLimit) {
-		return err
-	}
-	return nil
+	return limiter.Validate(fixed...)
 }
 
 // WithKey returns a copy of limits in which every empty Key is the result of key. It calls key at

@@ -21,7 +21,7 @@ type Options struct {
 	MaxPending     int           // for each master
 
 	// OnHealth is called with the cause when a master begins to fail, and with nil when it has
-	// recovered or is no longer a master.
+	// recovered, is no longer a master, or the Client is closed.
 	OnHealth func(addr string, cause error)
 
 	// Dial replaces the network in tests.
@@ -101,7 +101,7 @@ func (c *Client) Clustered() bool { return c.routes.Load().slots != nil }
 
 // Close sends what is queued, closes the connections and waits for the Client's goroutines.
 func (c *Client) Close() {
-	c.health.silence()
+	c.health.close()
 	c.mu.Lock()
 	for _, n := range c.nodes {
 		n.close()

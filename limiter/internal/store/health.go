@@ -29,10 +29,13 @@ func (h *health) remove(n *node) {
 	h.setLocked(n.addr, nil)
 }
 
-// silence ends the reports about all nodes.
-func (h *health) silence() {
+// close reports the end of all failures, and nothing after that.
+func (h *health) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	for addr := range h.failing {
+		h.setLocked(addr, nil)
+	}
 	h.changed = func(string, error) {}
 }
 
