@@ -1,0 +1,104 @@
+package compat_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// limiterProgram runs the library page's first block and then the README's. The page's second
+// block is only set up.
+const limiterProgram = `package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/httplimit"
+)
+
+var ctx, user, mux = context.Background(), "alice", http.NewServeMux()
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func page() {
+%s
+%s
+	check(err)
+	limit(mux)
+}
+
+func main() {
+	page()
+	mux.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
+%s
+}
+`
+
+func TestLimiterCodeInTheManual(t *testing.T) {
+	t.Parallel()
+	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
+	readme, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	responses := codeBlocks(t, "LIBRARY.md", "Responses", 2)
+	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "LIBRARY.md", "The Go library", 1)[0], responses[1],
+		regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(readme)[1])
+	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
+	source = strings.NewReplacer(
+		`127.0.0.1:6379"`, server.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
+	).Replace(source)
+	dir := t.TempDir()
+	writeText(t, filepath.Join(dir, "main.go"), source)
+	if output, err := exec.Command("go", "build", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	app := exec.CommandContext(t.Context(), filepath.Join(dir, "app"))
+	if err := app.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { app.Wait() })
+
+	var response *http.Response
+	get := func() bool {
+		if response, err = http.Get("http://" + address); err == nil {
+			response.Body.Close()
+		}
+		return err == nil
+	}
+	waitFor(t, "the program to listen", get)
+	for i := range 100 {
+		if response.StatusCode != http.StatusOK || !get() {
+			t.Fatalf("request %d: %v, %v", i+1, response, err)
+		}
+	}
+	status, fields, _ := strings.Cut(strings.TrimSpace(responses[0]), "\n")
+	if got := response.Proto + " " + response.Status; got != status {
+		t.Errorf("request 101: %s, want %s", got, status)
+	}
+	for field := range strings.Lines(fields) {
+		if name, _, _ := strings.Cut(field, ":"); response.Header.Get(name) == "" {
+			t.Errorf("the refusal lacks %s", name)
+		}
+	}
+	if n := goRedis(t, server, nil).Exists(t.Context(), "rl:{alice}:login:5/1h", "rl:{127.0.0.1}:api:100/100h").Val(); n != 2 {
+		t.Errorf("the server has %d of the two keys", n)
+	}
+}
