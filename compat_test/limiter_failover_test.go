@@ -1,0 +1,63 @@
+package compat_test
+
+import (
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// startClusterWithReplica starts a cluster whose last node is a replica of the first.
+func startClusterWithReplica(t *testing.T, arguments ...string) (s limiterStore) {
+	t.Helper()
+	for range clusterMasters + 1 {
+		s = append(s, startClusterNode(t, testenv.FreePort(t), arguments...))
+	}
+	s.formCluster(t)
+	return s
+}
+
+// TestLimiterClusterFailover: CLUSTER FAILOVER under load forgets no call and doubles none.
+func TestLimiterClusterFailover(t *testing.T) {
+	t.Parallel()
+	s := startClusterWithReplica(t)
+	l := openLimiter(t, limiter.Config{URL: s.url()})
+	traffic := startTraffic(t, l, newIdentity)
+	master, replica := s[0], s[clusterMasters]
+	for range testenv.Size(2, 20) {
+		traffic.flows(t)
+		waitFor(t, "the replica takes over", func() bool { // a failover that is slow is abandoned
+			replica.client.ClusterFailover(t.Context())
+			return replica.client.InfoMap(t.Context(), "replication").Item("Replication", "role") == "master"
+		})
+		master.await(t, "master_link_status:up", "INFO", "replication")
+		master, replica = replica, master
+		l.awaitStore(t)
+	}
+	traffic.flows(t)
+	traffic.wantChargedOnce(t, s)
+}
+
+// TestLimiterClusterMasterKilled kills the only node that the Limiter's URL names.
+func TestLimiterClusterMasterKilled(t *testing.T) {
+	t.Parallel()
+	s := startClusterWithReplica(t, "--cluster-node-timeout", "2000")
+	s[0].do(t, "CONFIG", "SET", "sync-replicas", "1") // so the failover forgets no allowed call
+	l := openLimiter(t, limiter.Config{URL: s.url()})
+	traffic := startTraffic(t, l, newIdentity)
+	l.awaitStore(t)
+	traffic.flows(t)
+	s[0].kill()
+	l.awaitStore(t)
+	traffic.flows(t)
+	traffic.wantChargedOnce(t, s[1:])
+	waitFor(t, "no master is still reported as failed", func() bool {
+		failed := map[string]bool{}
+		for _, report := range l.healthReports() {
+			if failed[report.addr] = true; report.err == nil {
+				delete(failed, report.addr)
+			}
+		}
+		return len(failed) == 0
+	})
+}

@@ -1,0 +1,112 @@
+package compat_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// onProxiedStores runs a test for a single server and for a cluster, which url reaches only through
+// proxies that obey trap.
+func onProxiedStores(t *testing.T, test func(t *testing.T, s limiterStore, url string, trap *replyTrap)) {
+	t.Run("single", func(t *testing.T) {
+		t.Parallel()
+		s, trap := startSingleStore(t), &replyTrap{}
+		test(t, s, "redis://"+startFaultyProxy(t, s[0].address, trap.judge).address, trap)
+	})
+	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
+		var (
+			s     limiterStore
+			trap  replyTrap
+			proxy faultyProxy
+		)
+		for range clusterMasters {
+			port := testenv.FreePort(t)
+			proxy = startFaultyProxy(t, testenv.Address(port), trap.judge)
+			s = append(s, startClusterNode(t, port, "--cluster-announce-port", fmt.Sprint(proxy.port)))
+		}
+		s.formCluster(t)
+		test(t, s, "redis://"+proxy.address, &trap)
+	})
+}
+
+// TestLimiterCutConnections closes connections after the server has carried out a command and
+// before the reply arrives. A client that sent the command again would charge or refund twice.
+func TestLimiterCutConnections(t *testing.T) {
+	t.Parallel()
+	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
+		l := openLimiter(t, limiter.Config{URL: url})
+		for algorithm, name := range algorithmNames {
+			t.Run(name, func(t *testing.T) { testCutCommands(t, s, l, trap, algorithm) })
+		}
+		t.Run("under load", func(t *testing.T) {
+			traffic := startTraffic(t, l, newIdentity)
+			for range testenv.Size(8, 100) {
+				traffic.flows(t)
+				trap.arm("CL.", cutAtReply)
+				waitFor(t, "a connection is cut", trap.hasStruck)
+			}
+			l.awaitStore(t)
+			if len(traffic.wantChargedOnce(t, s)) == 0 {
+				t.Error("no call failed")
+			}
+		})
+	})
+}
+
+func testCutCommands(t *testing.T, s limiterStore, l *watchedLimiter, trap *replyTrap, algorithm limiter.Algorithm) {
+	// cut gives a limit 10 tokens of debt, and loses the reply to the next command on it.
+	cut := func(what string, want int64, act func(limiter.Limit, limiter.Decision) error) {
+		t.Helper()
+		lim := longLimit(algorithm, "api", newIdentity(), 100)
+		lim.Cost = 10
+		d := l.mustAllow(t, lim)
+		trap.arm(storedKeyOf(lim), cutAtReply)
+		if err := act(lim, d); err == nil || !trap.hasStruck() {
+			t.Fatalf("%s has the error %v; its reply was lost: %t", what, err, trap.hasStruck())
+		}
+		l.awaitStore(t)
+		if got := s.charged(t, lim)[0]; got != want {
+			t.Errorf("after %s, %d tokens are charged, want %d", what, got, want)
+		}
+	}
+	cut("Allow", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+		return l.Allow(t.Context(), lim).Err
+	})
+	cut("Allow with two limits", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+		return l.Allow(t.Context(), lim, longLimit(algorithm, "second", lim.Key, 100)).Err
+	})
+	cut("Wait", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+		return l.Wait(t.Context(), lim).Err
+	})
+	cut("Settle for more", 13, func(lim limiter.Limit, d limiter.Decision) error {
+		return l.Settle(t.Context(), d, lim.Name, 13)
+	})
+	cut("Settle for less", 7, func(lim limiter.Limit, d limiter.Decision) error {
+		return l.Settle(t.Context(), d, lim.Name, 7)
+	})
+}
+
+// TestLimiterDroppedReplies silences a connection without closing it, as a firewall may. The
+// Limiter must give it up by itself, and must not repeat on the next one what it had sent.
+func TestLimiterDroppedReplies(t *testing.T) {
+	t.Parallel()
+	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
+		l := openLimiter(t, limiter.Config{URL: url, Timeout: time.Second, ConnectTimeout: time.Second})
+		traffic := startTraffic(t, l, newIdentity)
+		for range testenv.Size(1, 5) {
+			traffic.flows(t)
+			trap.arm("CL.", dropReplies)
+			waitFor(t, "a connection is silent", trap.hasStruck)
+			l.awaitStore(t)
+		}
+		traffic.flows(t)
+		if len(traffic.wantChargedOnce(t, s)) == 0 {
+			t.Error("no call failed")
+		}
+	})
+}
