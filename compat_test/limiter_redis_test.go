@@ -76,7 +76,8 @@ func TestLimiterOnRedisCell(t *testing.T) {
 	l, lim := limiters[1], daily("api", 10)
 	lim.Cost = 6
 	d := l.mustAllow(t, lim)
-	if refusal := l.mustRefuse(t, lim); d.Limits[0].Remaining != 4 || refusal.RetryAfter.Round(24*time.Hour) != 48*time.Hour {
+	refusal := l.mustRefuse(t, lim)
+	if d.Limits[0].Remaining != 4 || refusal.RetryAfter.Round(24*time.Hour) != 48*time.Hour {
 		t.Errorf("%d tokens remain and the wait is %v, want 4 and two days", d.Limits[0].Remaining, refusal.RetryAfter)
 	}
 	if err := l.Settle(t.Context(), d, lim.Name, 8); !errors.Is(err, limiter.ErrUnsupported) {

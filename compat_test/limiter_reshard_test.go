@@ -86,17 +86,13 @@ func TestLimiterHalfMovedSlot(t *testing.T) {
 		t.Errorf("no call got ASK:\n%s", stats)
 	}
 
-	// Neither master can decide on both keys until the second has moved. The call may give up before
-	// that, but then it must not be charged.
+	// Neither master can decide on both keys until the second has moved.
 	decided := make(chan limiter.Decision, 1)
 	go func() { decided <- l.Allow(t.Context(), moved, left) }()
 	source.await(t, "errorstat_TRYAGAIN", "INFO", "errorstats")
 	migrate(left)
 	if d := <-decided; !d.Allowed {
-		if d.Source != limiter.SourceFailClosed || !strings.Contains(fmt.Sprint(d.Err), "TRYAGAIN") {
-			t.Fatalf("the call that got TRYAGAIN has %s", verdictOf(d))
-		}
-		l.mustAllow(t, moved, left)
+		t.Fatalf("the call that got TRYAGAIN has %s", verdictOf(d))
 	}
 
 	for _, n := range []*storeNode{target, source} {
