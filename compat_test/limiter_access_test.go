@@ -58,12 +58,9 @@ func useEveryFeature(t *testing.T, config limiter.Config) {
 		must(l.Wait(t.Context(), bucket).Err)
 		fast := limiter.Limit{Name: "fast", Key: id, Count: 1, Period: 1500 * time.Millisecond}
 		l.mustAllow(t, fast)
-		// A refund in a window's last second first asks whether it has ended. If it ends meanwhile,
-		// Settle may report a timeout.
+		// A refund in a window's last second first asks whether it has ended.
 		second := limiter.Limit{Name: "second", Key: id, Algorithm: limiter.Window, Count: 1, Period: time.Second}
-		if err := l.Settle(t.Context(), l.mustAllow(t, second, bucket), second.Name, 0); err != nil {
-			t.Log(err)
-		}
+		must(l.Settle(t.Context(), l.mustAllow(t, second, bucket), second.Name, 0))
 	}
 	for algorithm := range algorithmNames {
 		_, err := spendUntilLeased(t, l, leasedLimit(algorithm, newIdentity(), 100_000))

@@ -59,6 +59,26 @@ func TestSettleDropsARefundToAnEndedWindow(t *testing.T) {
 	})
 }
 
+func TestRefundThatIsStillQueuedAtTheWindowsEndIsDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, _ := f.limiter(t, Config{Timeout: 8 * time.Second})
+		lim := with(daily, func(l *Limit) { l.Period = 10 * time.Second })
+		d := l.Allow(t.Context(), lim)
+		time.Sleep(9900 * time.Millisecond)
+		f.stop(fakeAddr)
+		go l.Allow(t.Context(), ample) // the refund waits for this batch
+		synctest.Wait()
+		f.received()
+		settle(t, l, d, "quota", 0)
+		f.resume()
+		time.Sleep(time.Second)
+		if got := f.received(); len(got) != 1 {
+			t.Errorf("the store received %q", got)
+		}
+	})
+}
+
 func TestSettleWhileTheStoreIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()

@@ -58,7 +58,8 @@ func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
 		Take: func(tokens int64) (lease.Reply, error) {
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
-			answer, err := l.remote.do("CL.PTAKE", key, rule, tokens, asked+l.longTimeout(), false)
+			call := l.remote.limitCommand("CL.PTAKE", key, rule, tokens)
+			answer, err := l.remote.do(context.Background(), call, asked+l.longTimeout())
 			if answer.first > 0 { // other calls may have been refused for want of these tokens
 				l.forgetRefusal(l.hash(key))
 			}

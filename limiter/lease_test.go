@@ -111,6 +111,21 @@ func TestLeaseEndsWhileTheStoreIsAway(t *testing.T) {
 	})
 }
 
+func TestForbiddenLeaseIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		f.intercept = func(_ string, args []string) string {
+			return map[string]string{"CL.PTAKE": "-NOPERM no permissions to run cl.ptake"}[args[0]]
+		}
+		l, r := f.limiter(t, Config{})
+		d, _ := callFor(l, time.Second, leased)
+		wantDecision(t, d, "allowed by store, 7000 left")
+		if r.wantHealth(t); r.logged("cl.ptake") != 1 {
+			t.Errorf("the log is:\n%s", &r.log)
+		}
+	})
+}
+
 func TestSeveralLeasesShareOneTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()

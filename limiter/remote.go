@@ -96,31 +96,41 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	return integers, err
 }
 
-// do runs one of the commands that take a limit in milliseconds. With keep, the command is sent
-// even if the deadline passes first.
-func (r *remote) do(name string, key []byte, rule rule, quantity int64, deadline time.Duration, keep bool) (reply, error) {
+// limitCommand returns a call of one of the commands that take a limit in milliseconds.
+func (r *remote) limitCommand(name string, key []byte, rule rule, quantity int64) *store.Call {
 	call := r.command(name)
-	defer call.Release()
 	appendLimit(call, key, rule.inMilliseconds(), quantity)
-	call.Keep = keep
+	return call
+}
+
+// do sends a call from limitCommand, and releases it.
+func (r *remote) do(ctx context.Context, call *store.Call, deadline time.Duration) (reply, error) {
+	defer call.Release()
 	call.Start()
-	integers, err := r.wait(context.Background(), call, deadline, replyIntegers)
+	integers, err := r.wait(ctx, call, deadline, replyIntegers)
 	if err != nil {
 		return reply{}, err
 	}
 	return parseReply(integers, time.Millisecond), nil
 }
 
+// debit charges tokens, or refunds them if they are negative. windowEnd is that of the call which
+// is corrected.
+func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
+	if tokens < 0 && rule.window {
+		return r.refundToWindow(key, rule, tokens, windowEnd, deadline)
+	}
+	call := r.limitCommand("CL.PDEBIT", key, rule, tokens)
+	call.Keep = true
+	_, err := r.do(context.Background(), call, deadline)
+	return err
+}
+
 // refundMargin is the time that a refund is allowed for reaching the store before its window ends.
 const refundMargin = 5 * time.Millisecond
 
-// debit charges tokens, or refunds them if they are negative. A refund to a window is dropped
-// unless the window that ends no earlier than windowEnd is still the current one.
-func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
-	if tokens > 0 || !rule.window {
-		_, err := r.do("CL.PDEBIT", key, rule, tokens, deadline, true)
-		return err
-	}
+// refundToWindow drops the refund if its window has ended, since it would credit the next one.
+func (r *remote) refundToWindow(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
 	if asked := r.now(); asked+refundMargin >= windowEnd {
 		// windowEnd may be up to a second early, so ask when the current window ends. The next one
 		// would end a whole period after windowEnd, or later.
@@ -128,14 +138,20 @@ func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline 
 		if asked >= nextEnd {
 			return nil
 		}
-		current, err := r.do("CL.PPROBE", key, rule, 0, deadline, false)
+		current, err := r.do(context.Background(), r.limitCommand("CL.PPROBE", key, rule, 0), deadline)
 		now := r.now()
-		if windowEnd = current.windowEnd(asked); err != nil || now+current.resetAfter >= nextEnd || now+refundMargin >= windowEnd {
+		windowEnd = current.windowEnd(asked)
+		if err != nil || now+current.resetAfter >= nextEnd || now+refundMargin >= windowEnd {
 			return err
 		}
 	}
-	_, err := r.do("CL.PDEBIT", key, rule, tokens, min(deadline, windowEnd), false)
-	return err
+	// A refund that is still queued when the window ends is not sent. That is no failure.
+	ctx, cancel := context.WithDeadline(context.Background(), r.epoch.Add(windowEnd))
+	defer cancel()
+	if _, err := r.do(ctx, r.limitCommand("CL.PDEBIT", key, rule, tokens), deadline); err != ctx.Err() {
+		return err
+	}
+	return nil
 }
 
 // delete removes keys, one command each, since they may be in different slots.

@@ -160,9 +160,9 @@ func (c *Call) await(ctx context.Context, deadline time.Time) error {
 	return err
 }
 
-// Rejected reports whether the server answered the command with an error that concerns this
-// command alone. Such errors do not count towards the breaker, so nothing else reports them.
+// Rejected reports whether the server answered with an error that may concern this command alone.
+// While other commands succeed the breaker stays closed, so nothing else reports it.
 func Rejected(err error) bool {
 	reply, ok := errors.AsType[ReplyError](err)
-	return ok && !reply.isFailure() || errors.Is(err, ErrUnsupported)
+	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
 }
