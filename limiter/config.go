@@ -12,7 +12,8 @@ import (
 
 // Config configures a Limiter. The zero Config decides in process.
 type Config struct {
-	// URL locates the store. If it is empty, limits hold for this Limiter alone.
+	// URL locates the store. If it is empty, limits hold for this Limiter alone, and exactly: Lease,
+	// Split and the failure modes then have nothing to do.
 	//
 	//	redis://user:password@host:6379/0          a single server, or any node of a cluster
 	//	rediss://host:6379                         the same with TLS
