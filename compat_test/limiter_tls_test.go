@@ -9,9 +9,11 @@ import (
 	"math/big"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -21,12 +23,7 @@ import (
 func TestLimiterTLS(t *testing.T) {
 	t.Parallel()
 	files := makeCertificates(t)
-	authority, err := os.ReadFile(files.authority)
-	if err != nil {
-		t.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
+	roots := rootsOf(t, files)
 	identity, identityFile := makeClientCertificate(t)
 	for name, nodes := range map[string]int{"single": 1, "cluster": clusterMasters} {
 		t.Run(name, func(t *testing.T) {
@@ -49,6 +46,37 @@ func TestLimiterTLS(t *testing.T) {
 			wantNoAccess(t, limiter.Config{URL: url, TLS: anonymous}, "") // an alert or a reset
 		})
 	}
+}
+
+// TestLimiterSentinelOverTLS also gives the Sentinel a user of its own.
+func TestLimiterSentinelOverTLS(t *testing.T) {
+	t.Parallel()
+	files := makeCertificates(t)
+	_, master := startTLSStore(t, 1, append(passwordArguments(),
+		"--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-auth-clients", "no"))
+	port := testenv.FreePort(t)
+	realredis.StartSentinel(t,
+		fmt.Sprint("tls-port ", port), "tls-replication yes", "tls-auth-clients no",
+		"tls-cert-file "+files.certificate, "tls-key-file "+files.key, "tls-ca-cert-file "+files.authority,
+		"user default on >unknown +@all allchannels", "user watcher on >"+sentinelPassword+" +@all allchannels",
+		fmt.Sprintf("sentinel monitor %s %s 1", monitored, strings.Replace(master, ":", " ", 1)),
+		fmt.Sprintf("sentinel auth-pass %s %s", monitored, storePassword),
+	)
+	url := storeURL("rediss", "", storePassword, testenv.Address(port)) +
+		"?master_set=" + monitored + "&sentinel_username=watcher&sentinel_password=" + sentinelPassword
+	useEveryFeature(t, limiter.Config{URL: url, TLS: &tls.Config{RootCAs: rootsOf(t, files)}})
+	wantNoAccess(t, limiter.Config{URL: url}, "certificate")
+}
+
+func rootsOf(t *testing.T, files certificates) *x509.CertPool {
+	t.Helper()
+	authority, err := os.ReadFile(files.authority)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	return roots
 }
 
 // startTLSStore starts one server or a cluster, and returns the TLS address of a node.
