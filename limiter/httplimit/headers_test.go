@@ -79,6 +79,7 @@ func FuzzFields(f *testing.F) {
 	}
 	f.Add("a", int64(1e15), int64(1e9+1), int64(math.MaxInt64), int64(math.MaxInt64))
 	f.Add("a", int64(1), int64(1), int64(-1), int64(-1))
+	f.Add("invalid", int64(-45), int64(174), int64(0), int64(0))
 	f.Fuzz(func(t *testing.T, name string, count, periodMs, remaining, reset int64) {
 		lim := limiter.Limit{
 			Name: name, Count: count, Burst: count, Cost: 1, Period: time.Duration(periodMs) * time.Millisecond,

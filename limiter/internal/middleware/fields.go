@@ -28,7 +28,7 @@ func Policy(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if d.Err != nil && s.Source == limiter.SourceNone && limiter.Validate(s.Limit) != nil {
+		if !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
 			continue
 		}
 		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
