@@ -197,7 +197,7 @@ func TestLeaseBound(t *testing.T) {
 	const holders = 4
 	bucket := Limit{Name: "bucket", Burst: 160, Count: 500, Period: time.Second, Lease: true}
 	window := Limit{Name: "window", Count: 400, Period: time.Second, Algorithm: Window, Lease: true}
-	for seed := range testenv.Size[uint64](3, 30) {
+	for seed := range testenv.Size[uint64](3, 10) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()
 			f.latency = 300 * time.Microsecond

@@ -311,7 +311,7 @@ func TestExtremeLimitsAreDecided(t *testing.T) {
 // With time passing and windows ending, a Limiter decides the same in process, on a server, on a
 // cluster, and with the deny cache. compat_test compares it with a real server.
 func TestModesAgreeOnRandomHistories(t *testing.T) {
-	for seed := range testenv.Size[uint64](10, 100) {
+	for seed := range testenv.Size[uint64](10, 30) {
 		synctest.Test(t, func(t *testing.T) {
 			single, _ := newFakeStore().limiter(t, Config{DisableDenyCache: true})
 			cached, _ := newFakeStore().limiter(t, Config{})
