@@ -62,14 +62,11 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 }
 
 func (l *Limiter) debitLocal(s *Status, tokens int64) error {
-	share, refundBy := l.config.LocalShare, int64(math.MaxInt64)
-	if l.remote == nil {
-		share = 1
-	}
+	refundBy := int64(math.MaxInt64)
 	if s.Algorithm == Window {
 		refundBy = l.unixNanos(s.windowEnd)
 	}
-	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(share)
+	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(l.config.LocalShare)
 	tokens = min(tokens, rule.maxDebit())
 	if err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
 		return fmt.Errorf("limiter: %w", err)

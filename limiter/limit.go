@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // A Limit is one rule applied to one caller. Name, Count and Period are required.
@@ -87,11 +89,10 @@ const (
 var ErrInvalidLimit = errors.New("limiter: invalid limit")
 
 const (
-	maxTokens      = 1_000_000_000_000_000 // still fits an int64 when scaled from ms to seconds
-	maxRefill      = 100 * 365 * 24 * time.Hour
-	maxHeadroom    = 0.99 // a window reads usage above 1,000 times its count as another period's
-	maxSplit       = 64
-	maxVerbatimKey = 65535 // bytes, the server's bound
+	maxTokens   = 1_000_000_000_000_000 // still fits an int64 when scaled from ms to seconds
+	maxRefill   = 100 * 365 * 24 * time.Hour
+	maxHeadroom = 0.99 // a window reads usage above 1,000 times its count as another period's
+	maxSplit    = 64
 )
 
 // Validate reports whether the limits can be those of one call: each is valid, none is there twice
@@ -152,7 +153,7 @@ func (lim *Limit) fault() string {
 		return "Burst would take over 100 years to refill"
 	case !(lim.Headroom >= 0 && lim.Headroom <= maxHeadroom):
 		return "Headroom must be from 0 to 0.99"
-	case lim.Verbatim && len(lim.Key) > maxVerbatimKey:
+	case lim.Verbatim && len(lim.Key) > keyspace.MaxKeyBytes:
 		return "a Verbatim Key is longer than 65535 bytes"
 	case lim.Split < 0 || lim.Split > maxSplit:
 		return "Split must be from 0 to 64"

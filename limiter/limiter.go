@@ -61,6 +61,9 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	if err := config.validate(); err != nil {
 		return nil, err
 	}
+	if config.URL == "" {
+		config.LocalShare = 1 // nobody else has a share
+	}
 	l := &Limiter{
 		config: config,
 		epoch:  time.Now(),

@@ -38,7 +38,7 @@ const replyIntegers = 5
 func parseReply(integers []int64, unit time.Duration) reply {
 	r := reply{first: integers[0], remaining: max(0, integers[2]), unit: unit}
 	longest := int64(2 * maxRefill / unit)
-	if integers[3] >= 0 { // redis-cell before 0.3 rounds down, to 0
+	if integers[3] >= 0 { // a wait of 0 must not read as "never"
 		r.retryAfter = time.Duration(min(max(integers[3], 1), longest)) * unit
 	}
 	r.resetAfter = time.Duration(min(max(integers[4], 0), longest)) * unit

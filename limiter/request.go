@@ -57,7 +57,7 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 		for i := range r.Limits {
 			r.inLocal = append(r.inLocal, i)
 		}
-		r.askLocal(1)
+		r.askLocal()
 		r.conclude()
 		return r.Decision
 	}
@@ -71,7 +71,7 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 		cancelled = r.askStore(ctx)
 	}
 	if !r.refused() && !cancelled {
-		r.askLocal(l.config.LocalShare)
+		r.askLocal()
 	}
 	if r.refused() || cancelled {
 		r.refund()
@@ -151,7 +151,7 @@ func (r *request) addKey(s *Status) []byte {
 func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
 
 // askLocal decides on the limits of inLocal in process, all or nothing.
-func (r *request) askLocal(share float64) {
+func (r *request) askLocal() {
 	if len(r.inLocal) == 0 {
 		return
 	}
@@ -160,7 +160,7 @@ func (r *request) askLocal(share float64) {
 		s := &r.Limits[i]
 		r.locals = append(r.locals, engine.Request{
 			Key:      r.local.Key(r.items[i].wholeKey),
-			Limit:    s.localRule(share).inMilliseconds(),
+			Limit:    s.localRule(r.config.LocalShare).inMilliseconds(),
 			Quantity: s.Cost,
 		})
 	}

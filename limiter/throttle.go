@@ -81,11 +81,13 @@ func (r *request) send(index int) {
 	default:
 		g.call, g.unit = r.remote.command("CL.PTHROTTLE"), time.Millisecond
 	}
+	inUnit := rule.inMilliseconds
+	if g.unit == time.Second {
+		inUnit = rule.inSeconds
+	}
 	for i := g.first; i < len(r.items); i++ {
-		if it := &r.items[i]; it.group == index && g.unit == time.Second {
-			appendLimit(g.call, it.key, it.rule.inSeconds(), r.Limits[i].Cost)
-		} else if it.group == index {
-			appendLimit(g.call, it.key, it.rule.inMilliseconds(), r.Limits[i].Cost)
+		if it := &r.items[i]; it.group == index {
+			appendLimit(g.call, it.key, inUnit(it.rule), r.Limits[i].Cost)
 		}
 	}
 	g.call.Start()

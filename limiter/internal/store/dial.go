@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -84,12 +85,7 @@ func (c *Client) dial(ctx context.Context, addr string, dialer *net.Dialer, _ *t
 func serverName(addr string, seeds []string) string {
 	host, _, _ := net.SplitHostPort(addr)
 	first, _, _ := net.SplitHostPort(seeds[0])
-	for _, seed := range seeds {
-		if seed == addr {
-			return host
-		}
-	}
-	if isIP(host) && !isIP(first) {
+	if isIP(host) && !isIP(first) && !slices.Contains(seeds, addr) {
 		return first
 	}
 	return host

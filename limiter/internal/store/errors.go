@@ -10,9 +10,7 @@ var (
 	// ErrUnsupported is wrapped by the error for a command that the server does not know.
 	ErrUnsupported = errors.New("limiter: the store lacks a command")
 
-	// ErrTimeout is wrapped by the error for a call whose deadline passed.
-	ErrTimeout = errors.New("no reply within the timeout")
-
+	errNoReply   = errors.New("no reply within the timeout")
 	errQueueFull = errors.New("too many commands are pending")
 	errClosed    = errors.New("the connection is closed")
 	errReply     = errors.New("unexpected reply")

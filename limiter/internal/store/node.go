@@ -45,7 +45,7 @@ func (c *Client) startNode(addr string) *node {
 	n := &node{
 		client:     c,
 		addr:       addr,
-		errTimeout: errorAt(addr, ErrTimeout),
+		errTimeout: errorAt(addr, errNoReply),
 		tried:      make(chan struct{}),
 		wake:       make(chan struct{}, 1),
 		idle:       make(chan struct{}, 1),
