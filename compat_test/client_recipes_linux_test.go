@@ -67,21 +67,7 @@ type replyLoser struct {
 }
 
 func (l *replyLoser) listen(t *testing.T) (address string) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go l.serve(client)
-		}
-	}()
-	return listener.Addr().String()
+	return serveOnLoopback(t, l.serve).String()
 }
 
 func (l *replyLoser) serve(client net.Conn) {

@@ -26,21 +26,8 @@ type faultyProxy struct {
 // first fate other than deliverReplies holds for the rest of that connection.
 func startFaultyProxy(t testing.TB, target string, judge func(input []byte) replyFate) faultyProxy {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go relayWithFaults(client, target, judge)
-		}
-	}()
-	return faultyProxy{listener.Addr().String(), listener.Addr().(*net.TCPAddr).Port}
+	address := serveOnLoopback(t, func(client net.Conn) { relayWithFaults(client, target, judge) })
+	return faultyProxy{address.String(), address.Port}
 }
 
 func relayWithFaults(client net.Conn, target string, judge func([]byte) replyFate) {

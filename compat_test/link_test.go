@@ -21,21 +21,8 @@ type link struct {
 // linkTo opens a link to a server on this machine.
 func linkTo(t testing.TB, target string, delay time.Duration) *link {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	l := &link{port: strconv.Itoa(listener.Addr().(*net.TCPAddr).Port), target: target, delay: delay}
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go l.connect(near)
-		}
-	}()
+	l := &link{target: target, delay: delay}
+	l.port = strconv.Itoa(serveOnLoopback(t, l.connect).Port)
 	return l
 }
 
