@@ -67,6 +67,14 @@ var cellserver = house{
 
 		"limiter/internal/middleware": {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
 
+		"cmd/cellgate":               {row: 11},
+		"internal/cellgate":          {row: 10},
+		"internal/cellgate/*":        {row: 9},
+		"internal/cellgate/gate":     {row: 8},
+		"internal/cellgate/metrics":  {row: 7},
+		"internal/cellgate/rules":    {row: 6, only: []string{"limiter", "internal/textfile"}},
+		"internal/cellgate/settings": {row: 6},
+
 		"internal/chromium":   {row: testSupport},
 		"internal/realredis":  {row: testSupport},
 		"internal/respclient": {row: testSupport},
