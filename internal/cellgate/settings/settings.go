@@ -29,7 +29,8 @@ type Settings struct {
 	LogLevel slog.Level
 	LogJSON  bool
 
-	// Ignored has the variables of envoyproxy/ratelimit that are set and have no effect here.
+	// Ignored has the variables that are set and have no effect here: those of envoyproxy/ratelimit,
+	// and misspelt ones of cellgate.
 	Ignored []Ignored
 }
 
@@ -72,7 +73,7 @@ type XDS struct {
 	NodeMetadata map[string]any
 	Headers      map[string]string
 
-	MaxMessageBytes int
+	MaxMessageBytes int // 0 for the default of package xds
 
 	// The wait before connecting again grows from MinBackoff to MaxBackoff.
 	MinBackoff, MaxBackoff time.Duration

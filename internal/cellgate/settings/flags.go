@@ -1,0 +1,102 @@
+package settings
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// An option is a flag. If it is absent, its variable is read, and then its default.
+type option struct {
+	name     string
+	argument string // empty for a switch
+	variable string
+	others   string // for Usage: variables that the flag also replaces, in another form
+	fallback string
+	help     string
+}
+
+var options = []option{
+	{"rules", "PATH", "CELLGATE_RULES", "RUNTIME_ROOT", "", "a rule file, or a directory of them; repeatable"},
+	{"xds", "HOST:PORT", "CONFIG_GRPC_XDS_SERVER_URL", "CONFIG_TYPE", "", "take the rules from this xDS server"},
+	{"merge-domains", "", "MERGE_DOMAIN_CONFIG", "", "", "let several files have the same domain"},
+	{"store", "URL", "CELLGATE_STORE", "REDIS_URL", "", "share limits through redis://host:6379; without it they hold per instance"},
+	{"store-timeout", "DURATION", "CELLGATE_STORE_TIMEOUT", "", "10ms", "the wait for the store before a rule's failure mode applies"},
+	{"local-share", "SHARE", "CELLGATE_LOCAL_SHARE", "", "1", "this instance's share of each limit while the store is down"},
+	{"key-prefix", "TEXT", "CACHE_KEY_PREFIX", "", "gate:", "the beginning of every stored key"},
+	{"deny-cache", "", "", "LOCAL_CACHE_SIZE_IN_BYTES", "", "repeat a refusal for up to a second without asking the store"},
+	{"host", "HOST", "HOST", "GRPC_HOST", loopback, "the address for HTTP and gRPC"},
+	{"port", "PORT", "PORT", "", "8080", "the port for /json, /check and /healthcheck"},
+	{"grpc-port", "PORT", "GRPC_PORT", "GRPC_UDS", "8081", "the port for gRPC"},
+	{"debug-host", "HOST", "DEBUG_HOST", "", loopback, "the address of the debug port"},
+	{"debug-port", "PORT", "DEBUG_PORT", "", "6070", "the port for /rlconfig, /metrics and /debug/pprof/"},
+	{"tls-cert", "FILE", "GRPC_SERVER_TLS_CERT", "GRPC_SERVER_USE_TLS", "", "serve gRPC over TLS with this certificate"},
+	{"tls-key", "FILE", "GRPC_SERVER_TLS_KEY", "", "", "the certificate's private key"},
+	{"tls-client-ca", "FILE", "GRPC_CLIENT_TLS_CACERT", "", "", "require gRPC clients to have a certificate from these authorities"},
+	{"headers", "WHICH", "CELLGATE_HEADERS", "", string(RetryAfter), "what Envoy is asked to add: none, retry-after or quota"},
+	{"failure-mode-deny", "", "CELLGATE_FAILURE_MODE_DENY", "", "", "Envoy has failure_mode_deny: answer on_failure: closed with an error"},
+	{"trusted-proxies", "CIDR,...", "CELLGATE_TRUSTED_PROXIES", "", "127.0.0.0/8,::1/128", "whose X-Forwarded-For /check believes, or none"},
+	{"shadow", "", "SHADOW_MODE", "", "", "count, but refuse nothing"},
+	{"drain-delay", "DURATION", "CELLGATE_DRAIN_DELAY", "", "0s", "how long to go on serving after SIGTERM"},
+	{"log-level", "LEVEL", "LOG_LEVEL", "", "info", "debug, info, warn or error"},
+	{"log-format", "FORMAT", "LOG_FORMAT", "", "text", "text or json"},
+}
+
+func findOption(name string) (option, bool) {
+	i := slices.IndexFunc(options, func(o option) bool { return o.name == name })
+	if i < 0 {
+		return option{}, false
+	}
+	return options[i], true
+}
+
+// Usage lists the flags with their variables and defaults, for --help.
+func Usage() string {
+	var b strings.Builder
+	for _, o := range options {
+		head := strings.TrimSpace("--" + o.name + " " + o.argument)
+		variables := strings.Join(strings.Fields(o.variable+" "+o.others), ", ")
+		fmt.Fprintf(&b, "  %-28s[%s]\n      %s", head, variables, o.help)
+		if o.fallback != "" {
+			fmt.Fprintf(&b, " (default %s)", o.fallback)
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// parseFlags returns the values of each flag. The syntax is that of package flag, whose errors
+// would quote arguments that may hold a password.
+func parseFlags(args []string) (map[string][]string, error) {
+	flags := map[string][]string{}
+	for i := 0; i < len(args); i++ {
+		head, text, hasText := strings.Cut(args[i], "=")
+		name := strings.TrimPrefix(strings.TrimPrefix(head, "-"), "-")
+		o, known := findOption(name)
+		switch {
+		case name == head && strings.ContainsAny(args[i], ":@"):
+			return nil, fmt.Errorf("argument %d belongs to no flag; see --help", i+1)
+		case name == head:
+			return nil, fmt.Errorf("unexpected argument %q; see --help", args[i])
+		case name == "h" || name == "help":
+			return nil, flag.ErrHelp
+		case !known && strings.ContainsAny(name, ":@"):
+			return nil, fmt.Errorf("argument %d is an unknown flag; see --help", i+1)
+		case !known:
+			return nil, fmt.Errorf("unknown flag %s; see --help", head)
+		case hasText:
+		case o.argument == "":
+			text = "true"
+		case i+1 < len(args) && !strings.HasPrefix(args[i+1], "--"):
+			i++
+			text = args[i]
+		}
+		// An empty value is mostly a shell variable that was not set.
+		if text == "" {
+			return nil, fmt.Errorf("--%s needs a value", name)
+		}
+		flags[name] = append(flags[name], text)
+	}
+	return flags, nil
+}
