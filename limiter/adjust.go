@@ -68,7 +68,7 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 	}
 	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(l.config.LocalShare)
 	tokens = min(tokens, rule.maxDebit())
-	if err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
+	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
 		return fmt.Errorf("limiter: %w", err)
 	}
 	return nil
@@ -78,13 +78,17 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 func (l *Limiter) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
 	err := l.remote.debit(key, rule, tokens, windowEnd, deadline)
 	if tokens < 0 {
-		hash := l.hash(key)
-		l.forgetRefusal(hash)
-		if held := l.leases.Get(l.leaseID(hash, rule)); held != nil {
-			held.Refunded()
-		}
+		l.refunded(l.hash(key), rule)
 	}
 	return err
+}
+
+// refunded keeps the deny cache and the leases from refusing calls that a refund has made room for.
+func (l *Limiter) refunded(hash uint64, rule rule) {
+	l.forgetRefusal(hash)
+	if held := l.leases.Get(l.leaseID(hash, rule)); held != nil {
+		held.Refunded()
+	}
 }
 
 // giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits

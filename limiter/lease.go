@@ -20,7 +20,7 @@ func (l *Limiter) leaseID(hash uint64, r rule) lease.ID {
 func (r *request) askLeases(ctx context.Context) {
 	for i := range r.items {
 		s, it := &r.Limits[i], &r.items[i]
-		if !s.Lease || s.Cost > it.rule.capacity()/leaseDivisor/2 || r.remote.basic(r.start) {
+		if !s.Lease || s.Free || s.Cost > it.rule.capacity()/leaseDivisor/2 || r.remote.basic(r.start) {
 			continue
 		}
 		id := r.leaseID(it.hash, it.rule)

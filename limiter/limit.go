@@ -33,6 +33,11 @@ type Limit struct {
 	// Cost is the number of tokens that this call takes. It defaults to 1.
 	Cost int64
 
+	// Free makes the call take no tokens, so that it is refused only while the limit is overdrawn.
+	// Use it before a cost that [Limiter.Settle] or [Limiter.Debit] charges afterwards. Cost must
+	// be 0.
+	Free bool
+
 	// Algorithm defaults to GCRA.
 	Algorithm Algorithm
 
@@ -114,7 +119,7 @@ func (lim *Limit) setDefaults() {
 	if lim.Burst == 0 {
 		lim.Burst = lim.Count
 	}
-	if lim.Cost == 0 {
+	if lim.Cost == 0 && !lim.Free {
 		lim.Cost = 1
 	}
 }
@@ -141,6 +146,8 @@ func (lim *Limit) fault() string {
 		return "Burst must be from 1 to 10^15"
 	case lim.Cost < 0:
 		return "Cost is negative; Settle gives tokens back"
+	case lim.Free && lim.Cost != 0:
+		return "a Free call has no Cost"
 	case lim.Period <= 0 || lim.Period > maxRefill || lim.Period%time.Millisecond != 0:
 		return "Period must be a whole number of milliseconds, from 1 ms to 100 years"
 	case lim.Count > int64(lim.Period):

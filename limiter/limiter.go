@@ -21,7 +21,7 @@ var (
 	ErrClosed = errors.New("limiter: closed")
 
 	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command. Redis
-	// with redis-cell decides on one GCRA limit at a time, without Lease or Settle.
+	// with redis-cell decides on one GCRA limit at a time, without Lease, Settle, Debit or Credit.
 	ErrUnsupported = store.ErrUnsupported
 )
 

@@ -39,24 +39,27 @@ type item struct {
 	spent lease.Answer
 }
 
-// decide asks each source in turn, the cheapest first, and stops at the first that refuses.
-func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
+// newRequest returns a request for so many limits, which must be released.
+func (l *Limiter) newRequest(start time.Duration, limits int) *request {
 	r, ok := l.requests.Get().(*request)
 	if !ok {
 		r = &request{Limiter: l}
 	}
-	defer r.release()
 	r.start = start
-	r.Decision = Decision{Limits: make([]Status, len(limits)), Decisive: -1}
+	r.Decision = Decision{Limits: make([]Status, limits), Decisive: -1}
+	return r
+}
 
+// decide asks each source in turn, the cheapest first, and stops at the first that refuses.
+func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
+	r := l.newRequest(start, len(limits))
+	defer r.release()
 	if r.Err = r.prepare(ctx, limits); r.Err != nil {
 		r.Decisive = min(max(r.Decisive, 0), len(limits)-1)
 		return r.Decision
 	}
 	if l.remote == nil {
-		for i := range r.Limits {
-			r.inLocal = append(r.inLocal, i)
-		}
+		r.decideAllLocally()
 		r.askLocal()
 		r.conclude()
 		return r.Decision
@@ -150,6 +153,12 @@ func (r *request) addKey(s *Status) []byte {
 
 func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
 
+func (r *request) decideAllLocally() {
+	for i := range r.Limits {
+		r.inLocal = append(r.inLocal, i)
+	}
+}
+
 // askLocal decides on the limits of inLocal in process, all or nothing.
 func (r *request) askLocal() {
 	if len(r.inLocal) == 0 {
@@ -179,9 +188,7 @@ func (r *request) askLocal() {
 	decisive, _ := gcra.Decisive(r.decisions)
 	for j, i := range r.inLocal {
 		s, g := &r.Limits[i], &r.decisions[j]
-		s.Source, s.Exceeded, s.Remaining = SourceLocal, g.Limited, g.Remaining
-		s.RetryAfter = time.Duration(max(g.RetryAfter, 0)) * time.Millisecond
-		s.ResetAfter = time.Duration(g.ResetAfter) * time.Millisecond
+		s.setLocal(g)
 		if !r.decisions[decisive].Limited {
 			s.charged = s.Cost
 		}
@@ -191,6 +198,12 @@ func (r *request) askLocal() {
 		}
 	}
 	r.consider(r.inLocal[decisive])
+}
+
+func (s *Status) setLocal(g *gcra.Decision) {
+	s.Source, s.Exceeded, s.Remaining = SourceLocal, g.Limited, g.Remaining
+	s.RetryAfter = time.Duration(max(g.RetryAfter, 0)) * time.Millisecond
+	s.ResetAfter = time.Duration(g.ResetAfter) * time.Millisecond
 }
 
 // setRemaining reports the tokens left in the part that was called as those of the whole limit.

@@ -54,18 +54,17 @@ func (t *Table) Throttle(now int64, requests []engine.Request, out []gcra.Decisi
 
 // Debit takes tokens even if that overdraws the limit, or gives them back if quantity is negative.
 // A refund is dropped if the table's time has reached refundBy.
-func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy int64) error {
+func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy int64) (decision gcra.Decision, err error) {
 	k := t.Key(key)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.engine.Advance(now)
 	if quantity < 0 && t.engine.Now() >= refundBy {
-		return nil
+		return decision, nil
 	}
-	var decision gcra.Decision
-	err := t.engine.Debit(&k, &limit, quantity, &decision)
+	err = t.engine.Debit(&k, &limit, quantity, &decision)
 	t.grew(key)
-	return err
+	return decision, err
 }
 
 // Delete forgets a key.
