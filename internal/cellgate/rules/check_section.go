@@ -1,0 +1,162 @@
+package rules
+
+import (
+	"net/netip"
+	"net/textproto"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// MaxDescriptors is how many descriptors a request can have.
+const MaxDescriptors = 1000
+
+// headerName is a token of RFC 9110.
+var headerName = regexp.MustCompile("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
+
+func (r *reader) check(n *yaml.Node) *Check {
+	var exempt, descriptors *yaml.Node
+	r.read(n, "check", schema{"exempt": &exempt, "descriptors": &descriptors})
+	c := &Check{position: position(r.file, n.Line)}
+	if exempt != nil {
+		c.exempt = r.networks(oneOrMany(exempt))
+	}
+	for _, element := range r.list(descriptors, "descriptors") {
+		c.mappings = append(c.mappings, r.mapping(element))
+	}
+	if len(r.faults) == 0 && (len(c.mappings) == 0 || len(c.mappings) > MaxDescriptors) {
+		r.fail(n, "check needs from 1 to %d descriptors", MaxDescriptors)
+	}
+	return c
+}
+
+func (r *reader) mapping(n *yaml.Node) mapping {
+	var when, unless, entries *yaml.Node
+	faults := len(r.faults)
+	r.read(n, "a descriptor of check", schema{"when": &when, "unless": &unless, "entries": &entries})
+	m := mapping{position: position(r.file, n.Line), when: r.condition(when, "when"), unless: r.condition(unless, "unless")}
+	for _, element := range r.list(entries, "entries") {
+		m.entries = append(m.entries, r.entrySource(element))
+	}
+	if len(r.faults) == faults && (len(m.entries) == 0 || len(m.entries) > MaxEntries) {
+		r.fail(n, "a descriptor of check needs from 1 to %d entries", MaxEntries)
+	}
+	return m
+}
+
+func (r *reader) entrySource(n *yaml.Node) entrySource {
+	s := entrySource{ipv4Bits: -1, ipv6Bits: -1}
+	faults := len(r.faults)
+	r.read(n, "an entry", schema{
+		"key": &s.key, "value": &s.value, "from": &s.from, "header": &s.header, "default": &s.fallback,
+		"hash": &s.hash, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
+	})
+	s.from = strings.ToLower(s.from)
+	sources := slices.DeleteFunc([]string{s.value, s.from, s.header}, func(text string) bool { return text == "" })
+	switch {
+	case len(r.faults) > faults:
+	case s.key == "" || len(sources) != 1:
+		r.fail(n, "an entry needs a key, and one of value, from and header")
+	case !slices.Contains([]string{"", "address", "path", "method", "host"}, s.from):
+		r.fail(n, "from must be address, path, method or host, not %.60q", s.from)
+	case s.header != "":
+		s.header = r.headerName(n, s.header)
+	case s.fallback != "":
+		r.fail(n, "default is for an entry with a header")
+	}
+	if s.from != "address" && max(s.ipv4Bits, s.ipv6Bits) >= 0 || s.ipv4Bits > 32 || s.ipv6Bits > 128 {
+		r.fail(n, "ipv4_bits, up to 32, and ipv6_bits, up to 128, are for an entry with from: address")
+	}
+	if s.ipv4Bits < 0 {
+		s.ipv4Bits = 32
+	}
+	if s.ipv6Bits < 0 {
+		s.ipv6Bits = 64 // a subscriber can use every address of a /64
+	}
+	return s
+}
+
+func (r *reader) headerName(n *yaml.Node, name string) string {
+	if !headerName.MatchString(name) {
+		r.fail(n, "%.60q cannot be the name of a header", name)
+	} else if strings.EqualFold(name, "Host") {
+		r.fail(n, "the Host header of a check is cellgate's own; use host")
+	}
+	return textproto.CanonicalMIMEHeaderKey(name)
+}
+
+func (r *reader) condition(n *yaml.Node, what string) *condition {
+	if n == nil {
+		return nil
+	}
+	var method, host, path, address, headers *yaml.Node
+	faults := len(r.faults)
+	r.read(n, what, schema{"method": &method, "host": &host, "path": &path, "address": &address, "headers": &headers})
+	c := &condition{
+		methods: r.globs(method, "method", strings.ToUpper),
+		hosts:   r.globs(host, "host", strings.ToLower),
+		paths:   r.globs(path, "path", nil),
+		headers: map[string]globs{},
+	}
+	for _, g := range c.paths {
+		if !strings.HasPrefix(g[0], "/") && (g[0] != "" || len(g) == 1) {
+			r.fail(path, "a path begins with / or *")
+		}
+	}
+	if address != nil {
+		c.networks = r.networks(r.alternatives(address, "address"))
+	}
+	if headers != nil {
+		for _, f := range r.fields(headers, "headers") {
+			c.headers[r.headerName(f.key, f.key.Value)] = r.globs(f.value, f.key.Value, nil)
+		}
+	}
+	if len(r.faults) == faults && len(c.methods)+len(c.hosts)+len(c.paths)+len(c.networks)+len(c.headers) == 0 {
+		r.fail(n, "%s is empty", what)
+	}
+	return c
+}
+
+// alternatives returns a single value or the elements of a list, which may not be empty.
+func (r *reader) alternatives(n *yaml.Node, name string) []*yaml.Node {
+	elements := oneOrMany(n)
+	if len(elements) == 0 || isNull(n) {
+		r.fail(n, "%s needs a value, or a list of at least one", name)
+	}
+	return elements
+}
+
+// globs reads patterns, or none for a key that is absent. fold, if set, changes their case.
+func (r *reader) globs(n *yaml.Node, name string, fold func(string) string) (all globs) {
+	if n == nil {
+		return nil
+	}
+	for _, element := range r.alternatives(n, name) {
+		text := r.text(element, name)
+		if fold != nil {
+			text = fold(text)
+		}
+		all = append(all, newGlob(text))
+	}
+	return all
+}
+
+func (r *reader) networks(elements []*yaml.Node) (all networks) {
+	for _, element := range elements {
+		text := r.text(element, "an address")
+		prefix, err := netip.ParsePrefix(text)
+		if addr, notAddr := netip.ParseAddr(text); notAddr == nil {
+			prefix, err = addr.Prefix(addr.BitLen())
+		}
+		if err != nil {
+			r.fail(element, "%.60q is neither an address nor a range such as 10.0.0.0/8", text)
+		}
+		if addr := prefix.Addr(); addr.Is4In6() && prefix.Bits() >= 96 { // clients' addresses are unmapped
+			prefix = netip.PrefixFrom(addr.Unmap(), prefix.Bits()-96)
+		}
+		all = append(all, prefix)
+	}
+	return all
+}

@@ -1,0 +1,147 @@
+package rules
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// standardKeys are the keys of envoyproxy/ratelimit. It accepts each of them anywhere, and ignores
+// one that is out of place.
+var standardKeys = []string{
+	"domain", "descriptors", "key", "value", "rate_limit", "unit", "requests_per_unit", "unlimited", "name",
+	"replaces", "shadow_mode", "quota_mode", "detailed_metric", "value_to_metric", "share_threshold", "metadata",
+}
+
+// maxPathBytes bounds the keys and values from the domain down to a rule, which each rule repeats.
+const maxPathBytes = 4096
+
+// descriptors reads a list of descriptors. path and above are those of their parent.
+func (r *reader) descriptors(list *yaml.Node, path string, above []*node) []*node {
+	var nodes []*node
+	for _, element := range r.list(list, "descriptors") {
+		if n := r.descriptor(element, path, above); n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node {
+	n := &node{position: position(r.file, source.Line)}
+	rule := &Rule{Position: n.position, Overdraw: true}
+	var rateLimit, children, metadata, extension *yaml.Node
+	faults := len(r.faults)
+	r.read(source, "a descriptor", schema{
+		"key": &n.key, "value": &n.value, "rate_limit": &rateLimit, "descriptors": &children, "metadata": &metadata,
+		"shadow_mode": &rule.Shadow, "quota_mode": &rule.Quota, "share_threshold": &n.shared,
+		"detailed_metric": &rule.detailedMetric, "value_to_metric": &n.valueToMetric,
+	}, standardKeys...)
+
+	switch {
+	case len(r.faults) > faults:
+		return nil
+	case n.key == "":
+		r.fail(source, "the descriptor has no key")
+		return nil
+	case len(above) == MaxEntries:
+		r.fail(source, "descriptors are nested more than %d deep", MaxEntries)
+		return nil
+	case len(path)+len(n.key)+len(n.value) > maxPathBytes:
+		r.fail(source, "the keys and values down to this descriptor are longer than %d bytes", maxPathBytes)
+		return nil
+	case n.shared && !strings.Contains(n.label(), "*"):
+		r.fail(source, "share_threshold needs a value with a *")
+	}
+	rule.Path, rule.levels = path+"."+n.label(), append(slices.Clip(above), n)
+
+	if metadata != nil {
+		rule.Metadata, extension = r.metadata(metadata)
+	}
+	if rateLimit != nil {
+		n.rule = rule
+		r.rateLimit(rateLimit, rule)
+	}
+	switch {
+	case extension == nil || len(r.faults) > faults:
+	case len(rule.Limits) == 0:
+		r.fail(extension, "metadata.cellserver needs a rate_limit with a unit in the same descriptor")
+	default:
+		r.extension(extension, rule)
+	}
+	for i := range rule.Limits {
+		rule.Limits[i].setSuffix()
+	}
+
+	for _, child := range r.descriptors(children, rule.Path, rule.levels) {
+		if err := n.children.add(child); err != nil && len(r.faults) < maxFaults {
+			r.faults = append(r.faults, err)
+		}
+	}
+	return n
+}
+
+// metadata returns what a rule passes on to Envoy, and the part that is meant for cellgate.
+func (r *reader) metadata(n *yaml.Node) (others map[string]any, extension *yaml.Node) {
+	others = map[string]any{}
+	for _, f := range r.fields(n, "metadata") {
+		switch name := f.key.Value; {
+		case name == "cellserver":
+			if !isNull(f.value) {
+				extension = f.value
+			}
+		case strings.EqualFold(name, "cellserver") || strings.EqualFold(name, "cellgate"):
+			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver would", name)
+			fallthrough
+		default:
+			others[name] = r.value(f.value)
+		}
+	}
+	return others, extension
+}
+
+func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
+	var (
+		count          int64
+		unit, replaces *yaml.Node
+	)
+	r.read(n, "rate_limit", schema{
+		"unit": &unit, "requests_per_unit": &count, "unlimited": &rule.Unlimited, "name": &rule.Name, "replaces": &replaces,
+	}, standardKeys...)
+
+	for _, element := range r.list(replaces, "replaces") {
+		var name string
+		r.read(element, "an element of replaces", schema{"name": &name}, standardKeys...)
+		if name == "" || name == rule.Name {
+			r.fail(element, "an element of replaces needs the name of another rule")
+		}
+		rule.Replaces = append(rule.Replaces, name)
+	}
+
+	unitName := ""
+	if unit != nil {
+		unitName = r.text(unit, "unit")
+	}
+	period := UnitLength(unitName)
+	switch {
+	case rule.Unlimited && period != 0:
+		r.fail(unit, "a rate_limit that is unlimited has no unit")
+	case rule.Unlimited && count > 0:
+		r.warn(n, "requests_per_unit has no effect, since the rate_limit is unlimited")
+	case rule.Unlimited:
+	case period == 0:
+		r.fail(cmp.Or(unit, n), "unit must be second, minute, hour, day, week, month or year, not %.60q", unitName)
+	case count > math.MaxUint32:
+		r.fail(n, "requests_per_unit is above %d", uint32(math.MaxUint32))
+	default:
+		rule.Limits = []Limit{{Label: rule.Name, Limit: limiter.Limit{
+			Name: cmp.Or(rule.Name, strings.Join(rule.keys(), ".")), Algorithm: limiter.Window,
+			Count: count, Burst: count, Period: period,
+		}}}
+	}
+}

@@ -1,0 +1,10 @@
+// Package rules turns rule files into limits and stored keys. It does no I/O.
+//
+// The files are those of envoyproxy/ratelimit, with two additions: metadata.cellserver on a rule,
+// and a check section that makes descriptors from an HTTP request. docs/CELLGATE.md describes both.
+//
+// [Parse] reads one file, and [Compile] joins files into a [Set], which is immutable. A descriptor
+// meets the rule that has as many levels as the descriptor has entries. At each level the exact
+// value comes first, then the patterns in the order of the file, then the key alone, and there is
+// no going back to a sibling. The cost of a match does not grow with the number of rules.
+package rules

@@ -1,0 +1,149 @@
+package rules
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// MaxFileBytes is the size of the largest rule file: room for some 60,000 rules.
+const MaxFileBytes = 8 << 20
+
+// These bound what aliases can make of a file.
+const (
+	maxExpandedBytes = 64 << 20
+	bytesPerNode     = 32 // what a node counts besides its text
+	maxNesting       = 200
+)
+
+// A File is the rules of one file or xDS resource.
+type File struct {
+	name     string
+	position string // of the domain
+	domain   string
+	nodes    []*node
+	check    *Check
+	warnings []string
+}
+
+// Parse reads a rule file. Its error has a line "name:line: cause" for each fault.
+func Parse(name string, text []byte) (*File, error) {
+	if len(text) > MaxFileBytes {
+		return nil, fmt.Errorf("%s: the file is larger than %d MiB", name, MaxFileBytes>>20)
+	}
+	var root *yaml.Node
+	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case err == io.EOF && root == nil:
+			return nil, fmt.Errorf("%s:1: the file is empty; it needs a domain", name)
+		case err == io.EOF:
+			return fromNode(name, root)
+		case err != nil:
+			return nil, syntaxError(name, text, err)
+		case len(document.Content) == 0 || isNull(document.Content[0]):
+		case root != nil:
+			return nil, fmt.Errorf("%s:%d: a second YAML document begins; give each a file of its own", name, document.Line)
+		default:
+			root = document.Content[0]
+		}
+	}
+}
+
+func syntaxError(name string, text []byte, err error) error {
+	load, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
+		return fmt.Errorf("%s: not valid YAML: %w", name, err)
+	}
+	line, cause := load.Mark.Line, load.Message
+	if line == 0 { // a faulty byte is known by its offset
+		line = 1 + bytes.Count(text[:min(load.Mark.Index, len(text))], []byte("\n"))
+	}
+	if began := load.ContextMark.Line; began != 0 && began != line {
+		cause += fmt.Sprintf(" (%s that begins on line %d)", load.ContextMsg, began)
+	}
+	return fmt.Errorf("%s:%d: not valid YAML: %s", name, line, cause)
+}
+
+// FromValue is like Parse for a file that is given as maps, slices, strings, numbers and booleans.
+func FromValue(name string, value any) (*File, error) { return fromNode(name, toNode(value)) }
+
+func toNode(value any) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode}
+	switch value := value.(type) {
+	case map[string]any:
+		n.Kind = yaml.MappingNode
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			n.Content = append(n.Content, toNode(key), toNode(value[key]))
+		}
+	case []any:
+		n.Kind = yaml.SequenceNode
+		for _, element := range value {
+			n.Content = append(n.Content, toNode(element))
+		}
+	case nil:
+		n.Tag = "!!null"
+	case string:
+		n.Tag, n.Value, n.Style = "!!str", value, yaml.DoubleQuotedStyle
+	case float64:
+		n.Value = strconv.FormatFloat(value, 'f', -1, 64)
+	default:
+		n.Value = fmt.Sprint(value)
+	}
+	return n
+}
+
+func fromNode(name string, root *yaml.Node) (*File, error) {
+	r, f := &reader{file: name}, &File{name: name, position: position(name, root.Line)}
+	if budget := maxExpandedBytes; !r.fits(root, 0, &budget) {
+		return nil, r.faults[0]
+	}
+	var descriptors, check, metadata *yaml.Node
+	r.read(root, "the file", schema{
+		"domain": &f.domain, "descriptors": &descriptors, "check": &check,
+		"name": new(string), "metadata": &metadata, // a label, and a place for anchors
+	}, standardKeys...)
+	if f.domain == "" && len(r.faults) == 0 {
+		r.fail(root, "the file has no domain")
+	}
+	if metadata != nil && metadata.Kind == yaml.MappingNode {
+		if _, extension := r.metadata(metadata); extension != nil {
+			r.fail(extension, "metadata.cellserver belongs to a descriptor, beside its rate_limit")
+		}
+	}
+	f.nodes = r.descriptors(descriptors, f.domain, nil)
+	if check != nil {
+		f.check = r.check(check)
+	}
+	if len(r.faults) > 0 {
+		return nil, errors.Join(r.faults...)
+	}
+	f.warnings = r.warnings
+	return f, nil
+}
+
+// fits reports whether n, with its aliases expanded, stays within the budget of bytes and within
+// maxNesting, which an alias inside its own anchor does not. It visits no more than that allows.
+func (r *reader) fits(n *yaml.Node, depth int, budget *int) bool {
+	target := resolve(n)
+	switch *budget -= bytesPerNode + len(target.Value); {
+	case *budget < 0:
+		r.fail(n, "with its aliases expanded, the file is larger than %d MiB", maxExpandedBytes>>20)
+		return false
+	case depth > maxNesting:
+		r.fail(n, "the YAML is nested more than %d deep", maxNesting)
+		return false
+	}
+	for _, child := range target.Content {
+		if !r.fits(child, depth+1, budget) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,68 @@
+package rules
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+)
+
+// Stored keys outlive the process, and instances of different versions share them, so this format
+// must not change:
+//
+//	gate:{shop:user=bob}:w/1h               a window of an hour
+//	gate:{shop:plan=pro,user=bob}:100/15m   GCRA, 100 in 15 minutes
+//	gate:{shop:checkout}:w/1m               an entry whose value repeats its key
+//
+// The braces keep a descriptor's limits in one hash slot. Separators, "%" and bytes that are not
+// printable ASCII are percent-encoded, so different descriptors never share a key. A long text is
+// stored as its beginning, "%h" and a hash of the whole.
+
+const (
+	maxPlainBytes = 128 // of a text before encoding
+	keptBytes     = 40  // of a longer one
+)
+
+// AppendKey appends the stored key of one limit of a descriptor. rule is the one that the
+// descriptor has met, or nil if the limit is an override.
+func AppendKey(b []byte, domain string, entries []Entry, rule *Rule, lim *Limit) []byte {
+	b = appendText(append(b, '{'), domain, ':')
+	separator := byte(':')
+	for i, e := range entries {
+		if rule != nil {
+			if rule.countBy != nil && !slices.Contains(rule.countBy, rule.levels[i].key) {
+				continue
+			}
+			if n := rule.levels[i]; n.shared {
+				e = Entry{n.key, n.value}
+			}
+		}
+		b = appendText(append(b, separator), e.Key, '=')
+		if separator = ','; e.Value != e.Key {
+			b = appendText(append(b, '='), e.Value, ',')
+		}
+	}
+	return append(append(b, '}'), lim.suffix...)
+}
+
+// appendText encodes a text that ends at a comma or at the byte end.
+func appendText(b []byte, text string, end byte) []byte {
+	if len(text) > maxPlainBytes {
+		b = append(appendText(b, text[:keptBytes], end), "%h"...)
+		return appendHash(b, text)
+	}
+	const hex = "0123456789ABCDEF"
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c <= ' ' || c > '~' || c == end || c == ',' || c == '%' || c == '{' || c == '}':
+			b = append(b, '%', hex[c>>4], hex[c&15])
+		default:
+			b = append(b, c)
+		}
+	}
+	return b
+}
+
+func appendHash(b []byte, text string) []byte {
+	sum := sha256.Sum256([]byte(text))
+	return base64.RawURLEncoding.AppendEncode(b, sum[:18])
+}

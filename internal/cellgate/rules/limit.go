@@ -1,0 +1,168 @@
+package rules
+
+import (
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// A Limit is one limit of a rule, without Key and Cost. Burst is always set. Unlike for package
+// limiter, Count may be 0, which refuses everything, or more than a window can count: see Scale.
+type Limit struct {
+	limiter.Limit
+
+	// Label is the name that the file gives the limit, if any. Name is never empty.
+	Label string
+
+	suffix string // of its stored keys
+}
+
+// Override returns the window that a descriptor asks for in place of its rule's limits.
+func Override(name string, count int64, period time.Duration) Limit {
+	lim := Limit{Limit: limiter.Limit{Name: name, Algorithm: limiter.Window, Count: count, Burst: count, Period: period}}
+	lim.setSuffix()
+	return lim
+}
+
+// Scale returns how many hits count as one token. A window records at most one token for each
+// nanosecond of its period, overdraft included, so it is 1 up to 250 million hits a second.
+func Scale(lim *limiter.Limit) int64 {
+	most := int64(lim.Period) / 4
+	if lim.Algorithm != limiter.Window || lim.Count <= most {
+		return 1
+	}
+	return (lim.Count-1)/most + 1
+}
+
+func (lim *Limit) validate() error {
+	scaled := lim.Limit
+	scaled.Count, scaled.Burst = max(1, lim.Count/Scale(&scaled)), max(1, lim.Burst/Scale(&scaled))
+	if err := limiter.Validate(scaled); err != nil {
+		prefix := limiter.ErrInvalidLimit.Error() + " " + strconv.Quote(lim.Name) + ": "
+		return errors.New(strings.ToLower(strings.TrimPrefix(err.Error(), prefix)))
+	}
+	return nil
+}
+
+// setSuffix keeps the count out of a window's keys, so that a new count applies to the hits so far.
+// A bucket's state means nothing at another rate.
+func (lim *Limit) setSuffix() {
+	rate := "w"
+	if lim.Algorithm == limiter.GCRA {
+		rate = strconv.FormatInt(lim.Count, 10)
+	}
+	lim.suffix = ":" + rate + "/" + FormatPeriod(lim.Period)
+}
+
+// String describes the limit, as in "100 per 15m, gcra, burst 20".
+func (lim *Limit) String() string {
+	text := strconv.FormatInt(lim.Count, 10) + " per " + FormatPeriod(lim.Period)
+	if lim.Algorithm == limiter.Window {
+		text += ", window"
+	} else {
+		text += ", gcra, burst " + strconv.FormatInt(lim.Burst, 10)
+	}
+	if lim.Headroom > 0 {
+		text += ", headroom " + strconv.FormatFloat(lim.Headroom, 'f', -1, 64)
+	}
+	if lim.Lease {
+		text += ", lease"
+	}
+	for name, mode := range failureModes {
+		if mode == lim.OnFailure && mode != limiter.FailLocal {
+			text += ", fails " + name
+		}
+	}
+	return text
+}
+
+const day = 24 * time.Hour
+
+// MaxPeriod is the longest period of a limit.
+const MaxPeriod = 100 * 365 * day
+
+// units are those of envoyproxy/ratelimit, the longest first.
+var units = []struct {
+	name   string
+	length time.Duration
+}{
+	{"YEAR", 365 * day}, {"MONTH", 30 * day}, {"WEEK", 7 * day}, {"DAY", day},
+	{"HOUR", time.Hour}, {"MINUTE", time.Minute}, {"SECOND", time.Second},
+}
+
+// UnitLength returns the length of a unit such as "minute", in any case, or 0 if there is none.
+func UnitLength(name string) time.Duration {
+	for _, u := range units {
+		if strings.EqualFold(name, u.name) {
+			return u.length
+		}
+	}
+	return 0
+}
+
+// InUnits returns the limit's rate as Envoy's protocol has it: count in multiplier times a unit,
+// such as "MINUTE". A period that is not whole seconds is multiplied until it is.
+func (lim *Limit) InUnits() (count int64, unit string, multiplier int64) {
+	count, period := lim.Count, lim.Period
+	for period%time.Second != 0 && period < day {
+		count, period = count+lim.Count, period+lim.Period
+	}
+	for _, u := range units {
+		if period%u.length == 0 {
+			return count, u.name, int64(period / u.length)
+		}
+	}
+	return count, "SECOND", int64(period / time.Second)
+}
+
+var (
+	periodPart    = regexp.MustCompile(`^(\d+(?:\.\d+)?) *(ms|s|m|h|d|w) *`)
+	periodLetters = map[string]time.Duration{
+		"ms": time.Millisecond, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": day, "w": 7 * day,
+	}
+)
+
+// ParsePeriod reads a period such as "500ms", "1h30m" or "14d", or the name of a unit. "M" is not
+// accepted, since it could mean months.
+func ParsePeriod(text string) (period time.Duration, ok bool) {
+	if period = UnitLength(text); period != 0 {
+		return period, true
+	}
+	if strings.Contains(strings.ReplaceAll(text, "MS", "ms"), "M") {
+		return 0, false
+	}
+	for text = strings.ToLower(text); text != ""; {
+		part := periodPart.FindStringSubmatch(text)
+		if part == nil {
+			return 0, false
+		}
+		// ParseDuration multiplies fractions exactly, and knows no days.
+		seconds, err := time.ParseDuration(part[1] + "s")
+		length := periodLetters[part[2]]
+		if err != nil || seconds.Seconds()*float64(length) > float64(MaxPeriod-period) {
+			return 0, false
+		}
+		if length == time.Millisecond {
+			period += seconds / 1000
+		} else {
+			period += seconds * (length / time.Second)
+		}
+		text = text[len(part[0]):]
+	}
+	return period, period > 0
+}
+
+// FormatPeriod writes a period in the largest of d, h, m, s and ms that divides it.
+func FormatPeriod(period time.Duration) string {
+	letter := "ms"
+	for _, larger := range [...]string{"s", "m", "h", "d"} {
+		if period%periodLetters[larger] == 0 {
+			letter = larger
+		}
+	}
+	return strconv.FormatInt(int64(period/periodLetters[letter]), 10) + letter
+}
