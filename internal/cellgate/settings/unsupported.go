@@ -3,7 +3,6 @@ package settings
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -77,6 +76,5 @@ func reasonToIgnore(name string) string {
 }
 
 func asksForNothing(text string) bool {
-	on, err := strconv.ParseBool(text)
-	return err == nil && !on || text == "0s"
+	return strings.EqualFold(text, "false") || text == "0" || text == "0s"
 }

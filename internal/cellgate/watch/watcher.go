@@ -27,6 +27,8 @@ type Watcher struct {
 	// What the last read saw.
 	seen       listing
 	unopenable []string
+
+	stale bool // the files have differed from seen since then, even if they look the same again
 }
 
 // New returns a Watcher for what [Read] reads with the same arguments.
@@ -41,7 +43,8 @@ func (w *Watcher) Read() ([]*rules.File, error) {
 			return w.remember(r)
 		}
 	}
-	return w.remember(reading{err: errChanging})
+	w.stale = true
+	return nil, errChanging
 }
 
 // Run calls apply with the result of a read, once for each change, about a second after the files
@@ -63,7 +66,8 @@ func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func([]
 			if quiet++; !present.equal(previous) {
 				previous, quiet = present, 0
 			}
-			if quiet >= quietPolls && w.isNews(present) {
+			w.stale = w.stale || !present.equal(w.seen)
+			if quiet >= quietPolls && (w.stale || w.opensNow()) {
 				if r, ok := w.read(present); ok {
 					apply(w.remember(r))
 				}
@@ -76,14 +80,14 @@ func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func([]
 func (w *Watcher) scan() listing { return scan(w.paths, w.ignoreDotFiles) }
 
 func (w *Watcher) remember(r reading) ([]*rules.File, error) {
-	w.seen, w.unopenable = r.listing, r.unopenable
+	w.seen, w.unopenable, w.stale = r.listing, r.unopenable, false
 	return r.files, r.err
 }
 
-// isNews reports whether a read would have another result than the last. A listing does not show
-// that a file has a new owner, or that a shortage of file descriptors is over.
-func (w *Watcher) isNews(present listing) bool {
-	return !present.equal(w.seen) || slices.ContainsFunc(w.unopenable, func(path string) bool {
+// opensNow reports whether a file opens that did not at the last read. A listing does not show that
+// a file has a new owner, or that a shortage of file descriptors is over.
+func (w *Watcher) opensNow() bool {
+	return slices.ContainsFunc(w.unopenable, func(path string) bool {
 		file, err := open(path)
 		if err == nil {
 			file.Close()
