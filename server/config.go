@@ -7,12 +7,13 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // Version is this server's own version. redisVersion is the version of Redis whose behaviour it follows; clients and tools read
 // it as redis_version and adapt to it.
 const (
-	Version      = "0.2.0"
+	Version      = version.Number
 	redisVersion = "7.0.15"
 )
 

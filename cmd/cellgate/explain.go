@@ -1,0 +1,185 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/internal/cellgate/check"
+	"github.com/cellserver/cellserver/internal/cellgate/envoy"
+	"github.com/cellserver/cellserver/internal/cellgate/gate"
+	"github.com/cellserver/cellserver/internal/cellgate/rules"
+)
+
+const explainUsage = `Usage: cellgate explain --rules PATH [--domain NAME] [--key-prefix TEXT] [--merge-domains] REQUEST
+
+Shows the rules, limits and stored keys that a request would meet. It charges nothing, and needs no
+store. REQUEST is one of:
+
+  KEY=VALUE[,KEY=VALUE...] ...   descriptors, as Envoy sends them
+  --json TEXT                    a body for /json
+  --url URL [--method NAME] [--address IP] [--header 'NAME: VALUE']...
+                                 an HTTP request, as a proxy tells /check of it
+
+Examples:
+  cellgate explain --rules rules.yaml user=ada plan=pro,team=red
+  cellgate explain --rules rules.yaml --url /login --method POST --address 203.0.113.7
+`
+
+// explainFlags describe a request.
+type explainFlags struct {
+	domain, json, url, method string
+	address                   netip.Addr
+	header                    http.Header
+}
+
+func explain(args, environ []string, out io.Writer) error {
+	flags, e := newRuleFlags(), explainFlags{header: http.Header{}}
+	flags.Func("key-prefix", "", flags.pass("key-prefix"))
+	flags.StringVar(&e.domain, "domain", "", "")
+	flags.StringVar(&e.json, "json", "", "")
+	flags.StringVar(&e.url, "url", "", "")
+	flags.StringVar(&e.method, "method", "", "")
+	flags.TextVar(&e.address, "address", netip.Addr{}, "")
+	flags.Func("header", "", func(line string) error {
+		name, value, ok := strings.Cut(line, ":")
+		if e.header.Add(strings.TrimSpace(name), strings.TrimSpace(value)); !ok {
+			return errors.New("want NAME: VALUE")
+		}
+		return nil
+	})
+	descriptors, err := flags.parse(args)
+	if err != nil {
+		return err
+	}
+	config, set, err := flags.load(environ)
+	if err != nil {
+		return err
+	}
+
+	var req gate.Request
+	isHTTP := e.url != "" || e.method != "" || e.address.IsValid() || len(e.header) > 0
+	switch {
+	case isHTTP && e.json == "" && len(descriptors) == 0:
+		if req, err = e.httpRequest(set, out); err == nil && len(req.Descriptors) == 0 {
+			return nil
+		}
+	case !isHTTP && e.json != "" && len(descriptors) == 0 && e.domain == "":
+		req, err = envoy.ParseJSON([]byte(e.json))
+	case !isHTTP && e.json == "" && len(descriptors) > 0:
+		req, err = e.request(set, descriptors)
+	default:
+		err = errors.New("give descriptors, or --json with its own domain, or --url; see cellgate explain --help")
+	}
+	if err != nil {
+		return err
+	}
+	statuses, err := gate.Plan(set, config.Store.KeyPrefix, config.Answers.Quota, &req)
+	if err != nil {
+		return err
+	}
+	if set.Domain(req.Domain) == nil {
+		fmt.Fprintf(out, "There is no domain %s, so the request passes.\n", quoted(req.Domain))
+		return nil
+	}
+	for i := range statuses {
+		describe(out, &req.Descriptors[i], &statuses[i])
+	}
+	return nil
+}
+
+func (e *explainFlags) request(set *rules.Set, descriptors []string) (gate.Request, error) {
+	req := gate.Request{Domain: e.domain}
+	if domains := set.Domains(); e.domain == "" && len(domains) > 1 {
+		return req, fmt.Errorf("choose a --domain: %s", strings.Join(domains, ", "))
+	} else if e.domain == "" {
+		req.Domain = domains[0]
+	}
+	for _, text := range descriptors {
+		var d gate.Descriptor
+		for entry := range strings.SplitSeq(text, ",") {
+			key, value, ok := strings.Cut(entry, "=")
+			if !ok {
+				return req, fmt.Errorf("%q is not KEY=VALUE; use --json for a value with a comma", entry)
+			}
+			d.Entries = append(d.Entries, rules.Entry{Key: key, Value: value})
+		}
+		req.Descriptors = append(req.Descriptors, d)
+	}
+	return req, nil
+}
+
+// httpRequest returns the descriptors for /check. If there are none, it says why on out.
+func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Request, error) {
+	domain, err := set.CheckDomain(e.domain)
+	if err != nil {
+		return gate.Request{}, err
+	}
+	target, err := url.Parse(e.url)
+	if err != nil || e.url != "" && e.url[0] != '/' && target.Host == "" {
+		return gate.Request{}, errors.New("--url must be a path such as /login, or a URL such as https://example.com/login")
+	}
+	if e.url != "" && e.url[0] == '/' {
+		target.Host = "" // of a path that begins with two slashes
+	}
+	if e.method == "" {
+		e.method = http.MethodGet
+	}
+	forwarded := check.NewHTTPRequest(e.method, target.Host, e.url, e.address.Unmap().WithZone(""), e.header)
+	req := check.Request(domain, &forwarded)
+	if domain.Check.Exempts(forwarded.Address) {
+		fmt.Fprintln(out, "The address is exempt, so the request passes.")
+	} else if len(req.Descriptors) == 0 {
+		fmt.Fprintln(out, "No descriptor of the check section applies, so the request passes.")
+	}
+	return req, nil
+}
+
+func describe(out io.Writer, d *gate.Descriptor, s *gate.Status) {
+	entries := make([]string, len(d.Entries))
+	for i, e := range d.Entries {
+		entries[i] = quoted(e.Key) + "=" + quoted(e.Value)
+	}
+	fmt.Fprintln(out, strings.Join(entries, ","))
+	line := func(label, text string) { fmt.Fprintf(out, "  %-6s %s\n", label, text) }
+	switch {
+	case d.Override != nil:
+		line("rule", "the descriptor's own limit")
+	case s.Rule == nil:
+		line("rule", "none, so it passes")
+	default:
+		line("rule", quoted(s.Rule.Path)+" at "+s.Rule.Position)
+	}
+	switch {
+	case s.Unlimited:
+		line("limit", "none: the rule is unlimited")
+	case s.Replaced:
+		line("limit", "none: another rule of this request replaces it")
+	case len(s.Uses) == 0:
+	case s.Shadow:
+		line("mode", "shadow: it counts, and never refuses")
+	case s.Quota:
+		line("mode", "quota: it refuses only if all such rules are over")
+	}
+	for _, u := range s.Uses {
+		line("limit", quoted(u.Limit.Name)+": "+u.Limit.String())
+		line("key", u.Key)
+	}
+	if len(s.Uses) > 0 && (s.Uses[0].Hits != 1 || s.Charge != gate.Take) {
+		how := map[gate.Charge]string{gate.Debit: ", charged even if they do not fit", gate.Credit: ", given back"}
+		line("hits", strconv.FormatInt(s.Uses[0].Hits, 10)+how[s.Charge])
+	}
+}
+
+// quoted returns text as it is if that is plain to see, and in quotes otherwise.
+func quoted(text string) string {
+	if q := strconv.Quote(text); text == "" || q[1:len(q)-1] != text || strings.ContainsAny(text, " ,") {
+		return q
+	}
+	return text
+}

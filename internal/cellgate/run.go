@@ -1,0 +1,144 @@
+package cellgate
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/cellgate/gate"
+	"github.com/cellserver/cellserver/internal/cellgate/metrics"
+	"github.com/cellserver/cellserver/internal/cellgate/rules"
+	"github.com/cellserver/cellserver/internal/cellgate/settings"
+	"github.com/cellserver/cellserver/internal/cellgate/watch"
+	"github.com/cellserver/cellserver/internal/cellgate/xds"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// A service is the parts of a running cellgate.
+type service struct {
+	*settings.Settings
+	log     *slog.Logger
+	metrics *metrics.Metrics
+	health  *health
+	gate    *gate.Gate
+}
+
+// Run serves until ctx ends, and then drains: health checks fail, requests are still accepted for
+// DrainDelay, and those in flight are answered. A signal on reload has rule files read again.
+//
+// It returns an error if it cannot start, or if a listener fails.
+func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reload <-chan os.Signal) error {
+	s := &service{Settings: config, log: log, metrics: metrics.New(config.Metrics)}
+	s.health = newHealth(config, s.metrics)
+	for _, ignored := range s.Ignored {
+		log.Warn("ignoring a variable", "name", ignored.Name, "reason", ignored.Reason)
+	}
+	l, err := limiter.New(limiter.Config{
+		URL: s.Store.URL, TLS: s.Store.TLS, Timeout: s.Store.Timeout, LocalShare: s.Store.LocalShare,
+		DisableDenyCache: !s.Store.DenyCache, Logger: log, Observer: s.health,
+	})
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	s.gate = gate.New(gate.Config{
+		Limiter: l, Metrics: s.metrics, KeyPrefix: s.Store.KeyPrefix, Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
+	})
+
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := s.followRules(ctx, &following, reload); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if s.Store.URL == "" {
+		log.Warn("there is no store, so limits hold for each instance alone; --store shares them")
+	}
+
+	servers, err := s.listen()
+	if err != nil {
+		return err
+	}
+	defer servers.shutdown()
+	select {
+	case err := <-servers.failed:
+		return err
+	case <-ctx.Done():
+	}
+	log.Info("draining", "delay", s.DrainDelay)
+	s.health.drain()
+	servers.http.SetKeepAlivesEnabled(false) // so that proxies move on to other instances
+	time.Sleep(s.DrainDelay)
+	return nil
+}
+
+// followRules loads the first rules, and starts a goroutine that loads later ones until ctx ends.
+func (s *service) followRules(ctx context.Context, following *sync.WaitGroup, reload <-chan os.Signal) error {
+	if s.Rules.XDS == nil {
+		watcher := watch.New(s.Rules.Paths, s.Rules.IgnoreDotFiles)
+		if err := s.load(watcher.Read()); err != nil {
+			return err
+		}
+		following.Go(func() {
+			watcher.Run(ctx, reload, func(files []*rules.File, err error) { s.reload(files, err) })
+		})
+		return nil
+	}
+
+	first := make(chan struct{})
+	loaded := sync.OnceFunc(func() { close(first) })
+	following.Go(func() {
+		xds.Subscribe(ctx, *s.Rules.XDS, s.log, func(files []*rules.File, err error) error {
+			if err = s.reload(files, err); err == nil {
+				loaded()
+			}
+			return err
+		})
+	})
+	if !s.Rules.StartWithout {
+		s.log.Info("waiting for the first rules", "xds", s.Rules.XDS.Address)
+		select {
+		case <-first:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// load applies the result of reading rules, unless it is an error or they do not compile.
+func (s *service) load(files []*rules.File, err error) error {
+	if err != nil {
+		return err
+	}
+	set, err := rules.Compile(files, s.Rules.MergeDomains)
+	if err != nil {
+		return err
+	}
+	for _, warning := range set.Warnings {
+		s.log.Warn("check the rules", "warning", warning)
+	}
+	domains := set.Domains()
+	if len(domains) == 0 {
+		s.log.Warn("there are no rules, so every request passes")
+	}
+	s.gate.SetRules(set)
+	s.health.setHasRules(len(domains) > 0)
+	s.metrics.Loaded(set)
+	s.log.Info("loaded the rules", "domains", len(domains))
+	return nil
+}
+
+// reload is load for a running service, which reports faults and goes on.
+func (s *service) reload(files []*rules.File, err error) error {
+	if err = s.load(files, err); err != nil {
+		for fault := range strings.SplitSeq(err.Error(), "\n") {
+			s.log.Error("rejected the new rules; the old ones stay", "error", fault)
+		}
+		s.metrics.Rejected()
+	}
+	return err
+}

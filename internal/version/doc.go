@@ -1,0 +1,7 @@
+// Package version has the number of the release.
+//
+// cellserver and cellgate are released together, and neither links the other's packages.
+package version
+
+// Number is the version of both programs.
+const Number = "0.2.0"
