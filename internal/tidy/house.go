@@ -80,6 +80,8 @@ var cellserver = house{
 		"internal/respclient": {row: testSupport},
 		"internal/testenv":    {row: testSupport},
 
+		"internal/cellgate/gatetest": {row: testSupport},
+
 		"bench":       {row: outside},
 		"bench/*":     {row: outside},
 		"compat_test": {row: outside},

@@ -9,6 +9,7 @@ import (
 	"net/textproto"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,7 @@ type Handler struct {
 	warnOnce sync.Once
 }
 
+// ServeHTTP answers one check. The parameter deny replaces 429, for a proxy that cannot pass it on.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var responder httplimit.Responder
 	if deny := r.URL.Query().Get("deny"); deny != "" {
@@ -106,6 +108,8 @@ func NewHTTPRequest(method, host, uri string, client netip.Addr, header http.Hea
 	}
 }
 
+var escape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
 // cleanPath returns the decoded path of a request target, without empty, "." and ".." segments.
 func cleanPath(uri string) string {
 	if end := strings.IndexAny(uri, "?#"); end >= 0 {
@@ -114,9 +118,11 @@ func cleanPath(uri string) string {
 	if _, rest, absolute := strings.Cut(uri, "://"); absolute && uri[0] != '/' {
 		_, uri, _ = strings.Cut(rest, "/")
 	}
-	if decoded, err := url.PathUnescape(uri); err == nil {
-		uri = decoded
-	}
+	// Unlike url.PathUnescape, this does not let one faulty escape keep the others from being decoded.
+	uri = escape.ReplaceAllStringFunc(uri, func(escaped string) string {
+		decoded, _ := url.PathUnescape(escaped)
+		return decoded
+	})
 	clean := path.Clean("/" + uri)
 	if strings.HasSuffix(uri, "/") && clean != "/" {
 		clean += "/"
