@@ -51,6 +51,12 @@ func (h *health) ObserveHealth(addr string, err error) {
 	})
 }
 
+func (h *health) isDegraded() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.degraded) > 0
+}
+
 func (h *health) update(change func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

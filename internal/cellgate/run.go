@@ -44,15 +44,19 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		return err
 	}
 	defer l.Close()
+	if err := s.checkStore(l); err != nil {
+		return err
+	}
 	s.gate = gate.New(gate.Config{
 		Limiter: l, Metrics: s.metrics, KeyPrefix: s.Store.KeyPrefix, Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
 	})
 
-	var following sync.WaitGroup
-	defer following.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := s.followRules(ctx, &following, reload); err != nil || ctx.Err() != nil {
+	background.Go(func() { s.probeFailedMasters(ctx, l) })
+	if err := s.followRules(ctx, &background, reload); err != nil || ctx.Err() != nil {
 		return err
 	}
 	if s.Store.URL == "" {
@@ -77,13 +81,13 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 }
 
 // followRules loads the first rules, and starts a goroutine that loads later ones until ctx ends.
-func (s *service) followRules(ctx context.Context, following *sync.WaitGroup, reload <-chan os.Signal) error {
+func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, reload <-chan os.Signal) error {
 	if s.Rules.XDS == nil {
 		watcher := watch.New(s.Rules.Paths, s.Rules.IgnoreDotFiles)
 		if err := s.load(watcher.Read()); err != nil {
 			return err
 		}
-		following.Go(func() {
+		background.Go(func() {
 			watcher.Run(ctx, reload, func(files []*rules.File, err error) { s.reload(files, err) })
 		})
 		return nil
@@ -91,7 +95,7 @@ func (s *service) followRules(ctx context.Context, following *sync.WaitGroup, re
 
 	first := make(chan struct{})
 	loaded := sync.OnceFunc(func() { close(first) })
-	following.Go(func() {
+	background.Go(func() {
 		xds.Subscribe(ctx, *s.Rules.XDS, s.log, func(files []*rules.File, err error) error {
 			if err = s.reload(files, err); err == nil {
 				loaded()

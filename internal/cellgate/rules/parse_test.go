@@ -78,7 +78,7 @@ func TestWaysToWriteAFile(t *testing.T) {
 metadata: {defaults: &minute {unit: minute, requests_per_unit: 1}}
 domain: shop
 descriptors:
-  - {key: code, value: 404, shadow_mode: on, rate_limit: &many {requests_per_unit: 1000, <<: [*minute]}}
+  - {key: code, value: 404, shadow_mode: on, rate_limit: &many {<<: [*minute], requests_per_unit: 1000}}
   - {key: user, rate_limit: *many}
 `,
 		"JSON": `{"domain":"shop","descriptors":[{"key":"code","value":"404","shadow_mode":true,` +
@@ -188,6 +188,7 @@ func TestWarnings(t *testing.T) {
 		{withLimit("unit: day, shadow_mode: true"), "4: shadow_mode has no effect in rate_limit"},
 		{withLimit("unit: day, requests_per_unit: 010"), "4: requests_per_unit is 8, since a leading 0"},
 		{withLimit("unlimited: true, requests_per_unit: 5"), "4: requests_per_unit has no effect"},
+		{withLimit("unit: day, <<: {unit: hour}"), `4: "unit" beats this <<`},
 		{inRule("key: other"), `4: "key" is there twice, so line 3 has no effect`},
 		{inRule("value: ada\u00a0"), "4: value has a no-break space"},
 		{inRule("metadata: {cellgate: {burst: 5}}"), "4: metadata.cellgate does not change the rule"},

@@ -78,6 +78,11 @@ func (r *reader) fields(n *yaml.Node, what string) []field {
 			for _, source := range oneOrMany(f.value) {
 				merged = append(merged, r.fields(source, "what << merges")...)
 			}
+			for _, m := range merged {
+				if _, earlier := index[m.key.Value]; earlier {
+					r.warn(f.key, "%q beats this <<, but not in envoyproxy/ratelimit; put << first", m.key.Value)
+				}
+			}
 		case again:
 			r.warn(f.key, "%q is there twice, so line %d has no effect", f.key.Value, own[at].key.Line)
 			own[at] = f
