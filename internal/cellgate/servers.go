@@ -121,6 +121,7 @@ func (all *servers) shutdown() {
 func (s *service) grpcServer(protocol *envoy.Service) *grpc.Server {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(envoy.MaxRequestBytes),
+		grpc.ConnectionTimeout(shutdownTimeout), // even Stop waits for a peer that never says a word
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.StaticStreamWindowSize(windowBytes),
 		grpc.StaticConnWindowSize(windowBytes),
