@@ -4,10 +4,10 @@ FUZZTIME ?= 1000000x
 
 .PHONY: build dist licenses test heavy race fuzz bench compare durability bystander clients screenshot lint ci
 
-# Without cgo the binary is static, so that it runs in a container that has nothing else. Go would link libc for looking up the
+# Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
 build:
-	CGO_ENABLED=0 go build ./cmd/cellserver
+	CGO_ENABLED=0 go build -o . ./cmd/cellserver ./cmd/cellgate
 
 # What a release consists of: archives for four systems, bills of materials and checksums.
 dist:

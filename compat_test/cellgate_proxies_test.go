@@ -1,0 +1,415 @@
+package compat_test
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const exampleRules = "../deploy/cellgate/rules.yaml"
+
+var quotaHeaders = []string{
+	"X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset", "RateLimit", "RateLimit-Policy",
+}
+
+// A proxyKind says how to run a proxy with its files from deploy/cellgate.
+type proxyKind struct {
+	program   string
+	files     []string
+	arguments string // DIR stands for the directory with the files
+	timeout   string // towards cellgate, as the files spell it
+	grpc      bool
+
+	// quotaWhenAllowed says that the application's responses get the quota headers too.
+	quotaWhenAllowed bool
+}
+
+var (
+	nginxProxy = proxyKind{
+		program: "nginx", files: []string{"nginx.conf"}, timeout: "100ms", quotaWhenAllowed: true,
+		arguments: "-p DIR -e stderr -c DIR/nginx.conf",
+	}
+	caddyProxy = proxyKind{
+		program: "caddy", files: []string{"Caddyfile"}, timeout: "100ms", quotaWhenAllowed: true,
+		arguments: "run --config DIR/Caddyfile",
+	}
+	traefikProxy = proxyKind{
+		program: "traefik", files: []string{"traefik.yaml", "traefik-routes.yaml"}, timeout: "100ms",
+		arguments: "--configFile DIR/traefik.yaml",
+	}
+)
+
+func forEachCheckProxy(t *testing.T, test func(*testing.T, proxyKind)) {
+	t.Parallel()
+	for _, kind := range []proxyKind{nginxProxy, caddyProxy, traefikProxy} {
+		t.Run(kind.program, func(t *testing.T) {
+			t.Parallel()
+			test(t, kind)
+		})
+	}
+}
+
+// A frontProxy is a running proxy with an application behind it.
+type frontProxy struct {
+	proxyKind
+	t      *testing.T
+	url    string
+	client *http.Client
+	served *atomic.Int64 // requests that reached the application
+}
+
+// startWithCellgate starts cellgate and the proxy. Timeouts are long, so that a busy machine does
+// not make the proxy fail open.
+func (k proxyKind) startWithCellgate(t *testing.T, flags []string, edits ...string) (*frontProxy, *gateProcess) {
+	t.Helper()
+	realredis.Tool(t, k.program)
+	g := startCellgate(t, append([]string{longStoreTimeout, "--headers=quota"}, flags...)...)
+	address := g.http
+	if k.grpc {
+		address = g.grpc
+	}
+	return k.start(t, address, append(edits, k.timeout, "60s")...), g
+}
+
+// start runs the proxy's files with free ports, after edits: pairs of old and new text.
+func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *frontProxy {
+	t.Helper()
+	program, dir := realredis.Tool(t, k.program), t.TempDir()
+	port := testenv.FreePort(t)
+	p := &frontProxy{proxyKind: k, t: t, url: "http://" + testenv.Address(port), client: gateHTTP, served: new(atomic.Int64)}
+	application := httptest.NewServer(http.HandlerFunc(p.serveApplication))
+	t.Cleanup(application.Close)
+	_, applicationPort, _ := net.SplitHostPort(application.Listener.Addr().String())
+	_, gatePort, _ := net.SplitHostPort(gateAddress)
+
+	local := strings.NewReplacer(append(edits,
+		"8000", fmt.Sprint(port), "8001", fmt.Sprint(testenv.FreePort(t)),
+		"3000", applicationPort, "8080", gatePort, "8081", gatePort,
+		"deploy/cellgate", dir,
+		// No worker outlives a killed nginx. Its default group, nobody, may not exist.
+		"daemon off;", "daemon off; master_process off; user daemon;",
+	)...)
+	all := ""
+	for _, name := range k.files {
+		text, err := os.ReadFile(filepath.Join("../deploy/cellgate", name))
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, name), []byte(local.Replace(string(text))), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(text)
+	}
+	for i := 0; i < len(edits); i += 2 {
+		if !strings.Contains(all, edits[i]) {
+			t.Fatalf("%v have no %q", k.files, edits[i])
+		}
+	}
+
+	arguments := strings.Fields(k.arguments)
+	for i := range arguments {
+		arguments[i] = strings.Replace(arguments[i], "DIR", dir, 1)
+	}
+	process := launchGate(t, program, []string{"HOME=" + dir}, arguments...)
+
+	waitFor(t, "the proxy listens or has ended", func() bool {
+		conn, err := net.Dial("tcp", testenv.Address(port))
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil || process.hasEnded()
+	})
+	if process.hasEnded() {
+		t.Fatalf("%s does not start", k.program)
+	}
+	return p
+}
+
+// serveApplication echoes the request. The query may ask for a status, or for a broken connection.
+func (p *frontProxy) serveApplication(w http.ResponseWriter, r *http.Request) {
+	p.served.Add(1)
+	if r.URL.Query().Has("abort") {
+		panic(http.ErrAbortHandler)
+	}
+	body, _ := io.ReadAll(r.Body) // a short read shows in the echo
+	w.Header().Set("X-Cost", "70")
+	if status, err := strconv.Atoi(r.URL.Query().Get("status")); err == nil {
+		w.WriteHeader(status)
+	}
+	fmt.Fprintf(w, "application: %s %s %s", r.Method, r.RequestURI, body)
+}
+
+// from returns the proxy as a client at another loopback address sees it.
+func (p *frontProxy) from(address string) *frontProxy {
+	other := *p
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
+	other.client = &http.Client{
+		Timeout:   patience,
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext},
+	}
+	return &other
+}
+
+type proxyReply struct {
+	status int
+	header http.Header
+	body   string
+}
+
+// send sends a request, such as "GET /" or "POST / body", with headers given as "Name: value".
+// It repeats the request while Traefik, which listens before it has its routes, does not find one.
+func (p *frontProxy) send(line string, headers ...string) (reply proxyReply) {
+	p.t.Helper()
+	words := append(strings.SplitN(line, " ", 3), "")
+	waitFor(p.t, "the proxy has its routes", func() bool {
+		request, err := http.NewRequest(words[0], p.url+words[1], strings.NewReader(words[2]))
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		for _, header := range headers {
+			name, value, _ := strings.Cut(header, ": ")
+			request.Header.Add(name, value)
+		}
+		request.Host = request.Header.Get("Host")
+		response, err := p.client.Do(request)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		reply = proxyReply{response.StatusCode, response.Header, string(body)}
+		return reply.body != "404 page not found\n"
+	})
+	return reply
+}
+
+// passes requires that a request reaches the application unchanged, and that its answer comes back.
+func (p *frontProxy) passes(status int, line string, headers ...string) proxyReply {
+	p.t.Helper()
+	reply := p.send(line, headers...)
+	if reply.status != status || strings.TrimSpace(reply.body) != "application: "+line {
+		p.t.Fatalf("%.80s %q: got %d %.200q, want %d from the application", line, headers, reply.status, reply.body, status)
+	}
+	if wait := reply.header.Values("Retry-After"); wait != nil {
+		p.t.Errorf("%.80s: Retry-After %q", line, wait)
+	}
+	return reply
+}
+
+// refuses requires that a request gets a status without reaching the application.
+func (p *frontProxy) refuses(status int, line string, headers ...string) proxyReply {
+	p.t.Helper()
+	before := p.served.Load()
+	reply := p.send(line, headers...)
+	if reply.status != status || p.served.Load() != before {
+		p.t.Fatalf("%s %q: got %d %q, want a refusal with %d", line, headers, reply.status, reply.body, status)
+	}
+	return reply
+}
+
+// wantQuota requires each quota header exactly once, and on a 429 Retry-After too.
+func (p *frontProxy) wantQuota(reply proxyReply, remaining int) {
+	p.t.Helper()
+	if reply.status == http.StatusTooManyRequests {
+		wait := reply.header.Values("Retry-After")
+		if seconds, err := strconv.Atoi(strings.Join(wait, ",")); err != nil || seconds < 1 {
+			p.t.Errorf("Retry-After is %q", wait)
+		}
+	} else if !p.quotaWhenAllowed {
+		return
+	}
+	for _, name := range quotaHeaders {
+		if values := reply.header.Values(name); len(values) != 1 || values[0] == "" {
+			p.t.Errorf("%s is %q with status %d", name, values, reply.status)
+		}
+	}
+	if got := reply.header.Get("X-RateLimit-Remaining"); got != fmt.Sprint(remaining) {
+		p.t.Errorf("%q remain, want %d", got, remaining)
+	}
+}
+
+func (p *frontProxy) wantNoQuota(reply proxyReply) {
+	p.t.Helper()
+	for _, name := range quotaHeaders {
+		if values := reply.header.Values(name); values != nil {
+			p.t.Errorf("%s is %q", name, values)
+		}
+	}
+}
+
+// slowExampleRules returns the flag for the example with three requests a day in place of three a
+// minute, so that no quota comes back during a test.
+func slowExampleRules(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(exampleRules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "--rules=" + writeGateRules(t, strings.Replace(string(text), "unit: minute", "unit: day", 1))
+}
+
+// storeThatIsDown returns the flag for a store on a port where nothing listens.
+func storeThatIsDown(t *testing.T) string {
+	return "--store=redis://" + testenv.Address(testenv.FreePort(t))
+}
+
+// TestCellgateExample follows the comments in the example rules.
+func TestCellgateExample(t *testing.T) {
+	t.Parallel()
+	g := startCellgate(t, "--rules", exampleRules)
+	user := `{"domain": "api", "descriptors": [{"entries": [{"key": "user", "value": "bob"}]}]}`
+	for _, c := range []struct {
+		method, path, body string
+		allowed            int
+	}{{"GET", "/check", "", 3}, {"POST", "/json", user, 2}} {
+		// A few more may pass if the machine stalls or the hour ends.
+		for passed := 0; ; passed++ {
+			status, reply := askGate(c.method, "http://"+g.http+c.path, c.body)
+			if status == http.StatusTooManyRequests && passed >= c.allowed {
+				break
+			}
+			if status != http.StatusOK || passed >= 2*c.allowed {
+				t.Fatalf("%s after %d requests: %d %s", c.path, passed, status, reply)
+			}
+		}
+	}
+}
+
+func TestCellgateProxyLimits(t *testing.T) { forEachCheckProxy(t, testProxyLimits) }
+
+// testProxyLimits: the client sees the application's own answers, then 429, whatever it claims.
+// Once cellgate is gone, requests pass.
+func testProxyLimits(t *testing.T, kind proxyKind) {
+	p, g := kind.startWithCellgate(t, []string{slowExampleRules(t)})
+	p.wantQuota(p.passes(200, "POST /a?b=c a body"), 2)
+	p.wantQuota(p.passes(403, "GET /?status=403"), 1)
+	p.wantQuota(p.passes(503, "GET /?status=503"), 0)
+	p.wantQuota(p.refuses(429, "GET /"), 0)
+	p.refuses(429, "POST / a body")
+	p.refuses(429, "GET /?deny=418")
+	p.refuses(429, "GET /", "X-Forwarded-For: 192.0.2.1", "X-Real-Ip: 192.0.2.1", "Forwarded: for=192.0.2.1")
+	if !kind.grpc { // Envoy refuses upgrades unless told otherwise
+		p.refuses(429, "GET /", "Connection: Upgrade", "Upgrade: websocket")
+	}
+	p.refuses(429, "POST / a body", "Expect: 100-continue")
+
+	if runtime.GOOS == "linux" { // elsewhere loopback has one address
+		other := p.from("127.0.0.2")
+		other.wantQuota(other.passes(200, "GET /"), 2)
+		other.passes(200, "GET /export", "X-Api-Key: a")
+		for _, path := range []string{"/export", "/export?a=b", "/%65xport", "//export", "/a/../export"} {
+			other.wantQuota(other.refuses(429, "GET "+path, "X-Api-Key: a"), 0)
+		}
+		other.passes(200, "GET /export", "X-Api-Key: b") // the refusals cost nothing
+	}
+
+	g.kill()
+	p.wantNoQuota(p.passes(200, "POST /a?b=c "+strings.Repeat("x", 100_000)))
+	p.passes(403, "GET /?status=403")
+}
+
+func TestCellgateProxyFailsClosed(t *testing.T) {
+	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
+		p, _ := kind.startWithCellgate(t, []string{slowExampleRules(t), storeThatIsDown(t)})
+		p.refuses(503, "GET /export", "X-Api-Key: a")
+		p.passes(200, "GET /")
+	})
+}
+
+func TestCellgateProxyOutlastsStall(t *testing.T) { forEachCheckProxy(t, testProxyOutlastsStall) }
+
+// testProxyOutlastsStall runs with the files' own timeouts, against a port that never answers.
+func testProxyOutlastsStall(t *testing.T, kind proxyKind) {
+	stalled := serveOnLoopback(t, func(conn net.Conn) {
+		defer conn.Close()
+		_, _ = io.Copy(io.Discard, conn) // until the proxy gives up
+	})
+	p := kind.start(t, stalled.String())
+	p.wantNoQuota(p.passes(200, "POST / a body"))
+}
+
+// TestCellgateProxyQuestions looks at what each proxy sends to /check.
+func TestCellgateProxyQuestions(t *testing.T) {
+	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
+		questions := make(chan *http.Request, 100)
+		check := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			questions <- r.Clone(t.Context())
+			if r.Header.Get("X-Refuse") != "" {
+				w.Header().Set("X-Cellgate-Status", "429")
+				http.Error(w, "a body", http.StatusForbidden)
+			}
+		}))
+		t.Cleanup(check.Close)
+		p := kind.start(t, check.Listener.Addr().String(), kind.timeout, "60s")
+
+		forged := []string{
+			"Host: example.test", "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Method: GET",
+			"X-Forwarded-Uri: /forged", "X-Forwarded-Host: forged.test",
+		}
+		hopByHop := "Connection: X-Forwarded-For, X-Forwarded-Method, X-Forwarded-Uri, X-Forwarded-Host"
+		for _, headers := range [][]string{forged, append(forged, hopByHop)} {
+			p.wantNoQuota(p.passes(200, "PUT /a?deny=418 a body", headers...))
+			r := <-questions
+			if r.URL.Path != "/check" || strings.Contains(r.URL.RawQuery, "418") || r.ContentLength != 0 {
+				t.Errorf("asked for %s with a body of %d bytes", r.URL, r.ContentLength)
+			}
+			for name, want := range map[string]string{
+				"For": "127.0.0.1", "Method": "PUT", "Uri": "/a?deny=418", "Host": "example.test",
+			} {
+				got := strings.Join(r.Header.Values("X-Forwarded-"+name), "|")
+				if strings.TrimSuffix(got, ", 127.0.0.1") != want { // Traefik adds itself
+					t.Errorf("X-Forwarded-%s is %q, want %q", name, got, want)
+				}
+			}
+		}
+
+		// A failure of the application is not taken for one of cellgate.
+		before := p.served.Load()
+		if reply := p.send("POST /?abort a body"); reply.status != 502 || p.served.Load() != before+1 {
+			t.Errorf("status %d after %d tries", reply.status, p.served.Load()-before)
+		}
+		<-questions
+
+		// Connections are used again, also after a refusal.
+		const refusals = 10
+		connections := map[string]bool{}
+		for range refusals {
+			p.send("GET /", "X-Refuse: yes")
+			connections[(<-questions).RemoteAddr] = true
+		}
+		if len(connections) == refusals || len(questions) > 0 {
+			t.Errorf("%d connections and %d extra questions", len(connections), len(questions))
+		}
+	})
+}
+
+// TestCellgateNginxLocations adds locations of the kinds that real sites have.
+func TestCellgateNginxLocations(t *testing.T) {
+	t.Parallel()
+	p, _ := nginxProxy.startWithCellgate(t, []string{slowExampleRules(t)}, "location / {", `
+		location /files { try_files /missing /fallback; }
+		location /private { deny all; }
+		location / {`)
+	reply := p.send("GET /files")
+	if !strings.HasPrefix(reply.body, "application: GET /fallback") {
+		t.Errorf("got %d %q", reply.status, reply.body)
+	}
+	p.wantQuota(reply, 2) // charged once, despite the internal redirect
+	p.refuses(403, "GET /private")
+	p.refuses(404, "GET /_cellgate")
+}

@@ -1,0 +1,96 @@
+# Envoy on port 8000 asks cellgate on port 8081 about each request for an application on port 3000:
+#
+#     cellgate --rules deploy/cellgate/rules.yaml --headers quota
+#     envoy -c deploy/cellgate/envoy.yaml
+#
+# Requests pass if cellgate is down or slow.
+static_resources:
+  listeners:
+    - address:
+        socket_address: {address: 127.0.0.1, port_value: 8000}
+      filter_chains:
+        - filters:
+            - name: envoy.filters.network.http_connection_manager
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
+                stat_prefix: ingress
+
+                # The client is the connection's peer, whatever X-Forwarded-For says. Behind a load
+                # balancer, add xff_num_trusted_hops.
+                use_remote_address: true
+
+                # So that //export and /a/../export count as /export.
+                normalize_path: true
+                merge_slashes: true
+
+                route_config:
+                  virtual_hosts:
+                    - name: application
+                      domains: ["*"]
+                      routes:
+                        - match: {path: /export}
+                          route: {cluster: application}
+                          typed_per_filter_config:
+                            envoy.filters.http.ratelimit:
+                              "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
+                              # A route's list replaces the virtual host's.
+                              rate_limits:
+                                - actions:
+                                    - remote_address: {}
+                                - actions:
+                                    - request_headers: {header_name: X-Api-Key, descriptor_key: export_key}
+                        - match: {prefix: /}
+                          route: {cluster: application}
+                      typed_per_filter_config:
+                        envoy.filters.http.ratelimit:
+                          "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
+                          # Each list of actions makes a descriptor.
+                          rate_limits:
+                            - actions:
+                                - remote_address: {}
+
+                http_filters:
+                  # Leave enable_x_ratelimit_headers off with --headers quota, which adds them too.
+                  - name: envoy.filters.http.ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
+                      domain: api
+                      timeout: 0.1s
+
+                      # As it is, a rule with on_failure: closed gives a 429 without Retry-After
+                      # while the store is down. For a 503, set this to true and give cellgate
+                      # --failure-mode-deny. Then all requests get a 503 while cellgate is down.
+                      failure_mode_deny: false
+                      status_on_error: {code: ServiceUnavailable}
+
+                      rate_limit_service:
+                        transport_api_version: V3
+                        grpc_service:
+                          envoy_grpc: {cluster_name: cellgate}
+                  - name: envoy.filters.http.router
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
+
+  clusters:
+    - name: application
+      load_assignment:
+        cluster_name: application
+        endpoints:
+          - lb_endpoints:
+              - endpoint:
+                  address:
+                    socket_address: {address: 127.0.0.1, port_value: 3000}
+
+    - name: cellgate
+      typed_extension_protocol_options:
+        envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
+          "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
+          explicit_http_config:
+            http2_protocol_options: {} # for gRPC
+      load_assignment:
+        cluster_name: cellgate
+        endpoints:
+          - lb_endpoints:
+              - endpoint:
+                  address:
+                    socket_address: {address: 127.0.0.1, port_value: 8081}

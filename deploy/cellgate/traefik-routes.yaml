@@ -1,0 +1,51 @@
+# The dynamic configuration for traefik.yaml. Requests pass if cellgate is down or slow.
+#
+# Clients see the quota headers only on a refusal: forwardAuth cannot add to the application's
+# response.
+http:
+  routers:
+    application:
+      entryPoints: [web]
+      rule: PathPrefix(`/`)
+      middlewares: [cellgate]
+      service: application
+
+    # forwardAuth waits 30 seconds for a stalled service and answers 500 when it fails. So it asks
+    # through this router, which has a timeout and turns a failure into a 200.
+    check:
+      entryPoints: [check]
+      rule: PathPrefix(`/check`)
+      middlewares: [fail-open]
+      service: cellgate
+
+  middlewares:
+    cellgate:
+      forwardAuth:
+        # To refuse requests while cellgate is down, name cellgate's own address here.
+        address: http://127.0.0.1:8001/check
+        trustForwardHeader: false
+        maxResponseBodySize: 65536
+
+    fail-open:
+      errors:
+        status: ["502", "504"]
+        statusRewrites: {"502": 200, "504": 200}
+        service: noop@internal
+
+  services:
+    application:
+      loadBalancer:
+        servers:
+          - url: http://127.0.0.1:3000
+
+    cellgate:
+      loadBalancer:
+        serversTransport: cellgate
+        servers:
+          - url: http://127.0.0.1:8080
+
+  serversTransports:
+    cellgate:
+      forwardingTimeouts:
+        dialTimeout: 100ms
+        responseHeaderTimeout: 100ms

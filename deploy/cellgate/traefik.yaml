@@ -1,0 +1,26 @@
+# Traefik on port 8000 asks cellgate on port 8080 about each request for an application on port 3000:
+#
+#     traefik --configFile deploy/cellgate/traefik.yaml
+#
+# This is the static configuration; traefik-routes.yaml has the rest.
+global:
+  checkNewVersion: false
+  sendAnonymousUsage: false
+
+entryPoints:
+  # Traefik drops the X-Forwarded headers that clients send here.
+  web:
+    address: 127.0.0.1:8000
+    http:
+      # Headers too large for cellgate could break the connection to it, and so pass unchecked.
+      maxHeaderBytes: 32768
+
+  # Only Traefik itself calls this one. Keep it on loopback, and keep other routers off it.
+  check:
+    address: 127.0.0.1:8001
+    forwardedHeaders:
+      trustedIPs: [127.0.0.1]
+
+providers:
+  file:
+    filename: deploy/cellgate/traefik-routes.yaml
