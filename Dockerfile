@@ -1,10 +1,16 @@
-# An image with the server and nothing else:
+# An image with the server:
 #
 #     docker build -t cellserver .
 #     docker run -p 6379:6379 -v cellserver:/data cellserver --requirepass PASSWORD
 #
 # Without a password protected-mode turns away everyone outside the container. What follows the image's name are directives; a
 # configuration file goes to /etc/cellserver.conf.
+#
+# That image has /cellgate too. The target cellgate is an image that runs it:
+#
+#     docker build --target cellgate -t cellgate .
+#     docker run -p 127.0.0.1:8080:8080 -v "$PWD/deploy/cellgate:/etc/cellgate:ro" \
+#         -e CELLGATE_RULES=/etc/cellgate/rules.yaml cellgate
 
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
@@ -12,13 +18,29 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG TARGETOS TARGETARCH
-RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags='-s -w' -o /out/cellserver ./cmd/cellserver
-RUN go run github.com/google/go-licenses/v2@v2.0.1 save ./cmd/cellserver --save_path /out/licenses
+RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags='-s -w' -o /out/ ./cmd/cellserver ./cmd/cellgate
+RUN go run github.com/google/go-licenses/v2@v2.0.1 save ./cmd/cellserver ./cmd/cellgate --save_path /out/licenses
 RUN cp "$(go env GOROOT)/LICENSE" /out/licenses/go
-RUN mkdir /out/data
+RUN mkdir /out/data /out/bin
+# Envoy Gateway and most manifests for envoyproxy/ratelimit run /bin/ratelimit.
+RUN ln -s ../cellgate /out/bin/ratelimit
+
+FROM scratch AS cellgate
+COPY --from=build /out/cellgate /cellgate
+COPY --from=build /out/bin /bin
+COPY --from=build /out/licenses /licenses
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+USER 65532:65532
+# Loopback, the default, would be the container's own.
+ENV HOST=0.0.0.0 GRPC_HOST=0.0.0.0 DEBUG_HOST=0.0.0.0 PROMETHEUS_ADDR=:9090
+EXPOSE 8080 8081 6070 9090
+ENTRYPOINT ["/cellgate"]
+# The check sees the container's variables but not its flags: change the port with PORT.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/cellgate", "ping"]
 
 FROM scratch
 COPY --from=build /out/cellserver /cellserver
+COPY --from=build /out/cellgate /cellgate
 COPY --from=build /out/licenses /licenses
 COPY --from=build /src/cellserver.conf /etc/cellserver.conf
 COPY --from=build --chown=65532:65532 /out/data /data

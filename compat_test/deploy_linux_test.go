@@ -163,8 +163,10 @@ func TestVersionIsTheSame(t *testing.T) {
 	t.Parallel()
 	for name, line := range map[string]string{
 		"compose-cluster.yaml": "image: cellserver:" + server.Version + "\n", "kubernetes.yaml": "image: cellserver:" + server.Version + "\n", "compose.yaml": "image: cellserver:" + server.Version + "\n",
-		"kubernetes-cluster.yaml": "image: cellserver:" + server.Version + "\n",
-		"../CHANGELOG.md":         "\n## " + server.Version + "\n",
+		"kubernetes-cluster.yaml":  "image: cellserver:" + server.Version + "\n",
+		"compose-cellgate.yaml":    "image: cellserver:" + server.Version + "\n",
+		"kubernetes-cellgate.yaml": "image: cellgate:" + server.Version + "\n",
+		"../CHANGELOG.md":          "\n## " + server.Version + "\n",
 	} {
 		if !strings.Contains(deployed(t, name), line) {
 			t.Errorf("%s has no %q", name, line)

@@ -1,0 +1,193 @@
+package compat_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// awkwardPassword would need escaping in a URL, and looks like user:password.
+const awkwardPassword = "a:b@c/d%e#f"
+
+// A gateImage is a folder with what the Dockerfile's target cellgate has.
+type gateImage struct {
+	*imageRoot
+	environment []string
+}
+
+func newGateImage(t *testing.T) *gateImage {
+	t.Helper()
+	if os.Getuid() != 0 {
+		realredis.Missing(t, "only root may change the root folder")
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dockerfile := deployed(t, "../Dockerfile")
+	i := &imageRoot{t: t, data: "/", root: t.TempDir()}
+	i.lastStage = submatch(t, `(?s)FROM scratch AS cellgate\n(.*?)\nFROM `, dockerfile)
+	_, err := fmt.Sscan(i.line(`USER (\d+):\d+`), &i.user)
+	must(err)
+	must(os.Chmod(i.root, 0o755))
+	must(os.Link(cellgateBinary(t), filepath.Join(i.root, i.line(`COPY --from=build /out/cellgate (.*)`))))
+
+	bin := filepath.Join(i.root, i.line(`COPY --from=build /out/bin (.*)`))
+	target, name, _ := strings.Cut(submatch(t, `RUN ln -s (.*)`, dockerfile), " /out/bin/")
+	must(os.Mkdir(bin, 0o755))
+	must(os.Symlink(target, filepath.Join(bin, name)))
+	return &gateImage{i, strings.Fields(i.line(`ENV (.*)`))}
+}
+
+// A gateContainer is a cellgate that runs in a gateImage.
+type gateContainer struct {
+	*gateProcess
+	metrics string // host:port
+	healthy func() bool
+}
+
+// run starts a command, or else the entry point, on free ports and waits for the health check.
+func (i *gateImage) run(environment []string, words ...string) gateContainer {
+	t := i.t
+	t.Helper()
+	g := &gateProcess{t: t, ended: make(chan struct{})}
+	metricsPort := testenv.FreePort(t)
+	all := strings.Fields(strings.Replace(strings.Join(i.environment, " "), "9090", fmt.Sprint(metricsPort), 1))
+	for name, address := range map[string]*string{"PORT": &g.http, "GRPC_PORT": &g.grpc, "DEBUG_PORT": &g.debug} {
+		port := testenv.FreePort(t)
+		*address = testenv.Address(port)
+		all = append(all, fmt.Sprint(name, "=", port))
+	}
+	all = append(append(all, environment...), "CELLGATE_STORE_TIMEOUT=1m")
+	inside := func(words []string) *exec.Cmd {
+		command := i.command(words...)
+		command.Env = all
+		return command
+	}
+	healthy := func() bool { return inside(jsonWords(t, i.line(`HEALTHCHECK .* CMD (.*)`))).Run() == nil }
+	if healthy() {
+		t.Error("the container is healthy before it runs")
+	}
+
+	if words == nil {
+		words = jsonWords(t, i.line(`ENTRYPOINT (.*)`))
+	}
+	g.command = inside(words)
+	g.command.Stdout, g.command.Stderr = g, g
+	if err := g.command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_ = g.command.Wait() // ProcessState tells how it ended
+		close(g.ended)
+	}()
+	t.Cleanup(g.kill)
+	waitFor(t, "the container is healthy or has ended", func() bool { return g.hasEnded() || healthy() })
+	if g.hasEnded() {
+		t.Fatalf("it does not start: %s", g.log())
+	}
+	return gateContainer{g, testenv.Address(metricsPort), healthy}
+}
+
+// countsIn requires that a request to /check passes and leaves a key in the store.
+func (c gateContainer) countsIn(store *process) {
+	c.t.Helper()
+	client := goRedis(c.t, store, func(o *redis.Options) { o.Password = awkwardPassword })
+	waitFor(c.t, "the store has a key", func() bool {
+		if status, reply := askGate("GET", "http://"+c.http+"/check", ""); status != 200 && status != 429 {
+			c.t.Fatalf("/check: %d %s", status, reply)
+		}
+		return len(client.Keys(c.t.Context(), "gate:*").Val()) > 0
+	})
+	if strings.Contains(c.log(), awkwardPassword) {
+		c.t.Errorf("the log has the password: %s", c.log())
+	}
+}
+
+// variablesIn returns NAME=value for each match of a pattern with these two groups.
+func variablesIn(text, pattern string, local *strings.Replacer) (environment []string) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		environment = append(environment, match[1]+"="+local.Replace(match[2]))
+	}
+	return environment
+}
+
+// TestCellgateImage runs the image as a manifest for envoyproxy/ratelimit does.
+func TestCellgateImage(t *testing.T) {
+	t.Parallel()
+	i := newGateImage(t)
+	i.addFile("/data/ratelimit/config/api.yaml", deployed(t, "cellgate/rules.yaml"))
+	c := i.run([]string{
+		"RUNTIME_ROOT=/data", "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false", "USE_PROMETHEUS=true",
+	}, "/bin/ratelimit")
+
+	// An address other than loopback's first shows that it listens for others, too.
+	outside := strings.NewReplacer("127.0.0.1", "127.0.0.2")
+	for _, page := range []string{c.http + "/check", c.debug + "/rlconfig", c.metrics + "/metrics"} {
+		isFine(t, "http://"+outside.Replace(page))
+	}
+	(&process{t: t, address: outside.Replace(c.grpc)}).dial().Close()
+
+	c.signal(syscall.SIGTERM)
+	if code := c.exitCode(); code != 0 {
+		t.Errorf("exit code %d: %s", code, c.log())
+	}
+}
+
+func TestCellgateCompose(t *testing.T) {
+	t.Parallel()
+	i, text := newGateImage(t), deployed(t, "compose-cellgate.yaml")
+	store := start(t, "--requirepass", awkwardPassword)
+	i.addFile(submatch(t, `"\./cellgate:(.*):ro"`, text)+"/rules.yaml", deployed(t, "cellgate/rules.yaml"))
+	local := strings.NewReplacer("${PASSWORD}", awkwardPassword, "cellserver:6379", store.address)
+	i.run(variablesIn(text, `(?m)^ +([A-Z_]+): (.*)$`, local)).countsIn(store)
+}
+
+// TestCellgateKubernetes runs a pod of the manifest, with its rules laid out as a ConfigMap's are.
+func TestCellgateKubernetes(t *testing.T) {
+	t.Parallel()
+	i, text := newGateImage(t), deployed(t, "kubernetes-cellgate.yaml")
+	store := start(t, "--requirepass", awkwardPassword)
+
+	// At the manifest's rate a key would expire before the test could see it.
+	mount := submatch(t, `mountPath: (\S+)`, text)
+	rules := submatch(t, `(?s)api.yaml: \|\n(.*?)---`, text)
+	i.addFile(mount+"/..2026/api.yaml", strings.Replace(rules, "unit: minute", "unit: day", 1))
+	for name, target := range map[string]string{"..data": "..2026", "api.yaml": "..data/api.yaml"} {
+		if err := os.Symlink(target, filepath.Join(i.root, mount, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	local := strings.NewReplacer("$(STORE_PASSWORD)", awkwardPassword, "cellserver:6379", store.address, "5s", "1h")
+	pod := i.run(variablesIn(text, `\{name: (\w+), value: "(.*)"\}`, local))
+	pod.countsIn(store)
+	isFine(t, "http://"+pod.metrics+"/metrics")
+
+	// The probes pass without the store.
+	store.kill()
+	check := "http://" + pod.http + "/check"
+	isFine(t, check)
+	for _, probe := range regexp.MustCompile(`path: (/\w+)\n`).FindAllStringSubmatch(text, -1) {
+		isFine(t, "http://"+pod.http+probe[1])
+	}
+
+	// A draining pod is not ready, and serves on.
+	pod.signal(syscall.SIGTERM)
+	waitFor(t, "the pod is not ready", func() bool { return !pod.healthy() })
+	if status, reply := askGate("GET", check, ""); status != http.StatusOK {
+		t.Errorf("while draining: %d %s", status, reply)
+	}
+}

@@ -1,0 +1,35 @@
+# cellgate with cellserver as its store, for a proxy on the host:
+#
+#     PASSWORD=... docker compose -f deploy/compose-cellgate.yaml up
+#     curl -i localhost:8080/check
+x-hardened: &hardened
+  mem_limit: 256m
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  restart: unless-stopped
+services:
+  cellserver:
+    <<: *hardened
+    build: ..
+    image: cellserver:0.2.0
+    command: ["--requirepass", "${PASSWORD:?the server needs a password}"]
+    volumes: ["data:/data"]
+    stop_grace_period: 60s
+  cellgate:
+    <<: *hardened
+    build: {context: .., target: cellgate}
+    image: cellgate:0.2.0
+    environment:
+      CELLGATE_RULES: /etc/cellgate/rules.yaml
+      # Unlike a URL in CELLGATE_STORE, these take any password without escaping.
+      REDIS_URL: cellserver:6379
+      REDIS_AUTH: default:${PASSWORD}
+      # Docker's address ranges. The host's connections arrive from the network's gateway.
+      CELLGATE_TRUSTED_PROXIES: 172.16.0.0/12,192.168.0.0/16
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:6070:6070"]
+    # The directory, because a mounted file stays the old one when an editor replaces it.
+    volumes: ["./cellgate:/etc/cellgate:ro"]
+    depends_on: [cellserver]
+volumes:
+  data:
