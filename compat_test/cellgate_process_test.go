@@ -1,0 +1,225 @@
+package compat_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+)
+
+// yearlyRules returns the domain "api" with a rule for each key. Its windows last a year, so that
+// none ends during a test.
+func yearlyRules(count int, keys ...string) string {
+	text := "domain: api\ndescriptors:\n"
+	for _, key := range keys {
+		text += fmt.Sprintf("  - key: %s\n    rate_limit: {unit: year, requests_per_unit: %d}\n", key, count)
+	}
+	return text
+}
+
+// failureModeRules allows two calls for each value of the keys local, open and closed, which have
+// the failure mode of their name.
+const failureModeRules = `domain: api
+descriptors:
+  - key: local
+    rate_limit: &two {unit: year, requests_per_unit: 2}
+  - key: open
+    rate_limit: *two
+    metadata: {cellserver: {on_failure: open}}
+  - key: closed
+    rate_limit: *two
+    metadata: {cellserver: {on_failure: closed}}
+`
+
+// awaitStore waits until the store decides, which alone can allow a call that fails closed.
+func (c gateClient) awaitStore() {
+	c.t.Helper()
+	waitFor(c.t, "the store decides", func() bool { return c.verdicts(1, "closed="+newIdentity()) == "+" })
+}
+
+// wantFailureModes checks each rule of failureModeRules while the store does not answer.
+func (c gateClient) wantFailureModes() {
+	c.t.Helper()
+	c.wantVerdicts("++-", "local="+newIdentity())
+	c.wantVerdicts("+++", "open="+newIdentity())
+	c.wantVerdicts("-", "closed="+newIdentity())
+}
+
+// health asks gRPC's health service.
+func (c gateClient) health(service string) (healthv1.HealthCheckResponse_ServingStatus, error) {
+	response, err := healthv1.NewHealthClient(c.conn).Check(c.t.Context(), &healthv1.HealthCheckRequest{Service: service})
+	return response.GetStatus(), err
+}
+
+// awaitHealth waits until /healthcheck and gRPC's health service both say healthy, or both do not.
+func (g *gateProcess) awaitHealth(healthy bool) {
+	g.t.Helper()
+	client := g.client()
+	waitFor(g.t, fmt.Sprint("healthy is ", healthy), func() bool {
+		overGRPC, err := client.health("ratelimit")
+		overHTTP := g.health()
+		return err == nil && overHTTP != 0 &&
+			(overGRPC == healthv1.HealthCheckResponse_SERVING) == healthy && (overHTTP == http.StatusOK) == healthy
+	})
+}
+
+func TestCellgatesShareLimit(t *testing.T) {
+	t.Parallel()
+	const limit, callers, callsEach = 100, 16, 20
+	store := startSingleStore(t)
+	flags := []string{"--rules", writeGateRules(t, yearlyRules(limit, "user")), "--store", store.url(), longStoreTimeout}
+	clients := []gateClient{startCellgate(t, flags...).client(), startCellgate(t, flags...).client()}
+	var allowed atomic.Int64
+	var running sync.WaitGroup
+	for i := range callers {
+		running.Go(func() {
+			for range callsEach {
+				response, err := clients[i%2].call(gateRequest("api", "user=bob"))
+				if err != nil {
+					t.Error(err)
+				}
+				if response.GetOverallCode() == rlsv3.RateLimitResponse_OK {
+					allowed.Add(1)
+				}
+			}
+		})
+	}
+	running.Wait()
+	if allowed.Load() != limit {
+		t.Errorf("%d calls are allowed, want %d", allowed.Load(), limit)
+	}
+	if top := store[0].do(t, "CL.TOP", 1); !strings.HasPrefix(top, "[gate:{api:user=bob}:w/") {
+		t.Errorf("CL.TOP is %s, want a key that names the domain and the user", top)
+	}
+}
+
+// TestCellgateOnCluster: descriptors on different masters are still charged all or nothing.
+func TestCellgateOnCluster(t *testing.T) {
+	t.Parallel()
+	store := startClusterStore(t)
+	client := startCellgateWithEnv(t, []string{
+		"REDIS_TYPE=cluster", "REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + store[0].address + "," + store[1].address,
+	}, "--rules", writeGateRules(t, yearlyRules(3, "user")), longStoreTimeout).client()
+	var users []string
+	for i := range 12 {
+		users = append(users, fmt.Sprint("user=", i))
+	}
+	client.wantVerdicts("+", users[0])
+	client.wantVerdicts("++--", users...)
+	client.wantVerdicts("+-", users[1:]...)
+	for _, n := range store {
+		if n.do(t, "DBSIZE") == "0" {
+			t.Errorf("%s has no key", n.address)
+		}
+	}
+}
+
+func TestCellgateStartsWithoutStore(t *testing.T) {
+	t.Parallel()
+	store := startSingleStore(t)[0]
+	store.kill()
+	flags := []string{"--rules", writeGateRules(t, failureModeRules), "--store", store.url(), "--store-timeout=50ms"}
+	lenient := startCellgate(t, append(flags, "--failure-mode-deny")...)
+	strict := startCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"}, flags...)
+
+	strict.awaitHealth(false)
+	strict.client().wantFailureModes()
+	const closed = `{"domain": "api", "descriptors": [{"entries": [{"key": "closed", "value": "a"}]}]}`
+	if code, body := askGate(http.MethodPost, "http://"+strict.http+"/json", closed); code != http.StatusServiceUnavailable {
+		t.Errorf("/json answers %d %s, want 503", code, body)
+	}
+	if _, err := lenient.client().call(gateRequest("api", "closed=a")); status.Code(err) != codes.Unavailable {
+		t.Errorf("with --failure-mode-deny the error is %v, want Unavailable", err)
+	}
+	lenient.awaitHealth(true)
+
+	store.start(t)
+	strict.awaitHealth(true) // without calls, as an unhealthy instance gets none
+	strict.client().awaitStore()
+}
+
+func TestCellgateRefusesFaultyRules(t *testing.T) {
+	t.Parallel()
+	path := writeGateRules(t, strings.Replace(yearlyRules(1, "user"), "year", "decade", 1))
+	g := launchGate(t, cellgateBinary(t), nil, "--rules", path)
+	if code := g.exitCode(); code != 1 {
+		t.Errorf("exit code %d, want 1", code)
+	}
+	for _, want := range []string{"cellgate: ", "rules.yaml:4: ", "decade"} {
+		if !strings.Contains(g.log(), want) {
+			t.Errorf("the message lacks %q", want)
+		}
+	}
+}
+
+// TestCellgateRefusesPlainRedis: who replaces the service and keeps its Redis is told so, instead
+// of getting limits that hold for each instance alone.
+func TestCellgateRefusesPlainRedis(t *testing.T) {
+	t.Parallel()
+	g := launchGate(t, cellgateBinary(t), []string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + realredis.Start(t).Address},
+		"--rules", writeGateRules(t, yearlyRules(1, "user")), longStoreTimeout)
+	g.logs("must be cellserver")
+	if code := g.exitCode(); code != 1 {
+		t.Errorf("exit code %d, want 1", code)
+	}
+}
+
+func TestCellgateHealthNames(t *testing.T) {
+	t.Parallel()
+	client := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user"))).client()
+	for _, service := range []string{"", "ratelimit", rlsv3.RateLimitService_ServiceDesc.ServiceName} {
+		if got, err := client.health(service); got != healthv1.HealthCheckResponse_SERVING {
+			t.Errorf("%q is %v, %v", service, got, err)
+		}
+	}
+	if _, err := client.health("other"); status.Code(err) != codes.NotFound {
+		t.Errorf("an unknown service gives %v, want NotFound", err)
+	}
+}
+
+// TestCellgateFollowsConfigMap updates a folder as the kubelet does: each file is a link through
+// ..data, which is replaced by a link to a new folder.
+func TestCellgateFollowsConfigMap(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	in := func(names ...string) string {
+		return filepath.Join(append([]string{root, "ratelimit", "config"}, names...)...)
+	}
+	publish := func(version string, count int) {
+		if err := errors.Join(
+			os.MkdirAll(in(version), 0o700),
+			os.WriteFile(in(version, "rules.yaml"), []byte(yearlyRules(count, "user")), 0o600),
+			os.Symlink(version, in("..data_tmp")),
+			os.Rename(in("..data_tmp"), in("..data")),
+		); err != nil {
+			t.Fatal(err)
+		}
+	}
+	publish("..2026_01", 2)
+	if err := os.Symlink(filepath.Join("..data", "rules.yaml"), in("rules.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	client := startCellgateWithEnv(t, []string{
+		"RUNTIME_ROOT=" + root, "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false", "RUNTIME_IGNOREDOTFILES=true",
+	}).client()
+	client.wantVerdicts("++-", "user=bob")
+
+	publish("..2026_02", 3)
+	if err := os.RemoveAll(in("..2026_01")); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 3 })
+	client.wantVerdicts("+-", "user=bob")
+}
