@@ -36,6 +36,10 @@ type contender struct {
 	clustered  bool // it is a node of a cluster, and gets all slots
 
 	limits int // number of limits in a call of CL.MTHROTTLE; 0: one, by CL.THROTTLE
+
+	// portVariable, if set, gives the port in place of --port, and env is then all the rest of the environment.
+	portVariable string
+	env          []string
 }
 
 //go:embed gcra.lua

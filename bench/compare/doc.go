@@ -13,6 +13,7 @@
 //	go run ./bench/compare limits                              # three limits in one call, about 2 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
+//	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset, and Debian's redis-server and
 // redis-benchmark (7.0). Each server has its own folder below a temporary one in -dir, which should be on a real disk; the
@@ -167,6 +168,37 @@
 //	go run ./bench/compare library -loads keys -cpuprofile cpu
 //	go tool pprof -top cpu.keys.*.pprof
 //
+// # Mode cellgate
+//
+// cellgate on cellserver, beside the binary of envoyproxy/ratelimit that CELLSERVER_RATELIMIT names,
+// on redis-server. Without that variable the ratios to it are left out. Both services get the same
+// rule file and variables, and have their defaults otherwise, except that envoyproxy/ratelimit has
+// its statistics off. A service shares the servers' cores with its store, and CPU time is that of
+// both. 64 callers on 2 gRPC connections send requests that are encoded beforehand, for -keys users.
+// -loads selects from:
+//
+//	one        one descriptor a call, all allowed          CPU at most 0.40 of envoyproxy/ratelimit's,
+//	                                                       p99 at most half
+//	three      three descriptors a call                    the same
+//	exact      10,000 rules with exact values, beside 10   CPU at most 1.2 of that with 10
+//	wildcard   the same with patterns, /service00017/*     the same
+//	outage     -rate calls a second, store stopped         p99.9 at most 20 ms, peak RSS under 150 MB,
+//	                                                       and a limit of 100 admits no more
+//	flood      -distinct new keys, store stopped           the same
+//
+// In the first four, callers call as fast as they are answered, and the keys exist before the first
+// round. Every reply is checked: the run fails if a call is refused or a descriptor meets no rule.
+// When its store is late, cellgate decides in process, which saves time and CPU. So the report gives
+// the share of such calls, and counts 1 % or more as a miss. A long -store-timeout avoids them.
+// Where the callers take about as much CPU as the service, they bound the rate and add to the latency.
+//
+// In the last two, the store gets SIGSTOP after the warm-up, and all calls from then on count,
+// including those that wait for the timeout. One call in 16 is on a single key with a limit of 100.
+// The load flood has three new keys in each other call, is not paced, and runs once.
+//
+//	CELLSERVER_RATELIMIT=/path/ratelimit go run ./bench/compare cellgate -loads one -rounds 3
+//	go run ./bench/compare cellgate -loads three -rounds 1 -seconds 5 -cpuprofile cpu
+//
 // # The bars
 //
 // For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard and the loads above; see
@@ -190,5 +222,8 @@
 //	library_process.go library_clients.go          its client process, and the two libraries
 //	library_calls.go library_outage.go library_memory.go
 //	                                               what that process does
+//	cellgate.go cellgate_plan.go                   mode cellgate, and its loads and flags
+//	cellgate_service.go cellgate_client.go         a service with its store, and the callers
+//	cellgate_report.go                             its report
 //	modes.go main.go                               choosing one
 package main

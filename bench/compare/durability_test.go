@@ -122,7 +122,7 @@ func TestMemoryField(t *testing.T) {
 func TestModesMiniature(t *testing.T) {
 	t.Parallel()
 	requireTools(t)
-	binary, err := cellserverBinary(t.Context(), "", t.TempDir())
+	binary, err := commandBinary(t.Context(), cellserver, "", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

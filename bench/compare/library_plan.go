@@ -83,13 +83,19 @@ func (p *libraryPlan) define(flags *flag.FlagSet) {
 		"write CPU profiles of our client to `prefix`.LOAD.ROUND.pprof")
 }
 
-func (p libraryPlan) validate() error {
+// checkLoadNames checks the value of -loads.
+func checkLoadNames(loads string, known []string) error {
 	var errs []error
-	for name := range strings.SplitSeq(p.loads, ",") {
-		if known := libraryLoadNames(); !slices.Contains(known, name) {
+	for name := range strings.SplitSeq(loads, ",") {
+		if !slices.Contains(known, name) {
 			errs = append(errs, fmt.Errorf("-loads: %q is none of %s", name, strings.Join(known, ", ")))
 		}
 	}
+	return errors.Join(errs...)
+}
+
+func (p libraryPlan) validate() error {
+	errs := []error{checkLoadNames(p.loads, libraryLoadNames())}
 	if p.distinct < 1 {
 		errs = append(errs, errors.New("-distinct must be at least 1"))
 	}

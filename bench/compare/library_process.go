@@ -34,8 +34,9 @@ const (
 // A job is what one client process does.
 type job struct {
 	Library, Load  string
-	Port           int // of the store, on 127.0.0.1
+	Port           int // of the store or the service, on 127.0.0.1
 	Keys, Distinct int
+	Routes         int // of the service's rules
 	Rate           int
 	Duration       time.Duration
 	Profile        string // file for a CPU profile; empty: none
@@ -113,6 +114,9 @@ func runLibraryClient(ctx context.Context, arguments []string) error {
 }
 
 func (j job) run(ctx context.Context) (any, error) {
+	if j.Library == grpcClient {
+		return j.callGate(ctx)
+	}
 	switch j.Load {
 	case fillJob:
 		return j.fill(ctx)

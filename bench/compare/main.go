@@ -52,7 +52,7 @@ func run(ctx context.Context, arguments []string, cellModule string, stdout, pro
 	}
 	defer os.RemoveAll(folder)
 
-	binary, err := cellserverBinary(ctx, p.cellserver, folder)
+	binary, err := commandBinary(ctx, cellserver, p.cellserver, folder)
 	if err != nil {
 		return err
 	}
@@ -88,15 +88,15 @@ func checkTools() error {
 	return nil
 }
 
-// cellserverBinary returns the absolute path of the given binary, or of one built into folder.
-func cellserverBinary(ctx context.Context, given, folder string) (string, error) {
+// commandBinary returns the absolute path of the given binary, or of ./cmd/name built into folder.
+func commandBinary(ctx context.Context, name, given, folder string) (string, error) {
 	if given != "" {
 		return filepath.Abs(given)
 	}
-	built := filepath.Join(folder, "cellserver")
-	build := exec.CommandContext(ctx, "go", "build", "-o", built, "github.com/cellserver/cellserver/cmd/cellserver")
+	built := filepath.Join(folder, name)
+	build := exec.CommandContext(ctx, "go", "build", "-o", built, "github.com/cellserver/cellserver/cmd/"+name)
 	if output, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/cellserver: %w\n%s", err, output)
+		return "", fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, output)
 	}
 	return built, nil
 }

@@ -22,6 +22,7 @@ func modes() []mode {
 		{name: "cluster", rounds: 10, seconds: 1, depths: "1,16", keys: 1_000_000, measure: measureCluster},
 		{name: "bystander", rounds: 3, seconds: 3, keys: 1_000_000, rate: 1000, measure: measureBystander},
 		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
+		{name: "cellgate", rounds: 7, seconds: 2.5, keys: 10_000, rate: 5000, measure: measureGate},
 	}
 }
 
@@ -38,9 +39,12 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	flags.SetOutput(os.Stderr)
 	p.define(flags)
 	names := strings.Join(p.defaultReferences(cellModule), ",")
-	if p.name == "library" {
+	switch p.name {
+	case "library":
 		p.library.define(flags)
-	} else {
+	case "cellgate":
+		p.gate.define(flags)
+	default:
 		flags.StringVar(&names, "references", names, "what to compare with; redis-cell needs REDIS_CELL_SO")
 	}
 	attackNames := ""

@@ -37,6 +37,7 @@ type plan struct {
 	shards      int
 	attacks     []attack // of mode bystander
 	library     libraryPlan
+	gate        gatePlan
 	references  []string
 	cellserver  string // path of the binary; empty: build it
 	serverCores string // as taskset -c takes them
@@ -119,11 +120,14 @@ func (p plan) validate(cellModule string) error {
 	if p.name != "load" && !(p.seconds > 0) {
 		errs = append(errs, errors.New("-seconds must be above 0"))
 	}
-	if (p.name == "snapshot" || p.name == "bystander" || p.name == "library") && p.rate < 1 {
+	if slices.Contains([]string{"snapshot", "bystander", "library", "cellgate"}, p.name) && p.rate < 1 {
 		errs = append(errs, errors.New("-rate must be at least 1"))
 	}
 	if p.name == "library" {
 		errs = append(errs, p.library.validate())
+	}
+	if p.name == "cellgate" {
+		errs = append(errs, p.gate.validate())
 	}
 	if p.keys < 1 {
 		errs = append(errs, errors.New("-keys must be at least 1"))

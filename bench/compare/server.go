@@ -83,7 +83,12 @@ func (s *server) launch() error {
 
 	// taskset replaces itself with the server, so the PID is the server's, and every thread inherits the cores.
 	argv := append([]string{"-c", s.cores}, s.argv...)
-	s.process = exec.Command("taskset", append(argv, "--port", strconv.Itoa(s.port))...)
+	s.process = exec.Command("taskset", argv...)
+	if s.portVariable == "" {
+		s.process.Args = append(s.process.Args, "--port", strconv.Itoa(s.port))
+	} else {
+		s.process.Env = append([]string{s.portVariable + "=" + strconv.Itoa(s.port)}, s.env...)
+	}
 	s.process.Dir, s.process.Stdout, s.process.Stderr = s.folder, log, log
 	if err := s.process.Start(); err != nil {
 		release()
