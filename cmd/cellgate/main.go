@@ -82,6 +82,7 @@ func serve(args, environ []string) error {
 	if config.LogJSON {
 		log = slog.New(slog.NewJSONHandler(os.Stderr, options))
 	}
+	slog.SetDefault(log)
 
 	signal.Ignore(syscall.SIGPIPE) // a log collector that has gone is no reason to stop
 	reload := make(chan os.Signal, 1)

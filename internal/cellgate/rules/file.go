@@ -8,8 +8,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/cellserver/cellserver/internal/textfile"
 )
 
 // MaxFileBytes is the size of the largest rule file: room for some 60,000 rules.
@@ -68,7 +71,26 @@ func syntaxError(name string, text []byte, err error) error {
 	if began := load.ContextMark.Line; began != 0 && began != line {
 		cause += fmt.Sprintf(" (%s that begins on line %d)", load.ContextMsg, began)
 	}
-	return fmt.Errorf("%s:%d: not valid YAML: %s", name, line, cause)
+	return fmt.Errorf("%s:%d: not valid YAML: %s%s", name, line, cause, unseen(text, line))
+}
+
+// unseen names a likely cause of a syntax error that an editor does not show: a tab in the
+// indentation of the faulty line, or an invisible character in it or before it.
+func unseen(text []byte, faulty int) string {
+	if textfile.CheckEncoding(string(text)) != nil {
+		return ""
+	}
+	number := 0
+	for line := range strings.Lines(strings.TrimPrefix(string(text), "\uFEFF")) {
+		code, _, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "#")
+		if number++; number == faulty && strings.HasPrefix(strings.TrimLeft(code, " "), "\t") {
+			return "; indent with spaces, not tabs"
+		}
+		if invisible := textfile.Invisible(code); invisible != "" && number <= faulty {
+			return fmt.Sprintf("; line %d has %s", number, invisible)
+		}
+	}
+	return ""
 }
 
 // FromValue is like Parse for a file that is given as maps, slices, strings, numbers and booleans.
