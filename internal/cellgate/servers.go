@@ -120,7 +120,7 @@ func (all *servers) shutdown() {
 
 func (s *service) grpcServer(protocol *envoy.Service) *grpc.Server {
 	options := []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(envoy.MaxRequestBytes),
+		grpc.MaxRecvMsgSize(envoy.MaxMessageBytes),
 		grpc.ConnectionTimeout(shutdownTimeout), // even Stop waits for a peer that never says a word
 		grpc.NumStreamWorkers(streamWorkers),
 		grpc.StaticStreamWindowSize(windowBytes),

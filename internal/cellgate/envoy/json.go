@@ -15,6 +15,9 @@ import (
 	"github.com/cellserver/cellserver/limiter/httplimit"
 )
 
+// maxJSONBytes is the size of the largest body. All of it is parsed before its descriptors are counted.
+const maxJSONBytes = 1 << 20
+
 // ServeHTTP answers a RateLimitRequest in JSON with a RateLimitResponse. The status is 200, 429 or,
 // if a rule fails closed, 503. A faulty request gets 400, or 413 if it is too large, and the cause.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -22,7 +25,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		s.Metrics.BadRequests.Inc()
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			http.Error(w, fmt.Sprintf("the request is larger than %d MiB", MaxRequestBytes>>20), http.StatusRequestEntityTooLarge)
+			http.Error(w, fmt.Sprintf("the request is larger than %d MiB", maxJSONBytes>>20), http.StatusRequestEntityTooLarge)
 		} else {
 			http.Error(w, fmt.Sprintf("%.200s", err), http.StatusBadRequest)
 		}
@@ -51,10 +54,10 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func readRequest(w http.ResponseWriter, r *http.Request) (gate.Request, error) {
-	if r.ContentLength > MaxRequestBytes {
-		return gate.Request{}, &http.MaxBytesError{Limit: MaxRequestBytes}
+	if r.ContentLength > maxJSONBytes {
+		return gate.Request{}, &http.MaxBytesError{Limit: maxJSONBytes}
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxRequestBytes))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxJSONBytes))
 	if err != nil {
 		return gate.Request{}, err
 	}

@@ -16,8 +16,9 @@ import (
 	"github.com/cellserver/cellserver/internal/cellgate/settings"
 )
 
-// MaxRequestBytes is the size of the largest request, over gRPC or as JSON.
-const MaxRequestBytes = 1 << 20
+// MaxMessageBytes is the size of the largest request over gRPC. It must not be small: a client can
+// fill each descriptor with a header of 60 KiB, and Envoy lets a rejected request pass.
+const MaxMessageBytes = 4 << 20
 
 // ServiceName is the full name of the gRPC service.
 var ServiceName = rls.RateLimitService_ServiceDesc.ServiceName

@@ -170,13 +170,13 @@ func TestJSON(t *testing.T) {
 			status int
 			text   string
 		}{
-			{strings.NewReader(padded(MaxRequestBytes + 1)), 413, "larger than 1 MiB"},
-			{io.MultiReader(strings.NewReader(padded(MaxRequestBytes + 1))), 413, "larger than 1 MiB"},
+			{strings.NewReader(padded(maxJSONBytes + 1)), 413, "larger than 1 MiB"},
+			{io.MultiReader(strings.NewReader(padded(maxJSONBytes + 1))), 413, "larger than 1 MiB"},
 			{nil, 400, "POST a request such as"},
 			{strings.NewReader(`{"colour":1}`), 400, `unknown field "colour"`},
 			{strings.NewReader(`{"domain":"shop"}`), 400, "no descriptors"},
 			{strings.NewReader(`{"domain":"shop","descriptors":[{}` + strings.Repeat(",{}", 1000) + "]}"), 400, "only 1000 descriptors"},
-			{strings.NewReader(padded(MaxRequestBytes)), 200, `"OK"`},
+			{strings.NewReader(padded(maxJSONBytes)), 200, `"OK"`},
 			{strings.NewReader("\uFEFF" + of("user")), 429, `"OVER_LIMIT"`},
 		} {
 			w := post(s, c.body)

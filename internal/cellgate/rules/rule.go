@@ -48,9 +48,9 @@ func (r *Rule) keys() []string {
 // MetricName returns the name under which the hits of a descriptor that meets the rule are counted.
 // It is Path, unless detailed_metric or value_to_metric put values of the request in it.
 func (r *Rule) MetricName(domain string, entries []Entry) string {
-	fromRequest := r.detailedMetric
+	fromRequest, shared := r.detailedMetric, false
 	for _, n := range r.levels {
-		fromRequest = fromRequest || n.valueToMetric
+		fromRequest, shared = fromRequest || n.valueToMetric, shared || n.shared
 	}
 	if !fromRequest {
 		return r.Path
@@ -63,6 +63,9 @@ func (r *Rule) MetricName(domain string, entries []Entry) string {
 			e = entries[i]
 		}
 		name.WriteString("." + e.label())
+		if e.Value == "" && r.detailedMetric && !shared { // as in envoyproxy/ratelimit
+			name.WriteByte('_')
+		}
 	}
 	return name.String()
 }
