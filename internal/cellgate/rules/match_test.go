@@ -50,7 +50,7 @@ func TestMatch(t *testing.T) {
 		"user=id":                          "d.user d.user {d:user=id}:w/1h",
 		"user=é {x}%\n":                    "d.user d.user {d:user=%C3%A9%20%7Bx%7D%25%0A}:w/1h",
 		"user_id=7":                        "d.user_id d.user_id_7 {d:user_id=7}:w/1h",
-		"user_id=":                "d.user_id d.user_id_ {d:user_id=}:w/1h",
+		"user_id=":                         "d.user_id d.user_id_ {d:user_id=}:w/1h",
 		"x-tenant=a":                       "d.x-* d.x-* {d:x-tenant=a}:w/1h",
 		"file=img/a":                       "d.file_img/* d.file_img/* {d:file=img/*}:w/1h",
 		"plan=free,user=a":                 "d.plan.user d.plan_free.user {d:plan=free,user=a}:5/15m",
