@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unique"
 
 	"go.yaml.in/yaml/v4"
 
@@ -58,6 +59,7 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 	case n.shared && !strings.Contains(n.label(), "*"):
 		r.fail(source, "share_threshold needs a value with a *")
 	}
+	n.key = unique.Make(n.key).Value() // few keys recur throughout, and one copy stays in the CPU's cache
 	rule.Path, rule.levels = path+"."+n.label(), append(slices.Clip(above), n)
 
 	if metadata != nil {

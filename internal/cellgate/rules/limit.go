@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -55,7 +56,7 @@ func (lim *Limit) setSuffix() {
 	if lim.Algorithm == limiter.GCRA {
 		rate = strconv.FormatInt(lim.Count, 10)
 	}
-	lim.suffix = ":" + rate + "/" + FormatPeriod(lim.Period)
+	lim.suffix = unique.Make(":" + rate + "/" + FormatPeriod(lim.Period)).Value()
 }
 
 // String describes the limit, as in "100 per 15m, gcra, burst 20".

@@ -20,49 +20,85 @@ func (n *node) label() string { return Entry{n.key, n.value}.label() }
 
 // A level is the descriptors of one list. Its zero value is empty.
 type level struct {
-	nodes    []*node              // in the order of the files
+	nodes []*node // in the order of the files
+	index *index  // nil while there are at most maxUnindexed nodes, and no patterns
+}
+
+// maxUnindexed nodes are quicker to compare than to look up. Most levels of a large tree have one,
+// and a map for each would cost every call some cache misses.
+const maxUnindexed = 4
+
+type index struct {
 	exact    map[Entry]*node      // all nodes, by key and value as written
 	patterns map[string]*patterns // the values with a *, by key
 	keyed    patterns             // the nodes with a * in the key, which match "key_value"
 }
 
 func (l *level) add(n *node) error {
-	e := Entry{n.key, n.value}
-	if earlier := l.exact[e]; earlier != nil {
+	if earlier := l.written(Entry{n.key, n.value}); earlier != nil {
 		return fmt.Errorf("%s: the descriptor %q is at %s too", n.position, n.label(), earlier.position)
 	}
-	if l.exact == nil {
-		l.exact, l.patterns = map[Entry]*node{}, map[string]*patterns{}
+	l.nodes = append(l.nodes, n)
+	switch {
+	case l.index != nil:
+		l.index.add(n)
+	case len(l.nodes) > maxUnindexed || strings.Contains(n.label(), "*"):
+		l.index = &index{exact: map[Entry]*node{}, patterns: map[string]*patterns{}}
+		for _, n := range l.nodes {
+			l.index.add(n)
+		}
 	}
-	l.nodes, l.exact[e] = append(l.nodes, n), n
+	return nil
+}
+
+func (x *index) add(n *node) {
+	x.exact[Entry{n.key, n.value}] = n
 	switch {
 	case strings.Contains(n.key, "*"):
-		l.keyed.add(n.label(), n)
+		x.keyed.add(n.label(), n)
 	case strings.Contains(n.value, "*"):
-		if l.patterns[n.key] == nil {
-			l.patterns[n.key] = new(patterns)
+		if x.patterns[n.key] == nil {
+			x.patterns[n.key] = new(patterns)
 		}
-		l.patterns[n.key].add(n.value, n)
+		x.patterns[n.key].add(n.value, n)
+	}
+}
+
+// written returns the node that has this very key and value, or nil.
+func (l *level) written(e Entry) *node {
+	if l.index != nil {
+		return l.index.exact[e]
+	}
+	for _, n := range l.nodes {
+		if n.value == e.Value && n.key == e.Key {
+			return n
+		}
 	}
 	return nil
 }
 
 // find returns the node that an entry meets, or nil.
-func (l *level) find(e Entry) *node {
-	if n := l.exact[e]; n != nil && e.Value != "" {
-		return n
+func (l *level) find(e Entry) (n *node) {
+	if e.Value != "" {
+		n = l.written(e)
 	}
-	if p := l.patterns[e.Key]; p != nil {
-		if n := p.first(e.Value); n != nil {
-			return n
-		}
+	if n == nil && l.index != nil {
+		n = l.index.firstPattern(e)
 	}
-	if l.keyed.count > 0 {
-		if n := l.keyed.first(e.Key + "_" + e.Value); n != nil {
-			return n
-		}
+	if n == nil {
+		n = l.written(Entry{Key: e.Key})
 	}
-	return l.exact[Entry{Key: e.Key}]
+	return n
+}
+
+func (x *index) firstPattern(e Entry) (n *node) {
+	if p := x.patterns[e.Key]; p != nil {
+		n = p.first(e.Value)
+	}
+	if n == nil && x.keyed.count > 0 {
+		n = x.keyed.first(e.Key + "_" + e.Value)
+	}
+	return n
 }
 
 // walk calls yield for the rules of the level and of all below it, until it returns false.
