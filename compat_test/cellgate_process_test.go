@@ -223,3 +223,37 @@ func TestCellgateFollowsConfigMap(t *testing.T) {
 	waitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 3 })
 	client.wantVerdicts("+-", "user=bob")
 }
+
+// A refusal by the deny cache or a lease does not ask the store about the other descriptors, whose
+// figures Envoy needs all the same.
+func TestCellgateDenyCacheAndLeases(t *testing.T) {
+	t.Parallel()
+	const rules = `domain: api
+descriptors:
+  - {key: cached, rate_limit: &limit {unit: year, requests_per_unit: 200}}
+  - {key: leased, rate_limit: *limit, metadata: {cellserver: {lease: true}}}
+  - {key: team, rate_limit: {unit: year, requests_per_unit: 1000}}
+`
+	g := startCellgate(t, "--rules", writeGateRules(t, rules), "--store", startSingleStore(t)[0].url(), longStoreTimeout, "--deny-cache")
+	client := g.client()
+	for _, key := range []string{"cached", "leased"} {
+		allowed, refused := uint32(0), 0
+		waitFor(t, key+" is used up", func() bool {
+			for range 100 {
+				response := client.ask(key+"=bob", "team="+key)
+				if response.GetOverallCode() == rlsv3.RateLimitResponse_OK {
+					allowed++
+				} else {
+					refused++
+				}
+				if left := response.GetStatuses()[1].GetLimitRemaining(); allowed > 200 || left != 1000-allowed {
+					t.Fatalf("%s, after %d allowed calls: %v", key, allowed, response)
+				}
+			}
+			return allowed == 200 && refused >= 100
+		})
+	}
+	if g.metric(`cellgate_decisions_total{result="refused",source="cache"}`) == 0 {
+		t.Error("the deny cache has refused nothing")
+	}
+}

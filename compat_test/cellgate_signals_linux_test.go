@@ -2,6 +2,7 @@ package compat_test
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -96,4 +97,19 @@ func TestCellgateReloadsOnSIGHUP(t *testing.T) {
 	}
 	g.signal(syscall.SIGHUP)
 	waitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 2 })
+}
+
+func TestCellgateEndsDespiteSilentConnection(t *testing.T) {
+	t.Parallel()
+	g := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user")))
+	silent, err := net.Dial("tcp", g.grpc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	g.client().wantVerdicts("+", "user=bob") // so the earlier connection has been accepted
+	g.signal(syscall.SIGTERM)
+	if code := g.exitCode(); code != 0 {
+		t.Errorf("exit code %d, want 0", code)
+	}
 }

@@ -218,14 +218,14 @@ func (c *counter) record(s *limiter.Status, taken int64) {
 
 // retryAfter returns the wait for a use that is over. A limit that was only read does not know the
 // use's hits, but has them at the latest when it is full.
-func retryAfter(u *Use, s *limiter.Status) (wait time.Duration) {
-	if s.Free && u.Hits > 0 && u.Hits <= u.Limit.Burst {
+func retryAfter(u *Use, s *limiter.Status) time.Duration {
+	switch {
+	case !s.Free || u.Hits == 0:
+		return s.RetryAfter
+	case u.Hits <= u.Limit.Burst:
 		return s.ResetAfter
 	}
-	if s.Free && u.Hits > 0 {
-		return 0
-	}
-	return s.RetryAfter
+	return 0
 }
 
 func (c *counter) recordAfterCredit(s *limiter.Status) {
