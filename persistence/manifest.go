@@ -100,6 +100,8 @@ func parseManifestLine(line []byte) (listed, error) {
 		return file, fmt.Errorf("%q is no file name", file.name)
 	case file.seq <= 0:
 		return file, errors.New("the sequence number is not a positive integer")
+	case len(file.appendLine(nil)) >= manifestLineBytes: // the next manifest would be unreadable
+		return file, fmt.Errorf("longer than %d bytes once its file name is quoted", manifestLineBytes)
 	}
 	return file, nil
 }
@@ -126,9 +128,7 @@ func (m *manifest) add(file listed) error {
 
 func (m *manifest) encode() []byte {
 	var out []byte
-	line := func(file listed) {
-		out = fmt.Appendf(out, "file %s seq %d type %c\n", quoteName(file.name), file.seq, file.kind)
-	}
+	line := func(file listed) { out = file.appendLine(out) }
 	if m.base != nil {
 		line(*m.base)
 	}
@@ -140,6 +140,10 @@ func (m *manifest) encode() []byte {
 		line(file)
 	}
 	return out
+}
+
+func (file listed) appendLine(out []byte) []byte {
+	return fmt.Appendf(out, "file %s seq %d type %c\n", quoteName(file.name), file.seq, file.kind)
 }
 
 // quoteName quotes a name that resp.SplitArgs would otherwise not read back.

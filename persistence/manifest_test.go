@@ -52,6 +52,7 @@ var manifests = []struct {
 	{plainManifest + "file b seq 2 type b\n", false},
 	{plainManifest + "file b seq 1 type i\n", false},
 	{"file a.1.incr.aof seq 1 type i " + strings.Repeat("k v ", 300) + "\n", false},
+	{"file " + strings.Repeat("\x17", 255) + " seq 1 type i\n", false},
 }
 
 func TestManifestGrammar(t *testing.T) {
