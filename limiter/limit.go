@@ -35,7 +35,7 @@ type Limit struct {
 
 	// Free makes the call take no tokens, so that it is refused only while the limit is overdrawn.
 	// Use it before a cost that [Limiter.Settle] or [Limiter.Debit] charges afterwards. Cost must
-	// be 0.
+	// be 0. cellserver 0.2.0 allows such a call even on an overdrawn Window.
 	Free bool
 
 	// Algorithm defaults to GCRA.
