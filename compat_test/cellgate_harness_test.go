@@ -21,15 +21,7 @@ import (
 // longStoreTimeout is the flag that keeps a slow machine from being taken for a failed store.
 const longStoreTimeout = "--store-timeout=1m"
 
-var buildCellgate = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(buildFolder, "cellgate.exe")
-	command := exec.Command("go", "build", "-o", path, "../cmd/cellgate")
-	command.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return path, nil
-})
+var buildCellgate = sync.OnceValues(func() (string, error) { return build("cellgate", "cellgate", "CGO_ENABLED=0") })
 
 // cellgateBinary returns the path of cellgate, built once.
 func cellgateBinary(t testing.TB) string {

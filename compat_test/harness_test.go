@@ -40,8 +40,8 @@ func eventually(t testing.TB, what string, patience time.Duration, condition fun
 }
 
 var buildOnce = map[bool]func() (string, error){
-	false: sync.OnceValues(func() (string, error) { return build("cellserver", "CGO_ENABLED=0") }),
-	true:  sync.OnceValues(func() (string, error) { return build("cellserver-race", "CGO_ENABLED=1", "-race") }),
+	false: sync.OnceValues(func() (string, error) { return build("cellserver", "cellserver", "CGO_ENABLED=0") }),
+	true:  sync.OnceValues(func() (string, error) { return build("cellserver", "cellserver-race", "CGO_ENABLED=1", "-race") }),
 }
 
 var buildFolder string
@@ -58,9 +58,9 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func build(name, cgo string, flags ...string) (path string, err error) {
+func build(program, name, cgo string, flags ...string) (path string, err error) {
 	path = filepath.Join(buildFolder, name+".exe")
-	arguments := append(append([]string{"build"}, flags...), "-o", path, "../cmd/cellserver")
+	arguments := append(append([]string{"build"}, flags...), "-o", path, "../cmd/"+program)
 	command := exec.Command("go", arguments...)
 	command.Env = append(os.Environ(), cgo)
 	if out, err := command.CombinedOutput(); err != nil {

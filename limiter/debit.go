@@ -31,7 +31,6 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 	r := l.newRequest(l.now(), len(limits))
 	defer r.release()
 	if r.Err = r.prepare(context.WithoutCancel(ctx), limits); r.Err != nil {
-		r.Decisive = min(max(r.Decisive, 0), len(limits)-1)
 		return r.Decision
 	}
 	if l.remote == nil {

@@ -55,7 +55,6 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 	r := l.newRequest(start, len(limits))
 	defer r.release()
 	if r.Err = r.prepare(ctx, limits); r.Err != nil {
-		r.Decisive = min(max(r.Decisive, 0), len(limits)-1)
 		return r.Decision
 	}
 	if l.remote == nil {
@@ -94,8 +93,8 @@ func (r *request) release() {
 	r.requests.Put(r)
 }
 
-// prepare checks the call and works out its keys and rules. If a limit is at fault, it is made the
-// decisive one.
+// prepare checks the call and works out its keys and rules. After an error, the decisive limit is
+// the one at fault, or else the first.
 func (r *request) prepare(ctx context.Context, limits []Limit) error {
 	for i := range limits {
 		r.Limits[i].Limit = limits[i]
@@ -108,10 +107,14 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 			return err
 		}
 	}
+	err := ctx.Err()
 	if r.closed.Load() {
-		return ErrClosed
+		err = ErrClosed
 	}
-	return ctx.Err()
+	if err != nil && len(limits) > 0 {
+		r.Decisive = 0
+	}
+	return err
 }
 
 func (r *request) addItem(s *Status) error {

@@ -109,11 +109,7 @@ func (b *batch) allow(l *limiter.Limiter, counters []counter, onlyRead bool) lim
 	d := l.Allow(context.Background(), appendLimits(buffer[:0], counters, onlyRead)...)
 	b.failed = b.failed || d.Err != nil
 	for i := range counters {
-		var taken int64
-		if d.Allowed && !onlyRead {
-			taken = counters[i].limit.Cost
-		}
-		counters[i].record(&d.Limits[i], taken)
+		counters[i].record(&d.Limits[i], d.Allowed && !d.Limits[i].Free)
 	}
 	return d
 }
@@ -152,14 +148,10 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 		d := send(context.Background(), appendLimits(nil, counters, false)...)
 		b.failed = b.failed || d.Err != nil
 		for i := range counters {
-			c, s := &counters[i], &d.Limits[i]
-			switch {
-			case charge == Credit: // what is left is all that there is to say
-				c.recordAfterCredit(s)
-			case s.Exceeded:
-				c.record(s, 0)
-			default:
-				c.record(s, c.limit.Cost)
+			if s := &d.Limits[i]; charge == Credit {
+				counters[i].recordAfterCredit(s)
+			} else {
+				counters[i].record(s, !s.Exceeded) // an overdraft hides how much room there was
 			}
 		}
 	}
@@ -188,10 +180,11 @@ func (c *counter) remaining(s *limiter.Status) int64 {
 	return s.Remaining*scale + c.limit.Count%scale
 }
 
-// record tells each use what the Limiter has said about the counter, which was charged taken hits.
-func (c *counter) record(s *limiter.Status, taken int64) {
+// record tells each use what the Limiter has said about the counter. taken says that the hits fit
+// and are missing from s.Remaining.
+func (c *counter) record(s *limiter.Status, taken bool) {
 	available := c.remaining(s)
-	if taken > 0 {
+	if taken {
 		available += s.Cost * rules.Scale(&c.limit)
 	}
 	for _, u := range c.uses {
@@ -200,9 +193,9 @@ func (c *counter) record(s *limiter.Status, taken int64) {
 		}
 		larger := u.Limit.Burst - c.limit.Burst
 		u.Room = max(available+larger, 0)
-		u.Over = taken == 0 && (u.Hits > available+larger || s.Exceeded && s.Remaining == 0 && larger <= 0)
+		u.Over = !taken && (u.Hits > available+larger || s.Exceeded && s.Remaining == 0 && larger <= 0)
 		u.Remaining, u.ResetAfter = u.Room, s.ResetAfter
-		if taken > 0 {
+		if taken {
 			u.Remaining = max(u.Room-u.Hits, 0)
 		}
 		if u.Over {
