@@ -73,7 +73,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 	}
 	c := &conn{
 		session:   session{version: 2},
-		profile:   profile{id: s.nextID.Add(1), created: s.clock.uptime(), lastUseNs: s.clock.now()},
+		profile:   profile{id: s.nextID.Add(1), created: s.clock.Uptime(), lastUseNs: s.clock.Now()},
 		transport: t,
 		loop:      chosen,
 		awaits:    netio.ForInput,

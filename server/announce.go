@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file writes the log lines about a start. Many tools start a server and read its output until one of these lines appears,
@@ -17,9 +18,9 @@ import (
 
 // tellStart begins the log with which program this is and which configuration it uses.
 func (s *Server) tellStart(config *Config) {
-	revision, dirty, _ := build()
+	revision, dirty, _ := identity.Build()
 	s.log.warning("cellserver %s, Redis version=%s, bits=%d, commit=%s, modified=%d, pid=%d, just started",
-		Version, redisVersion, strconv.IntSize, revision, dirty, os.Getpid())
+		Version, identity.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
 	if len(config.Origins) == 0 {
 		s.log.warning("Warning: no config file specified, using the default config. In order to specify a config file use cellserver /path/to/redis.conf")
 	} else {
@@ -40,7 +41,7 @@ func (s *Server) tellInitialized() {
 	if port == 0 {
 		port = config.TLSPort
 	}
-	s.log.notice("Running mode=%s, port=%d.", s.mode(), port)
+	s.log.notice("Running mode=%s, port=%d.", identity.Mode(s.config()), port)
 	s.log.notice("Persistence: %s", persistenceOf(config))
 	s.log.notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file keeps maxclients from locking other nodes out. They come to the same port as clients, so a
@@ -16,7 +18,7 @@ const (
 	busReserveTimeout = time.Second
 )
 
-const errMaxClients = replyError("ERR max number of clients reached")
+const errMaxClients = argv.ReplyError("ERR max number of clients reached")
 
 // A busReserve holds those connections, the oldest first.
 type busReserve struct {

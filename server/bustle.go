@@ -11,8 +11,6 @@ const (
 	restAfter = 2 * time.Second
 	// restTick is how often shards with keys are tended while all loops rest.
 	restTick = time.Second
-	// restMost is how long to wait when nothing is due.
-	restMost = time.Hour
 )
 
 // bustle tells the goroutines in standBy whether any loop has work.

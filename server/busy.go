@@ -25,14 +25,14 @@ func (l *loop) busyFrom() time.Duration {
 	if millis == 0 {
 		return math.MaxInt64 // never
 	}
-	return l.server.clock.uptime() + time.Duration(millis)*time.Millisecond
+	return l.server.clock.Uptime() + time.Duration(millis)*time.Millisecond
 }
 
 // busyPass gives every connection that has sent something one turn, as pass does, but uses no shard. If none has, it waits for
 // up to timeout. The loop may be in the middle of a pass, or even of a command.
 func (l *loop) busyPass(timeout time.Duration) {
 	interrupted := l.execution
-	l.execution = execution{now: l.server.clock.now(), refusing: true}
+	l.execution = execution{now: l.server.clock.Now(), refusing: true}
 	defer func() { l.execution = interrupted }()
 	l.woken.Store(false)
 	l.drain()

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -31,7 +32,7 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) err
 	if s.loading.active.Load() {
 		return errLoading // the shards are still empty
 	}
-	held, numbers := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.now()}, cluster.SlotsOf(slots)
+	held, numbers := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.Now()}, cluster.SlotsOf(slots)
 	for _, slot := range numbers {
 		held.slots[slot] = true
 	}
@@ -132,8 +133,8 @@ func (s *Server) awaitCopy() error {
 		offset := s.streamedUntil()
 		s.replicas.asked.Store(true)
 		s.wakeFeeders()
-		for began := s.clock.uptime(); ; time.Sleep(failoverLook) {
-			if have = s.replicas.reached(offset, false); have >= max(1, required) || s.clock.uptime()-began >= copyPatience {
+		for began := s.clock.Uptime(); ; time.Sleep(failoverLook) {
+			if have = s.replicas.reached(offset, false); have >= max(1, required) || s.clock.Uptime()-began >= copyPatience {
 				break
 			}
 		}
@@ -144,7 +145,7 @@ func (s *Server) awaitCopy() error {
 	return nil
 }
 
-const errYields = replyError("ERR The target is stopping for a replica that is to take over")
+const errYields = argv.ReplyError("ERR The target is stopping for a replica that is to take over")
 
 // takeIn stores keys of slots that this node is to own.
 func (s *Server) takeIn(cargo *topology.Cargo) error {

@@ -1,6 +1,10 @@
 package server
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/cellserver/cellserver/server/internal/argv"
+)
 
 // check panics if the state of a loop contradicts that of its connections. It is called between two passes: by loops under the
 // build tag invariants, and always by tests that run passes by hand.
@@ -51,7 +55,7 @@ func (l *loop) check() {
 
 // chargeable adds up the memory that the connection should have been charged for.
 func (c *conn) chargeable() (bytes int) {
-	bytes = idleConnBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer) + textBytes(c.tracking.prefixes)
+	bytes = idleConnBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer) + argv.TextBytes(c.tracking.prefixes)
 	if c.held != nil {
 		bytes += c.held.bytes
 	}

@@ -31,7 +31,7 @@ func (l *loop) doChores() {
 	if len(l.chores) == 0 {
 		return
 	}
-	for began := l.server.clock.uptime(); len(l.chores) > 0 && l.server.clock.uptime()-began < choreTime; {
+	for began := l.server.clock.Uptime(); len(l.chores) > 0 && l.server.clock.Uptime()-began < choreTime; {
 		if !l.chores[0]() {
 			l.chores[0] = nil
 			l.chores = l.chores[1:]

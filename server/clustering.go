@@ -36,14 +36,6 @@ func (s *Server) decidesFor() time.Duration {
 	return s.member.LeaseLeft()
 }
 
-// mode returns what the server is among others, in the words of INFO and HELLO.
-func (s *Server) mode() string {
-	if s.member != nil {
-		return "cluster"
-	}
-	return "standalone"
-}
-
 // followsInCluster reports whether the server was a replica when it last heard of its cluster.
 func (s *Server) followsInCluster() bool {
 	view := s.view.Load()

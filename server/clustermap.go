@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -26,7 +27,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Disk:        vfs.OS{},
 		Path:        c.Path(c.ClusterConfigFile),
 		Self:        selfInCluster(c),
-		NewID:       newID,
+		NewID:       identity.NewID,
 		Learn:       s.learn,
 		Dial:        s.dialNode,
 		NodeTimeout: s.nodeTimeout,
@@ -127,7 +128,7 @@ func (s *Server) replaceView() (strays []int) {
 	s.viewing.Lock()
 	defer s.viewing.Unlock()
 	view, before := s.newView(), s.view.Load()
-	if again := view.Succeed(before, s.clock.uptime()); again > 0 {
+	if again := view.Succeed(before, s.clock.Uptime()); again > 0 {
 		time.AfterFunc(again, s.learn)
 	}
 	s.shards.ExclusivelyAll(waitForShard, func() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 const (
@@ -136,7 +137,7 @@ func aclGenPass(_ *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	if len(args) == 3 {
 		wanted, ok := resp.ParseRedisInt(args[2])
 		if !ok {
-			w.Error(errNotInteger.Error())
+			w.Error(argv.ErrNotInteger.Error())
 			return
 		}
 		if wanted < 1 || wanted > acl.MaxPasswordBits {
@@ -184,14 +185,14 @@ func aclLog(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	case len(args) > 3:
 		w.Error(resp.UnknownSubcommandOrArity("acl", args[1]))
 		return
-	case len(args) == 3 && is(args[2], "RESET"):
+	case len(args) == 3 && argv.Is(args[2], "RESET"):
 		l.server.acl.Log.Reset()
 		w.OK()
 		return
 	case len(args) == 3:
 		wanted, ok := resp.ParseRedisInt(args[2])
 		if !ok {
-			w.Error(errNotInteger.Error())
+			w.Error(argv.ErrNotInteger.Error())
 			return
 		}
 		count = max(0, wanted)

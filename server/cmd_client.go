@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 const errClientName = "ERR Client names cannot contain spaces, newlines or special characters."
@@ -12,7 +13,7 @@ const errClientName = "ERR Client names cannot contain spaces, newlines or speci
 func clientID(_ *loop, c *conn, _ [][]byte, w *resp.Writer) { w.Int(c.id) }
 
 func clientSetName(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
-	if !isPlain(args[2]) {
+	if !argv.IsPlain(args[2]) {
 		w.Error(errClientName)
 		return
 	}
@@ -31,15 +32,15 @@ func clientGetName(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 func clientSetInfo(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
 	var field *string
 	switch {
-	case is(args[2], "LIB-NAME"):
+	case argv.Is(args[2], "LIB-NAME"):
 		field = &c.libName
-	case is(args[2], "LIB-VER"):
+	case argv.Is(args[2], "LIB-VER"):
 		field = &c.libVer
 	default:
-		w.Error("ERR Unrecognized option '" + printed(args[2]) + "'")
+		w.Error("ERR Unrecognized option '" + argv.Printed(args[2]) + "'")
 		return
 	}
-	if !isPlain(args[3]) {
+	if !argv.IsPlain(args[3]) {
 		w.Error("ERR " + strings.ToLower(string(args[2])) + " cannot contain spaces, newlines or special characters.")
 		return
 	}
@@ -51,9 +52,9 @@ func clientNoEvict(_ *loop, c *conn, args [][]byte, w *resp.Writer) { setFlag(&c
 func clientNoTouch(_ *loop, c *conn, args [][]byte, w *resp.Writer) { setFlag(&c.noTouch, args[2], w) }
 
 func setFlag(flag *bool, word []byte, w *resp.Writer) {
-	on, ok := parseOnOff(word)
+	on, ok := argv.ParseOnOff(word)
 	if !ok {
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	*flag = on
@@ -62,17 +63,17 @@ func setFlag(flag *bool, word []byte, w *resp.Writer) {
 
 func clientReply(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
 	switch {
-	case is(args[2], "ON"):
+	case argv.Is(args[2], "ON"):
 		c.reply = replyOn
 		w.OK()
-	case is(args[2], "OFF"):
+	case argv.Is(args[2], "OFF"):
 		c.reply = replyOff
-	case is(args[2], "SKIP"):
+	case argv.Is(args[2], "SKIP"):
 		if c.reply != replyOff {
 			c.reply = replySkipNext
 		}
 	default:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 	}
 }
 
@@ -85,14 +86,14 @@ func clientList(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	wanted := func(*conn) bool { return true }
 	switch options := args[2:]; {
 	case len(options) == 0:
-	case len(options) == 2 && is(options[0], "TYPE"):
+	case len(options) == 2 && argv.Is(options[0], "TYPE"):
 		class, ok := parseClass(options[1])
 		if !ok {
-			w.Error("ERR Unknown client type '" + printed(options[1]) + "'")
+			w.Error("ERR Unknown client type '" + argv.Printed(options[1]) + "'")
 			return
 		}
 		wanted = func(c *conn) bool { return c.class() == class }
-	case len(options) > 1 && is(options[0], "ID"):
+	case len(options) > 1 && argv.Is(options[0], "ID"):
 		ids := make(map[int64]bool)
 		for _, word := range options[1:] {
 			id, ok := resp.ParseRedisInt(word)
@@ -104,7 +105,7 @@ func clientList(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		}
 		wanted = func(c *conn) bool { return ids[c.id] }
 	default:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	l.inSteps(args, w, &clientListing{wanted: wanted, lines: gathering{pool: &l.outputs}})
@@ -122,7 +123,7 @@ func (t *clientListing) step(l *loop, _ [][]byte, _ *resp.Writer, until time.Dur
 	if !t.begun {
 		t.begun, t.ids = true, l.server.clientIDs.sorted()
 	}
-	for next := true; next; next = len(t.ids) > 0 && l.server.clock.uptime() < until {
+	for next := true; next; next = len(t.ids) > 0 && l.server.clock.Uptime() < until {
 		some := t.ids[:min(len(t.ids), pieceLength/2)]
 		t.ids = t.ids[len(some):]
 		l.exclusively(l.server.shards.All(), func() {

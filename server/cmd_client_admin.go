@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the subcommands of CLIENT that act on other connections.
@@ -21,8 +22,8 @@ func clientPauseFor(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	case len(args) > 4:
 		w.Error(resp.UnknownSubcommandOrArity("client", args[1]))
 		return
-	case len(args) == 3 || is(args[3], "ALL"):
-	case is(args[3], "WRITE"):
+	case len(args) == 3 || argv.Is(args[3], "ALL"):
+	case argv.Is(args[3], "WRITE"):
 		all = false
 	default:
 		w.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
@@ -57,13 +58,13 @@ func clientUnblock(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	case len(args) > 4:
 		w.Error(resp.UnknownSubcommandOrArity("client", args[1]))
 		return
-	case len(args) == 4 && !is(args[3], "TIMEOUT") && !is(args[3], "ERROR"):
+	case len(args) == 4 && !argv.Is(args[3], "TIMEOUT") && !argv.Is(args[3], "ERROR"):
 		w.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		return
 	}
 	id, ok := resp.ParseRedisInt(args[2])
 	if !ok {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	found := 0
@@ -74,7 +75,7 @@ func clientUnblock(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 		}
 		if t, waits := c.task.steps.(*replicaWait); waits {
 			found = 1
-			t.untilNs, t.cutOff = 0, len(args) == 4 && is(args[3], "ERROR")
+			t.untilNs, t.cutOff = 0, len(args) == 4 && argv.Is(args[3], "ERROR")
 			c.loop.post(&envelope{Deliver: (*loop).lookAtReplicas})
 		}
 	})
@@ -137,33 +138,33 @@ func parseClientFilter(users *acl.Store, words [][]byte) (f clientFilter, err er
 	f.skipCaller = true
 	for ; len(words) > 0; words = words[2:] {
 		if len(words) == 1 {
-			return f, errSyntax
+			return f, argv.ErrSyntax
 		}
 		option, value := words[0], words[1]
 		var ok bool
 		switch {
-		case is(option, "ID"):
+		case argv.Is(option, "ID"):
 			if f.id, ok = resp.ParseRedisInt(value); !ok || f.id < 1 {
-				return f, replyError("ERR client-id should be greater than 0")
+				return f, argv.ReplyError("ERR client-id should be greater than 0")
 			}
-		case is(option, "TYPE"):
+		case argv.Is(option, "TYPE"):
 			if f.class, ok = parseClass(value); !ok {
-				return f, replyError("ERR Unknown client type '" + string(value) + "'")
+				return f, argv.ReplyError("ERR Unknown client type '" + string(value) + "'")
 			}
-		case is(option, "ADDR"):
+		case argv.Is(option, "ADDR"):
 			f.peer = string(value)
-		case is(option, "LADDR"):
+		case argv.Is(option, "LADDR"):
 			f.local = string(value)
-		case is(option, "USER"):
+		case argv.Is(option, "USER"):
 			if f.user = users.User(string(value)); f.user == nil {
-				return f, replyError("ERR No such user '" + string(value) + "'")
+				return f, argv.ReplyError("ERR No such user '" + string(value) + "'")
 			}
-		case is(option, "SKIPME") && is(value, "YES"):
+		case argv.Is(option, "SKIPME") && argv.Is(value, "YES"):
 			f.skipCaller = true
-		case is(option, "SKIPME") && is(value, "NO"):
+		case argv.Is(option, "SKIPME") && argv.Is(value, "NO"):
 			f.skipCaller = false
 		default:
-			return f, errSyntax
+			return f, argv.ErrSyntax
 		}
 	}
 	return f, nil

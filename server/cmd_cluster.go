@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands that show a cluster, and those by which a client says what it knows of it. They answer from the latest map.
@@ -73,7 +74,7 @@ func clusterReplicas(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	master := view.Node(string(args[2]))
 	switch {
 	case master == nil:
-		w.Error("ERR Unknown node " + printed(args[2]))
+		w.Error("ERR Unknown node " + argv.Printed(args[2]))
 		return
 	case !master.IsMaster():
 		w.Error("ERR The specified node is not a master")
@@ -90,7 +91,7 @@ func clusterReplicas(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 func clusterCountFailureReports(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	switch n := l.server.shownView().Node(string(args[2])); {
 	case n == nil:
-		w.Error("ERR Unknown node " + printed(args[2]))
+		w.Error("ERR Unknown node " + argv.Printed(args[2]))
 	case n.Failed:
 		w.Int(1)
 	default:
@@ -109,7 +110,7 @@ func clusterCountKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) 
 	current, self := l.server.member.Map()
 	switch {
 	case !ok:
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 	case !cluster.IsSlot(number):
 		w.Error("ERR Invalid slot")
 	case current.IsImported(int(number), self):
@@ -124,7 +125,7 @@ func clusterGetKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	most, isCount := resp.ParseRedisInt(args[3])
 	switch {
 	case !isNumber || !isCount:
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	case !cluster.IsSlot(number) || most < 0:
 		w.Error("ERR Invalid slot or number of keys")
@@ -170,7 +171,7 @@ func slotsOfWords(words [][]byte, isRange bool) ([]cluster.Range, error) {
 		for i := 0; i < len(numbers); i += 2 {
 			first, last := numbers[i], numbers[i+1]
 			if first > last {
-				return nil, replyError(fmt.Sprintf("ERR start slot number %d is greater than end slot number %d", first, last))
+				return nil, argv.ReplyError(fmt.Sprintf("ERR start slot number %d is greater than end slot number %d", first, last))
 			}
 			for slot := first; slot <= last; slot++ {
 				each = append(each, slot)
@@ -180,11 +181,11 @@ func slotsOfWords(words [][]byte, isRange bool) ([]cluster.Range, error) {
 	var seen [slot.Count]bool
 	for _, slot := range each {
 		if seen[slot] {
-			return nil, replyError(fmt.Sprintf("ERR Slot %d specified multiple times", slot))
+			return nil, argv.ReplyError(fmt.Sprintf("ERR Slot %d specified multiple times", slot))
 		}
 		seen[slot] = true
 	}
 	return cluster.RangesOf(each), nil
 }
 
-const errInvalidSlot = replyError("ERR Invalid or out of range slot")
+const errInvalidSlot = argv.ReplyError("ERR Invalid or out of range slot")

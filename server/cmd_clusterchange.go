@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands that change a cluster. They are answered once this node has the change, so that whoever asked for it finds it
@@ -40,7 +41,7 @@ func clusterBus(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 // clusterMeet answers CLUSTER MEET ip port [bus-port]. Nodes have no other port for each other, so the last word does not matter.
 func clusterMeet(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	port, ok := resp.ParseRedisInt(args[3])
-	invalid := "ERR Invalid node address specified: " + printed(args[2]) + ":" + printed(args[3])
+	invalid := "ERR Invalid node address specified: " + argv.Printed(args[2]) + ":" + argv.Printed(args[3])
 	switch {
 	case l.refusesInStep(w):
 		return
@@ -48,7 +49,7 @@ func clusterMeet(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error(resp.WrongArity("cluster|meet"))
 		return
 	case !ok:
-		w.Error("ERR Invalid TCP base port specified: " + printed(args[3]))
+		w.Error("ERR Invalid TCP base port specified: " + argv.Printed(args[3]))
 		return
 	case port < 1 || port > 65535:
 		w.Error(invalid)
@@ -88,7 +89,7 @@ func clusterReplicate(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 // clusterFailover answers CLUSTER FAILOVER [FORCE|TAKEOVER], by which a replica takes over from its master. TAKEOVER also
 // recovers a cluster that has lost its majority.
 func clusterFailover(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	force := len(args) == 3 && (is(args[2], "FORCE") || is(args[2], "TAKEOVER"))
+	force := len(args) == 3 && (argv.Is(args[2], "FORCE") || argv.Is(args[2], "TAKEOVER"))
 	s := l.server
 	switch link := s.master.link.Load(); {
 	case len(args) > 3 || len(args) == 3 && !force:
@@ -101,7 +102,7 @@ func clusterFailover(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		return
 	}
 	takeOver := func() error { return s.member.TakeOver(force, s.catchUp, s.showMap) }
-	if force && is(args[2], "TAKEOVER") {
+	if force && argv.Is(args[2], "TAKEOVER") {
 		takeOver = func() error { return s.member.Recover(s.showMap) }
 	}
 	l.inBackground(args, w, func() func(w *resp.Writer) {
@@ -132,7 +133,7 @@ func clusterDelSlots(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 
 // changeSlots answers ADDSLOTS, DELSLOTS and their forms with ranges.
 func (l *loop) changeSlots(args [][]byte, w *resp.Writer, action cluster.Action) {
-	isRange := is(args[1], "ADDSLOTSRANGE") || is(args[1], "DELSLOTSRANGE")
+	isRange := argv.Is(args[1], "ADDSLOTSRANGE") || argv.Is(args[1], "DELSLOTSRANGE")
 	if isRange && len(args)%2 != 0 {
 		w.Error(resp.WrongArity("cluster|" + string(action) + "range"))
 		return
@@ -181,14 +182,14 @@ func clusterSetSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	}
 	change := cluster.Change{Slots: slots}
 	switch action := args[3]; {
-	case is(action, "STABLE") && len(args) == 4:
+	case argv.Is(action, "STABLE") && len(args) == 4:
 		change.Action = cluster.Stable
 	case len(args) != 5:
-	case is(action, "IMPORTING"):
+	case argv.Is(action, "IMPORTING"):
 		change.Action, change.Node = cluster.Import, string(args[4])
-	case is(action, "MIGRATING"):
+	case argv.Is(action, "MIGRATING"):
 		change.Action, change.Node = cluster.Migrate, string(args[4])
-	case is(action, "NODE"):
+	case argv.Is(action, "NODE"):
 		change.Action, change.Node = cluster.Give, string(args[4])
 	}
 	switch {
@@ -220,7 +221,7 @@ func clusterSetConfigEpoch(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	epoch, ok := resp.ParseRedisInt(args[2])
 	switch {
 	case !ok:
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 	case epoch < 0:
 		w.Error(fmt.Sprintf("ERR Invalid config epoch specified: %d", epoch))
 	default:
@@ -250,11 +251,11 @@ func clusterBumpEpoch(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 // clusterReset answers CLUSTER RESET [HARD|SOFT].
 func clusterReset(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	s := l.server
-	hard := len(args) == 3 && is(args[2], "HARD")
+	hard := len(args) == 3 && argv.Is(args[2], "HARD")
 	switch {
 	case l.refusesInStep(w):
 		return
-	case len(args) > 3 || len(args) == 3 && !hard && !is(args[2], "SOFT"):
+	case len(args) > 3 || len(args) == 3 && !hard && !argv.Is(args[2], "SOFT"):
 		w.Error(resp.ErrTextSyntax)
 		return
 	case !s.isReplica() && l.hasKeys():
@@ -270,7 +271,7 @@ func clusterReset(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		if wasReplica { // its keys were copies
 			s.shards.ExclusivelyAll(waitForShard, func() {
 				s.shards.Flush(0)
-				s.shards.HandOver(s.clock.now())
+				s.shards.HandOver(s.clock.Now())
 			})
 		}
 		return (*resp.Writer).OK

@@ -7,6 +7,8 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/internal/glob"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file has COMMAND and its subcommands, which all answer from the command table.
@@ -257,15 +259,15 @@ func commandList(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	matching := func(*command.Command) bool { return true }
 	switch {
 	case len(args) == 2:
-	case len(args) == 5 && is(args[2], "FILTERBY") && is(args[3], "MODULE"):
-		matching = func(c *command.Command) bool { return string(args[4]) == moduleName && c.Has(command.Module) }
-	case len(args) == 5 && is(args[2], "FILTERBY") && is(args[3], "ACLCAT"):
+	case len(args) == 5 && argv.Is(args[2], "FILTERBY") && argv.Is(args[3], "MODULE"):
+		matching = func(c *command.Command) bool { return string(args[4]) == identity.ModuleName && c.Has(command.Module) }
+	case len(args) == 5 && argv.Is(args[2], "FILTERBY") && argv.Is(args[3], "ACLCAT"):
 		category := strings.ToLower(string(args[4]))
 		matching = func(c *command.Command) bool { return slices.Contains(c.CategoryNames(), category) }
-	case len(args) == 5 && is(args[2], "FILTERBY") && is(args[3], "PATTERN"):
+	case len(args) == 5 && argv.Is(args[2], "FILTERBY") && argv.Is(args[3], "PATTERN"):
 		matching = func(c *command.Command) bool { return glob.Match(args[4], []byte(c.FullName())) }
 	default:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	var names []string

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // An applier puts new values of some directives into effect, where it is not enough that the code reads them when it needs
@@ -123,7 +124,7 @@ func configGet(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 // asAsked returns a directive's name in the case in which the client asked for it, as Redis does unless it was a pattern.
 func asAsked(name string, asked [][]byte) string {
 	for _, word := range asked {
-		if is(word, name) {
+		if argv.Is(word, name) {
 			return string(word)
 		}
 	}

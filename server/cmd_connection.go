@@ -3,6 +3,8 @@ package server
 import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file has the commands on the connection itself.
@@ -49,7 +51,7 @@ func selectDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-const errNoPassword = replyError("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+const errNoPassword = argv.ReplyError("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 
 func auth(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	var err error
@@ -61,7 +63,7 @@ func auth(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	case len(args) == 3:
 		err = l.authenticate(c, args[0], string(args[1]), args[2])
 	default:
-		err = errSyntax
+		err = argv.ErrSyntax
 	}
 	if err != nil {
 		w.Error(err.Error())
@@ -90,21 +92,21 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	}
 	for i := 2; i < len(args); {
 		switch {
-		case is(args[i], "AUTH") && i+2 < len(args):
+		case argv.Is(args[i], "AUTH") && i+2 < len(args):
 			if err := l.authenticate(c, args[0], string(args[i+1]), args[i+2]); err != nil {
 				w.Error(err.Error())
 				return
 			}
 			i += 3
-		case is(args[i], "SETNAME") && i+1 < len(args):
-			if !isPlain(args[i+1]) {
+		case argv.Is(args[i], "SETNAME") && i+1 < len(args):
+			if !argv.IsPlain(args[i+1]) {
 				w.Error(errClientName)
 				return
 			}
 			c.setText(&c.name, string(args[i+1]))
 			i += 2
 		default:
-			w.Error("ERR Syntax error in HELLO option '" + printed(args[i]) + "'")
+			w.Error("ERR Syntax error in HELLO option '" + argv.Printed(args[i]) + "'")
 			return
 		}
 	}
@@ -126,13 +128,13 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
-	w.BulkString(redisVersion)
+	w.BulkString(identity.RedisVersion)
 	w.BulkString("proto")
 	w.Int(version)
 	w.BulkString("id")
 	w.Int(c.id)
 	w.BulkString("mode")
-	w.BulkString(l.server.mode())
+	w.BulkString(identity.Mode(l.server.config()))
 	w.BulkString("role")
 	w.BulkString(role)
 	w.BulkString("modules")
@@ -149,9 +151,9 @@ func writeModules(w *resp.Writer) {
 	w.Array(1)
 	w.Map(4)
 	w.BulkString("name")
-	w.BulkString(moduleName)
+	w.BulkString(identity.ModuleName)
 	w.BulkString("ver")
-	w.Int(moduleVersion)
+	w.Int(identity.ModuleVersion)
 	w.BulkString("path")
 	w.BulkString("")
 	w.BulkString("args")

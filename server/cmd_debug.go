@@ -9,6 +9,8 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has the subcommands of DEBUG that tests and drivers use. A client that may use DEBUG can stop the server, so no
@@ -38,12 +40,12 @@ var debugCommands = []debugCommand{
 }
 
 func runDebug(l *loop, c *conn, args [][]byte, w *resp.Writer) {
-	if is(args[1], "HELP") && len(args) == 2 {
+	if argv.Is(args[1], "HELP") && len(args) == 2 {
 		debugHelp(w)
 		return
 	}
 	for _, d := range debugCommands {
-		if is(args[1], d.name) && (len(args) == d.words || d.words < 0 && len(args) >= -d.words) {
+		if argv.Is(args[1], d.name) && (len(args) == d.words || d.words < 0 && len(args) >= -d.words) {
 			d.run(l, c, args, w)
 			return
 		}
@@ -65,10 +67,10 @@ func debugHelp(w *resp.Writer) {
 // debugSleep stops all loops, as Redis stops: clients use it to test their timeouts and expect a server that does not respond.
 func debugSleep(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	seconds, err := strconv.ParseFloat(string(args[2]), 64)
-	if err != nil || !(seconds > 0 && seconds < math.MaxInt64/nanosPerSecond) {
+	if err != nil || !(seconds > 0 && seconds < math.MaxInt64/clock.NanosPerSecond) {
 		seconds = 0 // what Redis makes of a bad number
 	}
-	l.exclusively(l.server.shards.All(), func() { time.Sleep(time.Duration(seconds * nanosPerSecond)) })
+	l.exclusively(l.server.shards.All(), func() { time.Sleep(time.Duration(seconds * clock.NanosPerSecond)) })
 	w.OK()
 }
 
@@ -125,7 +127,7 @@ func debugDigestValue(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 func debugObject(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	tatNanos := l.tats(c, args[2:3])[0]
 	if tatNanos == 0 {
-		w.Error(errNoSuchKey.Error())
+		w.Error(argv.ErrNoSuchKey.Error())
 		return
 	}
 	digits := len(strconv.FormatInt(tatNanos, 10))
@@ -166,7 +168,7 @@ func isMemorySize(word []byte) bool {
 		name  string
 		bytes uint64
 	}{{"", 1}, {"b", 1}, {"k", 1000}, {"kb", 1 << 10}, {"m", 1e6}, {"mb", 1 << 20}, {"g", 1e9}, {"gb", 1 << 30}} {
-		if is(word[digits:], unit.name) {
+		if argv.Is(word[digits:], unit.name) {
 			return n*unit.bytes < 4<<30
 		}
 	}

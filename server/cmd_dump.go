@@ -6,6 +6,8 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has DUMP and RESTORE, which move single keys between servers, whether redis-cell's or ours.
@@ -42,7 +44,7 @@ func restore(s *Server, c *call, w *resp.Writer) {
 	}
 	ttl, ok := resp.ParseRedisInt(c.args[2])
 	if !ok {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	if ttl < 0 {
@@ -50,7 +52,7 @@ func restore(s *Server, c *call, w *resp.Writer) {
 		return
 	}
 	expiry := int64(persistence.NoExpiry)
-	switch nowMillis := e.Now() / nanosPerMilli; {
+	switch nowMillis := e.Now() / clock.NanosPerMilli; {
 	case options.absolute && ttl > 0:
 		expiry = ttl
 	case ttl > 0:
@@ -75,26 +77,26 @@ func parseRestoreOptions(words [][]byte) (options restoreOptions, err error) {
 	for i := 0; i < len(words); i++ {
 		word, more := words[i], i+1 < len(words)
 		switch {
-		case is(word, "REPLACE"):
+		case argv.Is(word, "REPLACE"):
 			options.replace = true
-		case is(word, "ABSTTL"):
+		case argv.Is(word, "ABSTTL"):
 			options.absolute = true
-		case is(word, "IDLETIME") && more:
+		case argv.Is(word, "IDLETIME") && more:
 			i++
 			if n, ok := resp.ParseRedisInt(words[i]); !ok {
-				return options, errNotInteger
+				return options, argv.ErrNotInteger
 			} else if n < 0 {
-				return options, replyError(errInvalidIdleTime)
+				return options, argv.ReplyError(errInvalidIdleTime)
 			}
-		case is(word, "FREQ") && more:
+		case argv.Is(word, "FREQ") && more:
 			i++
 			if n, ok := resp.ParseRedisInt(words[i]); !ok {
-				return options, errNotInteger
+				return options, argv.ErrNotInteger
 			} else if n < 0 || n > 255 {
-				return options, replyError(errInvalidFreq)
+				return options, argv.ReplyError(errInvalidFreq)
 			}
 		default:
-			return options, errSyntax
+			return options, argv.ErrSyntax
 		}
 	}
 	return options, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // TestDumpAndRestore moves a key to another name and database, over shards, and refuses what Redis refuses.
@@ -18,7 +19,7 @@ func TestDumpAndRestore(t *testing.T) {
 	parallel(t)
 	const hour = int64(time.Hour / time.Millisecond)
 	tatNanos := time.Now().Add(time.Hour).UnixNano()
-	tat, ttl, at := strconv.FormatInt(tatNanos, 10), strconv.FormatInt(hour, 10), strconv.FormatInt(tatNanos/nanosPerMilli, 10)
+	tat, ttl, at := strconv.FormatInt(tatNanos, 10), strconv.FormatInt(hour, 10), strconv.FormatInt(tatNanos/clock.NanosPerMilli, 10)
 	other := string(persistence.AppendPayload(nil, 42))
 	list, err := strconv.Unquote(`"\x12\x01\x02\n\n\x00\x00\x00\x01\x00\x81a\x02\xff\n\x00\t\xb9\xed\xf5\x94\xde\xd9\x95"`) // what Redis returns for RPUSH l a
 	if err != nil {
@@ -84,7 +85,7 @@ func TestMigrateFromRedis(t *testing.T) {
 	redis, c := dialTo(t, "tcp", source.Address), dial(t, s)
 	tat := time.Now().Add(time.Hour).UnixNano()
 	migrate := func(key string) string { return redis.do("MIGRATE", "127.0.0.1", port, key, "0", "5000") }
-	redis.do("SET", "limit", fmt.Sprint(tat), "PXAT", fmt.Sprint(tat/nanosPerMilli))
+	redis.do("SET", "limit", fmt.Sprint(tat), "PXAT", fmt.Sprint(tat/clock.NanosPerMilli))
 	if got := migrate("limit"); got != "OK" || redis.do("EXISTS", "limit") != "0" || c.do("GET", "limit") != fmt.Sprintf("%q", fmt.Sprint(tat)) {
 		t.Error("a limit:", got)
 	}

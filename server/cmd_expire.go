@@ -7,6 +7,8 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file sets a key's expiry: EXPIRE and its relatives, and the options of SET and GETEX. A key here expires at its TAT,
@@ -35,22 +37,22 @@ func (u timeUnit) moment(amount, nowNanos int64) (at moment, ok bool) {
 	}
 	belowMillis := int64(0)
 	if u.isRelative {
-		nowMillis := nowNanos / nanosPerMilli
+		nowMillis := nowNanos / clock.NanosPerMilli
 		if amount > math.MaxInt64-nowMillis {
 			return at, false
 		}
 		amount += nowMillis
-		belowMillis = nowNanos % nanosPerMilli
+		belowMillis = nowNanos % clock.NanosPerMilli
 	}
 	at = moment{millis: amount, nanos: math.MaxInt64}
-	if amount < math.MaxInt64/nanosPerMilli {
-		at.nanos = max(amount, 0)*nanosPerMilli + belowMillis // no clock shows a time before 1970
+	if amount < math.MaxInt64/clock.NanosPerMilli {
+		at.nanos = max(amount, 0)*clock.NanosPerMilli + belowMillis // no clock shows a time before 1970
 	}
 	return at, true
 }
 
 // hasPassed reports whether a key with this expiry is gone, by Redis's comparison.
-func (m moment) hasPassed(nowNanos int64) bool { return m.millis <= nowNanos/nanosPerMilli }
+func (m moment) hasPassed(nowNanos int64) bool { return m.millis <= nowNanos/clock.NanosPerMilli }
 
 // isBefore reports whether this expiry is too early for a key with this TAT, since the key outlives it. A difference of less
 // than a second is tolerated: clients truncate to whole seconds (throttled), add a TTL in seconds to a clock in seconds
@@ -78,17 +80,17 @@ func parseSetOptions(words [][]byte) (o valueOptions, err error) {
 	for len(words) > 0 {
 		used := 1
 		switch word := words[0]; {
-		case is(word, "NX") && !o.ifPresent:
+		case argv.Is(word, "NX") && !o.ifPresent:
 			o.ifAbsent = true
-		case is(word, "XX") && !o.ifAbsent:
+		case argv.Is(word, "XX") && !o.ifAbsent:
 			o.ifPresent = true
-		case is(word, "GET"):
+		case argv.Is(word, "GET"):
 			o.get = true
 		default:
 			used = o.parseExpiry(words, "KEEPTTL")
 		}
 		if used == 0 {
-			return o, errSyntax
+			return o, argv.ErrSyntax
 		}
 		words = words[used:]
 	}
@@ -100,7 +102,7 @@ func parseGetEXOptions(words [][]byte) (o valueOptions, err error) {
 	for len(words) > 0 {
 		used := o.parseExpiry(words, "PERSIST")
 		if used == 0 {
-			return o, errSyntax
+			return o, argv.ErrSyntax
 		}
 		words = words[used:]
 	}
@@ -111,11 +113,11 @@ func parseGetEXOptions(words [][]byte) (o valueOptions, err error) {
 // many words it read: none if they are not about an expiry, or contradict an earlier one.
 func (o *valueOptions) parseExpiry(words [][]byte, own string) (used int) {
 	kind := ""
-	if is(words[0], own) {
+	if argv.Is(words[0], own) {
 		kind, used = own, 1
 	}
 	for name := range timeUnits {
-		if is(words[0], name) && len(words) > 1 {
+		if argv.Is(words[0], name) && len(words) > 1 {
 			kind, used = name, 2
 			o.amount = words[1]
 		}
@@ -135,7 +137,7 @@ func (o *valueOptions) moment(c *call, nowNanos int64) (at moment, isGiven bool,
 	}
 	amount, isInteger := resp.ParseRedisInt(o.amount)
 	if !isInteger {
-		return at, false, errNotInteger
+		return at, false, argv.ErrNotInteger
 	}
 	at, ok := unit.moment(amount, nowNanos)
 	if !ok || amount <= 0 {
@@ -158,7 +160,7 @@ func (o *valueOptions) parseValue(c *call, word []byte, nowNanos int64) (tatNano
 }
 
 func errInvalidExpiry(c *call) error {
-	return replyError("ERR invalid expire time in '" + c.command.FullName() + "' command")
+	return argv.ReplyError("ERR invalid expire time in '" + c.command.FullName() + "' command")
 }
 
 func expire(s *Server, c *call, w *resp.Writer)    { expireAfter(s, c, w, timeUnits["EX"]) }
@@ -173,23 +175,23 @@ type expireOptions struct{ ifNone, ifSome, ifLater, ifSooner bool }
 func parseExpireOptions(words [][]byte) (o expireOptions, err error) {
 	for _, word := range words {
 		switch {
-		case is(word, "NX"):
+		case argv.Is(word, "NX"):
 			o.ifNone = true
-		case is(word, "XX"):
+		case argv.Is(word, "XX"):
 			o.ifSome = true
-		case is(word, "GT"):
+		case argv.Is(word, "GT"):
 			o.ifLater = true
-		case is(word, "LT"):
+		case argv.Is(word, "LT"):
 			o.ifSooner = true
 		default:
-			return o, replyError("ERR Unsupported option " + strings.TrimRight(printed(word), "\r\n"))
+			return o, argv.ReplyError("ERR Unsupported option " + strings.TrimRight(argv.Printed(word), "\r\n"))
 		}
 	}
 	switch {
 	case o.ifNone && (o.ifSome || o.ifLater || o.ifSooner):
-		return o, replyError("ERR NX and XX, GT or LT options at the same time are not compatible")
+		return o, argv.ReplyError("ERR NX and XX, GT or LT options at the same time are not compatible")
 	case o.ifLater && o.ifSooner:
-		return o, replyError("ERR GT and LT options at the same time are not compatible")
+		return o, argv.ReplyError("ERR GT and LT options at the same time are not compatible")
 	}
 	return o, nil
 }
@@ -208,7 +210,7 @@ func expireAfter(s *Server, c *call, w *resp.Writer, unit timeUnit) {
 	}
 	amount, isInteger := resp.ParseRedisInt(c.args[2])
 	if !isInteger {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	e := s.shards.EngineOf(c.key)
@@ -240,10 +242,10 @@ func persist(s *Server, c *call, w *resp.Writer) {
 	}
 }
 
-const errNotTAT = replyError("ERR value is not a TAT: a limiter key holds the time at which it expires, in decimal Unix nanoseconds, and nothing else")
+const errNotTAT = argv.ReplyError("ERR value is not a TAT: a limiter key holds the time at which it expires, in decimal Unix nanoseconds, and nothing else")
 
 // errOtherExpiry is the error for a TAT that differs from the expiry given with it, or from the one that KEEPTTL keeps.
-const errOtherExpiry = replyError("ERR value is a TAT, but the key's expiry is not the same time: a limiter key expires when its TAT is reached, give or take a second")
+const errOtherExpiry = argv.ReplyError("ERR value is a TAT, but the key's expiry is not the same time: a limiter key expires when its TAT is reached, give or take a second")
 
 // parseTAT reads a value that a client wants to give to a key.
 func parseTAT(word []byte) (tatNanos int64, err error) {

@@ -6,14 +6,16 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // timeOfStore answers TIME in seconds and microseconds, by the clock that decides on limits.
 func timeOfStore(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	now := l.server.clock.now()
+	now := l.server.clock.Now()
 	w.Array(2)
-	w.BulkString(fmt.Sprint(now / nanosPerSecond))
-	w.BulkString(fmt.Sprint(now % nanosPerSecond / 1000))
+	w.BulkString(fmt.Sprint(now / clock.NanosPerSecond))
+	w.BulkString(fmt.Sprint(now % clock.NanosPerSecond / 1000))
 }
 
 func configResetStat(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
@@ -50,7 +52,7 @@ func (i *infoSection) wantedIn(words [][]byte) bool {
 		return !i.extra
 	}
 	return slices.ContainsFunc(words, func(word []byte) bool {
-		return is(word, i.title) || is(word, "all") || is(word, "everything") || is(word, "default") && !i.extra
+		return argv.Is(word, i.title) || argv.Is(word, "all") || argv.Is(word, "everything") || argv.Is(word, "default") && !i.extra
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has the commands on single keys that neither read nor write a key's value, nor set its expiry: those are in
@@ -83,7 +85,7 @@ func writeExpiry(s *Server, c *call, w *resp.Writer, of func(expiryMillis, nowMi
 		w.Int(-2)
 		return
 	}
-	w.Int(of(persistence.ExpiryMillis(tatNanos), e.Now()/nanosPerMilli))
+	w.Int(of(persistence.ExpiryMillis(tatNanos), e.Now()/clock.NanosPerMilli))
 }
 
 func ttl(s *Server, c *call, w *resp.Writer) {
@@ -127,7 +129,7 @@ func renameNX(s *Server, c *call, w *resp.Writer) {
 func move(s *Server, c *call, w *resp.Writer) (tatNanos int64, live bool) {
 	tatNanos, live = s.shards.EngineOf(c.key).Get(c.key)
 	if !live {
-		w.Error(errNoSuchKey.Error())
+		w.Error(argv.ErrNoSuchKey.Error())
 	}
 	return tatNanos, live
 }
@@ -150,9 +152,9 @@ func copyKey(s *Server, c *call, w *resp.Writer) {
 	to, replace := s.shards.Key(c.key.DB, c.args[2]), false
 	for i := 3; i < len(c.args); i++ {
 		switch {
-		case is(c.args[i], "REPLACE"):
+		case argv.Is(c.args[i], "REPLACE"):
 			replace = true
-		case is(c.args[i], "DB") && i+1 < len(c.args):
+		case argv.Is(c.args[i], "DB") && i+1 < len(c.args):
 			i++
 			db, err := s.parseDB(c.args[i])
 			if err != nil {
@@ -165,7 +167,7 @@ func copyKey(s *Server, c *call, w *resp.Writer) {
 			}
 			to.DB = db
 		default:
-			w.Error(errSyntax.Error())
+			w.Error(argv.ErrSyntax.Error())
 			return
 		}
 	}
@@ -221,11 +223,11 @@ func (s *Server) parseDB(word []byte) (int, error) {
 	n, ok := resp.ParseRedisInt(word)
 	switch {
 	case !ok:
-		return 0, errNotInteger
+		return 0, argv.ErrNotInteger
 	case n < math.MinInt32 || n > math.MaxInt32:
-		return 0, replyError("ERR value is out of range, value must between -2147483648 and 2147483647")
+		return 0, argv.ReplyError("ERR value is out of range, value must between -2147483648 and 2147483647")
 	case n < 0 || n >= int64(s.config().Databases):
-		return 0, errDBIndex
+		return 0, argv.ErrDBIndex
 	}
 	return int(n), nil
 }
@@ -259,16 +261,16 @@ func objectFreq(s *Server, c *call, w *resp.Writer) {
 func memoryUsage(s *Server, c *call, w *resp.Writer) {
 	switch options := c.args[3:]; {
 	case len(options) == 0:
-	case len(options) == 2 && is(options[0], "SAMPLES"):
+	case len(options) == 2 && argv.Is(options[0], "SAMPLES"):
 		if n, ok := resp.ParseRedisInt(options[1]); !ok {
-			w.Error(errNotInteger.Error())
+			w.Error(argv.ErrNotInteger.Error())
 			return
 		} else if n < 0 {
-			w.Error(errSyntax.Error())
+			w.Error(argv.ErrSyntax.Error())
 			return
 		}
 	default:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	ofLive(s, c, w, func() { w.Int(int64(keyspace.EntryBytes(len(c.key.Bytes)))) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/glob"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands on whole databases. They have no key that assigns them to a shard, so they run on the connection's
@@ -51,7 +52,7 @@ func (t *walk) step(l *loop, until time.Duration, visit func(key []byte, tatNano
 		l.exclusively([]int{t.shard}, func() {
 			for next := true; next && !stop; next = t.cursor != 0 {
 				t.cursor = l.server.shards.At(t.shard).Engine().ScanSegment(t.db, t.cursor, visit)
-				stop = l.server.clock.uptime() >= until
+				stop = l.server.clock.Uptime() >= until
 			}
 		})
 		if t.cursor == 0 {
@@ -87,17 +88,17 @@ func swapDB(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		return
 	}
 	first, err := l.server.parseDB(args[1])
-	if err != nil && err != errDBIndex {
+	if err != nil && err != argv.ErrDBIndex {
 		w.Error("ERR invalid first DB index")
 		return
 	}
 	second, err2 := l.server.parseDB(args[2])
 	switch {
-	case err2 != nil && err2 != errDBIndex:
+	case err2 != nil && err2 != argv.ErrDBIndex:
 		w.Error("ERR invalid second DB index")
 		return
 	case err != nil || err2 != nil:
-		w.Error(errDBIndex.Error())
+		w.Error(argv.ErrDBIndex.Error())
 		return
 	}
 	l.changeAll(w, func() { l.server.shards.Swap(first, second) })
@@ -117,8 +118,8 @@ func (l *loop) changeAll(w *resp.Writer, change func()) {
 
 // flush answers FLUSHDB and FLUSHALL. ASYNC and SYNC are the same here, since neither takes time.
 func flush(l *loop, args [][]byte, w *resp.Writer, databases []int) {
-	if len(args) > 2 || len(args) == 2 && !is(args[1], "ASYNC") && !is(args[1], "SYNC") {
-		w.Error(errSyntax.Error())
+	if len(args) > 2 || len(args) == 2 && !argv.Is(args[1], "ASYNC") && !argv.Is(args[1], "SYNC") {
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	l.changeAll(w, func() {
@@ -208,25 +209,25 @@ func parseScanOptions(words [][]byte) (options scanOptions, err error) {
 	options.count = scanCountDefault
 	for i := 0; i < len(words); i += 2 {
 		if i+1 == len(words) {
-			return options, errSyntax
+			return options, argv.ErrSyntax
 		}
 		value := words[i+1]
 		switch {
-		case is(words[i], "COUNT"):
+		case argv.Is(words[i], "COUNT"):
 			n, ok := resp.ParseRedisInt(value)
 			if !ok {
-				return options, errNotInteger
+				return options, argv.ErrNotInteger
 			}
 			if n < 1 {
-				return options, errSyntax
+				return options, argv.ErrSyntax
 			}
 			options.count = int(min(n, scanCountMax))
-		case is(words[i], "MATCH"):
+		case argv.Is(words[i], "MATCH"):
 			options.pattern = value
-		case is(words[i], "TYPE"):
-			options.nothing = !is(value, "string")
+		case argv.Is(words[i], "TYPE"):
+			options.nothing = !argv.Is(value, "string")
 		default:
-			return options, errSyntax
+			return options, argv.ErrSyntax
 		}
 	}
 	return options, nil

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has LATENCY's subcommands. Their data is in the server's observe.LatencyMonitor and in every loop's record.
@@ -49,7 +50,7 @@ func latencyGraph(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR No samples available for event '" + e.Name + "'")
 		return
 	}
-	w.Verbatim("txt", e.Graph(l.server.clock.now()/nanosPerSecond))
+	w.Verbatim("txt", e.Graph(l.server.clock.Now()/clock.NanosPerSecond))
 }
 
 // latencyReset answers LATENCY RESET [event...] with the number of events that it reset.

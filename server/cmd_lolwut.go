@@ -6,17 +6,19 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // lolwut answers LOLWUT [VERSION version] with a drawing, which is the same for all versions.
 func lolwut(_ *loop, _ *session, args [][]byte, w *resp.Writer) {
-	if len(args) > 2 && is(args[1], "VERSION") {
+	if len(args) > 2 && argv.Is(args[1], "VERSION") {
 		if _, ok := resp.ParseRedisInt(args[2]); !ok {
-			w.Error(errNotInteger.Error())
+			w.Error(argv.ErrNotInteger.Error())
 			return
 		}
 	}
-	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", Version, redisVersion))
+	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", Version, identity.RedisVersion))
 }
 
 // drawBucket draws a bucket's level over time: the bucket gains a token with every column, calls take some at random, and a

@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // migrateTimeout is how long a target may take to answer if MIGRATE says 0 or less, as in Redis.
@@ -55,30 +56,30 @@ func parseMigrate(args [][]byte) (*migration, error) {
 	db, isDB := resp.ParseRedisInt(args[4])
 	timeout, isTimeout := resp.ParseRedisInt(args[5])
 	m := &migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(timeout) * time.Millisecond,
-		db: int(db), keys: cloneWords(args[3:4])}
+		db: int(db), keys: argv.CloneWords(args[3:4])}
 	switch {
 	case !isDB || !isTimeout:
-		return nil, errNotInteger
+		return nil, argv.ErrNotInteger
 	case timeout <= 0:
 		m.timeout = migrateTimeout
 	}
 	for options := args[6:]; len(options) > 0; {
 		used := 1
 		switch option := options[0]; {
-		case is(option, "COPY"):
+		case argv.Is(option, "COPY"):
 			m.copies = true
-		case is(option, "REPLACE"):
+		case argv.Is(option, "REPLACE"):
 			m.replaces = true
-		case is(option, "AUTH") && len(options) > 1:
+		case argv.Is(option, "AUTH") && len(options) > 1:
 			m.pass, used = string(options[1]), 2
-		case is(option, "AUTH2") && len(options) > 2:
+		case argv.Is(option, "AUTH2") && len(options) > 2:
 			m.user, m.pass, used = string(options[1]), string(options[2]), 3
-		case is(option, "KEYS") && len(args[3]) > 0:
-			return nil, replyError("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
-		case is(option, "KEYS"):
-			m.keys, used = cloneWords(options[1:]), len(options)
+		case argv.Is(option, "KEYS") && len(args[3]) > 0:
+			return nil, argv.ReplyError("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
+		case argv.Is(option, "KEYS"):
+			m.keys, used = argv.CloneWords(options[1:]), len(options)
 		default:
-			return nil, errSyntax
+			return nil, argv.ErrSyntax
 		}
 		options = options[used:]
 	}
@@ -88,15 +89,15 @@ func parseMigrate(args [][]byte) (*migration, error) {
 // mayMigrate returns an error unless all keys can be sent. At a node of a cluster they must be of one slot, which moves.
 func (l *loop) mayMigrate(m *migration) error {
 	if m.inCluster && m.db != 0 {
-		return replyError("ERR A node of a cluster has only database 0")
+		return argv.ReplyError("ERR A node of a cluster has only database 0")
 	}
 	for _, key := range m.keys {
 		switch {
 		case len(key) > keyspace.MaxKeyBytes:
-			return errKeyTooLong
+			return argv.ErrKeyTooLong
 		case !m.inCluster:
 		case !l.isOpen(key) || slot.Of(key) != slot.Of(m.keys[0]):
-			return replyError("ERR Slot " + strconv.Itoa(slot.Of(key)) + " does not move: say CLUSTER SETSLOT MIGRATING first")
+			return argv.ReplyError("ERR Slot " + strconv.Itoa(slot.Of(key)) + " does not move: say CLUSTER SETSLOT MIGRATING first")
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands by which replicas follow this server.
@@ -23,10 +24,10 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	for i := 1; i < len(args); i += 2 {
 		option, value := args[i], args[i+1]
 		switch {
-		case is(option, "ACK"):
+		case argv.Is(option, "ACK"):
 			l.acknowledge(c, value, args[i+2:])
 			return
-		case is(option, "GETACK"):
+		case argv.Is(option, "GETACK"):
 			return // a master has nothing to acknowledge
 		}
 		if err := c.replica.introduce(l.server, option, value); err != nil {
@@ -40,45 +41,45 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // introduce takes in one option of REPLCONF.
 func (r *replica) introduce(s *Server, option, value []byte) error {
 	switch {
-	case is(option, "LISTENING-PORT"):
+	case argv.Is(option, "LISTENING-PORT"):
 		port, ok := resp.ParseRedisInt(value)
 		if !ok {
-			return errNotInteger
+			return argv.ErrNotInteger
 		}
 		s.replicas.mu.Lock()
 		defer s.replicas.mu.Unlock()
 		r.port = port
-	case is(option, "IP-ADDRESS"):
+	case argv.Is(option, "IP-ADDRESS"):
 		if len(value) > maxReplicaIPBytes {
-			return replyError(fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
+			return argv.ReplyError(fmt.Sprintf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value)))
 		}
 		s.replicas.mu.Lock()
 		defer s.replicas.mu.Unlock()
 		r.ip = string(value)
-	case is(option, "CAPA"): // unknown ones are ignored
-		r.takesMark = r.takesMark || is(value, "EOF")
-		r.takesNewID = r.takesNewID || is(value, "PSYNC2")
-		r.reclaims = r.reclaims || is(value, replication.Reclaims)
-		r.wantsReclaimed = r.wantsReclaimed || is(value, replication.WantsReclaimed)
-	case is(option, "VERSION"): // every version reads the RDB format that this server writes
-	case is(option, "RDB-ONLY"):
+	case argv.Is(option, "CAPA"): // unknown ones are ignored
+		r.takesMark = r.takesMark || argv.Is(value, "EOF")
+		r.takesNewID = r.takesNewID || argv.Is(value, "PSYNC2")
+		r.reclaims = r.reclaims || argv.Is(value, replication.Reclaims)
+		r.wantsReclaimed = r.wantsReclaimed || argv.Is(value, replication.WantsReclaimed)
+	case argv.Is(option, "VERSION"): // every version reads the RDB format that this server writes
+	case argv.Is(option, "RDB-ONLY"):
 		only, ok := resp.ParseRedisInt(value)
 		switch {
 		case !ok:
-			return errNotInteger
+			return argv.ErrNotInteger
 		case only != 0 && only != 1:
-			return replyError("ERR value is out of range, value must between 0 and 1")
+			return argv.ReplyError("ERR value is out of range, value must between 0 and 1")
 		}
 		r.wantsCopy = only == 1
-	case is(option, "RDB-FILTER-ONLY"): // a list of what to include; there are no functions to include, but keys never are
+	case argv.Is(option, "RDB-FILTER-ONLY"): // a list of what to include; there are no functions to include, but keys never are
 		for kind := range strings.FieldsSeq(string(value)) {
 			if !strings.EqualFold(kind, "functions") {
-				return replyError("ERR Unsupported rdb-filter-only option: " + kind)
+				return argv.ReplyError("ERR Unsupported rdb-filter-only option: " + kind)
 			}
 		}
 		r.wantsNoKeys = true
 	default:
-		return replyError("ERR Unrecognized REPLCONF option: " + printed(option))
+		return argv.ReplyError("ERR Unrecognized REPLCONF option: " + argv.Printed(option))
 	}
 	return nil
 }
@@ -94,7 +95,7 @@ func (l *loop) acknowledge(c *conn, value []byte, further [][]byte) {
 	r.hasAcked = true
 	all.mu.Lock()
 	r.acked = max(r.acked, offset)
-	if len(further) > 1 && is(further[0], "FACK") {
+	if len(further) > 1 && argv.Is(further[0], "FACK") {
 		if saved, ok := resp.ParseRedisInt(further[1]); ok {
 			r.saved = max(r.saved, saved)
 		}
@@ -118,7 +119,7 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	if c.follows() || c.monitoring {
 		return
 	}
-	if len(args) > 3 && is(args[3], "FAILOVER") && !l.takeOver(string(args[1]), w) {
+	if len(args) > 3 && argv.Is(args[3], "FAILOVER") && !l.takeOver(string(args[1]), w) {
 		return
 	}
 	if !l.maySync(c, w) {
@@ -126,7 +127,7 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	}
 	next, ok := resp.ParseRedisInt(args[2])
 	if !ok {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	if c.replica.wantsReclaimed {
@@ -154,7 +155,7 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // takeOver makes the server the master if its own master, which asks for the stream, wants that. Otherwise it writes the error.
 func (l *loop) takeOver(id string, w *resp.Writer) bool {
 	s := l.server
-	s.log.warning("Failover request received for replid %s.", printed([]byte(id)))
+	s.log.warning("Failover request received for replid %s.", argv.Printed([]byte(id)))
 	var err error
 	l.exclusively(s.shards.All(), func() { err = s.succeedMaster(id) })
 	l.lookAround()

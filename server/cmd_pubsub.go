@@ -58,7 +58,7 @@ type naming struct {
 func (t *naming) step(l *loop, words [][]byte, w *resp.Writer, until time.Duration) (done bool) {
 	l.client.answersAnyway = true
 	names := words[1:]
-	for next := true; next; next = t.done < len(names) && l.server.clock.uptime() < until {
+	for next := true; next; next = t.done < len(names) && l.server.clock.Uptime() < until {
 		some := names[t.done:min(len(names), t.done+pieceLength)]
 		for _, name := range some {
 			t.do(name, w)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands that say which server is the master, and who follows whom.
@@ -21,7 +22,7 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR REPLICAOF not allowed while failing over.")
 		return
 	}
-	if is(args[1], "NO") && is(args[2], "ONE") {
+	if argv.Is(args[1], "NO") && argv.Is(args[2], "ONE") {
 		l.exclusively(s.shards.All(), s.becomeMaster)
 		l.lookAround()
 		w.OK()
@@ -33,7 +34,7 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	host := string(args[1])
-	if !isPlain(args[1]) {
+	if !argv.IsPlain(args[1]) {
 		w.Error("ERR Invalid master host")
 		return
 	}

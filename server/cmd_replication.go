@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has the commands that wait for replicas.
@@ -21,7 +23,7 @@ func wait(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	}
 	wanted, ok := resp.ParseRedisInt(args[1])
 	if !ok {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	if until, ok := l.waitUntil(args[2], w); ok {
@@ -43,7 +45,7 @@ func (l *loop) waitUntil(word []byte, w *resp.Writer) (nanos int64, ok bool) {
 	case timeout == 0 || timeout > int64(longestPause/time.Millisecond):
 		timeout = int64(longestPause / time.Millisecond)
 	}
-	return l.now + timeout*nanosPerMilli, true
+	return l.now + timeout*clock.NanosPerMilli, true
 }
 
 // waitAOF answers WAITAOF numlocal numreplicas timeout: whether the log has everything that has changed until now on disk, and how many

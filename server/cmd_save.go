@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands on snapshots.
@@ -23,8 +24,8 @@ func save(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 
 // backgroundSave answers BGSAVE [SCHEDULE].
 func backgroundSave(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	if len(args) > 2 || len(args) == 2 && !is(args[1], "SCHEDULE") {
-		w.Error(errSyntax.Error())
+	if len(args) > 2 || len(args) == 2 && !argv.Is(args[1], "SCHEDULE") {
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	var changes uint64
@@ -67,7 +68,7 @@ func shutdown(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	options, ok := parseShutdown(args[1:])
 	switch {
 	case !ok:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	case options.abort: // a shutdown is over before a client could abort it
 		w.Error("ERR No shutdown in progress.")

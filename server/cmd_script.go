@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/script"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has EVAL and its relatives. A script is one step over all shards and nothing else runs meanwhile, as in Redis: it
@@ -42,7 +43,7 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 	if cmd, err := l.judgeScripted(r, words); err != nil {
 		w.Error(err.Error())
 	} else {
-		l.bookedTo = l.server.clock.uptime() // what was before is the script's own time
+		l.bookedTo = l.server.clock.Uptime() // what was before is the script's own time
 		l.carryOut(&r.session, cmd, words, w)
 		l.feedScripted(r.session.db, cmd, words)
 	}
@@ -58,20 +59,20 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 	cmd, err := l.lookup(words)
 	switch {
 	case cmd == nil:
-		return nil, replyError(l.unknownInScript(words))
+		return nil, argv.ReplyError(l.unknownInScript(words))
 	case !cmd.Takes(len(words)) && !cmd.Has(command.Module):
-		return nil, replyError(errScriptArity)
+		return nil, argv.ReplyError(errScriptArity)
 	case err != nil:
 		return nil, err
 	case cmd.Has(command.NoScript):
-		return nil, replyError(errScriptNotThis)
+		return nil, argv.ReplyError(errScriptNotThis)
 	}
 	if err := l.judge(l.client, cmd, words, by); err != nil {
 		return nil, err
 	}
 	if cmd.Has(command.Write) {
 		if !l.server.scripts.Commit() { // killed a moment ago
-			return nil, replyError(errScriptKilled)
+			return nil, argv.ReplyError(errScriptKilled)
 		}
 		l.mayExceed = true
 	}
@@ -81,13 +82,13 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 // Yield lets the loop serve its connections, once the script has run for longer than busy-reply-threshold.
 func (r *scriptRun) Yield() {
 	l := r.loop
-	if l.server.clock.uptime() < r.yieldAt {
+	if l.server.clock.Uptime() < r.yieldAt {
 		return
 	}
 	r.isBusy = true
 	l.server.busy.Store(true)
 	l.busyPass(0)
-	r.yieldAt = l.server.clock.uptime() + busyEvery
+	r.yieldAt = l.server.clock.Uptime() + busyEvery
 }
 
 func (l *loop) unknownInScript(words [][]byte) string {
@@ -140,7 +141,7 @@ func (l *loop) evalSHA(c *conn, args [][]byte, readOnly bool, w *resp.Writer) {
 		if p := scripts.Lookup(args[1]); p != nil {
 			return p, nil
 		}
-		return nil, replyError(errNoScript)
+		return nil, argv.ReplyError(errNoScript)
 	})
 }
 
@@ -212,11 +213,11 @@ func splitKeys(words [][]byte) (keys, args [][]byte, err error) {
 	n, ok := resp.ParseRedisInt(words[0])
 	switch {
 	case !ok:
-		return nil, nil, errNotInteger
+		return nil, nil, argv.ErrNotInteger
 	case n < 0:
-		return nil, nil, replyError(errNegativeKeys)
+		return nil, nil, argv.ReplyError(errNegativeKeys)
 	case n > int64(len(words)-1):
-		return nil, nil, replyError(errTooManyKeys)
+		return nil, nil, argv.ReplyError(errTooManyKeys)
 	}
 	return words[1 : 1+n], words[1+n:], nil
 }
@@ -243,7 +244,7 @@ func scriptExists(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 
 // scriptFlush answers SCRIPT FLUSH [ASYNC|SYNC], which are the same here, since neither takes time.
 func scriptFlush(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	if len(args) > 3 || len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
+	if len(args) > 3 || len(args) == 3 && !argv.Is(args[2], "ASYNC") && !argv.Is(args[2], "SYNC") {
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}

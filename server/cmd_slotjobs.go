@@ -8,6 +8,8 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file has the commands that move ranges of slots in the background: Valkey's, said to the source, and Redis's, said to the target. Both
@@ -50,7 +52,7 @@ func clusterMigrateSlots(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	var jobs []cluster.Job
 	var err error
 	if n := current.Node(self); n != nil && !n.IsMaster() {
-		err = replyError("ERR Slot migration can only be used on primary nodes.")
+		err = argv.ReplyError("ERR Slot migration can only be used on primary nodes.")
 	}
 	for words := args[2:]; len(words) > 0 && err == nil; {
 		var job cluster.Job
@@ -70,7 +72,7 @@ func clusterMigrateSlots(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 func overlap(jobs []cluster.Job, job *cluster.Job) error {
 	for i := range jobs {
 		if _, overlaps := firstOverlap(jobs[i].Slots, job.Slots); overlaps {
-			return replyError("ERR Slot ranges in migrations overlap")
+			return argv.ReplyError("ERR Slot ranges in migrations overlap")
 		}
 	}
 	return nil
@@ -91,38 +93,40 @@ func firstOverlap(ranges, others []cluster.Range) (first cluster.Range, overlaps
 // parseSlotMigration reads one job of MIGRATESLOTS, and returns the words after it. It makes Valkey's checks in Valkey's order.
 func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) (job cluster.Job, rest [][]byte, err error) {
 	if !isCString(words[0], "SLOTSRANGE") {
-		return job, nil, errSyntax
+		return job, nil, argv.ErrSyntax
 	}
 	ranges, words, err := parseSlotRanges(current, words[1:])
 	if err != nil {
 		return job, nil, err
 	}
 	if current.Owner(ranges[0].First).ID != self {
-		return job, nil, replyError("ERR Slots are not served by this node.")
+		return job, nil, argv.ReplyError("ERR Slots are not served by this node.")
 	}
 	for _, other := range current.Jobs() {
 		if at, overlaps := firstOverlap(ranges, other.Slots); other.State == cluster.Running && overlaps {
-			return job, nil, replyError(fmt.Sprintf("ERR I am already migrating slot %d.", at.First))
+			return job, nil, argv.ReplyError(fmt.Sprintf("ERR I am already migrating slot %d.", at.First))
 		}
 	}
 	if len(words) < 2 || !isCString(words[0], "NODE") {
-		return job, nil, errSyntax
+		return job, nil, argv.ErrSyntax
 	}
 	id := string(words[1])
 	switch to := current.Node(id); {
 	case len(id) != len(self):
-		return job, nil, replyError("ERR Invalid node name: " + printed(words[1]))
+		return job, nil, argv.ReplyError("ERR Invalid node name: " + argv.Printed(words[1]))
 	case to == nil:
-		return job, nil, replyError("ERR Unknown node name: " + printed(words[1]))
+		return job, nil, argv.ReplyError("ERR Unknown node name: " + argv.Printed(words[1]))
 	case id == self:
-		return job, nil, replyError("ERR Target node can not be this node.")
+		return job, nil, argv.ReplyError("ERR Target node can not be this node.")
 	}
-	return cluster.Job{ID: newID(), From: self, To: id, Slots: ranges}, words[2:], nil
+	return cluster.Job{ID: identity.NewID(), From: self, To: id, Slots: ranges}, words[2:], nil
 }
 
 // isCString compares a word with a keyword as Valkey does, up to the first zero byte. valkey-cli 9.1
 // relies on that: it sends SLOTSRANGE with its terminator.
-func isCString(word []byte, keyword string) bool { return strings.EqualFold(printed(word), keyword) }
+func isCString(word []byte, keyword string) bool {
+	return strings.EqualFold(argv.Printed(word), keyword)
+}
 
 // parseSlotRanges reads pairs of slots up to the first word that is no number. All slots must have the same owner.
 func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluster.Range, rest [][]byte, err error) {
@@ -131,7 +135,7 @@ func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluste
 			break
 		}
 		if len(words) == 1 {
-			return nil, nil, replyError("ERR No end slot for final slot range")
+			return nil, nil, argv.ReplyError("ERR No end slot for final slot range")
 		}
 		first, _ := resp.ParseRedisInt(words[0])
 		last, isNumber := resp.ParseRedisInt(words[1])
@@ -139,23 +143,23 @@ func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluste
 		case !isNumber || !cluster.IsSlot(first) || !cluster.IsSlot(last):
 			return nil, nil, errInvalidSlot
 		case first > last:
-			return nil, nil, replyError(fmt.Sprintf("ERR Start slot number %d is greater than end slot number %d.", first, last))
+			return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Start slot number %d is greater than end slot number %d.", first, last))
 		}
 		r := cluster.Range{First: int(first), Last: int(last)}
 		if before, overlaps := firstOverlap(ranges, []cluster.Range{r}); overlaps {
-			return nil, nil, replyError(fmt.Sprintf("ERR Slot range %d-%d overlaps with previous range %d-%d.", first, last, before.First, before.Last))
+			return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Slot range %d-%d overlaps with previous range %d-%d.", first, last, before.First, before.Last))
 		}
 		ranges, words = append(ranges, r), words[2:]
 	}
 	if len(ranges) == 0 {
-		return nil, nil, replyError("ERR No slot ranges specified")
+		return nil, nil, argv.ReplyError("ERR No slot ranges specified")
 	}
 	_, unserved, isOne := current.OwnerOf(ranges)
 	switch {
 	case unserved >= 0:
-		return nil, nil, replyError(fmt.Sprintf("ERR Slot %d has no node served.", unserved))
+		return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Slot %d has no node served.", unserved))
 	case !isOne:
-		return nil, nil, replyError("ERR Requested slots span multiple shards")
+		return nil, nil, argv.ReplyError("ERR Requested slots span multiple shards")
 	}
 	return ranges, words, nil
 }
@@ -225,13 +229,13 @@ func (l *loop) cancelJobs(args [][]byte, w *resp.Writer, ids []string, reply fun
 // clusterMigration answers CLUSTER MIGRATION IMPORT first last [first last ...], and CANCEL and STATUS with ID id or ALL.
 func clusterMigration(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	action := args[2]
-	isStatus, isCancel := is(action, "STATUS"), is(action, "CANCEL")
-	byID, all := is(args[3], "ID"), is(args[3], "ALL")
+	isStatus, isCancel := argv.Is(action, "STATUS"), argv.Is(action, "CANCEL")
+	byID, all := argv.Is(args[3], "ID"), argv.Is(args[3], "ALL")
 	switch {
-	case is(action, "IMPORT") && len(args)%2 == 1:
+	case argv.Is(action, "IMPORT") && len(args)%2 == 1:
 		l.importSlots(args, w)
 		return
-	case is(action, "IMPORT"), (isStatus || isCancel) && (len(args) > 5 || byID && len(args) != 5 || all && len(args) != 4):
+	case argv.Is(action, "IMPORT"), (isStatus || isCancel) && (len(args) > 5 || byID && len(args) != 5 || all && len(args) != 4):
 		w.Error(resp.WrongArity("cluster|migration"))
 		return
 	case !isStatus && !isCancel, !byID && !all:
@@ -283,28 +287,28 @@ func (l *loop) importSlots(args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	job := cluster.Job{ID: newID(), From: from.ID, To: self, Slots: slots}
+	job := cluster.Job{ID: identity.NewID(), From: from.ID, To: self, Slots: slots}
 	l.changeMapAs(args, w, cluster.Change{Action: cluster.Begin, Jobs: []cluster.Job{job}}, func(w *resp.Writer) { w.BulkString(job.ID) })
 }
 
 // mayImport returns the owner of slots that a job can move here. It makes Redis's checks in Redis's order.
 func mayImport(current *cluster.Topology, self string, slots []cluster.Range) (from *cluster.Node, err error) {
 	if n := current.Node(self); n != nil && !n.IsMaster() {
-		return nil, replyError("ERR slot migration not allowed on replica.")
+		return nil, argv.ReplyError("ERR slot migration not allowed on replica.")
 	}
 	for _, job := range current.Jobs() {
 		if at, overlaps := firstOverlap(slots, job.Slots); job.State == cluster.Running && overlaps {
-			return nil, replyError(fmt.Sprintf("ERR overlapping import exists for slot range: %d-%d", at.First, at.Last))
+			return nil, argv.ReplyError(fmt.Sprintf("ERR overlapping import exists for slot range: %d-%d", at.First, at.Last))
 		}
 	}
 	from, unserved, isOne := current.OwnerOf(slots)
 	switch {
 	case unserved >= 0:
-		return nil, replyError(fmt.Sprintf("ERR slot has no owner: %d", unserved))
+		return nil, argv.ReplyError(fmt.Sprintf("ERR slot has no owner: %d", unserved))
 	case !isOne:
-		return nil, replyError("ERR slots belong to different source nodes")
+		return nil, argv.ReplyError("ERR slots belong to different source nodes")
 	case from.ID == self:
-		return nil, replyError("ERR this node is already the owner of the slot range")
+		return nil, argv.ReplyError("ERR this node is already the owner of the slot range")
 	}
 	return from, nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands on a key's value. The value is the key's TAT in decimal, which is also the key's expiry, so a
@@ -60,7 +61,7 @@ func getRange(s *Server, c *call, w *resp.Writer) {
 	start, isStart := resp.ParseRedisInt(c.args[2])
 	end, isEnd := resp.ParseRedisInt(c.args[3])
 	if !isStart || !isEnd {
-		w.Error(errNotInteger.Error())
+		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
 	value := valueOf(s, c)
@@ -205,7 +206,7 @@ type pair struct {
 func parsePairs(s *Server, c *call) (pairs []pair, err error) {
 	words := c.args[1:]
 	if len(words)%2 != 0 {
-		return nil, replyError(resp.WrongArity(c.command.Name))
+		return nil, argv.ReplyError(resp.WrongArity(c.command.Name))
 	}
 	for i := 0; i < len(words); i += 2 {
 		tatNanos, err := parseTAT(words[i+1])

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // clientTracking answers CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX p...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
 func clientTracking(l *loop, c *conn, args [][]byte, w *resp.Writer) {
-	on, ok := parseOnOff(args[2])
+	on, ok := argv.ParseOnOff(args[2])
 	if !ok {
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 		return
 	}
 	t, err := parseTracking(l, args[3:])
@@ -39,31 +40,31 @@ func parseTracking(l *loop, options [][]byte) (t tracking, err error) {
 	for i := 0; i < len(options); i++ {
 		hasValue := i+1 < len(options)
 		switch {
-		case is(options[i], "BCAST"):
+		case argv.Is(options[i], "BCAST"):
 			t.broadcast = true
-		case is(options[i], "OPTIN"):
+		case argv.Is(options[i], "OPTIN"):
 			t.optIn = true
-		case is(options[i], "OPTOUT"):
+		case argv.Is(options[i], "OPTOUT"):
 			t.optOut = true
-		case is(options[i], "NOLOOP"):
+		case argv.Is(options[i], "NOLOOP"):
 			t.noLoop = true
-		case is(options[i], "PREFIX") && hasValue:
+		case argv.Is(options[i], "PREFIX") && hasValue:
 			i++
 			t.prefixes = append(t.prefixes, string(options[i]))
-		case is(options[i], "REDIRECT") && hasValue:
+		case argv.Is(options[i], "REDIRECT") && hasValue:
 			i++
 			id, ok := resp.ParseRedisInt(options[i])
 			switch {
 			case !ok:
-				return t, errNotInteger
+				return t, argv.ErrNotInteger
 			case t.redirect != 0:
-				return t, replyError("ERR A client can only redirect to a single other client")
+				return t, argv.ReplyError("ERR A client can only redirect to a single other client")
 			case !l.server.clientIDs.has(id):
-				return t, replyError("ERR The client ID you want redirect to does not exist")
+				return t, argv.ReplyError("ERR The client ID you want redirect to does not exist")
 			}
 			t.redirect = id
 		default:
-			return t, errSyntax
+			return t, argv.ErrSyntax
 		}
 	}
 	return t, nil
@@ -75,22 +76,22 @@ func (t *tracking) validate(before *tracking) error {
 	case !t.on:
 		return nil
 	case len(t.prefixes) > 0 && !t.broadcast:
-		return replyError("ERR PREFIX option requires BCAST mode to be enabled")
+		return argv.ReplyError("ERR PREFIX option requires BCAST mode to be enabled")
 	case before.on && before.broadcast != t.broadcast:
-		return replyError("ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.")
+		return argv.ReplyError("ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.")
 	case t.broadcast && (t.optIn || t.optOut):
-		return replyError("ERR OPTIN and OPTOUT are not compatible with BCAST")
+		return argv.ReplyError("ERR OPTIN and OPTOUT are not compatible with BCAST")
 	case t.optIn && t.optOut:
-		return replyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
+		return argv.ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
 	case t.optIn && before.optOut || t.optOut && before.optIn:
-		return replyError("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
+		return argv.ReplyError("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
 	}
 	for i, prefix := range t.prefixes {
 		if other, found := overlapping(prefix, before.prefixes); found {
-			return replyError("ERR Prefix '" + prefix + "' overlaps with an existing prefix '" + other + "'. Prefixes for a single client must not overlap.")
+			return argv.ReplyError("ERR Prefix '" + prefix + "' overlaps with an existing prefix '" + other + "'. Prefixes for a single client must not overlap.")
 		}
 		if other, found := overlapping(prefix, t.prefixes[i+1:]); found {
-			return replyError("ERR Prefix '" + prefix + "' overlaps with another provided prefix '" + other + "'. Prefixes for a single client must not overlap.")
+			return argv.ReplyError("ERR Prefix '" + prefix + "' overlaps with another provided prefix '" + other + "'. Prefixes for a single client must not overlap.")
 		}
 	}
 	return nil
@@ -108,7 +109,7 @@ func overlapping(prefix string, others []string) (other string, found bool) {
 
 // clientCaching answers CLIENT CACHING YES|NO, which applies to the next command that is not a CLIENT subcommand.
 func clientCaching(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
-	yes, no := is(args[2], "YES"), is(args[2], "NO")
+	yes, no := argv.Is(args[2], "YES"), argv.Is(args[2], "NO")
 	switch t := &c.tracking; {
 	case !t.on:
 		w.Error("ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")
@@ -120,7 +121,7 @@ func clientCaching(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
 		t.caching = true
 		w.OK()
 	default:
-		w.Error(errSyntax.Error())
+		w.Error(argv.ErrSyntax.Error())
 	}
 }
 

@@ -119,7 +119,7 @@ func (t *watching) step(l *loop, words [][]byte, _ *resp.Writer, until time.Dura
 	if c.watched == nil {
 		c.watched = newWatched(len(l.server.loops), len(keys))
 	}
-	for next := true; next; next = t.done < len(keys) && l.server.clock.uptime() < until {
+	for next := true; next; next = t.done < len(keys) && l.server.clock.Uptime() < until {
 		some := keys[t.done:min(len(keys), t.done+pieceLength)]
 		l.exclusively(l.shardsOfKeys(some, 1), func() {
 			for _, key := range some {

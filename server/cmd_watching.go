@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file has the commands with which people see who is being limited, and why.
@@ -75,24 +76,24 @@ func parseRanking(words [][]byte) (r ranking, err error) {
 	if len(words) > 0 {
 		if n, isNumber := resp.ParseRedisInt(words[0]); isNumber {
 			if n < 1 {
-				return r, replyError("ERR count must be at least 1")
+				return r, argv.ReplyError("ERR count must be at least 1")
 			}
 			r.count, words = int(min(n, math.MaxInt32)), words[1:]
 		}
 	}
 	if len(words) > 0 {
 		for by, name := range []string{engine.ByRefusals: "DENIED", engine.ByCalls: "ALLOWED", engine.ByTokens: "COST"} {
-			if is(words[0], name) {
+			if argv.Is(words[0], name) {
 				r.by, words = engine.Ranking(by), words[1:]
 				break
 			}
 		}
 	}
-	if len(words) > 0 && is(words[0], "WITHSCORES") {
+	if len(words) > 0 && argv.Is(words[0], "WITHSCORES") {
 		r.withScores, words = true, words[1:]
 	}
 	if len(words) > 0 {
-		return r, errSyntax
+		return r, argv.ErrSyntax
 	}
 	return r, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file waits for replicas. A client does so with WAIT, and all changes do if sync-replicas asks for it: then their
@@ -97,7 +98,7 @@ func (l *loop) releaseConfirmed() {
 
 // confirmBy returns when the loop has to look at the replicas again, by the store's clock, even if none has answered.
 func (l *loop) confirmBy() int64 {
-	by := l.now + int64(restMost)
+	by := l.now + int64(clock.RestMost)
 	if len(l.unconfirmed) > 0 {
 		by = min(by, l.unconfirmed[0].parkedNs+int64(l.server.replicaPatience()))
 	}
@@ -113,7 +114,7 @@ func (l *loop) confirmLeft() time.Duration {
 	case l.stopping && len(l.replicas) > 0:
 		return time.Millisecond // until the last client has gone: see partWithReplicas
 	case !l.awaitsReplicas():
-		return restMost
+		return clock.RestMost
 	}
 	return max(0, time.Duration(l.confirmBy()-l.now)) + time.Millisecond // the poller truncates to whole milliseconds
 }

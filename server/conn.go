@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // The states that CLIENT REPLY sets for a connection.
@@ -189,7 +190,7 @@ type tracking struct {
 
 // setTracking changes the connection's CLIENT TRACKING settings.
 func (c *conn) setTracking(t tracking) {
-	c.charge(textBytes(t.prefixes) - textBytes(c.tracking.prefixes))
+	c.charge(argv.TextBytes(t.prefixes) - argv.TextBytes(c.tracking.prefixes))
 	c.tracking = t
 }
 

@@ -46,7 +46,7 @@ func (l *loop) execute(b *batch) {
 		l.executeOwn(b, calls)
 	}
 	b.position.Include(l.shard.HandOver(l.now))
-	b.spent += l.server.clock.uptime() - started
+	b.spent += l.server.clock.Uptime() - started
 	if b.outstanding == 0 {
 		l.finish(b)
 	}
@@ -142,7 +142,7 @@ func (p *parcel) arrive(l *loop) {
 			}
 		}
 		l.executeParcel(p, l)
-		p.spent = l.server.clock.uptime() - started
+		p.spent = l.server.clock.Uptime() - started
 		p.origin.post(&p.envelope)
 		return
 	}
@@ -229,7 +229,7 @@ func (l *loop) finish(b *batch) {
 // release sends the replies of a batch. Its connections go on. If the node of a cluster has lost the right to decide meanwhile, which it can
 // only if it has stood still, another may have decided too: then nobody gets to know what this one has.
 func (l *loop) release(b *batch) {
-	if b.view != nil && b.view.HasLease() && len(b.calls) > 0 && l.server.clock.uptime() > l.decidesTill && !l.server.mayDecide() {
+	if b.view != nil && b.view.HasLease() && len(b.calls) > 0 && l.server.clock.Uptime() > l.decidesTill && !l.server.mayDecide() {
 		for i := range b.entries {
 			l.close(b.entries[i].conn)
 		}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -23,7 +24,7 @@ func (s *Server) export(m *migration) (found int, err error) {
 	}
 	for sends := 0; len(left) > 0 && err == nil; sends++ {
 		if sends == maxSends {
-			return found, replyError("ERR " + strconv.Itoa(len(left)) + " keys change all the time: they stay here")
+			return found, argv.ReplyError("ERR " + strconv.Itoa(len(left)) + " keys change all the time: they stay here")
 		}
 		var moving []*movingKey
 		if err := s.changeKeys(left, func(e *engine.Engine, each *shard.Entry) error {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file hands the part of the master over to a replica, for FAILOVER.
@@ -20,7 +21,7 @@ const failoverLook = time.Millisecond
 // failOver waits until a replica has the whole stream, and hands over to it.
 func (s *Server) failOver(f *failover) {
 	for s.failover.Load() == f && !s.isReplica() {
-		isLate := f.until > 0 && s.clock.uptime() >= f.until
+		isLate := f.until > 0 && s.clock.Uptime() >= f.until
 		if _, _, ready := s.successor(f); ready || isLate {
 			s.shards.ExclusivelyAll(waitForShard, func() { s.handOver(f, isLate) })
 		}
@@ -35,7 +36,7 @@ func (s *Server) failOver(f *failover) {
 // successor returns the address of a replica that may take over and has the whole stream.
 func (s *Server) successor(f *failover) (host string, port int, found bool) {
 	offset := s.stream.Offset()
-	for _, r := range s.replicas.standings(s.clock.now()) {
+	for _, r := range s.replicas.standings(s.clock.Now()) {
 		if r.phase == isOnline && r.acked == offset && f.means(&r) {
 			return r.ip, int(r.port), true
 		}
@@ -54,7 +55,7 @@ func (s *Server) handOver(f *failover, isLate bool) {
 	if s.failover.Load() != f || s.isReplica() {
 		return // it was aborted a moment ago
 	}
-	s.shards.HandOver(s.clock.now())
+	s.shards.HandOver(s.clock.Now())
 	host, port, ready := s.successor(f)
 	switch {
 	case ready:
@@ -100,12 +101,12 @@ func (s *Server) succeedMaster(id string) error {
 	case !s.isReplica() && id == history.PreviousID:
 		return nil // it has done so already, and the master has missed the answer
 	case !s.isReplica():
-		return replyError("ERR PSYNC FAILOVER can't be sent to a master.")
+		return argv.ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
 	case id != history.ID:
-		return replyError("ERR PSYNC FAILOVER replid must match my replid.")
+		return argv.ReplyError("ERR PSYNC FAILOVER replid must match my replid.")
 	case s.stream.LeftOut():
 		s.log.warning("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
-		return replyError("ERR this server keeps limits only, and your other keys would be lost.")
+		return argv.ReplyError("ERR this server keeps limits only, and your other keys would be lost.")
 	}
 	s.becomeMaster()
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file follows a master. One goroutine does everything: it connects, loads the master's keys if it has to, applies the stream, and
@@ -35,7 +36,7 @@ func (s *Server) follow(k *masterLink) {
 		err := s.converse(k)
 		wasUp := k.isUp()
 		if wasUp { // first, or the link would seem for a moment never to have been up
-			k.downSinceNs.Store(int64(s.clock.uptime()))
+			k.downSinceNs.Store(int64(s.clock.Uptime()))
 		}
 		k.state.Store(linkWaits)
 		if k.ended() {
@@ -147,8 +148,8 @@ func (c *masterConn) Read(data []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(data)
 	if n > 0 {
-		c.server.master.receivedBytes.Add(c.server.clock.now(), int64(n))
-		c.link.heardNs.Store(int64(c.server.clock.uptime()))
+		c.server.master.receivedBytes.Add(c.server.clock.Now(), int64(n))
+		c.link.heardNs.Store(int64(c.server.clock.Uptime()))
 	}
 	return n, err
 }
@@ -200,9 +201,9 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	k.copySize.Store(payload.Length)
 	data := s.shards.NewLoad()
 	defer data.Discard() // afterwards it has the old keys
-	told := s.clock.uptime()
+	told := s.clock.Uptime()
 	found, _, err := persistence.ReadRDB(payload, persistence.RDBOptions{
-		NowNanos:           s.clock.now(),
+		NowNanos:           s.clock.Now(),
 		Databases:          s.config().Databases,
 		SkipOtherDatabases: true,
 		Progress: func(bytesRead int64) error {
@@ -210,7 +211,7 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 			if err := s.makeRoomForResync(k, data); err != nil {
 				return err
 			}
-			if now := s.clock.uptime(); now-told >= acknowledgeEvery {
+			if now := s.clock.Uptime(); now-told >= acknowledgeEvery {
 				told = now
 				return link.KeepAlive()
 			}
@@ -225,9 +226,9 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	}
 	history := replication.History{ID: answer.ID, Offset: answer.Offset}
 	if answer.ID == "" {
-		history.ID = newID()
+		history.ID = identity.NewID()
 	}
-	s.clock.notBefore(found.ClockNanos)
+	s.clock.NotBefore(found.ClockNanos)
 	warning := (&persistence.Loaded{Found: found}).Warning()
 	if !s.inStep(k, func(int64) {
 		s.replaceKeys(data)
@@ -258,7 +259,7 @@ func (s *Server) inStep(k *masterLink, step func(nowNanos int64)) (follows bool)
 		if follows = s.master.link.Load() == k; !follows {
 			return
 		}
-		now := s.clock.now()
+		now := s.clock.Now()
 		for _, l := range s.loops {
 			s.makeRoom(l, now)
 		}
@@ -285,8 +286,8 @@ var errNeedsResync = errors.New("keys came from a database that this server does
 // takeStream applies what the master sends, and tells it how far the server is, until the connection ends.
 func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.Link, silent bool) error {
 	r := newReplayer(s, k, link)
-	acknowledged := s.clock.uptime() - acknowledgeEvery // the first is due at once: some masters wait for it
-	conn.patience = func() time.Duration { return max(time.Millisecond, acknowledged+acknowledgeEvery-s.clock.uptime()) }
+	acknowledged := s.clock.Uptime() - acknowledgeEvery // the first is due at once: some masters wait for it
+	conn.patience = func() time.Duration { return max(time.Millisecond, acknowledged+acknowledgeEvery-s.clock.Uptime()) }
 	for received := true; ; {
 		if s.stream.TellsReclaimed() && !k.wantsReclaimed.Load() {
 			return errWantsMore
@@ -299,7 +300,7 @@ func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.L
 		if s.isComplete() {
 			k.state.Store(linkUp)
 		}
-		now := s.clock.uptime()
+		now := s.clock.Uptime()
 		if s.master.needsResync.Load() && now >= k.nextResync {
 			k.nextResync = now + resyncEvery
 			return errNeedsResync
@@ -313,7 +314,7 @@ func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.L
 		}
 		err := link.Receive()
 		received = err == nil
-		silence := s.clock.uptime() - time.Duration(k.heardNs.Load())
+		silence := s.clock.Uptime() - time.Duration(k.heardNs.Load())
 		if !received && (!errors.Is(err, os.ErrDeadlineExceeded) || silence >= s.replTimeout()) {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // follows makes a server a replica, and waits until the link is up.
@@ -100,8 +101,8 @@ func sameKeys(t *testing.T, master, replica *client) {
 
 // tat returns a TAT that lies a number of seconds ahead, and the words of SET that give it to a key.
 func tat(seconds int) (nanos int64, words []string) {
-	nanos = time.Now().UnixNano() + int64(seconds)*nanosPerSecond
-	return nanos, []string{strconv.FormatInt(nanos, 10), "PXAT", strconv.FormatInt(nanos/nanosPerMilli+1, 10)}
+	nanos = time.Now().UnixNano() + int64(seconds)*clock.NanosPerSecond
+	return nanos, []string{strconv.FormatInt(nanos, 10), "PXAT", strconv.FormatInt(nanos/clock.NanosPerMilli+1, 10)}
 }
 
 // TestReplicaOfRedis follows a real Redis through everything that it does with limiter keys.

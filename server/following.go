@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/meter"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // following is the server's part as a replica.
@@ -102,7 +103,7 @@ func (k *masterLink) ended() bool { return k.ctx.Err() != nil }
 // isReplica reports whether the server follows a master.
 func (s *Server) isReplica() bool { return s.master.link.Load() != nil }
 
-const errReadOnly = replyError("READONLY You can't write against a read only replica.")
+const errReadOnly = argv.ReplyError("READONLY You can't write against a read only replica.")
 
 // refusesWrites reports whether only the master may change keys.
 func (s *Server) refusesWrites() bool { return s.isReplica() && s.config().ReplicaReadOnly }

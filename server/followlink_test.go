@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // A wire leads from replicas to a master, and can be cut.
@@ -240,7 +241,7 @@ func TestPromotion(t *testing.T) {
 		t.Errorf("the old history is %s up to %s, want %s up to %d", previous, end, id, offset+1)
 	}
 	replica.run("CL.THROTTLE k 2000 1 1")
-	if got := replica.run("GET k"); got != fmt.Sprintf("%q", strconv.FormatInt(nanos+nanosPerSecond, 10)) {
+	if got := replica.run("GET k"); got != fmt.Sprintf("%q", strconv.FormatInt(nanos+clock.NanosPerSecond, 10)) {
 		t.Errorf("%d and one token are %s", nanos, got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -115,16 +116,16 @@ func (r *replayer) heed(e persistence.Event) error {
 // obey carries out a command that is meant for servers, or for subscribers. It returns false if it does not know the command.
 func (r *replayer) obey(words [][]byte) (known bool) {
 	switch name := words[0]; {
-	case is(name, "PING"):
+	case argv.Is(name, "PING"):
 		if len(words) > 1 {
 			r.hearClock(words[1])
 		}
-	case is(name, "PUBLISH") && len(words) == 3:
+	case argv.Is(name, "PUBLISH") && len(words) == 3:
 		r.server.publish(plainChannel, words[1], words[2])
-	case is(name, "SPUBLISH") && len(words) == 3:
+	case argv.Is(name, "SPUBLISH") && len(words) == 3:
 		r.server.publish(shardChannel, words[1], words[2])
-	case is(name, "REPLCONF"):
-		if len(words) > 1 && is(words[1], "GETACK") {
+	case argv.Is(name, "REPLCONF"):
+		if len(words) > 1 && argv.Is(words[1], "GETACK") {
 			r.mustAnswer = true
 		}
 	default:
@@ -141,7 +142,7 @@ func (r *replayer) hearClock(word []byte) {
 		return
 	}
 	s := r.server
-	ahead := s.clock.now() - nanos
+	ahead := s.clock.Now() - nanos
 	if ahead > int64(clockSkewWarning) && !r.heardClock {
 		s.log.warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
 	}
@@ -151,7 +152,7 @@ func (r *replayer) hearClock(word []byte) {
 	r.leftOut = false
 	s.master.skewNs.Store(ahead)
 	s.master.hasSkew.Store(true)
-	s.clock.notBefore(nanos)
+	s.clock.NotBefore(nanos)
 }
 
 // clockSkewWarning is by how much the clocks of a master and its replica must differ to be worth a warning.
@@ -163,8 +164,8 @@ func (r *replayer) leaveOut(example []byte) {
 	r.leftOut = true
 	s.master.leftOut.use(func(left *leftOut) {
 		left.count++
-		left.example = printed(example)
-		if now := s.clock.uptime(); left.toldAt == 0 || now-left.toldAt >= time.Minute {
+		left.example = argv.Printed(example)
+		if now := s.clock.Uptime(); left.toldAt == 0 || now-left.toldAt >= time.Minute {
 			s.log.warning("Left out of what the master sends: %d commands or keys that no limiter needs, the last one %q", left.count, left.example)
 			*left = leftOut{toldAt: now}
 		}

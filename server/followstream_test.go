@@ -160,13 +160,13 @@ func TestMasterClock(t *testing.T) {
 	for _, c := range []struct{ told, ahead time.Duration }{{time.Hour, time.Hour}, {-time.Hour, time.Hour}, {2 * time.Hour, 2 * time.Hour}} {
 		m.send(encode("PING", strconv.FormatInt(now+int64(c.told), 10)))
 		m.reply()
-		if off := time.Duration(s.clock.now()-time.Now().UnixNano()) - c.ahead; off < -time.Minute || off > time.Minute {
+		if off := time.Duration(s.clock.Now()-time.Now().UnixNano()) - c.ahead; off < -time.Minute || off > time.Minute {
 			t.Errorf("after hearing of %v the clock is %v off", c.told, off)
 		}
 	}
 	m.send(encode("PING", "9223372036854775807") + encode("PING", "hello"))
 	m.reply()
-	if s.clock.now() > now+int64(3*time.Hour) {
+	if s.clock.Now() > now+int64(3*time.Hour) {
 		t.Error("the clock shows what no clock can show")
 	}
 }

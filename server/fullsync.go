@@ -9,6 +9,8 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file sends a replica a copy of all keys.
@@ -24,7 +26,7 @@ import (
 // sends calls instead: those that come during the copy may be counted twice, which makes their keys stricter for a while.
 
 // errNoMasterLink is the answer to a replica of a replica that has to try again later.
-const errNoMasterLink = replyError("NOMASTERLINK Can't SYNC while not connected with my master")
+const errNoMasterLink = argv.ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
 
 // errReplicaGone ends a copy whose replica has disconnected.
 var errReplicaGone = errors.New("the connection is lost")
@@ -115,7 +117,7 @@ func (t *transfer) begin() error {
 
 // stream sends the copy as it is encoded, between two equal marks, since its length is not known.
 func (t *transfer) stream() error {
-	mark := newID()
+	mark := identity.NewID()
 	out := &payload{transfer: t, head: "$EOF:" + mark + "\r\n"}
 	if err := t.encode(out, t.server.betweenPasses); err != nil {
 		return err
@@ -161,8 +163,8 @@ func (t *transfer) keepingAlive(use usePiece) usePiece {
 
 func (t *transfer) encode(out io.Writer, use usePiece) error {
 	w := persistence.NewRDBWriter(out, persistence.RDBHeader{
-		ClockNanos: t.server.clock.now(),
-		Version:    redisVersion,
+		ClockNanos: t.server.clock.Now(),
+		Version:    identity.RedisVersion,
 		ForReplica: true,
 		Stream:     t.place,
 	})
@@ -178,7 +180,7 @@ func (t *transfer) encode(out io.Writer, use usePiece) error {
 // streamedUntil returns the offset of the stream that follows all changes until now.
 func (s *Server) streamedUntil() (offset int64) {
 	s.shards.ExclusivelyAll(waitForShard, func() {
-		s.shards.HandOver(s.clock.now())
+		s.shards.HandOver(s.clock.Now())
 		offset = s.stream.Offset()
 	})
 	return offset

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file decides whether a command may run. Everything that can stop a command is in one list of gates, in Redis's order,
@@ -86,7 +87,7 @@ const (
 	debugForAll    = "yes"
 )
 
-const errDebugOff = replyError(`ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it ` +
+const errDebugOff = argv.ReplyError(`ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it ` +
 	`from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.`)
 
 // mayDebug reports whether the configuration lets the connection use DEBUG. As in Redis, this is checked before the user's
@@ -103,7 +104,7 @@ func judgeDebug(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	return nil
 }
 
-const errNoAuth = replyError("NOAUTH Authentication required.")
+const errNoAuth = argv.ReplyError("NOAUTH Authentication required.")
 
 // judgeAccess checks that the client is authenticated and that its user may run the command. At EXEC, the user may have lost a
 // permission since the command was queued.
@@ -130,15 +131,15 @@ func judgeAccess(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 	case denial == nil:
 		return nil
 	case by == byExec:
-		return replyError("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
+		return argv.ReplyError("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
 			"This command is no longer allowed for the following reason: " + denial.ReasonAtExec())
 	case context == acl.InScript:
-		return replyError("ERR The user executing the script " + denial.ReasonInScript())
+		return argv.ReplyError("ERR The user executing the script " + denial.ReasonInScript())
 	}
 	return denial
 }
 
-const errNoCluster = replyError("ERR This instance has cluster support disabled")
+const errNoCluster = argv.ReplyError("ERR This instance has cluster support disabled")
 
 // judgeSlot refuses commands on keys that another node decides on, and all if the cluster is down.
 func judgeSlot(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
@@ -204,23 +205,23 @@ func (l *loop) judgeHeld(c *conn, held *heldSlots, byScripts bool) error {
 func refusalInScript(refusal string) error {
 	switch refusal {
 	case cluster.ErrDown, cluster.ErrUnserved:
-		return replyError("ERR Script attempted to execute a command while the cluster is down")
+		return argv.ReplyError("ERR Script attempted to execute a command while the cluster is down")
 	case cluster.ErrDownReadOnly:
-		return replyError("ERR Script attempted to execute a write command while the cluster is down and readonly")
+		return argv.ReplyError("ERR Script attempted to execute a write command while the cluster is down and readonly")
 	}
-	return replyError("ERR Script attempted to access a non local key in a cluster node")
+	return argv.ReplyError("ERR Script attempted to access a non local key in a cluster node")
 }
 
 const errScriptReadOnly = "ERR Write commands are not allowed from read-only scripts."
 
 func judgeReadOnlyScript(_ *loop, _ *conn, cmd *operation, _ [][]byte, _ way) error {
 	if cmd.Has(command.Write) {
-		return replyError(errScriptReadOnly)
+		return argv.ReplyError(errScriptReadOnly)
 	}
 	return nil
 }
 
-const errOOM = replyError("OOM command not allowed when used memory > 'maxmemory'.")
+const errOOM = argv.ReplyError("OOM command not allowed when used memory > 'maxmemory'.")
 
 // judgeMemory refuses commands that could use more memory if maxmemory is used up. Queued commands use memory too, so none are
 // queued then. A script that has begun to change keys may continue, within limits.
@@ -249,7 +250,7 @@ func (c *conn) does(cmd *operation, flag command.Flags) bool {
 		slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return queued.command.Has(flag) })
 }
 
-const errNoReplicas = replyError("NOREPLICAS Not enough good replicas to write.")
+const errNoReplicas = argv.ReplyError("NOREPLICAS Not enough good replicas to write.")
 
 // judgeAlone refuses changes that might exist nowhere else.
 func judgeAlone(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
@@ -268,8 +269,8 @@ func judgeReplica(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 }
 
 const (
-	errMasterDown    = replyError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-	errStaleInScript = replyError("ERR Can not execute the command on a stale replica")
+	errMasterDown    = argv.ReplyError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
+	errStaleInScript = argv.ReplyError("ERR Can not execute the command on a stale replica")
 )
 
 // judgeStale keeps clients from data that may be old.
@@ -293,13 +294,13 @@ func (c *conn) queuesWithout(cmd *operation, flag command.Flags) bool {
 // with messages.
 func judgeSubscriber(_ *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	if c.subs != nil && c.version == 2 && !cmd.Has(command.WhileSubscribed) {
-		return replyError("ERR Can't execute '" + cmd.FullName() +
+		return argv.ReplyError("ERR Can't execute '" + cmd.FullName() +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	}
 	return nil
 }
 
-const errLoading = replyError("LOADING Redis is loading the dataset in memory")
+const errLoading = argv.ReplyError("LOADING Redis is loading the dataset in memory")
 
 // allowedWhileLoading reports whether a command may run while the shards do not have their data yet.
 func (c *operation) allowedWhileLoading() bool { return c.Has(command.Loading) && c.Keys.Step == 0 }
@@ -325,14 +326,14 @@ func judgeBusy(l *loop, _ *conn, cmd *operation, words [][]byte, by way) error {
 	case !l.server.busy.Load():
 		return errWait // the script has just ended, and the shard is on its way back
 	case !cmd.Has(command.AllowBusy):
-		return replyError(errBusy)
+		return argv.ReplyError(errBusy)
 	case by == asQueued:
 		return nil
 	case cmd.Keys.Step > 0:
-		return replyError(errBusy)
+		return argv.ReplyError(errBusy)
 	case cmd.Name == "shutdown":
 		if options, ok := parseShutdown(words[1:]); ok && !options.noSave && !options.abort {
-			return replyError(errBusy)
+			return argv.ReplyError(errBusy)
 		}
 	}
 	return nil
@@ -341,7 +342,7 @@ func judgeBusy(l *loop, _ *conn, cmd *operation, words [][]byte, by way) error {
 // judgeMonitor keeps monitors away from the keyspace: Redis treats them as a kind of replica.
 func judgeMonitor(_ *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	if c.monitoring && (cmd.Has(command.ReadOnly) || cmd.Has(command.Write) || cmd.Has(command.Publishes)) {
-		return replyError("ERR Replica can't interact with the keyspace")
+		return argv.ReplyError("ERR Replica can't interact with the keyspace")
 	}
 	return nil
 }

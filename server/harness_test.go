@@ -52,7 +52,7 @@ func startServer(t testing.TB, configure func(*Config)) *Server {
 func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
-	s.clock.ahead.Store(at.AddDate(0, 0, -1).UnixNano() - s.clock.now())
+	s.clock.Start(time.Until(at.AddDate(0, 0, -1)))
 	serveLoaded(t, s)
 	setTime(s, at)
 	return s

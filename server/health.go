@@ -25,7 +25,7 @@ func (s *Server) obstacles() (found []string) {
 	if err := s.diskTrouble(); err != nil {
 		add(true, "changes are refused: %v", err)
 	}
-	add(s.lacksReplicas(s.clock.now()), "changes are refused: too few replicas follow")
+	add(s.lacksReplicas(s.clock.Now()), "changes are refused: too few replicas follow")
 	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	const noCopy = "no copy of the master's keys yet"
 	master := s.master.link.Load()

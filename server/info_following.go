@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // infoFollowing writes what INFO tells about a replica's master, and about the replica for Sentinel.
 func infoFollowing(s *Server, b *strings.Builder) {
-	k, c, uptime := s.master.link.Load(), s.config(), s.clock.uptime()
+	k, c, uptime := s.master.link.Load(), s.config(), s.clock.Uptime()
 	if k == nil {
 		return // the server has become a master a moment ago
 	}
@@ -55,6 +57,6 @@ func infoFollowing(s *Server, b *strings.Builder) {
 	flagLine(b, "slave_read_only", c.ReplicaReadOnly)
 	flagLine(b, "replica_announced", c.ReplicaAnnounced)
 	if s.master.hasSkew.Load() {
-		line(b, "master_clock_skew_ms", s.master.skewNs.Load()/nanosPerMilli)
+		line(b, "master_clock_skew_ms", s.master.skewNs.Load()/clock.NanosPerMilli)
 	}
 }

@@ -71,7 +71,7 @@ func (l *loading) infoProgress(b *strings.Builder, now time.Time) {
 // infoLog writes INFO's lines on the log. As in Redis, the sizes appear only while the log is on.
 func (s *Server) infoLog(b *strings.Builder) {
 	aof := s.aof.Load()
-	last, current := s.rewriting.seconds(s.clock.uptime())
+	last, current := s.rewriting.seconds(s.clock.Uptime())
 	line(b, "aof_last_rewrite_time_sec", last)
 	line(b, "aof_current_rewrite_time_sec", current)
 	if aof == nil {
@@ -81,7 +81,7 @@ func (s *Server) infoLog(b *strings.Builder) {
 		return
 	}
 	ok := map[bool]string{true: "ok", false: "err"}
-	stats, due := aof.Stats(), aof.RewriteDue(s.clock.now())
+	stats, due := aof.Stats(), aof.RewriteDue(s.clock.Now())
 	line(b, "aof_enabled", 1)
 	flagLine(b, "aof_rewrite_in_progress", stats.Rewriting)
 	flagLine(b, "aof_rewrite_scheduled", due || stats.WaitingForBase && !stats.Rewriting)

@@ -11,10 +11,10 @@ import (
 
 // infoReplicas writes about the replicas that follow this server.
 func infoReplicas(s *Server, b *strings.Builder) {
-	standings := s.replicas.standings(s.clock.now())
+	standings := s.replicas.standings(s.clock.Now())
 	line(b, "connected_slaves", len(standings))
 	if c := s.config(); c.MinReplicasToWrite > 0 && c.MinReplicasMaxLagSeconds > 0 {
-		line(b, "min_slaves_good_slaves", s.replicas.good(s.clock.now(), s.replicaPatience()))
+		line(b, "min_slaves_good_slaves", s.replicas.good(s.clock.Now(), s.replicaPatience()))
 	}
 	for i, r := range standings {
 		fmt.Fprintf(b, "slave%d:ip=%s,port=%d,state=%s,offset=%d,lag=%d\r\n", i, r.ip, r.port, r.phase, r.acked, int(r.lag/time.Second))

@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file has the sections of INFO, with those fields of Redis 7.0 that mean something here, in Redis's order. Fields of
@@ -56,13 +59,13 @@ func excess(a, b uint64) int64 { return int64(a) - int64(b) }
 
 func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	executable, _ := os.Executable() // empty if unknown
-	uptime := int64(s.clock.uptime().Seconds())
-	revision, dirty, buildID := build()
-	line(b, "redis_version", redisVersion)
+	uptime := int64(s.clock.Uptime().Seconds())
+	revision, dirty, buildID := identity.Build()
+	line(b, "redis_version", identity.RedisVersion)
 	line(b, "redis_git_sha1", revision)
 	line(b, "redis_git_dirty", dirty)
 	line(b, "redis_build_id", fmt.Sprintf("%x", buildID))
-	line(b, "redis_mode", s.mode())
+	line(b, "redis_mode", identity.Mode(s.config()))
 	line(b, "cellserver_version", Version)
 	line(b, "os", runtime.GOOS+" "+runtime.GOARCH)
 	line(b, "arch_bits", strconv.IntSize)
@@ -72,11 +75,11 @@ func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	line(b, "process_supervised", s.supervisor())
 	line(b, "run_id", s.runID)
 	line(b, "tcp_port", cmp.Or(s.config().Port, s.config().TLSPort))
-	line(b, "server_time_usec", s.clock.now()/1000)
+	line(b, "server_time_usec", s.clock.Now()/1000)
 	line(b, "uptime_in_seconds", uptime)
 	line(b, "uptime_in_days", uptime/(24*3600))
-	line(b, "hz", int(time.Second/tick))
-	line(b, "configured_hz", int(time.Second/tick))
+	line(b, "hz", int(time.Second/clock.Tick))
+	line(b, "configured_hz", int(time.Second/clock.Tick))
 	line(b, "shards", len(s.loops))
 	line(b, "executable", executable)
 	line(b, "config_file", s.config().File)
@@ -161,7 +164,7 @@ func human(bytes uint64) string {
 
 func infoStats(s *Server, t *totals, b *strings.Builder) {
 	kilobytes := func(rate float64) string { return fmt.Sprintf("%.2f", rate/1024) }
-	now := s.clock.now()
+	now := s.clock.Now()
 	replInput, replInputRate := s.master.receivedBytes.Read(now)
 	replOutput, replOutputRate := s.replicas.sentBytes.Read(now)
 	exceeded, exceeding := s.memory.exceeded.Read(now)
@@ -222,7 +225,7 @@ func infoCPU(_ *Server, _ *totals, b *strings.Builder) {
 }
 
 func infoModules(_ *Server, _ *totals, b *strings.Builder) {
-	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", moduleName, moduleVersion)
+	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", identity.ModuleName, identity.ModuleVersion)
 }
 
 func infoCommandStats(s *Server, t *totals, b *strings.Builder) {
@@ -264,7 +267,7 @@ func infoCluster(s *Server, _ *totals, b *strings.Builder) {
 func infoKeyspace(_ *Server, t *totals, b *strings.Builder) {
 	for db, n := range t.keys {
 		if n > 0 {
-			averageMillis := int64(t.ttlNanos[db] / float64(n) / nanosPerMilli)
+			averageMillis := int64(t.ttlNanos[db] / float64(n) / clock.NanosPerMilli)
 			fmt.Fprintf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", db, n, n, averageMillis)
 		}
 	}

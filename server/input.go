@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file reads from connections, and keeps the input that has to wait.
@@ -114,6 +115,6 @@ func (l *loop) inputBuffer(n int) []byte {
 
 // hold keeps a command for later. It copies the words, because the input that contains them may be overwritten meanwhile.
 func (c *conn) hold(words [][]byte, err error) {
-	c.held = &heldCommand{cloneWords(words), memoryOf(words), err}
+	c.held = &heldCommand{argv.CloneWords(words), argv.MemoryOf(words), err}
 	c.charge(c.held.bytes)
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file keeps the append-only file: Redis's AOF. Every engine reports its changes to its loop's batch. The loop that has
@@ -49,7 +52,7 @@ func (s *Server) writesThrough() bool {
 
 // openAOF opens the AOF that was loaded, or a new one if found is nil.
 func (s *Server) openAOF(c *Config, found *persistence.Loaded) (*persistence.Log, error) {
-	aof, err := persistence.OpenLog(logPlace(c, s), logSettings(c), found, s.clock.now())
+	aof, err := persistence.OpenLog(logPlace(c, s), logSettings(c), found, s.clock.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -86,14 +89,14 @@ func (s *Server) commitAOF() error {
 	s.flushAOF()
 	if aof := s.aof.Load(); aof != nil {
 		if err := aof.Commit(aof.Position()); err != nil {
-			return replyError(persistence.Misconfigured(err))
+			return argv.ReplyError(persistence.Misconfigured(err))
 		}
 	}
 	return nil
 }
 
 func (s *Server) logHeader() persistence.RDBHeader {
-	return persistence.RDBHeader{ClockNanos: s.clock.now(), Version: redisVersion, AOFBase: true}
+	return persistence.RDBHeader{ClockNanos: s.clock.Now(), Version: identity.RedisVersion, AOFBase: true}
 }
 
 // logPosition returns how much the log has received; 0 if there is no log.
@@ -130,7 +133,7 @@ func (s *Server) diskTrouble() error {
 	}
 	if aof := s.aof.Load(); aof != nil && s.config().AppendFsync == persistence.Always.String() {
 		if err := aof.Err(); err != nil {
-			return replyError(persistence.Misconfigured(err))
+			return argv.ReplyError(persistence.Misconfigured(err))
 		}
 	}
 	if s.snapshots.failed.Load() && s.config().StopWritesOnBGSaveError && len(s.config().Save) > 0 {
@@ -139,7 +142,7 @@ func (s *Server) diskTrouble() error {
 	return nil
 }
 
-const errSnapshotBroken = replyError("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +
+const errSnapshotBroken = argv.ReplyError("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +
 	"Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails " +
 	"(stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
 
@@ -150,11 +153,11 @@ func (s *Server) keepLog() {
 	for s.standBy(everyTick, resting) {
 		aof := s.aof.Load()
 		if aof == nil {
-			resting = restMost
+			resting = clock.RestMost
 			continue
 		}
 		resting = everyLook
-		now := s.clock.now()
+		now := s.clock.Now()
 		aof.Tick(now)
 		trouble = s.tellOfTrouble(trouble, aof.Err())
 		if aof.RewriteDue(now) {
@@ -183,9 +186,9 @@ func (s *Server) rewriteLog(aof *persistence.Log) error {
 		return err
 	}
 	s.log.notice("Background append only file rewriting started by pid %d", os.Getpid()) // Redis names its child process here
-	s.rewriting.begin(s.clock.uptime())
+	s.rewriting.begin(s.clock.Uptime())
 	s.rewrites.Go(func() {
-		defer func() { s.rewriting.end(s.clock.uptime()) }()
+		defer func() { s.rewriting.end(s.clock.Uptime()) }()
 		if err := s.writeBase(rewrite, s.betweenPasses); err != nil {
 			s.log.warning("Background AOF rewrite terminated with error: %v", err)
 			return

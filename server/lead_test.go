@@ -491,7 +491,7 @@ func TestOldReplicas(t *testing.T) {
 			if found := readCopy(t, payload); found.Entries != 5000 {
 				t.Errorf("%d keys", found.Entries)
 			}
-			eventually(t, "it is online", func() bool { return s.replicas.good(s.clock.now(), patience) == 1 })
+			eventually(t, "it is online", func() bool { return s.replicas.good(s.clock.Now(), patience) == 1 })
 			c.run("DEL k1")
 			f.expect("[SELECT 0]", "[DEL k1]")
 			if left, err := os.ReadDir(s.config().Dir); err != nil || len(left) > 0 {

@@ -4,6 +4,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // usage is redis-cell's error for the wrong number of arguments.
@@ -18,7 +19,7 @@ func usage(c *operation) error {
 	default:
 		text += " [<quantity>]"
 	}
-	return replyError(text)
+	return argv.ReplyError(text)
 }
 
 // limitOfCall reads what follows the key of a command on one limit: max_burst count period [quantity].
@@ -36,8 +37,8 @@ func parseLimit(words [][]byte, unit gcra.Unit) (limit gcra.Limit, quantity int6
 	for i, word := range words {
 		n, isInteger := resp.ParseInt(word)
 		if !isInteger {
-			if i != 0 || !is(word, "WINDOW") {
-				return limit, 0, replyError("Cell error: Store error: Couldn't parse as integer: " + string(word))
+			if i != 0 || !argv.Is(word, "WINDOW") {
+				return limit, 0, argv.ReplyError("Cell error: Store error: Couldn't parse as integer: " + string(word))
 			}
 			limit.Window = true
 		}

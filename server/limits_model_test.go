@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // A limitCall is a call of a command on limits.
@@ -147,7 +148,7 @@ func (twin *limitTwin) answerSeveral(c *limitCall) string {
 	}
 	wait := int64(-1)
 	if nanos := all[decisive].RetryNanos; nanos > 0 {
-		wait = int64(nanos+nanosPerMilli-1) / nanosPerMilli
+		wait = int64(nanos+clock.NanosPerMilli-1) / clock.NanosPerMilli
 	}
 	return fmt.Sprintf("[%d %d %d [%s]]", oneIf(isRefused), decisive, wait, strings.Join(replies, " "))
 }
@@ -175,7 +176,7 @@ func TestLimitsModel(t *testing.T) {
 		t.Cleanup(s.closeListeners)
 		l := s.loops[0]
 		l.client = s.newConn(&scripted{})
-		twin := &limitTwin{stored: map[string]int64{}, now: s.clock.now()}
+		twin := &limitTwin{stored: map[string]int64{}, now: s.clock.Now()}
 		seed := rand.Uint64()
 		random := rand.New(rand.NewPCG(seed, 0))
 		for range testenv.Size(8_000, 50_000) {

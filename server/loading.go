@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -93,7 +94,7 @@ func (s *Server) takeOver(data *shard.Load, aof *persistence.Log) error {
 
 // firstBase writes the base of a new log, without which its increments could not be replayed.
 func (s *Server) firstBase(aof *persistence.Log) error {
-	if !aof.RewriteDue(s.clock.now()) {
+	if !aof.RewriteDue(s.clock.Now()) {
 		return nil
 	}
 	rewrite, err := aof.Rewrite(s.logHeader())
@@ -118,7 +119,7 @@ type load struct {
 func newLoad(s *Server) *load {
 	l := &load{server: s, config: s.config(), data: s.shards.NewLoad(), told: time.Now()}
 	l.options = persistence.LoadOptions{
-		NowNanos:    s.clock.now(),
+		NowNanos:    s.clock.Now(),
 		Databases:   l.config.Databases,
 		Strict:      l.config.StrictLoad,
 		TruncatedOK: l.config.AOFLoadTruncated,
@@ -150,7 +151,7 @@ func (l *load) run() (*persistence.Log, error) {
 		l.resume(found.Stream)
 	}
 	if s := l.server; l.config.ReplicaOf == "" && s.member == nil { // see rollback.go
-		s.stream.Restart(replication.History{ID: newID(), Offset: found.Stream.Offset})
+		s.stream.Restart(replication.History{ID: identity.NewID(), Offset: found.Stream.Offset})
 		s.replicas.guard.watch(found.Stream.Offset)
 	}
 	if !l.config.AppendOnly {
@@ -189,7 +190,7 @@ func (l *load) read(sink persistence.Sink) (found *persistence.Loaded, fromLog b
 // later time. Left unchanged, every limit would owe the difference as well, so all are moved back by it: they stand as they did
 // when the files were written.
 func (l *load) acceptMachineClock(filesNanos int64) {
-	ahead := filesNanos - l.server.clock.now()
+	ahead := filesNanos - l.server.clock.Now()
 	if ahead <= 0 {
 		return
 	}
@@ -224,8 +225,8 @@ func (l *load) finish(found *persistence.Loaded) {
 	if found.From == "" {
 		return
 	}
-	s.clock.notBefore(found.ClockNanos - l.data.PutBackNanos)
-	l.data.Advance(s.clock.now())
+	s.clock.NotBefore(found.ClockNanos - l.data.PutBackNanos)
+	l.data.Advance(s.clock.Now())
 	changes, keys := l.data.ExactChanges(), 0
 	for db := range l.config.Databases {
 		keys += l.data.Len(db)

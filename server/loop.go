@@ -144,8 +144,8 @@ func (l *loop) wake() {
 // readClock sets the loop's time to the present, and returns the server's uptime. It comes after the calls that are to be decided: at an
 // earlier time than they were sent, their keys would be free again too soon.
 func (l *loop) readClock() (uptime time.Duration) {
-	uptime = l.server.clock.uptime()
-	l.now = l.server.clock.at(uptime)
+	uptime = l.server.clock.Uptime()
+	l.now = l.server.clock.At(uptime)
 	return uptime
 }
 

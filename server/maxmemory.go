@@ -139,12 +139,12 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	if c.MaxMemoryPolicy == config.NoEviction {
 		return true
 	}
-	began := s.clock.uptime()
+	began := s.clock.Uptime()
 	spent := time.Duration(0)
 	of.shard.Engine().Advance(now)
 	for s.evictsFrom(of, c) && spent < evictTime {
 		of.evict(c)
-		spent = s.clock.uptime() - began
+		spent = s.clock.Uptime() - began
 	}
 	s.noteEvent(observe.EventEvictionCycle, spent)
 	excess := s.usedMemory() - c.MaxMemoryBytes

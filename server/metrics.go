@@ -12,6 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has what /metrics tells, as rows. Names follow Prometheus's conventions: base units, _total for what only grows. CONFIG
@@ -179,7 +180,7 @@ var storageMetrics = []metricRow{
 	one(gauge, "cellserver_changes_refused", "1 while changes are refused because they can't be saved.", func(s *Server, _ *totals) float64 { return flag(s.diskTrouble() != nil) }),
 	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *Server, _ *totals) float64 {
 		saved, _ := s.snapshots.last()
-		return float64(saved.UnixNano()) / nanosPerSecond
+		return float64(saved.UnixNano()) / clock.NanosPerSecond
 	}),
 	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *Server, _ *totals) float64 {
 		s.snapshots.mu.Lock()
@@ -233,7 +234,7 @@ var replicationMetrics = []metricRow{
 		}
 	}},
 	one(gauge, "cellserver_replicas_in_step", "Replicas that follow closely enough for min-replicas-to-write.", func(s *Server, _ *totals) float64 {
-		return float64(s.replicas.good(s.clock.now(), s.replicaPatience()))
+		return float64(s.replicas.good(s.clock.Now(), s.replicaPatience()))
 	}),
 	{"cellserver_build_info", "1, with the version.", gauge, "version", func(_ *Server, _ *totals, tell tell) { tell(1, Version) }},
 }
@@ -241,7 +242,7 @@ var replicationMetrics = []metricRow{
 // replicaStandings returns how the replicas do, by address. Two connections from the same address are one replica that came back.
 func (s *Server) replicaStandings() map[string]standing {
 	all := make(map[string]standing)
-	for _, r := range s.replicas.standings(s.clock.now()) {
+	for _, r := range s.replicas.standings(s.clock.Now()) {
 		all[net.JoinHostPort(r.ip, strconv.FormatInt(r.port, 10))] = r
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file hands the server's figures to Prometheus. They are those that INFO has: the loops publish them anyway, and a scrape stops no
@@ -95,7 +96,7 @@ var durationLimits = []int64{250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_0
 func histogramOf(desc *prometheus.Desc, durations *observe.Histogram, labels ...string) prometheus.Metric {
 	buckets := make(map[float64]uint64, len(durationLimits))
 	for i, count := range durations.UpTo(durationLimits) {
-		buckets[float64(durationLimits[i])/nanosPerSecond] = count
+		buckets[float64(durationLimits[i])/clock.NanosPerSecond] = count
 	}
-	return prometheus.MustNewConstHistogram(desc, durations.Total(), float64(durations.Sum())/nanosPerSecond, buckets, labels...)
+	return prometheus.MustNewConstHistogram(desc, durations.Total(), float64(durations.Sum())/clock.NanosPerSecond, buckets, labels...)
 }

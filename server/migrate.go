@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -28,9 +29,9 @@ type movingKey struct {
 }
 
 const (
-	errMigrateDial  = replyError("IOERR error or timeout connecting to the client")
-	errMigrateWrite = replyError("IOERR error or timeout writing to target instance")
-	errMigrateRead  = replyError("IOERR error or timeout reading from target instance")
+	errMigrateDial  = argv.ReplyError("IOERR error or timeout connecting to the client")
+	errMigrateWrite = argv.ReplyError("IOERR error or timeout writing to target instance")
+	errMigrateRead  = argv.ReplyError("IOERR error or timeout reading from target instance")
 )
 
 // migrate moves the keys, and returns how many there were.
@@ -109,7 +110,7 @@ func (l *loop) settle(m *migration, moving []*movingKey, sent error) error {
 		return err
 	}
 	if sent == nil && stay {
-		return replyError("ERR The slot has not gone on moving all the time: keys stay here")
+		return argv.ReplyError("ERR The slot has not gone on moving all the time: keys stay here")
 	}
 	return sent
 }
@@ -197,7 +198,7 @@ func (s *Server) dialTarget(m *migration) (*targetConn, error) {
 // dialError returns MIGRATE's reply for a connection that could not be set up.
 func dialError(err error) error {
 	if errors.Is(err, topology.ErrWrongNode) {
-		return replyError("ERR The target is not the other end of the slot's move: " + err.Error())
+		return argv.ReplyError("ERR The target is not the other end of the slot's move: " + err.Error())
 	}
 	if refused := answeredError(""); errors.As(err, &refused) {
 		return targetError(string(refused))
@@ -206,7 +207,7 @@ func dialError(err error) error {
 }
 
 func targetError(reply string) error {
-	return replyError("ERR Target instance replied with error: " + reply)
+	return argv.ReplyError("ERR Target instance replied with error: " + reply)
 }
 
 // vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.

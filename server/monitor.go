@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file feeds MONITOR. While there are monitors anywhere, each loop collects a line for every command that it executes, and
@@ -23,7 +24,7 @@ func (l *loop) feedMonitors(c *conn, cmd *operation, words [][]byte) {
 
 // feedLine appends one line to the feed: +<seconds>.<microseconds> [<db> <source>] "word" "word".
 func (l *loop) feedLine(db int, source string, words [][]byte) {
-	l.feed = fmt.Appendf(l.feed, "+%d.%06d [%d %s]", l.now/nanosPerSecond, l.now%nanosPerSecond/1000, db, source)
+	l.feed = fmt.Appendf(l.feed, "+%d.%06d [%d %s]", l.now/clock.NanosPerSecond, l.now%clock.NanosPerSecond/1000, db, source)
 	for _, word := range words {
 		l.feed = append(l.feed, ' ')
 		l.feed = appendQuoted(l.feed, word)

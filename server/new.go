@@ -2,12 +2,12 @@ package server
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -31,18 +31,18 @@ func New(config Config) (*Server, error) {
 func newWithLog(config Config, log *logger) (*Server, error) {
 	s := &Server{
 		lifetime: lifetime{endRequested: make(chan struct{}), stopped: make(chan struct{}), ended: make(chan struct{})},
-		clock:    clock{start: time.Now()},
 		log:      log,
 		shards:   newShards(&config),
 		commands: newOperations(&config),
 		bounds:   boundsWithin(allowedMemory()),
 		pubsub:   newPubsub(),
 		replicating: replicating{
-			runID:  newID(),
-			stream: replication.NewStream(replication.History{ID: newID()}, config.ReplBacklogSize),
+			runID:  identity.NewID(),
+			stream: replication.NewStream(replication.History{ID: identity.NewID()}, config.ReplBacklogSize),
 			master: newFollowing(),
 		},
 	}
+	s.clock.Start(0)
 	s.resting.log = log
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)

@@ -8,9 +8,8 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
-
-const errKeyTooLong = replyError("ERR key is longer than 65535 bytes")
 
 // parse turns a connection's input into calls of the batch, until the input is used up or the batch is full, and returns the
 // rest of the input. pending reports that there is more to do once the batch is answered.
@@ -164,7 +163,7 @@ func (l *loop) admitToTransaction(c *conn, cmd *operation, words [][]byte, err e
 		l.countRejection(cmd)
 		l.refuse(c, err)
 	case cmd.Has(command.NoMulti):
-		l.refuse(c, replyError("ERR Command not allowed inside a transaction"))
+		l.refuse(c, argv.ReplyError("ERR Command not allowed inside a transaction"))
 	case c.queues(cmd):
 		l.queue(c, cmd, words)
 	default:
@@ -178,7 +177,7 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 	if cmd == nil || !bytes.Equal(words[0], l.lastName) || cmd.Subcommands != nil || cmd.Container != "" {
 		cmd = l.server.commands.find(words)
 		if cmd == nil {
-			return nil, replyError(resp.UnknownCommand(words))
+			return nil, argv.ReplyError(resp.UnknownCommand(words))
 		}
 		l.lastCommand, l.lastName = cmd, append(l.lastName[:0], words[0]...)
 	}
@@ -186,15 +185,15 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 	case !cmd.Takes(len(words)) && cmd.Has(command.Module):
 		return cmd, usage(cmd)
 	case !cmd.Takes(len(words)):
-		return cmd, replyError(resp.WrongArity(cmd.FullName()))
+		return cmd, argv.ReplyError(resp.WrongArity(cmd.FullName()))
 	case cmd.Subcommands != nil && len(words) > 1:
-		return nil, replyError(resp.UnknownSubcommand(cmd.Name, words[1]))
+		return nil, argv.ReplyError(resp.UnknownSubcommand(cmd.Name, words[1]))
 	case cmd.Keys.Step == 0:
 		return cmd, nil
 	}
 	for i := cmd.Keys.First; i < cmd.Keys.End(len(words)); i += cmd.Keys.Step {
 		if len(words[i]) > keyspace.MaxKeyBytes {
-			return cmd, errKeyTooLong
+			return cmd, argv.ErrKeyTooLong
 		}
 	}
 	return cmd, nil
@@ -282,7 +281,7 @@ func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key e
 // runOverShards executes a command whose keys belong to several shards, as one step over all of them.
 func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 	l.ranSlow = cmd.Slow()
-	l.bookedTo = l.server.clock.uptime()
+	l.bookedTo = l.server.clock.Uptime()
 	l.client = c
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
@@ -292,7 +291,7 @@ func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 // runLocal executes a command on the connection itself, or on the whole keyspace.
 func (l *loop) runLocal(c *conn, cmd *operation, words [][]byte) {
 	l.ranSlow = cmd.Slow()
-	l.bookedTo = l.server.clock.uptime()
+	l.bookedTo = l.server.clock.Uptime()
 	l.client = c
 	if l.looks != nil {
 		l.runLooking(c, cmd, words)

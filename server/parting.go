@@ -1,5 +1,7 @@
 package server
 
+import "github.com/cellserver/cellserver/server/internal/clock"
+
 // This file lets replicas leave last when the server shuts down, so that they have all its changes: one of them may take over.
 
 // partWithReplicas closes the connections of the loop's replicas, as soon as the last client has gone and they have everything.
@@ -12,7 +14,7 @@ func (l *loop) partWithReplicas() {
 		if replicas, _ := s.replicas.count(0); s.clients() > replicas {
 			return
 		}
-		*p = parting{true, s.stream.Offset(), l.now + int64(s.config().ShutdownTimeoutSeconds)*nanosPerSecond}
+		*p = parting{true, s.stream.Offset(), l.now + int64(s.config().ShutdownTimeoutSeconds)*clock.NanosPerSecond}
 		s.replicas.asked.Store(true)
 	}
 	for _, r := range s.replicas.standings(l.now) {

@@ -16,7 +16,7 @@ func (l *loop) pass() {
 		return
 	}
 	l.heavyTurn = true
-	for began := l.server.clock.uptime(); heavy > 0 && l.heavy.len() > 0 && l.server.clock.uptime()-began < heavyTime; heavy-- {
+	for began := l.server.clock.Uptime(); heavy > 0 && l.heavy.len() > 0 && l.server.clock.Uptime()-began < heavyTime; heavy-- {
 		b := l.beginBatch()
 		l.serve(b, l.heavy.pop())
 		l.endBatch(b)

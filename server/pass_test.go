@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // scripted is a transport that reads the same input over and over and counts what is written.
@@ -80,7 +81,7 @@ func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key in
 }
 
 func runPass(l *loop, conns []*conn) {
-	l.now = l.server.clock.now()
+	l.now = l.server.clock.Now()
 	for _, c := range conns {
 		l.rouse(c)
 	}
@@ -130,12 +131,12 @@ func benchmarkPass(b *testing.B, call func(key int) []string, keys int) {
 func TestCallsAreTimedAfterTheyCame(t *testing.T) {
 	s := newStage(t)
 	c, _ := s.join()
-	s.now = s.server.clock.now()
+	s.now = s.server.clock.Now()
 	time.Sleep(time.Millisecond)
-	sent := s.server.clock.now()
+	sent := s.server.clock.Now()
 	s.say(c, encode("CL.THROTTLE", "k", "0", "1", "60"))
 	s.pass()
-	if tat, live := s.shard.Engine().Get(s.server.shards.Key(0, []byte("k"))); !live || tat < sent+60*nanosPerSecond {
-		t.Errorf("the key is free %v too soon", time.Duration(sent+60*nanosPerSecond-tat))
+	if tat, live := s.shard.Engine().Get(s.server.shards.Key(0, []byte("k"))); !live || tat < sent+60*clock.NanosPerSecond {
+		t.Errorf("the key is free %v too soon", time.Duration(sent+60*clock.NanosPerSecond-tat))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file makes commands wait for the end of a CLIENT PAUSE. No loop is blocked: a connection whose next command must wait is
@@ -46,7 +47,7 @@ func (l *loop) lookAtLease() {
 	}
 	l.decidesTill = 0
 	if left := l.server.decidesFor(); left > 0 {
-		l.decidesTill = l.server.clock.uptime() + min(left, restMost)
+		l.decidesTill = l.server.clock.Uptime() + min(left, clock.RestMost)
 	}
 }
 
@@ -119,7 +120,7 @@ func (l *loop) resumeWaiting() {
 // pauseLeft returns how long the loop may sleep without delaying the connections that wait for the pause to end.
 func (l *loop) pauseLeft() time.Duration {
 	if l.paused == nil || len(l.waiting) == 0 {
-		return restMost
+		return clock.RestMost
 	}
 	return max(0, time.Duration(l.paused.endNs-l.now)) + time.Millisecond // the poller truncates to whole milliseconds
 }

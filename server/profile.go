@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // line returns the connection's line in CLIENT LIST, with the fields of Redis 7.
@@ -38,8 +39,8 @@ func (c *conn) line(nowNanos int64) string {
 	if c.last != nil {
 		lastCommand = c.last.FullName()
 	}
-	age := int64((c.loop.server.clock.uptime() - c.created).Seconds())
-	idle := (nowNanos - c.lastUseNs) / nanosPerSecond
+	age := int64((c.loop.server.clock.Uptime() - c.created).Seconds())
+	idle := (nowNanos - c.lastUseNs) / clock.NanosPerSecond
 	queuedCommands, queuedBytes := -1, 0
 	if c.multi != nil {
 		queuedCommands, queuedBytes = len(c.multi.commands), c.multi.bytes

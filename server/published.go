@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file has the part of a loop that any goroutine may read without stopping it: its counters, and figures on its shard and
@@ -58,7 +59,7 @@ const ttlSamples = 64
 // database gets its first keys.
 func (f *shardFigures) update(e *engine.Engine, now int64) {
 	f.counted = e.Stats()
-	isDue := now-f.sampledNs >= int64(tick)
+	isDue := now-f.sampledNs >= int64(clock.Tick)
 	for db := range f.keys {
 		if n := e.Len(db); n != f.keys[db] {
 			isDue = isDue || f.keys[db] == 0

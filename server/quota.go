@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // everyQuota is how often a busy server checks its CPU quota, which can change while a container runs.
@@ -14,7 +15,7 @@ const everyQuota = 10 * time.Second
 
 // watchQuota adapts the server to changes of its CPU quota until the loops have ended.
 func (s *Server) watchQuota() {
-	for known := cgroup.Cores(); s.standBy(everyQuota, restMost); {
+	for known := cgroup.Cores(); s.standBy(everyQuota, clock.RestMost); {
 		if available := cgroup.Cores(); available != known {
 			s.adaptToQuota(known, available)
 			known = available

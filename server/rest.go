@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file lets an idle server sleep.
@@ -25,15 +26,15 @@ func (l *loop) noteWork() {
 
 // isResting reports whether the loop has had no work for long enough to survey all its connections once more for INFO.
 func (l *loop) isResting() bool {
-	surveys := time.Duration(2*len(l.conns)/surveyedAtOnce) * tick
+	surveys := time.Duration(2*len(l.conns)/surveyedAtOnce) * clock.Tick
 	return l.now-l.workedNs > int64(restAfter+surveys)
 }
 
 // patience returns how long the loop may wait for something to happen.
 func (l *loop) patience() time.Duration {
-	most := tick
+	most := clock.Tick
 	if l.isResting() && !l.stopping && len(l.full)+len(l.behind) == 0 {
-		most = min(restMost, l.timeoutLeft())
+		most = min(clock.RestMost, l.timeoutLeft())
 	}
 	return min(most, l.pauseLeft())
 }
@@ -41,8 +42,8 @@ func (l *loop) patience() time.Duration {
 // tendShards does the periodic work on the shards of resting loops, until the loops have ended.
 func (s *Server) tendShards() {
 	resting := restTick
-	for s.standBy(tick, resting) {
-		resting = restMost
+	for s.standBy(clock.Tick, resting) {
+		resting = clock.RestMost
 		for _, l := range s.loops {
 			if hasKeys := s.tend(l); hasKeys {
 				resting = restTick
@@ -58,7 +59,7 @@ func (s *Server) tend(l *loop) (hasKeys bool) {
 		if !l.rests.Load() || !l.shard.Borrow() {
 			return true
 		}
-		now := s.clock.now()
+		now := s.clock.Now()
 		l.shard.CountChanges()
 		more = s.sweepResting(l, now)
 		l.shard.HandOver(now) // with the keys that were reclaimed, for this may be the last turn for a while
@@ -74,10 +75,10 @@ func (s *Server) sweepResting(l *loop, now int64) (more bool) {
 	if s.keepsDead() {
 		return false
 	}
-	started := s.clock.uptime()
+	started := s.clock.Uptime()
 	l.shard.Engine().Advance(now)
 	more = l.shard.Engine().Sweep(true)
-	spent := s.clock.uptime() - started
+	spent := s.clock.Uptime() - started
 	l.published.use(func(r *observe.Record) { r.Sweep(spent, more) })
 	s.noteEvent(observe.EventExpireCycle, spent)
 	return more

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -45,7 +46,7 @@ func (s *Server) dropKeys(k *masterLink) error {
 	if !s.inStep(k, func(int64) {
 		s.master.keysDropped.Store(true)
 		k.downSinceNs.Store(-1)
-		s.stream.Restart(replication.History{ID: newID()})
+		s.stream.Restart(replication.History{ID: identity.NewID()})
 		s.play(k, false)
 	}) {
 		return errReplaced

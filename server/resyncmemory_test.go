@@ -91,7 +91,7 @@ func TestResyncDropsKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
-	saved, err := persistence.LoadSnapshot(vfs.OS{}, path, persistence.LoadOptions{NowNanos: s.clock.now(), Databases: 1}, persistence.Discard)
+	saved, err := persistence.LoadSnapshot(vfs.OS{}, path, persistence.LoadOptions{NowNanos: s.clock.Now(), Databases: 1}, persistence.Discard)
 	if err != nil || saved.Stream.Offset != 0 || strings.Trim(saved.Stream.ID, "12") == "" {
 		t.Errorf("the snapshot claims a history: %+v, %v", saved, err)
 	}

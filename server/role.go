@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file decides what the server is: a master, or the replica of one, and whether it has a stream for replicas. Each change is one
@@ -54,13 +55,13 @@ func (s *Server) becomeMaster() {
 	if s.master.keysDropped.Swap(false) {
 		s.log.warning("Promoted without keys: they were dropped for a full resync that did not finish")
 	}
-	s.stream.Branch(newID()) // others that have followed the old master can go on with this one
+	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.play(nil, s.replicas.isOn.Load())
 	if s.stream.LeftOut() {
 		s.stream.SetLeftOut(false)
-		s.stream.Ping(s.clock.now()) // tells replicas at once that their master has only limits
+		s.stream.Ping(s.clock.Now()) // tells replicas at once that their master has only limits
 	}
-	s.replicas.waitFrom(s.clock.uptime())
+	s.replicas.waitFrom(s.clock.Uptime())
 	s.cutReplicas()
 	s.rememberMaster("")
 	s.log.notice("MASTER MODE enabled")
@@ -83,7 +84,7 @@ func (s *Server) startStream() {
 
 // stopStream turns the stream off if the server is a master without replicas. The caller has all shards.
 func (s *Server) stopStream() (stopped bool) {
-	if n, _ := s.replicas.count(s.clock.uptime()); n > 0 || s.isReplica() || !s.replicas.isOn.Load() {
+	if n, _ := s.replicas.count(s.clock.Uptime()); n > 0 || s.isReplica() || !s.replicas.isOn.Load() {
 		return false
 	}
 	s.play(nil, false)
@@ -94,7 +95,7 @@ func (s *Server) stopStream() (stopped bool) {
 
 // restartStream begins another history. What the stream misses while it is off must not seem to be part of the old one.
 func (s *Server) restartStream() {
-	s.stream.Restart(replication.History{ID: newID(), Offset: s.stream.Offset()})
+	s.stream.Restart(replication.History{ID: identity.NewID(), Offset: s.stream.Offset()})
 }
 
 // rememberMaster changes replicaof, for CONFIG GET and CONFIG REWRITE.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // This file keeps a master that restarts with sync-replicas from rolling its replicas back.
@@ -15,11 +17,11 @@ import (
 // None of this applies in a cluster, whose leader promotes the replica of a restarted master.
 
 // errBehindReplica is the reply to writes and to PING. The latter makes Sentinel fail over.
-const errBehindReplica = replyError("NOREPLICAS This master restarted with older data than a replica has. " +
+const errBehindReplica = argv.ReplyError("NOREPLICAS This master restarted with older data than a replica has. " +
 	"Promote the replica, or accept the loss with CONFIG SET sync-replicas 0.")
 
 // errNoRollback is the reply to PSYNC and SYNC. Its code makes a replica keep its keys and retry.
-const errNoRollback = replyError("NOMASTERLINK Can't SYNC: this master restarted with older data than a replica has")
+const errNoRollback = argv.ReplyError("NOMASTERLINK Can't SYNC: this master restarted with older data than a replica has")
 
 // The states of a rollbackGuard.
 const (
@@ -71,7 +73,7 @@ func (s *Server) refusesRollback(r *replica, id string, offset int64) bool {
 	}
 	if !g.state.CompareAndSwap(guardWatching, guardTripped) && !g.isTripped() {
 		s.log.warning("Replica %s is at offset %d of another history, %s. The full resync discards any calls that only it has.",
-			r.name(), offset, printed([]byte(id)))
+			r.name(), offset, argv.Printed([]byte(id)))
 		return false
 	}
 	s.log.warning("Refusing to roll back replica %s: it is at offset %d, but this master restarted with data up to offset %d. "+
@@ -96,7 +98,7 @@ func (s *Server) snapshotPlace() persistence.StreamPlace {
 		return place
 	case s.member == nil && place.Offset > 0:
 		// The keys may include changes that no replica gets. An unknown ID rules out a partial resync.
-		return persistence.StreamPlace{ID: newID(), Offset: place.Offset}
+		return persistence.StreamPlace{ID: identity.NewID(), Offset: place.Offset}
 	}
 	return persistence.StreamPlace{}
 }

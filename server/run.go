@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/internal/invariants"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 func (l *loop) run() {
@@ -14,7 +15,7 @@ func (l *loop) run() {
 		l.lookAtLease()
 		l.noteWork()
 		l.shard.StepAside(l.pause)
-		if l.now-l.tickedNs >= int64(tick) {
+		if l.now-l.tickedNs >= int64(clock.Tick) {
 			l.tickedNs = l.now
 			if !l.isResting() {
 				l.server.bustle.goesOn()
@@ -62,10 +63,10 @@ func (l *loop) sweep() (more bool) {
 	if l.server.keepsDead() {
 		return false
 	}
-	started := l.server.clock.uptime()
+	started := l.server.clock.Uptime()
 	l.shard.Engine().Advance(l.now)
 	more = l.shard.Engine().Sweep(l.idle())
-	l.bookSweep(l.server.clock.uptime()-started, more)
+	l.bookSweep(l.server.clock.Uptime()-started, more)
 	l.outOfMemory = l.server.makeRoom(l, l.now)
 	return more || l.server.evictsFrom(l, l.server.config())
 }
@@ -81,7 +82,7 @@ func (l *loop) wait(more bool) {
 		timeout = 0
 	}
 	l.waitedUntilNs = l.now + int64(timeout)
-	rests := timeout > tick
+	rests := timeout > clock.Tick
 	if rests { // a busy loop need not pay for the store
 		l.rests.Store(true)
 	}

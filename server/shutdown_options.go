@@ -1,6 +1,10 @@
 package server
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/cellserver/cellserver/server/internal/argv"
+)
 
 // shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas.
 type shutdownOptions struct{ save, noSave, now, force, abort bool }
@@ -8,15 +12,15 @@ type shutdownOptions struct{ save, noSave, now, force, abort bool }
 func parseShutdown(words [][]byte) (o shutdownOptions, ok bool) {
 	for _, word := range words {
 		switch {
-		case is(word, "SAVE"):
+		case argv.Is(word, "SAVE"):
 			o.save = true
-		case is(word, "NOSAVE"):
+		case argv.Is(word, "NOSAVE"):
 			o.noSave = true
-		case is(word, "NOW"):
+		case argv.Is(word, "NOW"):
 			o.now = true
-		case is(word, "FORCE"):
+		case argv.Is(word, "FORCE"):
 			o.force = true
-		case is(word, "ABORT"):
+		case argv.Is(word, "ABORT"):
 			o.abort = true
 		default:
 			return o, false

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // idsOf returns the IDs of nodes.
@@ -272,7 +273,7 @@ func TestSlotJobWaitsForSafeEnds(t *testing.T) {
 	parallel(t)
 	for name, row := range map[string]struct {
 		end int
-		why replyError
+		why argv.ReplyError
 	}{"source loads": {1, errLoading}, "target loads": {0, errLoading}, "target lacks replicas": {0, errNoReplicas}} {
 		t.Run(name, func(t *testing.T) {
 			nodes := startCluster(t, 2, 0, nil)

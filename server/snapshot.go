@@ -10,6 +10,9 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/identity"
 )
 
 // everySave is how often the save points are checked.
@@ -18,7 +21,7 @@ const everySave = 100 * time.Millisecond
 // saveRetry is how long after a failed snapshot a save point may start the next: Redis's CONFIG_BGSAVE_RETRY_DELAY.
 const saveRetry = 5 * time.Second
 
-const errSaving = replyError("ERR Background save already in progress")
+const errSaving = argv.ReplyError("ERR Background save already in progress")
 
 func newSnapshots(s *Server) *snapshots {
 	return &snapshots{server: s, disk: vfs.OS{}, saved: time.Now(), took: -1}
@@ -128,7 +131,7 @@ func directly(_ int, encode func()) error {
 // write takes a snapshot. It accesses the shards through use.
 func (p *snapshots) write(use usePiece) error {
 	config := p.server.config()
-	header := persistence.RDBHeader{ClockNanos: p.server.clock.now(), Version: redisVersion}
+	header := persistence.RDBHeader{ClockNanos: p.server.clock.Now(), Version: identity.RedisVersion}
 	var swaps uint64
 	if err := use(0, func() {
 		swaps = p.server.shards.Swaps()
@@ -192,7 +195,7 @@ func (p *snapshots) due(now time.Time) (point *config.SavePoint, left time.Durat
 		return nil, saveRetry - rested
 	}
 	changes := p.server.shards.Changes() - p.savedChanges
-	left = restMost
+	left = clock.RestMost
 	for _, point := range p.server.config().Save {
 		if int64(changes) < point.Changes {
 			continue

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // This file counts and times commands for INFO's commandstats, errorstats and latencystats, for SLOWLOG and for LATENCY. Package
@@ -45,7 +46,7 @@ func (s *Server) isSlow(spent time.Duration) bool {
 func (s *Server) logSlow(c *conn, words [][]byte, spent time.Duration) {
 	peer, _, _ := c.transport.Describe()
 	slow := observe.SlowCommand{
-		UnixSeconds: s.clock.now() / nanosPerSecond, Spent: spent, Words: observe.Trimmed(words), Peer: peer, Client: c.name,
+		UnixSeconds: s.clock.Now() / clock.NanosPerSecond, Spent: spent, Words: observe.Trimmed(words), Peer: peer, Client: c.name,
 	}
 	s.slowlog.use(func(log *observe.SlowLog) { log.Add(slow, int(s.config().SlowlogMaxLen)) })
 }
@@ -63,7 +64,7 @@ func (l *loop) noteLatency(slow bool, spent time.Duration) {
 func (s *Server) noteEvent(event string, spent time.Duration) {
 	threshold := s.config().LatencyMonitorThresholdMillis
 	if threshold > 0 && spent.Milliseconds() >= threshold {
-		now := s.clock.now() / nanosPerSecond
+		now := s.clock.Now() / clock.NanosPerSecond
 		s.latency.use(func(m *observe.LatencyMonitor) { m.Add(event, now, spent.Milliseconds()) })
 	}
 }
@@ -85,7 +86,7 @@ func (l *loop) bookSweep(spent time.Duration, cutShort bool) {
 // bookPass counts how long the pass took, if it had work: that long a client may have waited before its call was read.
 func (l *loop) bookPass() {
 	if l.quietNs == l.now {
-		spent := l.server.clock.now() - l.now
+		spent := l.server.clock.Now() - l.now
 		l.published.use(func(r *observe.Record) { r.Passes.Record(spent, 1) })
 	}
 }

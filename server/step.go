@@ -28,7 +28,7 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 			l.countError(cmd, w.Buf[start:])
 		}
 	}
-	l.bookedTo = l.server.clock.uptime()
+	l.bookedTo = l.server.clock.Uptime()
 	spent := l.bookedTo - began
 	l.spent += spent
 	if task := l.client.task; task != nil {

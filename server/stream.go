@@ -1,15 +1,19 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/server/internal/clock"
+)
 
 // keepStream looks after a master's stream of changes while it is on. Every repl-ping-replica-period it tells replicas that the server is
 // there, and what its clock says. It ends connections to replicas that are silent, and turns the stream off when there have been no replicas
 // for repl-backlog-ttl. A server that never had a replica has no stream, and pays nothing for it.
 func (s *Server) keepStream() {
 	var pinged time.Duration
-	resting := restMost
+	resting := clock.RestMost
 	for s.standBy(time.Second, resting) {
-		if resting = restMost; !s.replicas.isOn.Load() {
+		if resting = clock.RestMost; !s.replicas.isOn.Load() {
 			continue
 		}
 		resting = time.Second
@@ -17,16 +21,16 @@ func (s *Server) keepStream() {
 		if s.isReplica() {
 			continue // all else is its master's
 		}
-		n, without := s.replicas.count(s.clock.uptime())
+		n, without := s.replicas.count(s.clock.Uptime())
 		ttl := time.Duration(s.config().ReplBacklogTTLSeconds) * time.Second
 		switch {
 		case n > 0:
 			if f := s.failover.Load(); f != nil && f.until > 0 {
 				continue // a replica has to get to the end of the stream soon
 			}
-			if now := s.clock.uptime(); now-pinged >= time.Duration(s.config().ReplPingReplicaPeriodSeconds)*time.Second {
+			if now := s.clock.Uptime(); now-pinged >= time.Duration(s.config().ReplPingReplicaPeriodSeconds)*time.Second {
 				pinged = now
-				s.stream.Ping(s.clock.now())
+				s.stream.Ping(s.clock.Now())
 				s.wakeFeeders()
 			}
 		case ttl > 0 && without >= ttl:
@@ -41,7 +45,7 @@ func (s *Server) keepStream() {
 
 // dropSilentReplicas ends the connections of replicas that have neither said nor taken anything for repl-timeout.
 func (s *Server) dropSilentReplicas() {
-	for _, r := range s.replicas.standings(s.clock.now()) {
+	for _, r := range s.replicas.standings(s.clock.Now()) {
 		if r.silence > s.replTimeout() && !r.conn.replica.neverAcks {
 			s.log.warning("Disconnecting timedout replica (streaming sync): %s", r.conn.replica.name())
 			r.conn.loop.post(&envelope{Deliver: func(l *loop) { l.close(r.conn) }})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file executes commands that may be a lot of work and need not be atomic, such as KEYS or a WATCH of many keys, in steps.
@@ -20,12 +21,12 @@ const atOnce = time.Duration(math.MaxInt64)
 func (l *loop) inSteps(words [][]byte, w *resp.Writer, work steps) {
 	c, until := l.client, atOnce
 	if l.holds == nil {
-		until = l.server.clock.uptime() + stepTime
+		until = l.server.clock.Uptime() + stepTime
 	}
 	if !work.step(l, words, w, until) {
 		mute := (c.reply == replyOff || c.reply == replySkipThis) && !c.answersAnyway
 		if !l.ownWords {
-			words = cloneWords(words)
+			words = argv.CloneWords(words)
 		}
 		c.task = &task{steps: work, command: c.last, words: words, mute: mute}
 		return
@@ -47,7 +48,7 @@ func (l *loop) goOn(c *conn) {
 		c.out = l.outputs.take()
 	}
 	l.client = c
-	start, began := len(c.out), l.server.clock.uptime()
+	start, began := len(c.out), l.server.clock.Uptime()
 	w := &l.answering
 	*w = resp.Writer{Buf: c.out, Version: c.version}
 	done := t.step(l, t.words, w, began+stepTime)
@@ -58,7 +59,7 @@ func (l *loop) goOn(c *conn) {
 		w.Buf = w.Buf[:start]
 	}
 	c.out, w.Buf = w.Buf, nil
-	t.book(l.server.clock.uptime() - began)
+	t.book(l.server.clock.Uptime() - began)
 	switch {
 	case !c.countGathered(t):
 		return

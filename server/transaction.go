@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // queuedCommandBytes is how many bytes a queued command uses besides its words: a queuedCommand, and half of one for the spare
@@ -20,10 +21,10 @@ func (c *conn) queues(cmd *operation) bool {
 // queue adds a command to the connection's transaction. A client that never stops queueing is disconnected at the size at which
 // its unparsed input would disconnect it.
 func (l *loop) queue(c *conn, cmd *operation, words [][]byte) {
-	more := memoryOf(words) + queuedCommandBytes
+	more := argv.MemoryOf(words) + queuedCommandBytes
 	c.multi.bytes += more
 	c.charge(more)
-	c.multi.commands = append(c.multi.commands, queuedCommand{cmd, cloneWords(words)})
+	c.multi.commands = append(c.multi.commands, queuedCommand{cmd, argv.CloneWords(words)})
 	if c.multi.bytes > l.server.config().MaxQueryBytes {
 		l.published.use(func(r *observe.Record) { r.QueryLimitCloses++ })
 		c.end()
@@ -54,5 +55,5 @@ func (l *loop) abort(c *conn, why error) error {
 	if _, isElsewhere := why.(redirection); isElsewhere {
 		return why
 	}
-	return replyError("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(why.Error(), "ERR "))
+	return argv.ReplyError("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(why.Error(), "ERR "))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // TestTransactions goes through what one connection can do with MULTI. The replies are Redis 7.0's.
@@ -179,7 +180,7 @@ func TestTransactionsAreBounded(t *testing.T) {
 	const limit = 1 << 20
 	c := dial(t, startServer(t, func(config *Config) { config.MaxQueryBytes = limit }))
 	c.run("MULTI")
-	argument := strings.Repeat("x", 1000-queuedCommandBytes-2*wordBytes-len("ECHO"))
+	argument := strings.Repeat("x", 1000-queuedCommandBytes-argv.MemoryOf([][]byte{[]byte("ECHO"), nil}))
 	for queued := 1000; queued <= limit; queued += 1000 {
 		if got := c.do("ECHO", argument); got != "QUEUED" {
 			t.Fatalf("after %d bytes: %s", queued, got)

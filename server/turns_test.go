@@ -61,7 +61,7 @@ func (s stage) say(c *conn, bytes string) {
 
 // turn is what the loop does between two waits, and what the poller tells it then.
 func (s stage) turn() {
-	s.now = s.server.clock.now()
+	s.now = s.server.clock.Now()
 	s.drain()
 	s.flushPushed()
 	s.pass()
@@ -96,7 +96,7 @@ func (s stage) ask(c *conn, words ...string) string {
 
 // fill stores keys that live for an hour, key:0 and on, in a database.
 func (s stage) fill(db, count int) {
-	s.shard.Engine().Advance(s.server.clock.now())
+	s.shard.Engine().Advance(s.server.clock.Now())
 	for i := range count {
 		s.shard.Engine().Store(s.server.shards.Key(db, fmt.Appendf(nil, "key:%d", i)), s.shard.Engine().Now()+3600e9)
 	}

@@ -23,7 +23,7 @@ func (s *Server) handOverInCluster(ctx context.Context) {
 	if s.member == nil || s.isReplica() || s.leavesAtOnce.Load() || s.closing.Load() {
 		return
 	}
-	if n, _ := s.replicas.count(s.clock.uptime()); n == 0 {
+	if n, _ := s.replicas.count(s.clock.Uptime()); n == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
@@ -56,7 +56,7 @@ func (s *Server) reportToLeader() cluster.Report {
 		r.Index = view.Index
 	}
 	if synced := s.lastSynced(); synced > 0 && s.isReplica() {
-		r.IsCopy = s.clock.uptime()-synced < copyLasts*s.nodeTimeout()
+		r.IsCopy = s.clock.Uptime()-synced < copyLasts*s.nodeTimeout()
 	}
 	return r
 }
@@ -68,7 +68,7 @@ func (s *Server) lastSynced() time.Duration {
 	case k == nil && !s.yields.Load(), s.master.keysDropped.Load():
 		return 0
 	case k == nil || k.isUp():
-		return s.clock.uptime()
+		return s.clock.Uptime()
 	default:
 		return time.Duration(max(k.downSinceNs.Load(), s.syncedNs.Load()))
 	}

@@ -34,29 +34,51 @@ const testSupport = -2
 // lastClocklessRow is the highest row whose packages take the time as an argument.
 const lastClocklessRow = 2
 
+// ofServer are the packages that the server is made of. The library and cellgate have rows of the
+// same numbers, so rows alone would not keep them out.
+var ofServer = []string{
+	"server/internal/*", "internal/*", "acl", "cluster", "command", "config", "engine", "expiry", "gcra",
+	"keyspace", "netio", "observe", "persistence", "replication", "resp", "script", "shard", "topology",
+}
+
 // cellserver is the policy of this repository.
 var cellserver = house{
 	module: "github.com/cellserver/cellserver",
 	places: map[string]place{
-		"cmd/cellserver": {row: 5},
-		"server":         {row: 4},
-		"shard":          {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot"}},
-		"topology":       {row: 3, only: []string{"cluster", "internal/*"}},
-		"replication":    {row: 2, only: []string{"persistence", "resp"}},
-		"script":         {row: 2, only: []string{"resp"}},
-		"engine":         {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk"}, pure: true},
-		"keyspace":       {row: 1, only: []string{"internal/*"}, pure: true},
-		"persistence":    {row: 1, only: []string{"internal/*", "resp", "gcra"}},
-		"config":         {row: 1, only: []string{"internal/*", "resp", "netio"}},
-		"acl":            {row: 1, only: []string{"internal/*"}},
-		"cluster":        {row: 1, only: []string{"internal/*", "resp"}, pure: true},
-		"command":        {row: 1, only: []string{"internal/*", "resp"}, pure: true},
-		"observe":        {row: 1, only: []string{"internal/*"}, pure: true},
-		"gcra":           {row: 0, pure: true},
-		"resp":           {row: 0, pure: true},
-		"expiry":         {row: 0, pure: true},
-		"netio":          {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
-		"internal/*":     {row: 0},
+		"cmd/cellserver": {row: 10, only: append([]string{"server"}, ofServer...)},
+		"server":         {row: 9, only: ofServer},
+
+		"server/internal/metrics":  {row: 8, only: ofServer},
+		"server/internal/info":     {row: 7, only: ofServer},
+		"server/internal/*":        {row: 6, only: ofServer},
+		"server/internal/cmdinfo":  {row: 5, only: ofServer},
+		"server/internal/listen":   {row: 5, only: ofServer},
+		"server/internal/notify":   {row: 5, only: ofServer},
+		"server/internal/peer":     {row: 5, only: ofServer},
+		"server/internal/process":  {row: 5, only: ofServer},
+		"server/internal/stats":    {row: 5, only: ofServer},
+		"server/internal/argv":     {row: 4, only: ofServer},
+		"server/internal/clock":    {row: 4, only: ofServer},
+		"server/internal/identity": {row: 4, only: ofServer},
+		"server/internal/logging":  {row: 4, only: ofServer},
+
+		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot"}},
+		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
+		"replication": {row: 2, only: []string{"persistence", "resp"}},
+		"script":      {row: 2, only: []string{"resp"}},
+		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk"}, pure: true},
+		"keyspace":    {row: 1, only: []string{"internal/*"}, pure: true},
+		"persistence": {row: 1, only: []string{"internal/*", "resp", "gcra"}},
+		"config":      {row: 1, only: []string{"internal/*", "resp", "netio"}},
+		"acl":         {row: 1, only: []string{"internal/*"}},
+		"cluster":     {row: 1, only: []string{"internal/*", "resp"}, pure: true},
+		"command":     {row: 1, only: []string{"internal/*", "resp"}, pure: true},
+		"observe":     {row: 1, only: []string{"internal/*"}, pure: true},
+		"gcra":        {row: 0, pure: true},
+		"resp":        {row: 0, pure: true},
+		"expiry":      {row: 0, pure: true},
+		"netio":       {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
+		"internal/*":  {row: 0},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
@@ -81,6 +103,7 @@ var cellserver = house{
 		"internal/testenv":    {row: testSupport},
 
 		"internal/cellgate/gatetest": {row: testSupport},
+		"server/internal/unittest":   {row: testSupport},
 
 		"bench":       {row: outside},
 		"bench/*":     {row: outside},
