@@ -1,7 +1,11 @@
 package server
 
 import (
+	"sync"
+	"time"
+
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // This file takes in the connections that package netio accepts, and passes on to the loops and the log what netio reports.
@@ -113,3 +117,22 @@ const errProtected = "DENIED Redis is running in protected mode because protecte
 
 // protects reports whether only clients on this machine may connect.
 func (s *Server) protects() bool { return s.config().ProtectedMode && s.acl.Default().HasNoPassword() }
+
+// restLogEvery is how often the server logs that it has paused accepting: the error may last for a long time.
+const restLogEvery = 10 * time.Second
+
+// restLog logs errors of accepting, but only once per restLogEvery.
+type restLog struct {
+	log  *logging.Logger
+	mu   sync.Mutex
+	last time.Time
+}
+
+func (r *restLog) tell(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now := time.Now(); now.Sub(r.last) >= restLogEvery {
+		r.last = now
+		r.log.Warning("accept: %v; trying again every %v", err, netio.AcceptPause)
+	}
+}

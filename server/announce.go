@@ -19,18 +19,18 @@ import (
 // tellStart begins the log with which program this is and which configuration it uses.
 func (s *Server) tellStart(config *Config) {
 	revision, dirty, _ := identity.Build()
-	s.log.warning("cellserver %s, Redis version=%s, bits=%d, commit=%s, modified=%d, pid=%d, just started",
+	s.log.Warning("cellserver %s, Redis version=%s, bits=%d, commit=%s, modified=%d, pid=%d, just started",
 		Version, identity.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
 	if len(config.Origins) == 0 {
-		s.log.warning("Warning: no config file specified, using the default config. In order to specify a config file use cellserver /path/to/redis.conf")
+		s.log.Warning("Warning: no config file specified, using the default config. In order to specify a config file use cellserver /path/to/redis.conf")
 	} else {
-		s.log.warning("Configuration loaded from %s", enumerate(config.Origins))
+		s.log.Warning("Configuration loaded from %s", enumerate(config.Origins))
 	}
 	for _, warning := range config.Warnings {
-		s.log.warning("%s", warning)
+		s.log.Warning("%s", warning)
 	}
 	for _, note := range config.Notes {
-		s.log.notice("%s", note)
+		s.log.Notice("%s", note)
 	}
 }
 
@@ -41,19 +41,19 @@ func (s *Server) tellInitialized() {
 	if port == 0 {
 		port = config.TLSPort
 	}
-	s.log.notice("Running mode=%s, port=%d.", identity.Mode(s.config()), port)
-	s.log.notice("Persistence: %s", persistenceOf(config))
-	s.log.notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
+	s.log.Notice("Running mode=%s, port=%d.", identity.Mode(s.config()), port)
+	s.log.Notice("Persistence: %s", persistenceOf(config))
+	s.log.Notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()
 	s.snapshots.tryOut(config)
 	s.warnOfShards(cgroup.Cores())
-	s.log.warning("Server initialized")
+	s.log.Warning("Server initialized")
 }
 
 // warnOfShards warns if there are more shards than cores.
 func (s *Server) warnOfShards(available float64) {
 	if shards := s.config().Shards; tooManyShards(shards, available) {
-		s.log.warning("%d shards on %.3g cores: more shards than cores make all calls slower", shards, available)
+		s.log.Warning("%d shards on %.3g cores: more shards than cores make all calls slower", shards, available)
 	}
 }
 
@@ -94,15 +94,15 @@ func (s *Server) tellReady() {
 	for _, kind := range kinds {
 		serves = append(serves, kind+" "+strings.Join(addresses[kind], " "))
 	}
-	s.log.notice("cellserver %s serves %s (shards: %d)", Version, strings.Join(serves, ", "), len(s.loops))
+	s.log.Notice("cellserver %s serves %s (shards: %d)", Version, strings.Join(serves, ", "), len(s.loops))
 	if len(addresses["tcp"])+len(addresses["tls"]) > 0 {
-		s.log.notice("Ready to accept connections")
+		s.log.Notice("Ready to accept connections")
 	}
 	for _, path := range addresses["unix"] {
-		s.log.notice("The server is now ready to accept connections at %s", path)
+		s.log.Notice("The server is now ready to accept connections at %s", path)
 	}
 	for _, kind := range kinds {
-		s.log.notice("Ready to accept connections %s", kind)
+		s.log.Notice("Ready to accept connections %s", kind)
 	}
 	s.tellSupervisor("STATUS=Ready to accept connections\n" + isReady)
 }

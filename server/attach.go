@@ -56,5 +56,5 @@ func (l *loop) detach(c *conn) {
 	delete(l.replicas, c)
 	l.feeds.Store(len(l.replicas) > 0)
 	l.server.replicas.remove(r, l.server.clock.Uptime())
-	l.server.log.notice("Connection with replica %s lost.", r.name())
+	l.server.log.Notice("Connection with replica %s lost.", r.name())
 }

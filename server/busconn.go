@@ -10,7 +10,7 @@ func (l *loop) enterBus(c *conn) {
 	l.forget(c)
 	conn, err := c.transport.Release()
 	if err != nil {
-		l.server.log.warning("Cluster: a connection from another node is lost: %v", err)
+		l.server.log.Warning("Cluster: a connection from another node is lost: %v", err)
 		return
 	}
 	l.server.keepers.Go(func() { l.server.member.Serve(conn) })

@@ -31,7 +31,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Learn:       s.learn,
 		Dial:        s.dialNode,
 		NodeTimeout: s.nodeTimeout,
-		Log:         func(line string) { s.log.warning("Cluster: %s", line) },
+		Log:         func(line string) { s.log.Warning("Cluster: %s", line) },
 		Report:      s.reportToLeader,
 		Yield:       s.yield,
 		Resume:      s.resume,
@@ -65,7 +65,7 @@ func (s *Server) leaveCluster() {
 		return
 	}
 	if err := s.member.Close(); err != nil {
-		s.log.warning("Cluster: %v", err)
+		s.log.Warning("Cluster: %v", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func (s *Server) replaceView() (strays []int) {
 		l.dropShardChannels()
 	})
 	for _, line := range view.News(before.Topology) {
-		s.log.warning("Cluster: %s", line)
+		s.log.Warning("Cluster: %s", line)
 	}
 	return view.Strays(before)
 }

@@ -171,7 +171,7 @@ func aclSave(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		return
 	}
 	if err := l.server.acl.Save(l.server.aclFile()); err != nil {
-		l.server.log.warning("Can't save the ACLs: %v", err)
+		l.server.log.Warning("Can't save the ACLs: %v", err)
 		w.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return
 	}

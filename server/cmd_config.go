@@ -23,7 +23,7 @@ type applier struct {
 var appliers = []applier{
 	{[]string{"maxclients"}, (*Server).checkMaxClients},
 	{[]string{"loglevel"}, func(s *Server, next *Config) error {
-		s.log.level.Store(int32(logLevels[next.LogLevel]))
+		s.log.SetLevel(next.LogLevel)
 		return nil
 	}},
 	{[]string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-protocols", "tls-ciphers", "tls-session-caching"}, (*Server).applyTLS},
@@ -103,7 +103,7 @@ func (s *Server) refuseTLS(err error) error {
 	if err == nil {
 		return nil
 	}
-	s.log.warning("Failed to configure TLS: %v", err)
+	s.log.Warning("Failed to configure TLS: %v", err)
 	return errors.New("Unable to update TLS configuration. Check server logs.")
 }
 
@@ -184,7 +184,7 @@ func (s *Server) set(pairs []config.Pair, protectedToo bool) error {
 		s.learn() // some settings say what a node of a cluster answers
 	}
 	for _, note := range next.NotesSince(before) {
-		s.log.notice("%s", note)
+		s.log.Notice("%s", note)
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		err = withoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)
 	}
 	if err != nil {
-		s.log.warning("CONFIG REWRITE failed: %v", err)
+		s.log.Warning("CONFIG REWRITE failed: %v", err)
 		var broken *config.Error
 		if errors.As(err, &broken) {
 			err = fmt.Errorf("%s: %w", broken.Source, broken.Err) // the whole text has several lines
@@ -238,6 +238,6 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		w.Error("ERR Rewriting config file: " + err.Error())
 		return
 	}
-	s.log.notice("CONFIG REWRITE executed with success.")
+	s.log.Notice("CONFIG REWRITE executed with success.")
 	w.OK()
 }

@@ -136,7 +136,7 @@ func debugObject(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 }
 
 func debugLog(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	l.server.log.warning("DEBUG LOG: %s", args[2])
+	l.server.log.Warning("DEBUG LOG: %s", args[2])
 	w.OK()
 }
 

@@ -90,7 +90,7 @@ func (s *Server) beginFailover(f *failover) error {
 	case !s.failover.CompareAndSwap(nil, f):
 		return errFailingOver
 	}
-	s.log.notice("FAILOVER requested to %s.", f)
+	s.log.Notice("FAILOVER requested to %s.", f)
 	s.keepers.Go(func() { s.failOver(f) })
 	return nil
 }

@@ -147,7 +147,7 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	if string(args[1]) != "?" {
 		l.server.replicas.refused.Add(1)
 	}
-	l.server.log.notice("Full resync requested by replica %s", c.replica.name())
+	l.server.log.Notice("Full resync requested by replica %s", c.replica.name())
 	l.attach(c)
 	l.sendCopy(c)
 }
@@ -155,7 +155,7 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // takeOver makes the server the master if its own master, which asks for the stream, wants that. Otherwise it writes the error.
 func (l *loop) takeOver(id string, w *resp.Writer) bool {
 	s := l.server
-	s.log.warning("Failover request received for replid %s.", argv.Printed([]byte(id)))
+	s.log.Warning("Failover request received for replid %s.", argv.Printed([]byte(id)))
 	var err error
 	l.exclusively(s.shards.All(), func() { err = s.succeedMaster(id) })
 	l.lookAround()
@@ -199,7 +199,7 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 	case c.replica.wantsNoKeys && !c.replica.takesMark:
 		w.Error("ERR Filtered replica requires EOF capability")
 	default:
-		l.server.log.notice("Replica %s asks for synchronization", c.replica.name())
+		l.server.log.Notice("Replica %s asks for synchronization", c.replica.name())
 		return true
 	}
 	return false
@@ -236,7 +236,7 @@ func (l *loop) resume(c *conn, id string, offset int64) bool {
 	l.attach(c)
 	l.rouse(c)
 	s.replicas.resumed.Add(1)
-	s.log.notice("Partial resynchronization request from %s accepted. Sending %d bytes of backlog starting from offset %d.",
+	s.log.Notice("Partial resynchronization request from %s accepted. Sending %d bytes of backlog starting from offset %d.",
 		r.name(), history.Offset-offset, offset+1)
 	return true
 }

@@ -39,14 +39,14 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	if k := s.master.link.Load(); k != nil && strings.EqualFold(k.host, host) && k.port == int(port) {
-		s.log.notice("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
+		s.log.Notice("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
 		w.Simple("OK Already connected to specified master")
 		return
 	}
 	l.exclusively(s.shards.All(), func() { s.becomeReplica(host, int(port), nil) })
 	l.lookAround()
 	peer, _, _ := c.transport.Describe()
-	s.log.notice("REPLICAOF %s:%d enabled (user request from '%s')", host, port, peer)
+	s.log.Notice("REPLICAOF %s:%d enabled (user request from '%s')", host, port, peer)
 	w.OK()
 }
 

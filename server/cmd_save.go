@@ -17,7 +17,7 @@ func save(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	case errSaving:
 		w.Error(err.Error())
 	default:
-		l.server.log.warning("Error saving DB on disk: %v", err)
+		l.server.log.Warning("Error saving DB on disk: %v", err)
 		w.Error("ERR") // Redis says no more either
 	}
 }
@@ -50,7 +50,7 @@ func backgroundRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	case persistence.ErrRewriting:
 		w.Error(err.Error())
 	default:
-		l.server.log.warning("Can't rewrite append only file in background: %v", err)
+		l.server.log.Warning("Can't rewrite append only file in background: %v", err)
 		w.Error("ERR Can't execute an AOF background rewriting. Please check the server logs for more information.")
 	}
 }
@@ -74,7 +74,7 @@ func shutdown(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR No shutdown in progress.")
 		return
 	}
-	l.server.log.warning("User requested shutdown...")
+	l.server.log.Warning("User requested shutdown...")
 	if err := l.saveBeforeEnd(options); err != nil && !options.force {
 		w.Error("ERR Errors trying to SHUTDOWN. Check logs.")
 		return

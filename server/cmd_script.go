@@ -103,13 +103,13 @@ func (r *scriptRun) Log(level int, message string) {
 	log := r.loop.server.log
 	switch level {
 	case script.LogDebug:
-		log.debug("%s", message)
+		log.Debug("%s", message)
 	case script.LogVerbose:
-		log.verbose("%s", message)
+		log.Verbose("%s", message)
 	case script.LogNotice:
-		log.notice("%s", message)
+		log.Notice("%s", message)
 	default:
-		log.warning("%s", message)
+		log.Warning("%s", message)
 	}
 }
 

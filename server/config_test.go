@@ -57,7 +57,7 @@ func TestConfigSetIsUndone(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no limit on open files to refuse maxclients by")
 	}
-	s := startServer(t, nil)
+	s, logged := startLogged(t, func(*Config) {})
 	c := dial(t, s)
 	got := c.run("CONFIG SET loglevel debug maxclients 4294967295")
 	if !regexp.MustCompile(`^-ERR CONFIG SET failed \(possibly related to argument 'maxclients'\) - The operating system is not able to handle the specified number of clients, try with \d+$`).MatchString(got) {
@@ -66,8 +66,10 @@ func TestConfigSetIsUndone(t *testing.T) {
 	if got := c.run("CONFIG GET loglevel maxclients"); got != `["maxclients" "10000" "loglevel" "notice"]` {
 		t.Error(got)
 	}
-	if level := logLevel(s.log.level.Load()); level != logNotice {
-		t.Error("level", level)
+	s.log.Verbose("hidden")
+	s.log.Notice("shown")
+	if got := logged(); strings.Contains(got, "hidden") || !strings.Contains(got, "shown") {
+		t.Error("the level is not notice:", got)
 	}
 }
 
@@ -228,37 +230,6 @@ func TestRenameCommandErrors(t *testing.T) {
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: %v", row.line, err)
 		}
-	}
-}
-
-// TestLog: lines have Redis's format, the level chooses among them, and a log that is moved away is begun anew.
-func TestLog(t *testing.T) {
-	parallel(t)
-	c := DefaultConfig()
-	c.Dir, c.LogFile = t.TempDir(), "cell.log"
-	log, err := newLogger(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	log.notice("a %d", 1)
-	log.verbose("b")
-	path := filepath.Join(c.Dir, "cell.log")
-	if err := os.Rename(path, path+".1"); err != nil {
-		t.Fatal(err)
-	}
-	log.level.Store(int32(logVerbose))
-	log.verbose("c")
-	log.warning("d")
-	stamp := fmt.Sprintf(`%d:M \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d\.\d{3} `, os.Getpid())
-	for file, want := range map[string]string{path + ".1": stamp + `\* a 1\n`, path: stamp + `- c\n` + stamp + `# d\n`} {
-		content, err := os.ReadFile(file)
-		if err != nil || !regexp.MustCompile("^"+want+"$").Match(content) {
-			t.Errorf("%v: %q", err, content)
-		}
-	}
-	c.LogFile = "no/such/folder/log"
-	if _, err := newLogger(&c); err == nil || !strings.HasPrefix(err.Error(), "can't open the log file: ") {
-		t.Error(err)
 	}
 }
 

@@ -63,7 +63,7 @@ func (s *Server) checkSourceAddress(c *Config) {
 			return
 		}
 	}
-	s.log.warning("bind-source-addr %q is not an IP address of this machine: outgoing connections come from another", c.BindSourceAddr)
+	s.log.Warning("bind-source-addr %q is not an IP address of this machine: outgoing connections come from another", c.BindSourceAddr)
 }
 
 // checkOutgoing checks, at the start, the directives of connections to other servers.

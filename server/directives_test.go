@@ -1,11 +1,9 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -129,31 +127,6 @@ func TestWarningsAtTheStart(t *testing.T) {
 	}.run(t, dial(t, s))
 }
 
-// TestSyslogIsDown: the server starts without the system's log, warns, and finds it when it is there.
-func TestSyslogIsDown(t *testing.T) {
-	parallel(t)
-	var lines []string
-	down := true
-	l := &logger{path: filepath.Join(t.TempDir(), "log")}
-	l.openSystem = func() (systemLog, error) {
-		if down {
-			return nil, errors.New("it is down")
-		}
-		return func(_ logLevel, text string) { lines = append(lines, text) }, nil
-	}
-	if err := l.reachSystem(); err == nil {
-		t.Error("it is up")
-	}
-	l.notice("a")
-	down = false
-	l.notice("b")
-	down = true
-	l.notice("c")
-	if !slices.Equal(lines, []string{"b", "c"}) {
-		t.Errorf("%q", lines)
-	}
-}
-
 // TestLogNothing: no line is written.
 func TestLogNothing(t *testing.T) {
 	parallel(t)
@@ -162,7 +135,7 @@ func TestLogNothing(t *testing.T) {
 		t.Error(got)
 	}
 	dialogue{{"CONFIG SET loglevel warning", "OK"}, {"SHUTDOWN ABORT x", "-ERR syntax error"}}.run(t, dial(t, s))
-	s.log.warning("now")
+	s.log.Warning("now")
 	if got := logged(); !strings.HasSuffix(got, " # now\n") {
 		t.Error(got)
 	}

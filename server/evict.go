@@ -69,7 +69,7 @@ func (l *loop) evictOwnClients(limit int64) {
 
 func (l *loop) noteEvicted(doomed connSet) {
 	for c := range doomed {
-		l.server.log.notice("Evicting client: %s", c.line(l.now))
+		l.server.log.Notice("Evicting client: %s", c.line(l.now))
 	}
 	l.published.use(func(r *observe.Record) { r.EvictedClients += uint64(len(doomed)) })
 }

@@ -18,9 +18,9 @@ func (s *Server) warnOfExposure() {
 	switch at := strings.Join(public, ", "); {
 	case at == "":
 	case s.protects():
-		s.log.warning("There is no password, so protected-mode turns away clients of other machines at %s. Set requirepass, or define users", at)
+		s.log.Warning("There is no password, so protected-mode turns away clients of other machines at %s. Set requirepass, or define users", at)
 	default:
-		s.log.warning("WARNING: anyone who reaches %s can use up, reset and read all limits: there is no password, and protected-mode is off", at)
+		s.log.Warning("WARNING: anyone who reaches %s can use up, reset and read all limits: there is no password, and protected-mode is off", at)
 	}
 }
 

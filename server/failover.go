@@ -59,7 +59,7 @@ func (s *Server) handOver(f *failover, isLate bool) {
 	host, port, ready := s.successor(f)
 	switch {
 	case ready:
-		s.log.notice("Failover target %s:%d is synced, failing over.", host, port)
+		s.log.Notice("Failover target %s:%d is synced, failing over.", host, port)
 	case !isLate:
 		return
 	case !f.force:
@@ -67,7 +67,7 @@ func (s *Server) handOver(f *failover, isLate bool) {
 		return
 	default:
 		host, port = f.host, f.port
-		s.log.notice("Failover to %s:%d time out exceeded, failing over.", host, port)
+		s.log.Notice("Failover to %s:%d time out exceeded, failing over.", host, port)
 	}
 	s.becomeReplica(host, port, f)
 }
@@ -77,7 +77,7 @@ func (s *Server) abortFailover(f *failover, reason string) {
 	if f == nil || !s.failover.CompareAndSwap(f, nil) {
 		return
 	}
-	s.log.notice("Aborting failover. %s", reason)
+	s.log.Notice("Aborting failover. %s", reason)
 	s.becomeMaster()
 	s.tell((*loop).lookAround)
 }
@@ -105,7 +105,7 @@ func (s *Server) succeedMaster(id string) error {
 	case id != history.ID:
 		return argv.ReplyError("ERR PSYNC FAILOVER replid must match my replid.")
 	case s.stream.LeftOut():
-		s.log.warning("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
+		s.log.Warning("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
 		return argv.ReplyError("ERR this server keeps limits only, and your other keys would be lost.")
 	}
 	s.becomeMaster()

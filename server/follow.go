@@ -43,11 +43,11 @@ func (s *Server) follow(k *masterLink) {
 			return
 		}
 		if wasUp {
-			s.log.warning("Connection with master lost: %v", err)
+			s.log.Warning("Connection with master lost: %v", err)
 			retry = backoff{}
 			continue
 		}
-		s.log.warning("Error condition on socket for SYNC: %v", err)
+		s.log.Warning("Error condition on socket for SYNC: %v", err)
 		select {
 		case <-k.ctx.Done():
 		case <-time.After(retry.after(err)):
@@ -79,7 +79,7 @@ func (b *backoff) after(err error) time.Duration {
 // converse follows the master over one connection, and returns why that has ended.
 func (s *Server) converse(k *masterLink) error {
 	k.state.Store(linkConnects)
-	s.log.notice("Connecting to MASTER %s:%d", k.host, k.port)
+	s.log.Notice("Connecting to MASTER %s:%d", k.host, k.port)
 	conn, err := s.dialMaster(k)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (s *Server) converse(k *masterLink) error {
 	defer conn.Close()
 	defer context.AfterFunc(k.ctx, func() { _ = conn.Close() })() // ends whatever waits for the master
 	k.state.Store(linkAsks)
-	s.log.notice("MASTER <-> REPLICA sync started")
+	s.log.Notice("MASTER <-> REPLICA sync started")
 	link := replication.NewLink(conn)
 	self := s.introduction()
 	k.wantsReclaimed.Store(self.WantsReclaimed)
@@ -96,7 +96,7 @@ func (s *Server) converse(k *masterLink) error {
 		return err
 	}
 	for _, answer := range refused {
-		s.log.notice("(Non critical) Master does not understand %s", answer)
+		s.log.Notice("(Non critical) Master does not understand %s", answer)
 	}
 	place := s.stream.Place()
 	if s.master.needsResync.Load() || s.master.keysDropped.Load() {
@@ -177,9 +177,9 @@ func (s *Server) resumeStream(k *masterLink, answer replication.Answer) error {
 	k.lacksCopy.Store(false)
 	if isNew {
 		s.cutReplicas()
-		s.log.notice("Master replication ID changed to %s", answer.ID)
+		s.log.Notice("Master replication ID changed to %s", answer.ID)
 	}
-	s.log.notice("Successful partial resynchronization with master.")
+	s.log.Notice("Successful partial resynchronization with master.")
 	return nil
 }
 
@@ -189,7 +189,7 @@ var errReplaced = errors.New("the server no longer follows this master")
 // copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served,
 // if there is memory for both.
 func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replication.Answer) error {
-	s.log.notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
+	s.log.Notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
 	k.lacksCopy.Store(true)
 	k.copied.Store(0)
 	k.copySize.Store(-1)
@@ -244,9 +244,9 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	}
 	k.lacksCopy.Store(false)
 	s.cutReplicas()
-	s.log.notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
+	s.log.Notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
 	if warning != "" {
-		s.log.warning("Of the master's keys, %s", warning)
+		s.log.Warning("Of the master's keys, %s", warning)
 	}
 	return nil
 }

@@ -144,7 +144,7 @@ func (r *replayer) hearClock(word []byte) {
 	s := r.server
 	ahead := s.clock.Now() - nanos
 	if ahead > int64(clockSkewWarning) && !r.heardClock {
-		s.log.warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
+		s.log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
 	}
 	r.heardClock = true
 	// A cellserver has only limits, whatever the Redis had that it took over from.
@@ -166,7 +166,7 @@ func (r *replayer) leaveOut(example []byte) {
 		left.count++
 		left.example = argv.Printed(example)
 		if now := s.clock.Uptime(); left.toldAt == 0 || now-left.toldAt >= time.Minute {
-			s.log.warning("Left out of what the master sends: %d commands or keys that no limiter needs, the last one %q", left.count, left.example)
+			s.log.Warning("Left out of what the master sends: %d commands or keys that no limiter needs, the last one %q", left.count, left.example)
 			*left = leftOut{toldAt: now}
 		}
 	})

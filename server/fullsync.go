@@ -50,9 +50,9 @@ func (l *loop) sendCopy(c *conn) {
 	s.keepers.Go(func() {
 		switch err := t.run(); {
 		case err == nil:
-			s.log.notice("Synchronization with replica %s succeeded", t.replica.name())
+			s.log.Notice("Synchronization with replica %s succeeded", t.replica.name())
 		case err != errReplicaGone && err != ErrServerClosed:
-			s.log.warning("Synchronization with replica %s failed: %v", t.replica.name(), err)
+			s.log.Warning("Synchronization with replica %s failed: %v", t.replica.name(), err)
 			_ = t.onLoop(func(l *loop) { l.close(c) }) // it is gone already, if that fails
 		}
 	})

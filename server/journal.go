@@ -162,7 +162,7 @@ func (s *Server) keepLog() {
 		trouble = s.tellOfTrouble(trouble, aof.Err())
 		if aof.RewriteDue(now) {
 			if err := s.rewriteLog(aof); err != nil {
-				s.log.warning("Background append only file rewriting failed: %v", err)
+				s.log.Warning("Background append only file rewriting failed: %v", err)
 			}
 		}
 	}
@@ -172,9 +172,9 @@ func (s *Server) keepLog() {
 func (s *Server) tellOfTrouble(before, now error) error {
 	switch {
 	case before == nil && now != nil:
-		s.log.warning("Error writing to the AOF file: %v", now)
+		s.log.Warning("Error writing to the AOF file: %v", now)
 	case before != nil && now == nil:
-		s.log.warning("AOF write error looks solved, the server can write again.")
+		s.log.Warning("AOF write error looks solved, the server can write again.")
 	}
 	return now
 }
@@ -185,15 +185,15 @@ func (s *Server) rewriteLog(aof *persistence.Log) error {
 	if err != nil {
 		return err
 	}
-	s.log.notice("Background append only file rewriting started by pid %d", os.Getpid()) // Redis names its child process here
+	s.log.Notice("Background append only file rewriting started by pid %d", os.Getpid()) // Redis names its child process here
 	s.rewriting.begin(s.clock.Uptime())
 	s.rewrites.Go(func() {
 		defer func() { s.rewriting.end(s.clock.Uptime()) }()
 		if err := s.writeBase(rewrite, s.betweenPasses); err != nil {
-			s.log.warning("Background AOF rewrite terminated with error: %v", err)
+			s.log.Warning("Background AOF rewrite terminated with error: %v", err)
 			return
 		}
-		s.log.notice("Background AOF rewrite finished successfully")
+		s.log.Notice("Background AOF rewrite finished successfully")
 	})
 	return nil
 }
@@ -231,7 +231,7 @@ func (s *Server) applyAppendOnly(next *Config) error {
 		s.logCloses.Wait() // the previous log has locked the folder
 		opened, err := s.openAOF(next, nil)
 		if err != nil {
-			s.log.warning("cannot open the append only file: %v", err)
+			s.log.Warning("cannot open the append only file: %v", err)
 			return errors.New("Unable to turn on AOF. Check server logs.")
 		}
 		s.tellOnShard(func(l *loop) { l.shard.KeepIn(opened) })
@@ -247,7 +247,7 @@ func (s *Server) applyAppendOnly(next *Config) error {
 // tellOfUnlisted warns that a new log's folder contains files of another log, whose manifest may have been lost.
 func (s *Server) tellOfUnlisted(aof *persistence.Log) {
 	if names := aof.Unlisted(); len(names) > 0 {
-		s.log.warning("The folder %s contains log files that no manifest lists: %s. They are neither loaded nor changed. If the manifest was lost, stop the server, restore the manifest and start again.",
+		s.log.Warning("The folder %s contains log files that no manifest lists: %s. They are neither loaded nor changed. If the manifest was lost, stop the server, restore the manifest and start again.",
 			s.config().AppendDirname, strings.Join(names, ", "))
 	}
 }

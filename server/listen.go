@@ -79,7 +79,7 @@ func (s *Server) listenTCP(config *Config, addresses []string, port int, use str
 			continue
 		}
 		text := fmt.Sprintf("Could not create server TCP listening socket %s:%d: %s", host, port, listenReason(err))
-		s.log.warning("Warning: %s", text)
+		s.log.Warning("Warning: %s", text)
 		if optional && errors.Is(err, syscall.EADDRNOTAVAIL) || netio.IsForeignFamily(err) {
 			continue
 		}

@@ -29,7 +29,7 @@ func (s *Server) bringUp() error {
 		err = s.takeOver(load.data, aof)
 	}
 	if errors.Is(err, ErrServerClosed) {
-		s.log.notice("Loading was abandoned because the server is shutting down")
+		s.log.Notice("Loading was abandoned because the server is shutting down")
 		return nil
 	}
 	if err != nil {
@@ -196,7 +196,7 @@ func (l *load) acceptMachineClock(filesNanos int64) {
 	}
 	l.data.PutBackNanos = ahead
 	l.options.NowNanos += ahead
-	l.server.log.warning("The data is %v ahead of this machine's clock. The server now uses the machine's clock and has moved all limits back by the difference, "+
+	l.server.log.Warning("The data is %v ahead of this machine's clock. The server now uses the machine's clock and has moved all limits back by the difference, "+
 		"as accept-machine-clock says: they stand as they did when the data was written, so callers wait longer by the time since then. "+
 		"Remove the option after this start.", time.Duration(ahead).Round(time.Millisecond))
 }
@@ -210,7 +210,7 @@ func (l *load) progress(done, total int64) error {
 	if time.Since(l.told) >= tellEvery {
 		l.told = time.Now()
 		status := fmt.Sprintf("Loading: %d of %d MB", done/mib, total/mib)
-		s.log.notice("%s", status)
+		s.log.Notice("%s", status)
 		s.tellSupervisor("STATUS=" + status + "\n" + needsTime)
 	}
 	if s.closing.Load() {
@@ -235,27 +235,27 @@ func (l *load) finish(found *persistence.Loaded) {
 		changes = 0 // the files have the old TATs
 	}
 	s.snapshots.loaded(found.Found, changes)
-	s.log.notice("DB loaded from %s: %d keys (%d entries read, %d CL.THROTTLE calls applied, %d expired entries left out) in %.3f seconds",
+	s.log.Notice("DB loaded from %s: %d keys (%d entries read, %d CL.THROTTLE calls applied, %d expired entries left out) in %.3f seconds",
 		found.From, keys, found.Entries, found.Throttles, found.Expired, time.Since(s.loading.began).Seconds())
 	if found.TornBytes > 0 {
 		among := ""
 		if found.TornRecords > 0 {
 			among = fmt.Sprintf(", with %d whole commands among them", found.TornRecords)
 		}
-		s.log.warning("%s ends in the middle of %s: its last %d bytes are cut off%s", found.TornFile, found.TornIn, found.TornBytes, among)
+		s.log.Warning("%s ends in the middle of %s: its last %d bytes are cut off%s", found.TornFile, found.TornIn, found.TornBytes, among)
 	}
 	if warning := found.Warning(); warning != "" {
-		s.log.warning("%s", warning)
+		s.log.Warning("%s", warning)
 		names, err := found.KeepLeftOut(s.snapshots.disk)
 		if err != nil {
-			s.log.warning("Could not keep a copy of everything that was left out: %v", err)
+			s.log.Warning("Could not keep a copy of everything that was left out: %v", err)
 		}
 		if len(names) > 0 {
-			s.log.warning("A copy of what was left out is in %s", strings.Join(names, ", "))
+			s.log.Warning("A copy of what was left out is in %s", strings.Join(names, ", "))
 		}
 	}
 	if ahead := time.Duration(found.ClockNanos - l.data.PutBackNanos - time.Now().UnixNano()); ahead > clockStep {
-		s.log.warning("The data is %v ahead of this machine's clock, so the store's clock is too: it never goes back. "+
+		s.log.Warning("The data is %v ahead of this machine's clock, so the store's clock is too: it never goes back. "+
 			"Start with accept-machine-clock yes to use the machine's clock instead.", ahead.Round(time.Millisecond))
 	}
 }

@@ -45,11 +45,11 @@ const (
 // boundMemory sets the default of maxmemory, and derives the bounds for scripts and clients from maxmemory.
 func (s *Server) boundMemory(c *Config) {
 	if cgroup.LimitsMemory() && defaultMaxMemory(c, cgroup.MemoryBytes()) {
-		s.log.notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
+		s.log.Notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
 			c.MaxMemoryBytes, cgroup.MemoryBytes(), c.MaxMemoryPolicy)
 	}
 	if 0 < c.MaxMemoryBytes && c.MaxMemoryBytes < 1<<20 {
-		s.log.warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
+		s.log.Warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
 			"what you really want?", c.MaxMemoryBytes)
 	}
 	if c.MaxMemoryBytes > 0 {
@@ -60,7 +60,7 @@ func (s *Server) boundMemory(c *Config) {
 // applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory.
 func (s *Server) applyMaxMemory(next *Config) error {
 	if used := s.usedMemory(); 0 < next.MaxMemoryBytes && next.MaxMemoryBytes < used {
-		s.log.warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
+		s.log.Warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
 			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
 	}
 	return nil

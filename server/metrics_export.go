@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // This file hands the server's figures to Prometheus. They are those that INFO has: the loops publish them anyway, and a scrape stops no
@@ -27,9 +28,9 @@ func (s *Server) openWeb() {
 }
 
 // promLog writes what goes wrong in a scrape.
-type promLog struct{ log *logger }
+type promLog struct{ log *logging.Logger }
 
-func (p promLog) Println(parts ...any) { p.log.warning("/metrics: %v", parts) }
+func (p promLog) Println(parts ...any) { p.log.Warning("/metrics: %v", parts) }
 
 // An exporter reads the server for Prometheus.
 type exporter struct {

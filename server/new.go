@@ -8,17 +8,18 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
 func New(config Config) (*Server, error) {
-	log, err := newLogger(&config)
+	log, err := logging.New(&config)
 	if err != nil {
 		return nil, err
 	}
 	s, err := newWithLog(config, log)
 	if err != nil {
-		log.fatal(err)
+		fatal(log, err)
 		return nil, err
 	}
 	if len(s.web.listeners) > 0 {
@@ -28,7 +29,7 @@ func New(config Config) (*Server, error) {
 }
 
 // newWithLog makes the server with a log that already works, so that any obstacle can be logged.
-func newWithLog(config Config, log *logger) (*Server, error) {
+func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s := &Server{
 		lifetime: lifetime{endRequested: make(chan struct{}), stopped: make(chan struct{}), ended: make(chan struct{})},
 		log:      log,
@@ -57,7 +58,7 @@ func newWithLog(config Config, log *logger) (*Server, error) {
 		return nil, err
 	}
 	for _, note := range renames.notes {
-		log.notice("%s", note)
+		log.Notice("%s", note)
 	}
 	s.findShortCalls()
 	if err := s.fitMaxClients(&config); err != nil {

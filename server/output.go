@@ -20,7 +20,7 @@ func (c *conn) flush() {
 		return
 	}
 	if len(c.out) > 0 && c.follows() {
-		c.loop.server.log.warning("Replica %s sent a command that has a reply, disconnecting it", c.replica.name())
+		c.loop.server.log.Warning("Replica %s sent a command that has a reply, disconnecting it", c.replica.name())
 		c.loop.close(c) // a reply in the middle of the stream would spoil the replica's data
 		return
 	}
@@ -133,7 +133,7 @@ func (l *loop) lookAfterClients() {
 		switch {
 		case c.subs != nil || c.monitoring || c.follows() || c.waiting || c.batch != nil:
 		case l.now-c.lastUseNs > timeout:
-			l.server.log.verbose("Closing idle client %d", c.id)
+			l.server.log.Verbose("Closing idle client %d", c.id)
 			l.close(c)
 		default:
 			l.nextTimeoutNs = min(l.nextTimeoutNs, c.lastUseNs+timeout)

@@ -22,7 +22,7 @@ func (l *loop) partWithReplicas() {
 			continue
 		}
 		if r.phase == isOnline && r.acked < p.offset {
-			s.log.warning("%d bytes of the stream may be lost: replica %s has not confirmed them.", p.offset-r.acked, r.conn.replica.name())
+			s.log.Warning("%d bytes of the stream may be lost: replica %s has not confirmed them.", p.offset-r.acked, r.conn.replica.name())
 		}
 		l.close(r.conn)
 	}

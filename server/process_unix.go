@@ -47,7 +47,7 @@ func (s *Server) fitMaxClients(config *Config) error {
 		return fmt.Errorf("only %d files may be open, and %d shards leave none of them for clients; raise the limit (ulimit -n)",
 			openFiles, config.Shards)
 	}
-	s.log.warning("maxclients is %d instead of %d: no more than %d files may be open (ulimit -n)", fit, config.MaxClients, openFiles)
+	s.log.Warning("maxclients is %d instead of %d: no more than %d files may be open (ulimit -n)", fit, config.MaxClients, openFiles)
 	config.MaxClients = int(fit)
 	return nil
 }

@@ -26,7 +26,7 @@ func (s *Server) watchQuota() {
 // adaptToQuota sets how many processors the runtime uses to what the quota allows now, as at the start. The number of shards
 // stays the same: dividing the keyspace again would take as long as a restart, without its clear end.
 func (s *Server) adaptToQuota(before, available float64) {
-	s.log.notice("The CPU quota has changed: %.3g cores instead of %.3g", available, before)
+	s.log.Notice("The CPU quota has changed: %.3g cores instead of %.3g", available, before)
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(int(math.Ceil(available)), len(s.loops)+1))
 	}

@@ -64,6 +64,6 @@ func (s *Server) dropKeys(k *masterLink) error {
 	if !s.inStep(k, func(int64) { s.replaceKeys(empty) }) {
 		return errReplaced
 	}
-	s.log.warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")
+	s.log.Warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")
 	return nil
 }

@@ -24,7 +24,7 @@ func (s *Server) play(master *masterLink, streamIsOn bool) {
 		s.shards.At(i).TellReplicas(told)
 	}
 	s.stream.SetRelayed(master != nil)
-	s.log.slave.Store(master != nil)
+	s.log.SetReplica(master != nil)
 }
 
 // becomeReplica makes the server follow a master. The caller has all shards.
@@ -53,7 +53,7 @@ func (s *Server) becomeMaster() {
 	s.master.completeAt.Store(0)
 	s.master.needsResync.Store(false)
 	if s.master.keysDropped.Swap(false) {
-		s.log.warning("Promoted without keys: they were dropped for a full resync that did not finish")
+		s.log.Warning("Promoted without keys: they were dropped for a full resync that did not finish")
 	}
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.play(nil, s.replicas.isOn.Load())
@@ -64,7 +64,7 @@ func (s *Server) becomeMaster() {
 	s.replicas.waitFrom(s.clock.Uptime())
 	s.cutReplicas()
 	s.rememberMaster("")
-	s.log.notice("MASTER MODE enabled")
+	s.log.Notice("MASTER MODE enabled")
 }
 
 // tellReclaimed has the stream tell of the dead keys that the shards reclaim from now on. A replica's stream is its master's, which it has

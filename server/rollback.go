@@ -72,11 +72,11 @@ func (s *Server) refusesRollback(r *replica, id string, offset int64) bool {
 		return false
 	}
 	if !g.state.CompareAndSwap(guardWatching, guardTripped) && !g.isTripped() {
-		s.log.warning("Replica %s is at offset %d of another history, %s. The full resync discards any calls that only it has.",
+		s.log.Warning("Replica %s is at offset %d of another history, %s. The full resync discards any calls that only it has.",
 			r.name(), offset, argv.Printed([]byte(id)))
 		return false
 	}
-	s.log.warning("Refusing to roll back replica %s: it is at offset %d, but this master restarted with data up to offset %d. "+
+	s.log.Warning("Refusing to roll back replica %s: it is at offset %d, but this master restarted with data up to offset %d. "+
 		"Writes and PING get NOREPLICAS. Promote the replica with the highest offset and make this server its replica, "+
 		"as Sentinel will, or accept the loss with CONFIG SET sync-replicas 0.", r.name(), offset, loaded)
 	s.tell((*loop).lookAtDisk)

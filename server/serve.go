@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // Serve accepts connections, runs the loops and loads the data on disk. It returns when the loops have ended and the last
@@ -41,10 +43,10 @@ func (s *Server) Serve() error {
 		err = errors.Join(err, s.snapshots.atEnd())
 	}
 	if err != nil {
-		s.log.fatal(err)
+		fatal(s.log, err)
 		return err
 	}
-	s.log.warning("cellserver is now ready to exit, bye bye...")
+	s.log.Warning("cellserver is now ready to exit, bye bye...")
 	return ErrServerClosed
 }
 
@@ -75,11 +77,11 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // fatal logs why a server did not start or did not end cleanly. The caller that gets the error reports it too, but tools that
 // start a server and wait for it read only the log.
-func (l *logger) fatal(err error) {
+func fatal(log *logging.Logger, err error) {
 	var listening *listenError
 	if errors.As(err, &listening) {
-		l.warning("%s", listening.summary)
+		log.Warning("%s", listening.summary)
 		return
 	}
-	l.warning("Fatal error: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	log.Warning("Fatal error: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -32,7 +33,7 @@ type Server struct {
 
 	settings    atomic.Pointer[Config] // read by config
 	setting     sync.Mutex             // held to change settings
-	log         *logger
+	log         *logging.Logger
 	clock       clock.Clock
 	acl         *acl.Store
 	commands    *operations

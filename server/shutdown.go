@@ -42,7 +42,7 @@ func (s *Server) EndFor(signal string) {
 	if s.endsSoon() {
 		return
 	}
-	s.log.warning("Received %s scheduling shutdown...", signal)
+	s.log.Warning("Received %s scheduling shutdown...", signal)
 	s.scripts.Stop()
 	s.loops[0].post(&envelope{OnShard: true, Deliver: func(l *loop) {
 		options := optionsOfSignal(s.config(), signal)
@@ -66,7 +66,7 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 		s.savingAtEnd.Store(saveNever)
 	case options.save || len(s.config().Save) > 0:
 		s.savingAtEnd.Store(saveAlways)
-		s.log.notice("Saving the final RDB snapshot before exiting.")
+		s.log.Notice("Saving the final RDB snapshot before exiting.")
 		l.exclusively(s.shards.All(), func() { err = s.snapshots.atOnce() })
 		if err == errSaving { // the running snapshot is abandoned at the end, and the last one taken then
 			err = nil
@@ -77,9 +77,9 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 	}
 	switch {
 	case err != nil && options.force:
-		s.log.warning("Error trying to save the DB. Exit anyway: %v", err)
+		s.log.Warning("Error trying to save the DB. Exit anyway: %v", err)
 	case err != nil:
-		s.log.warning("Error trying to save the DB, can't exit: %v", err)
+		s.log.Warning("Error trying to save the DB, can't exit: %v", err)
 		s.tellSupervisor("STATUS=Error trying to save the DB, can't exit.\n")
 	}
 	return err

@@ -45,7 +45,7 @@ func (p *snapshots) tryOut(c *Config) {
 	if c.StopWritesOnBGSaveError {
 		consequence = "After the first failure, changes will be refused (stop-writes-on-bgsave-error)."
 	}
-	p.server.log.warning("Snapshots can't be saved to %s, although 'save' asks for them: %v. %s", path, err, consequence)
+	p.server.log.Warning("Snapshots can't be saved to %s, although 'save' asks for them: %v. %s", path, err, consequence)
 }
 
 // begin marks a snapshot as running, unless one already is.
@@ -78,7 +78,7 @@ func (p *snapshots) background(changes uint64) error {
 		return err
 	}
 	log := p.server.log
-	log.notice("Background saving started by pid %d", os.Getpid()) // Redis names its child process here
+	log.Notice("Background saving started by pid %d", os.Getpid()) // Redis names its child process here
 	go func() {
 		err := p.write(p.server.betweenPasses)
 		for errors.Is(err, persistence.ErrSwapped) {
@@ -86,9 +86,9 @@ func (p *snapshots) background(changes uint64) error {
 		}
 		if err != nil {
 			p.failed.Store(true)
-			log.warning("Background saving error: %v", err)
+			log.Warning("Background saving error: %v", err)
 		} else {
-			log.notice("Background saving terminated with success")
+			log.Notice("Background saving terminated with success")
 		}
 		p.end(changes, err)
 	}()
@@ -149,7 +149,7 @@ func (p *snapshots) write(use usePiece) error {
 	}
 	if err = file.Finish(); err == nil {
 		p.server.replicas.savedOffset.Store(header.Stream.Offset)
-		p.server.log.notice("DB saved on disk")
+		p.server.log.Notice("DB saved on disk")
 	}
 	return err
 }
@@ -177,7 +177,7 @@ func (p *snapshots) byPoints() {
 		point, left := p.due(time.Now())
 		resting = max(left, everySave)
 		if point != nil {
-			p.server.log.notice("%d changes in %d seconds. Saving...", point.Changes, point.Seconds)
+			p.server.log.Notice("%d changes in %d seconds. Saving...", point.Changes, point.Seconds)
 			_ = p.background(p.server.shards.Changes()) // if one is already running, the next check decides again
 		}
 	}

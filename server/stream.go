@@ -37,7 +37,7 @@ func (s *Server) keepStream() {
 			stopped := false
 			s.shards.ExclusivelyAll(waitForShard, func() { stopped = s.stopStream() })
 			if stopped {
-				s.log.notice("Replication backlog freed after %d seconds without connected replicas.", int(ttl.Seconds()))
+				s.log.Notice("Replication backlog freed after %d seconds without connected replicas.", int(ttl.Seconds()))
 			}
 		}
 	}
@@ -47,7 +47,7 @@ func (s *Server) keepStream() {
 func (s *Server) dropSilentReplicas() {
 	for _, r := range s.replicas.standings(s.clock.Now()) {
 		if r.silence > s.replTimeout() && !r.conn.replica.neverAcks {
-			s.log.warning("Disconnecting timedout replica (streaming sync): %s", r.conn.replica.name())
+			s.log.Warning("Disconnecting timedout replica (streaming sync): %s", r.conn.replica.name())
 			r.conn.loop.post(&envelope{Deliver: func(l *loop) { l.close(r.conn) }})
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Server) tellSupervisor(message string) {
 		return
 	}
 	if err := notify(socket, message); err != nil {
-		s.log.warning("supervised %s: %v", supervised, err)
+		s.log.Warning("supervised %s: %v", supervised, err)
 	}
 }
 
@@ -66,7 +66,7 @@ func (s *Server) writePIDFile() {
 		return
 	}
 	if err := os.WriteFile(path, fmt.Appendln(nil, os.Getpid()), 0o644); err != nil {
-		s.log.warning("Failed to write PID file: %v", err)
+		s.log.Warning("Failed to write PID file: %v", err)
 	}
 }
 

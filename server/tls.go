@@ -76,13 +76,13 @@ func (s *Server) checkClientCertificate(c *Config) error {
 	options := tlsOptions(c)
 	if !hasClientCertificate(&options) {
 		if options.ClientCertFile+options.ClientKeyFile != "" {
-			s.log.warning("tls-client-cert-file and tls-client-key-file take effect only together: outgoing connections use tls-cert-file")
+			s.log.Warning("tls-client-cert-file and tls-client-key-file take effect only together: outgoing connections use tls-cert-file")
 		}
 		return nil
 	}
 	_, err := loadClientCertificate(&options)
 	if err != nil && !c.TLSReplication && !c.TLSCluster {
-		s.log.warning("tls-replication and tls-cluster cannot be turned on: %v", err)
+		s.log.Warning("tls-replication and tls-cluster cannot be turned on: %v", err)
 		return nil
 	}
 	return err
@@ -231,14 +231,14 @@ func (s *Server) Reload() {
 func (s *Server) reloadCertificates() {
 	config := s.config()
 	if err := s.checkClientCertificate(config); err != nil {
-		s.log.warning("New connections to other servers will fail: %v", err)
+		s.log.Warning("New connections to other servers will fail: %v", err)
 	}
 	if config.TLSPort == 0 {
 		return
 	}
 	if err := s.ReloadTLS(tlsOptions(config)); err != nil {
-		s.log.warning("Could not reload the certificates, the old ones remain in use: %v", err)
+		s.log.Warning("Could not reload the certificates, the old ones remain in use: %v", err)
 		return
 	}
-	s.log.notice("Certificates reloaded.")
+	s.log.Notice("Certificates reloaded.")
 }

@@ -20,7 +20,7 @@ var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
 func (s *Server) warnOfUsers(c *Config) {
 	if c.RequirePass != "" && s.acl.Default().NeedsNoPassword() {
-		s.log.warning("requirepass has no effect and the default user needs no password: " +
+		s.log.Warning("requirepass has no effect and the default user needs no password: " +
 			"an ACL file or a 'user default' line overrides it, so give the password there")
 	}
 	if c.ACLFile == "" {
@@ -36,9 +36,9 @@ func (s *Server) warnOfUsers(c *Config) {
 		switch invisible := textfile.Invisible(line.Text); {
 		case strings.HasPrefix(line.Trimmed(), "#"):
 		case invisible != "":
-			s.log.warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
+			s.log.Warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
 		case tabAfterPassword.MatchString(line.Trimmed()):
-			s.log.warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
+			s.log.Warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
 		}
 	}
 }

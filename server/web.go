@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // web is the HTTP port of those who operate the server. It has goroutines of its own and takes no part in any loop's pass. It is
@@ -27,13 +29,13 @@ const (
 )
 
 // open begins to serve HTTP. The log gets what goes wrong there.
-func (w *web) open(to *logger) {
+func (w *web) open(to *logging.Logger) {
 	w.server.ReadTimeout, w.server.WriteTimeout, w.server.IdleTimeout = webPatience, webPatience, time.Minute
 	w.server.MaxHeaderBytes = maxHeaderBytes
 	w.server.ErrorLog = log.New(webLog{to}, "", 0)
 	w.server.ConnState = newWebConns().track
 	for _, listener := range w.listeners {
-		to.notice("The console, metrics and health are on http://%s", listener.Addr())
+		to.Notice("The console, metrics and health are on http://%s", listener.Addr())
 		w.serving.Go(func() { _ = w.server.Serve(listener) }) // ends with close; the log has had any other error
 	}
 }
@@ -48,9 +50,9 @@ func (w *web) close() {
 }
 
 // webLog writes what net/http reports.
-type webLog struct{ log *logger }
+type webLog struct{ log *logging.Logger }
 
 func (w webLog) Write(line []byte) (int, error) {
-	w.log.warning("metrics-port: %s", line[:max(0, len(line)-1)])
+	w.log.Warning("metrics-port: %s", line[:max(0, len(line)-1)])
 	return len(line), nil
 }

@@ -29,7 +29,7 @@ func (s *Server) handOverInCluster(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
 	if s.member.HandOver(ctx) {
-		s.log.notice("A replica has taken over")
+		s.log.Notice("A replica has taken over")
 	}
 }
 
@@ -41,7 +41,7 @@ func (s *Server) transferLeadership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
 	if s.member.StepDown(ctx) {
-		s.log.notice("Another node leads the cluster now")
+		s.log.Notice("Another node leads the cluster now")
 	}
 }
 
@@ -92,7 +92,7 @@ func (s *Server) yield(context.Context) (end topology.Ending, err error) {
 	}
 	end = topology.Ending{Offset: s.streamedUntil(), History: s.stream.History().ID}
 	s.wakeFeeders()
-	s.log.notice("A replica takes over: clients wait")
+	s.log.Notice("A replica takes over: clients wait")
 	return end, nil
 }
 

@@ -1,4 +1,4 @@
-package server
+package logging
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/config"
 )
 
 // A logLevel is the importance of a log line. loglevel names the lowest level that is written.
@@ -23,12 +23,12 @@ const (
 
 var logLevels = map[string]logLevel{"debug": logDebug, "verbose": logVerbose, "notice": logNotice, "warning": logWarning, "nothing": logNothing}
 
-// A logger writes lines, by default in Redis's format, which log collectors know:
+// A Logger writes lines, by default in Redis's format, which log collectors know:
 //
 //	4711:M 30 Nov 2026 08:47:53.984 * what happened
 //
 // The file is opened anew for every line, as in Redis, so that log rotation need not notify the server.
-type logger struct {
+type Logger struct {
 	level atomic.Int32
 	path  string      // empty: standard output
 	form  string      // log-format
@@ -42,10 +42,10 @@ type logger struct {
 // A systemLog writes a line to the system's log.
 type systemLog func(level logLevel, text string)
 
-// newLogger returns a logger, or an error if the log can't be written.
-func newLogger(c *Config) (*logger, error) {
-	l := &logger{path: c.Path(c.LogFile), form: c.LogFormat}
-	l.level.Store(int32(logLevels[c.LogLevel]))
+// New returns a logger, or an error if the log can't be written.
+func New(c *config.Config) (*Logger, error) {
+	l := &Logger{path: c.Path(c.LogFile), form: c.LogFormat}
+	l.SetLevel(c.LogLevel)
 	if l.path != "" {
 		file, err := l.open()
 		if err != nil {
@@ -56,31 +56,44 @@ func newLogger(c *Config) (*logger, error) {
 	if c.SyslogEnabled {
 		l.openSystem = func() (systemLog, error) { return openSyslog(c.SyslogFacility, c.SyslogIdent) }
 		if err := l.reachSystem(); err != nil {
-			l.warning("can't reach syslog: %v; each line tries again", err)
+			l.Warning("can't reach syslog: %v; each line tries again", err)
 		}
 	}
 	return l, nil
 }
 
+// SetLevel sets the lowest level that is written, by its name in loglevel.
+func (l *Logger) SetLevel(name string) { l.level.Store(int32(logLevels[name])) }
+
+// SetReplica sets the role that lines in Redis's format show.
+func (l *Logger) SetReplica(isReplica bool) { l.slave.Store(isReplica) }
+
 // reachSystem opens the system's log, if it is enabled and not open yet: it may have been down at the start.
-func (l *logger) reachSystem() (err error) {
+func (l *Logger) reachSystem() (err error) {
 	if l.openSystem != nil && l.system == nil {
 		l.system, err = l.openSystem()
 	}
 	return err
 }
 
-func (l *logger) open() (*os.File, error) {
+func (l *Logger) open() (*os.File, error) {
 	return os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 }
 
-func (l *logger) debug(format string, args ...any)   { l.write(logDebug, format, args) }
-func (l *logger) verbose(format string, args ...any) { l.write(logVerbose, format, args) }
-func (l *logger) notice(format string, args ...any)  { l.write(logNotice, format, args) }
-func (l *logger) warning(format string, args ...any) { l.write(logWarning, format, args) }
+// Debug writes a line of level debug.
+func (l *Logger) Debug(format string, args ...any) { l.write(logDebug, format, args) }
+
+// Verbose writes a line of level verbose.
+func (l *Logger) Verbose(format string, args ...any) { l.write(logVerbose, format, args) }
+
+// Notice writes a line of level notice.
+func (l *Logger) Notice(format string, args ...any) { l.write(logNotice, format, args) }
+
+// Warning writes a line of level warning.
+func (l *Logger) Warning(format string, args ...any) { l.write(logWarning, format, args) }
 
 // write writes a line, if its level is enabled. A log that can't be written stops nothing else.
-func (l *logger) write(level logLevel, format string, args []any) {
+func (l *Logger) write(level logLevel, format string, args []any) {
 	if int32(level) < l.level.Load() {
 		return
 	}
@@ -98,24 +111,5 @@ func (l *logger) write(level logLevel, format string, args []any) {
 	if file, err := l.open(); err == nil {
 		_, _ = file.Write(line)
 		file.Close()
-	}
-}
-
-// restLogEvery is how often the server logs that it has paused accepting: the error may last for a long time.
-const restLogEvery = 10 * time.Second
-
-// restLog logs errors of accepting, but only once per restLogEvery.
-type restLog struct {
-	log  *logger
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (r *restLog) tell(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if now := time.Now(); now.Sub(r.last) >= restLogEvery {
-		r.last = now
-		r.log.warning("accept: %v; trying again every %v", err, netio.AcceptPause)
 	}
 }
