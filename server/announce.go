@@ -10,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file writes the log lines about a start. Many tools start a server and read its output until one of these lines appears,
@@ -46,15 +47,8 @@ func (s *Server) tellInitialized() {
 	s.log.Notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()
 	s.snapshots.tryOut(config)
-	s.warnOfShards(cgroup.Cores())
+	process.WarnOfShards(s.log, config.Shards, cgroup.Cores())
 	s.log.Warning("Server initialized")
-}
-
-// warnOfShards warns if there are more shards than cores.
-func (s *Server) warnOfShards(available float64) {
-	if shards := s.config().Shards; tooManyShards(shards, available) {
-		s.log.Warning("%d shards on %.3g cores: more shards than cores make all calls slower", shards, available)
-	}
 }
 
 // persistenceOf describes how a server persists its data, according to the directives.
@@ -104,7 +98,7 @@ func (s *Server) tellReady() {
 	for _, kind := range kinds {
 		s.log.Notice("Ready to accept connections %s", kind)
 	}
-	s.tellSupervisor("STATUS=Ready to accept connections\n" + isReady)
+	process.TellSupervisor(s.config(), s.log, "STATUS=Ready to accept connections\n"+process.IsReady)
 }
 
 // enumerate joins words as a sentence does: a, b and c.

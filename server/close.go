@@ -51,7 +51,7 @@ func (l *loop) forget(c *conn) {
 		l.server.reserve.remove(c)
 	}
 	l.connections.Add(-1)
-	l.afterChores(func() { l.server.memory.letGo(freed) })
+	l.afterChores(func() { l.server.memory.LetGo(freed) })
 }
 
 // leave ends all subscriptions of one of the loop's connections. The registry is updated a piece at a time.

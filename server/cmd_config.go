@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // An applier puts new values of some directives into effect, where it is not enough that the code reads them when it needs
@@ -21,7 +22,7 @@ type applier struct {
 }
 
 var appliers = []applier{
-	{[]string{"maxclients"}, (*Server).checkMaxClients},
+	{[]string{"maxclients"}, func(_ *Server, next *Config) error { return process.CheckMaxClients(next) }},
 	{[]string{"loglevel"}, func(s *Server, next *Config) error {
 		s.log.SetLevel(next.LogLevel)
 		return nil
@@ -227,7 +228,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		users, err = s.userLines(current)
 	}
 	if err == nil {
-		err = withoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)
+		err = process.WithoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)
 	}
 	if err != nil {
 		s.log.Warning("CONFIG REWRITE failed: %v", err)

@@ -7,15 +7,16 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file has MEMORY's subcommands on the whole server. MEMORY USAGE is with the commands on keys.
 
 // memoryStats answers MEMORY STATS with Redis's fields.
 func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	t, m := l.collect(), readMemory()
-	earlier := l.server.memory.look(m.allocated)
-	peak, data := earlier.Peak, min(uint64(t.bytes), m.allocated)
+	t, m := l.collect(), process.ReadMemory()
+	earlier := l.server.memory.Look(m.Allocated)
+	peak, data := earlier.Peak, min(uint64(t.bytes), m.Allocated)
 	keys := 0
 	for _, n := range t.keys {
 		keys += n
@@ -26,7 +27,7 @@ func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 		value any // int64 or float64
 	}{
 		{"peak.allocated", int64(peak)},
-		{"total.allocated", int64(m.allocated)},
+		{"total.allocated", int64(m.Allocated)},
 		{"startup.allocated", int64(earlier.Startup)},
 		{"replication.backlog", l.server.stream.MemoryBytes()},
 		{"clients.slaves", int64(t.clients.ReplicaBytes)},
@@ -35,23 +36,23 @@ func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 		{"aof.buffer", int64(l.server.logBufferBytes())},
 		{"lua.caches", int64(t.scriptBytes)},
 		{"functions.caches", int64(0)},
-		{"overhead.total", int64(m.allocated - data)},
+		{"overhead.total", int64(m.Allocated - data)},
 		{"keys.count", int64(keys)},
 		{"keys.bytes-per-key", int64(t.bytes / max(keys, 1))},
 		{"dataset.bytes", int64(data)},
-		{"dataset.percentage", 100 * quotient(data, m.allocated)},
-		{"peak.percentage", 100 * quotient(m.allocated, peak)},
-		{"allocator.allocated", int64(m.allocated)},
-		{"allocator.active", int64(m.active)},
-		{"allocator.resident", int64(m.mapped)},
-		{"allocator-fragmentation.ratio", quotient(m.active, m.allocated)},
-		{"allocator-fragmentation.bytes", excess(m.active, m.allocated)},
-		{"allocator-rss.ratio", quotient(m.mapped, m.active)},
-		{"allocator-rss.bytes", excess(m.mapped, m.active)},
-		{"rss-overhead.ratio", quotient(m.resident, m.mapped)},
-		{"rss-overhead.bytes", excess(m.resident, m.mapped)},
-		{"fragmentation", quotient(m.resident, m.allocated)},
-		{"fragmentation.bytes", excess(m.resident, m.allocated)},
+		{"dataset.percentage", 100 * quotient(data, m.Allocated)},
+		{"peak.percentage", 100 * quotient(m.Allocated, peak)},
+		{"allocator.allocated", int64(m.Allocated)},
+		{"allocator.active", int64(m.Active)},
+		{"allocator.resident", int64(m.Mapped)},
+		{"allocator-fragmentation.ratio", quotient(m.Active, m.Allocated)},
+		{"allocator-fragmentation.bytes", excess(m.Active, m.Allocated)},
+		{"allocator-rss.ratio", quotient(m.Mapped, m.Active)},
+		{"allocator-rss.bytes", excess(m.Mapped, m.Active)},
+		{"rss-overhead.ratio", quotient(m.Resident, m.Mapped)},
+		{"rss-overhead.bytes", excess(m.Resident, m.Mapped)},
+		{"fragmentation", quotient(m.Resident, m.Allocated)},
+		{"fragmentation.bytes", excess(m.Resident, m.Allocated)},
 	}
 	w.Map(len(fields))
 	for _, field := range fields {
@@ -72,25 +73,25 @@ const (
 )
 
 func memoryDoctor(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	t, m := l.collect(), readMemory()
-	w.Verbatim("txt", diagnose(m, uint64(t.bytes), l.server.memory.look(m.allocated).Peak))
+	t, m := l.collect(), process.ReadMemory()
+	w.Verbatim("txt", diagnose(m, uint64(t.bytes), l.server.memory.Look(m.Allocated).Peak))
 }
 
-func diagnose(m memoryUse, data, peak uint64) string {
-	if m.allocated < doctorLeastBytes {
-		return fmt.Sprintf("%s are in use, too little to find anything wrong with.\n", human(m.allocated))
+func diagnose(m process.MemoryUse, data, peak uint64) string {
+	if m.Allocated < doctorLeastBytes {
+		return fmt.Sprintf("%s are in use, too little to find anything wrong with.\n", human(m.Allocated))
 	}
 	var findings []string
-	if float64(m.resident) > doctorRatio*float64(m.allocated) {
+	if float64(m.Resident) > doctorRatio*float64(m.Allocated) {
 		findings = append(findings, fmt.Sprintf("The process holds %s of main memory and uses %s. After many keys have gone that is what "+
-			"was not given back yet: MEMORY PURGE does it now.", human(m.resident), human(m.allocated)))
+			"was not given back yet: MEMORY PURGE does it now.", human(m.Resident), human(m.Allocated)))
 	}
-	if float64(peak) > doctorRatio*float64(m.allocated) {
-		findings = append(findings, fmt.Sprintf("At some time %s were in use, now it is %s.", human(peak), human(m.allocated)))
+	if float64(peak) > doctorRatio*float64(m.Allocated) {
+		findings = append(findings, fmt.Sprintf("At some time %s were in use, now it is %s.", human(peak), human(m.Allocated)))
 	}
-	if float64(m.allocated) > doctorRatio*float64(data) {
+	if float64(m.Allocated) > doctorRatio*float64(data) {
 		findings = append(findings, fmt.Sprintf("The keys take %s of the %s in use. The rest is buffers of connections (CLIENT LIST tells "+
-			"of each) and garbage to be collected.", human(data), human(m.allocated)))
+			"of each) and garbage to be collected.", human(data), human(m.Allocated)))
 	}
 	if len(findings) == 0 {
 		return "Nothing is wrong with the memory.\n"

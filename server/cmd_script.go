@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file has EVAL and its relatives. A script is one step over all shards and nothing else runs meanwhile, as in Redis: it
@@ -189,7 +190,7 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 		l.server.busy.Store(false)
 	}
 	if owes {
-		time.AfterFunc(giveBackDelay, l.server.scripts.GiveBack)
+		time.AfterFunc(process.GiveBackDelay, l.server.scripts.GiveBack)
 	}
 }
 
@@ -248,7 +249,7 @@ func scriptFlush(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	l.server.memory.letGo(l.server.scripts.CacheBytes())
+	l.server.memory.LetGo(l.server.scripts.CacheBytes())
 	l.server.scripts.Flush()
 	w.OK()
 }

@@ -60,14 +60,14 @@ func (c *conn) charge(more int) {
 	}
 }
 
-// soonUsedBytes is how much memory a connection may release without a call of memoryWatch.letGo: it will probably need as much
+// soonUsedBytes is how much memory a connection may release without a call of process.MemoryWatch.LetGo: it will probably need as much
 // again soon.
 const soonUsedBytes = 1 << 20
 
-// letGo lets the system have memory back that the connection has released, if it is much.
+// LetGo lets the system have memory back that the connection has released, if it is much.
 func (c *conn) letGo(bytes int) {
 	if bytes > soonUsedBytes {
-		c.loop.server.memory.letGo(bytes)
+		c.loop.server.memory.LetGo(bytes)
 	}
 }
 

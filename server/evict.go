@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file keeps the total memory of all clients within maxmemory-clients, by closing the clients that use the most.
@@ -22,14 +23,14 @@ const (
 
 // clientsLimit returns how many bytes all clients together may use, or 0 for no limit. A percentage refers to the memory that
 // the server may use. If the configuration sets no limit, the one in bounds applies.
-func clientsLimit(set config.Share, bounds memoryBounds) int64 {
+func clientsLimit(set config.Share, bounds process.MemoryBounds) int64 {
 	switch {
-	case set.Percent > 0 && bounds.allowed > 0:
-		return max(leastClientsBytes, bounds.allowed/100*int64(set.Percent))
+	case set.Percent > 0 && bounds.Allowed > 0:
+		return max(leastClientsBytes, bounds.Allowed/100*int64(set.Percent))
 	case set.Bytes > 0:
 		return max(leastClientsBytes, set.Bytes)
 	}
-	return bounds.clients
+	return bounds.Clients
 }
 
 // evictClients closes the clients that use the most memory, until the others are within the limit. The loop calls it between

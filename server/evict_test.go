@@ -9,7 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
-	"github.com/cellserver/cellserver/script"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // queueMegabytes has a client queue commands of so many megabytes.
@@ -90,35 +90,22 @@ func TestEvictionWhileBusy(t *testing.T) {
 // TestClientsLimit has what maxmemory-clients means.
 func TestClientsLimit(t *testing.T) {
 	parallel(t)
-	large := boundsWithin(100 << 20)
+	large := process.BoundsWithin(100 << 20)
 	for _, row := range []struct {
 		set    config.Share
-		bounds memoryBounds
+		bounds process.MemoryBounds
 		want   int64
 	}{
 		{config.Share{}, large, 25 << 20},
-		{config.Share{}, boundsWithin(0), 0},
+		{config.Share{}, process.BoundsWithin(0), 0},
 		{config.Share{Bytes: 5 << 20}, large, 5 << 20},
 		{config.Share{Bytes: 1}, large, leastClientsBytes},
 		{config.Share{Percent: 10}, large, 10 << 20},
-		{config.Share{Percent: 10}, boundsWithin(0), 0},
-		{config.Share{Percent: 1}, boundsWithin(1 << 20), leastClientsBytes},
+		{config.Share{Percent: 10}, process.BoundsWithin(0), 0},
+		{config.Share{Percent: 1}, process.BoundsWithin(1 << 20), leastClientsBytes},
 	} {
 		if got := clientsLimit(row.set, row.bounds); got != row.want {
 			t.Errorf("%+v within %+v: %d, not %d", row.set, row.bounds, got, row.want)
 		}
-	}
-}
-
-// TestBounds: a machine of some gigabytes has the usual bounds, and in a small one all of them together leave room.
-func TestBounds(t *testing.T) {
-	parallel(t)
-	got := boundsWithin(8 << 30)
-	if got.scripts.MaxGrowthBytes != script.DefaultMaxGrowthBytes || got.scripts.MaxCacheBytes != script.DefaultMaxCacheBytes || got.unsent != maxUnsentBytes {
-		t.Errorf("%+v", got)
-	}
-	const small = 64 << 20
-	if got := boundsWithin(small); got.scripts.MaxGrowthBytes+got.clients > small*3/4 || got.unsent > got.clients/2 {
-		t.Errorf("%+v", got)
 	}
 }

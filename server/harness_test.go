@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // patience is how long a test waits for what must come.
@@ -36,7 +37,7 @@ func parallel(t *testing.T) {
 	raiseProcessors()
 }
 
-var raiseProcessors = sync.OnceFunc(func() { setProcessors(4 * testenv.Parallel()) })
+var raiseProcessors = sync.OnceFunc(func() { process.SetProcessors(4 * testenv.Parallel()) })
 
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
 // ends.

@@ -49,7 +49,7 @@ func (s *Server) isOutOfMemory() bool {
 		return false
 	}
 	// Not usedMemory minus entryMemory, which would read the entries twice while they are evicted.
-	withoutKeys := s.clientMemory() + s.memory.otherBytes.Load()
+	withoutKeys := s.clientMemory() + s.maxmemory.otherBytes.Load()
 	return c.MaxMemoryPolicy == config.NoEviction || withoutKeys > c.MaxMemoryBytes
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file has the sections of INFO, with those fields of Redis 7.0 that mean something here, in Redis's order. Fields of
@@ -72,7 +73,7 @@ func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	line(b, "multiplexing_api", s.config().IO)
 	line(b, "go_version", runtime.Version())
 	line(b, "process_id", os.Getpid())
-	line(b, "process_supervised", s.supervisor())
+	line(b, "process_supervised", process.Supervisor(s.config()))
 	line(b, "run_id", s.runID)
 	line(b, "tcp_port", cmp.Or(s.config().Port, s.config().TLSPort))
 	line(b, "server_time_usec", s.clock.Now()/1000)
@@ -104,22 +105,22 @@ func infoClients(s *Server, t *totals, b *strings.Builder) {
 }
 
 func infoMemory(s *Server, t *totals, b *strings.Builder) {
-	m := readMemory()
-	earlier := s.memory.look(m.allocated)
+	m := process.ReadMemory()
+	earlier := s.memory.Look(m.Allocated)
 	used, data := uint64(s.usedMemory()), uint64(s.entryMemory()) // what maxmemory is compared with; garbage is in allocator_allocated
 	peak := max(earlier.Peak, used)
 	bytesLine(b, "used_memory", used)
-	bytesLine(b, "used_memory_rss", m.resident)
+	bytesLine(b, "used_memory_rss", m.Resident)
 	bytesLine(b, "used_memory_peak", peak)
 	percentOf(b, "used_memory_peak_perc", used, peak)
 	line(b, "used_memory_overhead", excess(used, data))
 	line(b, "used_memory_startup", earlier.Startup)
 	line(b, "used_memory_dataset", data)
 	percentOf(b, "used_memory_dataset_perc", data, used)
-	line(b, "allocator_allocated", m.allocated)
-	line(b, "allocator_active", m.active)
-	line(b, "allocator_resident", m.mapped)
-	if total := systemMemory(); total > 0 {
+	line(b, "allocator_allocated", m.Allocated)
+	line(b, "allocator_active", m.Active)
+	line(b, "allocator_resident", m.Mapped)
+	if total := process.SystemMemory(); total > 0 {
 		bytesLine(b, "total_system_memory", total)
 	}
 	line(b, "number_of_cached_scripts", t.scripts)
@@ -129,14 +130,14 @@ func infoMemory(s *Server, t *totals, b *strings.Builder) {
 		"number_of_libraries", "used_memory_vm_functions", "used_memory_vm_total", "used_memory_functions")
 	bytesLine(b, "maxmemory", uint64(s.config().MaxMemoryBytes))
 	line(b, "maxmemory_policy", s.config().MaxMemoryPolicy)
-	ratio(b, "allocator_frag_ratio", m.active, m.allocated)
-	line(b, "allocator_frag_bytes", excess(m.active, m.allocated))
-	ratio(b, "allocator_rss_ratio", m.mapped, m.active)
-	line(b, "allocator_rss_bytes", excess(m.mapped, m.active))
-	ratio(b, "rss_overhead_ratio", m.resident, m.mapped)
-	line(b, "rss_overhead_bytes", excess(m.resident, m.mapped))
-	ratio(b, "mem_fragmentation_ratio", m.resident, m.allocated)
-	line(b, "mem_fragmentation_bytes", excess(m.resident, m.allocated))
+	ratio(b, "allocator_frag_ratio", m.Active, m.Allocated)
+	line(b, "allocator_frag_bytes", excess(m.Active, m.Allocated))
+	ratio(b, "allocator_rss_ratio", m.Mapped, m.Active)
+	line(b, "allocator_rss_bytes", excess(m.Mapped, m.Active))
+	ratio(b, "rss_overhead_ratio", m.Resident, m.Mapped)
+	line(b, "rss_overhead_bytes", excess(m.Resident, m.Mapped))
+	ratio(b, "mem_fragmentation_ratio", m.Resident, m.Allocated)
+	line(b, "mem_fragmentation_bytes", excess(m.Resident, m.Allocated))
 	backlog := s.stream.MemoryBytes()
 	never(b, "mem_not_counted_for_evict")
 	line(b, "mem_replication_backlog", backlog)
@@ -167,7 +168,7 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 	now := s.clock.Now()
 	replInput, replInputRate := s.master.receivedBytes.Read(now)
 	replOutput, replOutputRate := s.replicas.sentBytes.Read(now)
-	exceeded, exceeding := s.memory.exceeded.Read(now)
+	exceeded, exceeding := s.maxmemory.exceeded.Read(now)
 	line(b, "total_connections_received", s.accepted.Load())
 	line(b, "total_commands_processed", t.Commands)
 	line(b, "instantaneous_ops_per_sec", int64(t.commandRate))
@@ -213,7 +214,7 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 }
 
 func infoCPU(_ *Server, _ *totals, b *strings.Builder) {
-	user, system, known := processCPU()
+	user, system, known := process.CPU()
 	if !known {
 		return
 	}

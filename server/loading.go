@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) bringUp() error {
 	}
 	s.tellReady()
 	s.keepers.Go(s.tendShards)
-	s.keepers.Go(s.watchQuota)
+	s.keepers.Go(func() { process.WatchQuota(s.log, len(s.loops), s.standBy) })
 	s.keepers.Go(s.snapshots.byPoints)
 	s.keepers.Go(s.keepLog)
 	s.keepers.Go(s.keepStream)
@@ -207,11 +208,11 @@ func (l *load) progress(done, total int64) error {
 	s := l.server
 	s.loading.done.Store(done)
 	s.loading.total.Store(total)
-	if time.Since(l.told) >= tellEvery {
+	if time.Since(l.told) >= process.TellEvery {
 		l.told = time.Now()
 		status := fmt.Sprintf("Loading: %d of %d MB", done/mib, total/mib)
 		s.log.Notice("%s", status)
-		s.tellSupervisor("STATUS=" + status + "\n" + needsTime)
+		process.TellSupervisor(s.config(), s.log, "STATUS="+status+"\n"+process.NeedsTime)
 	}
 	if s.closing.Load() {
 		return ErrServerClosed

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/meter"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file keeps the server within maxmemory.
@@ -23,12 +26,6 @@ import (
 // memory only if there is nothing left to evict, or if it exceeds maxmemory by more than evictionSlackBytes.
 
 const (
-	// containerPercent is the default of maxmemory in a container, as a percentage of the container's limit. The rest is for
-	// memory that does not count.
-	containerPercent = 75
-	// logRoomBytes is how much less that is with a log, whose changes wait in memory until the disk has them; but it stays at half of the
-	// container's limit at least.
-	logRoomBytes = 16 << 20
 	// leastBoundedBytes is the smallest value from which the bounds for scripts and clients are derived, however small
 	// maxmemory is.
 	leastBoundedBytes = 64 << 20
@@ -42,9 +39,15 @@ const (
 	weighScriptBytes = 64 << 10
 )
 
+// maxMemory is the state of maxmemory that belongs to no loop.
+type maxMemory struct {
+	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
+	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
+}
+
 // boundMemory sets the default of maxmemory, and derives the bounds for scripts and clients from maxmemory.
 func (s *Server) boundMemory(c *Config) {
-	if cgroup.LimitsMemory() && defaultMaxMemory(c, cgroup.MemoryBytes()) {
+	if cgroup.LimitsMemory() && process.DefaultMaxMemory(c, cgroup.MemoryBytes()) {
 		s.log.Notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
 			c.MaxMemoryBytes, cgroup.MemoryBytes(), c.MaxMemoryPolicy)
 	}
@@ -53,7 +56,7 @@ func (s *Server) boundMemory(c *Config) {
 			"what you really want?", c.MaxMemoryBytes)
 	}
 	if c.MaxMemoryBytes > 0 {
-		s.bounds = boundsWithin(max(leastBoundedBytes, c.MaxMemoryBytes))
+		s.bounds = process.BoundsWithin(max(leastBoundedBytes, c.MaxMemoryBytes))
 	}
 }
 
@@ -66,40 +69,9 @@ func (s *Server) applyMaxMemory(next *Config) error {
 	return nil
 }
 
-// defaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
-// did. Without it the kernel could kill the server, and all limits would be lost. If containerBytes is 0, the container has no
-// limit.
-func defaultMaxMemory(c *Config, containerBytes int64) bool {
-	if c.Given("maxmemory") || containerBytes == 0 {
-		return false
-	}
-	c.MaxMemoryBytes = containerBytes / 100 * containerPercent
-	if c.AppendOnly {
-		c.MaxMemoryBytes = max(containerBytes/2, c.MaxMemoryBytes-logRoomBytes)
-	}
-	if !c.Given("maxmemory-policy") {
-		c.MaxMemoryPolicy = "volatile-ttl"
-	}
-	return true
-}
-
-// withoutDefaultMaxMemory undoes defaultMaxMemory for CONFIG REWRITE. Written to the file, the default
-// would no longer follow the container's limit.
-func withoutDefaultMaxMemory(c *Config, inContainer bool) *Config {
-	if !inContainer || c.Given("maxmemory") {
-		return c
-	}
-	c = c.Clone()
-	c.MaxMemoryBytes = 0
-	if !c.Given("maxmemory-policy") {
-		c.MaxMemoryPolicy = config.NoEviction
-	}
-	return c
-}
-
 // usedMemory returns how many bytes count towards maxmemory. Any goroutine may call it.
 func (s *Server) usedMemory() int64 {
-	return s.clientMemory() + s.memory.otherBytes.Load() + s.entryMemory()
+	return s.clientMemory() + s.maxmemory.otherBytes.Load() + s.entryMemory()
 }
 
 // entryMemory returns how many bytes the entries of all shards use.
@@ -116,7 +88,7 @@ func (l *loop) weighShard() { l.published.tableBytes.Store(int64(l.shard.Engine(
 // weighOthers updates how much memory counts besides that of entries and clients. What waits to be logged does not, as in Redis: each
 // key that goes to make room for it would have to be logged too.
 func (s *Server) weighOthers(startupBytes uint64) {
-	s.memory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()))
+	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()))
 }
 
 // logBufferBytes returns how much memory changes take that wait to be written to the log.
@@ -132,7 +104,7 @@ func (s *Server) logBufferBytes() int {
 func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	c := s.config()
 	isOver := s.isOverLimit(c)
-	s.memory.exceeded.Set(now, isOver)
+	s.maxmemory.exceeded.Set(now, isOver)
 	if !isOver {
 		return false
 	}
@@ -148,7 +120,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	}
 	s.noteEvent(observe.EventEvictionCycle, spent)
 	excess := s.usedMemory() - c.MaxMemoryBytes
-	s.memory.exceeded.Set(now+int64(spent), excess > 0)
+	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
 	return excess > evictionSlackBytes || excess > 0 && s.entryMemory() == 0
 }
 

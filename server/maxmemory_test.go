@@ -2,9 +2,6 @@ package server
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -57,7 +54,7 @@ const roomForKeys = 2 << 20
 // left on the heap. It returns maxmemory.
 func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 	t.Helper()
-	eventually(t, "memory is weighed", func() bool { return s.memory.otherBytes.Load() > 0 })
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
 	bound = s.usedMemory() + roomForKeys
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", bound), "OK")
 	return bound
@@ -201,68 +198,6 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 	}
 }
 
-// TestMemoryInContainers: maxmemory has a default where a container's limit is less than the machine's memory, and only there, and never
-// in the place of what is configured.
-func TestMemoryInContainers(t *testing.T) {
-	const limit = 200 << 20
-	for _, row := range []struct {
-		lines  string
-		limit  int64
-		bytes  int64
-		policy string
-	}{
-		{"", limit, limit / 100 * 75, "volatile-ttl"},
-		{"appendonly yes", limit, limit/100*75 - 16<<20, "volatile-ttl"},
-		{"appendonly yes", 64 << 20, 32 << 20, "volatile-ttl"},
-		{"", 0, 0, config.NoEviction},
-		{"maxmemory 0", limit, 0, config.NoEviction},
-		{"maxmemory 1mb", limit, 1 << 20, config.NoEviction},
-		{"maxmemory-policy allkeys-random", limit, limit / 100 * 75, "allkeys-random"},
-	} {
-		c := DefaultConfig()
-		readLines(t, &c, row.lines+"\n")
-		if defaultMaxMemory(&c, row.limit); c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
-			t.Errorf("%q with a limit of %d: %d, %s", row.lines, row.limit, c.MaxMemoryBytes, c.MaxMemoryPolicy)
-		}
-	}
-}
-
-// TestRewriteInContainer: after CONFIG REWRITE the default of maxmemory still follows the container,
-// and what CONFIG SET has set holds, even if it is the default outside containers.
-func TestRewriteInContainer(t *testing.T) {
-	const before, after = 400 << 20, 200 << 20
-	for _, row := range []struct {
-		name, value string
-		bytes       int64
-		policy      string
-	}{
-		{"timeout", "5", after / 100 * 75, "volatile-ttl"},
-		{"maxmemory", "0", 0, "volatile-ttl"},
-		{"maxmemory", "10mb", 10 << 20, "volatile-ttl"},
-		{"maxmemory-policy", config.NoEviction, after / 100 * 75, config.NoEviction},
-	} {
-		path := filepath.Join(t.TempDir(), "cellserver.conf")
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		start := func(containerBytes int64) *Config {
-			c := DefaultConfig()
-			if err := c.Load([]string{path}, nil); err != nil {
-				t.Fatal(err)
-			}
-			defaultMaxMemory(&c, containerBytes)
-			return &c
-		}
-		changed, err := start(before).With([]config.Pair{{Name: row.name, Value: row.value}}, false)
-		if err == nil {
-			err = withoutDefaultMaxMemory(changed, true).Rewrite(nil)
-		}
-		if c := start(after); err != nil || c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
-			t.Errorf("%s %s: %d with %s, %v", row.name, row.value, c.MaxMemoryBytes, c.MaxMemoryPolicy, err)
-		}
-	}
-}
-
 // TestMaxMemoryIsTold: a maxmemory that is reached at once is in the log, and used_memory is the figure that it is compared with.
 func TestMaxMemoryIsTold(t *testing.T) {
 	s, logged := startLogged(t, func(c *Config) { c.MaxMemoryBytes = 512 })
@@ -279,35 +214,4 @@ func TestMaxMemoryIsTold(t *testing.T) {
 		_, err := fmt.Sscan(rest, &used)
 		return err == nil && used > 0 && used == s.usedMemory()
 	})
-}
-
-// TestHeapLeavesRoomForTables: the runtime, which does not count the tables, is told how much they leave it.
-func TestHeapLeavesRoomForTables(t *testing.T) {
-	before := debug.SetMemoryLimit(-1)
-	defer debug.SetMemoryLimit(before)
-	var watch memoryWatch
-	const allowed = 64 << 20
-	for _, row := range []struct{ tables, want int64 }{{0, 56 << 20}, {1 << 20, 56 << 20}, {20 << 20, 36 << 20}, {60 << 20, 16 << 20}, {0, 56 << 20}} {
-		watch.fitHeap(allowed, row.tables)
-		if got := debug.SetMemoryLimit(-1); got != row.want {
-			t.Errorf("with tables of %d MB, the heap may have %d MB, want %d", row.tables>>20, got>>20, row.want>>20)
-		}
-	}
-	watch.fitHeap(0, 60<<20) // nobody knows the memory
-	if got := debug.SetMemoryLimit(-1); got != 56<<20 {
-		t.Errorf("without a limit, the heap has one of %d MB", got>>20)
-	}
-}
-
-// TestSmallHeapsGatherGarbage: up to 32 MB, or a sixteenth of a small container. Large ones go by the runtime's default.
-func TestSmallHeapsGatherGarbage(t *testing.T) {
-	parallel(t)
-	for _, row := range []struct{ allowed, heap, want int64 }{
-		{0, 0, 800}, {0, 4 << 20, 800}, {0, 4<<20 + 1, 400}, {0, 16 << 20, 200}, {0, 16<<20 + 1, 100}, {0, 1 << 40, 100},
-		{512 << 20, 0, 800}, {512<<20 - 1, 0, 400}, {64 << 20, 0, 100},
-	} {
-		if got := garbagePercent(row.allowed, row.heap); got != row.want {
-			t.Errorf("%d MB in use of %d MB: %d %%, want %d %%", row.heap>>20, row.allowed>>20, got, row.want)
-		}
-	}
 }

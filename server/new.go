@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -35,7 +36,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		log:      log,
 		shards:   newShards(&config),
 		commands: newOperations(&config),
-		bounds:   boundsWithin(allowedMemory()),
+		bounds:   process.BoundsWithin(process.AllowedMemory()),
 		pubsub:   newPubsub(),
 		replicating: replicating{
 			runID:  identity.NewID(),
@@ -61,7 +62,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		log.Notice("%s", note)
 	}
 	s.findShortCalls()
-	if err := s.fitMaxClients(&config); err != nil {
+	if err := process.FitMaxClients(&config, log); err != nil {
 		return nil, err
 	}
 	s.boundMemory(&config)
@@ -73,7 +74,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		s.closeListeners()
 		return nil, err
 	}
-	setProcessors(config.Shards)
+	process.SetProcessors(config.Shards)
 	for i := range config.Shards {
 		l, err := s.newLoop(i)
 		if err != nil {
@@ -83,11 +84,11 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		}
 		s.loops = append(s.loops, l)
 	}
-	s.scripts = script.New(s.bounds.scripts)
+	s.scripts = script.New(s.bounds.Scripts)
 	s.snapshots = newSnapshots(s)
 	s.loading.active.Store(true)
-	s.memory.history.value.Startup = allocatedBytes()
-	s.writePIDFile()
+	s.memory.NoteStartup()
+	process.WritePIDFile(&config, log)
 	s.tellInitialized()
 	return s, nil
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -16,19 +17,12 @@ func (s *Server) makeRoomForResync(k *masterLink, loaded *shard.Load) error {
 	overMaxMemory := c.MaxMemoryBytes > 0 && s.usedMemory()+loadedBytes > c.MaxMemoryBytes
 	switch {
 	case loadedBytes == 0:
-	case s.entryMemory() > 0 && (overMaxMemory || isProcessFull()):
+	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull()):
 		return s.dropKeys(k)
 	case overMaxMemory && !c.ReplicaIgnoreMaxMemory && c.MaxMemoryPolicy != config.NoEviction:
 		loaded.EvictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
 	}
 	return nil
-}
-
-// isProcessFull reports whether the process nears the limit of its container or machine, which
-// applies even if maxmemory is higher or not set.
-func isProcessFull() bool {
-	allowed := allowedMemory()
-	return allowed > 0 && int64(allocatedBytes()) > allowed/100*containerPercent
 }
 
 // replaceKeys swaps in the loaded keys. The AOF keeps the old ones, with their replication offset,

@@ -43,7 +43,7 @@ func interruptResync(t *testing.T, s *Server, roomBytes int64) (fakeMaster, net.
 	m := meetReplica(t, s, listener)
 	m.send(fullResync(t, "1", resyncKeys))
 	linkIsUp(t, s)
-	eventually(t, "memory is weighed", func() bool { return s.memory.otherBytes.Load() > 0 })
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
 	dial(t, s).expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()+roomBytes), "OK")
 	m.Close()
 	m = meetReplica(t, s, listener)

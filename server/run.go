@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 func (l *loop) run() {
@@ -21,9 +22,9 @@ func (l *loop) run() {
 				l.server.bustle.goesOn()
 			}
 			l.lookAtDisk() // the last look may be as long ago as the loop has rested
-			l.server.weighOthers(l.server.memory.look(allocatedBytes()).Startup)
-			l.server.memory.fitHeap(l.server.bounds.allowed, int64(slab.InUse()))
-			l.server.memory.paceCollector(l.server.bounds.allowed)
+			l.server.weighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
+			l.server.memory.FitHeap(l.server.bounds.Allowed, int64(slab.InUse()))
+			l.server.memory.PaceCollector(l.server.bounds.Allowed)
 			l.surveyClients()
 			l.judgeFull()
 		}

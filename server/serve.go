@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // Serve accepts connections, runs the loops and loads the data on disk. It returns when the loops have ended and the last
@@ -15,7 +16,7 @@ import (
 func (s *Server) Serve() error {
 	defer close(s.ended)
 	defer s.tellEnd()
-	defer s.removePIDFile()
+	defer process.RemovePIDFile(s.config())
 	s.web.open(s.log)
 	defer s.web.close()
 	s.loading.began = time.Now()

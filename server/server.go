@@ -18,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -51,11 +52,12 @@ type Server struct {
 	unsentMemory atomic.Int64                // bytes of output that clients have not read: see unsent.go
 	pause        atomic.Pointer[clientPause] // what CLIENT PAUSE has set; nil: nothing
 
-	bounds memoryBounds
+	bounds process.MemoryBounds
 
-	slowlog guarded[observe.SlowLog]
-	latency guarded[observe.LatencyMonitor]
-	memory  memoryWatch
+	slowlog   guarded[observe.SlowLog]
+	latency   guarded[observe.LatencyMonitor]
+	memory    process.MemoryWatch
+	maxmemory maxMemory
 }
 
 // An entrance is where clients connect.

@@ -1,9 +1,11 @@
 package server
 
+import "github.com/cellserver/cellserver/server/internal/process"
+
 // end stops accepting and tells the loops to end.
 func (s *Server) end() {
 	if !s.closing.Swap(true) {
-		s.tellSupervisor(isStopping + needsTime)
+		process.TellSupervisor(s.config(), s.log, process.IsStopping+process.NeedsTime)
 		s.scripts.Stop()
 		s.closeListeners()
 		s.tell((*loop).stop)
@@ -80,7 +82,7 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 		s.log.Warning("Error trying to save the DB. Exit anyway: %v", err)
 	case err != nil:
 		s.log.Warning("Error trying to save the DB, can't exit: %v", err)
-		s.tellSupervisor("STATUS=Error trying to save the DB, can't exit.\n")
+		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // everySave is how often the save points are checked.
@@ -114,9 +115,9 @@ type usePiece = func(shard int, encode func()) error
 func (s *Server) askingForTime(use usePiece) usePiece {
 	told := time.Now()
 	return func(shard int, encode func()) error {
-		if time.Since(told) >= tellEvery {
+		if time.Since(told) >= process.TellEvery {
 			told = time.Now()
-			s.tellSupervisor(needsTime)
+			process.TellSupervisor(s.config(), s.log, process.NeedsTime)
 		}
 		return use(shard, encode)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // infoField returns a field of INFO's sections.
@@ -135,7 +136,7 @@ func TestInfoForMonitoring(t *testing.T) {
 		repl_backlog_active used_cpu_sys used_cpu_user used_cpu_sys_children used_cpu_user_children module cluster_enabled
 		cmdstat_cl.throttle errorstat_ERR latency_percentiles_usec_cl.throttle db0`) {
 		if name == "used_cpu_sys" {
-			if _, _, known := processCPU(); !known {
+			if _, _, known := process.CPU(); !known {
 				continue
 			}
 		}

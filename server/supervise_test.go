@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // fakeSystemd has a server's messages to systemd arrive at a socket of the test's.
@@ -47,7 +49,7 @@ func TestSystemdGivesTime(t *testing.T) {
 	systemd := fakeSystemd(t)
 	s := newServer(t, func(c *Config) { c.Supervised = "auto" })
 	load := newLoad(s)
-	load.told = load.told.Add(-tellEvery)
+	load.told = load.told.Add(-process.TellEvery)
 	for range 2 { // the second time is too early
 		if err := load.progress(3<<20, 5<<20); err != nil {
 			t.Fatal(err)
@@ -57,13 +59,13 @@ func TestSystemdGivesTime(t *testing.T) {
 		t.Errorf("during a load: %q", got)
 	}
 	use, pieces := s.askingForTime(directly), 0
-	for _, pause := range []time.Duration{0, tellEvery, 0} {
+	for _, pause := range []time.Duration{0, process.TellEvery, 0} {
 		time.Sleep(pause)
 		if err := use(0, func() { pieces++ }); err != nil || pieces == 0 {
 			t.Fatal(err, pieces)
 		}
 	}
-	if got := nextMessage(t, systemd); got != needsTime || pieces != 3 {
+	if got := nextMessage(t, systemd); got != process.NeedsTime || pieces != 3 {
 		t.Errorf("during a snapshot: %q, %d pieces", got, pieces)
 	}
 	serve(t, s)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // manyKeys is how many keys take KEYS several steps on any machine.
@@ -396,15 +398,15 @@ func TestMemoryOfLargeRepliesGoesBack(t *testing.T) {
 		c.do("SET", fmt.Sprint(long, i), later)
 	}
 	c.run("MEMORY PURGE")
-	before := readMemory().mapped
+	before := process.ReadMemory().Mapped
 	c.send(encode("KEYS", "*"))
 	if n, err := io.CopyN(io.Discard, c.in, keys*int64(len(long))); err != nil {
 		t.Fatalf("%v after %d bytes", err, n)
 	}
-	if growth := int64(readMemory().mapped) - int64(before); growth < 60<<20 {
+	if growth := int64(process.ReadMemory().Mapped) - int64(before); growth < 60<<20 {
 		t.Fatalf("the reply takes %d bytes: the test is none", growth)
 	}
-	eventually(t, "the memory is given back", func() bool { return readMemory().mapped < before+20<<20 })
+	eventually(t, "the memory is given back", func() bool { return process.ReadMemory().Mapped < before+20<<20 })
 }
 
 // TestScanCountIsBounded: however large COUNT is, a call looks at about as many keys as it may, and the scan goes on.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file turns the tls- directives into the configuration that serves connections to tls-port, and the one for
@@ -221,9 +222,9 @@ func (s *Server) Reload() {
 		s.reloadCertificates()
 		return
 	}
-	s.tellSupervisor(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d\n", monotonicMicros()))
+	process.TellSupervisor(s.config(), s.log, fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d\n", process.MonotonicMicros()))
 	s.reloadCertificates()
-	s.tellSupervisor(isReady)
+	process.TellSupervisor(s.config(), s.log, process.IsReady)
 }
 
 // reloadCertificates reads the files of the tls- directives again, for new connections. If that fails, it logs a warning and

@@ -92,5 +92,5 @@ func (l *loop) resetStatistics() {
 	l.server.replicas.refused.Store(0)
 	l.server.replicas.sentBytes.Reset()
 	l.server.master.receivedBytes.Reset()
-	l.server.memory.exceeded.Reset(l.now)
+	l.server.maxmemory.exceeded.Reset(l.now)
 }

@@ -11,15 +11,19 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
+// maxUnsentBytes is the bound on a large machine.
+var maxUnsentBytes = process.BoundsWithin(0).Unsent
+
 // unsentBytes takes the place of maxUnsentBytes in tests that fill it.
-var unsentBytes = testenv.Size(16<<20, maxUnsentBytes)
+var unsentBytes = testenv.Size(16<<20, int(maxUnsentBytes))
 
 func startWithUnsentBytes(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
-	s.bounds.unsent = int64(unsentBytes)
+	s.bounds.Unsent = int64(unsentBytes)
 	serveLoaded(t, s)
 	return s
 }
@@ -130,7 +134,7 @@ func TestReadsAfterTheBound(t *testing.T) {
 			_ = c.Conn.(*net.TCPConn).CloseWrite()
 		}()
 		eventually(t, "the client is not read", func() bool { return strings.Contains(other.run("CLIENT LIST"), " events=w ") })
-		if held := s.unsentMemory.Load(); held < s.bounds.unsent/(unsentShare+1) {
+		if held := s.unsentMemory.Load(); held < s.bounds.Unsent/(unsentShare+1) {
 			t.Errorf("%d bytes are held", held)
 		}
 		for i := range calls {
@@ -146,7 +150,7 @@ func TestReadsAfterTheBound(t *testing.T) {
 // TestShareOfUnsent has the bounds: a connection is read at its share, and not one byte past it.
 func TestShareOfUnsent(t *testing.T) {
 	parallel(t)
-	const alone = maxUnsentBytes / (unsentShare + 1)
+	alone := maxUnsentBytes / (unsentShare + 1)
 	for _, row := range []struct {
 		held, others int64
 		exceeds      bool

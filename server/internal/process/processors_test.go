@@ -1,11 +1,11 @@
-package server
+package process
 
 import (
-	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
 // TestProcessors: each server has as many as its loops need and one more, and takes none from another.
@@ -13,7 +13,7 @@ func TestProcessors(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(before)
 	for _, loops := range []int{before, before + 3, 1} {
-		setProcessors(loops)
+		SetProcessors(loops)
 	}
 	if got := runtime.GOMAXPROCS(0); got != before+4 {
 		t.Errorf("%d processors, not %d", got, before+4)
@@ -22,7 +22,7 @@ func TestProcessors(t *testing.T) {
 
 // TestTooManyShards: one shard is never too many, and a part of a core is none.
 func TestTooManyShards(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	for _, row := range []struct {
 		shards int
 		cores  float64
@@ -38,24 +38,19 @@ func TestTooManyShards(t *testing.T) {
 func TestQuotaChanges(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	s := newServer(t, func(c *Config) { c.Shards, c.LogFile = 2, "log" })
-	serve(t, s)
+	log, logged := unittest.Log(t)
 	for _, row := range []struct {
 		before, available float64
 		processors        int
 	}{{2, 5.5, 6}, {5.5, 1.5, 3}} {
-		s.adaptToQuota(row.before, row.available)
+		adaptToQuota(log, 2, row.before, row.available)
 		if got := runtime.GOMAXPROCS(0); got != row.processors {
 			t.Errorf("%d processors for %v cores", got, row.available)
 		}
 	}
-	log, err := os.ReadFile(filepath.Join(s.config().Dir, "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, line := range []string{"5.5 cores instead of 2", "1.5 cores instead of 5.5", "2 shards on 1.5 cores"} {
-		if !strings.Contains(string(log), line) {
-			t.Errorf("the log does not say %q:\n%s", line, log)
+		if !strings.Contains(logged(), line) {
+			t.Errorf("the log does not say %q:\n%s", line, logged())
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package process
 
 import (
 	"math"
@@ -18,13 +18,13 @@ var lowerProcessors = sync.OnceFunc(func() {
 	}
 })
 
-// setProcessors gives the scheduler one processor for each loop, which a busy loop keeps to itself, and one for everything
+// SetProcessors gives the scheduler one processor for each loop, which a busy loop keeps to itself, and one for everything
 // else, which should not have to wait.
 //
 // It sets the number even if the runtime has already chosen the same, because an explicit number stays. Otherwise the runtime
 // would follow a quota that is lowered later, to fewer processors than the loops need. A quota that slows everything down is
 // better than loops that starve the rest.
-func setProcessors(loops int) {
+func SetProcessors(loops int) {
 	lowerProcessors()
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), loops+1))
 }

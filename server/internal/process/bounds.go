@@ -1,4 +1,4 @@
-package server
+package process
 
 import (
 	"math"
@@ -15,29 +15,29 @@ import (
 // them. A rate limiter can spare this much for clients that may never read.
 const maxUnsentBytes = 256 << 20
 
-// memoryBounds limits the memory of clients and scripts, in bytes. On a large machine the bounds are what a rate limiter can
+// MemoryBounds limits the memory of clients and scripts, in bytes. On a large machine the bounds are what a rate limiter can
 // spare. In a small container they are smaller, so that they leave room for the keys.
-type memoryBounds struct {
-	allowed int64 // for the whole process; 0: unknown
-	scripts script.Options
-	unsent  int64 // for output that clients have not read, while they are still read
-	clients int64 // for all memory of clients, if maxmemory-clients sets no limit; 0: no limit
+type MemoryBounds struct {
+	Allowed int64 // for the whole process; 0: unknown
+	Scripts script.Options
+	Unsent  int64 // for output that clients have not read, while they are still read
+	Clients int64 // for all memory of clients, if maxmemory-clients sets no limit; 0: no limit
 }
 
-// boundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.
-func boundsWithin(allowed int64) memoryBounds {
+// BoundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.
+func BoundsWithin(allowed int64) MemoryBounds {
 	if allowed == 0 {
-		return memoryBounds{unsent: maxUnsentBytes}
+		return MemoryBounds{Unsent: maxUnsentBytes}
 	}
-	return memoryBounds{
-		allowed: allowed,
-		scripts: script.Options{
+	return MemoryBounds{
+		Allowed: allowed,
+		Scripts: script.Options{
 			MaxGrowthBytes:  min(script.DefaultMaxGrowthBytes, allowed/2),
 			MaxProcessBytes: allowed / 16 * 15,
 			MaxCacheBytes:   int(min(script.DefaultMaxCacheBytes, allowed/16)),
 		},
-		unsent:  min(maxUnsentBytes, allowed/8),
-		clients: allowed / 4,
+		Unsent:  min(maxUnsentBytes, allowed/8),
+		Clients: allowed / 4,
 	}
 }
 
@@ -46,10 +46,10 @@ func boundsWithin(allowed int64) memoryBounds {
 // beyond it.
 const heapShare = 7
 
-// allowedMemory returns how much memory the process may use: the machine's memory, or the limit of its control groups if that
+// AllowedMemory returns how much memory the process may use: the machine's memory, or the limit of its control groups if that
 // is lower; 0 if neither is known. GOMEMLIMIT in the environment may lower it. Otherwise the first call sets the runtime's
 // limit to match.
-var allowedMemory = sync.OnceValue(func() int64 {
+var AllowedMemory = sync.OnceValue(func() int64 {
 	allowed := cgroup.MemoryBytes()
 	set := debug.SetMemoryLimit(-1)
 	switch {
@@ -61,9 +61,9 @@ var allowedMemory = sync.OnceValue(func() int64 {
 	return allowed
 })
 
-// fitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter: with
+// FitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter: with
 // less it would do little else than collect garbage. Each loop's tick calls it; a small difference is not worth telling.
-func (m *memoryWatch) fitHeap(allowed, tableBytes int64) {
+func (m *MemoryWatch) FitHeap(allowed, tableBytes int64) {
 	if allowed == 0 {
 		return // unknown
 	}
@@ -100,8 +100,8 @@ func garbagePercent(allowed, heapBytes int64) (percent int64) {
 // setsGarbagePercent is false if GOGC is set in the environment.
 var setsGarbagePercent = os.Getenv("GOGC") == ""
 
-// paceCollector has the runtime collect garbage less often while the heap is small. Each loop's tick calls it.
-func (m *memoryWatch) paceCollector(allowed int64) {
+// PaceCollector has the runtime collect garbage less often while the heap is small. Each loop's tick calls it.
+func (m *MemoryWatch) PaceCollector(allowed int64) {
 	if !setsGarbagePercent {
 		return
 	}

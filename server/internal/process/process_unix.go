@@ -1,6 +1,6 @@
 //go:build unix
 
-package server
+package process
 
 import (
 	"fmt"
@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 const (
@@ -22,7 +25,7 @@ const (
 
 // clientsThatFit returns how many clients the limit on open files leaves room for, which may be 0 or negative. (Go raises the
 // soft limit to the hard one when the program starts.)
-func clientsThatFit(c *Config) (clients, openFiles int64, err error) {
+func clientsThatFit(c *config.Config) (clients, openFiles int64, err error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, 0, fmt.Errorf("cannot tell how many files may be open: %w", err)
@@ -35,8 +38,8 @@ func clientsThatFit(c *Config) (clients, openFiles int64, err error) {
 	return clients, openFiles, nil
 }
 
-// fitMaxClients lowers maxclients to what the limit on open files allows.
-func (s *Server) fitMaxClients(config *Config) error {
+// FitMaxClients lowers maxclients to what the limit on open files allows.
+func FitMaxClients(config *config.Config, log *logging.Logger) error {
 	fit, openFiles, err := clientsThatFit(config)
 	switch {
 	case err != nil:
@@ -47,13 +50,13 @@ func (s *Server) fitMaxClients(config *Config) error {
 		return fmt.Errorf("only %d files may be open, and %d shards leave none of them for clients; raise the limit (ulimit -n)",
 			openFiles, config.Shards)
 	}
-	s.log.Warning("maxclients is %d instead of %d: no more than %d files may be open (ulimit -n)", fit, config.MaxClients, openFiles)
+	log.Warning("maxclients is %d instead of %d: no more than %d files may be open (ulimit -n)", fit, config.MaxClients, openFiles)
 	config.MaxClients = int(fit)
 	return nil
 }
 
-// checkMaxClients refuses a maxclients that the limit on open files does not allow.
-func (s *Server) checkMaxClients(next *Config) error {
+// CheckMaxClients refuses a maxclients that the limit on open files does not allow.
+func CheckMaxClients(next *config.Config) error {
 	fit, _, err := clientsThatFit(next)
 	if err == nil && fit < int64(next.MaxClients) {
 		err = fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", fit)
@@ -61,15 +64,15 @@ func (s *Server) checkMaxClients(next *Config) error {
 	return err
 }
 
-// monotonicMicros returns the time that systemd uses to order messages.
-func monotonicMicros() int64 {
+// MonotonicMicros returns the time that systemd uses to order messages.
+func MonotonicMicros() int64 {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // every system has this clock
 	return now.Nano() / int64(time.Microsecond)
 }
 
-// processCPU returns the processor time that the process has used.
-func processCPU() (user, system time.Duration, known bool) {
+// CPU returns the processor time that the process has used.
+func CPU() (user, system time.Duration, known bool) {
 	var usage unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &usage); err != nil {
 		return 0, 0, false

@@ -1,0 +1,52 @@
+package process
+
+import (
+	"runtime/debug"
+	"testing"
+
+	"github.com/cellserver/cellserver/script"
+)
+
+// TestBounds: a machine of some gigabytes has the usual bounds, and in a small one all of them together leave room.
+func TestBounds(t *testing.T) {
+	t.Parallel()
+	got := BoundsWithin(8 << 30)
+	if got.Scripts.MaxGrowthBytes != script.DefaultMaxGrowthBytes || got.Scripts.MaxCacheBytes != script.DefaultMaxCacheBytes || got.Unsent != maxUnsentBytes {
+		t.Errorf("%+v", got)
+	}
+	const small = 64 << 20
+	if got := BoundsWithin(small); got.Scripts.MaxGrowthBytes+got.Clients > small*3/4 || got.Unsent > got.Clients/2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+// TestHeapLeavesRoomForTables: the runtime, which does not count the tables, is told how much they leave it.
+func TestHeapLeavesRoomForTables(t *testing.T) {
+	before := debug.SetMemoryLimit(-1)
+	defer debug.SetMemoryLimit(before)
+	var watch MemoryWatch
+	const allowed = 64 << 20
+	for _, row := range []struct{ tables, want int64 }{{0, 56 << 20}, {1 << 20, 56 << 20}, {20 << 20, 36 << 20}, {60 << 20, 16 << 20}, {0, 56 << 20}} {
+		watch.FitHeap(allowed, row.tables)
+		if got := debug.SetMemoryLimit(-1); got != row.want {
+			t.Errorf("with tables of %d MB, the heap may have %d MB, want %d", row.tables>>20, got>>20, row.want>>20)
+		}
+	}
+	watch.FitHeap(0, 60<<20) // nobody knows the memory
+	if got := debug.SetMemoryLimit(-1); got != 56<<20 {
+		t.Errorf("without a limit, the heap has one of %d MB", got>>20)
+	}
+}
+
+// TestSmallHeapsGatherGarbage: up to 32 MB, or a sixteenth of a small container. Large ones go by the runtime's default.
+func TestSmallHeapsGatherGarbage(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct{ allowed, heap, want int64 }{
+		{0, 0, 800}, {0, 4 << 20, 800}, {0, 4<<20 + 1, 400}, {0, 16 << 20, 200}, {0, 16<<20 + 1, 100}, {0, 1 << 40, 100},
+		{512 << 20, 0, 800}, {512<<20 - 1, 0, 400}, {64 << 20, 0, 100},
+	} {
+		if got := garbagePercent(row.allowed, row.heap); got != row.want {
+			t.Errorf("%d MB in use of %d MB: %d %%, want %d %%", row.heap>>20, row.allowed>>20, got, row.want)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package process
+
+import "github.com/cellserver/cellserver/config"
+
+// This file fits maxmemory into the memory of a container.
+
+const (
+	// containerPercent is the default of maxmemory in a container, as a percentage of the container's limit. The rest is for
+	// memory that does not count.
+	containerPercent = 75
+	// logRoomBytes is how much less that is with a log, whose changes wait in memory until the disk has them; but it stays at half of the
+	// container's limit at least.
+	logRoomBytes = 16 << 20
+)
+
+// DefaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
+// did. Without it the kernel could kill the server, and all limits would be lost. If containerBytes is 0, the container has no
+// limit.
+func DefaultMaxMemory(c *config.Config, containerBytes int64) bool {
+	if c.Given("maxmemory") || containerBytes == 0 {
+		return false
+	}
+	c.MaxMemoryBytes = containerBytes / 100 * containerPercent
+	if c.AppendOnly {
+		c.MaxMemoryBytes = max(containerBytes/2, c.MaxMemoryBytes-logRoomBytes)
+	}
+	if !c.Given("maxmemory-policy") {
+		c.MaxMemoryPolicy = "volatile-ttl"
+	}
+	return true
+}
+
+// WithoutDefaultMaxMemory undoes DefaultMaxMemory for CONFIG REWRITE. Written to the file, the default
+// would no longer follow the container's limit.
+func WithoutDefaultMaxMemory(c *config.Config, inContainer bool) *config.Config {
+	if !inContainer || c.Given("maxmemory") {
+		return c
+	}
+	c = c.Clone()
+	c.MaxMemoryBytes = 0
+	if !c.Given("maxmemory-policy") {
+		c.MaxMemoryPolicy = config.NoEviction
+	}
+	return c
+}
+
+// IsFull reports whether the process nears the limit of its container or machine, which
+// applies even if maxmemory is higher or not set.
+func IsFull() bool {
+	allowed := AllowedMemory()
+	return allowed > 0 && int64(AllocatedBytes()) > allowed/100*containerPercent
+}
