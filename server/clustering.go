@@ -1,12 +1,16 @@
 package server
 
 import (
+	"context"
 	"math"
+	"net"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -40,4 +44,15 @@ func (s *Server) decidesFor() time.Duration {
 func (s *Server) followsInCluster() bool {
 	view := s.view.Load()
 	return view != nil && view.Self != nil && !view.Self.IsMaster()
+}
+
+// dialChecked connects to a node of this cluster and to no other server, or, if node is nil, to whichever
+// server is at address.
+func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.Node, secured bool) (net.Conn, error) {
+	if node == nil {
+		return peer.DialServer(ctx, s.config(), address, secured)
+	}
+	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
+		return peer.DialServer(ctx, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
+	})
 }

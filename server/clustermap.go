@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -24,12 +26,14 @@ func (s *Server) joinCluster(c *Config) (err error) {
 	}
 	s.learned = make(chan struct{}, 1)
 	s.member, err = topology.Open(topology.Options{
-		Disk:        vfs.OS{},
-		Path:        c.Path(c.ClusterConfigFile),
-		Self:        selfInCluster(c),
-		NewID:       identity.NewID,
-		Learn:       s.learn,
-		Dial:        s.dialNode,
+		Disk:  vfs.OS{},
+		Path:  c.Path(c.ClusterConfigFile),
+		Self:  selfInCluster(c),
+		NewID: identity.NewID,
+		Learn: s.learn,
+		Dial: func(ctx context.Context, to *cluster.Node) (net.Conn, error) {
+			return peer.DialNode(ctx, s.config(), to)
+		},
 		NodeTimeout: s.nodeTimeout,
 		Log:         func(line string) { s.log.Warning("Cluster: %s", line) },
 		Report:      s.reportToLeader,

@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
 
@@ -29,10 +30,10 @@ var appliers = []applier{
 	}},
 	{[]string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-protocols", "tls-ciphers", "tls-session-caching"}, (*Server).applyTLS},
 	{[]string{"tls-client-cert-file", "tls-client-key-file", "tls-replication", "tls-cluster"}, func(s *Server, next *Config) error {
-		return s.refuseTLS(s.checkClientCertificate(next))
+		return s.refuseTLS(peer.CheckClientCertificate(next, s.log))
 	}},
 	{[]string{"bind-source-addr"}, func(s *Server, next *Config) error {
-		s.checkSourceAddress(next)
+		peer.CheckSourceAddress(next, s.log)
 		return nil
 	}},
 	{[]string{"proto-max-bulk-len"}, func(s *Server, next *Config) error {
@@ -96,7 +97,7 @@ func (s *Server) applyTLS(next *Config) error {
 	if next.TLSPort == 0 {
 		return nil
 	}
-	return s.refuseTLS(s.ReloadTLS(tlsOptions(next)))
+	return s.refuseTLS(s.ReloadTLS(peer.TLSOptions(next)))
 }
 
 // refuseTLS logs why TLS cannot be configured, and returns Redis's error for the client; nil for nil.

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
 // Version is this server's own version.
@@ -24,3 +25,8 @@ func VersionLine() string {
 
 // DefaultConfig returns the configuration of a server without any settings: Redis's defaults, on loopback only.
 func DefaultConfig() Config { return config.Default() }
+
+// Ping asks the server that a configuration starts on this machine whether it is well: nil means that it serves. It takes the cheapest
+// way in, a Unix socket before TCP before TLS, and logs in with the password, "" for none. A server that wants one then is well too:
+// whoever checks its health need not know its secrets.
+func Ping(config *Config, password string) error { return peer.Ping(config, password) }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
 // signFor makes name.crt and name.key, valid for servers or for clients but not for both.
@@ -70,7 +71,7 @@ func TestClientCertificateOnEveryConnection(t *testing.T) {
 func (a *authority) presented(s *Server) string {
 	a.t.Helper()
 	options := a.options("server", "yes")
-	settings, err := loadTLS(&options)
+	settings, err := peer.LoadTLS(&options)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -90,7 +91,7 @@ func (a *authority) presented(s *Server) string {
 			}
 		}
 	}()
-	conn, err := s.dialServer(a.t.Context(), listener.Addr().String(), true)
+	conn, err := peer.DialServer(a.t.Context(), s.config(), listener.Addr().String(), true)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -158,7 +159,7 @@ func TestCACertDirOfKubernetes(t *testing.T) {
 	if err := os.Mkdir(version, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := loadTLS(&options); err == nil || !strings.Contains(err.Error(), "tls-ca-cert-dir: no files in") {
+	if _, err := peer.LoadTLS(&options); err == nil || !strings.Contains(err.Error(), "tls-ca-cert-dir: no files in") {
 		t.Error(err)
 	}
 	if err := os.Rename(a.file("ca.crt"), filepath.Join(version, "ca.crt")); err != nil {
@@ -206,7 +207,7 @@ func TestBindSourceAddr(t *testing.T) {
 	// 192.0.2.1 is reserved for documentation, so no machine has it.
 	for source, want := range map[string]string{"127.0.0.2": "127.0.0.2", "192.0.2.1": "127.0.0.1", "::1": "127.0.0.1", "x y": "127.0.0.1"} {
 		dial(t, s).do("CONFIG", "SET", "bind-source-addr", source)
-		conn, err := s.dialServer(t.Context(), testenv.Address(s.config().Port), false)
+		conn, err := peer.DialServer(t.Context(), s.config(), testenv.Address(s.config().Port), false)
 		if err != nil {
 			t.Fatal(source, err)
 		}

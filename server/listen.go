@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
 // A listenError says why the server can't listen as configured. Text is the explanation, and summary is the last line of the
@@ -33,7 +34,7 @@ func (s *Server) listenEverywhere(config *Config) (err error) {
 		return err
 	}
 	if config.TLSPort != 0 {
-		if err := s.ReloadTLS(tlsOptions(config)); err != nil {
+		if err := s.ReloadTLS(peer.TLSOptions(config)); err != nil {
 			return err
 		}
 		if s.tlsListeners, err = s.listenTCP(config, config.Bind, config.TLSPort, "TLS"); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -183,10 +184,10 @@ func (s *Server) dialTarget(m *migration) (*targetConn, error) {
 	}
 	fresh := &targetConn{Conn: conn, in: bufio.NewReader(conn)}
 	if err = conn.SetDeadline(time.Now().Add(m.timeout)); err == nil {
-		err = logIn(conn, fresh.in, m.user, m.pass)
+		err = peer.LogIn(conn, fresh.in, m.user, m.pass)
 	}
 	if err == nil && m.db != 0 {
-		_, err = exchange(conn, fresh.in, "SELECT", strconv.Itoa(m.db))
+		_, err = peer.Exchange(conn, fresh.in, "SELECT", strconv.Itoa(m.db))
 	}
 	if err == nil {
 		return fresh, nil
@@ -200,7 +201,7 @@ func dialError(err error) error {
 	if errors.Is(err, topology.ErrWrongNode) {
 		return argv.ReplyError("ERR The target is not the other end of the slot's move: " + err.Error())
 	}
-	if refused := answeredError(""); errors.As(err, &refused) {
+	if refused := peer.AnsweredError(""); errors.As(err, &refused) {
 		return targetError(string(refused))
 	}
 	return errMigrateDial

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
 
@@ -51,7 +52,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	if err := s.loadUsers(&config); err != nil {
 		return nil, err
 	}
-	if err := s.checkOutgoing(&config); err != nil {
+	if err := peer.CheckOutgoing(&config, s.log); err != nil {
 		return nil, err
 	}
 	renames := newRenamer(s.commands.names, s.acl.Catalogue().Absent())

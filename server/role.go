@@ -1,8 +1,12 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"net"
+	"strconv"
 
+	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/identity"
 )
@@ -108,4 +112,21 @@ func (s *Server) rememberMaster(address string) {
 	next := s.config().Clone()
 	next.ReplicaOf = address
 	s.settings.Store(next)
+}
+
+func (s *Server) dialMaster(k *masterLink) (*masterConn, error) {
+	ctx, cancel := context.WithTimeout(k.ctx, s.replTimeout())
+	defer cancel()
+	var master *cluster.Node
+	if view := s.view.Load(); view != nil {
+		if view.Self == nil || view.Self.IsMaster() {
+			return nil, errReplaced
+		}
+		master = view.Node(view.Self.Master)
+	}
+	conn, err := s.dialChecked(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), master, s.config().TLSReplication)
+	if err != nil {
+		return nil, err
+	}
+	return &masterConn{Conn: conn, server: s, link: k, patience: s.replTimeout}, nil
 }

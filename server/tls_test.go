@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
 // An authority signs certificates for a test and keeps them in files.
@@ -254,13 +255,13 @@ func TestTLSOptionsThatCannotBe(t *testing.T) {
 	} {
 		options := good
 		test.spoil(&options)
-		if _, err := loadTLS(&options); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := peer.LoadTLS(&options); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want something about %s", err, test.want)
 		}
 	}
 	byDir := good
 	byDir.CACertFile, byDir.CACertDir = "", a.dir
-	if _, err := loadTLS(&byDir); err != nil {
+	if _, err := peer.LoadTLS(&byDir); err != nil {
 		t.Error("tls-ca-cert-dir:", err)
 	}
 }

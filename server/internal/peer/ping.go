@@ -1,4 +1,4 @@
-package server
+package peer
 
 import (
 	"bufio"
@@ -8,15 +8,16 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/config"
 )
 
 // pingPatience is how long Ping waits for the whole exchange. Health checks try several times before they give a server up.
 const pingPatience = 3 * time.Second
 
-// Ping asks the server that a configuration starts on this machine whether it is well: nil means that it serves. It takes the cheapest
-// way in, a Unix socket before TCP before TLS, and logs in with the password, "" for none. A server that wants one then is well too:
-// whoever checks its health need not know its secrets.
-func Ping(config *Config, password string) error {
+// Ping returns nil if the server that a configuration starts on this machine serves, or asks for a
+// password when none was given.
+func Ping(config *config.Config, password string) error {
 	conn, err := dialOwn(config)
 	if err != nil {
 		return err
@@ -26,10 +27,10 @@ func Ping(config *Config, password string) error {
 		return err
 	}
 	in := bufio.NewReader(conn)
-	if err := logIn(conn, in, "", password); err != nil {
+	if err := LogIn(conn, in, "", password); err != nil {
 		return err
 	}
-	reply, err := exchange(conn, in, "PING")
+	reply, err := Exchange(conn, in, "PING")
 	if password == "" && strings.HasPrefix(reply, "-NOAUTH ") {
 		return nil
 	}
@@ -37,7 +38,7 @@ func Ping(config *Config, password string) error {
 }
 
 // dialOwn connects to the server that a configuration starts on this machine.
-func dialOwn(config *Config) (net.Conn, error) {
+func dialOwn(config *config.Config) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: pingPatience}
 	if config.UnixSocket != "" {
 		return dialer.Dial("unix", config.UnixSocket)
@@ -45,8 +46,8 @@ func dialOwn(config *Config) (net.Conn, error) {
 	port, secured := config.Port, config.Port == 0 && config.TLSPort != 0
 	var client *tls.Config
 	if secured {
-		options := tlsOptions(config)
-		own, err := loadTLS(&options)
+		options := TLSOptions(config)
+		own, err := LoadTLS(&options)
 		if err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-package server
+package peer
 
 import (
 	"bufio"
@@ -8,17 +8,17 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/config"
 )
 
 // This file connects this node to others of its cluster. It comes to another's port like a client, authenticates, and says CLUSTER BUS. From
 // then on the connection is package topology's, and its loop has nothing to do with it any more: a loop that nobody else needs can rest, and one
 // that is busy keeps no node waiting. So there is one port, with one set of rules for who may come.
 
-// dialNode connects to the bus of another node. Package topology chooses the address, and checks who answers.
-func (s *Server) dialNode(ctx context.Context, to *cluster.Node) (net.Conn, error) {
-	c := s.config()
+// DialNode connects to the bus of another node. Package topology chooses the address, and checks who answers.
+func DialNode(ctx context.Context, c *config.Config, to *cluster.Node) (net.Conn, error) {
 	port := strconv.Itoa(to.PortFor(c.TLSCluster))
-	conn, err := s.dialServer(ctx, net.JoinHostPort(to.Host, port), c.TLSCluster)
+	conn, err := DialServer(ctx, c, net.JoinHostPort(to.Host, port), c.TLSCluster)
 	if err != nil {
 		return nil, err
 	}
@@ -37,9 +37,9 @@ func (s *Server) dialNode(ctx context.Context, to *cluster.Node) (net.Conn, erro
 // reader.
 func askForBus(conn net.Conn, user, password string) error {
 	in := bufio.NewReader(conn)
-	err := logIn(conn, in, user, password)
+	err := LogIn(conn, in, user, password)
 	if err == nil {
-		_, err = exchange(conn, in, "CLUSTER", "BUS")
+		_, err = Exchange(conn, in, "CLUSTER", "BUS")
 	}
 	return err
 }

@@ -1,4 +1,4 @@
-package server
+package peer
 
 import (
 	"crypto/tls"
@@ -11,17 +11,14 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // This file turns the tls- directives into the configuration that serves connections to tls-port, and the one for
 // connections to other servers.
 
-// TLSOptions are the tls- directives, with Redis's meanings.
-type TLSOptions = config.TLSOptions
-
-// tlsOptions returns the tls- directives of a configuration, with absolute file names.
-func tlsOptions(c *Config) TLSOptions {
+// TLSOptions returns the tls- directives of a configuration, with absolute file names.
+func TLSOptions(c *config.Config) config.TLSOptions {
 	options := c.TLS
 	for _, name := range []*string{&options.CertFile, &options.KeyFile, &options.CACertFile, &options.CACertDir, &options.ClientCertFile, &options.ClientKeyFile} {
 		*name = c.Path(*name)
@@ -40,8 +37,8 @@ var openSSLCiphers = map[string]uint16{
 	"ECDHE-RSA-CHACHA20-POLY1305":   tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 }
 
-// loadTLS reads the files and returns the configuration for new connections.
-func loadTLS(o *TLSOptions) (*tls.Config, error) {
+// LoadTLS reads the files and returns the configuration for new connections.
+func LoadTLS(o *config.TLSOptions) (*tls.Config, error) {
 	if o.CertFile == "" {
 		return nil, errors.New("no tls-cert-file configured")
 	}
@@ -57,10 +54,12 @@ func loadTLS(o *TLSOptions) (*tls.Config, error) {
 
 // hasClientCertificate says whether outgoing connections have a certificate of their own. As in Redis that takes both
 // directives, so that CONFIG SET can give them one at a time.
-func hasClientCertificate(o *TLSOptions) bool { return o.ClientCertFile != "" && o.ClientKeyFile != "" }
+func hasClientCertificate(o *config.TLSOptions) bool {
+	return o.ClientCertFile != "" && o.ClientKeyFile != ""
+}
 
 // loadClientCertificate reads tls-client-cert-file and its key.
-func loadClientCertificate(o *TLSOptions) (tls.Certificate, error) {
+func loadClientCertificate(o *config.TLSOptions) (tls.Certificate, error) {
 	certificate, err := tls.LoadX509KeyPair(o.ClientCertFile, o.ClientKeyFile)
 	if err == nil {
 		return certificate, nil
@@ -71,26 +70,26 @@ func loadClientCertificate(o *TLSOptions) (tls.Certificate, error) {
 	return certificate, fmt.Errorf("tls-client-cert-file or tls-client-key-file: %w", err)
 }
 
-// checkClientCertificate returns an error if outgoing connections need the client certificate and it cannot be read. Where
+// CheckClientCertificate returns an error if outgoing connections need the client certificate and it cannot be read. Where
 // none needs it, or only one of the two directives is set, it logs a warning.
-func (s *Server) checkClientCertificate(c *Config) error {
-	options := tlsOptions(c)
+func CheckClientCertificate(c *config.Config, log *logging.Logger) error {
+	options := TLSOptions(c)
 	if !hasClientCertificate(&options) {
 		if options.ClientCertFile+options.ClientKeyFile != "" {
-			s.log.Warning("tls-client-cert-file and tls-client-key-file take effect only together: outgoing connections use tls-cert-file")
+			log.Warning("tls-client-cert-file and tls-client-key-file take effect only together: outgoing connections use tls-cert-file")
 		}
 		return nil
 	}
 	_, err := loadClientCertificate(&options)
 	if err != nil && !c.TLSReplication && !c.TLSCluster {
-		s.log.Warning("tls-replication and tls-cluster cannot be turned on: %v", err)
+		log.Warning("tls-replication and tls-cluster cannot be turned on: %v", err)
 		return nil
 	}
 	return err
 }
 
 // tlsWith returns the configuration that presents a certificate, by the other directives.
-func tlsWith(certificate tls.Certificate, o *TLSOptions) (*tls.Config, error) {
+func tlsWith(certificate tls.Certificate, o *config.TLSOptions) (*tls.Config, error) {
 	config := &tls.Config{
 		Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12, SessionTicketsDisabled: o.SessionCaching == "no",
 	}
@@ -110,7 +109,7 @@ func tlsWith(certificate tls.Certificate, o *TLSOptions) (*tls.Config, error) {
 	return config, tlsClientAuth(o, config)
 }
 
-func tlsProtocols(o *TLSOptions, config *tls.Config) error {
+func tlsProtocols(o *config.TLSOptions, config *tls.Config) error {
 	oldest, newest := uint16(tls.VersionTLS13), uint16(tls.VersionTLS12)
 	for name := range strings.FieldsSeq(o.Protocols) {
 		switch strings.ToLower(name) {
@@ -129,7 +128,7 @@ func tlsProtocols(o *TLSOptions, config *tls.Config) error {
 }
 
 // tlsClientAuth sets which certificates clients must or may present.
-func tlsClientAuth(o *TLSOptions, config *tls.Config) error {
+func tlsClientAuth(o *config.TLSOptions, config *tls.Config) error {
 	if o.AuthClients == "no" {
 		return nil
 	}
@@ -172,10 +171,10 @@ func tlsClientAuth(o *TLSOptions, config *tls.Config) error {
 	return nil
 }
 
-// loadOutgoingTLS is loadTLS with the client certificate, if there is one, instead of the server's.
-func loadOutgoingTLS(o *TLSOptions) (*tls.Config, error) {
+// loadOutgoingTLS is LoadTLS with the client certificate, if there is one, instead of the server's.
+func loadOutgoingTLS(o *config.TLSOptions) (*tls.Config, error) {
 	if !hasClientCertificate(o) {
-		return loadTLS(o)
+		return LoadTLS(o)
 	}
 	certificate, err := loadClientCertificate(o)
 	if err != nil {
@@ -186,7 +185,7 @@ func loadOutgoingTLS(o *TLSOptions) (*tls.Config, error) {
 
 // masterTLS returns the configuration for a connection to another server. As in Redis, it trusts whatever the configured
 // authorities have signed, for any name. It reads the files each time, so a renewed certificate needs no reload.
-func masterTLS(o TLSOptions) (*tls.Config, error) {
+func masterTLS(o config.TLSOptions) (*tls.Config, error) {
 	o.AuthClients = "yes" // so that the authorities are read
 	own, err := loadOutgoingTLS(&o)
 	if err != nil {
@@ -204,42 +203,4 @@ func masterTLS(o TLSOptions) (*tls.Config, error) {
 			return err
 		},
 	}, nil
-}
-
-// ReloadTLS reads the certificates again. Existing connections continue; new ones use the new certificates. If it returns an
-// error, nothing has changed.
-func (s *Server) ReloadTLS(options TLSOptions) error {
-	config, err := loadTLS(&options)
-	if err == nil {
-		s.tls.Store(config)
-	}
-	return err
-}
-
-// Reload reloads the certificates, on SIGHUP. It tells systemd when that is done, for units with Type=notify-reload.
-func (s *Server) Reload() {
-	if s.loading.active.Load() { // READY would also mean that loading is done
-		s.reloadCertificates()
-		return
-	}
-	process.TellSupervisor(s.config(), s.log, fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d\n", process.MonotonicMicros()))
-	s.reloadCertificates()
-	process.TellSupervisor(s.config(), s.log, process.IsReady)
-}
-
-// reloadCertificates reads the files of the tls- directives again, for new connections. If that fails, it logs a warning and
-// keeps the old certificates.
-func (s *Server) reloadCertificates() {
-	config := s.config()
-	if err := s.checkClientCertificate(config); err != nil {
-		s.log.Warning("New connections to other servers will fail: %v", err)
-	}
-	if config.TLSPort == 0 {
-		return
-	}
-	if err := s.ReloadTLS(tlsOptions(config)); err != nil {
-		s.log.Warning("Could not reload the certificates, the old ones remain in use: %v", err)
-		return
-	}
-	s.log.Notice("Certificates reloaded.")
 }

@@ -1,0 +1,50 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/peer"
+	"github.com/cellserver/cellserver/server/internal/process"
+)
+
+// TLSOptions are the tls- directives, with Redis's meanings.
+type TLSOptions = config.TLSOptions
+
+// ReloadTLS reads the certificates again. Existing connections continue; new ones use the new certificates. If it returns an
+// error, nothing has changed.
+func (s *Server) ReloadTLS(options TLSOptions) error {
+	config, err := peer.LoadTLS(&options)
+	if err == nil {
+		s.tls.Store(config)
+	}
+	return err
+}
+
+// Reload reloads the certificates, on SIGHUP. It tells systemd when that is done, for units with Type=notify-reload.
+func (s *Server) Reload() {
+	if s.loading.active.Load() { // READY would also mean that loading is done
+		s.reloadCertificates()
+		return
+	}
+	process.TellSupervisor(s.config(), s.log, fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d\n", process.MonotonicMicros()))
+	s.reloadCertificates()
+	process.TellSupervisor(s.config(), s.log, process.IsReady)
+}
+
+// reloadCertificates reads the files of the tls- directives again, for new connections. If that fails, it logs a warning and
+// keeps the old certificates.
+func (s *Server) reloadCertificates() {
+	config := s.config()
+	if err := peer.CheckClientCertificate(config, s.log); err != nil {
+		s.log.Warning("New connections to other servers will fail: %v", err)
+	}
+	if config.TLSPort == 0 {
+		return
+	}
+	if err := s.ReloadTLS(peer.TLSOptions(config)); err != nil {
+		s.log.Warning("Could not reload the certificates, the old ones remain in use: %v", err)
+		return
+	}
+	s.log.Notice("Certificates reloaded.")
+}
