@@ -1,11 +1,7 @@
 package server
 
 import (
-	"sync"
-	"time"
-
 	"github.com/cellserver/cellserver/netio"
-	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // This file takes in the connections that package netio accepts, and passes on to the loops and the log what netio reports.
@@ -19,14 +15,14 @@ func (s *Server) accept(l *loop) error {
 				c.place()
 			}
 		},
-		Rests: s.resting.tell,
+		Rests: s.resting.Tell,
 	}
-	if err := l.poller.Accept(s.listeners, acceptor); err != nil {
+	if err := l.poller.Accept(s.listeners.Plain, acceptor); err != nil {
 		return err
 	}
 	s.handshakes.Config = s.tls.Load
 	s.handshakes.Admit = s.admitHandshake
-	s.handshakes.Accept(s.tlsListeners, acceptor)
+	s.handshakes.Accept(s.listeners.TLS, acceptor)
 	return nil
 }
 
@@ -117,22 +113,3 @@ const errProtected = "DENIED Redis is running in protected mode because protecte
 
 // protects reports whether only clients on this machine may connect.
 func (s *Server) protects() bool { return s.config().ProtectedMode && s.acl.Default().HasNoPassword() }
-
-// restLogEvery is how often the server logs that it has paused accepting: the error may last for a long time.
-const restLogEvery = 10 * time.Second
-
-// restLog logs errors of accepting, but only once per restLogEvery.
-type restLog struct {
-	log  *logging.Logger
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (r *restLog) tell(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if now := time.Now(); now.Sub(r.last) >= restLogEvery {
-		r.last = now
-		r.log.Warning("accept: %v; trying again every %v", err, netio.AcceptPause)
-	}
-}

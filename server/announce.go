@@ -76,11 +76,11 @@ func valuesOf(c *Config, names ...string) string {
 // those of 7.2, one for each kind of connection, so they follow.
 func (s *Server) tellReady() {
 	addresses := make(map[string][]string) // by kind of connection
-	for _, listener := range s.listeners {
+	for _, listener := range s.listeners.Plain {
 		kind := listener.Addr().Network()
 		addresses[kind] = append(addresses[kind], listener.Addr().String())
 	}
-	for _, listener := range s.tlsListeners {
+	for _, listener := range s.listeners.TLS {
 		addresses["tls"] = append(addresses["tls"], listener.Addr().String())
 	}
 	kinds := slices.Sorted(maps.Keys(addresses))

@@ -11,9 +11,9 @@ func (s *Server) warnOfExposure() {
 	if !s.acl.Default().NeedsNoPassword() {
 		return
 	}
-	public := publicAddresses(s.listeners)
+	public := publicAddresses(s.listeners.Plain)
 	if s.protects() || s.config().TLS.AuthClients != "yes" { // else certificates keep strangers out
-		public = append(public, publicAddresses(s.tlsListeners)...)
+		public = append(public, publicAddresses(s.listeners.TLS)...)
 	}
 	switch at := strings.Join(public, ", "); {
 	case at == "":

@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -46,7 +47,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		},
 	}
 	s.clock.Start(0)
-	s.resting.log = log
+	s.resting.Log = log
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
 	if err := s.loadUsers(&config); err != nil {
@@ -68,19 +69,20 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	}
 	s.boundMemory(&config)
 	s.settings.Store(&config)
-	if err := s.listen(); err != nil {
+	listeners, err := listen.Open(&config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
+	if err != nil {
 		return nil, err
 	}
+	s.listeners, s.web.listeners = listeners, listeners.Metrics
 	if err := s.joinCluster(&config); err != nil {
-		s.closeListeners()
+		s.listeners.Close()
 		return nil, err
 	}
 	process.SetProcessors(config.Shards)
 	for i := range config.Shards {
 		l, err := s.newLoop(i)
 		if err != nil {
-			s.closeListeners()
-			s.web.close()
+			s.listeners.CloseAll()
 			return nil, err
 		}
 		s.loops = append(s.loops, l)

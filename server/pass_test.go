@@ -65,7 +65,7 @@ func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key in
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.closeListeners)
+	t.Cleanup(s.listeners.Close)
 	s.loops[0].loading = false
 	var conns []*conn
 	key := 0

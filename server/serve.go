@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -79,9 +80,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // fatal logs why a server did not start or did not end cleanly. The caller that gets the error reports it too, but tools that
 // start a server and wait for it read only the log.
 func fatal(log *logging.Logger, err error) {
-	var listening *listenError
+	var listening *listen.Error
 	if errors.As(err, &listening) {
-		log.Warning("%s", listening.summary)
+		log.Warning("%s", listening.Summary)
 		return
 	}
 	log.Warning("Fatal error: %s", strings.ReplaceAll(err.Error(), "\n", "; "))

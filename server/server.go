@@ -3,8 +3,6 @@ package server
 import (
 	"crypto/tls"
 	"errors"
-	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
@@ -62,12 +61,10 @@ type Server struct {
 
 // An entrance is where clients connect.
 type entrance struct {
-	listeners    []net.Listener
-	tlsListeners []net.Listener             // of tls-port
-	tls          atomic.Pointer[tls.Config] // for new connections to it
+	listeners    *listen.Listeners
+	tls          atomic.Pointer[tls.Config] // for new connections to tls-port
 	handshakes   netio.Handshakes           // of its clients
-	socket       os.FileInfo                // the Unix socket that this server created; nil: none
-	resting      restLog
+	resting      listen.RestLog
 	acceptFailed error // read when the loops have ended
 	nextID       atomic.Int64
 	clientIDs    clientIDs

@@ -7,7 +7,7 @@ func (s *Server) end() {
 	if !s.closing.Swap(true) {
 		process.TellSupervisor(s.config(), s.log, process.IsStopping+process.NeedsTime)
 		s.scripts.Stop()
-		s.closeListeners()
+		s.listeners.Close()
 		s.tell((*loop).stop)
 	}
 }
