@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 )
 
 // TestFilesOfMoreDatabases: a start from a snapshot or a log that uses a database which does not exist is refused, in Redis's
@@ -88,12 +89,12 @@ func TestRenameAbsentCommand(t *testing.T) {
 		c := DefaultConfig()
 		readLines(t, &c, row.lines)
 		commands := newOperations(&c)
-		r := newRenamer(commands.names, newACL(commands).Catalogue().Absent())
-		err := r.rename(c.Renames)
+		r := cmdinfo.NewRenamer(commands.names, newACL(commands).Catalogue().Absent())
+		err := r.Rename(c.Renames)
 		lines := strings.Split(row.lines, "\n")
 		want := fmt.Sprintf(", at line %d\n>>> '%s'\n%s", len(lines), lines[len(lines)-1], row.want)
-		if row.want == "" && err != nil || row.want != "" && (err == nil || !strings.HasSuffix(err.Error(), want)) || err == nil && len(r.notes) != row.notes {
-			t.Errorf("%q: %v, notes %q", row.lines, err, r.notes)
+		if row.want == "" && err != nil || row.want != "" && (err == nil || !strings.HasSuffix(err.Error(), want)) || err == nil && len(r.Notes) != row.notes {
+			t.Errorf("%q: %v, notes %q", row.lines, err, r.Notes)
 		}
 	}
 }

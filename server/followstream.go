@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -40,7 +41,7 @@ func newReplayer(s *Server, k *masterLink, stream *replication.Link) *replayer {
 	sink := &shard.Sink{Set: s.shards}
 	r.applier = persistence.NewApplier(s.config().Databases, sink, r.heed)
 	r.applier.Lookup = sink.Lookup
-	r.applier.Renamed = renamed(s.config().Renames)
+	r.applier.Renamed = cmdinfo.Renamed(s.config().Renames)
 	r.applier.Restart(s.stream.Place().DB)
 	return r
 }

@@ -4,11 +4,18 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 )
 
 // handlers binds functions to the rows of the command table, by full name. A container that does nothing by itself has no
 // function.
-var handlers = map[string]handler{
+var handlers = join(
+	ownHandlers,
+	adapt(cmdinfo.Handlers, onTable),
+)
+
+// ownHandlers are those in this package.
+var ownHandlers = map[string]handler{
 	"cl.throttle":  {decide: (*engine.Engine).Throttle},
 	"cl.probe":     {decide: (*engine.Engine).Probe},
 	"cl.take":      {keyed: take},
@@ -61,7 +68,6 @@ var handlers = map[string]handler{
 	"object|refcount": {keyed: objectRefcount},
 	"object|idletime": {keyed: objectIdleTime},
 	"object|freq":     {keyed: objectFreq},
-	"object|help":     {local: help},
 
 	"keys":         {local: keys},
 	"scan":         {local: scan},
@@ -89,7 +95,6 @@ var handlers = map[string]handler{
 	"script|exists": {own: scriptExists},
 	"script|flush":  {own: scriptFlush},
 	"script|kill":   {own: scriptKill},
-	"script|help":   {local: help},
 
 	"ping":                {local: ping},
 	"echo":                {local: echo},
@@ -110,7 +115,6 @@ var handlers = map[string]handler{
 	"client|trackinginfo": {own: clientTrackingInfo},
 	"client|getredir":     {own: clientGetRedir},
 	"client|reply":        {own: clientReply},
-	"client|help":         {local: help},
 	"client|kill":         {own: clientKill},
 	"client|pause":        {own: clientPauseFor},
 	"client|unpause":      {own: clientUnpause},
@@ -162,7 +166,6 @@ var handlers = map[string]handler{
 	"cluster|keyslot":               {local: clusterKeySlot},
 	"cluster|countkeysinslot":       {local: clusterCountKeysInSlot},
 	"cluster|getkeysinslot":         {local: clusterGetKeysInSlot},
-	"cluster|help":                  {local: help},
 
 	"acl|cat":     {own: aclCat},
 	"acl|deluser": {own: aclDelUser},
@@ -176,43 +179,29 @@ var handlers = map[string]handler{
 	"acl|setuser": {own: aclSetUser},
 	"acl|users":   {own: aclUsers},
 	"acl|whoami":  {own: aclWhoAmI},
-	"acl|help":    {local: help},
 
-	"time":                    {local: timeOfStore},
-	"info":                    {local: info},
-	"command":                 {local: commandAll},
-	"command|count":           {local: commandCount},
-	"command|info":            {local: commandInfo},
-	"command|docs":            {local: commandDocs},
-	"command|list":            {local: commandList},
-	"command|getkeys":         {local: commandGetKeys},
-	"command|getkeysandflags": {local: commandGetKeysAndFlags},
-	"command|help":            {local: help},
-	"config|get":              {own: configGet},
-	"config|set":              {own: configSet},
-	"config|rewrite":          {own: configRewrite},
-	"config|resetstat":        {own: configResetStat},
-	"config|help":             {local: help},
-	"module|list":             {own: moduleList},
-	"module|help":             {local: help},
+	"time":             {local: timeOfStore},
+	"info":             {local: info},
+	"config|get":       {own: configGet},
+	"config|set":       {own: configSet},
+	"config|rewrite":   {own: configRewrite},
+	"config|resetstat": {own: configResetStat},
+	"module|list":      {own: moduleList},
 
 	"slowlog|get":         {local: slowlogGet},
 	"slowlog|len":         {local: slowlogLen},
 	"slowlog|reset":       {local: slowlogReset},
-	"slowlog|help":        {local: help},
 	"latency|latest":      {own: latencyLatest},
 	"latency|history":     {own: latencyHistory},
 	"latency|graph":       {own: latencyGraph},
 	"latency|reset":       {own: latencyReset},
 	"latency|doctor":      {own: latencyDoctor},
 	"latency|histogram":   {own: latencyHistogram},
-	"latency|help":        {local: help},
 	"memory|usage":        {keyed: memoryUsage},
 	"memory|stats":        {local: memoryStats},
 	"memory|doctor":       {local: memoryDoctor},
 	"memory|purge":        {local: memoryPurge},
 	"memory|malloc-stats": {local: memoryMallocStats},
-	"memory|help":         {local: help},
 	"debug":               {own: runDebug},
 	"lolwut":              {local: lolwut},
 	"wait":                {own: wait},
@@ -231,7 +220,6 @@ var handlers = map[string]handler{
 	"pubsub|numpat":        {local: pubsubNumPat},
 	"pubsub|shardchannels": {local: listChannels(shardChannel)},
 	"pubsub|shardnumsub":   {local: countSubscribers(shardChannel)},
-	"pubsub|help":          {local: help},
 
 	"monitor":  {own: monitor},
 	"shutdown": {own: shutdown},

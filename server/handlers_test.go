@@ -26,6 +26,9 @@ func TestHandlers(t *testing.T) {
 		if functions != 1 && (functions != 0 || row.Subcommands == nil) {
 			t.Errorf("%s has %d functions", name, functions)
 		}
+		if row.Subcommands != nil && (functions == 1) != row.Takes(1) {
+			t.Errorf("%s has %d functions, and an arity of %d", name, functions, row.Arity)
+		}
 		if handlers[name].own != nil && !row.Has(command.NoScript) {
 			t.Errorf("%s needs a connection, and the table lets scripts call it", name)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
@@ -125,7 +126,7 @@ func newLoad(s *Server) *load {
 		Strict:      l.config.StrictLoad,
 		TruncatedOK: l.config.AOFLoadTruncated,
 		AnyClock:    l.config.AcceptMachineClock,
-		Renamed:     renamed(l.config.Renames),
+		Renamed:     cmdinfo.Renamed(l.config.Renames),
 		Progress:    l.progress,
 	}
 	if l.config.ClusterEnabled {

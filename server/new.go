@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
@@ -56,11 +57,11 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {
 		return nil, err
 	}
-	renames := newRenamer(s.commands.names, s.acl.Catalogue().Absent())
-	if err := renames.rename(config.Renames); err != nil {
+	renames := cmdinfo.NewRenamer(s.commands.names, s.acl.Catalogue().Absent())
+	if err := renames.Rename(config.Renames); err != nil {
 		return nil, err
 	}
-	for _, note := range renames.notes {
+	for _, note := range renames.Notes {
 		log.Notice("%s", note)
 	}
 	s.findShortCalls()

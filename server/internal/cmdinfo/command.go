@@ -1,4 +1,4 @@
-package server
+package cmdinfo
 
 import (
 	"slices"
@@ -13,26 +13,26 @@ import (
 
 // This file has COMMAND and its subcommands, which all answer from the command table.
 
-func commandAll(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	rows := l.server.commands.names.Rows()
+func commandAll(table *command.Table, _ [][]byte, w *resp.Writer) {
+	rows := table.Rows()
 	w.Array(len(rows))
 	for _, row := range rows {
 		describe(w, row)
 	}
 }
 
-func commandCount(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	w.Int(int64(len(l.server.commands.names.Rows())))
+func commandCount(table *command.Table, _ [][]byte, w *resp.Writer) {
+	w.Int(int64(len(table.Rows())))
 }
 
-func commandInfo(l *loop, s *session, args [][]byte, w *resp.Writer) {
+func commandInfo(table *command.Table, args [][]byte, w *resp.Writer) {
 	if len(args) == 2 {
-		commandAll(l, s, args, w)
+		commandAll(table, args, w)
 		return
 	}
 	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if row := l.server.commands.names.Named(name); row != nil {
+		if row := table.Named(name); row != nil {
 			describe(w, row)
 		} else {
 			w.Null()
@@ -159,12 +159,12 @@ func describeRange(w *resp.Writer, find string, parts ...keySpecPart) {
 	}
 }
 
-func commandDocs(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	rows := l.server.commands.names.Rows()
+func commandDocs(table *command.Table, args [][]byte, w *resp.Writer) {
+	rows := table.Rows()
 	if len(args) > 2 {
 		rows = nil
 		for _, name := range args[2:] {
-			if row := l.server.commands.names.Named(name); row != nil {
+			if row := table.Named(name); row != nil {
 				rows = append(rows, row)
 			}
 		}
@@ -255,7 +255,7 @@ func writeArguments(w *resp.Writer, all []command.Argument, keySpecs int, keysSe
 }
 
 // commandList answers COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern].
-func commandList(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func commandList(table *command.Table, args [][]byte, w *resp.Writer) {
 	matching := func(*command.Command) bool { return true }
 	switch {
 	case len(args) == 2:
@@ -271,7 +271,7 @@ func commandList(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		return
 	}
 	var names []string
-	for _, row := range l.server.commands.names.Rows() {
+	for _, row := range table.Rows() {
 		for _, c := range append([]*command.Command{row}, row.Subcommands...) {
 			if matching(c) {
 				names = append(names, c.FullName())
@@ -284,8 +284,8 @@ func commandList(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	}
 }
 
-func commandGetKeys(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	if _, keys, ok := l.commandKeys(args[2:], w); ok {
+func commandGetKeys(table *command.Table, args [][]byte, w *resp.Writer) {
+	if _, keys, ok := commandKeys(table, args[2:], w); ok {
 		w.Array(len(keys))
 		for _, key := range keys {
 			w.Bulk(key)
@@ -293,9 +293,9 @@ func commandGetKeys(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	}
 }
 
-func commandGetKeysAndFlags(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func commandGetKeysAndFlags(table *command.Table, args [][]byte, w *resp.Writer) {
 	words := args[2:]
-	row, keys, ok := l.commandKeys(words, w)
+	row, keys, ok := commandKeys(table, words, w)
 	if !ok {
 		return
 	}
@@ -308,10 +308,10 @@ func commandGetKeysAndFlags(l *loop, _ *session, args [][]byte, w *resp.Writer) 
 }
 
 // commandKeys returns the words of a command that are keys, or replies with why it can't.
-func (l *loop) commandKeys(words [][]byte, w *resp.Writer) (row *operation, keys [][]byte, ok bool) {
-	row = l.server.commands.find(words)
+func commandKeys(table *command.Table, words [][]byte, w *resp.Writer) (row *command.Command, keys [][]byte, ok bool) {
+	row = table.Find(words)
 	switch {
-	case row == nil, row.Subcommands != nil && row.local == nil:
+	case row == nil, row.Subcommands != nil && !row.Takes(1): // a container that does nothing by itself
 		w.Error("ERR Invalid command specified")
 		return nil, nil, false
 	case !row.HasKeys():
@@ -330,8 +330,8 @@ func (l *loop) commandKeys(words [][]byte, w *resp.Writer) (row *operation, keys
 
 // help answers the HELP subcommand of any command: for each subcommand, one line with its syntax and one that says what it
 // does.
-func help(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	container := l.server.commands.named(args[0])
+func help(table *command.Table, args [][]byte, w *resp.Writer) {
+	container := table.Named(args[0])
 	lines := []string{strings.ToUpper(container.Name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
 	for _, sub := range container.Subcommands {
 		usage := strings.ToUpper(sub.Name)

@@ -1,4 +1,4 @@
-package server
+package cmdinfo
 
 import (
 	"errors"
@@ -14,11 +14,11 @@ import (
 type renamer struct {
 	names  *command.Table
 	absent map[string]bool // by name; true: no other command may take that name
-	notes  []string        // for the log
+	Notes  []string        // for the log
 }
 
-// newRenamer returns a renamer for a server's commands. absent are the other commands of Redis 7.0.
-func newRenamer(names *command.Table, absent []string) *renamer {
+// NewRenamer returns a renamer for a server's commands. absent are the other commands of Redis 7.0.
+func NewRenamer(names *command.Table, absent []string) *renamer {
 	r := &renamer{names: names, absent: make(map[string]bool)}
 	for name := range strings.FieldsSeq(laterCommands) {
 		r.absent[name] = false // Redis 7.0 lets another command have it
@@ -36,8 +36,8 @@ const laterCommands = `
 	hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx lmovem msetex sdiffcard sflush sunioncard syncslots trimslots vadd vcard vdim
 	vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`
 
-// rename obeys the configuration's rename-command lines. Errors use Redis's words and name the line.
-func (r *renamer) rename(lines []config.Line) error {
+// Rename obeys the configuration's rename-command lines. Errors use Redis's words and name the line.
+func (r *renamer) Rename(lines []config.Line) error {
 	for _, line := range lines {
 		from, to := strings.ToLower(line.Words[1]), strings.ToLower(line.Words[2])
 		if err := r.renameOne(from, to); err != nil {
@@ -62,7 +62,7 @@ func (r *renamer) renameOne(from, to string) error {
 		delete(r.absent, from)
 		if to != "" {
 			r.absent[to] = true
-			r.notes = append(r.notes, fmt.Sprintf("rename-command %s %s: cellserver has no command %s to rename to %s", from, to, from, to))
+			r.Notes = append(r.Notes, fmt.Sprintf("rename-command %s %s: cellserver has no command %s to rename to %s", from, to, from, to))
 		}
 		return nil
 	}
@@ -70,8 +70,8 @@ func (r *renamer) renameOne(from, to string) error {
 	return nil
 }
 
-// renamed maps the new names of commands to their original ones: a Redis with the same lines writes the new names to its log.
-func renamed(lines []config.Line) map[string]string {
+// Renamed maps the new names of commands to their original ones: a Redis with the same lines writes the new names to its log.
+func Renamed(lines []config.Line) map[string]string {
 	names := make(map[string]string, len(lines))
 	for _, line := range lines {
 		if to := strings.ToLower(line.Words[2]); to != "" {

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/cmdinfo"
+)
+
+// This file calls the commands that other packages implement. Each adapter passes on what its package
+// declares, and nothing else of the server, the loop or the connection.
+
+// adapt turns the handlers of another package into those of the server.
+func adapt[H any](from map[string]H, adapter func(H) handler) map[string]handler {
+	adapted := make(map[string]handler, len(from))
+	for name, h := range from {
+		adapted[name] = adapter(h)
+	}
+	return adapted
+}
+
+// join merges tables of handlers, which must have no name in common.
+func join(tables ...map[string]handler) map[string]handler {
+	all := make(map[string]handler)
+	for _, table := range tables {
+		for name, h := range table {
+			if _, taken := all[name]; taken {
+				panic("server: two handlers for " + name)
+			}
+			all[name] = h
+		}
+	}
+	return all
+}
+
+func onTable(h cmdinfo.Handler) handler {
+	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		h(l.server.commands.names, args, w)
+	}}
+}
