@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // This file has DUMP and RESTORE, which move single keys between servers, whether redis-cell's or ours.
@@ -67,7 +68,7 @@ func restore(s *Server, c *call, w *resp.Writer) {
 		tatNanos = max(tatNanos, before) // a copy that comes late or twice forgets nothing
 	}
 	e.Store(c.key, tatNanos)
-	s.notify(eventOfKeys, "restore", c.key.DB, c.key.Bytes)
+	s.events.Notify(notify.EventOfKeys, "restore", c.key.DB, c.key.Bytes)
 	w.OK()
 }
 

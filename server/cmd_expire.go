@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // This file sets a key's expiry: EXPIRE and its relatives, and the options of SET and GETEX. A key here expires at its TAT,
@@ -229,7 +230,7 @@ func expireAfter(s *Server, c *call, w *resp.Writer, unit timeUnit) {
 	case at.isBefore(tatNanos):
 		w.Error(errExpiresEarlier)
 	default:
-		s.notify(eventOfKeys, "expire", c.key.DB, c.key.Bytes)
+		s.events.Notify(notify.EventOfKeys, "expire", c.key.DB, c.key.Bytes)
 		w.Int(1)
 	}
 }

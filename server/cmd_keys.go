@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // This file has the commands on single keys that neither read nor write a key's value, nor set its expiry: those are in
@@ -141,8 +142,8 @@ func moveTo(s *Server, c *call, tatNanos int64) {
 	to := s.shards.Key(c.key.DB, c.args[2])
 	s.shards.EngineOf(c.key).Delete(c.key)
 	s.shards.EngineOf(to).Store(to, tatNanos)
-	s.notify(eventOfKeys, "rename_from", c.key.DB, c.key.Bytes)
-	s.notify(eventOfKeys, "rename_to", to.DB, to.Bytes)
+	s.events.Notify(notify.EventOfKeys, "rename_from", c.key.DB, c.key.Bytes)
+	s.events.Notify(notify.EventOfKeys, "rename_to", to.DB, to.Bytes)
 }
 
 const errSameObject = "ERR source and destination objects are the same"
@@ -182,7 +183,7 @@ func copyKey(s *Server, c *call, w *resp.Writer) {
 		return
 	}
 	s.shards.EngineOf(to).Store(to, tatNanos)
-	s.notify(eventOfKeys, "copy_to", to.DB, to.Bytes)
+	s.events.Notify(notify.EventOfKeys, "copy_to", to.DB, to.Bytes)
 	w.Int(1)
 }
 
@@ -210,8 +211,8 @@ func moveKey(s *Server, c *call, w *resp.Writer) {
 	}
 	e.Delete(c.key)
 	e.Store(to, tatNanos)
-	s.notify(eventOfKeys, "move_from", c.key.DB, c.key.Bytes)
-	s.notify(eventOfKeys, "move_to", to.DB, to.Bytes)
+	s.events.Notify(notify.EventOfKeys, "move_from", c.key.DB, c.key.Bytes)
+	s.events.Notify(notify.EventOfKeys, "move_to", to.DB, to.Bytes)
 	w.Int(1)
 }
 
@@ -274,4 +275,26 @@ func memoryUsage(s *Server, c *call, w *resp.Writer) {
 		return
 	}
 	ofLive(s, c, w, func() { w.Int(int64(keyspace.EntryBytes(len(c.key.Bytes)))) })
+}
+
+// put stores a key for a command on strings, and tells of it. hasExpiry says whether the client has given an expiry.
+func (s *Server) put(e *engine.Engine, key engine.Key, tatNanos int64, hasExpiry bool) {
+	if tatNanos <= e.Now() {
+		s.remove(e, key)
+		return
+	}
+	e.Store(key, tatNanos)
+	s.events.Notify(notify.EventOfStrings, "set", key.DB, key.Bytes)
+	if hasExpiry {
+		s.events.Notify(notify.EventOfKeys, "expire", key.DB, key.Bytes)
+	}
+}
+
+// remove deletes a key, tells of it, and reports whether it was there.
+func (s *Server) remove(e *engine.Engine, key engine.Key) bool {
+	live := e.Delete(key)
+	if live {
+		s.events.Notify(notify.EventOfKeys, "del", key.DB, key.Bytes)
+	}
+	return live
 }

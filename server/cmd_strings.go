@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // This file has the commands on a key's value. The value is the key's TAT in decimal, which is also the key's expiry, so a
@@ -191,7 +192,7 @@ func getEX(s *Server, c *call, w *resp.Writer) {
 	default:
 		writeValue(tatNanos, live, w)
 		if isGiven {
-			s.notify(eventOfKeys, "expire", c.key.DB, c.key.Bytes)
+			s.events.Notify(notify.EventOfKeys, "expire", c.key.DB, c.key.Bytes)
 		}
 	}
 }

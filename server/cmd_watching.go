@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // This file has the commands with which people see who is being limited, and why.
@@ -120,9 +121,9 @@ func top(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		w.Array(len(found))
 	}
 	for _, e := range found {
-		shown := shownKey(e.Key, l.server.config().TopKeysPrivacy)
+		shown := notify.ShownKey(e.Key, l.server.config().TopKeysPrivacy)
 		if e.Bytes > len(e.Key) && shown == e.Key {
-			shown += cutMark
+			shown += notify.CutMark
 		}
 		w.BulkString(shown)
 		if r.withScores {

@@ -55,7 +55,7 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 			key := consoleKey{Name: quoteKey(element)}
 			if masked {
 				key.Inexact = "masked"
-			} else if len(element) > topk.MaxKeyBytes { // cutMark proves nothing: a name may end so
+			} else if len(element) > topk.MaxKeyBytes { // notify.CutMark proves nothing: a name may end so
 				key = consoleKey{Name: quoteKey(element[:topk.MaxKeyBytes]), Inexact: "cut"}
 			}
 			keys = append(keys, key)

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/topk"
+	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
 // awkwardKeys are names of keys, each with how the console shows it. Many are what another would turn
@@ -157,7 +158,7 @@ func TestConsoleKeyNames(t *testing.T) {
 	for _, privacy := range []string{"cut", "hash"} {
 		c.expect("CONFIG SET top-keys-privacy "+privacy, "OK")
 		p.enter("db", "0") // asks again
-		p.shows("top", shownKey("alice", privacy)+" (name is masked)")
+		p.shows("top", notify.ShownKey("alice", privacy)+" (name is masked)")
 		if got := count("#top button"); got != "0" {
 			t.Errorf("%s: %s keys can be chosen", privacy, got)
 		}

@@ -66,7 +66,7 @@ type feeding struct {
 	monitorCount atomic.Int64
 	feed         []byte         // the lines for monitors since the last batch
 	undelivered  atomic.Int64   // bytes of messages that are on their way to the loop
-	events       engine.Effects // hooks for events on the shard; whoever has the shard may change them: see notify.go
+	events       engine.Effects // hooks for events on the shard; whoever has the shard may change them: see package notify
 }
 
 // leading is a loop's state for replicas that follow the server: see feed.go, confirm.go and parting.go.

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -49,6 +50,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	}
 	s.clock.Start(0)
 	s.resting.Log = log
+	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
 	if err := s.loadUsers(&config); err != nil {

@@ -145,3 +145,15 @@ func confirm(w *resp.Writer, verb string, name []byte, count int) {
 	}
 	w.Int(int64(count))
 }
+
+// offer publishes a message, unless that would have to wait.
+func (s *Server) offer(channel, payload string) {
+	if s.congested() {
+		s.pubsub.lost.Add(1)
+		return
+	}
+	s.publish(plainChannel, []byte(channel), []byte(payload))
+}
+
+// HookEvents puts the hooks for events on a loop's shard. The caller has the shard.
+func (s *Server) hookEvents(of *loop) { of.events = s.events.HookEvents(of.shard, of.events) }

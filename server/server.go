@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -47,6 +48,7 @@ type Server struct {
 	sweepingOff atomic.Bool // by DEBUG SET-ACTIVE-EXPIRE
 
 	pubsub       *pubsub
+	events       notify.Notifier
 	monitors     atomic.Int64                // connections that monitor
 	unsentMemory atomic.Int64                // bytes of output that clients have not read: see unsent.go
 	pause        atomic.Pointer[clientPause] // what CLIENT PAUSE has set; nil: nothing

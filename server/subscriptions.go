@@ -30,7 +30,7 @@ const subscriptionBytes = 300
 
 // pubsub is the registry of subscriptions.
 type pubsub struct {
-	lost atomic.Int64 // events that were not published: see notify.go
+	lost atomic.Int64 // events that were not published: see package notify
 
 	mu          sync.Mutex
 	subscribers [channelKinds]map[string]subscribers // by name; none is empty
