@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
 
 // This file calls the commands that other packages implement. Each adapter passes on what its package
@@ -34,5 +35,11 @@ func join(tables ...map[string]handler) map[string]handler {
 func onTable(h cmdinfo.Handler) handler {
 	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		h(l.server.commands.names, args, w)
+	}}
+}
+
+func onKeys(h keycmd.Handler) handler {
+	return handler{keyed: func(s *Server, c *call, w *resp.Writer) {
+		h(&s.keys, keycmd.Call{Command: &c.command.Command, Key: c.key, Args: c.args, NoTouch: c.conn != nil && c.conn.noTouch}, w)
 	}}
 }

@@ -38,7 +38,7 @@ func quit(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 }
 
 func selectDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
-	db, err := l.server.parseDB(args[1])
+	db, err := l.server.keys.ParseDB(args[1])
 	if err != nil {
 		w.Error(err.Error())
 		return

@@ -87,12 +87,12 @@ func swapDB(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error("ERR SWAPDB is not allowed in cluster mode")
 		return
 	}
-	first, err := l.server.parseDB(args[1])
+	first, err := l.server.keys.ParseDB(args[1])
 	if err != nil && err != argv.ErrDBIndex {
 		w.Error("ERR invalid first DB index")
 		return
 	}
-	second, err2 := l.server.parseDB(args[2])
+	second, err2 := l.server.keys.ParseDB(args[2])
 	switch {
 	case err2 != nil && err2 != argv.ErrDBIndex:
 		w.Error("ERR invalid second DB index")

@@ -5,12 +5,14 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
 
 // handlers binds functions to the rows of the command table, by full name. A container that does nothing by itself has no
 // function.
 var handlers = join(
 	ownHandlers,
+	adapt(keycmd.Handlers, onKeys),
 	adapt(cmdinfo.Handlers, onTable),
 )
 
@@ -28,46 +30,6 @@ var ownHandlers = map[string]handler{
 	"cl.mprobe":    {keyed: answerAll, parse: parseSeveral},
 	"cl.inspect":   {keyed: inspect},
 	"cl.top":       {local: top},
-
-	"get":      {keyed: get},
-	"mget":     {keyed: mget},
-	"set":      {keyed: set},
-	"setnx":    {keyed: setNX},
-	"setex":    {keyed: setEX},
-	"psetex":   {keyed: pSetEX},
-	"getset":   {keyed: getSet},
-	"getdel":   {keyed: getDel},
-	"getex":    {keyed: getEX},
-	"mset":     {keyed: mset},
-	"msetnx":   {keyed: msetNX},
-	"strlen":   {keyed: strlen},
-	"getrange": {keyed: getRange},
-	"substr":   {keyed: getRange},
-
-	"del":             {keyed: del},
-	"unlink":          {keyed: del},
-	"exists":          {keyed: exists},
-	"touch":           {keyed: touch},
-	"type":            {keyed: typeOf},
-	"ttl":             {keyed: ttl},
-	"pttl":            {keyed: pttl},
-	"expiretime":      {keyed: expireTime},
-	"pexpiretime":     {keyed: pexpireTime},
-	"expire":          {keyed: expire},
-	"pexpire":         {keyed: pexpire},
-	"expireat":        {keyed: expireAt},
-	"pexpireat":       {keyed: pexpireAt},
-	"persist":         {keyed: persist},
-	"rename":          {keyed: rename},
-	"renamenx":        {keyed: renameNX},
-	"copy":            {keyed: copyKey},
-	"move":            {keyed: moveKey},
-	"dump":            {keyed: dump},
-	"restore":         {keyed: restore},
-	"object|encoding": {keyed: objectEncoding},
-	"object|refcount": {keyed: objectRefcount},
-	"object|idletime": {keyed: objectIdleTime},
-	"object|freq":     {keyed: objectFreq},
 
 	"keys":         {local: keys},
 	"scan":         {local: scan},
@@ -129,11 +91,10 @@ var ownHandlers = map[string]handler{
 	"psync":     {own: psync},
 	"sync":      {own: syncAll},
 
-	"migrate":        {local: migrate},
-	"restore-asking": {keyed: restore},
-	"readonly":       {local: readOnly},
-	"readwrite":      {local: readWrite},
-	"asking":         {local: asking},
+	"migrate":   {local: migrate},
+	"readonly":  {local: readOnly},
+	"readwrite": {local: readWrite},
+	"asking":    {local: asking},
 
 	"cluster|bus":                   {own: clusterBus},
 	"cluster|meet":                  {local: clusterMeet},
@@ -197,7 +158,6 @@ var ownHandlers = map[string]handler{
 	"latency|reset":       {own: latencyReset},
 	"latency|doctor":      {own: latencyDoctor},
 	"latency|histogram":   {own: latencyHistogram},
-	"memory|usage":        {keyed: memoryUsage},
 	"memory|stats":        {local: memoryStats},
 	"memory|doctor":       {local: memoryDoctor},
 	"memory|purge":        {local: memoryPurge},

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/notify"
@@ -51,6 +52,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.clock.Start(0)
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
+	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
 	if err := s.loadUsers(&config); err != nil {

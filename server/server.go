@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/notify"
@@ -42,6 +43,7 @@ type Server struct {
 	throttleAll *operation // the same for CL.MTHROTTLE
 	scripts     *script.Runtime
 
+	keys        keycmd.Env
 	loops       []*loop
 	shards      *shard.Set  // one for each loop
 	busy        atomic.Bool // a script has been running for long: see busyPass

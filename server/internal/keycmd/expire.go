@@ -1,4 +1,4 @@
-package server
+package keycmd
 
 import (
 	"math"
@@ -131,7 +131,7 @@ func (o *valueOptions) parseExpiry(words [][]byte, own string) (used int) {
 }
 
 // moment returns the time that was given, or Redis's error if it is not a number, not positive or out of range.
-func (o *valueOptions) moment(c *call, nowNanos int64) (at moment, isGiven bool, err error) {
+func (o *valueOptions) moment(c Call, nowNanos int64) (at moment, isGiven bool, err error) {
 	unit, isGiven := timeUnits[o.expiry]
 	if !isGiven {
 		return at, false, nil
@@ -148,7 +148,7 @@ func (o *valueOptions) moment(c *call, nowNanos int64) (at moment, isGiven bool,
 }
 
 // parseValue reads the value given with the options: it must be a TAT that agrees with the expiry, if one was given.
-func (o *valueOptions) parseValue(c *call, word []byte, nowNanos int64) (tatNanos int64, err error) {
+func (o *valueOptions) parseValue(c Call, word []byte, nowNanos int64) (tatNanos int64, err error) {
 	at, isGiven, err := o.moment(c, nowNanos)
 	if err != nil {
 		return 0, err
@@ -160,14 +160,14 @@ func (o *valueOptions) parseValue(c *call, word []byte, nowNanos int64) (tatNano
 	return tatNanos, err
 }
 
-func errInvalidExpiry(c *call) error {
-	return argv.ReplyError("ERR invalid expire time in '" + c.command.FullName() + "' command")
+func errInvalidExpiry(c Call) error {
+	return argv.ReplyError("ERR invalid expire time in '" + c.Command.FullName() + "' command")
 }
 
-func expire(s *Server, c *call, w *resp.Writer)    { expireAfter(s, c, w, timeUnits["EX"]) }
-func pexpire(s *Server, c *call, w *resp.Writer)   { expireAfter(s, c, w, timeUnits["PX"]) }
-func expireAt(s *Server, c *call, w *resp.Writer)  { expireAfter(s, c, w, timeUnits["EXAT"]) }
-func pexpireAt(s *Server, c *call, w *resp.Writer) { expireAfter(s, c, w, timeUnits["PXAT"]) }
+func expire(env *Env, c Call, w *resp.Writer)    { expireAfter(env, c, w, timeUnits["EX"]) }
+func pexpire(env *Env, c Call, w *resp.Writer)   { expireAfter(env, c, w, timeUnits["PX"]) }
+func expireAt(env *Env, c Call, w *resp.Writer)  { expireAfter(env, c, w, timeUnits["EXAT"]) }
+func pexpireAt(env *Env, c Call, w *resp.Writer) { expireAfter(env, c, w, timeUnits["PXAT"]) }
 
 // expireOptions are the conditions of EXPIRE. Every key here has an expiry.
 type expireOptions struct{ ifNone, ifSome, ifLater, ifSooner bool }
@@ -203,40 +203,40 @@ func (o expireOptions) hold(ownMillis, atMillis int64) bool {
 }
 
 // expireAfter answers EXPIRE and its relatives.
-func expireAfter(s *Server, c *call, w *resp.Writer, unit timeUnit) {
-	options, err := parseExpireOptions(c.args[3:])
+func expireAfter(env *Env, c Call, w *resp.Writer, unit timeUnit) {
+	options, err := parseExpireOptions(c.Args[3:])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	amount, isInteger := resp.ParseRedisInt(c.args[2])
+	amount, isInteger := resp.ParseRedisInt(c.Args[2])
 	if !isInteger {
 		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
+	e := env.Shards.EngineOf(c.Key)
 	at, ok := unit.moment(amount, e.Now())
 	if !ok {
 		w.Error(errInvalidExpiry(c).Error())
 		return
 	}
-	tatNanos, live := e.Get(c.key)
+	tatNanos, live := e.Get(c.Key)
 	switch {
 	case !live || !options.hold(persistence.ExpiryMillis(tatNanos), at.millis):
 		w.Int(0)
 	case at.hasPassed(e.Now()):
-		s.remove(e, c.key)
+		env.remove(e, c.Key)
 		w.Int(1)
 	case at.isBefore(tatNanos):
 		w.Error(errExpiresEarlier)
 	default:
-		s.events.Notify(notify.EventOfKeys, "expire", c.key.DB, c.key.Bytes)
+		env.Events.Notify(notify.EventOfKeys, "expire", c.Key.DB, c.Key.Bytes)
 		w.Int(1)
 	}
 }
 
-func persist(s *Server, c *call, w *resp.Writer) {
-	if _, live := s.shards.EngineOf(c.key).Get(c.key); live {
+func persist(env *Env, c Call, w *resp.Writer) {
+	if _, live := env.Shards.EngineOf(c.Key).Get(c.Key); live {
 		w.Error(errNotPersistent)
 	} else {
 		w.Int(0)

@@ -1,4 +1,4 @@
-package server
+package keycmd
 
 import (
 	"strconv"
@@ -14,19 +14,19 @@ import (
 // value is accepted only if it can be a TAT and agrees with the expiry given with it. Anything else is refused, because it
 // would be answered with OK and then be lost.
 
-func get(s *Server, c *call, w *resp.Writer) {
-	writeTAT(s.shards.EngineOf(c.key), c, c.key, w)
+func get(env *Env, c Call, w *resp.Writer) {
+	writeTAT(env.Shards.EngineOf(c.Key), c, c.Key, w)
 }
 
 // writeTAT replies with a key's TAT, or null.
-func writeTAT(e *engine.Engine, c *call, key engine.Key, w *resp.Writer) {
+func writeTAT(e *engine.Engine, c Call, key engine.Key, w *resp.Writer) {
 	tatNanos, live := c.read(e, key)
 	writeValue(tatNanos, live, w)
 }
 
 // read returns a key's TAT. That is a use of the key, unless the client has set CLIENT NO-TOUCH.
-func (c *call) read(e *engine.Engine, key engine.Key) (tatNanos int64, live bool) {
-	if c.conn != nil && c.conn.noTouch {
+func (c Call) read(e *engine.Engine, key engine.Key) (tatNanos int64, live bool) {
+	if c.NoTouch {
 		return e.Get(key)
 	}
 	return e.Touch(key)
@@ -41,31 +41,31 @@ func writeValue(tatNanos int64, live bool, w *resp.Writer) {
 	w.Bulk(strconv.AppendInt(digits[:0], tatNanos, 10))
 }
 
-func mget(s *Server, c *call, w *resp.Writer) {
-	w.Array(len(c.args) - 1)
-	s.eachKey(c, func(e *engine.Engine, key engine.Key) { writeTAT(e, c, key, w) })
+func mget(env *Env, c Call, w *resp.Writer) {
+	w.Array(len(c.Args) - 1)
+	env.eachKey(c, func(e *engine.Engine, key engine.Key) { writeTAT(e, c, key, w) })
 }
 
 // valueOf returns a key's value as text, or an empty string for a missing key.
-func valueOf(s *Server, c *call) string {
-	tatNanos, live := s.shards.EngineOf(c.key).Get(c.key)
+func valueOf(env *Env, c Call) string {
+	tatNanos, live := env.Shards.EngineOf(c.Key).Get(c.Key)
 	if !live {
 		return ""
 	}
 	return strconv.FormatInt(tatNanos, 10)
 }
 
-func strlen(s *Server, c *call, w *resp.Writer) { w.Int(int64(len(valueOf(s, c)))) }
+func strlen(env *Env, c Call, w *resp.Writer) { w.Int(int64(len(valueOf(env, c)))) }
 
 // getRange answers GETRANGE key start end, and SUBSTR. Both ends are inclusive, and negative ones count from the end.
-func getRange(s *Server, c *call, w *resp.Writer) {
-	start, isStart := resp.ParseRedisInt(c.args[2])
-	end, isEnd := resp.ParseRedisInt(c.args[3])
+func getRange(env *Env, c Call, w *resp.Writer) {
+	start, isStart := resp.ParseRedisInt(c.Args[2])
+	end, isEnd := resp.ParseRedisInt(c.Args[3])
 	if !isStart || !isEnd {
 		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
-	value := valueOf(s, c)
+	value := valueOf(env, c)
 	if start < 0 && end < 0 && start > end {
 		value = "" // otherwise both could become 0
 	}
@@ -84,19 +84,19 @@ func getRange(s *Server, c *call, w *resp.Writer) {
 	w.BulkString(value[start : end+1])
 }
 
-func set(s *Server, c *call, w *resp.Writer) {
-	options, err := parseSetOptions(c.args[3:])
+func set(env *Env, c Call, w *resp.Writer) {
+	options, err := parseSetOptions(c.Args[3:])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
-	tatNanos, err := options.parseValue(c, c.args[2], e.Now())
+	e := env.Shards.EngineOf(c.Key)
+	tatNanos, err := options.parseValue(c, c.Args[2], e.Now())
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	old, live := e.Get(c.key)
+	old, live := e.Get(c.Key)
 	isRefused := live && options.ifAbsent || !live && options.ifPresent
 	switch {
 	case !isRefused && live && options.expiry == "KEEPTTL" && !gcra.AgreesWithExpiry(tatNanos, old):
@@ -111,69 +111,69 @@ func set(s *Server, c *call, w *resp.Writer) {
 	}
 	if !isRefused {
 		_, hasExpiry := timeUnits[options.expiry]
-		s.put(e, c.key, tatNanos, hasExpiry)
+		env.put(e, c.Key, tatNanos, hasExpiry)
 	}
 }
 
 // setNX answers SETNX key value.
-func setNX(s *Server, c *call, w *resp.Writer) {
-	tatNanos, err := parseTAT(c.args[2])
+func setNX(env *Env, c Call, w *resp.Writer) {
+	tatNanos, err := parseTAT(c.Args[2])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
-	if _, live := e.Get(c.key); live {
+	e := env.Shards.EngineOf(c.Key)
+	if _, live := e.Get(c.Key); live {
 		w.Int(0)
 		return
 	}
-	s.put(e, c.key, tatNanos, false)
+	env.put(e, c.Key, tatNanos, false)
 	w.Int(1)
 }
 
-func setEX(s *Server, c *call, w *resp.Writer)  { setExpiring(s, c, w, "EX") }
-func pSetEX(s *Server, c *call, w *resp.Writer) { setExpiring(s, c, w, "PX") }
+func setEX(env *Env, c Call, w *resp.Writer)  { setExpiring(env, c, w, "EX") }
+func pSetEX(env *Env, c Call, w *resp.Writer) { setExpiring(env, c, w, "PX") }
 
 // setExpiring answers SETEX key seconds value, and PSETEX.
-func setExpiring(s *Server, c *call, w *resp.Writer, unit string) {
-	options := valueOptions{expiry: unit, amount: c.args[2]}
-	e := s.shards.EngineOf(c.key)
-	tatNanos, err := options.parseValue(c, c.args[3], e.Now())
+func setExpiring(env *Env, c Call, w *resp.Writer, unit string) {
+	options := valueOptions{expiry: unit, amount: c.Args[2]}
+	e := env.Shards.EngineOf(c.Key)
+	tatNanos, err := options.parseValue(c, c.Args[3], e.Now())
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	s.put(e, c.key, tatNanos, true)
+	env.put(e, c.Key, tatNanos, true)
 	w.OK()
 }
 
-func getSet(s *Server, c *call, w *resp.Writer) {
-	tatNanos, err := parseTAT(c.args[2])
+func getSet(env *Env, c Call, w *resp.Writer) {
+	tatNanos, err := parseTAT(c.Args[2])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
-	writeTAT(e, c, c.key, w)
-	s.put(e, c.key, tatNanos, false)
+	e := env.Shards.EngineOf(c.Key)
+	writeTAT(e, c, c.Key, w)
+	env.put(e, c.Key, tatNanos, false)
 }
 
-func getDel(s *Server, c *call, w *resp.Writer) {
-	e := s.shards.EngineOf(c.key)
-	writeTAT(e, c, c.key, w)
-	s.remove(e, c.key)
+func getDel(env *Env, c Call, w *resp.Writer) {
+	e := env.Shards.EngineOf(c.Key)
+	writeTAT(e, c, c.Key, w)
+	env.remove(e, c.Key)
 }
 
 // getEX answers GETEX key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST]. As with EXPIRE, the
 // given time either changes nothing or deletes the key.
-func getEX(s *Server, c *call, w *resp.Writer) {
-	options, err := parseGetEXOptions(c.args[2:])
+func getEX(env *Env, c Call, w *resp.Writer) {
+	options, err := parseGetEXOptions(c.Args[2:])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
-	tatNanos, live := c.read(e, c.key)
+	e := env.Shards.EngineOf(c.Key)
+	tatNanos, live := c.read(e, c.Key)
 	if !live {
 		w.Null()
 		return
@@ -186,13 +186,13 @@ func getEX(s *Server, c *call, w *resp.Writer) {
 		w.Error(errNotPersistent)
 	case isGiven && at.hasPassed(e.Now()):
 		writeValue(tatNanos, live, w)
-		s.remove(e, c.key)
+		env.remove(e, c.Key)
 	case isGiven && at.isBefore(tatNanos):
 		w.Error(errExpiresEarlier)
 	default:
 		writeValue(tatNanos, live, w)
 		if isGiven {
-			s.events.Notify(notify.EventOfKeys, "expire", c.key.DB, c.key.Bytes)
+			env.Events.Notify(notify.EventOfKeys, "expire", c.Key.DB, c.Key.Bytes)
 		}
 	}
 }
@@ -204,48 +204,48 @@ type pair struct {
 }
 
 // parsePairs reads all words of MSET or MSETNX before any key is changed.
-func parsePairs(s *Server, c *call) (pairs []pair, err error) {
-	words := c.args[1:]
+func parsePairs(env *Env, c Call) (pairs []pair, err error) {
+	words := c.Args[1:]
 	if len(words)%2 != 0 {
-		return nil, argv.ReplyError(resp.WrongArity(c.command.Name))
+		return nil, argv.ReplyError(resp.WrongArity(c.Command.Name))
 	}
 	for i := 0; i < len(words); i += 2 {
 		tatNanos, err := parseTAT(words[i+1])
 		if err != nil {
 			return nil, err
 		}
-		pairs = append(pairs, pair{s.shards.Key(c.key.DB, words[i]), tatNanos})
+		pairs = append(pairs, pair{env.Shards.Key(c.Key.DB, words[i]), tatNanos})
 	}
 	return pairs, nil
 }
 
-func mset(s *Server, c *call, w *resp.Writer) {
-	pairs, err := parsePairs(s, c)
+func mset(env *Env, c Call, w *resp.Writer) {
+	pairs, err := parsePairs(env, c)
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
 	for _, p := range pairs {
-		s.put(s.shards.EngineOf(p.key), p.key, p.tatNanos, false)
+		env.put(env.Shards.EngineOf(p.key), p.key, p.tatNanos, false)
 	}
 	w.OK()
 }
 
 // msetNX answers MSETNX key value...: if any of the keys exists, none is changed.
-func msetNX(s *Server, c *call, w *resp.Writer) {
-	pairs, err := parsePairs(s, c)
+func msetNX(env *Env, c Call, w *resp.Writer) {
+	pairs, err := parsePairs(env, c)
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
 	for _, p := range pairs {
-		if _, live := s.shards.EngineOf(p.key).Get(p.key); live {
+		if _, live := env.Shards.EngineOf(p.key).Get(p.key); live {
 			w.Int(0)
 			return
 		}
 	}
 	for _, p := range pairs {
-		s.put(s.shards.EngineOf(p.key), p.key, p.tatNanos, false)
+		env.put(env.Shards.EngineOf(p.key), p.key, p.tatNanos, false)
 	}
 	w.Int(1)
 }

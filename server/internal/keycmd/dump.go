@@ -1,4 +1,4 @@
-package server
+package keycmd
 
 import (
 	"math"
@@ -20,8 +20,8 @@ const (
 	errInvalidFreq     = "ERR Invalid FREQ value, must be >= 0 and <= 255"
 )
 
-func dump(s *Server, c *call, w *resp.Writer) {
-	tatNanos, live := s.shards.EngineOf(c.key).Get(c.key)
+func dump(env *Env, c Call, w *resp.Writer) {
+	tatNanos, live := env.Shards.EngineOf(c.Key).Get(c.Key)
 	if !live {
 		w.Null()
 		return
@@ -31,19 +31,19 @@ func dump(s *Server, c *call, w *resp.Writer) {
 
 // restore answers RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]. It makes Redis's checks in
 // Redis's order. Only a limiter's key can be restored; an expired payload creates no key, whatever it held.
-func restore(s *Server, c *call, w *resp.Writer) {
-	options, err := parseRestoreOptions(c.args[4:])
+func restore(env *Env, c Call, w *resp.Writer) {
+	options, err := parseRestoreOptions(c.Args[4:])
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	e := s.shards.EngineOf(c.key)
-	before, taken := e.Get(c.key)
+	e := env.Shards.EngineOf(c.Key)
+	before, taken := e.Get(c.Key)
 	if taken && !options.replace {
 		w.Error(errBusyKey)
 		return
 	}
-	ttl, ok := resp.ParseRedisInt(c.args[2])
+	ttl, ok := resp.ParseRedisInt(c.Args[2])
 	if !ok {
 		w.Error(argv.ErrNotInteger.Error())
 		return
@@ -59,16 +59,16 @@ func restore(s *Server, c *call, w *resp.Writer) {
 	case ttl > 0:
 		expiry = nowMillis + min(ttl, math.MaxInt64-1-nowMillis)
 	}
-	tatNanos, err := persistence.ParsePayload(c.args[3], expiry, e.Now())
+	tatNanos, err := persistence.ParsePayload(c.Args[3], expiry, e.Now())
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	if c.command.Has(command.Asking) {
+	if c.Command.Has(command.Asking) {
 		tatNanos = max(tatNanos, before) // a copy that comes late or twice forgets nothing
 	}
-	e.Store(c.key, tatNanos)
-	s.events.Notify(notify.EventOfKeys, "restore", c.key.DB, c.key.Bytes)
+	e.Store(c.Key, tatNanos)
+	env.Events.Notify(notify.EventOfKeys, "restore", c.Key.DB, c.Key.Bytes)
 	w.OK()
 }
 
