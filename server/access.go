@@ -1,12 +1,10 @@
 package server
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/aclcmd"
 )
 
 // This file asks package acl what a connection may do, and acts on the answer.
@@ -24,37 +22,8 @@ func newACL(commands *operations) *acl.Store {
 	return store
 }
 
-// aclFile is the path of the ACL file.
-func (s *Server) aclFile() string {
-	c := s.config()
-	return c.Path(c.ACLFile)
-}
-
-// loadUsers creates the users that the configuration defines, either in its own lines or in an ACL file, but not in both.
-func (s *Server) loadUsers(c *Config) error {
-	s.acl.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
-	s.acl.Log.SetLength(int(c.ACLLogMaxLen))
-	if c.RequirePass != "" {
-		s.acl.SetDefaultPassword(c.RequirePass)
-	}
-	if c.ACLFile == "" {
-		for _, line := range c.Users {
-			if err := s.acl.Define(line.Words[1], line.Words[2:]); err != nil {
-				return fmt.Errorf("%s: %w", line.Source, err)
-			}
-		}
-		s.warnOfUsers(c)
-		return nil
-	}
-	if len(c.Users) > 0 {
-		return errors.New("users are defined in the configuration and aclfile names a file for them: have them in one place, and put the lines of the one into the other")
-	}
-	if _, err := s.acl.Load(c.Path(c.ACLFile)); err != nil {
-		return fmt.Errorf("cannot start because of ACL errors: %w", err)
-	}
-	s.warnOfUsers(c)
-	return nil
-}
+// users returns the server's users for package aclcmd.
+func (s *Server) users() *aclcmd.Users { return &aclcmd.Users{Store: s.acl, Log: s.log} }
 
 // welcome logs a connection in as the default user, as happens at its start and after RESET.
 func (s *Server) welcome(c *conn) {

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/aclcmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
@@ -43,3 +45,19 @@ func onKeys(h keycmd.Handler) handler {
 		h(&s.keys, keycmd.Call{Command: &c.command.Command, Key: c.key, Args: c.args, NoTouch: c.conn != nil && c.conn.noTouch}, w)
 	}}
 }
+
+func onUsers(h aclcmd.Handler) handler {
+	return handler{own: func(l *loop, c *conn, args [][]byte, w *resp.Writer) {
+		s := l.server
+		h(aclcmd.Call{Users: s.users(), Config: s.config(), NowNanos: l.now, Caller: aclCaller{l, c}}, args, w)
+	}}
+}
+
+// aclCaller is the connection that has sent an ACL command.
+type aclCaller struct {
+	loop *loop
+	conn *conn
+}
+
+func (c aclCaller) Disconnect(users []*acl.User)    { c.loop.disconnect(c.conn, users) }
+func (c aclCaller) EndSubscriptions(user *acl.User) { c.loop.endSubscriptions(c.conn, user) }

@@ -226,7 +226,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	var users []string // if an ACL file defines them, the lines stay as they are
 	var err error
 	if current.ACLFile == "" {
-		users, err = s.userLines(current)
+		users, err = s.users().UserLines(current)
 	}
 	if err == nil {
 		err = process.WithoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)

@@ -4,6 +4,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/server/internal/aclcmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
@@ -12,6 +13,7 @@ import (
 // function.
 var handlers = join(
 	ownHandlers,
+	adapt(aclcmd.Handlers, onUsers),
 	adapt(keycmd.Handlers, onKeys),
 	adapt(cmdinfo.Handlers, onTable),
 )
@@ -128,18 +130,8 @@ var ownHandlers = map[string]handler{
 	"cluster|countkeysinslot":       {local: clusterCountKeysInSlot},
 	"cluster|getkeysinslot":         {local: clusterGetKeysInSlot},
 
-	"acl|cat":     {own: aclCat},
-	"acl|deluser": {own: aclDelUser},
-	"acl|dryrun":  {own: aclDryRun},
-	"acl|genpass": {own: aclGenPass},
-	"acl|getuser": {own: aclGetUser},
-	"acl|list":    {own: aclList},
-	"acl|load":    {own: aclLoad},
-	"acl|log":     {own: aclLog},
-	"acl|save":    {own: aclSave},
-	"acl|setuser": {own: aclSetUser},
-	"acl|users":   {own: aclUsers},
-	"acl|whoami":  {own: aclWhoAmI},
+	"acl|dryrun": {own: aclDryRun},
+	"acl|whoami": {own: aclWhoAmI},
 
 	"time":             {local: timeOfStore},
 	"info":             {local: info},

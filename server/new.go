@@ -55,7 +55,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
-	if err := s.loadUsers(&config); err != nil {
+	if err := s.users().LoadUsers(&config); err != nil {
 		return nil, err
 	}
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {

@@ -1,6 +1,7 @@
-package server
+package aclcmd
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -12,15 +13,15 @@ import (
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
-// This file writes users for CONFIG REWRITE, and warns of users that may not be what their files meant.
+// This file loads users, writes them for CONFIG REWRITE, and warns of users that may not be what their files meant.
 
 // tabAfterPassword matches where package acl may take a tab for part of a password.
 var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
 
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
-func (s *Server) warnOfUsers(c *Config) {
-	if c.RequirePass != "" && s.acl.Default().NeedsNoPassword() {
-		s.log.Warning("requirepass has no effect and the default user needs no password: " +
+func (u *Users) warnOfUsers(c *config.Config) {
+	if c.RequirePass != "" && u.Store.Default().NeedsNoPassword() {
+		u.Log.Warning("requirepass has no effect and the default user needs no password: " +
 			"an ACL file or a 'user default' line overrides it, so give the password there")
 	}
 	if c.ACLFile == "" {
@@ -36,26 +37,26 @@ func (s *Server) warnOfUsers(c *Config) {
 		switch invisible := textfile.Invisible(line.Text); {
 		case strings.HasPrefix(line.Trimmed(), "#"):
 		case invisible != "":
-			s.log.Warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
+			u.Log.Warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
 		case tabAfterPassword.MatchString(line.Trimmed()):
-			s.log.Warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
+			u.Log.Warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
 		}
 	}
 }
 
-// userLines returns the user lines that CONFIG REWRITE puts into the configuration file. It leaves out
+// UserLines returns the user lines that CONFIG REWRITE puts into the configuration file. It leaves out
 // users that an included file defines, because a second definition would stop the next start. If one
 // of them has changed, the main file cannot say so, and that is an error.
-func (s *Server) userLines(c *Config) ([]string, error) {
+func (u *Users) UserLines(c *config.Config) ([]string, error) {
 	files := config.Default()
 	if _, err := os.Stat(c.File); err == nil { // Rewrite reports a missing file
 		if err := files.Load([]string{c.File}, nil); err != nil {
 			return nil, err
 		}
 	}
-	included := acl.NewStore(s.acl.Catalogue())
+	included := acl.NewStore(u.Store.Catalogue())
 	included.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
-	lines := s.acl.List()
+	lines := u.Store.List()
 	for _, line := range files.Users {
 		if line.Source.File == c.File {
 			continue
@@ -86,4 +87,30 @@ func quoteRules(line string) string {
 		}
 	}
 	return strings.Join(words, " ")
+}
+
+// LoadUsers creates the users that the configuration defines, either in its own lines or in an ACL file, but not in both.
+func (u *Users) LoadUsers(c *config.Config) error {
+	u.Store.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
+	u.Store.Log.SetLength(int(c.ACLLogMaxLen))
+	if c.RequirePass != "" {
+		u.Store.SetDefaultPassword(c.RequirePass)
+	}
+	if c.ACLFile == "" {
+		for _, line := range c.Users {
+			if err := u.Store.Define(line.Words[1], line.Words[2:]); err != nil {
+				return fmt.Errorf("%s: %w", line.Source, err)
+			}
+		}
+		u.warnOfUsers(c)
+		return nil
+	}
+	if len(c.Users) > 0 {
+		return errors.New("users are defined in the configuration and aclfile names a file for them: have them in one place, and put the lines of the one into the other")
+	}
+	if _, err := u.Store.Load(c.Path(c.ACLFile)); err != nil {
+		return fmt.Errorf("cannot start because of ACL errors: %w", err)
+	}
+	u.warnOfUsers(c)
+	return nil
 }
