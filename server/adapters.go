@@ -4,6 +4,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/aclcmd"
+	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
@@ -61,3 +62,21 @@ type aclCaller struct {
 
 func (c aclCaller) Disconnect(users []*acl.User)    { c.loop.disconnect(c.conn, users) }
 func (c aclCaller) EndSubscriptions(user *acl.User) { c.loop.endSubscriptions(c.conn, user) }
+
+func onNode(h clustercmd.Handler) handler {
+	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		h(clustercmd.Call{Node: l.server.node(), Caller: clusterCaller{l}}, args, w)
+	}}
+}
+
+// clusterCaller is the client of a loop that has sent a CLUSTER command.
+type clusterCaller struct{ loop *loop }
+
+func (c clusterCaller) InBackground(args [][]byte, w *resp.Writer, work func() func(w *resp.Writer)) {
+	c.loop.inBackground(args, w, work)
+}
+
+func (c clusterCaller) Exclusively(shards []int, step func()) { c.loop.exclusively(shards, step) }
+func (c clusterCaller) InStep() bool                          { return c.loop.holds != nil }
+func (c clusterCaller) RefusesInStep(w *resp.Writer) bool     { return c.loop.refusesInStep(w) }
+func (c clusterCaller) IsTLS() bool                           { return c.loop.server.isTLS(c.loop.client) }

@@ -62,3 +62,13 @@ func (j *job) end(reply func(w *resp.Writer)) {
 func (j *job) reply(w *resp.Writer) { j.done(w) }
 
 func (j *job) gathered() *gathering { return nil }
+
+// refusesInStep refuses a command within a transaction or a script if its work includes showing the loops another map: that waits for the
+// shards, which the step may hold.
+func (l *loop) refusesInStep(w *resp.Writer) bool {
+	if l.holds == nil {
+		return false
+	}
+	w.Error("ERR This command is not possible within a transaction or a script")
+	return true
+}

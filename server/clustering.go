@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -55,4 +56,26 @@ func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.
 	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
 		return peer.DialServer(ctx, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
 	})
+}
+
+// node returns the server as package clustercmd sees it.
+func (s *Server) node() *clustercmd.Node {
+	return &clustercmd.Node{
+		Member:    s.member,
+		Shards:    s.shards,
+		Stream:    s.stream,
+		ShownView: s.shownView,
+		LinkState: func() (isReplica, linkIsUp bool) {
+			link := s.master.link.Load()
+			return link != nil, link != nil && link.isUp()
+		},
+		ShowMap: s.showMap,
+		CatchUp: s.catchUp,
+		Flush: func() {
+			s.shards.ExclusivelyAll(waitForShard, func() {
+				s.shards.Flush(0)
+				s.shards.HandOver(s.clock.Now())
+			})
+		},
+	}
 }

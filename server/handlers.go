@@ -5,6 +5,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/server/internal/aclcmd"
+	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
@@ -13,6 +14,7 @@ import (
 // function.
 var handlers = join(
 	ownHandlers,
+	adapt(clustercmd.Handlers, onNode),
 	adapt(aclcmd.Handlers, onUsers),
 	adapt(keycmd.Handlers, onKeys),
 	adapt(cmdinfo.Handlers, onTable),
@@ -98,37 +100,7 @@ var ownHandlers = map[string]handler{
 	"readwrite": {local: readWrite},
 	"asking":    {local: asking},
 
-	"cluster|bus":                   {own: clusterBus},
-	"cluster|meet":                  {local: clusterMeet},
-	"cluster|forget":                {local: clusterForget},
-	"cluster|replicate":             {local: clusterReplicate},
-	"cluster|failover":              {local: clusterFailover},
-	"cluster|count-failure-reports": {local: clusterCountFailureReports},
-	"cluster|addslots":              {local: clusterAddSlots},
-	"cluster|addslotsrange":         {local: clusterAddSlots},
-	"cluster|delslots":              {local: clusterDelSlots},
-	"cluster|delslotsrange":         {local: clusterDelSlots},
-	"cluster|flushslots":            {local: clusterFlushSlots},
-	"cluster|setslot":               {local: clusterSetSlot},
-	"cluster|migrateslots":          {local: clusterMigrateSlots},
-	"cluster|getslotmigrations":     {local: clusterGetSlotMigrations},
-	"cluster|cancelslotmigrations":  {local: clusterCancelSlotMigrations},
-	"cluster|migration":             {local: clusterMigration},
-	"cluster|bumpepoch":             {local: clusterBumpEpoch},
-	"cluster|set-config-epoch":      {local: clusterSetConfigEpoch},
-	"cluster|reset":                 {local: clusterReset},
-	"cluster|saveconfig":            {local: clusterSaveConfig},
-	"cluster|info":                  {local: clusterInfo},
-	"cluster|nodes":                 {local: clusterNodes},
-	"cluster|slots":                 {local: clusterSlots},
-	"cluster|shards":                {local: clusterShards},
-	"cluster|replicas":              {local: clusterReplicas},
-	"cluster|slaves":                {local: clusterReplicas},
-	"cluster|links":                 {local: clusterLinks},
-	"cluster|myid":                  {local: clusterMyID},
-	"cluster|keyslot":               {local: clusterKeySlot},
-	"cluster|countkeysinslot":       {local: clusterCountKeysInSlot},
-	"cluster|getkeysinslot":         {local: clusterGetKeysInSlot},
+	"cluster|bus": {own: clusterBus},
 
 	"acl|dryrun": {own: aclDryRun},
 	"acl|whoami": {own: aclWhoAmI},

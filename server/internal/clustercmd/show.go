@@ -1,4 +1,4 @@
-package server
+package clustercmd
 
 import (
 	"fmt"
@@ -10,52 +10,37 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// This file has the commands that show a cluster, and those by which a client says what it knows of it. They answer from the latest map.
+// This file has the commands that show a cluster. They answer from the latest map.
 
-func readOnly(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
-	s.readOnly = true
-	w.OK()
-}
-
-func readWrite(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
-	s.readOnly = false
-	w.OK()
-}
-
-func asking(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
-	s.asking = true
-	w.OK()
-}
-
-func clusterMyID(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	_, self := l.server.member.Map()
+func clusterMyID(c Call, _ [][]byte, w *resp.Writer) {
+	_, self := c.Node.Member.Map()
 	w.BulkString(self)
 }
 
-func clusterNodes(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
+func clusterNodes(c Call, _ [][]byte, w *resp.Writer) {
 	var b strings.Builder
-	l.server.shownView().AppendNodes(&b, l.server.isTLS(l.client))
+	c.Node.ShownView().AppendNodes(&b, c.Caller.IsTLS())
 	w.Verbatim("txt", b.String())
 }
 
-func clusterInfo(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
+func clusterInfo(c Call, _ [][]byte, w *resp.Writer) {
 	var b strings.Builder
-	b.WriteString(l.server.shownView().Info())
-	never(&b, "cluster_stats_messages_sent", "cluster_stats_messages_received", "total_cluster_links_buffer_limit_exceeded")
+	b.WriteString(c.Node.ShownView().Info())
+	b.WriteString("cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\ntotal_cluster_links_buffer_limit_exceeded:0\r\n")
 	w.Verbatim("txt", b.String())
 }
 
-func clusterSlots(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	l.server.shownView().WriteSlots(w, l.server.isTLS(l.client))
+func clusterSlots(c Call, _ [][]byte, w *resp.Writer) {
+	c.Node.ShownView().WriteSlots(w, c.Caller.IsTLS())
 }
 
-func clusterShards(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	l.server.shownView().WriteShards(w, l.server.stream.Offset())
+func clusterShards(c Call, _ [][]byte, w *resp.Writer) {
+	c.Node.ShownView().WriteShards(w, c.Node.Stream.Offset())
 }
 
 // clusterLinks answers CLUSTER LINKS. What is sent goes to the network at once, so no buffer of a link ever has anything.
-func clusterLinks(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	open := l.server.member.Connections()
+func clusterLinks(c Call, _ [][]byte, w *resp.Writer) {
+	open := c.Node.Member.Connections()
 	w.Array(len(open))
 	for _, each := range open {
 		direction := "to"
@@ -69,8 +54,8 @@ func clusterLinks(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 }
 
 // clusterReplicas answers CLUSTER REPLICAS id with the lines that CLUSTER NODES has for them.
-func clusterReplicas(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	view := l.server.shownView()
+func clusterReplicas(c Call, args [][]byte, w *resp.Writer) {
+	view := c.Node.ShownView()
 	master := view.Node(string(args[2]))
 	switch {
 	case master == nil:
@@ -83,13 +68,13 @@ func clusterReplicas(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	replicas := view.Replicas(master.ID)
 	w.Array(len(replicas))
 	for _, n := range replicas {
-		w.BulkString(view.NodeLine(n, l.server.isTLS(l.client)))
+		w.BulkString(view.NodeLine(n, c.Caller.IsTLS()))
 	}
 }
 
 // clusterCountFailureReports answers whether the leader has found that a node has failed: there are no others to report it.
-func clusterCountFailureReports(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	switch n := l.server.shownView().Node(string(args[2])); {
+func clusterCountFailureReports(c Call, args [][]byte, w *resp.Writer) {
+	switch n := c.Node.ShownView().Node(string(args[2])); {
 	case n == nil:
 		w.Error("ERR Unknown node " + argv.Printed(args[2]))
 	case n.Failed:
@@ -99,15 +84,15 @@ func clusterCountFailureReports(l *loop, _ *session, args [][]byte, w *resp.Writ
 	}
 }
 
-func clusterKeySlot(_ *loop, _ *session, args [][]byte, w *resp.Writer) {
+func clusterKeySlot(_ Call, args [][]byte, w *resp.Writer) {
 	w.Int(int64(slot.Of(args[2])))
 }
 
 // clusterCountKeysInSlot answers CLUSTER COUNTKEYSINSLOT slot. The keys of a slot that is on its way here do not count yet. If they did,
 // redis-cli --cluster fix would see two owners and end the move, so that the keys at one of them would be forgotten. So it completes the move.
-func clusterCountKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func clusterCountKeysInSlot(c Call, args [][]byte, w *resp.Writer) {
 	number, ok := resp.ParseRedisInt(args[2])
-	current, self := l.server.member.Map()
+	current, self := c.Node.Member.Map()
 	switch {
 	case !ok:
 		w.Error(argv.ErrNotInteger.Error())
@@ -116,11 +101,11 @@ func clusterCountKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) 
 	case current.IsImported(int(number), self):
 		w.Int(0)
 	default:
-		w.Int(int64(len(l.keysInSlot(int(number), -1))))
+		w.Int(int64(len(c.keysInSlot(int(number), -1))))
 	}
 }
 
-func clusterGetKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func clusterGetKeysInSlot(c Call, args [][]byte, w *resp.Writer) {
 	number, isNumber := resp.ParseRedisInt(args[2])
 	most, isCount := resp.ParseRedisInt(args[3])
 	switch {
@@ -131,7 +116,7 @@ func clusterGetKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error("ERR Invalid slot or number of keys")
 		return
 	}
-	keys := l.keysInSlot(int(number), int(min(most, maxInt32)))
+	keys := c.keysInSlot(int(number), int(min(most, maxInt32)))
 	w.Array(len(keys))
 	for _, key := range keys {
 		w.BulkString(key)
@@ -141,9 +126,9 @@ func clusterGetKeysInSlot(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 const maxInt32 = 1<<31 - 1
 
 // keysInSlot returns at most so many keys of a slot that are here, or all if most is negative.
-func (l *loop) keysInSlot(slot, most int) (keys []string) {
-	shards := l.server.shards
-	l.exclusively([]int{shards.OfSlot(slot)}, func() {
+func (c Call) keysInSlot(slot, most int) (keys []string) {
+	shards := c.Node.Shards
+	c.Caller.Exclusively([]int{shards.OfSlot(slot)}, func() {
 		if most == 0 {
 			return
 		}

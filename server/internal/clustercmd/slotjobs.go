@@ -1,4 +1,4 @@
-package server
+package clustercmd
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 // begin the same jobs, and show all that concern this node or its master.
 
 // concernedJobs returns those jobs, the latest first, and the ID of this node or its master.
-func (s *Server) concernedJobs() (jobs []cluster.Job, self string) {
-	current, self := s.member.Map()
+func (c Call) concernedJobs() (jobs []cluster.Job, self string) {
+	current, self := c.Node.Member.Map()
 	if n := current.Node(self); n != nil {
 		self = cmp.Or(n.Master, self)
 	}
@@ -47,8 +47,8 @@ func rangesText(ranges []cluster.Range) string {
 }
 
 // clusterMigrateSlots answers CLUSTER MIGRATESLOTS SLOTSRANGE first last [first last ...] NODE id [SLOTSRANGE ...].
-func clusterMigrateSlots(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	current, self := l.server.member.Map()
+func clusterMigrateSlots(c Call, args [][]byte, w *resp.Writer) {
+	current, self := c.Node.Member.Map()
 	var jobs []cluster.Job
 	var err error
 	if n := current.Node(self); n != nil && !n.IsMaster() {
@@ -65,7 +65,7 @@ func clusterMigrateSlots(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	l.changeMap(args, w, cluster.Change{Action: cluster.Begin, Jobs: jobs})
+	c.changeMap(args, w, cluster.Change{Action: cluster.Begin, Jobs: jobs})
 }
 
 // overlap returns an error if a job wants slots of those before it.
@@ -164,8 +164,8 @@ func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluste
 	return ranges, words, nil
 }
 
-func clusterGetSlotMigrations(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	jobs, self := l.server.concernedJobs()
+func clusterGetSlotMigrations(c Call, _ [][]byte, w *resp.Writer) {
+	jobs, self := c.concernedJobs()
 	w.Array(len(jobs))
 	for _, job := range jobs {
 		operation, state := "EXPORT", jobWords[job.State].export
@@ -190,14 +190,14 @@ func writeFields(w *resp.Writer, fields ...any) {
 	}
 }
 
-func clusterCancelSlotMigrations(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	jobs, self := l.server.concernedJobs()
+func clusterCancelSlotMigrations(c Call, args [][]byte, w *resp.Writer) {
+	jobs, self := c.concernedJobs()
 	ids := runningJobs(jobs, func(job *cluster.Job) bool { return job.From == self })
 	if len(ids) == 0 {
 		w.Error("ERR No migrations ongoing")
 		return
 	}
-	l.cancelJobs(args, w, ids, func(w *resp.Writer, _ int) { w.OK() })
+	c.cancelJobs(args, w, ids, func(w *resp.Writer, _ int) { w.OK() })
 }
 
 func runningJobs(jobs []cluster.Job, is func(job *cluster.Job) bool) (ids []string) {
@@ -210,15 +210,14 @@ func runningJobs(jobs []cluster.Job, is func(job *cluster.Job) bool) (ids []stri
 }
 
 // cancelJobs cancels jobs, and replies with how many of them had not ended by then.
-func (l *loop) cancelJobs(args [][]byte, w *resp.Writer, ids []string, reply func(w *resp.Writer, cancelled int)) {
-	s := l.server
-	l.inBackground(args, w, func() func(w *resp.Writer) {
+func (c Call) cancelJobs(args [][]byte, w *resp.Writer, ids []string, reply func(w *resp.Writer, cancelled int)) {
+	c.Caller.InBackground(args, w, func() func(w *resp.Writer) {
 		cancelled := 0
 		for _, id := range ids {
-			if err := s.member.Change(&cluster.Change{Action: cluster.End, Job: id, State: cluster.Cancelled}); err != nil {
+			if err := c.Node.Member.Change(&cluster.Change{Action: cluster.End, Job: id, State: cluster.Cancelled}); err != nil {
 				return func(w *resp.Writer) { w.Error(err.Error()) }
 			}
-			if current, _ := s.member.Map(); current.Job(id) != nil && current.Job(id).State == cluster.Cancelled {
+			if current, _ := c.Node.Member.Map(); current.Job(id) != nil && current.Job(id).State == cluster.Cancelled {
 				cancelled++
 			}
 		}
@@ -227,13 +226,13 @@ func (l *loop) cancelJobs(args [][]byte, w *resp.Writer, ids []string, reply fun
 }
 
 // clusterMigration answers CLUSTER MIGRATION IMPORT first last [first last ...], and CANCEL and STATUS with ID id or ALL.
-func clusterMigration(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func clusterMigration(c Call, args [][]byte, w *resp.Writer) {
 	action := args[2]
 	isStatus, isCancel := argv.Is(action, "STATUS"), argv.Is(action, "CANCEL")
 	byID, all := argv.Is(args[3], "ID"), argv.Is(args[3], "ALL")
 	switch {
 	case argv.Is(action, "IMPORT") && len(args)%2 == 1:
-		l.importSlots(args, w)
+		c.importSlots(args, w)
 		return
 	case argv.Is(action, "IMPORT"), (isStatus || isCancel) && (len(args) > 5 || byID && len(args) != 5 || all && len(args) != 4):
 		w.Error(resp.WrongArity("cluster|migration"))
@@ -242,13 +241,13 @@ func clusterMigration(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		w.Error("ERR unknown argument")
 		return
 	}
-	jobs, self := l.server.concernedJobs()
+	jobs, self := c.concernedJobs()
 	if byID {
 		jobs = slices.DeleteFunc(jobs, func(job cluster.Job) bool { return job.ID != string(args[4]) })
 	}
 	if isCancel {
 		ids := runningJobs(jobs, func(*cluster.Job) bool { return true })
-		l.cancelJobs(args, w, ids, func(w *resp.Writer, cancelled int) { w.Int(int64(cancelled)) })
+		c.cancelJobs(args, w, ids, func(w *resp.Writer, cancelled int) { w.Int(int64(cancelled)) })
 		return
 	}
 	w.Array(len(jobs))
@@ -276,9 +275,9 @@ func writeMigration(w *resp.Writer, job *cluster.Job, self string) {
 }
 
 // importSlots answers CLUSTER MIGRATION IMPORT with the job's ID.
-func (l *loop) importSlots(args [][]byte, w *resp.Writer) {
+func (c Call) importSlots(args [][]byte, w *resp.Writer) {
 	slots, err := slotsOfWords(args[3:], true)
-	current, self := l.server.member.Map()
+	current, self := c.Node.Member.Map()
 	var from *cluster.Node
 	if err == nil {
 		from, err = mayImport(current, self, slots)
@@ -288,7 +287,7 @@ func (l *loop) importSlots(args [][]byte, w *resp.Writer) {
 		return
 	}
 	job := cluster.Job{ID: identity.NewID(), From: from.ID, To: self, Slots: slots}
-	l.changeMapAs(args, w, cluster.Change{Action: cluster.Begin, Jobs: []cluster.Job{job}}, func(w *resp.Writer) { w.BulkString(job.ID) })
+	c.changeMapAs(args, w, cluster.Change{Action: cluster.Begin, Jobs: []cluster.Job{job}}, func(w *resp.Writer) { w.BulkString(job.ID) })
 }
 
 // mayImport returns the owner of slots that a job can move here. It makes Redis's checks in Redis's order.

@@ -1,0 +1,27 @@
+package server
+
+import "github.com/cellserver/cellserver/resp"
+
+// This file has the commands by which a client of a cluster, or another node, says how its connection
+// is to be routed. The rest of CLUSTER is in package clustercmd.
+
+func readOnly(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
+	s.readOnly = true
+	w.OK()
+}
+
+func readWrite(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
+	s.readOnly = false
+	w.OK()
+}
+
+func asking(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
+	s.asking = true
+	w.OK()
+}
+
+// clusterBus answers CLUSTER BUS, with which another node begins.
+func clusterBus(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
+	c.isNode = true
+	w.OK()
+}
