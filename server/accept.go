@@ -1,6 +1,8 @@
 package server
 
 import (
+	"net"
+
 	"github.com/cellserver/cellserver/netio"
 )
 
@@ -81,6 +83,13 @@ func (s *Server) newConn(t netio.Transport) *conn {
 	}
 	s.welcome(c)
 	return c
+}
+
+// acceptInProcess takes in a connection of the console, by the same rules as any other.
+func (s *Server) acceptInProcess(conn net.Conn) {
+	if c := s.newConn(netio.NewTransport(conn)); c != nil {
+		c.place()
+	}
 }
 
 // place hands a new connection to its loop.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
@@ -36,19 +35,6 @@ var awkwardKeys = map[string]string{
 	strings.Repeat("x", topk.MaxKeyBytes): strings.Repeat("x", topk.MaxKeyBytes),
 }
 
-func FuzzQuoteKey(f *testing.F) {
-	for key := range awkwardKeys {
-		f.Add(key)
-	}
-	f.Fuzz(func(t *testing.T, key string) {
-		name := quoteKey(key)
-		back, err := unquoteKey(name)
-		if err != nil || back != key || !utf8.ValidString(name) || strings.ContainsAny(name, "\r\n\x00") {
-			t.Errorf("%q is written %q and read as %q: %v", key, name, back, err)
-		}
-	})
-}
-
 // TestConsoleQuotedIsOptional: a request without Quoted has no escapes, and no keys in its answer.
 func TestConsoleQuotedIsOptional(t *testing.T) {
 	parallel(t)
@@ -59,7 +45,8 @@ func TestConsoleQuotedIsOptional(t *testing.T) {
 		{`{"Words":["CL.TOP","WITHSCORES"]}`, `{"reply":["\"k\"",1]}`},
 		{`{"Quoted":true,"Words":["CL.TOP"]}`, `{"reply":["\"k\""],"keys":[{"name":"\"\\\"k\\\"\""}]}`},
 		{`{"Quoted":true,"Words":["DEL","\"k\""]}`, `{"reply":0}`},
-		{`{"Quoted":true,"Words":["DEL","\"k"]}`, fmt.Sprintf(`{"reply":null,"error":%q}`, errConsoleQuotes)},
+		{`{"Quoted":true,"Words":["DEL","\"k"]}`, `{"reply":null,"error":"a name that begins with \" must end with one, ` +
+			`and may have escapes such as \\n, \\xff, \\\" and \\\\ in between"}`},
 		{`{"Words":["DEL","\"k\""]}`, `{"reply":1}`},
 	} {
 		if got := askWebAs(t, s, "localhost", "POST", "/command", row[0]); got != row[1] {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"fmt"
 	"net"
 	"net/http"
@@ -200,16 +201,21 @@ func TestConsoleCommands(t *testing.T) {
 	if got := ask(nil, `{"User":"reader","Password":"pass","DB":0,"Words":["DEL","k"]}`); !strings.Contains(got, "NOPERM") {
 		t.Error(got)
 	}
-	away := &net.TCPAddr{IP: net.IPv4(203, 0, 113, 9), Port: 4711}
-	stranger, err := s.connect(away, away)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if reply, err := stranger.do("CL.TOP"); err == nil || !strings.HasPrefix(err.Error(), "DENIED") {
+	browser, served := net.Pipe()
+	defer browser.Close()
+	go s.acceptInProcess(fromAnotherMachine{served})
+	if reply, err := readReply(bufio.NewReader(browser)); !strings.HasPrefix(reply, "-DENIED") {
 		t.Errorf("protected-mode lets a browser on another machine in: %v %v", reply, err)
 	}
 	c.run("CONFIG SET maxclients 1")
 	if got := ask(nil, `{"Words":["CL.TOP"]}`); !strings.Contains(got, "max number of clients reached") {
 		t.Error(got)
 	}
+}
+
+// fromAnotherMachine is a connection whose peer seems not to be local.
+type fromAnotherMachine struct{ net.Conn }
+
+func (fromAnotherMachine) RemoteAddr() net.Addr {
+	return &net.TCPAddr{IP: net.IPv4(203, 0, 113, 9), Port: 4711}
 }

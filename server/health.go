@@ -2,8 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net/http"
-	"strings"
 
 	"github.com/cellserver/cellserver/config"
 )
@@ -58,16 +56,4 @@ func (s *Server) isToFollow() bool {
 	latest, self := s.member.Map()
 	me := latest.Node(self)
 	return me != nil && !me.IsMaster()
-}
-
-// answerHealth answers /healthz: the process lives.
-func answerHealth(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }
-
-// answerReadiness answers /readyz with 200, or with 503 and the reasons.
-func (s *Server) answerReadiness(w http.ResponseWriter, _ *http.Request) {
-	if obstacles := s.obstacles(); len(obstacles) > 0 {
-		http.Error(w, strings.Join(obstacles, "\n"), http.StatusServiceUnavailable)
-		return
-	}
-	fmt.Fprintln(w, "ready")
 }

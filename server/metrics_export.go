@@ -15,16 +15,11 @@ import (
 // This file hands the server's figures to Prometheus. They are those that INFO has: the loops publish them anyway, and a scrape stops no
 // loop.
 
-// openWeb sets up what the metrics port answers.
-func (s *Server) openWeb() {
+// metricsHandler returns what answers /metrics.
+func (s *Server) metricsHandler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newExporter(s), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: promLog{s.log}}))
-	mux.HandleFunc("GET /healthz", answerHealth)
-	mux.HandleFunc("GET /readyz", s.answerReadiness)
-	s.serveConsole(mux)
-	s.web.server.Handler = mux
+	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: promLog{s.log}})
 }
 
 // promLog writes what goes wrong in a scrape.

@@ -28,9 +28,6 @@ func New(config Config) (*Server, error) {
 		fatal(log, err)
 		return nil, err
 	}
-	if len(s.web.listeners) > 0 {
-		s.openWeb()
-	}
 	return s, nil
 }
 
@@ -78,7 +75,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.listeners, s.web.listeners = listeners, listeners.Metrics
+	s.listeners = listeners
 	if err := s.joinCluster(&config); err != nil {
 		s.listeners.Close()
 		return nil, err

@@ -75,7 +75,6 @@ type entrance struct {
 	accepted     atomic.Int64
 	rejected     atomic.Int64
 	strangers    atomic.Int64 // the rejected ones that protected-mode keeps out
-	web          web
 }
 
 // storage keeps the keyspace on disk, and loads it after a start.

@@ -1,4 +1,4 @@
-package server
+package web
 
 import (
 	"errors"
@@ -67,7 +67,7 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 }
 
 // doQuoted runs a command of a request with Quoted.
-func (s *Server) doQuoted(client *consoleClient, words []string) (answer consoleAnswer, err error) {
+func (p *Port) doQuoted(client *consoleClient, words []string) (answer consoleAnswer, err error) {
 	if words[0] != "CL.TOP" {
 		for i := range words {
 			if words[i], err = unquoteKey(words[i]); err != nil {
@@ -77,7 +77,7 @@ func (s *Server) doQuoted(client *consoleClient, words []string) (answer console
 		answer.Reply, err = client.do(words...)
 		return answer, err
 	}
-	masks := func() bool { return s.config().TopKeysPrivacy != "no" }
+	masks := func() bool { return p.Config().TopKeysPrivacy != "no" }
 	masked := masks() // asked before and after, since CONFIG SET may come in between
 	answer.Reply, err = client.do(words...)
 	list, _ := answer.Reply.([]any)

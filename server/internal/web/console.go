@@ -1,4 +1,4 @@
-package server
+package web
 
 import (
 	"cmp"
@@ -46,7 +46,7 @@ var (
 )
 
 // serveConsole adds the console's pages.
-func (s *Server) serveConsole(mux *http.ServeMux) {
+func (p *Port) serveConsole(mux *http.ServeMux) {
 	files, err := fs.Sub(consoleFiles, "console")
 	if err != nil {
 		panic("server: the console is missing: " + err.Error())
@@ -60,22 +60,21 @@ func (s *Server) serveConsole(mux *http.ServeMux) {
 		header.Set("Cache-Control", "no-cache")
 		page.ServeHTTP(w, r)
 	})
-	mux.HandleFunc("GET /cluster", s.answerNodes)
+	mux.HandleFunc("GET /cluster", p.answerNodes)
 	running := make(chan struct{}, maxConsoleCommands)
-	run := func(w http.ResponseWriter, r *http.Request) { s.runForConsole(w, r, running) }
+	run := func(w http.ResponseWriter, r *http.Request) { p.runForConsole(w, r, running) }
 	mux.Handle("POST /command", http.NewCrossOriginProtection().Handler(http.HandlerFunc(run)))
 }
 
 // answerNodes answers /cluster as CLUSTER NODES does.
-func (s *Server) answerNodes(w http.ResponseWriter, r *http.Request) {
-	if s.member == nil {
+func (p *Port) answerNodes(w http.ResponseWriter, r *http.Request) {
+	nodes, inCluster := p.Nodes()
+	if !inCluster {
 		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8") // or else a browser might take a hostname for HTML
-	var nodes strings.Builder
-	s.shownView().AppendNodes(&nodes, false)
-	_, _ = io.WriteString(w, nodes.String()) // fails only if the browser has gone
+	_, _ = io.WriteString(w, nodes)                             // fails only if the browser has gone
 }
 
 // A consoleRequest is a command of the page, with the user to run it as.
@@ -94,7 +93,7 @@ type consoleAnswer struct {
 }
 
 // runForConsole runs a command for the page. running is the semaphore for maxConsoleCommands.
-func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request, running chan struct{}) {
+func (p *Port) runForConsole(w http.ResponseWriter, r *http.Request, running chan struct{}) {
 	var request consoleRequest
 	var answer consoleAnswer
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxConsoleRequest)).Decode(&request)
@@ -107,7 +106,7 @@ func (s *Server) runForConsole(w http.ResponseWriter, r *http.Request, running c
 	default:
 		select {
 		case running <- struct{}{}:
-			answer, err = s.answerConsole(r, &request)
+			answer, err = p.answerConsole(r, &request)
 			<-running
 		default:
 			err = errConsoleBusy
@@ -129,19 +128,19 @@ func namesNumber(host string) bool {
 	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
-func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (answer consoleAnswer, err error) {
+func (p *Port) answerConsole(r *http.Request, request *consoleRequest) (answer consoleAnswer, err error) {
 	peer, err := net.ResolveTCPAddr("tcp", r.RemoteAddr)
 	if err != nil {
 		return answer, err
 	}
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // net/http always sets it
-	client, err := s.connect(peer, local)
+	client, err := p.connect(peer, local)
 	if err != nil {
 		return answer, err
 	}
 	defer client.Close()
 	if request.Password != "" {
-		verified, err := s.signIn(client, cmp.Or(request.User, "default"), request.Password)
+		verified, err := p.signIn(client, cmp.Or(request.User, "default"), request.Password)
 		if err != nil {
 			return answer, err
 		}
@@ -153,7 +152,7 @@ func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (answer
 		return answer, err
 	}
 	if request.Quoted {
-		return s.doQuoted(client, request.Words)
+		return p.doQuoted(client, request.Words)
 	}
 	answer.Reply, err = client.do(request.Words...)
 	return answer, err
@@ -161,9 +160,9 @@ func (s *Server) answerConsole(r *http.Request, request *consoleRequest) (answer
 
 // signIn authenticates the client, and reports whether that has verified the password: AUTH accepts
 // any password for a nopass user.
-func (s *Server) signIn(client *consoleClient, name, password string) (verified bool, err error) {
+func (p *Port) signIn(client *consoleClient, name, password string) (verified bool, err error) {
 	hasPassword := func() bool {
-		user := s.acl.User(name)
+		user := p.ACL.User(name)
 		return user != nil && !user.HasNoPassword()
 	}
 	hadPassword := hasPassword() // asked before and after, since the user may be changed meanwhile

@@ -1,4 +1,4 @@
-package server
+package web
 
 import (
 	"bufio"
@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -35,13 +34,10 @@ func (a *addressed) RemoteAddr() net.Addr { return a.peer }
 func (a *addressed) LocalAddr() net.Addr  { return a.local }
 
 // connect opens a connection within the process for a client with these addresses.
-func (s *Server) connect(peer, local net.Addr) (*consoleClient, error) {
+func (p *Port) connect(peer, local net.Addr) (*consoleClient, error) {
 	ours, theirs := net.Pipe()
-	go func() { // the server may refuse the connection, with words that the client has to read meanwhile
-		if c := s.newConn(netio.NewTransport(&addressed{theirs, peer, local})); c != nil {
-			c.place()
-		}
-	}()
+	// The server may refuse the connection, with words that the client has to read meanwhile.
+	go p.Accept(&addressed{theirs, peer, local})
 	err := ours.SetDeadline(time.Now().Add(consolePatience))
 	return &consoleClient{ours, bufio.NewReader(ours)}, err
 }

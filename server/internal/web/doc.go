@@ -1,0 +1,6 @@
+// Package web serves metrics-port: /metrics, /healthz, /readyz and the console. It has goroutines of
+// its own, and bounds how many connections and console commands there are at a time.
+//
+// It has no access to keys. The console runs commands as a client, on a connection within the process,
+// so passwords, ACLs and protected-mode apply to it as to any other.
+package web
