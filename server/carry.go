@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -23,8 +24,6 @@ const (
 	cargoBytes = 1 << 20
 	// copyPatience is how long a target waits for a replica to have a cargo.
 	copyPatience = 300 * time.Millisecond
-	// changedAtOnce is how many keys are stored or deleted between two passes of a loop: less than 0.1 ms of work.
-	changedAtOnce = 256
 )
 
 // carry has all calls on slots wait, and ships all their keys.
@@ -81,44 +80,13 @@ func (s *Server) forgetSlots(slots []int, may func(view *cluster.View, slot int)
 		if err != nil {
 			return err
 		}
-		if err := s.changeKeys(piece, func(e *engine.Engine, each *shard.Entry) error {
+		if err := s.migrator.ChangeKeys(piece, func(e *engine.Engine, each *shard.Entry) error {
 			if may(s.view.Load(), keyspace.SlotOfHash(each.Key.Hash)) {
 				e.Delete(each.Key)
 			}
 			return nil
 		}); err != nil {
 			return err
-		}
-	}
-	return nil
-}
-
-// changeKeys calls change for keys, some between two passes of their shard's loop.
-func (s *Server) changeKeys(keys []shard.Entry, change func(e *engine.Engine, each *shard.Entry) error) (err error) {
-	byShard := make([][]shard.Entry, s.shards.Count())
-	for _, each := range keys {
-		i := s.shards.OfHash(each.Key.Hash)
-		if byShard[i] == nil {
-			byShard[i] = make([]shard.Entry, 0, len(keys))
-		}
-		byShard[i] = append(byShard[i], each)
-	}
-	for i, keys := range byShard {
-		for some := range slices.Chunk(keys, changedAtOnce) {
-			if !s.onShard(s.loops[i], func(l *loop) {
-				l.shard.Engine().Advance(l.now)
-				for j := range some {
-					if err = change(l.shard.Engine(), &some[j]); err != nil {
-						break
-					}
-				}
-				l.shard.HandOver(l.now)
-			}) {
-				return ErrServerClosed
-			}
-			if err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -172,7 +140,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	for i, each := range cargo.Keys {
 		keys[i] = shard.Entry{Key: s.shards.Key(0, each.Name), TATNanos: each.TATNanos}
 	}
-	if err := s.changeKeys(keys, func(e *engine.Engine, each *shard.Entry) error {
+	if err := s.migrator.ChangeKeys(keys, func(e *engine.Engine, each *shard.Entry) error {
 		if err := s.view.Load().TakesIn(cargo.Job, cargo.Since); err != nil {
 			return err
 		}
@@ -197,3 +165,32 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	}
 	return nil
 }
+
+// vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.
+func (s *Server) vacates(number int) (empty bool) {
+	if s.loading.active.Load() {
+		return false
+	}
+	s.onShard(s.loops[s.shards.OfSlot(number)], func(l *loop) {
+		l.shard.Engine().Advance(l.now)
+		empty = true
+		s.shards.EachInSlot(number, func([]byte, int64) bool {
+			empty = false
+			return false
+		})
+	})
+	return empty
+}
+
+// heldPatience is how long a command waits for slots that are being handed over. That takes some 20 ms, or a second if the target has fallen
+// silent; then the source goes on.
+const heldPatience = 1500 * time.Millisecond
+
+// heldSlots are slots that are being handed over to another node. Commands on them wait.
+type heldSlots struct {
+	slots   map[int]bool
+	sinceNs int64       // the store's clock
+	closed  atomic.Bool // all commands that came before have been executed, and none may be any more
+}
+
+func (h *heldSlots) has(slot int) bool { return h != nil && h.slots[slot] }

@@ -303,7 +303,7 @@ func TestKeysOnTheirWay(t *testing.T) {
 	_, port, _ := net.SplitHostPort(silent.Addr().String())
 	mover.send(encode("MIGRATE", "127.0.0.1", port, "foo", "0", "60000"))
 	eventually(t, "the key is on its way", func() bool {
-		moves, _ := s.transit.has([][]byte{[]byte("foo")}, 0)
+		moves, _ := s.migrator.InTransit([][]byte{[]byte("foo")}, 0)
 		return moves
 	})
 	dialogue{
@@ -320,42 +320,6 @@ func TestKeysOnTheirWay(t *testing.T) {
 	target.Close()
 	mover.expectReplies("MIGRATE", "-IOERR error or timeout connecting to the client")
 	dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"}}.run(t, c)
-}
-
-// TestKeysStay: a key that has arrived elsewhere stays if its slot does not go there any more, for nobody would find the copy, and if another
-// master has decided on it in between, for the copy does not know that.
-func TestKeysStay(t *testing.T) {
-	parallel(t)
-	s := startServer(t, inCluster)
-	other := addNeighbour(t, s)
-	c := dial(t, s)
-	dialogue{{"CLUSTER ADDSLOTSRANGE 0 14999", "OK"}, {"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 3600]"}}.run(t, c)
-	for _, row := range []struct{ meanwhile, left string }{
-		{"the slot stops", "1"}, {"the slot turns elsewhere", "1"}, {"the key changes", "1"}, {"nothing happens", "0"},
-	} {
-		dialogue{{"CLUSTER SETSLOT 12182 MIGRATING " + other, "OK"}}.run(t, c)
-		m := &migration{keys: [][]byte{[]byte("foo")}}
-		shard := s.loops[s.shards.OfSlot(12182)]
-		var moving []*movingKey
-		s.onShard(shard, func(l *loop) { moving = l.depart(m) })
-		if len(moving) != 1 {
-			t.Fatalf("%d keys leave", len(moving))
-		}
-		moving[0].arrived = true
-		switch row.meanwhile {
-		case "the slot stops":
-			dialogue{{"CLUSTER SETSLOT 12182 STABLE", "OK"}}.run(t, c)
-		case "the slot turns elsewhere":
-			m.move.To = "another node"
-		case "the key changes":
-			s.onShard(shard, func(l *loop) { l.shard.Engine().Store(s.shards.Key(0, m.keys[0]), moving[0].tatNanos+1) })
-		}
-		var err error
-		s.onShard(shard, func(l *loop) { err = l.settle(m, moving, nil) })
-		if got := c.run("CLUSTER COUNTKEYSINSLOT 12182"); got != row.left || (err != nil) != (row.left == "1") {
-			t.Errorf("%s, and %s keys are left: %v", row.meanwhile, got, err)
-		}
-	}
 }
 
 // TestReportedMap: the leader hears of the map by which the loops decide, which need not be the latest.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -21,8 +20,6 @@ type clustering struct {
 	view    atomic.Pointer[cluster.View] // what the loops go by. It changes within a step over all shards
 	viewing sync.Mutex                   // held to change it
 	learned chan struct{}                // there is another map
-	transit transit                      // keys that are on their way to another node
-	targets targets                      // connections to other nodes, for them
 	held    atomic.Pointer[heldSlots]    // slots that are being handed over
 	yields  atomic.Bool                  // a replica is about to take over: all clients wait
 	reserve busReserve                   // connections beyond maxclients
@@ -56,26 +53,4 @@ func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.
 	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
 		return peer.DialServer(ctx, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
 	})
-}
-
-// node returns the server as package clustercmd sees it.
-func (s *Server) node() *clustercmd.Node {
-	return &clustercmd.Node{
-		Member:    s.member,
-		Shards:    s.shards,
-		Stream:    s.stream,
-		ShownView: s.shownView,
-		LinkState: func() (isReplica, linkIsUp bool) {
-			link := s.master.link.Load()
-			return link != nil, link != nil && link.isUp()
-		},
-		ShowMap: s.showMap,
-		CatchUp: s.catchUp,
-		Flush: func() {
-			s.shards.ExclusivelyAll(waitForShard, func() {
-				s.shards.Flush(0)
-				s.shards.HandOver(s.clock.Now())
-			})
-		},
-	}
 }

@@ -1,44 +1,27 @@
 package server
 
 import (
-	"net"
-	"strconv"
-	"time"
-
-	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
-	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// migrateTimeout is how long a target may take to answer if MIGRATE says 0 or less, as in Redis.
-const migrateTimeout = time.Second
-
-// migrate answers MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password|AUTH2 user password] [KEYS key...]. A node of a cluster
+// migrateKeys answers MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password|AUTH2 user password] [KEYS key...]. A node of a cluster
 // sends only keys of a slot that moves: of others it would go on deciding. There REPLACE makes no difference, for the target always takes them.
-func migrate(l *loop, session *session, args [][]byte, w *resp.Writer) {
-	m, err := parseMigrate(args)
-	if err == nil {
-		m.from, m.inCluster = session.db, l.view != nil
-		err = l.mayMigrate(m)
-	}
+func migrateKeys(l *loop, session *session, args [][]byte, w *resp.Writer) {
+	migrator := l.server.migrator
+	m, err := migrator.Prepare(args, session.db, l.view)
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	if len(m.keys) == 0 {
+	if m.IsEmpty() {
 		w.Simple("NOKEY")
 		return
 	}
 	if l.refusesInStep(w) {
 		return
 	}
-	move := l.server.export
-	if m.inCluster {
-		move = l.server.migrate
-	}
 	l.inBackground(args, w, func() func(w *resp.Writer) {
-		found, err := move(m)
+		found, err := migrator.Move(m)
 		return func(w *resp.Writer) {
 			switch {
 			case err != nil:
@@ -50,55 +33,4 @@ func migrate(l *loop, session *session, args [][]byte, w *resp.Writer) {
 			}
 		}
 	})
-}
-
-func parseMigrate(args [][]byte) (*migration, error) {
-	db, isDB := resp.ParseRedisInt(args[4])
-	timeout, isTimeout := resp.ParseRedisInt(args[5])
-	m := &migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(timeout) * time.Millisecond,
-		db: int(db), keys: argv.CloneWords(args[3:4])}
-	switch {
-	case !isDB || !isTimeout:
-		return nil, argv.ErrNotInteger
-	case timeout <= 0:
-		m.timeout = migrateTimeout
-	}
-	for options := args[6:]; len(options) > 0; {
-		used := 1
-		switch option := options[0]; {
-		case argv.Is(option, "COPY"):
-			m.copies = true
-		case argv.Is(option, "REPLACE"):
-			m.replaces = true
-		case argv.Is(option, "AUTH") && len(options) > 1:
-			m.pass, used = string(options[1]), 2
-		case argv.Is(option, "AUTH2") && len(options) > 2:
-			m.user, m.pass, used = string(options[1]), string(options[2]), 3
-		case argv.Is(option, "KEYS") && len(args[3]) > 0:
-			return nil, argv.ReplyError("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
-		case argv.Is(option, "KEYS"):
-			m.keys, used = argv.CloneWords(options[1:]), len(options)
-		default:
-			return nil, argv.ErrSyntax
-		}
-		options = options[used:]
-	}
-	return m, nil
-}
-
-// mayMigrate returns an error unless all keys can be sent. At a node of a cluster they must be of one slot, which moves.
-func (l *loop) mayMigrate(m *migration) error {
-	if m.inCluster && m.db != 0 {
-		return argv.ReplyError("ERR A node of a cluster has only database 0")
-	}
-	for _, key := range m.keys {
-		switch {
-		case len(key) > keyspace.MaxKeyBytes:
-			return argv.ErrKeyTooLong
-		case !m.inCluster:
-		case !l.isOpen(key) || slot.Of(key) != slot.Of(m.keys[0]):
-			return argv.ReplyError("ERR Slot " + strconv.Itoa(slot.Of(key)) + " does not move: say CLUSTER SETSLOT MIGRATING first")
-		}
-	}
-	return nil
 }

@@ -163,7 +163,7 @@ func judgeSlot(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
 		verdict.Refusal = l.missing(&r, appendKeys(nil, cmd, words))
 	case verdict.Looks:
 		l.looks = &r
-		moves, long := l.server.transit.has(l.keysOfRequest(c, cmd, words), l.now)
+		moves, long := l.server.migrator.InTransit(l.keysOfRequest(c, cmd, words), l.now)
 		switch {
 		case long:
 			verdict.Refusal = cluster.ErrTryAgain

@@ -95,7 +95,7 @@ var ownHandlers = map[string]handler{
 	"psync":     {own: psync},
 	"sync":      {own: syncAll},
 
-	"migrate":   {local: migrate},
+	"migrate":   {local: migrateKeys},
 	"readonly":  {local: readOnly},
 	"readwrite": {local: readWrite},
 	"asking":    {local: asking},

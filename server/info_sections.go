@@ -198,7 +198,7 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 	line(b, "pubsub_patterns", s.pubsub.size(channelPattern))
 	line(b, "pubsubshard_channels", s.pubsub.size(shardChannel))
 	never(b, "latest_fork_usec", "total_forks")
-	line(b, "migrate_cached_sockets", s.targets.len())
+	line(b, "migrate_cached_sockets", s.migrator.CachedSockets())
 	never(b, "slave_expires_tracked_keys", "active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
 		"total_active_defrag_time", "current_active_defrag_time", "tracking_total_keys", "tracking_total_items",
 		"tracking_total_prefixes", "unexpected_error_replies")

@@ -50,6 +50,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
+	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
 	if err := s.users().LoadUsers(&config); err != nil {

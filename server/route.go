@@ -71,7 +71,7 @@ func (s *Server) isTLS(c *conn) bool {
 
 // missing decides about a command on a slot that moves, by the keys that the node has. The caller has their shard.
 func (l *loop) missing(r *cluster.Request, keys [][]byte) (refusal string) {
-	if moves, _ := l.server.transit.has(keys, l.now); moves {
+	if moves, _ := l.server.migrator.InTransit(keys, l.now); moves {
 		return cluster.ErrTryAgain
 	}
 	missing := 0
@@ -112,7 +112,7 @@ func (b *batch) judgeAgain(s *Server, c *call, e *engine.Engine) {
 			if !e.Live(key) {
 				missing++
 			}
-			if isMoving, _ := s.transit.has([][]byte{key.Bytes}, 0); isMoving { // since the gate has looked
+			if isMoving, _ := s.migrator.InTransit([][]byte{key.Bytes}, 0); isMoving { // since the gate has looked
 				moves = true
 			}
 		})

@@ -10,7 +10,6 @@ import (
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/process"
-	"github.com/cellserver/cellserver/server/internal/web"
 )
 
 // Serve accepts connections, runs the loops and loads the data on disk. It returns when the loops have ended and the last
@@ -53,27 +52,6 @@ func (s *Server) Serve() error {
 	}
 	s.log.Warning("cellserver is now ready to exit, bye bye...")
 	return ErrServerClosed
-}
-
-// openWeb begins to serve the metrics port.
-func (s *Server) openWeb() *web.Port {
-	return web.Open(web.Options{
-		Listeners: s.listeners.Metrics,
-		Log:       s.log,
-		Config:    s.config,
-		ACL:       s.acl,
-		Metrics:   s.metricsHandler(),
-		Obstacles: s.obstacles,
-		Nodes: func() (text string, inCluster bool) {
-			if s.member == nil {
-				return "", false
-			}
-			var nodes strings.Builder
-			s.shownView().AppendNodes(&nodes, false)
-			return nodes.String(), true
-		},
-		Accept: s.acceptInProcess,
-	})
 }
 
 // tellEnd closes the connections of clients that have sent SHUTDOWN. As with Redis, they may start another server then.

@@ -18,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
@@ -95,6 +96,7 @@ type replicating struct {
 	replicas replicas            // who follow the server
 	master   following           // whom the server follows, if it is a replica
 	failover atomic.Pointer[failover]
+	migrator *migrate.Migrator
 	clustering
 }
 
@@ -201,3 +203,18 @@ type rewriteTimes struct {
 
 // config returns the current configuration. It is never modified: CONFIG SET replaces it with another.
 func (s *Server) config() *Config { return s.settings.Load() }
+
+// onShard runs a function on a loop with its shard. It returns false if the server ends before.
+func (s *Server) onShard(l *loop, do func(l *loop)) bool {
+	done := make(chan struct{})
+	l.post(&envelope{OnShard: true, Deliver: func(l *loop) {
+		do(l)
+		close(done)
+	}})
+	select {
+	case <-done:
+		return true
+	case <-s.stopped:
+		return false
+	}
+}

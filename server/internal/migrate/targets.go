@@ -1,4 +1,4 @@
-package server
+package migrate
 
 import (
 	"bufio"
@@ -41,6 +41,9 @@ type targetConn struct {
 
 // targetLasts is how long an idle connection is kept, as in Redis.
 const targetLasts = 10 * time.Second
+
+// IsEmpty reports whether the command has named no key.
+func (m *migration) IsEmpty() bool { return len(m.keys) == 0 }
 
 // target names a server, a database, and who the connection is.
 func (m *migration) target() string {

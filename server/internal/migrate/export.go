@@ -1,4 +1,4 @@
-package server
+package migrate
 
 import (
 	"strconv"
@@ -17,17 +17,17 @@ import (
 const maxSends = 100
 
 // export moves the keys, and returns how many there were.
-func (s *Server) export(m *migration) (found int, err error) {
+func (g *Migrator) export(m *migration) (found int, err error) {
 	var left []shard.Entry
 	for _, name := range m.keys {
-		left = append(left, shard.Entry{Key: s.shards.Key(m.from, name)})
+		left = append(left, shard.Entry{Key: g.Shards.Key(m.from, name)})
 	}
 	for sends := 0; len(left) > 0 && err == nil; sends++ {
 		if sends == maxSends {
 			return found, argv.ReplyError("ERR " + strconv.Itoa(len(left)) + " keys change all the time: they stay here")
 		}
 		var moving []*movingKey
-		if err := s.changeKeys(left, func(e *engine.Engine, each *shard.Entry) error {
+		if err := g.ChangeKeys(left, func(e *engine.Engine, each *shard.Entry) error {
 			if tatNanos, live := e.Get(each.Key); live {
 				moving = append(moving, &movingKey{name: string(each.Key.Bytes), tatNanos: tatNanos})
 			}
@@ -36,18 +36,18 @@ func (s *Server) export(m *migration) (found int, err error) {
 			return found, err
 		}
 		found = max(found, len(moving))
-		err = s.sendKeys(m, moving)
+		err = g.sendKeys(m, moving)
 		if m.copies {
 			return found, err
 		}
 		var arrived []shard.Entry
 		for _, each := range moving {
 			if each.arrived {
-				arrived = append(arrived, shard.Entry{Key: s.shards.Key(m.from, []byte(each.name)), TATNanos: each.tatNanos})
+				arrived = append(arrived, shard.Entry{Key: g.Shards.Key(m.from, []byte(each.name)), TATNanos: each.tatNanos})
 			}
 		}
 		left, m.replaces = nil, true // what the other has now of these keys came from here
-		if err := s.changeKeys(arrived, func(e *engine.Engine, each *shard.Entry) error {
+		if err := g.ChangeKeys(arrived, func(e *engine.Engine, each *shard.Entry) error {
 			if tatNanos, live := e.Get(each.Key); live && tatNanos != each.TATNanos {
 				left = append(left, *each)
 			} else {

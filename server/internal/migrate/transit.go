@@ -1,8 +1,7 @@
-package server
+package migrate
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -12,19 +11,6 @@ import (
 // transitPatience is how long a command waits for a key. That a key arrives takes a millisecond, unless the other node is busy or does not
 // answer. Many clients, such as Jedis and Lettuce, hand the error to the application, but wait for an answer for two seconds and more.
 const transitPatience = 500 * time.Millisecond
-
-// heldPatience is how long a command waits for slots that are being handed over. That takes some 20 ms, or a second if the target has fallen
-// silent; then the source goes on.
-const heldPatience = 1500 * time.Millisecond
-
-// heldSlots are slots that are being handed over to another node. Commands on them wait.
-type heldSlots struct {
-	slots   map[int]bool
-	sinceNs int64       // the store's clock
-	closed  atomic.Bool // all commands that came before have been executed, and none may be any more
-}
-
-func (h *heldSlots) has(slot int) bool { return h != nil && h.slots[slot] }
 
 // transit has the keys that are on their way, with the time when each was sent, by the store's clock.
 type transit struct {

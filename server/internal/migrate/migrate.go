@@ -1,4 +1,4 @@
-package server
+package migrate
 
 import (
 	"bufio"
@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/peer"
+	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -36,52 +36,37 @@ const (
 )
 
 // migrate moves the keys, and returns how many there were.
-func (s *Server) migrate(m *migration) (found int, err error) {
-	shard := s.loops[s.shards.OfSlot(slot.Of(m.keys[0]))]
+func (g *Migrator) migrate(m *migration) (found int, err error) {
+	index := g.Shards.OfSlot(slot.Of(m.keys[0]))
 	var moving []*movingKey
-	if !s.onShard(shard, func(l *loop) { moving = l.depart(m) }) {
-		return 0, ErrServerClosed
+	if closed := g.OnShard(index, func(of *shard.Shard, now int64) { moving = g.depart(of, now, m) }); closed != nil {
+		return 0, closed
 	}
 	if len(moving) == 0 {
 		return 0, nil
 	}
-	err = s.sendKeys(m, moving)
-	if !s.onShard(shard, func(l *loop) { err = l.settle(m, moving, err) }) {
-		return 0, ErrServerClosed
+	err = g.sendKeys(m, moving)
+	if closed := g.OnShard(index, func(of *shard.Shard, now int64) { err = g.settle(of, now, m, moving, err) }); closed != nil {
+		return 0, closed
 	}
 	return len(moving), err
 }
 
-// onShard runs a function on a loop with its shard. It returns false if the server ends before.
-func (s *Server) onShard(l *loop, do func(l *loop)) bool {
-	done := make(chan struct{})
-	l.post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		do(l)
-		close(done)
-	}})
-	select {
-	case <-done:
-		return true
-	case <-s.stopped:
-		return false
-	}
-}
-
 // depart marks those keys that are here. Another MIGRATE may have sent some of them already: those are left to that.
-func (l *loop) depart(m *migration) (moving []*movingKey) {
-	view, number := l.server.view.Load(), slot.Of(m.keys[0])
+func (g *Migrator) depart(of *shard.Shard, now int64, m *migration) (moving []*movingKey) {
+	view, number := g.View(), slot.Of(m.keys[0])
 	m.move, _ = view.Leaves(number)
 	m.peer = m.move.To
 	if owner := view.Owner(number); owner != nil && owner != view.Self {
 		m.peer = owner.ID
 	}
-	l.shard.Engine().Advance(l.now)
+	of.Engine().Advance(now)
 	for _, each := range m.keys {
-		if isMoving, _ := l.server.transit.has([][]byte{each}, l.now); isMoving {
+		if isMoving, _ := g.transit.has([][]byte{each}, now); isMoving {
 			continue
 		}
-		if tatNanos, live := l.shard.Engine().Get(l.server.shards.Key(0, each)); live {
-			l.server.transit.begin(each, l.now)
+		if tatNanos, live := of.Engine().Get(g.Shards.Key(0, each)); live {
+			g.transit.begin(each, now)
 			moving = append(moving, &movingKey{name: string(each), tatNanos: tatNanos})
 		}
 	}
@@ -91,12 +76,12 @@ func (l *loop) depart(m *migration) (moving []*movingKey) {
 // settle deletes the keys that have arrived, and lets commands on all go on. Keys stay if nobody will look for them where they have arrived,
 // because the slot has stopped moving or moves elsewhere, and if only this node's master may delete them. And a key stays that has changed:
 // this node was a replica in between, and the copy lacks what its master has decided.
-func (l *loop) settle(m *migration, moving []*movingKey, sent error) error {
-	s, e := l.server, l.shard.Engine()
-	move, leaves := s.view.Load().Leaves(slot.Of(m.keys[0]))
+func (g *Migrator) settle(of *shard.Shard, now int64, m *migration, moving []*movingKey, sent error) error {
+	e := of.Engine()
+	move, leaves := g.View().Leaves(slot.Of(m.keys[0]))
 	goesOn, stay := leaves && move == m.move, false
 	for _, each := range moving {
-		key := s.shards.Key(0, []byte(each.name))
+		key := g.Shards.Key(0, []byte(each.name))
 		tatNanos, live := e.Get(key)
 		switch hasChanged := live && tatNanos != each.tatNanos; {
 		case !goesOn || hasChanged:
@@ -104,10 +89,10 @@ func (l *loop) settle(m *migration, moving []*movingKey, sent error) error {
 		case each.arrived && !m.copies:
 			e.Delete(key)
 		}
-		s.transit.end(each.name)
+		g.transit.end(each.name)
 	}
-	l.shard.HandOver(l.now)
-	if err := s.commitAOF(); err != nil { // before calls are redirected: a restart must not restore the keys
+	of.HandOver(now)
+	if err := g.CommitAOF(); err != nil { // before calls are redirected: a restart must not restore the keys
 		return err
 	}
 	if sent == nil && stay {
@@ -118,7 +103,7 @@ func (l *loop) settle(m *migration, moving []*movingKey, sent error) error {
 
 // sendKeys sends the keys and notes which have arrived. The connection may be one that the other has closed long ago; then another one is
 // tried, for it does no harm if a key arrives twice.
-func (s *Server) sendKeys(m *migration, moving []*movingKey) error {
+func (g *Migrator) sendKeys(m *migration, moving []*movingKey) error {
 	var commands []byte
 	for _, each := range moving {
 		expiry := strconv.FormatInt(persistence.ExpiryMillis(each.tatNanos), 10)
@@ -133,10 +118,10 @@ func (s *Server) sendKeys(m *migration, moving []*movingKey) error {
 		commands = persistence.AppendCommand(commands, words)
 	}
 	for {
-		t := s.targets.take(m)
+		t := g.targets.take(m)
 		isKept := t != nil
 		if !isKept {
-			dialed, err := s.dialTarget(m)
+			dialed, err := g.dialTarget(m)
 			if err != nil {
 				return err
 			}
@@ -144,7 +129,7 @@ func (s *Server) sendKeys(m *migration, moving []*movingKey) error {
 		}
 		broken, err := t.send(m, commands, moving)
 		if !broken {
-			s.targets.giveBack(m, t)
+			g.targets.giveBack(m, t)
 			return err
 		}
 		_ = t.Close()
@@ -175,10 +160,10 @@ func (t *targetConn) send(m *migration, commands []byte, moving []*movingKey) (b
 }
 
 // dialTarget connects to the migration's target.
-func (s *Server) dialTarget(m *migration) (*targetConn, error) {
+func (g *Migrator) dialTarget(m *migration) (*targetConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
 	defer cancel()
-	conn, err := s.dialChecked(ctx, m.address, m.node(), s.config().TLSCluster)
+	conn, err := g.Dial(ctx, m.address, m.node())
 	if err != nil {
 		return nil, dialError(err)
 	}
@@ -209,27 +194,4 @@ func dialError(err error) error {
 
 func targetError(reply string) error {
 	return argv.ReplyError("ERR Target instance replied with error: " + reply)
-}
-
-// vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.
-func (s *Server) vacates(number int) (empty bool) {
-	if s.loading.active.Load() {
-		return false
-	}
-	s.onShard(s.loops[s.shards.OfSlot(number)], func(l *loop) {
-		l.shard.Engine().Advance(l.now)
-		empty = true
-		s.shards.EachInSlot(number, func([]byte, int64) bool {
-			empty = false
-			return false
-		})
-	})
-	return empty
-}
-
-// isOpen reports whether a key's slot is on its way from or to this node.
-func (l *loop) isOpen(key []byte) bool {
-	number := keyspace.SlotOfHash(l.server.shards.Hash(key))
-	_, leaves := l.view.Leaves(number)
-	return leaves
 }

@@ -1,0 +1,76 @@
+package server
+
+import (
+	"context"
+	"net"
+	"strings"
+
+	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/clustercmd"
+	"github.com/cellserver/cellserver/server/internal/migrate"
+	"github.com/cellserver/cellserver/server/internal/web"
+	"github.com/cellserver/cellserver/shard"
+)
+
+// This file makes the parts of a server that other packages implement, and gives each what it
+// declares that it needs.
+
+func (s *Server) makeMigrator() *migrate.Migrator {
+	return migrate.New(migrate.Options{
+		Shards: s.shards,
+		View:   s.view.Load,
+		OnShard: func(index int, do func(of *shard.Shard, now int64)) error {
+			if !s.onShard(s.loops[index], func(l *loop) { do(l.shard, l.now) }) {
+				return ErrServerClosed
+			}
+			return nil
+		},
+		Dial: func(ctx context.Context, address string, node *cluster.Node) (net.Conn, error) {
+			return s.dialChecked(ctx, address, node, s.config().TLSCluster)
+		},
+		CommitAOF: s.commitAOF,
+	})
+}
+
+// node returns the server as package clustercmd sees it.
+func (s *Server) node() *clustercmd.Node {
+	return &clustercmd.Node{
+		Member:    s.member,
+		Shards:    s.shards,
+		Stream:    s.stream,
+		ShownView: s.shownView,
+		LinkState: func() (isReplica, linkIsUp bool) {
+			link := s.master.link.Load()
+			return link != nil, link != nil && link.isUp()
+		},
+		ShowMap: s.showMap,
+		CatchUp: s.catchUp,
+		Flush: func() {
+			s.shards.ExclusivelyAll(waitForShard, func() {
+				s.shards.Flush(0)
+				s.shards.HandOver(s.clock.Now())
+			})
+		},
+	}
+}
+
+// openWeb begins to serve the metrics port.
+func (s *Server) openWeb() *web.Port {
+	return web.Open(web.Options{
+		Listeners: s.listeners.Metrics,
+		Log:       s.log,
+		Config:    s.config,
+		ACL:       s.acl,
+		Metrics:   s.metricsHandler(),
+		Obstacles: s.obstacles,
+		Nodes: func() (text string, inCluster bool) {
+			if s.member == nil {
+				return "", false
+			}
+			var nodes strings.Builder
+			s.shownView().AppendNodes(&nodes, false)
+			return nodes.String(), true
+		},
+		Accept: s.acceptInProcess,
+	})
+}
