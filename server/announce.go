@@ -46,7 +46,7 @@ func (s *Server) tellInitialized() {
 	s.log.Notice("Persistence: %s", persistenceOf(config))
 	s.log.Notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()
-	s.snapshots.tryOut(config)
+	s.store.Snapshots.TryOut(config)
 	process.WarnOfShards(s.log, config.Shards, cgroup.Cores())
 	s.log.Warning("Server initialized")
 }

@@ -28,7 +28,7 @@ const (
 
 // carry has all calls on slots wait, and ships all their keys.
 func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) error) error {
-	if s.loading.active.Load() {
+	if s.store.IsLoading() {
 		return errLoading // the shards are still empty
 	}
 	held, numbers := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.Now()}, cluster.SlotsOf(slots)
@@ -123,7 +123,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	if cargo.Job == "" {
 		return nil
 	}
-	if s.loading.active.Load() {
+	if s.store.IsLoading() {
 		return errLoading // the loaded data would replace the keys
 	}
 	view := s.view.Load()
@@ -168,7 +168,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 
 // vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.
 func (s *Server) vacates(number int) (empty bool) {
-	if s.loading.active.Load() {
+	if s.store.IsLoading() {
 		return false
 	}
 	s.onShard(s.loops[s.shards.OfSlot(number)], func(l *loop) {

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // An applier puts new values of some directives into effect, where it is not enough that the code reads them when it needs
@@ -46,15 +47,15 @@ var appliers = []applier{
 		})
 		return nil
 	}},
-	{[]string{"appendonly"}, (*Server).applyAppendOnly},
+	{[]string{"appendonly"}, func(s *Server, next *Config) error { return s.store.ApplyAppendOnly(next) }},
 	{[]string{"maxmemory"}, (*Server).applyMaxMemory},
 	{[]string{"dir", "dbfilename", "save"}, func(s *Server, next *Config) error {
-		s.snapshots.tryOut(next)
+		s.store.Snapshots.TryOut(next)
 		return nil
 	}},
 	{[]string{"appendfsync", "aof-timestamp-enabled", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"}, func(s *Server, next *Config) error {
-		if aof := s.aof.Load(); aof != nil {
-			aof.Configure(logSettings(next))
+		if aof := s.store.AOF(); aof != nil {
+			aof.Configure(storage.LogSettings(next))
 		}
 		return nil
 	}},

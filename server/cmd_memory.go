@@ -33,7 +33,7 @@ func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 		{"clients.slaves", int64(t.clients.ReplicaBytes)},
 		{"clients.normal", int64(t.clients.MemoryBytes - t.clients.ReplicaBytes)},
 		{"cluster.links", int64(0)},
-		{"aof.buffer", int64(l.server.logBufferBytes())},
+		{"aof.buffer", int64(l.server.store.LogBufferBytes())},
 		{"lua.caches", int64(t.scriptBytes)},
 		{"functions.caches", int64(0)},
 		{"overhead.total", int64(m.Allocated - data)},

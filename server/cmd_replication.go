@@ -63,7 +63,7 @@ func waitAOF(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	until, ok := l.waitUntil(args[3], w)
-	aof := s.aof.Load()
+	aof := s.store.AOF()
 	switch {
 	case !ok:
 	case s.isReplica():

@@ -4,17 +4,18 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // This file has the commands on snapshots.
 
 func save(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	var err error
-	l.exclusively(l.server.shards.All(), func() { err = l.server.snapshots.atOnce() })
+	l.exclusively(l.server.shards.All(), func() { err = l.server.store.Snapshots.AtOnce() })
 	switch err {
 	case nil:
 		w.OK()
-	case errSaving:
+	case storage.ErrSaving:
 		w.Error(err.Error())
 	default:
 		l.server.log.Warning("Error saving DB on disk: %v", err)
@@ -30,7 +31,7 @@ func backgroundSave(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	}
 	var changes uint64
 	l.exclusively(l.server.shards.All(), func() { changes = l.server.shards.ExactChanges() })
-	if err := l.server.snapshots.background(changes); err != nil {
+	if err := l.server.store.Snapshots.Background(changes); err != nil {
 		w.Error(err.Error())
 		return
 	}
@@ -39,12 +40,12 @@ func backgroundSave(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 
 // backgroundRewrite answers BGREWRITEAOF.
 func backgroundRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
-	aof := l.server.aof.Load()
+	aof := l.server.store.AOF()
 	if aof == nil {
 		w.Error("ERR there is no append only file: appendonly is no")
 		return
 	}
-	switch err := l.server.rewriteLog(aof); err {
+	switch err := l.server.store.RewriteLog(aof); err {
 	case nil:
 		w.Simple("Background append only file rewriting started")
 	case persistence.ErrRewriting:
@@ -56,10 +57,7 @@ func backgroundRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 }
 
 func lastSave(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	p := l.server.snapshots
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	w.Int(p.saved.Unix())
+	w.Int(l.server.store.Snapshots.Status().Saved.Unix())
 }
 
 // shutdown answers SHUTDOWN [NOSAVE|SAVE] [NOW] [FORCE] | ABORT. If it succeeds it sends no reply: the connection ends with the

@@ -15,7 +15,7 @@ func TestConsoleLastSnapshot(t *testing.T) {
 	c.expect("CONFIG SET stop-writes-on-bgsave-error no", "OK") // the page would log /readyz's 503
 	p := openConsole(t, s)
 	p.shows("persistence", "Last snapshotnone since the server started")
-	s.snapshots.failed.Store(true)
+	failSnapshot(t, s)
 	p.shows("persistence", "failed; last good one: none since the server started")
 	c.expect("SAVE", "OK")
 	eventually(t, "the snapshot is shown", func() bool {

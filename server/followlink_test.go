@@ -191,7 +191,7 @@ func TestReplicaRestarts(t *testing.T) {
 			linkIsUp(t, s)
 			time.Sleep(50 * time.Millisecond)
 			if appendOnly {
-				eventually(t, "there is a base", func() bool { return s.aof.Load().Stats().Rewrites > 1 })
+				eventually(t, "there is a base", func() bool { return s.store.AOF().Stats().Rewrites > 1 })
 			}
 		})
 		before := field(master, "stats", "sync_full")

@@ -81,7 +81,7 @@ func (r *replayer) apply() (err error) {
 // the shards have for the log now is asked about the next time.
 func (r *replayer) saved() int64 {
 	s := r.server
-	aof := s.aof.Load()
+	aof := s.store.AOF()
 	if aof == nil {
 		return -1
 	}

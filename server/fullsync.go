@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // This file sends a replica a copy of all keys.
@@ -148,7 +149,7 @@ func (t *transfer) viaFile() error {
 }
 
 // keepingAlive wraps use so that the replica hears something every second. An empty line means nothing before the copy begins.
-func (t *transfer) keepingAlive(use usePiece) usePiece {
+func (t *transfer) keepingAlive(use storage.UsePiece) storage.UsePiece {
 	told := time.Now()
 	return func(shard int, encode func()) error {
 		if time.Since(told) >= time.Second {
@@ -161,7 +162,7 @@ func (t *transfer) keepingAlive(use usePiece) usePiece {
 	}
 }
 
-func (t *transfer) encode(out io.Writer, use usePiece) error {
+func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 	w := persistence.NewRDBWriter(out, persistence.RDBHeader{
 		ClockNanos: t.server.clock.Now(),
 		Version:    identity.RedisVersion,

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // closedGates are situations in which a gate stops a command, with its answer for each way in which commands arrive. An empty
@@ -49,12 +50,12 @@ var closedGates = []struct {
 	}},
 	{"read-only script", "DEL k", func(*loop, *conn) error { return nil }, [ways]string{byReadOnlyScript: errScriptReadOnly}},
 	{"disk", "DEL k", func(l *loop, _ *conn) error {
-		l.misconfigured = errSnapshotBroken
+		l.misconfigured = errDiskBroken
 		return nil
 	}, [ways]string{
-		asGiven:          errSnapshotBroken.Error(),
-		asQueued:         errSnapshotBroken.Error(),
-		byScript:         errSnapshotBroken.Error(),
+		asGiven:          errDiskBroken.Error(),
+		asQueued:         errDiskBroken.Error(),
+		byScript:         errDiskBroken.Error(),
 		byReadOnlyScript: errScriptReadOnly, // which comes first
 	}},
 	{"memory", "SETNX k 1", func(l *loop, _ *conn) error {
@@ -169,7 +170,7 @@ func TestExecMeetsGates(t *testing.T) {
 	}{
 		{func(l *loop) { l.server.master.link.Store(newMasterLink(l.server.master.ctx, "localhost", 1)) },
 			"-EXECABORT Transaction discarded because of: " + errReadOnly.Error()},
-		{func(l *loop) { l.misconfigured = errSnapshotBroken }, "-EXECABORT Transaction discarded because of: " + errSnapshotBroken.Error()},
+		{func(l *loop) { l.misconfigured = errDiskBroken }, "-EXECABORT Transaction discarded because of: " + errDiskBroken.Error()},
 		{func(l *loop) {
 			bounded := l.server.config().Clone()
 			bounded.MaxMemoryBytes = 1
@@ -197,3 +198,5 @@ func wordsOf(line string) (words [][]byte) {
 	}
 	return words
 }
+
+const errDiskBroken = argv.ReplyError("MISCONF the disk is broken")

@@ -111,7 +111,7 @@ func serve(t testing.TB, s *Server) {
 func serveLoaded(t testing.TB, s *Server) {
 	t.Helper()
 	serve(t, s)
-	eventually(t, "the data is loaded", func() bool { return !s.loading.active.Load() })
+	eventually(t, "the data is loaded", func() bool { return !s.store.IsLoading() })
 }
 
 // startFails runs a server that cannot load its data, and returns why.

@@ -18,7 +18,8 @@ func (s *Server) obstacles() (found []string) {
 			found = append(found, fmt.Sprintf(format, args...))
 		}
 	}
-	add(s.loading.active.Load(), "loading the data: %d of %d bytes", s.loading.done.Load(), s.loading.total.Load())
+	loading := s.store.Status().Loading
+	add(loading.Active, "loading the data: %d of %d bytes", loading.Done, loading.Total)
 	add(s.endsSoon(), "shutting down")
 	if err := s.diskTrouble(); err != nil {
 		add(true, "changes are refused: %v", err)

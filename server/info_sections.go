@@ -145,7 +145,7 @@ func infoMemory(s *Server, t *totals, b *strings.Builder) {
 	line(b, "mem_clients_slaves", t.clients.ReplicaBytes)
 	line(b, "mem_clients_normal", t.clients.MemoryBytes-t.clients.ReplicaBytes)
 	never(b, "mem_cluster_links")
-	line(b, "mem_aof_buffer", s.logBufferBytes())
+	line(b, "mem_aof_buffer", s.store.LogBufferBytes())
 	line(b, "mem_allocator", "go")
 	never(b, "active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects")
 }

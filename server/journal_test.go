@@ -95,7 +95,7 @@ func TestLogIsTurnedOnAndOff(t *testing.T) {
 			c.run(fmt.Sprintf("CL.THROTTLE after%d 15 1 3600", i))
 		}
 		eventually(t, "the first rewrite is finished", func() bool {
-			aof := s.aof.Load()
+			aof := s.store.AOF()
 			return aof != nil && aof.Stats().Rewrites > 0
 		})
 		s2 := restart(t, s)
@@ -191,12 +191,12 @@ func TestRewriteOfLog(t *testing.T) {
 		for i := range 300 {
 			c.run(fmt.Sprintf("CL.THROTTLE k%d 15 1 3600", i%10))
 		}
-		long := s.aof.Load().Stats().CurrentBytes
+		long := s.store.AOF().Stats().CurrentBytes
 		eventually(t, "a rewrite can begin", func() bool { return c.run("BGREWRITEAOF") == "Background append only file rewriting started" })
-		for i := 0; s.aof.Load().Stats().Rewriting; i++ {
+		for i := 0; s.store.AOF().Stats().Rewriting; i++ {
 			c.run(fmt.Sprintf("CL.THROTTLE during%d 15 1 3600", i%5))
 		}
-		if short := s.aof.Load().Stats().CurrentBytes; short >= long {
+		if short := s.store.AOF().Stats().CurrentBytes; short >= long {
 			t.Errorf("%d bytes before, %d after", long, short)
 		}
 		keys := c.run("DBSIZE")
@@ -249,7 +249,7 @@ func TestLogThatIsRemoved(t *testing.T) {
 			c := dial(t, s)
 			c.run("SET before " + later)
 			folder := filepath.Join(s.config().Dir, s.config().AppendDirname)
-			first := s.aof.Load().Stats().Rewrites // the base of its start
+			first := s.store.AOF().Stats().Rewrites // the base of its start
 			if err := remove(folder); err != nil {
 				t.Fatal(err)
 			}
@@ -262,8 +262,8 @@ func TestLogThatIsRemoved(t *testing.T) {
 				} else if err == nil && !strings.HasPrefix(reply, "-MISCONF Errors writing to the AOF file: The file was removed or changed by another program") {
 					t.Error(reply)
 				}
-				stats := s.aof.Load().Stats()
-				return stats.Rewrites > first && !stats.Rewriting && s.aof.Load().Err() == nil
+				stats := s.store.AOF().Stats()
+				return stats.Rewrites > first && !stats.Rewriting && s.store.AOF().Err() == nil
 			})
 			c = dial(t, s)
 			eventually(t, "changes are taken again", func() bool { return c.run("SET after "+later) == "OK" }) // loops look now and then

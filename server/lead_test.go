@@ -286,7 +286,7 @@ func TestWaitForDisks(t *testing.T) {
 		if got := c.run("WAITAOF 1 1 0"); got != "[1 1]" {
 			t.Errorf("with a replica that has a log: %s", got)
 		}
-		if position := replica.aof.Load(); !position.IsSynced(position.Position()) {
+		if position := replica.store.AOF(); !position.IsSynced(position.Position()) {
 			t.Error("the replica's log is not on disk")
 		}
 	}

@@ -43,7 +43,7 @@ func whileLoading(t *testing.T, configure func(*Config), test func(s *Server, ga
 		}
 		gate := make(chan struct{})
 		loading := newServer(t, func(c *Config) { *c = *s.config() })
-		loading.snapshots.disk = gatedDisk{gate: gate}
+		loading.store.Disk = gatedDisk{gate: gate}
 		test(loading, gate)
 	}
 }
@@ -214,7 +214,7 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 			}
 			if isLog {
 				client.run("BGREWRITEAOF")
-				eventually(t, "the rewrite is finished", func() bool { return s.aof.Load().Stats().Rewrites > 0 })
+				eventually(t, "the rewrite is finished", func() bool { return s.store.AOF().Stats().Rewrites > 0 })
 			}
 			if err := s.Shutdown(t.Context()); err != nil {
 				t.Fatal(err)

@@ -36,7 +36,7 @@ func TestErrorsOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, logged := startLogged(t, withLog("everysec", func(c *Config) { c.ACLFile = aclFile }))
-	eventually(t, "the first base is there", func() bool { return s.aof.Load().Stats().Rewrites > 0 })
+	eventually(t, "the first base is there", func() bool { return s.store.AOF().Stats().Rewrites > 0 })
 	dir := s.config().Dir
 	inTheWay := []string{
 		filepath.Join(dir, "temp-dump.rdb"),

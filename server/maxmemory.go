@@ -91,14 +91,6 @@ func (s *Server) weighOthers(startupBytes uint64) {
 	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()))
 }
 
-// logBufferBytes returns how much memory changes take that wait to be written to the log.
-func (s *Server) logBufferBytes() int {
-	if aof := s.aof.Load(); aof != nil {
-		return aof.Stats().QueuedBytes
-	}
-	return 0
-}
-
 // makeRoom evicts keys from a loop's shard while the server exceeds maxmemory, and reports whether the server must refuse
 // commands that could use more memory. The caller must hold the shard.
 func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -175,41 +174,31 @@ var memoryMetricRows = []metricRow{
 }
 
 var storageMetrics = []metricRow{
-	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *Server, _ *totals) float64 { return flag(s.loading.active.Load()) }),
+	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *Server, _ *totals) float64 { return flag(s.store.IsLoading()) }),
 	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *Server, _ *totals) float64 { return flag(len(s.obstacles()) == 0) }),
 	one(gauge, "cellserver_changes_refused", "1 while changes are refused because they can't be saved.", func(s *Server, _ *totals) float64 { return flag(s.diskTrouble() != nil) }),
 	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *Server, _ *totals) float64 {
-		saved, _ := s.snapshots.last()
-		return float64(saved.UnixNano()) / clock.NanosPerSecond
+		return float64(s.store.Snapshots.Status().Saved.UnixNano()) / clock.NanosPerSecond
 	}),
 	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *Server, _ *totals) float64 {
-		s.snapshots.mu.Lock()
-		defer s.snapshots.mu.Unlock()
-		return float64(s.snapshots.count)
+		return float64(s.store.Snapshots.Status().Count)
 	}),
-	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *totals) float64 { return flag(s.snapshots.failed.Load()) }),
+	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *totals) float64 { return flag(s.store.Snapshots.Status().Failed) }),
 	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *Server, t *totals) float64 {
-		_, changes := s.snapshots.last()
+		changes := s.store.Snapshots.Status().SavedChanges
 		return float64(max(0, excess(t.engine.Changes, changes)))
 	}),
-	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *Server, _ *totals) float64 { return flag(s.aof.Load() != nil) }),
+	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *Server, _ *totals) float64 { return flag(s.store.AOF() != nil) }),
 	one(gauge, "cellserver_log_failed", "1 while the log of changes can't be written.", func(s *Server, _ *totals) float64 {
-		aof := s.aof.Load()
+		aof := s.store.AOF()
 		return flag(aof != nil && aof.Err() != nil)
 	}),
 	one(gauge, "cellserver_log_size_bytes", "Size of the log of changes.", func(s *Server, _ *totals) float64 {
-		if aof := s.aof.Load(); aof != nil {
+		if aof := s.store.AOF(); aof != nil {
 			return float64(aof.Stats().CurrentBytes)
 		}
 		return 0
 	}),
-}
-
-// last returns when the last good snapshot began, and the number of changes to the keyspace up to then.
-func (p *snapshots) last() (began time.Time, changes uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.saved, p.savedChanges
 }
 
 var replicationMetrics = []metricRow{

@@ -50,6 +50,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
+	s.store = s.makeStore()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
@@ -91,8 +92,6 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		s.loops = append(s.loops, l)
 	}
 	s.scripts = script.New(s.bounds.Scripts)
-	s.snapshots = newSnapshots(s)
-	s.loading.active.Store(true)
 	s.memory.NoteStartup()
 	process.WritePIDFile(&config, log)
 	s.tellInitialized()

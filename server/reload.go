@@ -23,7 +23,7 @@ func (s *Server) ReloadTLS(options TLSOptions) error {
 
 // Reload reloads the certificates, on SIGHUP. It tells systemd when that is done, for units with Type=notify-reload.
 func (s *Server) Reload() {
-	if s.loading.active.Load() { // READY would also mean that loading is done
+	if s.store.IsLoading() { // READY would also mean that loading is done
 		s.reloadCertificates()
 		return
 	}

@@ -67,8 +67,7 @@ type replicas struct {
 
 	isOn atomic.Bool // the stream has every change of the keys; only play changes this
 
-	guard       rollbackGuard
-	savedOffset atomic.Int64 // of the stream in the last snapshot
+	guard rollbackGuard
 
 	asked atomic.Bool   // somebody waits to hear how far the replicas are
 	acks  atomic.Uint64 // answers to that

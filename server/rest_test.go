@@ -42,9 +42,7 @@ func TestRest(t *testing.T) {
 }
 
 func snapshotsTaken(s *Server) uint64 {
-	s.snapshots.mu.Lock()
-	defer s.snapshots.mu.Unlock()
-	return s.snapshots.count
+	return s.store.Snapshots.Status().Count
 }
 
 // TestRestEnds: the goroutines that stand by go on as soon as a loop has work again.

@@ -29,7 +29,7 @@ func (s *Server) makeRoomForResync(k *masterLink, loaded *shard.Load) error {
 // until it has been rewritten. The caller has all shards.
 func (s *Server) replaceKeys(loaded *shard.Load) {
 	s.shards.Adopt(loaded)
-	if aof := s.aof.Load(); aof != nil {
+	if aof := s.store.AOF(); aof != nil {
 		aof.StartOver()
 	}
 }

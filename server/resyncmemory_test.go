@@ -87,7 +87,9 @@ func TestResyncDropsKeys(t *testing.T) {
 	meetReplica(t, s, listener)
 	isUnfit()
 
-	if err := s.snapshots.write(s.betweenPasses); err != nil {
+	var err error
+	s.shards.ExclusivelyAll(waitForShard, func() { err = s.store.Snapshots.AtOnce() })
+	if err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
@@ -140,7 +142,7 @@ func TestAOFWithoutKeys(t *testing.T) {
 	t.Run("drop", func(t *testing.T) {
 		s := startServer(t, configure)
 		mustRun(dial(t, s), "SET k $LIMIT")
-		s.aof.Load().RecordOffset(1000)
+		s.store.AOF().RecordOffset(1000)
 		defer listenAsMaster(t, s).Close()
 		if err := s.dropKeys(s.master.link.Load()); err != nil {
 			t.Fatal(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
@@ -18,7 +17,7 @@ func (s *Server) Serve() error {
 	defer close(s.ended)
 	defer s.tellEnd()
 	defer process.RemovePIDFile(s.config())
-	s.loading.began = time.Now()
+	s.store.BeginLoading()
 	if len(s.listeners.Metrics) > 0 {
 		port := s.openWeb()
 		defer port.Close()
@@ -42,9 +41,9 @@ func (s *Server) Serve() error {
 	for _, l := range s.loops { // keepers may have written to loops until now
 		l.poller.Close()
 	}
-	err := errors.Join(failed, s.acceptFailed, s.closeLog())
-	if !s.loading.active.Load() {
-		err = errors.Join(err, s.snapshots.atEnd())
+	err := errors.Join(failed, s.acceptFailed, s.store.CloseLog())
+	if !s.store.IsLoading() {
+		err = errors.Join(err, s.store.Snapshots.AtEnd())
 	}
 	if err != nil {
 		fatal(s.log, err)

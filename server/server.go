@@ -5,13 +5,10 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cellserver/cellserver/acl"
-	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
-	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
@@ -21,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -30,7 +28,6 @@ var ErrServerClosed = errors.New("server: closed")
 // A Server is a set of event loops over one keyspace. New makes one that listens; Serve runs it.
 type Server struct {
 	entrance
-	storage
 	lifetime
 	replicating
 
@@ -44,6 +41,7 @@ type Server struct {
 	throttleAll *operation // the same for CL.MTHROTTLE
 	scripts     *script.Runtime
 
+	store       *storage.Store
 	keys        keycmd.Env
 	loops       []*loop
 	shards      *shard.Set  // one for each loop
@@ -76,17 +74,6 @@ type entrance struct {
 	accepted     atomic.Int64
 	rejected     atomic.Int64
 	strangers    atomic.Int64 // the rejected ones that protected-mode keeps out
-}
-
-// storage keeps the keyspace on disk, and loads it after a start.
-type storage struct {
-	loading     loading
-	snapshots   *snapshots
-	aof         atomic.Pointer[persistence.Log] // nil: there is none
-	rewrites    sync.WaitGroup
-	rewriting   rewriteTimes
-	logCloses   sync.WaitGroup // the closing of logs that were turned off
-	savingAtEnd atomic.Int32   // saveByPoints, saveAlways or saveNever
 }
 
 // replicating is the server's part among masters and replicas.
@@ -165,40 +152,6 @@ func (s *Server) clientMemory() (bytes int64) {
 type clientPause struct {
 	endNs int64 // the store's clock
 	all   bool  // all commands wait, not only those that write
-}
-
-// loading says how far the server has got with loading its data.
-type loading struct {
-	active      atomic.Bool
-	began       time.Time
-	done, total atomic.Int64 // bytes of the files
-}
-
-// snapshots takes snapshots of the keyspace and knows how the last one went. Redis forks to take one; here, each loop encodes a
-// piece at a time between two passes, while calls continue. Each key is in the file as it was at some moment between the
-// beginning and the end of the snapshot.
-type snapshots struct {
-	server *Server
-	disk   vfs.FS
-
-	mu           sync.Mutex
-	running      bool
-	began        time.Time         // when the current snapshot began, or else the last one
-	took         time.Duration     // duration of the last one; negative: there was none
-	saved        time.Time         // when the last good one began, or else the server
-	savedChanges uint64            // number of changes to the keyspace at that time
-	count        uint64            // number of good ones
-	found        persistence.Found // by the last load
-	failed       atomic.Bool       // whether the last one in the background failed; the loops read it
-}
-
-// rewriteTimes records how long rewrites take.
-type rewriteTimes struct {
-	mu      sync.Mutex
-	began   time.Duration // the server's uptime
-	running bool
-	count   int
-	took    time.Duration // duration of the last one
 }
 
 // config returns the current configuration. It is never modified: CONFIG SET replaces it with another.

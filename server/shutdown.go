@@ -1,6 +1,9 @@
 package server
 
-import "github.com/cellserver/cellserver/server/internal/process"
+import (
+	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/storage"
+)
 
 // end stops accepting and tells the loops to end.
 func (s *Server) end() {
@@ -65,16 +68,16 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 	s.leavesAtOnce.Store(options.now)
 	switch {
 	case options.noSave || l.loading: // memory holds less than the disk until the load is complete
-		s.savingAtEnd.Store(saveNever)
+		s.store.Snapshots.SaveAtEnd(false)
 	case options.save || len(s.config().Save) > 0:
-		s.savingAtEnd.Store(saveAlways)
+		s.store.Snapshots.SaveAtEnd(true)
 		s.log.Notice("Saving the final RDB snapshot before exiting.")
-		l.exclusively(s.shards.All(), func() { err = s.snapshots.atOnce() })
-		if err == errSaving { // the running snapshot is abandoned at the end, and the last one taken then
+		l.exclusively(s.shards.All(), func() { err = s.store.Snapshots.AtOnce() })
+		if err == storage.ErrSaving { // the running snapshot is abandoned at the end, and the last one taken then
 			err = nil
 		}
 		if options.force {
-			s.savingAtEnd.Store(saveNever)
+			s.store.Snapshots.SaveAtEnd(false)
 		}
 	}
 	switch {

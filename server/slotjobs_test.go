@@ -280,7 +280,7 @@ func TestSlotJobWaitsForSafeEnds(t *testing.T) {
 			end, target := nodes[row.end], dial(t, nodes[0])
 			hinder := func(level int) {
 				if row.why == errLoading {
-					end.loading.active.Store(level > 0)
+					end.store.SetLoading(level > 0)
 				} else {
 					target.expect(fmt.Sprint("CONFIG SET sync-replicas ", level), "OK")
 				}

@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
 // restart ends a server in order and starts another with the same configuration.
@@ -52,7 +53,7 @@ func TestSnapshotBringsKeysBack(t *testing.T) {
 			time.Sleep(2 * time.Millisecond)
 			if how != "end" {
 				c.run(how)
-				eventually(t, "the snapshot is taken", func() bool { return !s.snapshots.isRunning() })
+				eventually(t, "the snapshot is taken", func() bool { return !s.store.Snapshots.Status().Running })
 			}
 			c = dial(t, restart(t, s))
 			dialogue{
@@ -70,7 +71,7 @@ func TestSavePoint(t *testing.T) {
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 30 60")
 	c.run("CL.THROTTLE b 15 30 60")
-	time.Sleep(time.Second + 3*everySave)
+	time.Sleep(time.Second + 3*clock.Tick)
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
 	if _, err := os.Stat(path); err == nil {
 		t.Error("a snapshot after 2 changes of 3")
@@ -125,7 +126,7 @@ func TestShutdownThatCannotSave(t *testing.T) {
 		{"CL.THROTTLE a 15 30 60", "[0 16 15 -1 2]"},
 		{"BGSAVE", "Background saving started"},
 	}.run(t, dial(t, s))
-	eventually(t, "the snapshot has failed", func() bool { return !s.snapshots.isRunning() })
+	eventually(t, "the snapshot has failed", func() bool { return !s.store.Snapshots.Status().Running })
 	dialogue{{"INFO persistence", "*rdb_last_bgsave_status:err*"}}.run(t, dial(t, s))
 	dial(t, s).send("SHUTDOWN FORCE\r\n")
 	select {
@@ -214,7 +215,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			c.reply()
 		}
 		c.run("BGSAVE")
-		for i := 0; s.snapshots.isRunning(); i++ {
+		for i := 0; s.store.Snapshots.Status().Running; i++ {
 			load.run(fmt.Sprintf("CL.THROTTLE new%d 15 30 60", i))
 		}
 		c = dial(t, restart(t, s))
@@ -273,5 +274,22 @@ func TestSnapshotsThatCannotBeSaved(t *testing.T) {
 			t.Errorf("%+v: told %d times after CONFIG SET", c, got)
 		}
 		os.Remove(filepath.Join(dir, "temp-dump.rdb.try")) // for the end
+	}
+}
+
+// failSnapshot has one background snapshot fail. The next one can succeed.
+func failSnapshot(t *testing.T, s *Server) {
+	t.Helper()
+	path := filepath.Join(s.config().Dir, s.config().DBFilename)
+	if err := os.MkdirAll(filepath.Join(path, "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	dial(t, s).expect("BGSAVE", "Background saving started")
+	eventually(t, "the snapshot has failed", func() bool {
+		status := s.store.Snapshots.Status()
+		return status.Failed && !status.Running
+	})
+	if err := os.RemoveAll(path); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -6,14 +6,44 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/migrate"
+	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
 	"github.com/cellserver/cellserver/shard"
 )
 
 // This file makes the parts of a server that other packages implement, and gives each what it
 // declares that it needs.
+
+func (s *Server) makeStore() *storage.Store {
+	return storage.New(storage.Options{
+		Disk:   vfs.OS{},
+		Config: s.config,
+		Log:    s.log,
+		Clock:  &s.clock,
+		Shards: s.shards,
+		Stream: s.stream,
+
+		BetweenPasses: s.betweenPasses,
+		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
+		StandBy:       s.standBy,
+		Closing: func() error {
+			if s.closing.Load() {
+				return ErrServerClosed
+			}
+			return nil
+		},
+
+		IsReplica:        s.isReplica,
+		FollowsInCluster: s.followsInCluster,
+		SnapshotPlace:    s.snapshotPlace,
+		GuardsReplicas:   s.guardsReplicas,
+		WatchRollback:    s.replicas.guard.watch,
+	})
+}
 
 func (s *Server) makeMigrator() *migrate.Migrator {
 	return migrate.New(migrate.Options{

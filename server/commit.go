@@ -1,0 +1,92 @@
+package server
+
+import (
+	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/storage"
+)
+
+// This file orders replies and the disk: before a reply leaves, the AOF is as safe as appendfsync says.
+// Package storage keeps the files.
+
+// flushAOF makes the changes so far outlive the process, if the AOF is in write-through mode. That
+// includes those of other loops and of a former master, on which a reply may rest too.
+func (s *Server) flushAOF() {
+	if s.store.AOF() != nil && storage.WritesThrough(s.config()) {
+		s.writeAOF()
+	}
+}
+
+// writeAOF is flushAOF for changes outside a batch, which no commit writes under appendfsync always.
+func (s *Server) writeAOF() {
+	aof := s.store.AOF()
+	if aof == nil {
+		return
+	}
+	if s.guardsReplicas() {
+		aof.RecordOffset(s.stream.Offset())
+	}
+	aof.Flush()
+}
+
+// commitAOF makes the changes so far as safe as those that a client has a reply for.
+func (s *Server) commitAOF() error {
+	s.flushAOF()
+	if aof := s.store.AOF(); aof != nil {
+		if err := aof.Commit(aof.Position()); err != nil {
+			return argv.ReplyError(persistence.Misconfigured(err))
+		}
+	}
+	return nil
+}
+
+// logPosition returns how much the log has received; 0 if there is no log.
+func (s *Server) logPosition() uint64 {
+	if aof := s.store.AOF(); aof != nil {
+		return aof.Position()
+	}
+	return 0
+}
+
+// commit makes the batch's changes as safe as the log's policy says. If that fails, the clients must not be told otherwise, so
+// they get no reply: their connections are closed. A batch that changed nothing is answered in any case.
+func (l *loop) commit(b *batch) {
+	l.server.flushAOF()
+	aof := l.server.store.AOF()
+	if aof == nil || b.position.Log == 0 {
+		return
+	}
+	if err := aof.Commit(b.position.Log); err != nil {
+		for i := range b.entries {
+			l.close(b.entries[i].conn)
+		}
+		l.lookAtDisk()
+	}
+}
+
+// lookAtDisk checks whether changes must be refused because they could not be saved.
+func (l *loop) lookAtDisk() { l.misconfigured = l.server.diskTrouble() }
+
+// DiskTrouble returns why changes must be refused, as the reply to them, or nil.
+func (s *Server) diskTrouble() error {
+	if s.isBehindReplica() {
+		return errBehindReplica
+	}
+	return s.store.DiskTrouble(s.config())
+}
+
+// betweenPasses asks a shard's loop to encode a piece before its next pass, and waits for that.
+func (s *Server) betweenPasses(shard int, encode func()) error {
+	encoded := make(chan struct{})
+	s.loops[shard].post(&envelope{OnShard: true, Deliver: func(l *loop) {
+		l.shard.Engine().Advance(l.now)
+		encode()
+		close(encoded)
+	}})
+	select {
+	case <-encoded:
+		return nil
+	case <-s.stopped:
+		return ErrServerClosed
+	}
+}

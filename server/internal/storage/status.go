@@ -1,0 +1,80 @@
+package storage
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/persistence"
+)
+
+// A Status is how a store does at one moment, for INFO and metrics.
+type Status struct {
+	Loading   LoadingStatus
+	Snapshots SnapshotStatus
+	AOF       AOFStatus
+}
+
+// A LoadingStatus says how far the load after a start has got.
+type LoadingStatus struct {
+	Active      bool
+	Began       time.Time
+	Done, Total int64 // bytes of the files
+}
+
+// A SnapshotStatus describes the current snapshot and the earlier ones.
+type SnapshotStatus struct {
+	Running      bool
+	Failed       bool              // the last one in the background
+	Began        time.Time         // the current one, or else the last
+	Took         time.Duration     // the last one; negative: there was none
+	Saved        time.Time         // when the last good one began, or else the server
+	SavedChanges uint64            // number of changes to the keyspace at that time
+	Count        uint64            // of good ones
+	Found        persistence.Found // by the load
+}
+
+// An AOFStatus describes the AOF. Only the times of rewrites have a meaning unless Enabled is set.
+type AOFStatus struct {
+	Enabled    bool
+	Stats      persistence.Stats
+	Err        error // of the last write
+	RewriteDue bool
+
+	LastRewriteSeconds, CurrentRewriteSeconds int64 // -1: there is none
+}
+
+// Status returns how the store does. It waits for no loop and for no disk.
+func (s *Store) Status() (status Status) {
+	l := &s.loading
+	status.Loading = LoadingStatus{l.active.Load(), l.began, l.done.Load(), l.total.Load()}
+	status.Snapshots = s.Snapshots.Status()
+	a := &status.AOF
+	a.LastRewriteSeconds, a.CurrentRewriteSeconds = s.rewriting.seconds(s.Clock.Uptime())
+	if aof := s.aof.Load(); aof != nil {
+		a.Enabled, a.Stats, a.Err, a.RewriteDue = true, aof.Stats(), aof.Err(), aof.RewriteDue(s.Clock.Now())
+	}
+	return status
+}
+
+// Status returns how the snapshots do.
+func (p *Snapshots) Status() SnapshotStatus {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return SnapshotStatus{
+		Running: p.running, Failed: p.failed.Load(), Began: p.began, Took: p.took,
+		Saved: p.saved, SavedChanges: p.savedChanges, Count: p.count, Found: p.found,
+	}
+}
+
+// seconds returns how long the last rewrite took and how long the current one has been running; -1 stands for none.
+func (r *rewriteTimes) seconds(uptime time.Duration) (last, current int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, current = -1, -1
+	if r.count > 0 {
+		last = int64(r.took.Seconds())
+	}
+	if r.running {
+		current = int64((uptime - r.began).Seconds())
+	}
+	return last, current
+}

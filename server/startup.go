@@ -1,0 +1,86 @@
+package server
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/shard"
+)
+
+// This file loads the data on disk after a start. Clients are answered meanwhile, but all commands that need the keys are
+// refused, as in Redis, so that a client knows that the server is alive and that it should try again later.
+
+// bringUp loads the data on disk, hands it to the loops and starts the background work on it. If the server ends meanwhile,
+// that is not an error.
+func (s *Server) bringUp() error {
+	impatient := time.AfterFunc(loadPatience, s.startAccepting)
+	defer impatient.Stop()
+	data, aof, err := s.store.Load()
+	if err == nil {
+		err = s.takeOver(data, aof)
+	}
+	if errors.Is(err, ErrServerClosed) {
+		s.log.Notice("Loading was abandoned because the server is shutting down")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.store.SetLoading(false)
+	if impatient.Stop() {
+		s.startAccepting()
+	}
+	s.tellReady()
+	s.keepers.Go(s.tendShards)
+	s.keepers.Go(func() { process.WatchQuota(s.log, len(s.loops), s.standBy) })
+	s.keepers.Go(s.store.Snapshots.ByPoints)
+	s.keepers.Go(s.store.KeepLog)
+	s.keepers.Go(s.keepStream)
+	if s.member != nil {
+		s.keepers.Go(s.keepMap)
+	}
+	return nil
+}
+
+// loadPatience is how long clients wait for a load before they are answered LOADING. Most loads are over by then, and many
+// clients treat that answer as a failure. Redis achieves the same by size: it loads the first 2 MB before it looks at its
+// clients. Tests change it.
+var loadPatience = 200 * time.Millisecond
+
+// startAccepting hands the listeners to the first loop. Clients may already be waiting there.
+func (s *Server) startAccepting() {
+	s.loops[0].post(&envelope{Deliver: func(l *loop) {
+		if s.closing.Load() {
+			return
+		}
+		if err := s.accept(l); err != nil && !s.closing.Load() { // a shutdown closes the listeners
+			s.acceptFailed = err
+			s.end()
+		}
+	}})
+}
+
+// takeOver gives the shards their data and their log, and allows all commands.
+func (s *Server) takeOver(data *shard.Load, aof *persistence.Log) error {
+	err := s.onEachShard(func(l *loop) {
+		l.shard.TakeOver(data)
+		l.shard.KeepIn(aof)
+		l.server.hookEvents(l)
+		l.publishShard(l.now)
+	})
+	if err == nil && aof != nil {
+		err = s.store.UseAOF(aof)
+	}
+	if err != nil {
+		return err
+	}
+	if host, port, found := strings.Cut(s.config().ReplicaOf, " "); found {
+		number, _ := strconv.Atoi(port) // the configuration is valid
+		s.shards.ExclusivelyAll(waitForShard, func() { s.becomeReplica(host, number, nil) })
+	}
+	return s.onEachShard(func(l *loop) { l.loading = false })
+}
