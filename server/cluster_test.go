@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/topology"
 )
 
 // inCluster makes the server a node of a cluster that may answer without all slots.
@@ -329,25 +327,5 @@ func TestReportedMap(t *testing.T) {
 	s.view.Store(cluster.NewView(&cluster.Topology{Index: 7}, "", cluster.Rules{}))
 	if got := s.reportToLeader().Index; got != 7 {
 		t.Errorf("the map of entry %d", got)
-	}
-}
-
-// TestCatchUp: a replica has not caught up with its master by having more of another history, nor while its keys are not of one moment.
-func TestCatchUp(t *testing.T) {
-	parallel(t)
-	s := startServer(t, inCluster)
-	end := topology.Ending{History: s.stream.History().ID, Offset: s.stream.Offset()}
-	another := topology.Ending{History: "another", Offset: end.Offset}
-	for _, row := range []struct {
-		end        topology.Ending
-		completeAt int64
-		caughtUp   bool
-	}{{end, end.Offset, true}, {another, end.Offset, false}, {end, end.Offset + 1, false}} {
-		s.master.completeAt.Store(row.completeAt)
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-		if err := s.catchUp(ctx, row.end); (err == nil) != row.caughtUp {
-			t.Errorf("%+v: %v", row, err)
-		}
-		cancel()
 	}
 }

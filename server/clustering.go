@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -53,4 +54,16 @@ func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.
 	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
 		return peer.DialServer(ctx, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
 	})
+}
+
+// dialMaster connects to the master at address. In a cluster, only the node that the map names may answer.
+func (s *Server) dialMaster(ctx context.Context, address string) (net.Conn, error) {
+	var master *cluster.Node
+	if view := s.view.Load(); view != nil {
+		if view.Self == nil || view.Self.IsMaster() {
+			return nil, masterlink.ErrReplaced
+		}
+		master = view.Node(view.Self.Master)
+	}
+	return s.dialChecked(ctx, address, master, s.config().TLSReplication)
 }

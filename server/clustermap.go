@@ -39,7 +39,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Report:      s.reportToLeader,
 		Yield:       s.yield,
 		Resume:      s.resume,
-		Succeed:     func() error { return s.member.TakeOver(false, s.catchUp, s.showMap) },
+		Succeed:     func() error { return s.member.TakeOver(false, s.follower.CatchUp, s.showMap) },
 		Deliver:     func(m *topology.Message) { s.publish(plainChannel, m.Channel, m.Payload) },
 		Vacates: func(slot int) bool {
 			s.showMap()
@@ -160,8 +160,8 @@ func (s *Server) playInCluster(before, view *cluster.View) {
 		return
 	}
 	host, port := master.Host, master.PortFor(s.config().TLSReplication)
-	k := s.master.link.Load()
-	if k != nil && k.host == host && k.port == port && before.Self != nil && before.Self.Master == master.ID {
+	k := s.link.Load()
+	if k != nil && k.Host == host && k.Port == port && before.Self != nil && before.Self.Master == master.ID {
 		return
 	}
 	// A master that has moved or was replaced may come back empty, and then this node's keys still count.

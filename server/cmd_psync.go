@@ -208,12 +208,12 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 // hasStreamFor reports whether a replica can follow this server now. It can't while the server itself has lost its master. If it is the
 // first that wants to hear of reclaimed keys, the server has to ask its master for them before, which takeStream does.
 func (s *Server) hasStreamFor(r *replica) bool {
-	k := s.master.link.Load()
+	k := s.link.Load()
 	if k != nil && r.hearsOfReclaimed() {
 		s.stream.TellReclaimed(true)
-		return k.isUp() && k.wantsReclaimed.Load()
+		return k.IsUp() && k.WantsReclaimed()
 	}
-	return k == nil || k.isUp()
+	return k == nil || k.IsUp()
 }
 
 // resume lets a replica that has had the first offset bytes of a history go on from there, if it can.

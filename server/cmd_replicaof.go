@@ -38,7 +38,7 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR Invalid master host")
 		return
 	}
-	if k := s.master.link.Load(); k != nil && strings.EqualFold(k.host, host) && k.port == int(port) {
+	if k := s.link.Load(); k != nil && strings.EqualFold(k.Host, host) && k.Port == int(port) {
 		s.log.Notice("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
 		w.Simple("OK Already connected to specified master")
 		return
@@ -53,14 +53,14 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // role answers ROLE.
 func role(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	s := l.server
-	if k := s.master.link.Load(); k != nil {
+	if k := s.link.Load(); k != nil {
 		w.Array(5)
 		w.BulkString("slave")
-		w.BulkString(k.host)
-		w.Int(int64(k.port))
-		w.BulkString(linkStates[k.state.Load()])
+		w.BulkString(k.Host)
+		w.Int(int64(k.Port))
+		w.BulkString(k.State())
 		offset := int64(-1)
-		if k.isUp() {
+		if k.IsUp() {
 			offset = s.stream.Offset()
 		}
 		w.Int(offset)

@@ -2,10 +2,13 @@ package server
 
 import (
 	"errors"
+	"net"
+	"strconv"
 	"time"
 
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 )
 
 // This file hands the part of the master over to a replica, for FAILOVER.
@@ -17,6 +20,22 @@ import (
 
 // failoverLook is how often the server looks whether a replica has caught up.
 const failoverLook = time.Millisecond
+
+// A failover is a FAILOVER that is under way: the server waits for a replica, or already follows it and asks it to take over.
+type failover struct {
+	host  string // of the replica that is to be the master; "": any
+	port  int
+	until time.Duration // how long to wait for it, by the server's uptime; 0: for ever
+	force bool          // hand over after that time anyway
+}
+
+// String describes the replica in the log.
+func (f *failover) String() string {
+	if f.host == "" {
+		return "any replica"
+	}
+	return net.JoinHostPort(f.host, strconv.Itoa(f.port))
+}
 
 // failOver waits until a replica has the whole stream, and hands over to it.
 func (s *Server) failOver(f *failover) {
@@ -80,6 +99,19 @@ func (s *Server) abortFailover(f *failover, reason string) {
 	s.log.Notice("Aborting failover. %s", reason)
 	s.becomeMaster()
 	s.tell((*loop).lookAround)
+}
+
+// askedToTakeOver returns what the link to the replica of f needs to know of it; nil for nil.
+func (s *Server) askedToTakeOver(f *failover) masterlink.Failover {
+	if f == nil {
+		return nil
+	}
+	return func() (settle func(refusal error)) {
+		if s.failover.Load() != f {
+			return nil
+		}
+		return func(refusal error) { s.settleFailover(f, refusal) }
+	}
 }
 
 // settleFailover draws the conclusion from how the other has answered PSYNC ... FAILOVER.

@@ -26,8 +26,8 @@ func follows(t *testing.T, s *Server, master string) {
 func linkIsUp(t *testing.T, s *Server) {
 	t.Helper()
 	eventually(t, "the link is up", func() bool {
-		k := s.master.link.Load()
-		return k != nil && k.isUp()
+		k := s.link.Load()
+		return k != nil && k.IsUp()
 	})
 }
 

@@ -288,7 +288,7 @@ func TestPendingResyncOutlastsRestart(t *testing.T) {
 	t.Run("before", func(t *testing.T) {
 		s := startServer(t, func(c *Config) { c.Dir = dir })
 		playMaster(t, s).send(encode("SWAPDB", "0", "16"))
-		eventually(t, "a full resync is due", s.master.needsResync.Load)
+		eventually(t, "a full resync is due", s.follower.NeedsResync)
 		id, master = s.stream.History().ID, s.config().ReplicaOf
 	})
 	s := startServer(t, func(c *Config) { c.Dir, c.ReplicaOf = dir, master })

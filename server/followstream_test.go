@@ -183,7 +183,7 @@ func TestMasterPublishes(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	if !s.master.link.Load().isUp() {
+	if !s.link.Load().IsUp() {
 		t.Error("the link is down")
 	}
 }
@@ -214,7 +214,7 @@ func TestStaleData(t *testing.T) {
 	} {
 		if step.command == "" {
 			m.Close()
-			eventually(t, "the link is down", func() bool { return !s.master.link.Load().isUp() })
+			eventually(t, "the link is down", func() bool { return !s.link.Load().IsUp() })
 			continue
 		}
 		if got := c.run(step.command); got != step.want {

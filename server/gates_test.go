@@ -168,7 +168,7 @@ func TestExecMeetsGates(t *testing.T) {
 		close func(l *loop)
 		want  string
 	}{
-		{func(l *loop) { l.server.master.link.Store(newMasterLink(l.server.master.ctx, "localhost", 1)) },
+		{func(l *loop) { l.server.link.Store(l.server.follower.NewLink("localhost", 1, nil)) },
 			"-EXECABORT Transaction discarded because of: " + errReadOnly.Error()},
 		{func(l *loop) { l.misconfigured = errDiskBroken }, "-EXECABORT Transaction discarded because of: " + errDiskBroken.Error()},
 		{func(l *loop) {

@@ -12,9 +12,9 @@ import (
 func infoPersistence(s *Server, t *totals, b *strings.Builder) {
 	status := s.store.Status()
 	flagLine(b, "loading", status.Loading.Active)
-	link := s.master.link.Load()
+	link := s.link.Load()
 	// A replica serves its old keys while it loads those of a full resync.
-	flagLine(b, "async_loading", link != nil && link.state.Load() == linkCopies && !s.master.keysDropped.Load())
+	flagLine(b, "async_loading", link != nil && s.follower.Status(link).IsCopying && !s.follower.KeysDropped())
 	infoSnapshots(&status.Snapshots, b, t.engine.Changes)
 	infoLog(&status.AOF, b)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")

@@ -166,7 +166,7 @@ func human(bytes uint64) string {
 func infoStats(s *Server, t *totals, b *strings.Builder) {
 	kilobytes := func(rate float64) string { return fmt.Sprintf("%.2f", rate/1024) }
 	now := s.clock.Now()
-	replInput, replInputRate := s.master.receivedBytes.Read(now)
+	replInput, replInputRate := s.follower.ReceivedBytes.Read(now)
 	replOutput, replOutputRate := s.replicas.sentBytes.Read(now)
 	exceeded, exceeding := s.maxmemory.exceeded.Read(now)
 	line(b, "total_connections_received", s.accepted.Load())

@@ -208,8 +208,8 @@ var replicationMetrics = []metricRow{
 	}},
 	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the stream of changes.", func(s *Server, _ *totals) float64 { return float64(s.stream.Offset()) }),
 	{"cellserver_master_link_up", "At a replica: 1 while the master's changes are coming.", gauge, "master", func(s *Server, _ *totals, tell tell) {
-		if k := s.master.link.Load(); k != nil {
-			tell(flag(k.isUp()), net.JoinHostPort(k.host, strconv.Itoa(k.port)))
+		if k := s.link.Load(); k != nil {
+			tell(flag(k.IsUp()), net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
 		}
 	}},
 	{"cellserver_replica_lag_seconds", "At a master: time since each replica last said how far it is.", gauge, "replica", func(s *Server, _ *totals, tell tell) {

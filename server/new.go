@@ -43,7 +43,6 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		replicating: replicating{
 			runID:  identity.NewID(),
 			stream: replication.NewStream(replication.History{ID: identity.NewID()}, config.ReplBacklogSize),
-			master: newFollowing(),
 		},
 	}
 	s.clock.Start(0)
@@ -51,6 +50,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.store = s.makeStore()
+	s.follower = s.makeFollower()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)

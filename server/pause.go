@@ -55,9 +55,9 @@ func (l *loop) lookAtLease() {
 // whether clients are paused. After a pause, the waiting connections continue.
 func (l *loop) lookAround() {
 	l.monitored = l.server.monitors.Load() > 0
-	if master := l.server.master.link.Load(); master != nil {
+	if master := l.server.link.Load(); master != nil {
 		c := l.server.config()
-		l.readOnly, l.stale = c.ReplicaReadOnly, !c.ReplicaServeStaleData && !master.isUp() || l.server.master.keysDropped.Load()
+		l.readOnly, l.stale = c.ReplicaReadOnly, !c.ReplicaServeStaleData && !master.IsUp() || l.server.follower.KeysDropped()
 	} else {
 		l.readOnly, l.stale = false, false
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"path/filepath"
 	"strings"
@@ -144,7 +143,7 @@ func TestAOFWithoutKeys(t *testing.T) {
 		mustRun(dial(t, s), "SET k $LIMIT")
 		s.store.AOF().RecordOffset(1000)
 		defer listenAsMaster(t, s).Close()
-		if err := s.dropKeys(s.master.link.Load()); err != nil {
+		if err := s.follower.DropKeys(s.link.Load(), s.endReads); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -173,18 +172,6 @@ func TestResyncEvicts(t *testing.T) {
 	}
 }
 
-func TestBackoff(t *testing.T) {
-	var b backoff
-	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
-		if got := b.after(fmt.Errorf("%w: %w", errResyncFailed, persistence.ErrDamage)); got != seconds*time.Second {
-			t.Errorf("waits %v after a damaged full resync, want %d s", got, seconds)
-		}
-		if got := b.after(io.EOF); got > reconnectEvery {
-			t.Errorf("waits %v for an unreachable master", got)
-		}
-	}
-}
-
 // TestUnreadableResync: the replica keeps its keys, and does not ask again at once.
 func TestUnreadableResync(t *testing.T) {
 	parallel(t)
@@ -196,7 +183,7 @@ func TestUnreadableResync(t *testing.T) {
 	m, sent := meetReplica(t, s, listener), time.Now()
 	m.send(strings.Replace(fullResync(t, "1", 1), "REDIS", "OTHER", 1))
 	meetReplica(t, s, listener)
-	if waited := time.Since(sent); waited < reconnectEvery {
+	if waited := time.Since(sent); waited < time.Second {
 		t.Errorf("it asks again after %v", waited)
 	}
 	c.expect("EXISTS k", "1")

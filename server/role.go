@@ -1,24 +1,34 @@
 package server
 
 import (
-	"context"
 	"fmt"
-	"net"
-	"strconv"
 
-	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 )
 
 // This file decides what the server is: a master, or the replica of one, and whether it has a stream for replicas. Each change is one
 // step over all shards. So every change of a key is either this server's own or its master's, and each is in the stream once.
 
+// isReplica reports whether the server follows a master.
+func (s *Server) isReplica() bool { return s.link.Load() != nil }
+
+const errReadOnly = argv.ReplyError("READONLY You can't write against a read only replica.")
+
+// refusesWrites reports whether only the master may change keys.
+func (s *Server) refusesWrites() bool { return s.isReplica() && s.config().ReplicaReadOnly }
+
+// keepsDead reports whether the shards keep dead keys for now. While the server waits for a replica, the stream must come to rest, and it
+// may tell of the keys that the shards forget.
+func (s *Server) keepsDead() bool { return s.sweepingOff.Load() || s.failover.Load() != nil }
+
 // play gives the server its part. The stream is on if it has every change of the keys; only then can others follow the server. Its changes
 // come from the shards if the server is a master, and otherwise from the master that the link leads to. Nothing else decides who fills
 // the stream. The caller has all shards.
-func (s *Server) play(master *masterLink, streamIsOn bool) {
-	s.master.link.Store(master)
+func (s *Server) play(master *masterlink.Link, streamIsOn bool) {
+	s.link.Store(master)
 	s.replicas.isOn.Store(streamIsOn)
 	told := s.stream
 	if master != nil || !streamIsOn {
@@ -36,29 +46,24 @@ func (s *Server) play(master *masterLink, streamIsOn bool) {
 // What the server had as a master, or from another master, it offers to the new one. If that has the same history, the server goes on
 // from there, and so do its own replicas. If the other is not a master yet but is to take over, f is the failover.
 func (s *Server) becomeReplica(host string, port int, f *failover) {
-	k := newMasterLink(s.master.ctx, host, port)
-	k.failover = f
-	if old := s.master.link.Load(); old != nil {
-		old.end()
+	k := s.follower.NewLink(host, port, s.askedToTakeOver(f))
+	if old := s.link.Load(); old != nil {
+		old.End()
 	}
 	s.play(k, s.replicas.isOn.Load())
 	s.rememberMaster(fmt.Sprintf("%s %d", host, port))
-	s.keepers.Go(func() { s.follow(k) })
+	s.keepers.Go(func() { s.follower.Follow(k) })
 }
 
 // becomeMaster makes the server a master, if it is not. The caller has all shards, so what the old master has sent is either applied as
 // a whole or dropped as a whole.
 func (s *Server) becomeMaster() {
-	k := s.master.link.Load()
+	k := s.link.Load()
 	if k == nil {
 		return
 	}
-	k.end()
-	s.master.completeAt.Store(0)
-	s.master.needsResync.Store(false)
-	if s.master.keysDropped.Swap(false) {
-		s.log.Warning("Promoted without keys: they were dropped for a full resync that did not finish")
-	}
+	k.End()
+	s.follower.Promote()
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.play(nil, s.replicas.isOn.Load())
 	if s.stream.LeftOut() {
@@ -114,19 +119,25 @@ func (s *Server) rememberMaster(address string) {
 	s.settings.Store(next)
 }
 
-func (s *Server) dialMaster(k *masterLink) (*masterConn, error) {
-	ctx, cancel := context.WithTimeout(k.ctx, s.replTimeout())
-	defer cancel()
-	var master *cluster.Node
-	if view := s.view.Load(); view != nil {
-		if view.Self == nil || view.Self.IsMaster() {
-			return nil, errReplaced
+// inStep runs a step over all shards for a goroutine that is no loop. It returns false, and has done nothing, if the server no longer
+// follows the master of that link.
+func (s *Server) inStep(k *masterlink.Link, step func(nowNanos int64)) (follows bool) {
+	s.bustle.goesOn() // the log and the sweeps have work, though all loops may rest
+	s.shards.ExclusivelyAll(waitForShard, func() {
+		if follows = s.link.Load() == k; !follows {
+			return
 		}
-		master = view.Node(view.Self.Master)
-	}
-	conn, err := s.dialChecked(ctx, net.JoinHostPort(k.host, strconv.Itoa(k.port)), master, s.config().TLSReplication)
-	if err != nil {
-		return nil, err
-	}
-	return &masterConn{Conn: conn, server: s, link: k, patience: s.replTimeout}, nil
+		now := s.clock.Now()
+		for _, l := range s.loops {
+			s.makeRoom(l, now)
+		}
+		s.shards.Advance(now)
+		step(now)
+		for _, l := range s.loops {
+			l.shard.HandOver(now)
+			l.shard.CountChanges()
+			l.publishShard(now)
+		}
+	})
+	return follows
 }

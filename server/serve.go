@@ -35,7 +35,7 @@ func (s *Server) Serve() error {
 	}
 	running.Wait()
 	close(s.stopped)
-	s.master.end()
+	s.follower.Close()
 	s.leaveCluster()
 	s.keepers.Wait()
 	for _, l := range s.loops { // keepers may have written to loops until now

@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -78,13 +79,17 @@ type entrance struct {
 
 // replicating is the server's part among masters and replicas.
 type replicating struct {
-	runID    string              // 40 hex digits, as shown by INFO
-	stream   *replication.Stream // of changes, for replicas
-	replicas replicas            // who follow the server
-	master   following           // whom the server follows, if it is a replica
+	runID    string               // 40 hex digits, as shown by INFO
+	stream   *replication.Stream  // of changes, for replicas
+	replicas replicas             // who follow the server
+	follower *masterlink.Follower // follows the master, if there is one
 	failover atomic.Pointer[failover]
 	migrator *migrate.Migrator
 	clustering
+
+	// link leads to the master; nil: the server is a master itself. Only a step over all shards changes it, so within such a step it
+	// stays what it is.
+	link atomic.Pointer[masterlink.Link]
 }
 
 // A lifetime says how close the server is to its end.

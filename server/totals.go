@@ -91,6 +91,6 @@ func (l *loop) resetStatistics() {
 	l.server.replicas.resumed.Store(0)
 	l.server.replicas.refused.Store(0)
 	l.server.replicas.sentBytes.Reset()
-	l.server.master.receivedBytes.Reset()
+	l.server.follower.ReceivedBytes.Reset()
 	l.server.maxmemory.exceeded.Reset(l.now)
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
@@ -45,6 +47,39 @@ func (s *Server) makeStore() *storage.Store {
 	})
 }
 
+func (s *Server) makeFollower() *masterlink.Follower {
+	return masterlink.New(masterlink.Options{
+		Config: s.config,
+		Log:    s.log,
+		Clock:  &s.clock,
+		Shards: s.shards,
+		Stream: s.stream,
+
+		Dial:        s.dialMaster,
+		InStep:      s.inStep,
+		Play:        s.play,
+		CutReplicas: s.cutReplicas,
+		Relayed: func(k *masterlink.Link, bytes int) {
+			if bytes > 0 {
+				s.wakeFeeders()
+			}
+			for s.congested() && !k.Ended() {
+				time.Sleep(time.Millisecond) // the master's messages come faster than the loops can deliver them
+			}
+		},
+		Publish: func(channel, payload []byte, sharded bool) {
+			if sharded {
+				s.publish(shardChannel, channel, payload)
+			} else {
+				s.publish(plainChannel, channel, payload)
+			}
+		},
+		MakeRoom: s.makeRoomForResync,
+		AOF:      s.store.AOF,
+		WriteAOF: s.writeAOF,
+	})
+}
+
 func (s *Server) makeMigrator() *migrate.Migrator {
 	return migrate.New(migrate.Options{
 		Shards: s.shards,
@@ -70,11 +105,11 @@ func (s *Server) node() *clustercmd.Node {
 		Stream:    s.stream,
 		ShownView: s.shownView,
 		LinkState: func() (isReplica, linkIsUp bool) {
-			link := s.master.link.Load()
-			return link != nil, link != nil && link.isUp()
+			link := s.link.Load()
+			return link != nil, link != nil && link.IsUp()
 		},
 		ShowMap: s.showMap,
-		CatchUp: s.catchUp,
+		CatchUp: s.follower.CatchUp,
 		Flush: func() {
 			s.shards.ExclusivelyAll(waitForShard, func() {
 				s.shards.Flush(0)

@@ -64,13 +64,13 @@ func (s *Server) reportToLeader() cluster.Report {
 // lastSynced returns the uptime at which this node last had all keys of its master, or of the replica
 // that it yields to; 0 if it never had them, or has dropped them.
 func (s *Server) lastSynced() time.Duration {
-	switch k := s.master.link.Load(); {
-	case k == nil && !s.yields.Load(), s.master.keysDropped.Load():
+	switch k := s.link.Load(); {
+	case k == nil && !s.yields.Load(), s.follower.KeysDropped():
 		return 0
-	case k == nil || k.isUp():
+	case k == nil || k.IsUp():
 		return s.clock.Uptime()
 	default:
-		return time.Duration(max(k.downSinceNs.Load(), s.syncedNs.Load()))
+		return max(k.DownSince(), time.Duration(s.syncedNs.Load()))
 	}
 }
 
@@ -103,16 +103,4 @@ func (s *Server) resume() {
 		s.yields.Store(false)
 		s.tell((*loop).lookAround)
 	}
-}
-
-// catchUp waits until this replica has all changes of its master. What it has of another history, however much that is, does not count.
-func (s *Server) catchUp(ctx context.Context, end topology.Ending) error {
-	for !s.stream.Has(end.History, end.Offset) || !s.isComplete() {
-		select {
-		case <-time.After(failoverLook):
-		case <-ctx.Done():
-			return errors.New("ERR This replica does not catch up with its master")
-		}
-	}
-	return nil
 }

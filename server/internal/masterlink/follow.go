@@ -1,4 +1,4 @@
-package server
+package masterlink
 
 import (
 	"context"
@@ -7,15 +7,17 @@ import (
 	"io"
 	"net"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/topology"
 )
 
 // This file follows a master. One goroutine does everything: it connects, loads the master's keys if it has to, applies the stream, and
-// says how far it is. Package replication has the protocol; followstream.go applies the commands.
+// says how far it is. Package replication has the protocol; stream.go applies the commands.
 
 const (
 	// reconnectSoon is how long to wait after a failed attempt to reach the master, and reconnectEvery after several. The first failures
@@ -29,25 +31,25 @@ const (
 	acknowledgeEvery = time.Second
 )
 
-// follow keeps the server connected to a master until the link ends. After a link that was up, it tries again at once.
-func (s *Server) follow(k *masterLink) {
+// Follow keeps the server connected to a master until the link ends. After a link that was up, it tries again at once.
+func (f *Follower) Follow(k *Link) {
 	var retry backoff
-	for !k.ended() {
-		err := s.converse(k)
-		wasUp := k.isUp()
+	for !k.Ended() {
+		err := f.converse(k)
+		wasUp := k.IsUp()
 		if wasUp { // first, or the link would seem for a moment never to have been up
-			k.downSinceNs.Store(int64(s.clock.Uptime()))
+			k.downSinceNs.Store(int64(f.Clock.Uptime()))
 		}
 		k.state.Store(linkWaits)
-		if k.ended() {
+		if k.Ended() {
 			return
 		}
 		if wasUp {
-			s.log.Warning("Connection with master lost: %v", err)
+			f.Log.Warning("Connection with master lost: %v", err)
 			retry = backoff{}
 			continue
 		}
-		s.log.Warning("Error condition on socket for SYNC: %v", err)
+		f.Log.Warning("Error condition on socket for SYNC: %v", err)
 		select {
 		case <-k.ctx.Done():
 		case <-time.After(retry.after(err)):
@@ -77,54 +79,58 @@ func (b *backoff) after(err error) time.Duration {
 }
 
 // converse follows the master over one connection, and returns why that has ended.
-func (s *Server) converse(k *masterLink) error {
+func (f *Follower) converse(k *Link) error {
 	k.state.Store(linkConnects)
-	s.log.Notice("Connecting to MASTER %s:%d", k.host, k.port)
-	conn, err := s.dialMaster(k)
+	f.Log.Notice("Connecting to MASTER %s:%d", k.Host, k.Port)
+	conn, err := f.dialMaster(k)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(k.ctx, func() { _ = conn.Close() })() // ends whatever waits for the master
 	k.state.Store(linkAsks)
-	s.log.Notice("MASTER <-> REPLICA sync started")
+	f.Log.Notice("MASTER <-> REPLICA sync started")
 	link := replication.NewLink(conn)
-	self := s.introduction()
+	self := f.introduction()
 	k.wantsReclaimed.Store(self.WantsReclaimed)
 	refused, err := link.Introduce(self)
 	if err != nil {
 		return err
 	}
 	for _, answer := range refused {
-		s.log.Notice("(Non critical) Master does not understand %s", answer)
+		f.Log.Notice("(Non critical) Master does not understand %s", answer)
 	}
-	place := s.stream.Place()
-	if s.master.needsResync.Load() || s.master.keysDropped.Load() {
+	place := f.Stream.Place()
+	if f.needsResync.Load() || f.keysDropped.Load() {
 		place.ID = ""
 	}
-	takesOver := k.failover != nil && s.failover.Load() == k.failover
+	var settle func(refusal error)
+	if k.failover != nil {
+		settle = k.failover()
+	}
+	takesOver := settle != nil
 	answer, err := link.Ask(place.ID, place.Offset, takesOver)
 	if takesOver {
-		s.settleFailover(k.failover, err)
+		settle(err)
 	}
 	if err != nil {
 		return err
 	}
 	if answer.Full {
-		if err := s.copyKeys(k, link, answer); err != nil {
+		if err := f.copyKeys(k, link, answer); err != nil {
 			return fmt.Errorf("%w: %w", errResyncFailed, err)
 		}
-	} else if err := s.resumeStream(k, answer); err != nil {
+	} else if err := f.resumeStream(k, answer); err != nil {
 		return err
 	}
-	return s.takeStream(k, conn, link, answer.Silent)
+	return f.takeStream(k, conn, link, answer.Silent)
 }
 
 // introduction says how others reach this server.
-func (s *Server) introduction() replication.Introduction {
-	c := s.config()
+func (f *Follower) introduction() replication.Introduction {
+	c := f.Config()
 	self := replication.Introduction{User: c.MasterUser, Password: c.MasterAuth, Address: c.ReplicaAnnounceIP, Port: c.ReplicaAnnouncePort}
-	self.WantsReclaimed = s.stream.TellsReclaimed()
+	self.WantsReclaimed = f.Stream.TellsReclaimed()
 	if self.Port == 0 {
 		self.Port = c.Port
 		if c.TLSReplication && c.TLSPort != 0 {
@@ -137,8 +143,8 @@ func (s *Server) introduction() replication.Introduction {
 // A masterConn is the connection to a master. Its Read fails once the master has been silent for longer than patience.
 type masterConn struct {
 	net.Conn
-	server   *Server
-	link     *masterLink
+	follower *Follower
+	link     *Link
 	patience func() time.Duration
 }
 
@@ -148,48 +154,48 @@ func (c *masterConn) Read(data []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(data)
 	if n > 0 {
-		c.server.master.receivedBytes.Add(c.server.clock.Now(), int64(n))
-		c.link.heardNs.Store(int64(c.server.clock.Uptime()))
+		c.follower.ReceivedBytes.Add(c.follower.Clock.Now(), int64(n))
+		c.link.heardNs.Store(int64(c.follower.Clock.Uptime()))
 	}
 	return n, err
 }
 
 func (c *masterConn) Write(data []byte) (int, error) {
-	if err := c.SetWriteDeadline(time.Now().Add(c.server.replTimeout())); err != nil {
+	if err := c.SetWriteDeadline(time.Now().Add(c.follower.replTimeout())); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(data)
 }
 
 // resumeStream prepares for the rest of a stream whose beginning the server has had.
-func (s *Server) resumeStream(k *masterLink, answer replication.Answer) error {
-	place := s.stream.Place()
+func (f *Follower) resumeStream(k *Link, answer replication.Answer) error {
+	place := f.Stream.Place()
 	isNew := answer.ID != "" && answer.ID != place.ID
-	if !s.inStep(k, func(int64) {
+	if !f.InStep(k, func(int64) {
 		if isNew {
-			s.stream.Branch(answer.ID)
-			s.stream.Relay(nil, place.DB) // where the new master goes on as well
+			f.Stream.Branch(answer.ID)
+			f.Stream.Relay(nil, place.DB) // where the new master goes on as well
 		}
-		s.play(k, true)
+		f.Play(k, true)
 	}) {
-		return errReplaced
+		return ErrReplaced
 	}
 	k.lacksCopy.Store(false)
 	if isNew {
-		s.cutReplicas()
-		s.log.Notice("Master replication ID changed to %s", answer.ID)
+		f.CutReplicas()
+		f.Log.Notice("Master replication ID changed to %s", answer.ID)
 	}
-	s.log.Notice("Successful partial resynchronization with master.")
+	f.Log.Notice("Successful partial resynchronization with master.")
 	return nil
 }
 
-// errReplaced ends what a link does when the server follows another master, or none.
-var errReplaced = errors.New("the server no longer follows this master")
+// ErrReplaced ends what a link does when the server follows another master, or none.
+var ErrReplaced = errors.New("the server no longer follows this master")
 
 // copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served,
 // if there is memory for both.
-func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replication.Answer) error {
-	s.log.Notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
+func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.Answer) error {
+	f.Log.Notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
 	k.lacksCopy.Store(true)
 	k.copied.Store(0)
 	k.copySize.Store(-1)
@@ -199,19 +205,19 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 		return err
 	}
 	k.copySize.Store(payload.Length)
-	data := s.shards.NewLoad()
+	data := f.Shards.NewLoad()
 	defer data.Discard() // afterwards it has the old keys
-	told := s.clock.Uptime()
+	told := f.Clock.Uptime()
 	found, _, err := persistence.ReadRDB(payload, persistence.RDBOptions{
-		NowNanos:           s.clock.Now(),
-		Databases:          s.config().Databases,
+		NowNanos:           f.Clock.Now(),
+		Databases:          f.Config().Databases,
 		SkipOtherDatabases: true,
 		Progress: func(bytesRead int64) error {
 			k.copied.Store(bytesRead)
-			if err := s.makeRoomForResync(k, data); err != nil {
+			if err := f.MakeRoom(k, data); err != nil {
 				return err
 			}
-			if now := s.clock.Uptime(); now-told >= acknowledgeEvery {
+			if now := f.Clock.Uptime(); now-told >= acknowledgeEvery {
 				told = now
 				return link.KeepAlive()
 			}
@@ -228,54 +234,31 @@ func (s *Server) copyKeys(k *masterLink, link *replication.Link, answer replicat
 	if answer.ID == "" {
 		history.ID = identity.NewID()
 	}
-	s.clock.NotBefore(found.ClockNanos)
+	f.Clock.NotBefore(found.ClockNanos)
 	warning := (&persistence.Loaded{Found: found}).Warning()
-	if !s.inStep(k, func(int64) {
-		s.replaceKeys(data)
-		s.stream.Restart(history)
-		s.stream.Relay(nil, found.Stream.DB)
-		s.stream.SetLeftOut(warning != "" || found.Stream.LeftOut)
-		s.master.completeAt.Store(found.CompleteAt)
-		s.master.keysDropped.Store(false)
-		s.master.needsResync.Store(false)
-		s.play(k, true)
+	if !f.InStep(k, func(int64) {
+		f.replaceKeys(data)
+		f.Stream.Restart(history)
+		f.Stream.Relay(nil, found.Stream.DB)
+		f.Stream.SetLeftOut(warning != "" || found.Stream.LeftOut)
+		f.completeAt.Store(found.CompleteAt)
+		f.keysDropped.Store(false)
+		f.needsResync.Store(false)
+		f.Play(k, true)
 	}) {
-		return errReplaced
+		return ErrReplaced
 	}
 	k.lacksCopy.Store(false)
-	s.cutReplicas()
-	s.log.Notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
+	f.CutReplicas()
+	f.Log.Notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
 	if warning != "" {
-		s.log.Warning("Of the master's keys, %s", warning)
+		f.Log.Warning("Of the master's keys, %s", warning)
 	}
 	return nil
 }
 
-// inStep runs a step over all shards for a goroutine that is no loop. It returns false, and has done nothing, if the server no longer
-// follows the master of that link.
-func (s *Server) inStep(k *masterLink, step func(nowNanos int64)) (follows bool) {
-	s.bustle.goesOn() // the log and the sweeps have work, though all loops may rest
-	s.shards.ExclusivelyAll(waitForShard, func() {
-		if follows = s.master.link.Load() == k; !follows {
-			return
-		}
-		now := s.clock.Now()
-		for _, l := range s.loops {
-			s.makeRoom(l, now)
-		}
-		s.shards.Advance(now)
-		step(now)
-		for _, l := range s.loops {
-			l.shard.HandOver(now)
-			l.shard.CountChanges()
-			l.publishShard(now)
-		}
-	})
-	return follows
-}
-
 // isComplete reports whether the server has the keys of one moment at its master.
-func (s *Server) isComplete() bool { return s.stream.Offset() >= s.master.completeAt.Load() }
+func (f *Follower) isComplete() bool { return f.Stream.Offset() >= f.completeAt.Load() }
 
 // errWantsMore ends a connection to a master that has to learn that the server has a replica which hears of reclaimed keys.
 var errWantsMore = errors.New("the master has to tell of reclaimed keys")
@@ -284,12 +267,12 @@ var errWantsMore = errors.New("the master has to tell of reclaimed keys")
 var errNeedsResync = errors.New("keys came from a database that this server does not have, which takes a full resync")
 
 // takeStream applies what the master sends, and tells it how far the server is, until the connection ends.
-func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.Link, silent bool) error {
-	r := newReplayer(s, k, link)
-	acknowledged := s.clock.Uptime() - acknowledgeEvery // the first is due at once: some masters wait for it
-	conn.patience = func() time.Duration { return max(time.Millisecond, acknowledged+acknowledgeEvery-s.clock.Uptime()) }
+func (f *Follower) takeStream(k *Link, conn *masterConn, link *replication.Link, silent bool) error {
+	r := newReplayer(f, k, link)
+	acknowledged := f.Clock.Uptime() - acknowledgeEvery // the first is due at once: some masters wait for it
+	conn.patience = func() time.Duration { return max(time.Millisecond, acknowledged+acknowledgeEvery-f.Clock.Uptime()) }
 	for received := true; ; {
-		if s.stream.TellsReclaimed() && !k.wantsReclaimed.Load() {
+		if f.Stream.TellsReclaimed() && !k.wantsReclaimed.Load() {
 			return errWantsMore
 		}
 		if received {
@@ -297,26 +280,51 @@ func (s *Server) takeStream(k *masterLink, conn *masterConn, link *replication.L
 				return err
 			}
 		}
-		if s.isComplete() {
+		if f.isComplete() {
 			k.state.Store(linkUp)
 		}
-		now := s.clock.Uptime()
-		if s.master.needsResync.Load() && now >= k.nextResync {
+		now := f.Clock.Uptime()
+		if f.needsResync.Load() && now >= k.nextResync {
 			k.nextResync = now + resyncEvery
 			return errNeedsResync
 		}
 		if !silent && (r.mustAnswer || now-acknowledged >= acknowledgeEvery) {
 			acknowledged = now
-			s.writeAOF() // the server may be killed, restarted and promoted
-			if err := link.Acknowledge(s.stream.Offset(), r.saved()); err != nil {
+			f.WriteAOF() // the server may be killed, restarted and promoted
+			if err := link.Acknowledge(f.Stream.Offset(), r.saved()); err != nil {
 				return err
 			}
 		}
 		err := link.Receive()
 		received = err == nil
-		silence := s.clock.Uptime() - time.Duration(k.heardNs.Load())
-		if !received && (!errors.Is(err, os.ErrDeadlineExceeded) || silence >= s.replTimeout()) {
+		silence := f.Clock.Uptime() - time.Duration(k.heardNs.Load())
+		if !received && (!errors.Is(err, os.ErrDeadlineExceeded) || silence >= f.replTimeout()) {
 			return err
 		}
 	}
+}
+
+func (f *Follower) dialMaster(k *Link) (*masterConn, error) {
+	ctx, cancel := context.WithTimeout(k.ctx, f.replTimeout())
+	defer cancel()
+	conn, err := f.Dial(ctx, net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
+	if err != nil {
+		return nil, err
+	}
+	return &masterConn{Conn: conn, follower: f, link: k, patience: f.replTimeout}, nil
+}
+
+// catchUpLook is how often CatchUp looks at the stream.
+const catchUpLook = time.Millisecond
+
+// CatchUp waits until this replica has all changes of its master. What it has of another history, however much that is, does not count.
+func (f *Follower) CatchUp(ctx context.Context, end topology.Ending) error {
+	for !f.Stream.Has(end.History, end.Offset) || !f.isComplete() {
+		select {
+		case <-time.After(catchUpLook):
+		case <-ctx.Done():
+			return errors.New("ERR This replica does not catch up with its master")
+		}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package server
+package masterlink
 
 import (
 	"time"
@@ -20,10 +20,10 @@ import (
 
 // A replayer applies the stream of one connection to a master.
 type replayer struct {
-	server  *Server
-	link    *masterLink
-	stream  *replication.Link
-	applier *persistence.Applier
+	follower *Follower
+	link     *Link
+	stream   *replication.Link
+	applier  *persistence.Applier
 
 	mustAnswer bool // the master wants to hear at once how far the server is
 	heardClock bool // the master is a cellserver
@@ -36,61 +36,56 @@ type replayer struct {
 	}
 }
 
-func newReplayer(s *Server, k *masterLink, stream *replication.Link) *replayer {
-	r := &replayer{server: s, link: k, stream: stream, leftOut: s.stream.LeftOut()}
-	sink := &shard.Sink{Set: s.shards}
-	r.applier = persistence.NewApplier(s.config().Databases, sink, r.heed)
+func newReplayer(f *Follower, k *Link, stream *replication.Link) *replayer {
+	r := &replayer{follower: f, link: k, stream: stream, leftOut: f.Stream.LeftOut()}
+	sink := &shard.Sink{Set: f.Shards}
+	r.applier = persistence.NewApplier(f.Config().Databases, sink, r.heed)
 	r.applier.Lookup = sink.Lookup
-	r.applier.Renamed = cmdinfo.Renamed(s.config().Renames)
-	r.applier.Restart(s.stream.Place().DB)
+	r.applier.Renamed = cmdinfo.Renamed(f.Config().Renames)
+	r.applier.Restart(f.Stream.Place().DB)
 	return r
 }
 
 // apply applies all whole commands that have come, and passes their bytes on to the server's own replicas.
 func (r *replayer) apply() (err error) {
-	s := r.server
+	f := r.follower
 	r.mustAnswer = false
 	var done int
-	if !s.inStep(r.link, func(now int64) {
+	if !f.InStep(r.link, func(now int64) {
 		for words := [][]byte(nil); ; {
 			if words, err = r.stream.Next(); err != nil || len(words) == 0 {
 				break
 			}
 			_ = r.applier.Apply(words, persistence.Times{NowNanos: now, FromNanos: now, CallNanos: now}) // heed returns no error
 		}
-		s.stream.SetLeftOut(r.leftOut || r.applier.HasWaitingStrings())
+		f.Stream.SetLeftOut(r.leftOut || r.applier.HasWaitingStrings())
 		if r.applier.LacksKeys() {
-			s.master.needsResync.Store(true)
+			f.needsResync.Store(true)
 		}
 		taken := r.stream.Take()
 		done = len(taken)
-		s.stream.Relay(taken, r.applier.Database())
+		f.Stream.Relay(taken, r.applier.Database())
 	}) {
-		return errReplaced
+		return ErrReplaced
 	}
-	if done > 0 {
-		s.wakeFeeders()
-	}
-	for s.congested() && !r.link.ended() {
-		time.Sleep(time.Millisecond) // the master's messages come faster than the loops can deliver them
-	}
+	f.Relayed(r.link, done)
 	return err
 }
 
 // saved returns the offset up to which the server's log has the stream on disk, or -1 if there is no log. It finds out step by step: what
 // the shards have for the log now is asked about the next time.
 func (r *replayer) saved() int64 {
-	s := r.server
-	aof := s.store.AOF()
+	f := r.follower
+	aof := f.AOF()
 	if aof == nil {
 		return -1
 	}
 	if aof.IsSynced(r.writing.position) {
 		r.onDisk = r.writing.offset
-		if s.stream.Offset() > r.onDisk {
-			s.inStep(r.link, func(int64) {
-				s.shards.HandOverRest()
-				r.writing.offset, r.writing.position = s.stream.Offset(), aof.Position()
+		if f.Stream.Offset() > r.onDisk {
+			f.InStep(r.link, func(int64) {
+				f.Shards.HandOverRest()
+				r.writing.offset, r.writing.position = f.Stream.Offset(), aof.Position()
 			})
 		}
 	}
@@ -122,9 +117,9 @@ func (r *replayer) obey(words [][]byte) (known bool) {
 			r.hearClock(words[1])
 		}
 	case argv.Is(name, "PUBLISH") && len(words) == 3:
-		r.server.publish(plainChannel, words[1], words[2])
+		r.follower.Publish(words[1], words[2], false)
 	case argv.Is(name, "SPUBLISH") && len(words) == 3:
-		r.server.publish(shardChannel, words[1], words[2])
+		r.follower.Publish(words[1], words[2], true)
 	case argv.Is(name, "REPLCONF"):
 		if len(words) > 1 && argv.Is(words[1], "GETACK") {
 			r.mustAnswer = true
@@ -142,18 +137,18 @@ func (r *replayer) hearClock(word []byte) {
 	if !ok || !persistence.IsClock(nanos) {
 		return
 	}
-	s := r.server
-	ahead := s.clock.Now() - nanos
+	f := r.follower
+	ahead := f.Clock.Now() - nanos
 	if ahead > int64(clockSkewWarning) && !r.heardClock {
-		s.log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
+		f.Log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
 	}
 	r.heardClock = true
 	// A cellserver has only limits, whatever the Redis had that it took over from.
 	_ = r.applier.Finish() // heed returns no error
 	r.leftOut = false
-	s.master.skewNs.Store(ahead)
-	s.master.hasSkew.Store(true)
-	s.clock.NotBefore(nanos)
+	f.skewNs.Store(ahead)
+	f.hasSkew.Store(true)
+	f.Clock.NotBefore(nanos)
 }
 
 // clockSkewWarning is by how much the clocks of a master and its replica must differ to be worth a warning.
@@ -161,14 +156,15 @@ const clockSkewWarning = 100 * time.Millisecond
 
 // leaveOut counts something that the master has sent and the server has not applied. The log tells once a minute.
 func (r *replayer) leaveOut(example []byte) {
-	s := r.server
+	f := r.follower
 	r.leftOut = true
-	s.master.leftOut.use(func(left *leftOut) {
-		left.count++
-		left.example = argv.Printed(example)
-		if now := s.clock.Uptime(); left.toldAt == 0 || now-left.toldAt >= time.Minute {
-			s.log.Warning("Left out of what the master sends: %d commands or keys that no limiter needs, the last one %q", left.count, left.example)
-			*left = leftOut{toldAt: now}
-		}
-	})
+	f.leftOutMu.Lock()
+	defer f.leftOutMu.Unlock()
+	left := &f.leftOut
+	left.count++
+	left.example = argv.Printed(example)
+	if now := f.Clock.Uptime(); left.toldAt == 0 || now-left.toldAt >= time.Minute {
+		f.Log.Warning("Left out of what the master sends: %d commands or keys that no limiter needs, the last one %q", left.count, left.example)
+		*left = leftOut{toldAt: now}
+	}
 }

@@ -1,0 +1,41 @@
+package masterlink
+
+import (
+	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/shard"
+)
+
+// replaceKeys swaps in the loaded keys. The AOF keeps the old ones, with their replication offset,
+// until it has been rewritten. The caller has all shards.
+func (f *Follower) replaceKeys(loaded *shard.Load) {
+	f.Shards.Adopt(loaded)
+	if aof := f.AOF(); aof != nil {
+		aof.StartOver()
+	}
+}
+
+// DropKeys frees the memory of all keys. The server first gives up its replication history, so that
+// no master, replica, Sentinel, cluster leader or snapshot takes the empty keyspace for that history.
+// Then endReads must return only when no client reads the keys any more.
+func (f *Follower) DropKeys(k *Link, endReads func() error) error {
+	if !f.InStep(k, func(int64) {
+		f.keysDropped.Store(true)
+		k.downSinceNs.Store(-1)
+		f.Stream.Restart(replication.History{ID: identity.NewID()})
+		f.Play(k, false)
+	}) {
+		return ErrReplaced
+	}
+	f.CutReplicas()
+	if err := endReads(); err != nil {
+		return err
+	}
+	empty := f.Shards.NewLoad()
+	defer empty.Discard() // afterwards it has the old keys
+	if !f.InStep(k, func(int64) { f.replaceKeys(empty) }) {
+		return ErrReplaced
+	}
+	f.Log.Warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")
+	return nil
+}
