@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file calls the commands that other packages implement. Each adapter passes on what its package
@@ -80,3 +81,7 @@ func (c clusterCaller) Exclusively(shards []int, step func()) { c.loop.exclusive
 func (c clusterCaller) InStep() bool                          { return c.loop.holds != nil }
 func (c clusterCaller) RefusesInStep(w *resp.Writer) bool     { return c.loop.refusesInStep(w) }
 func (c clusterCaller) IsTLS() bool                           { return c.loop.server.isTLS(c.loop.client) }
+
+func onStats(h stats.Handler) handler {
+	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) { h(&l.server.stats, args, w) }}
+}

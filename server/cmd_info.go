@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // timeOfStore answers TIME in seconds and microseconds, by the clock that decides on limits.
@@ -27,7 +28,7 @@ func configResetStat(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 type infoSection struct {
 	title string
 	extra bool // left out of INFO unless the client asks for it
-	write func(s *Server, t *totals, b *strings.Builder)
+	write func(s *Server, t *stats.Totals, b *strings.Builder)
 }
 
 var infoSections = []infoSection{
@@ -70,4 +71,9 @@ func info(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		section.write(l.server, t, &b)
 	}
 	w.Verbatim("txt", b.String())
+}
+
+func latencyHistogram(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
+	l.publishUpToHere()
+	l.server.stats.LatencyHistogram(args, w)
 }

@@ -16,9 +16,9 @@ import (
 func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 	t, m := l.collect(), process.ReadMemory()
 	earlier := l.server.memory.Look(m.Allocated)
-	peak, data := earlier.Peak, min(uint64(t.bytes), m.Allocated)
+	peak, data := earlier.Peak, min(uint64(t.Bytes), m.Allocated)
 	keys := 0
-	for _, n := range t.keys {
+	for _, n := range t.Keys {
 		keys += n
 	}
 	quotient := func(part, whole uint64) float64 { return float64(part) / float64(max(whole, 1)) }
@@ -30,15 +30,15 @@ func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 		{"total.allocated", int64(m.Allocated)},
 		{"startup.allocated", int64(earlier.Startup)},
 		{"replication.backlog", l.server.stream.MemoryBytes()},
-		{"clients.slaves", int64(t.clients.ReplicaBytes)},
-		{"clients.normal", int64(t.clients.MemoryBytes - t.clients.ReplicaBytes)},
+		{"clients.slaves", int64(t.Clients.ReplicaBytes)},
+		{"clients.normal", int64(t.Clients.MemoryBytes - t.Clients.ReplicaBytes)},
 		{"cluster.links", int64(0)},
 		{"aof.buffer", int64(l.server.store.LogBufferBytes())},
-		{"lua.caches", int64(t.scriptBytes)},
+		{"lua.caches", int64(l.server.scripts.CacheBytes())},
 		{"functions.caches", int64(0)},
 		{"overhead.total", int64(m.Allocated - data)},
 		{"keys.count", int64(keys)},
-		{"keys.bytes-per-key", int64(t.bytes / max(keys, 1))},
+		{"keys.bytes-per-key", int64(t.Bytes / max(keys, 1))},
 		{"dataset.bytes", int64(data)},
 		{"dataset.percentage", 100 * quotient(data, m.Allocated)},
 		{"peak.percentage", 100 * quotient(m.Allocated, peak)},
@@ -74,7 +74,7 @@ const (
 
 func memoryDoctor(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 	t, m := l.collect(), process.ReadMemory()
-	w.Verbatim("txt", diagnose(m, uint64(t.bytes), l.server.memory.Look(m.Allocated).Peak))
+	w.Verbatim("txt", diagnose(m, uint64(t.Bytes), l.server.memory.Look(m.Allocated).Peak))
 }
 
 func diagnose(m process.MemoryUse, data, peak uint64) string {

@@ -72,7 +72,7 @@ func (l *loop) noteEvicted(doomed connSet) {
 	for c := range doomed {
 		l.server.log.Notice("Evicting client: %s", c.line(l.now))
 	}
-	l.published.use(func(r *observe.Record) { r.EvictedClients += uint64(len(doomed)) })
+	l.published.Use(func(r *observe.Record) { r.EvictedClients += uint64(len(doomed)) })
 }
 
 // heaviestClients returns those clients of some loops that have to go so that all use less by excess bytes. It never returns clients

@@ -76,7 +76,7 @@ func TestEvictionWhileBusy(t *testing.T) {
 		eventually(t, "clients are evicted", func() bool {
 			evicted := uint64(0)
 			for _, l := range s.loops {
-				l.published.use(func(r *observe.Record) { evicted += r.EvictedClients })
+				l.published.Use(func(r *observe.Record) { evicted += r.EvictedClients })
 			}
 			return evicted == uint64(len(greedy)) && s.clientMemory() <= 16<<20
 		})

@@ -8,12 +8,14 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // handlers binds functions to the rows of the command table, by full name. A container that does nothing by itself has no
 // function.
 var handlers = join(
 	ownHandlers,
+	adapt(stats.Handlers, onStats),
 	adapt(clustercmd.Handlers, onNode),
 	adapt(aclcmd.Handlers, onUsers),
 	adapt(keycmd.Handlers, onKeys),
@@ -113,14 +115,6 @@ var ownHandlers = map[string]handler{
 	"config|resetstat": {own: configResetStat},
 	"module|list":      {own: moduleList},
 
-	"slowlog|get":         {local: slowlogGet},
-	"slowlog|len":         {local: slowlogLen},
-	"slowlog|reset":       {local: slowlogReset},
-	"latency|latest":      {own: latencyLatest},
-	"latency|history":     {own: latencyHistory},
-	"latency|graph":       {own: latencyGraph},
-	"latency|reset":       {own: latencyReset},
-	"latency|doctor":      {own: latencyDoctor},
 	"latency|histogram":   {own: latencyHistogram},
 	"memory|stats":        {local: memoryStats},
 	"memory|doctor":       {local: memoryDoctor},

@@ -60,7 +60,7 @@ func TestReadinessWhenFull(t *testing.T) {
 			t.Fatalf("while evicting: %s, %q", reply, obstacles)
 		}
 	})
-	if s.collect().engine.Evicted == 0 {
+	if s.stats.Collect().Engine.Evicted == 0 {
 		t.Error("nothing was evicted")
 	}
 }

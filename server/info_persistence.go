@@ -5,17 +5,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // infoPersistence reports on loading, the snapshots and the log. Redis's counts of forks for modules are always 0 here.
-func infoPersistence(s *Server, t *totals, b *strings.Builder) {
+func infoPersistence(s *Server, t *stats.Totals, b *strings.Builder) {
 	status := s.store.Status()
 	flagLine(b, "loading", status.Loading.Active)
 	link := s.link.Load()
 	// A replica serves its old keys while it loads those of a full resync.
 	flagLine(b, "async_loading", link != nil && s.follower.Status(link).IsCopying && !s.follower.KeysDropped())
-	infoSnapshots(&status.Snapshots, b, t.engine.Changes)
+	infoSnapshots(&status.Snapshots, b, t.Engine.Changes)
 	infoLog(&status.AOF, b)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")
 	infoProgress(&status.Loading, b, time.Now())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // infoReplicas writes about the replicas that follow this server.
@@ -21,7 +22,7 @@ func infoReplicas(s *Server, b *strings.Builder) {
 	}
 }
 
-func infoReplication(s *Server, _ *totals, b *strings.Builder) {
+func infoReplication(s *Server, _ *stats.Totals, b *strings.Builder) {
 	history := s.stream.History()
 	begin, length := s.stream.Backlog()
 	if s.isReplica() {

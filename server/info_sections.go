@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file has the sections of INFO, with those fields of Redis 7.0 that mean something here, in Redis's order. Fields of
@@ -58,7 +59,7 @@ func percentOf(b *strings.Builder, name string, part, whole uint64) {
 // excess returns how much a exceeds b; the result is negative if a is less.
 func excess(a, b uint64) int64 { return int64(a) - int64(b) }
 
-func infoServer(s *Server, _ *totals, b *strings.Builder) {
+func infoServer(s *Server, _ *stats.Totals, b *strings.Builder) {
 	executable, _ := os.Executable() // empty if unknown
 	uptime := int64(s.clock.Uptime().Seconds())
 	revision, dirty, buildID := identity.Build()
@@ -88,7 +89,7 @@ func infoServer(s *Server, _ *totals, b *strings.Builder) {
 	line(b, "availability_zone", s.config().AvailabilityZone)
 }
 
-func infoClients(s *Server, t *totals, b *strings.Builder) {
+func infoClients(s *Server, t *stats.Totals, b *strings.Builder) {
 	replicas, _ := s.replicas.count(0)
 	line(b, "connected_clients", s.clients()-replicas)
 	busConnections := 0
@@ -97,14 +98,14 @@ func infoClients(s *Server, t *totals, b *strings.Builder) {
 	}
 	line(b, "cluster_connections", busConnections)
 	line(b, "maxclients", s.config().MaxClients)
-	line(b, "client_recent_max_input_buffer", t.clients.LongestInput)
-	line(b, "client_recent_max_output_buffer", t.clients.LongestOutput)
-	line(b, "blocked_clients", t.clients.Waiting)
-	line(b, "tracking_clients", t.clients.Tracking)
-	line(b, "clients_in_timeout_table", t.clients.WithTimeout)
+	line(b, "client_recent_max_input_buffer", t.Clients.LongestInput)
+	line(b, "client_recent_max_output_buffer", t.Clients.LongestOutput)
+	line(b, "blocked_clients", t.Clients.Waiting)
+	line(b, "tracking_clients", t.Clients.Tracking)
+	line(b, "clients_in_timeout_table", t.Clients.WithTimeout)
 }
 
-func infoMemory(s *Server, t *totals, b *strings.Builder) {
+func infoMemory(s *Server, t *stats.Totals, b *strings.Builder) {
 	m := process.ReadMemory()
 	earlier := s.memory.Look(m.Allocated)
 	used, data := uint64(s.usedMemory()), uint64(s.entryMemory()) // what maxmemory is compared with; garbage is in allocator_allocated
@@ -123,9 +124,9 @@ func infoMemory(s *Server, t *totals, b *strings.Builder) {
 	if total := process.SystemMemory(); total > 0 {
 		bytesLine(b, "total_system_memory", total)
 	}
-	line(b, "number_of_cached_scripts", t.scripts)
-	line(b, "used_memory_scripts_eval", t.scriptBytes)
-	bytesLine(b, "used_memory_scripts", uint64(t.scriptBytes))
+	line(b, "number_of_cached_scripts", s.scripts.Count())
+	line(b, "used_memory_scripts_eval", s.scripts.CacheBytes())
+	bytesLine(b, "used_memory_scripts", uint64(s.scripts.CacheBytes()))
 	never(b, "used_memory_lua", "used_memory_vm_eval", "number_of_functions",
 		"number_of_libraries", "used_memory_vm_functions", "used_memory_vm_total", "used_memory_functions")
 	bytesLine(b, "maxmemory", uint64(s.config().MaxMemoryBytes))
@@ -142,8 +143,8 @@ func infoMemory(s *Server, t *totals, b *strings.Builder) {
 	never(b, "mem_not_counted_for_evict")
 	line(b, "mem_replication_backlog", backlog)
 	line(b, "mem_total_replication_buffers", backlog)
-	line(b, "mem_clients_slaves", t.clients.ReplicaBytes)
-	line(b, "mem_clients_normal", t.clients.MemoryBytes-t.clients.ReplicaBytes)
+	line(b, "mem_clients_slaves", t.Clients.ReplicaBytes)
+	line(b, "mem_clients_normal", t.Clients.MemoryBytes-t.Clients.ReplicaBytes)
 	never(b, "mem_cluster_links")
 	line(b, "mem_aof_buffer", s.store.LogBufferBytes())
 	line(b, "mem_allocator", "go")
@@ -163,7 +164,7 @@ func human(bytes uint64) string {
 	return fmt.Sprintf("%.2f%c", value, "BKMGT"[unit])
 }
 
-func infoStats(s *Server, t *totals, b *strings.Builder) {
+func infoStats(s *Server, t *stats.Totals, b *strings.Builder) {
 	kilobytes := func(rate float64) string { return fmt.Sprintf("%.2f", rate/1024) }
 	now := s.clock.Now()
 	replInput, replInputRate := s.follower.ReceivedBytes.Read(now)
@@ -171,29 +172,29 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 	exceeded, exceeding := s.maxmemory.exceeded.Read(now)
 	line(b, "total_connections_received", s.accepted.Load())
 	line(b, "total_commands_processed", t.Commands)
-	line(b, "instantaneous_ops_per_sec", int64(t.commandRate))
+	line(b, "instantaneous_ops_per_sec", int64(t.CommandRate))
 	line(b, "total_net_input_bytes", t.InputBytes)
 	line(b, "total_net_output_bytes", t.OutputBytes)
 	line(b, "total_net_repl_input_bytes", replInput)
 	line(b, "total_net_repl_output_bytes", replOutput)
-	line(b, "instantaneous_input_kbps", kilobytes(t.inputRate))
-	line(b, "instantaneous_output_kbps", kilobytes(t.outputRate))
+	line(b, "instantaneous_input_kbps", kilobytes(t.InputRate))
+	line(b, "instantaneous_output_kbps", kilobytes(t.OutputRate))
 	line(b, "instantaneous_input_repl_kbps", kilobytes(replInputRate))
 	line(b, "instantaneous_output_repl_kbps", kilobytes(replOutputRate))
 	line(b, "rejected_connections", s.rejected.Load())
 	line(b, "sync_full", s.replicas.copies.Load())
 	line(b, "sync_partial_ok", s.replicas.resumed.Load())
 	line(b, "sync_partial_err", s.replicas.refused.Load())
-	line(b, "expired_keys", t.engine.Expired)
-	line(b, "expired_stale_perc", fmt.Sprintf("%.2f", 100*float64(t.dead)/float64(max(t.live+t.dead, 1))))
+	line(b, "expired_keys", t.Engine.Expired)
+	line(b, "expired_stale_perc", fmt.Sprintf("%.2f", 100*float64(t.Dead)/float64(max(t.Live+t.Dead, 1))))
 	line(b, "expired_time_cap_reached_count", t.SweepsCutShort)
 	line(b, "expire_cycle_cpu_milliseconds", t.SweepNanos/int64(time.Millisecond))
-	line(b, "evicted_keys", t.engine.Evicted)
+	line(b, "evicted_keys", t.Engine.Evicted)
 	line(b, "evicted_clients", t.EvictedClients)
 	line(b, "total_eviction_exceeded_time", exceeded.Milliseconds())
 	line(b, "current_eviction_exceeded_time", exceeding.Milliseconds())
-	line(b, "keyspace_hits", t.engine.Hits)
-	line(b, "keyspace_misses", t.engine.Misses)
+	line(b, "keyspace_hits", t.Engine.Hits)
+	line(b, "keyspace_misses", t.Engine.Misses)
 	line(b, "pubsub_channels", s.pubsub.size(plainChannel))
 	line(b, "pubsub_patterns", s.pubsub.size(channelPattern))
 	line(b, "pubsubshard_channels", s.pubsub.size(shardChannel))
@@ -209,11 +210,11 @@ func infoStats(s *Server, t *totals, b *strings.Builder) {
 	never(b, "io_threaded_reads_processed", "io_threaded_writes_processed")
 	line(b, "client_query_buffer_limit_disconnections", t.QueryLimitCloses)
 	line(b, "client_output_buffer_limit_disconnections", t.OutputLimitCloses)
-	line(b, "throttle_allowed", t.engine.Allowed)
-	line(b, "throttle_limited", t.engine.Limited)
+	line(b, "throttle_allowed", t.Engine.Allowed)
+	line(b, "throttle_limited", t.Engine.Limited)
 }
 
-func infoCPU(_ *Server, _ *totals, b *strings.Builder) {
+func infoCPU(_ *Server, _ *stats.Totals, b *strings.Builder) {
 	user, system, known := process.CPU()
 	if !known {
 		return
@@ -225,11 +226,11 @@ func infoCPU(_ *Server, _ *totals, b *strings.Builder) {
 	seconds("used_cpu_user_children", 0)
 }
 
-func infoModules(_ *Server, _ *totals, b *strings.Builder) {
+func infoModules(_ *Server, _ *stats.Totals, b *strings.Builder) {
 	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", identity.ModuleName, identity.ModuleVersion)
 }
 
-func infoCommandStats(s *Server, t *totals, b *strings.Builder) {
+func infoCommandStats(s *Server, t *stats.Totals, b *strings.Builder) {
 	for i, c := range t.ByCommand {
 		if c.Calls == 0 && c.Rejected == 0 && c.Failed == 0 {
 			continue
@@ -240,15 +241,15 @@ func infoCommandStats(s *Server, t *totals, b *strings.Builder) {
 	}
 }
 
-func infoErrorStats(_ *Server, t *totals, b *strings.Builder) {
+func infoErrorStats(_ *Server, t *stats.Totals, b *strings.Builder) {
 	for _, kind := range slices.SortedFunc(maps.Keys(t.Errors), cmp.Compare[string]) {
 		fmt.Fprintf(b, "errorstat_%s:count=%d\r\n", kind, t.Errors[kind])
 	}
 }
 
-func infoLatencyStats(s *Server, _ *totals, b *strings.Builder) {
+func infoLatencyStats(s *Server, _ *stats.Totals, b *strings.Builder) {
 	for _, c := range s.commands.all {
-		durations := s.durationsOf(&c.Command)
+		durations := s.stats.DurationsOf(&c.Command)
 		if durations == nil {
 			continue
 		}
@@ -260,15 +261,15 @@ func infoLatencyStats(s *Server, _ *totals, b *strings.Builder) {
 	}
 }
 
-func infoCluster(s *Server, _ *totals, b *strings.Builder) {
+func infoCluster(s *Server, _ *stats.Totals, b *strings.Builder) {
 	flagLine(b, "cluster_enabled", s.member != nil)
 }
 
 // infoKeyspace lists the databases that hold keys. As in Redis, the average TTL is an estimate from samples.
-func infoKeyspace(_ *Server, t *totals, b *strings.Builder) {
-	for db, n := range t.keys {
+func infoKeyspace(_ *Server, t *stats.Totals, b *strings.Builder) {
+	for db, n := range t.Keys {
 		if n > 0 {
-			averageMillis := int64(t.ttlNanos[db] / float64(n) / clock.NanosPerMilli)
+			averageMillis := int64(t.TTLNanos[db] / float64(n) / clock.NanosPerMilli)
 			fmt.Fprintf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", db, n, n, averageMillis)
 		}
 	}

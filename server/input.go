@@ -38,7 +38,7 @@ func (l *loop) read(b *batch, c *conn) (data []byte, alive bool) {
 		l.close(c)
 		return nil, false
 	case kept+n > c.maxQueryBytes():
-		l.published.use(func(r *observe.Record) { r.QueryLimitCloses++ })
+		l.published.Use(func(r *observe.Record) { r.QueryLimitCloses++ })
 		l.close(c)
 		return nil, false
 	}

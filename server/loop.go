@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -41,7 +42,7 @@ type loop struct {
 	loading   bool // the shard does not have its data yet
 	stopping  bool
 	tally     observe.Tally // what the loop has counted since it last published it
-	published published
+	published stats.Published
 }
 
 // A roster holds a loop's connections, by what the loop has to do for them.

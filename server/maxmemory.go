@@ -77,13 +77,13 @@ func (s *Server) usedMemory() int64 {
 // entryMemory returns how many bytes the entries of all shards use.
 func (s *Server) entryMemory() (bytes int64) {
 	for _, l := range s.loops {
-		bytes += l.published.tableBytes.Load()
+		bytes += l.published.TableBytes()
 	}
 	return bytes
 }
 
 // weighShard updates how much memory the shard's entries use. The caller must hold the shard.
-func (l *loop) weighShard() { l.published.tableBytes.Store(int64(l.shard.Engine().UsedBytes())) }
+func (l *loop) weighShard() { l.published.Weigh(l.shard.Engine()) }
 
 // weighOthers updates how much memory counts besides that of entries and clients. What waits to be logged does not, as in Redis: each
 // key that goes to make room for it would have to be logged too.
@@ -151,7 +151,7 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, s.usedMemory()-int64(l.unweighedBytes))
 	for s.usedMemory() > goal {
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
-			return cmp.Compare(a.published.tableBytes.Load(), b.published.tableBytes.Load())
+			return cmp.Compare(a.published.TableBytes(), b.published.TableBytes())
 		})
 		if !s.evictsFrom(fullest, c) {
 			return true // and so the next command is checked too
@@ -173,6 +173,6 @@ func (s *Server) evictsFrom(l *loop, c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
 		return false
 	}
-	bytes := l.published.tableBytes.Load()
+	bytes := l.published.TableBytes()
 	return bytes > 0 && bytes*int64(len(s.loops)) >= s.entryMemory()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file has what /metrics tells, as rows. Names follow Prometheus's conventions: base units, _total for what only grows. CONFIG
@@ -22,7 +23,7 @@ type metricRow struct {
 	name, help string
 	kind       prometheus.ValueType
 	label      string // "": there is none
-	read       func(s *Server, t *totals, tell tell)
+	read       func(s *Server, t *stats.Totals, tell tell)
 }
 
 // tell takes one value of a row, with its label's if the row has one.
@@ -34,8 +35,8 @@ const (
 )
 
 // one makes a row without a label.
-func one(kind prometheus.ValueType, name, help string, read func(s *Server, t *totals) float64) metricRow {
-	return metricRow{name, help, kind, "", func(s *Server, t *totals, tell tell) { tell(read(s, t)) }}
+func one(kind prometheus.ValueType, name, help string, read func(s *Server, t *stats.Totals) float64) metricRow {
+	return metricRow{name, help, kind, "", func(s *Server, t *stats.Totals, tell tell) { tell(read(s, t)) }}
 }
 
 // flag is 1 or 0, as Prometheus has truth.
@@ -52,24 +53,24 @@ var metricRows = slices.Concat(limitMetrics, commandMetrics, shardMetrics, clien
 
 var limitMetrics = []metricRow{
 	{"cellserver_decisions_total", "Limits that calls took tokens from (allowed) or that refused (refused); calls of CL.PROBE and its relatives (probe); " +
-		"calls of CL. commands that got an error (error).", counter, "outcome", func(_ *Server, t *totals, tell tell) {
-		tell(float64(t.engine.Allowed), "allowed")
-		tell(float64(t.engine.Limited), "refused")
-		probes, errors := t.limiterCalls()
+		"calls of CL. commands that got an error (error).", counter, "outcome", func(_ *Server, t *stats.Totals, tell tell) {
+		tell(float64(t.Engine.Allowed), "allowed")
+		tell(float64(t.Engine.Limited), "refused")
+		probes, errors := limiterCalls(t)
 		tell(float64(probes), "probe")
 		tell(float64(errors), "error")
 	}},
-	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db", func(s *Server, t *totals, tell tell) {
-		for db, keys := range t.keys[:s.config().Databases] {
+	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db", func(s *Server, t *stats.Totals, tell tell) {
+		for db, keys := range t.Keys[:s.config().Databases] {
 			tell(float64(keys), strconv.Itoa(db))
 		}
 	}},
-	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because their limits were full again.", func(_ *Server, t *totals) float64 { return float64(t.engine.Expired) }),
-	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *Server, t *totals) float64 { return float64(t.engine.Evicted) }),
+	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because their limits were full again.", func(_ *Server, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
+	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *Server, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
 }
 
 // limiterCalls returns how many calls only asked about limits, and how many calls about limits got an error.
-func (t *totals) limiterCalls() (probes, errors uint64) {
+func limiterCalls(t *stats.Totals) (probes, errors uint64) {
 	for i, c := range t.ByCommand {
 		cmd := command.All()[i]
 		if !strings.HasPrefix(cmd.Name, "cl.") {
@@ -88,7 +89,7 @@ var commandMetrics = []metricRow{
 	{"cellserver_commands_rejected_total", "Calls that were refused before they began: wrong arity, no permission, loading and the like.", counter, "command",
 		byCommand(func(c *observe.CommandCounters) uint64 { return c.Rejected })},
 	{"cellserver_commands_failed_total", "Calls that began and got an error.", counter, "command", byCommand(func(c *observe.CommandCounters) uint64 { return c.Failed })},
-	{"cellserver_error_replies_total", "Errors by their first word.", counter, "error", func(_ *Server, t *totals, tell tell) {
+	{"cellserver_error_replies_total", "Errors by their first word.", counter, "error", func(_ *Server, t *stats.Totals, tell tell) {
 		sums := make(map[string]uint64)
 		for kind, n := range t.Errors {
 			if !utf8.ValidString(kind) { // made up by a script; Prometheus would refuse all of /metrics
@@ -103,8 +104,8 @@ var commandMetrics = []metricRow{
 }
 
 // byCommand tells a counter of each command that was ever sent.
-func byCommand(count func(c *observe.CommandCounters) uint64) func(*Server, *totals, tell) {
-	return func(s *Server, t *totals, tell tell) {
+func byCommand(count func(c *observe.CommandCounters) uint64) func(*Server, *stats.Totals, tell) {
+	return func(s *Server, t *stats.Totals, tell tell) {
 		for i := range t.ByCommand {
 			if c := &t.ByCommand[i]; c.Calls+c.Rejected+c.Failed > 0 {
 				tell(float64(count(c)), s.commands.all[i].FullName())
@@ -114,86 +115,74 @@ func byCommand(count func(c *observe.CommandCounters) uint64) func(*Server, *tot
 }
 
 var shardMetrics = []metricRow{
-	{"cellserver_shard_keys", "Keys by shard.", gauge, "shard", byShard(func(p *published) float64 {
-		keys := 0
-		for _, n := range p.shard.keys {
-			keys += n
-		}
-		return float64(keys)
-	})},
-	{"cellserver_shard_decisions_total", "Limits decided by shard: where one has much more than the others, a few keys get most calls.", counter, "shard", byShard(func(p *published) float64 {
-		counted := p.shard.counted.Since(p.shard.before)
-		return float64(counted.Allowed + counted.Limited)
-	})},
-	{"cellserver_loop_commands_total", "Calls by the event loop of the client that sent them.", counter, "shard", byShard(func(p *published) float64 { return float64(p.record.Commands) })},
+	{"cellserver_shard_keys", "Keys by shard.", gauge, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Keys) })},
+	{"cellserver_shard_decisions_total", "Limits decided by shard: where one has much more than the others, a few keys get most calls.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Decisions) })},
+	{"cellserver_loop_commands_total", "Calls by the event loop of the client that sent them.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Commands) })},
 	{"cellserver_foreign_calls_total", "Calls on keys of another event loop's shard, by way: borrowed (done at once, as that loop was waiting) or sent (done by that loop).",
-		counter, "way", func(_ *Server, t *totals, tell tell) {
+		counter, "way", func(_ *Server, t *stats.Totals, tell tell) {
 			tell(float64(t.Borrowed), "borrowed")
 			tell(float64(t.Sent), "sent")
 		}},
 }
 
 // byShard tells a figure that each loop publishes.
-func byShard(read func(p *published) float64) func(*Server, *totals, tell) {
-	return func(s *Server, _ *totals, tell tell) {
-		for i, l := range s.loops {
-			l.published.mu.Lock()
-			value := read(&l.published)
-			l.published.mu.Unlock()
-			tell(value, strconv.Itoa(i))
+func byShard(read func(l stats.LoopTotals) float64) func(*Server, *stats.Totals, tell) {
+	return func(_ *Server, t *stats.Totals, tell tell) {
+		for i, l := range t.ByLoop {
+			tell(read(l), strconv.Itoa(i))
 		}
 	}
 }
 
 var clientMetrics = []metricRow{
-	one(gauge, "cellserver_connections", "Connections of clients and replicas.", func(s *Server, _ *totals) float64 { return float64(s.clients()) }),
-	one(gauge, "cellserver_max_connections", "maxclients.", func(s *Server, _ *totals) float64 { return float64(s.config().MaxClients) }),
-	one(counter, "cellserver_connections_accepted_total", "Connections that clients opened.", func(s *Server, _ *totals) float64 { return float64(s.accepted.Load()) }),
-	{"cellserver_connections_refused_total", "Connections closed at once, by the directive that asked for it.", counter, "reason", func(s *Server, _ *totals, tell tell) {
+	one(gauge, "cellserver_connections", "Connections of clients and replicas.", func(s *Server, _ *stats.Totals) float64 { return float64(s.clients()) }),
+	one(gauge, "cellserver_max_connections", "maxclients.", func(s *Server, _ *stats.Totals) float64 { return float64(s.config().MaxClients) }),
+	one(counter, "cellserver_connections_accepted_total", "Connections that clients opened.", func(s *Server, _ *stats.Totals) float64 { return float64(s.accepted.Load()) }),
+	{"cellserver_connections_refused_total", "Connections closed at once, by the directive that asked for it.", counter, "reason", func(s *Server, _ *stats.Totals, tell tell) {
 		strangers := s.strangers.Load()
 		tell(float64(strangers), "protected-mode")
 		tell(float64(max(0, s.rejected.Load()-strangers)), "maxclients")
 	}},
-	{"cellserver_connections_closed_total", "Connections closed to protect others, by the directive that asked for it.", counter, "reason", func(_ *Server, t *totals, tell tell) {
+	{"cellserver_connections_closed_total", "Connections closed to protect others, by the directive that asked for it.", counter, "reason", func(_ *Server, t *stats.Totals, tell tell) {
 		tell(float64(t.QueryLimitCloses), "client-query-buffer-limit")
 		tell(float64(t.OutputLimitCloses), "client-output-buffer-limit")
 		tell(float64(t.EvictedClients), "maxmemory-clients")
 	}},
-	one(counter, "cellserver_events_lost_total", "Events of keys and refused calls that were not published because subscribers read too slowly.", func(s *Server, _ *totals) float64 { return float64(s.pubsub.lost.Load()) }),
-	one(counter, "cellserver_received_bytes_total", "Bytes that clients sent.", func(_ *Server, t *totals) float64 { return float64(t.InputBytes) }),
-	one(counter, "cellserver_sent_bytes_total", "Bytes that clients were sent.", func(_ *Server, t *totals) float64 { return float64(t.OutputBytes) }),
+	one(counter, "cellserver_events_lost_total", "Events of keys and refused calls that were not published because subscribers read too slowly.", func(s *Server, _ *stats.Totals) float64 { return float64(s.pubsub.lost.Load()) }),
+	one(counter, "cellserver_received_bytes_total", "Bytes that clients sent.", func(_ *Server, t *stats.Totals) float64 { return float64(t.InputBytes) }),
+	one(counter, "cellserver_sent_bytes_total", "Bytes that clients were sent.", func(_ *Server, t *stats.Totals) float64 { return float64(t.OutputBytes) }),
 }
 
 var memoryMetricRows = []metricRow{
-	one(gauge, "cellserver_memory_used_bytes", "Memory in use, as maxmemory counts it.", func(s *Server, _ *totals) float64 { return float64(s.usedMemory()) }),
-	one(gauge, "cellserver_memory_max_bytes", "maxmemory; 0: no limit.", func(s *Server, _ *totals) float64 { return float64(s.config().MaxMemoryBytes) }),
-	{"cellserver_memory_part_bytes", "Parts of the memory in use.", gauge, "part", func(s *Server, _ *totals, tell tell) {
+	one(gauge, "cellserver_memory_used_bytes", "Memory in use, as maxmemory counts it.", func(s *Server, _ *stats.Totals) float64 { return float64(s.usedMemory()) }),
+	one(gauge, "cellserver_memory_max_bytes", "maxmemory; 0: no limit.", func(s *Server, _ *stats.Totals) float64 { return float64(s.config().MaxMemoryBytes) }),
+	{"cellserver_memory_part_bytes", "Parts of the memory in use.", gauge, "part", func(s *Server, _ *stats.Totals, tell tell) {
 		tell(float64(s.entryMemory()), "keys")
 		tell(float64(s.clientMemory()), "clients")
 	}},
 }
 
 var storageMetrics = []metricRow{
-	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *Server, _ *totals) float64 { return flag(s.store.IsLoading()) }),
-	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *Server, _ *totals) float64 { return flag(len(s.obstacles()) == 0) }),
-	one(gauge, "cellserver_changes_refused", "1 while changes are refused because they can't be saved.", func(s *Server, _ *totals) float64 { return flag(s.diskTrouble() != nil) }),
-	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *Server, _ *totals) float64 {
+	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *Server, _ *stats.Totals) float64 { return flag(s.store.IsLoading()) }),
+	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *Server, _ *stats.Totals) float64 { return flag(len(s.obstacles()) == 0) }),
+	one(gauge, "cellserver_changes_refused", "1 while changes are refused because they can't be saved.", func(s *Server, _ *stats.Totals) float64 { return flag(s.diskTrouble() != nil) }),
+	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *Server, _ *stats.Totals) float64 {
 		return float64(s.store.Snapshots.Status().Saved.UnixNano()) / clock.NanosPerSecond
 	}),
-	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *Server, _ *totals) float64 {
+	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *Server, _ *stats.Totals) float64 {
 		return float64(s.store.Snapshots.Status().Count)
 	}),
-	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *totals) float64 { return flag(s.store.Snapshots.Status().Failed) }),
-	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *Server, t *totals) float64 {
+	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *stats.Totals) float64 { return flag(s.store.Snapshots.Status().Failed) }),
+	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *Server, t *stats.Totals) float64 {
 		changes := s.store.Snapshots.Status().SavedChanges
-		return float64(max(0, excess(t.engine.Changes, changes)))
+		return float64(max(0, excess(t.Engine.Changes, changes)))
 	}),
-	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *Server, _ *totals) float64 { return flag(s.store.AOF() != nil) }),
-	one(gauge, "cellserver_log_failed", "1 while the log of changes can't be written.", func(s *Server, _ *totals) float64 {
+	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *Server, _ *stats.Totals) float64 { return flag(s.store.AOF() != nil) }),
+	one(gauge, "cellserver_log_failed", "1 while the log of changes can't be written.", func(s *Server, _ *stats.Totals) float64 {
 		aof := s.store.AOF()
 		return flag(aof != nil && aof.Err() != nil)
 	}),
-	one(gauge, "cellserver_log_size_bytes", "Size of the log of changes.", func(s *Server, _ *totals) float64 {
+	one(gauge, "cellserver_log_size_bytes", "Size of the log of changes.", func(s *Server, _ *stats.Totals) float64 {
 		if aof := s.store.AOF(); aof != nil {
 			return float64(aof.Stats().CurrentBytes)
 		}
@@ -202,30 +191,30 @@ var storageMetrics = []metricRow{
 }
 
 var replicationMetrics = []metricRow{
-	{"cellserver_role", "1 for the server's part: master or replica.", gauge, "role", func(s *Server, _ *totals, tell tell) {
+	{"cellserver_role", "1 for the server's part: master or replica.", gauge, "role", func(s *Server, _ *stats.Totals, tell tell) {
 		tell(flag(!s.isReplica()), "master")
 		tell(flag(s.isReplica()), "replica")
 	}},
-	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the stream of changes.", func(s *Server, _ *totals) float64 { return float64(s.stream.Offset()) }),
-	{"cellserver_master_link_up", "At a replica: 1 while the master's changes are coming.", gauge, "master", func(s *Server, _ *totals, tell tell) {
+	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the stream of changes.", func(s *Server, _ *stats.Totals) float64 { return float64(s.stream.Offset()) }),
+	{"cellserver_master_link_up", "At a replica: 1 while the master's changes are coming.", gauge, "master", func(s *Server, _ *stats.Totals, tell tell) {
 		if k := s.link.Load(); k != nil {
 			tell(flag(k.IsUp()), net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
 		}
 	}},
-	{"cellserver_replica_lag_seconds", "At a master: time since each replica last said how far it is.", gauge, "replica", func(s *Server, _ *totals, tell tell) {
+	{"cellserver_replica_lag_seconds", "At a master: time since each replica last said how far it is.", gauge, "replica", func(s *Server, _ *stats.Totals, tell tell) {
 		for address, r := range s.replicaStandings() {
 			tell(r.lag.Seconds(), address)
 		}
 	}},
-	{"cellserver_replica_lag_bytes", "At a master: the part of the stream of changes that each replica has not confirmed.", gauge, "replica", func(s *Server, _ *totals, tell tell) {
+	{"cellserver_replica_lag_bytes", "At a master: the part of the stream of changes that each replica has not confirmed.", gauge, "replica", func(s *Server, _ *stats.Totals, tell tell) {
 		for address, r := range s.replicaStandings() {
 			tell(float64(max(0, s.stream.Offset()-r.acked)), address)
 		}
 	}},
-	one(gauge, "cellserver_replicas_in_step", "Replicas that follow closely enough for min-replicas-to-write.", func(s *Server, _ *totals) float64 {
+	one(gauge, "cellserver_replicas_in_step", "Replicas that follow closely enough for min-replicas-to-write.", func(s *Server, _ *stats.Totals) float64 {
 		return float64(s.replicas.good(s.clock.Now(), s.replicaPatience()))
 	}),
-	{"cellserver_build_info", "1, with the version.", gauge, "version", func(_ *Server, _ *totals, tell tell) { tell(1, Version) }},
+	{"cellserver_build_info", "1, with the version.", gauge, "version", func(_ *Server, _ *stats.Totals, tell tell) { tell(1, Version) }},
 }
 
 // replicaStandings returns how the replicas do, by address. Two connections from the same address are one replica that came back.

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file has the part of /metrics that nodes of a cluster have, and no other servers. It is what the loops go by and CLUSTER INFO tells.
@@ -17,7 +18,7 @@ var clusterMetrics = []metricRow{
 	ofCluster("cellserver_cluster_leader_known", "1 if the node knows which node leads the cluster. Without a leader nobody takes over from a node that fails.",
 		func(s *Server, _ *cluster.View) float64 { return flag(s.member.KnowsLeader()) }),
 	{"cellserver_cluster_slots", "Slots by who serves them: this node, others, or nobody, as they have no owner or it has failed.", gauge, "served_by",
-		func(s *Server, _ *totals, tell tell) {
+		func(s *Server, _ *stats.Totals, tell tell) {
 			if v := s.view.Load(); v != nil {
 				tell(float64(v.Census.Own), "this")
 				tell(float64(v.Census.Served-v.Census.Own), "others")
@@ -25,7 +26,7 @@ var clusterMetrics = []metricRow{
 			}
 		}},
 	ofCluster("cellserver_cluster_moving_slots", "Slots on their way from one node to another.", func(_ *Server, v *cluster.View) float64 { return float64(v.Census.Moving) }),
-	{"cellserver_cluster_nodes", "Nodes that this one knows, itself included, by their part: master or replica.", gauge, "role", func(s *Server, _ *totals, tell tell) {
+	{"cellserver_cluster_nodes", "Nodes that this one knows, itself included, by their part: master or replica.", gauge, "role", func(s *Server, _ *stats.Totals, tell tell) {
 		if v := s.view.Load(); v != nil {
 			tell(float64(v.Census.Masters), "master")
 			tell(float64(v.Census.Replicas), "replica")
@@ -39,7 +40,7 @@ var clusterMetrics = []metricRow{
 
 // ofCluster makes a row without a label, which only nodes of a cluster have.
 func ofCluster(name, help string, read func(s *Server, v *cluster.View) float64) metricRow {
-	return metricRow{name, help, gauge, "", func(s *Server, _ *totals, tell tell) {
+	return metricRow{name, help, gauge, "", func(s *Server, _ *stats.Totals, tell tell) {
 		if v := s.view.Load(); v != nil {
 			tell(read(s, v))
 		}

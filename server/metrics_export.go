@@ -64,7 +64,7 @@ func (e *exporter) Describe(to chan<- *prometheus.Desc) {
 // Collect reads everything.
 func (e *exporter) Collect(to chan<- prometheus.Metric) {
 	s := e.server
-	t := s.collect()
+	t := s.stats.Collect()
 	for i, row := range metricRows {
 		row.read(s, t, func(value float64, label ...string) {
 			to <- prometheus.MustNewConstMetric(e.rows[i], row.kind, value, label...)
@@ -74,15 +74,11 @@ func (e *exporter) Collect(to chan<- prometheus.Metric) {
 		if t.ByCommand[cmd.Index].Calls == 0 {
 			continue
 		}
-		if durations := s.durationsOf(&cmd.Command); durations != nil {
+		if durations := s.stats.DurationsOf(&cmd.Command); durations != nil {
 			to <- histogramOf(e.calls, durations, cmd.FullName())
 		}
 	}
-	all := new(observe.Histogram)
-	for _, l := range s.loops {
-		l.published.use(func(r *observe.Record) { all.Add(r.Passes) })
-	}
-	to <- histogramOf(e.passes, all)
+	to <- histogramOf(e.passes, s.stats.Passes())
 }
 
 // durationLimits are the buckets of the histograms, in nanoseconds. Calls take from a fraction of a microsecond on.

@@ -119,7 +119,7 @@ func TestForeignCallsAreCounted(t *testing.T) {
 			foreign++
 		}
 	}
-	if totals := s.collect(); totals.Borrowed+totals.Sent != foreign || foreign == 0 || foreign == calls {
+	if totals := s.stats.Collect(); totals.Borrowed+totals.Sent != foreign || foreign == 0 || foreign == calls {
 		t.Errorf("%d borrowed and %d sent of %d", totals.Borrowed, totals.Sent, foreign)
 	}
 }

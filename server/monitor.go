@@ -91,7 +91,7 @@ func (l *loop) shareFeed() {
 
 func (l *loop) closeMonitors() {
 	for c := range l.monitors {
-		l.published.use(func(r *observe.Record) { r.OutputLimitCloses++ })
+		l.published.Use(func(r *observe.Record) { r.OutputLimitCloses++ })
 		l.close(c)
 	}
 }

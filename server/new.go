@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/netio"
-	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
@@ -15,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -49,6 +49,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
+	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
 	s.store = s.makeStore()
 	s.follower = s.makeFollower()
 	s.migrator = s.makeMigrator()
@@ -89,7 +90,8 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 			s.listeners.CloseAll()
 			return nil, err
 		}
-		s.loops = append(s.loops, l)
+		l.published.Init(len(s.commands.all))
+		s.loops, s.stats.Loops = append(s.loops, l), append(s.stats.Loops, &l.published)
 	}
 	s.scripts = script.New(s.bounds.Scripts)
 	s.memory.NoteStartup()
@@ -114,16 +116,15 @@ func (s *Server) newLoop(index int) (*loop, error) {
 		return nil, fmt.Errorf("cannot start event loop %d: %w", index, err)
 	}
 	return &loop{
-		roster:    roster{conns: make(map[int64]*conn), full: make(connSet), behind: make(connSet)},
-		feeding:   feeding{monitors: make(connSet)},
-		leading:   leading{replicas: make(connSet)},
-		server:    s,
-		index:     index,
-		shard:     s.shards.At(index),
-		poller:    p,
-		loading:   true,
-		published: published{record: observe.NewRecord(len(s.commands.all))},
-		inputs:    bufferPool{size: readBytes, largest: readBytes},
-		outputs:   bufferPool{size: outputBytes, largest: pauseOutputBytes},
+		roster:  roster{conns: make(map[int64]*conn), full: make(connSet), behind: make(connSet)},
+		feeding: feeding{monitors: make(connSet)},
+		leading: leading{replicas: make(connSet)},
+		server:  s,
+		index:   index,
+		shard:   s.shards.At(index),
+		poller:  p,
+		loading: true,
+		inputs:  bufferPool{size: readBytes, largest: readBytes},
+		outputs: bufferPool{size: outputBytes, largest: pauseOutputBytes},
 	}, nil
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/observe"
 )
 
 // TestNothingStopsForFigures: commands that only report counters, or ask which clients there are, are answered while no shard can be
@@ -99,8 +102,9 @@ func TestSurvey(t *testing.T) {
 // BenchmarkPublish measures what publishing adds to a batch: "published" less "counted".
 func BenchmarkPublish(b *testing.B) {
 	l, _ := newScriptedLoop(b, 0, 0, 1)
+	record := observe.NewRecord(len(command.All()))
 	for name, publish := range map[string]func(){
-		"counted":   func() { l.published.record.Settle(&l.tally, l.now) },
+		"counted":   func() { record.Settle(&l.tally, l.now) },
 		"published": func() { l.publish(true) },
 	} {
 		b.Run(name, func(b *testing.B) {

@@ -79,7 +79,7 @@ func (s *Server) sweepResting(l *loop, now int64) (more bool) {
 	l.shard.Engine().Advance(now)
 	more = l.shard.Engine().Sweep(true)
 	spent := s.clock.Uptime() - started
-	l.published.use(func(r *observe.Record) { r.Sweep(spent, more) })
+	l.published.Use(func(r *observe.Record) { r.Sweep(spent, more) })
 	s.noteEvent(observe.EventExpireCycle, spent)
 	return more
 }

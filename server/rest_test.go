@@ -35,7 +35,7 @@ func TestRest(t *testing.T) {
 		if snapshotsTaken(s) > 0 {
 			t.Fatal("the test is too slow: the snapshot is there already")
 		}
-		eventually(t, "all keys are reclaimed", func() bool { return s.collect().engine.Expired == keys })
+		eventually(t, "all keys are reclaimed", func() bool { return s.stats.Collect().Engine.Expired == keys })
 		c.closed()
 		eventually(t, "a snapshot is taken", func() bool { return snapshotsTaken(s) == 1 })
 	})

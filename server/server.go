@@ -8,7 +8,6 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/netio"
-	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
@@ -19,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -57,8 +57,7 @@ type Server struct {
 
 	bounds process.MemoryBounds
 
-	slowlog   guarded[observe.SlowLog]
-	latency   guarded[observe.LatencyMonitor]
+	stats     stats.Registry
 	memory    process.MemoryWatch
 	maxmemory maxMemory
 }

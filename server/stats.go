@@ -5,8 +5,10 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file counts and times commands for INFO's commandstats, errorstats and latencystats, for SLOWLOG and for LATENCY. Package
@@ -26,13 +28,13 @@ func (l *loop) countError(cmd *operation, reply []byte) {
 	if cmd != nil {
 		index = cmd.Index
 	}
-	l.published.use(func(r *observe.Record) { r.Fail(index, reply) })
+	l.published.Use(func(r *observe.Record) { r.Fail(index, reply) })
 }
 
 // countRejection counts a command that was refused before it began. An unknown one, nil, is counted only as an error.
 func (l *loop) countRejection(cmd *operation) {
 	if cmd != nil {
-		l.published.use(func(r *observe.Record) { r.Reject(cmd.Index) })
+		l.published.Use(func(r *observe.Record) { r.Reject(cmd.Index) })
 	}
 }
 
@@ -48,7 +50,7 @@ func (s *Server) logSlow(c *conn, words [][]byte, spent time.Duration) {
 	slow := observe.SlowCommand{
 		UnixSeconds: s.clock.Now() / clock.NanosPerSecond, Spent: spent, Words: observe.Trimmed(words), Peer: peer, Client: c.name,
 	}
-	s.slowlog.use(func(log *observe.SlowLog) { log.Add(slow, int(s.config().SlowlogMaxLen)) })
+	s.stats.AddSlow(slow)
 }
 
 // noteLatency records for LATENCY how long a command, or a batch of them, took.
@@ -64,8 +66,7 @@ func (l *loop) noteLatency(slow bool, spent time.Duration) {
 func (s *Server) noteEvent(event string, spent time.Duration) {
 	threshold := s.config().LatencyMonitorThresholdMillis
 	if threshold > 0 && spent.Milliseconds() >= threshold {
-		now := s.clock.Now() / clock.NanosPerSecond
-		s.latency.use(func(m *observe.LatencyMonitor) { m.Add(event, now, spent.Milliseconds()) })
+		s.stats.AddEvent(event, spent)
 	}
 }
 
@@ -87,7 +88,7 @@ func (l *loop) bookSweep(spent time.Duration, cutShort bool) {
 func (l *loop) bookPass() {
 	if l.quietNs == l.now {
 		spent := l.server.clock.Now() - l.now
-		l.published.use(func(r *observe.Record) { r.Passes.Record(spent, 1) })
+		l.published.Use(func(r *observe.Record) { r.Passes.Record(spent, 1) })
 	}
 }
 
@@ -160,25 +161,16 @@ func (l *loop) logSlowCalls(b *batch, keys int) {
 // publish makes the loop's counters readable for others and, if the loop has its shard, the shard's figures too. It is called
 // once per batch, before the replies leave, so that INFO is never behind what a client already knows.
 func (l *loop) publish(hasShard bool) {
-	p := &l.published
-	p.mu.Lock()
-	p.record.Settle(&l.tally, l.now)
+	var e *engine.Engine
 	if hasShard {
-		l.weighShard()
-		p.shard.update(l.shard.Engine(), l.now)
+		e = l.shard.Engine()
 	}
-	p.mu.Unlock()
+	l.published.Settle(&l.tally, e, l.now)
 }
 
 // publishShard makes the figures of the loop's shard readable. A loop that has borrowed the shard calls it before returning the
 // shard.
-func (l *loop) publishShard(now int64) {
-	l.weighShard()
-	p := &l.published
-	p.mu.Lock()
-	p.shard.update(l.shard.Engine(), now)
-	p.mu.Unlock()
-}
+func (l *loop) publishShard(now int64) { l.published.UpdateShard(l.shard.Engine(), now) }
 
 // publishUpToHere publishes everything that the loop has done before the current command, which is about to read it. Within
 // EXEC and scripts, that includes the earlier commands of the same step.
@@ -220,4 +212,28 @@ func redacted(cmd *operation, words [][]byte) [][]byte {
 		}
 	}
 	return shown
+}
+
+// collect returns the server's totals for a command that the loop executes. They include everything done earlier for the same
+// client.
+func (l *loop) collect() *stats.Totals {
+	l.publishUpToHere()
+	l.surveyClients()
+	return l.server.stats.Collect()
+}
+
+// resetStatistics zeroes what CONFIG RESETSTAT zeroes in Redis: the counters, but not the current state, and neither SLOWLOG
+// nor LATENCY.
+func (l *loop) resetStatistics() {
+	l.publishUpToHere()
+	l.server.stats.Reset()
+	l.server.accepted.Store(0)
+	l.server.rejected.Store(0)
+	l.server.strangers.Store(0)
+	l.server.replicas.copies.Store(0)
+	l.server.replicas.resumed.Store(0)
+	l.server.replicas.refused.Store(0)
+	l.server.replicas.sentBytes.Reset()
+	l.server.follower.ReceivedBytes.Reset()
+	l.server.maxmemory.exceeded.Reset(l.now)
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -8,8 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
 // infoField returns a field of INFO's sections.
@@ -104,15 +106,19 @@ func TestBatchTimeIsDividedByKeys(t *testing.T) {
 	l.bookBatch(b)
 	l.publish(false)
 	for name, want := range map[string]time.Duration{"mget": 90 * time.Millisecond, "cl.throttle": 10 * time.Millisecond} {
-		if got := time.Duration(l.published.record.ByCommand[find(name).Index].Nanos); got != want {
+		if got := time.Duration(l.server.stats.Collect().ByCommand[find(name).Index].Nanos); got != want {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
-	if slow := l.server.slowlog.value.Last(-1); len(slow) != 1 || slow[0].Words[0] != "mget" || slow[0].Spent != 90*time.Millisecond {
-		t.Errorf("slow are %v", slow)
-	}
-	if e := l.server.latency.value.Event(observe.EventFastCommand); len(e.Samples) != 1 || e.WorstMillis != 100 {
-		t.Errorf("latency event %v", e)
+	for name, want := range map[string]string{
+		"slowlog|get":    `[[0 * 90000 ["mget" *]`,
+		"slowlog|len":    "1",
+		"latency|latest": `[["fast-command" * 100 100]]`,
+	} {
+		got := unittest.Reply(t, func(w *resp.Writer) { handlers[name].local(l, nil, bytes.Split([]byte(name), []byte("|")), w) })
+		if !fits(want, got) {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
 	}
 }
 

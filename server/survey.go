@@ -77,8 +77,6 @@ func (c *conn) figures() observe.Clients {
 // surveyClients continues the survey and publishes the result of a finished round.
 func (l *loop) surveyClients() {
 	if sum, ended := l.survey.goOn(); ended {
-		l.published.mu.Lock()
-		l.published.clients = sum
-		l.published.mu.Unlock()
+		l.published.SetClients(sum)
 	}
 }

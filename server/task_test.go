@@ -78,7 +78,7 @@ func TestKeysInSteps(t *testing.T) {
 		if held := s.server.unsentMemory.Load(); held != 0 {
 			t.Errorf("%s: %d bytes are held", name, held)
 		}
-		if calls := s.published.record.ByCommand[s.server.commands.named([]byte("keys")).Index].Calls; calls != 1 {
+		if calls := s.server.stats.Collect().ByCommand[s.server.commands.named([]byte("keys")).Index].Calls; calls != 1 {
 			t.Errorf("%s: KEYS is counted %d times", name, calls)
 		}
 	}

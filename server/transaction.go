@@ -26,7 +26,7 @@ func (l *loop) queue(c *conn, cmd *operation, words [][]byte) {
 	c.charge(more)
 	c.multi.commands = append(c.multi.commands, queuedCommand{cmd, argv.CloneWords(words)})
 	if c.multi.bytes > l.server.config().MaxQueryBytes {
-		l.published.use(func(r *observe.Record) { r.QueryLimitCloses++ })
+		l.published.Use(func(r *observe.Record) { r.QueryLimitCloses++ })
 		c.end()
 		return
 	}

@@ -296,7 +296,7 @@ func TestLimitEndsGatheredOutput(t *testing.T) {
 	c, transport := s.join()
 	s.say(c, encode("KEYS", "*"))
 	s.rest()
-	if !transport.closed || transport.got.Len() > 0 || s.published.record.OutputLimitCloses != 1 {
+	if !transport.closed || transport.got.Len() > 0 || s.server.stats.Collect().OutputLimitCloses != 1 {
 		t.Errorf("closed: %v, after %d bytes", transport.closed, transport.got.Len())
 	}
 	if held := s.server.unsentMemory.Load(); held != 0 || c.task != nil {

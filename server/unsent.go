@@ -163,7 +163,7 @@ func (c *conn) exceedsOutput() bool {
 
 // closeBehind closes a connection that has not read its output.
 func (c *conn) closeBehind() {
-	c.loop.published.use(func(r *observe.Record) { r.OutputLimitCloses++ })
+	c.loop.published.Use(func(r *observe.Record) { r.OutputLimitCloses++ })
 	c.loop.server.log.Warning("Client %d closed for overcoming of output buffer limits: %d bytes are unsent.", c.id, c.unsentBytes())
 	c.loop.close(c)
 }

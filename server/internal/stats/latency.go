@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"slices"
@@ -11,18 +11,18 @@ import (
 
 // This file has LATENCY's subcommands. Their data is in the server's observe.LatencyMonitor and in every loop's record.
 
-func (s *Server) latencyEvents() (events []observe.LatencyEvent) {
+func (s *Registry) latencyEvents() (events []observe.LatencyEvent) {
 	s.latency.use(func(m *observe.LatencyMonitor) { events = m.All() })
 	return events
 }
 
-func (s *Server) latencyEvent(name []byte) (event observe.LatencyEvent) {
+func (s *Registry) latencyEvent(name []byte) (event observe.LatencyEvent) {
 	s.latency.use(func(m *observe.LatencyMonitor) { event = m.Event(string(name)) })
 	return event
 }
 
-func latencyLatest(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
-	events := l.server.latencyEvents()
+func latencyLatest(s *Registry, _ [][]byte, w *resp.Writer) {
+	events := s.latencyEvents()
 	w.Array(len(events))
 	for _, e := range events {
 		latest := e.Samples[len(e.Samples)-1]
@@ -34,38 +34,38 @@ func latencyLatest(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	}
 }
 
-func latencyHistory(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	e := l.server.latencyEvent(args[2])
+func latencyHistory(s *Registry, args [][]byte, w *resp.Writer) {
+	e := s.latencyEvent(args[2])
 	w.Array(len(e.Samples))
-	for _, s := range e.Samples {
+	for _, sample := range e.Samples {
 		w.Array(2)
-		w.Int(s.UnixSeconds)
-		w.Int(s.Millis)
+		w.Int(sample.UnixSeconds)
+		w.Int(sample.Millis)
 	}
 }
 
-func latencyGraph(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	e := l.server.latencyEvent(args[2])
+func latencyGraph(s *Registry, args [][]byte, w *resp.Writer) {
+	e := s.latencyEvent(args[2])
 	if len(e.Samples) == 0 {
 		w.Error("ERR No samples available for event '" + e.Name + "'")
 		return
 	}
-	w.Verbatim("txt", e.Graph(l.server.clock.Now()/clock.NanosPerSecond))
+	w.Verbatim("txt", e.Graph(s.Clock.Now()/clock.NanosPerSecond))
 }
 
 // latencyReset answers LATENCY RESET [event...] with the number of events that it reset.
-func latencyReset(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
+func latencyReset(s *Registry, args [][]byte, w *resp.Writer) {
 	var names []string
 	for _, name := range args[2:] {
 		names = append(names, string(name))
 	}
 	if len(args) == 2 {
-		for _, e := range l.server.latencyEvents() {
+		for _, e := range s.latencyEvents() {
 			names = append(names, e.Name)
 		}
 	}
 	found := int64(0)
-	l.server.latency.use(func(m *observe.LatencyMonitor) {
+	s.latency.use(func(m *observe.LatencyMonitor) {
 		for _, name := range names {
 			if m.Reset(name) {
 				found++
@@ -75,16 +75,16 @@ func latencyReset(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	w.Int(found)
 }
 
-func latencyDoctor(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
+func latencyDoctor(s *Registry, _ [][]byte, w *resp.Writer) {
 	var report string
-	l.server.latency.use(func(m *observe.LatencyMonitor) { report = m.Report(l.server.config().LatencyMonitorThresholdMillis) })
+	s.latency.use(func(m *observe.LatencyMonitor) { report = m.Report(s.Config().LatencyMonitorThresholdMillis) })
 	w.Verbatim("txt", report)
 }
 
-// latencyHistogram answers LATENCY HISTOGRAM [command...]: for each command, the number of calls, and how many of them took at
+// LatencyHistogram answers LATENCY HISTOGRAM [command...]: for each command, the number of calls, and how many of them took at
 // most each of a series of microseconds. The name of a container stands for all its subcommands.
-func latencyHistogram(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	table := l.server.commands.names
+func (s *Registry) LatencyHistogram(args [][]byte, w *resp.Writer) {
+	table := s.Commands
 	wanted := command.All()
 	if len(args) > 2 {
 		wanted = nil
@@ -94,10 +94,9 @@ func latencyHistogram(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 			}
 		}
 	}
-	l.publishUpToHere()
 	called := make(map[*command.Command]*observe.Histogram)
 	for _, c := range wanted {
-		if h := l.server.durationsOf(c); h != nil {
+		if h := s.DurationsOf(c); h != nil {
 			called[c] = h
 		}
 	}

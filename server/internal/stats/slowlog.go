@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"github.com/cellserver/cellserver/observe"
@@ -8,7 +8,7 @@ import (
 // slowlogGetDefault is how many entries SLOWLOG GET returns by default.
 const slowlogGetDefault = 10
 
-func slowlogGet(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+func slowlogGet(s *Registry, args [][]byte, w *resp.Writer) {
 	n := int64(slowlogGetDefault)
 	if len(args) > 3 {
 		w.Error(resp.UnknownSubcommandOrArity("slowlog", args[1]))
@@ -23,7 +23,7 @@ func slowlogGet(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		n = wanted
 	}
 	var commands []observe.SlowCommand
-	l.server.slowlog.use(func(log *observe.SlowLog) { commands = log.Last(n) })
+	s.slowlog.use(func(log *observe.SlowLog) { commands = log.Last(n) })
 	w.Array(len(commands))
 	for _, c := range commands {
 		w.Array(6)
@@ -39,11 +39,11 @@ func slowlogGet(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	}
 }
 
-func slowlogLen(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	l.server.slowlog.use(func(log *observe.SlowLog) { w.Int(int64(log.Len())) })
+func slowlogLen(s *Registry, _ [][]byte, w *resp.Writer) {
+	s.slowlog.use(func(log *observe.SlowLog) { w.Int(int64(log.Len())) })
 }
 
-func slowlogReset(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	l.server.slowlog.use((*observe.SlowLog).Reset)
+func slowlogReset(s *Registry, _ [][]byte, w *resp.Writer) {
+	s.slowlog.use((*observe.SlowLog).Reset)
 	w.OK()
 }

@@ -1,4 +1,4 @@
-package server
+package stats
 
 import (
 	"math/rand/v2"
@@ -13,8 +13,8 @@ import (
 // This file has the part of a loop that any goroutine may read without stopping it: its counters, and figures on its shard and
 // connections. Package observe explains what is counted and why it is shared in this way.
 
-// published is the part of a loop that others may read.
-type published struct {
+// Published is the part of a loop that others may read.
+type Published struct {
 	mu      sync.Mutex // held no longer than it takes to copy a record
 	record  observe.Record
 	shard   shardFigures
@@ -23,8 +23,44 @@ type published struct {
 	tableBytes atomic.Int64 // used by the shard's tables; maxmemory needs it without waiting for mu
 }
 
-// use gives exclusive access to the loop's record: to read it, or to count something too rare for the tally.
-func (p *published) use(do func(r *observe.Record)) {
+// Init prepares for a command table of that length.
+func (p *Published) Init(commands int) { p.record = observe.NewRecord(commands) }
+
+// Settle moves a loop's tally into its record. If the caller has the loop's shard, e is its engine;
+// otherwise e is nil.
+func (p *Published) Settle(tally *observe.Tally, e *engine.Engine, now int64) {
+	p.mu.Lock()
+	p.record.Settle(tally, now)
+	if e != nil {
+		p.Weigh(e)
+		p.shard.update(e, now)
+	}
+	p.mu.Unlock()
+}
+
+// UpdateShard reads the figures of the shard, which the caller has.
+func (p *Published) UpdateShard(e *engine.Engine, now int64) {
+	p.Weigh(e)
+	p.mu.Lock()
+	p.shard.update(e, now)
+	p.mu.Unlock()
+}
+
+// Weigh updates how much memory the shard's entries use. The caller must hold the shard.
+func (p *Published) Weigh(e *engine.Engine) { p.tableBytes.Store(int64(e.UsedBytes())) }
+
+// TableBytes returns that figure, without taking the lock.
+func (p *Published) TableBytes() int64 { return p.tableBytes.Load() }
+
+// SetClients publishes the result of a survey of the loop's connections.
+func (p *Published) SetClients(sum observe.Clients) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.clients = sum
+}
+
+// Use gives exclusive access to the loop's record: to read it, or to count something too rare for the tally.
+func (p *Published) Use(do func(r *observe.Record)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	do(&p.record)
@@ -32,7 +68,7 @@ func (p *published) use(do func(r *observe.Record)) {
 
 // reset zeroes the counters for CONFIG RESETSTAT. The engine's own counters continue; their current values are subtracted from
 // then on.
-func (p *published) reset() {
+func (p *Published) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.record.Reset()

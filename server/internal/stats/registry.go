@@ -1,0 +1,49 @@
+package stats
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/clock"
+)
+
+// A Registry has the statistics of one server. Its fields are set before the server serves; from then
+// on any goroutine may use it.
+type Registry struct {
+	Config   func() *config.Config
+	Clock    *clock.Clock
+	Commands *command.Table
+	Loops    []*Published
+
+	slowlog guarded[observe.SlowLog]
+	latency guarded[observe.LatencyMonitor]
+}
+
+// AddSlow adds a command to SLOWLOG.
+func (s *Registry) AddSlow(slow observe.SlowCommand) {
+	s.slowlog.use(func(log *observe.SlowLog) { log.Add(slow, int(s.Config().SlowlogMaxLen)) })
+}
+
+// AddEvent records an event for LATENCY.
+func (s *Registry) AddEvent(event string, spent time.Duration) {
+	now := s.Clock.Now() / clock.NanosPerSecond
+	s.latency.use(func(m *observe.LatencyMonitor) { m.Add(event, now, spent.Milliseconds()) })
+}
+
+// A Handler appends exactly one reply.
+type Handler func(s *Registry, args [][]byte, w *resp.Writer)
+
+// Handlers are the functions of the commands, by full name.
+var Handlers = map[string]Handler{
+	"slowlog|get":     slowlogGet,
+	"slowlog|len":     slowlogLen,
+	"slowlog|reset":   slowlogReset,
+	"latency|latest":  latencyLatest,
+	"latency|history": latencyHistory,
+	"latency|graph":   latencyGraph,
+	"latency|reset":   latencyReset,
+	"latency|doctor":  latencyDoctor,
+}

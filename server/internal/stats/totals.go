@@ -1,0 +1,97 @@
+package stats
+
+import (
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/observe"
+)
+
+// Totals are INFO's figures on all loops and shards together.
+type Totals struct {
+	observe.Counters
+	Clients    observe.Clients
+	Engine     engine.Stats
+	Keys       [engine.Databases]int
+	TTLNanos   [engine.Databases]float64 // sum over the keys, estimated from samples
+	Live, Dead int                       // among the keys sampled for that
+	Bytes      int
+
+	ByLoop []LoopTotals
+
+	CommandRate, InputRate, OutputRate float64 // per second, recently
+}
+
+// LoopTotals are the figures on one loop and its shard.
+type LoopTotals struct {
+	Keys      int
+	Decisions uint64 // on the shard's keys
+	Commands  uint64 // of the loop's clients
+}
+
+// Collect adds up what the loops have published. Any goroutine may call it, and it does not stop the loops.
+func (s *Registry) Collect() *Totals {
+	t := &Totals{Counters: observe.NewCounters(len(command.All()))}
+	for _, p := range s.Loops {
+		t.add(p)
+	}
+	return t
+}
+
+func (t *Totals) add(p *Published) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t.Counters.Add(&p.record.Counters)
+	t.Clients.Add(p.clients)
+	commands, input, output := p.record.Rates.PerSecond()
+	t.CommandRate += commands
+	t.InputRate += input
+	t.OutputRate += output
+
+	shard := &p.shard
+	t.Engine.Add(shard.counted.Since(shard.before))
+	t.Bytes += shard.bytes
+	t.Live += shard.live
+	t.Dead += shard.dead
+	counted := shard.counted.Since(shard.before)
+	own := LoopTotals{Decisions: counted.Allowed + counted.Limited, Commands: p.record.Commands}
+	for db, keys := range shard.keys {
+		own.Keys += keys
+		t.Keys[db] += keys
+		t.TTLNanos[db] += shard.ttlNanos[db] * float64(keys)
+	}
+	t.ByLoop = append(t.ByLoop, own)
+}
+
+// DurationsOf returns how long the calls of a command took, on all loops, or nil if none was timed. The totals leave this out
+// because histograms are large and most callers do not need them.
+func (s *Registry) DurationsOf(cmd *command.Command) (sum *observe.Histogram) {
+	for _, p := range s.Loops {
+		p.Use(func(r *observe.Record) {
+			durations := r.Durations(cmd.Index)
+			if durations == nil {
+				return
+			}
+			if sum == nil {
+				sum = new(observe.Histogram)
+			}
+			sum.Add(durations)
+		})
+	}
+	return sum
+}
+
+// Passes returns how long the passes of all loops took.
+func (s *Registry) Passes() *observe.Histogram {
+	all := new(observe.Histogram)
+	for _, p := range s.Loops {
+		p.Use(func(r *observe.Record) { all.Add(r.Passes) })
+	}
+	return all
+}
+
+// Reset zeroes the counters of all loops, for CONFIG RESETSTAT.
+func (s *Registry) Reset() {
+	for _, p := range s.Loops {
+		p.reset()
+	}
+}
