@@ -143,3 +143,14 @@ func (s *Server) succeedMaster(id string) error {
 	s.becomeMaster()
 	return nil
 }
+
+// failoverState returns master_failover_state for INFO.
+func (s *Server) failoverState() string {
+	switch {
+	case s.failover.Load() == nil:
+		return "no-failover"
+	case s.isReplica():
+		return "failover-in-progress"
+	}
+	return "waiting-for-sync"
+}

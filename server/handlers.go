@@ -108,7 +108,7 @@ var ownHandlers = map[string]handler{
 	"acl|whoami": {own: aclWhoAmI},
 
 	"time":             {local: timeOfStore},
-	"info":             {local: info},
+	"info":             {local: infoAll},
 	"config|get":       {own: configGet},
 	"config|set":       {own: configSet},
 	"config|rewrite":   {own: configRewrite},

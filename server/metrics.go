@@ -175,7 +175,7 @@ var storageMetrics = []metricRow{
 	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *Server, _ *stats.Totals) float64 { return flag(s.store.Snapshots.Status().Failed) }),
 	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *Server, t *stats.Totals) float64 {
 		changes := s.store.Snapshots.Status().SavedChanges
-		return float64(max(0, excess(t.Engine.Changes, changes)))
+		return float64(max(0, int64(t.Engine.Changes)-int64(changes)))
 	}),
 	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *Server, _ *stats.Totals) float64 { return flag(s.store.AOF() != nil) }),
 	one(gauge, "cellserver_log_failed", "1 while the log of changes can't be written.", func(s *Server, _ *stats.Totals) float64 {

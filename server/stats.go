@@ -8,7 +8,6 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
-	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // This file counts and times commands for INFO's commandstats, errorstats and latencystats, for SLOWLOG and for LATENCY. Package
@@ -212,14 +211,6 @@ func redacted(cmd *operation, words [][]byte) [][]byte {
 		}
 	}
 	return shown
-}
-
-// collect returns the server's totals for a command that the loop executes. They include everything done earlier for the same
-// client.
-func (l *loop) collect() *stats.Totals {
-	l.publishUpToHere()
-	l.surveyClients()
-	return l.server.stats.Collect()
 }
 
 // resetStatistics zeroes what CONFIG RESETSTAT zeroes in Redis: the counters, but not the current state, and neither SLOWLOG

@@ -1,8 +1,7 @@
-package server
+package info
 
 import (
 	"fmt"
-	"runtime/debug"
 	"runtime/metrics"
 	"strings"
 
@@ -12,10 +11,11 @@ import (
 
 // This file has MEMORY's subcommands on the whole server. MEMORY USAGE is with the commands on keys.
 
-// memoryStats answers MEMORY STATS with Redis's fields.
-func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	t, m := l.collect(), process.ReadMemory()
-	earlier := l.server.memory.Look(m.Allocated)
+// MemoryStats answers MEMORY STATS with Redis's fields.
+func (s *Source) MemoryStats(_ [][]byte, w *resp.Writer) {
+	t, m := s.Stats.Collect(), process.ReadMemory()
+	earlier := s.MemoryWatch.Look(m.Allocated)
+	parts := s.Memory()
 	peak, data := earlier.Peak, min(uint64(t.Bytes), m.Allocated)
 	keys := 0
 	for _, n := range t.Keys {
@@ -29,12 +29,12 @@ func memoryStats(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 		{"peak.allocated", int64(peak)},
 		{"total.allocated", int64(m.Allocated)},
 		{"startup.allocated", int64(earlier.Startup)},
-		{"replication.backlog", l.server.stream.MemoryBytes()},
+		{"replication.backlog", parts.BacklogBytes},
 		{"clients.slaves", int64(t.Clients.ReplicaBytes)},
 		{"clients.normal", int64(t.Clients.MemoryBytes - t.Clients.ReplicaBytes)},
 		{"cluster.links", int64(0)},
-		{"aof.buffer", int64(l.server.store.LogBufferBytes())},
-		{"lua.caches", int64(l.server.scripts.CacheBytes())},
+		{"aof.buffer", int64(parts.AOFBufferBytes)},
+		{"lua.caches", int64(parts.ScriptBytes)},
 		{"functions.caches", int64(0)},
 		{"overhead.total", int64(m.Allocated - data)},
 		{"keys.count", int64(keys)},
@@ -72,9 +72,10 @@ const (
 	doctorRatio      = 2.0      // resident memory to memory in use; the garbage collector's headroom stays below it
 )
 
-func memoryDoctor(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	t, m := l.collect(), process.ReadMemory()
-	w.Verbatim("txt", diagnose(m, uint64(t.Bytes), l.server.memory.Look(m.Allocated).Peak))
+// MemoryDoctor answers MEMORY DOCTOR.
+func (s *Source) MemoryDoctor(_ [][]byte, w *resp.Writer) {
+	t, m := s.Stats.Collect(), process.ReadMemory()
+	w.Verbatim("txt", diagnose(m, uint64(t.Bytes), s.MemoryWatch.Look(m.Allocated).Peak))
 }
 
 func diagnose(m process.MemoryUse, data, peak uint64) string {
@@ -99,16 +100,8 @@ func diagnose(m process.MemoryUse, data, peak uint64) string {
 	return strings.Join(findings, "\n") + "\n"
 }
 
-// memoryPurge collects garbage and returns unused memory to the system. Only the connection that asked waits for it.
-func memoryPurge(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	l.inBackground(args, w, func() func(w *resp.Writer) {
-		debug.FreeOSMemory() // may take some 100 ms
-		return (*resp.Writer).OK
-	})
-}
-
-// memoryMallocStats answers with everything that the Go runtime reports about its memory.
-func memoryMallocStats(_ *loop, _ *session, _ [][]byte, w *resp.Writer) {
+// MallocStats answers with everything that the Go runtime reports about its memory.
+func MallocStats(w *resp.Writer) {
 	var samples []metrics.Sample
 	for _, description := range metrics.All() {
 		isMemory := strings.HasPrefix(description.Name, "/memory/") || strings.HasPrefix(description.Name, "/gc/")

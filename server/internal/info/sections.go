@@ -1,4 +1,4 @@
-package server
+package info
 
 import (
 	"cmp"
@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -59,45 +61,41 @@ func percentOf(b *strings.Builder, name string, part, whole uint64) {
 // excess returns how much a exceeds b; the result is negative if a is less.
 func excess(a, b uint64) int64 { return int64(a) - int64(b) }
 
-func infoServer(s *Server, _ *stats.Totals, b *strings.Builder) {
+func infoServer(s *Source, _ *stats.Totals, b *strings.Builder) {
 	executable, _ := os.Executable() // empty if unknown
-	uptime := int64(s.clock.Uptime().Seconds())
+	uptime := int64(s.Clock.Uptime().Seconds())
 	revision, dirty, buildID := identity.Build()
 	line(b, "redis_version", identity.RedisVersion)
 	line(b, "redis_git_sha1", revision)
 	line(b, "redis_git_dirty", dirty)
 	line(b, "redis_build_id", fmt.Sprintf("%x", buildID))
-	line(b, "redis_mode", identity.Mode(s.config()))
-	line(b, "cellserver_version", Version)
+	line(b, "redis_mode", identity.Mode(s.Config()))
+	line(b, "cellserver_version", version.Number)
 	line(b, "os", runtime.GOOS+" "+runtime.GOARCH)
 	line(b, "arch_bits", strconv.IntSize)
-	line(b, "multiplexing_api", s.config().IO)
+	line(b, "multiplexing_api", s.Config().IO)
 	line(b, "go_version", runtime.Version())
 	line(b, "process_id", os.Getpid())
-	line(b, "process_supervised", process.Supervisor(s.config()))
-	line(b, "run_id", s.runID)
-	line(b, "tcp_port", cmp.Or(s.config().Port, s.config().TLSPort))
-	line(b, "server_time_usec", s.clock.Now()/1000)
+	line(b, "process_supervised", process.Supervisor(s.Config()))
+	line(b, "run_id", s.RunID)
+	line(b, "tcp_port", cmp.Or(s.Config().Port, s.Config().TLSPort))
+	line(b, "server_time_usec", s.Clock.Now()/1000)
 	line(b, "uptime_in_seconds", uptime)
 	line(b, "uptime_in_days", uptime/(24*3600))
 	line(b, "hz", int(time.Second/clock.Tick))
 	line(b, "configured_hz", int(time.Second/clock.Tick))
-	line(b, "shards", len(s.loops))
+	line(b, "shards", s.Config().Shards)
 	line(b, "executable", executable)
-	line(b, "config_file", s.config().File)
+	line(b, "config_file", s.Config().File)
 	never(b, "io_threads_active")
-	line(b, "availability_zone", s.config().AvailabilityZone)
+	line(b, "availability_zone", s.Config().AvailabilityZone)
 }
 
-func infoClients(s *Server, t *stats.Totals, b *strings.Builder) {
-	replicas, _ := s.replicas.count(0)
-	line(b, "connected_clients", s.clients()-replicas)
-	busConnections := 0
-	if s.member != nil {
-		busConnections = len(s.member.Connections())
-	}
-	line(b, "cluster_connections", busConnections)
-	line(b, "maxclients", s.config().MaxClients)
+func infoClients(s *Source, t *stats.Totals, b *strings.Builder) {
+	connections := s.Connections()
+	line(b, "connected_clients", connections.Open-connections.Replicas)
+	line(b, "cluster_connections", connections.Bus)
+	line(b, "maxclients", s.Config().MaxClients)
 	line(b, "client_recent_max_input_buffer", t.Clients.LongestInput)
 	line(b, "client_recent_max_output_buffer", t.Clients.LongestOutput)
 	line(b, "blocked_clients", t.Clients.Waiting)
@@ -105,10 +103,10 @@ func infoClients(s *Server, t *stats.Totals, b *strings.Builder) {
 	line(b, "clients_in_timeout_table", t.Clients.WithTimeout)
 }
 
-func infoMemory(s *Server, t *stats.Totals, b *strings.Builder) {
-	m := process.ReadMemory()
-	earlier := s.memory.Look(m.Allocated)
-	used, data := uint64(s.usedMemory()), uint64(s.entryMemory()) // what maxmemory is compared with; garbage is in allocator_allocated
+func infoMemory(s *Source, t *stats.Totals, b *strings.Builder) {
+	m, parts := process.ReadMemory(), s.Memory()
+	earlier := s.MemoryWatch.Look(m.Allocated)
+	used, data := uint64(parts.UsedBytes), uint64(parts.EntryBytes) // what maxmemory is compared with; garbage is in allocator_allocated
 	peak := max(earlier.Peak, used)
 	bytesLine(b, "used_memory", used)
 	bytesLine(b, "used_memory_rss", m.Resident)
@@ -124,13 +122,13 @@ func infoMemory(s *Server, t *stats.Totals, b *strings.Builder) {
 	if total := process.SystemMemory(); total > 0 {
 		bytesLine(b, "total_system_memory", total)
 	}
-	line(b, "number_of_cached_scripts", s.scripts.Count())
-	line(b, "used_memory_scripts_eval", s.scripts.CacheBytes())
-	bytesLine(b, "used_memory_scripts", uint64(s.scripts.CacheBytes()))
+	line(b, "number_of_cached_scripts", parts.Scripts)
+	line(b, "used_memory_scripts_eval", parts.ScriptBytes)
+	bytesLine(b, "used_memory_scripts", uint64(parts.ScriptBytes))
 	never(b, "used_memory_lua", "used_memory_vm_eval", "number_of_functions",
 		"number_of_libraries", "used_memory_vm_functions", "used_memory_vm_total", "used_memory_functions")
-	bytesLine(b, "maxmemory", uint64(s.config().MaxMemoryBytes))
-	line(b, "maxmemory_policy", s.config().MaxMemoryPolicy)
+	bytesLine(b, "maxmemory", uint64(s.Config().MaxMemoryBytes))
+	line(b, "maxmemory_policy", s.Config().MaxMemoryPolicy)
 	ratio(b, "allocator_frag_ratio", m.Active, m.Allocated)
 	line(b, "allocator_frag_bytes", excess(m.Active, m.Allocated))
 	ratio(b, "allocator_rss_ratio", m.Mapped, m.Active)
@@ -139,14 +137,14 @@ func infoMemory(s *Server, t *stats.Totals, b *strings.Builder) {
 	line(b, "rss_overhead_bytes", excess(m.Resident, m.Mapped))
 	ratio(b, "mem_fragmentation_ratio", m.Resident, m.Allocated)
 	line(b, "mem_fragmentation_bytes", excess(m.Resident, m.Allocated))
-	backlog := s.stream.MemoryBytes()
+	backlog := parts.BacklogBytes
 	never(b, "mem_not_counted_for_evict")
 	line(b, "mem_replication_backlog", backlog)
 	line(b, "mem_total_replication_buffers", backlog)
 	line(b, "mem_clients_slaves", t.Clients.ReplicaBytes)
 	line(b, "mem_clients_normal", t.Clients.MemoryBytes-t.Clients.ReplicaBytes)
 	never(b, "mem_cluster_links")
-	line(b, "mem_aof_buffer", s.store.LogBufferBytes())
+	line(b, "mem_aof_buffer", parts.AOFBufferBytes)
 	line(b, "mem_allocator", "go")
 	never(b, "active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects")
 }
@@ -164,42 +162,39 @@ func human(bytes uint64) string {
 	return fmt.Sprintf("%.2f%c", value, "BKMGT"[unit])
 }
 
-func infoStats(s *Server, t *stats.Totals, b *strings.Builder) {
+func infoStats(s *Source, t *stats.Totals, b *strings.Builder) {
 	kilobytes := func(rate float64) string { return fmt.Sprintf("%.2f", rate/1024) }
-	now := s.clock.Now()
-	replInput, replInputRate := s.follower.ReceivedBytes.Read(now)
-	replOutput, replOutputRate := s.replicas.sentBytes.Read(now)
-	exceeded, exceeding := s.maxmemory.exceeded.Read(now)
-	line(b, "total_connections_received", s.accepted.Load())
+	connections, r, memory, channels := s.Connections(), s.Replication(), s.Memory(), s.Channels()
+	line(b, "total_connections_received", connections.Accepted)
 	line(b, "total_commands_processed", t.Commands)
 	line(b, "instantaneous_ops_per_sec", int64(t.CommandRate))
 	line(b, "total_net_input_bytes", t.InputBytes)
 	line(b, "total_net_output_bytes", t.OutputBytes)
-	line(b, "total_net_repl_input_bytes", replInput)
-	line(b, "total_net_repl_output_bytes", replOutput)
+	line(b, "total_net_repl_input_bytes", r.InputBytes)
+	line(b, "total_net_repl_output_bytes", r.OutputBytes)
 	line(b, "instantaneous_input_kbps", kilobytes(t.InputRate))
 	line(b, "instantaneous_output_kbps", kilobytes(t.OutputRate))
-	line(b, "instantaneous_input_repl_kbps", kilobytes(replInputRate))
-	line(b, "instantaneous_output_repl_kbps", kilobytes(replOutputRate))
-	line(b, "rejected_connections", s.rejected.Load())
-	line(b, "sync_full", s.replicas.copies.Load())
-	line(b, "sync_partial_ok", s.replicas.resumed.Load())
-	line(b, "sync_partial_err", s.replicas.refused.Load())
+	line(b, "instantaneous_input_repl_kbps", kilobytes(r.InputRate))
+	line(b, "instantaneous_output_repl_kbps", kilobytes(r.OutputRate))
+	line(b, "rejected_connections", connections.Rejected)
+	line(b, "sync_full", r.FullResyncs)
+	line(b, "sync_partial_ok", r.PartialResyncs)
+	line(b, "sync_partial_err", r.RefusedResyncs)
 	line(b, "expired_keys", t.Engine.Expired)
 	line(b, "expired_stale_perc", fmt.Sprintf("%.2f", 100*float64(t.Dead)/float64(max(t.Live+t.Dead, 1))))
 	line(b, "expired_time_cap_reached_count", t.SweepsCutShort)
 	line(b, "expire_cycle_cpu_milliseconds", t.SweepNanos/int64(time.Millisecond))
 	line(b, "evicted_keys", t.Engine.Evicted)
 	line(b, "evicted_clients", t.EvictedClients)
-	line(b, "total_eviction_exceeded_time", exceeded.Milliseconds())
-	line(b, "current_eviction_exceeded_time", exceeding.Milliseconds())
+	line(b, "total_eviction_exceeded_time", memory.Exceeded.Milliseconds())
+	line(b, "current_eviction_exceeded_time", memory.Exceeding.Milliseconds())
 	line(b, "keyspace_hits", t.Engine.Hits)
 	line(b, "keyspace_misses", t.Engine.Misses)
-	line(b, "pubsub_channels", s.pubsub.size(plainChannel))
-	line(b, "pubsub_patterns", s.pubsub.size(channelPattern))
-	line(b, "pubsubshard_channels", s.pubsub.size(shardChannel))
+	line(b, "pubsub_channels", channels.Plain)
+	line(b, "pubsub_patterns", channels.Patterns)
+	line(b, "pubsubshard_channels", channels.Shard)
 	never(b, "latest_fork_usec", "total_forks")
-	line(b, "migrate_cached_sockets", s.migrator.CachedSockets())
+	line(b, "migrate_cached_sockets", connections.Migrate)
 	never(b, "slave_expires_tracked_keys", "active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses",
 		"total_active_defrag_time", "current_active_defrag_time", "tracking_total_keys", "tracking_total_items",
 		"tracking_total_prefixes", "unexpected_error_replies")
@@ -214,7 +209,7 @@ func infoStats(s *Server, t *stats.Totals, b *strings.Builder) {
 	line(b, "throttle_limited", t.Engine.Limited)
 }
 
-func infoCPU(_ *Server, _ *stats.Totals, b *strings.Builder) {
+func infoCPU(_ *Source, _ *stats.Totals, b *strings.Builder) {
 	user, system, known := process.CPU()
 	if !known {
 		return
@@ -226,47 +221,47 @@ func infoCPU(_ *Server, _ *stats.Totals, b *strings.Builder) {
 	seconds("used_cpu_user_children", 0)
 }
 
-func infoModules(_ *Server, _ *stats.Totals, b *strings.Builder) {
+func infoModules(_ *Source, _ *stats.Totals, b *strings.Builder) {
 	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", identity.ModuleName, identity.ModuleVersion)
 }
 
-func infoCommandStats(s *Server, t *stats.Totals, b *strings.Builder) {
+func infoCommandStats(_ *Source, t *stats.Totals, b *strings.Builder) {
 	for i, c := range t.ByCommand {
 		if c.Calls == 0 && c.Rejected == 0 && c.Failed == 0 {
 			continue
 		}
 		micros := c.Nanos / 1000
 		fmt.Fprintf(b, "cmdstat_%s:calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d\r\n",
-			s.commands.all[i].FullName(), c.Calls, micros, float64(c.Nanos)/1000/float64(max(c.Calls, 1)), c.Rejected, c.Failed)
+			command.All()[i].FullName(), c.Calls, micros, float64(c.Nanos)/1000/float64(max(c.Calls, 1)), c.Rejected, c.Failed)
 	}
 }
 
-func infoErrorStats(_ *Server, t *stats.Totals, b *strings.Builder) {
+func infoErrorStats(_ *Source, t *stats.Totals, b *strings.Builder) {
 	for _, kind := range slices.SortedFunc(maps.Keys(t.Errors), cmp.Compare[string]) {
 		fmt.Fprintf(b, "errorstat_%s:count=%d\r\n", kind, t.Errors[kind])
 	}
 }
 
-func infoLatencyStats(s *Server, _ *stats.Totals, b *strings.Builder) {
-	for _, c := range s.commands.all {
-		durations := s.stats.DurationsOf(&c.Command)
+func infoLatencyStats(s *Source, _ *stats.Totals, b *strings.Builder) {
+	for _, c := range command.All() {
+		durations := s.Stats.DurationsOf(c)
 		if durations == nil {
 			continue
 		}
 		var parts []string
-		for _, percent := range s.config().LatencyTrackingInfoPercentiles {
+		for _, percent := range s.Config().LatencyTrackingInfoPercentiles {
 			parts = append(parts, fmt.Sprintf("p%g=%.3f", percent, float64(durations.Percentile(percent))/1000))
 		}
 		fmt.Fprintf(b, "latency_percentiles_usec_%s:%s\r\n", c.FullName(), strings.Join(parts, ","))
 	}
 }
 
-func infoCluster(s *Server, _ *stats.Totals, b *strings.Builder) {
-	flagLine(b, "cluster_enabled", s.member != nil)
+func infoCluster(s *Source, _ *stats.Totals, b *strings.Builder) {
+	flagLine(b, "cluster_enabled", s.Config().ClusterEnabled)
 }
 
 // infoKeyspace lists the databases that hold keys. As in Redis, the average TTL is an estimate from samples.
-func infoKeyspace(_ *Server, t *stats.Totals, b *strings.Builder) {
+func infoKeyspace(_ *Source, t *stats.Totals, b *strings.Builder) {
 	for db, n := range t.Keys {
 		if n > 0 {
 			averageMillis := int64(t.TTLNanos[db] / float64(n) / clock.NanosPerMilli)

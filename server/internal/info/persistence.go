@@ -1,4 +1,4 @@
-package server
+package info
 
 import (
 	"fmt"
@@ -10,12 +10,12 @@ import (
 )
 
 // infoPersistence reports on loading, the snapshots and the log. Redis's counts of forks for modules are always 0 here.
-func infoPersistence(s *Server, t *stats.Totals, b *strings.Builder) {
-	status := s.store.Status()
+func infoPersistence(s *Source, t *stats.Totals, b *strings.Builder) {
+	status := s.Persistence()
 	flagLine(b, "loading", status.Loading.Active)
-	link := s.link.Load()
+	master := s.Replication().Master
 	// A replica serves its old keys while it loads those of a full resync.
-	flagLine(b, "async_loading", link != nil && s.follower.Status(link).IsCopying && !s.follower.KeysDropped())
+	flagLine(b, "async_loading", master != nil && master.IsCopying && !master.KeysDropped)
 	infoSnapshots(&status.Snapshots, b, t.Engine.Changes)
 	infoLog(&status.AOF, b)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")

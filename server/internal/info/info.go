@@ -1,0 +1,61 @@
+package info
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/stats"
+)
+
+// An infoSection writes one section of INFO.
+type infoSection struct {
+	title string
+	extra bool // left out of INFO unless the client asks for it
+	write func(s *Source, t *stats.Totals, b *strings.Builder)
+}
+
+var infoSections = []infoSection{
+	{"Server", false, infoServer},
+	{"Clients", false, infoClients},
+	{"Memory", false, infoMemory},
+	{"Persistence", false, infoPersistence},
+	{"Stats", false, infoStats},
+	{"Replication", false, infoReplication},
+	{"CPU", false, infoCPU},
+	{"Modules", false, infoModules},
+	{"Commandstats", true, infoCommandStats},
+	{"Errorstats", false, infoErrorStats},
+	{"Latencystats", true, infoLatencyStats},
+	{"Cluster", false, infoCluster},
+	{"Keyspace", false, infoKeyspace},
+}
+
+// wantedIn reports whether the words of INFO [section...] select the section, by its title or as one of a group.
+func (i *infoSection) wantedIn(words [][]byte) bool {
+	if len(words) == 0 {
+		return !i.extra
+	}
+	return slices.ContainsFunc(words, func(word []byte) bool {
+		return argv.Is(word, i.title) || argv.Is(word, "all") || argv.Is(word, "everything") || argv.Is(word, "default") && !i.extra
+	})
+}
+
+// Info answers INFO [section...].
+func (s *Source) Info(args [][]byte, w *resp.Writer) {
+	t := s.Stats.Collect()
+	var b strings.Builder
+	for _, section := range infoSections {
+		if !section.wantedIn(args[1:]) {
+			continue
+		}
+		if b.Len() > 0 {
+			b.WriteString("\r\n")
+		}
+		fmt.Fprintf(&b, "# %s\r\n", section.title)
+		section.write(s, t, &b)
+	}
+	w.Verbatim("txt", b.String())
+}

@@ -1,0 +1,84 @@
+package info
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/stats"
+	"github.com/cellserver/cellserver/server/internal/storage"
+)
+
+// A Source gives the figures of one server. Its functions return copies, take no shard, and may be
+// called from any goroutine. A section calls only those that it needs.
+type Source struct {
+	Config      func() *config.Config
+	Clock       *clock.Clock
+	RunID       string
+	Stats       *stats.Registry
+	MemoryWatch *process.MemoryWatch
+
+	Connections func() Connections
+	Channels    func() Channels
+	Memory      func() Memory
+	Persistence func() storage.Status
+	Replication func() Replication
+}
+
+// Connections counts those of a server.
+type Connections struct {
+	Open     int // of clients and replicas
+	Replicas int // among them
+	Bus      int // with other nodes of a cluster
+	Migrate  int // idle ones to targets of MIGRATE
+
+	Accepted, Rejected int64
+	Protected          int64 // the rejected ones that protected-mode has kept out
+}
+
+// Channels counts the names that have subscribers.
+type Channels struct{ Plain, Patterns, Shard int }
+
+// Memory says what a server uses its memory for.
+type Memory struct {
+	UsedBytes      int64 // as maxmemory counts it
+	EntryBytes     int64
+	ClientBytes    int64
+	BacklogBytes   int64
+	AOFBufferBytes int
+
+	Scripts, ScriptBytes int // loaded
+
+	Exceeded, Exceeding time.Duration // over maxmemory: in all, and since it last began
+}
+
+// Replication is a server's place among masters and replicas.
+type Replication struct {
+	Master        *masterlink.Status // nil: the server is a master
+	Replicas      []Replica          // oldest first
+	GoodReplicas  int                // online, and heard recently
+	FailoverState string
+
+	History                     replication.History
+	LeftOut                     bool // the master has data that this server lacks
+	BacklogActive               bool
+	BacklogBegin, BacklogLength int64
+
+	FullResyncs, PartialResyncs int64
+	RefusedResyncs              int64 // partial ones that were not possible
+
+	InputBytes, OutputBytes int64
+	InputRate, OutputRate   float64 // bytes per second, recently
+}
+
+// A Replica follows the server.
+type Replica struct {
+	IP    string
+	Port  int64
+	State string        // as INFO shows it
+	Acked int64         // offset up to which it has the stream
+	Lag   time.Duration // since it last said so
+}

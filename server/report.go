@@ -1,0 +1,80 @@
+package server
+
+import "github.com/cellserver/cellserver/server/internal/info"
+
+// This file gathers the server's figures for INFO, MEMORY and /metrics. No function here takes a shard
+// or waits for a loop.
+
+// report returns the server's figures for a command that the loop executes. They include everything done
+// earlier for the same client.
+func (l *loop) report() *info.Source {
+	l.publishUpToHere()
+	l.surveyClients()
+	return l.server.report()
+}
+
+func (s *Server) report() *info.Source {
+	return &info.Source{
+		Config:      s.config,
+		Clock:       &s.clock,
+		RunID:       s.runID,
+		Stats:       &s.stats,
+		MemoryWatch: &s.memory,
+		Connections: s.reportConnections,
+		Channels:    s.reportChannels,
+		Memory:      s.reportMemory,
+		Persistence: s.store.Status,
+		Replication: s.reportReplication,
+	}
+}
+
+func (s *Server) reportConnections() info.Connections {
+	replicas, _ := s.replicas.count(0)
+	c := info.Connections{
+		Open: s.clients(), Replicas: replicas, Migrate: s.migrator.CachedSockets(),
+		Accepted: s.accepted.Load(), Protected: s.strangers.Load(), Rejected: s.rejected.Load(),
+	}
+	if s.member != nil {
+		c.Bus = len(s.member.Connections())
+	}
+	return c
+}
+
+func (s *Server) reportChannels() info.Channels {
+	p := s.pubsub
+	return info.Channels{Plain: p.size(plainChannel), Patterns: p.size(channelPattern), Shard: p.size(shardChannel)}
+}
+
+func (s *Server) reportMemory() info.Memory {
+	m := info.Memory{
+		UsedBytes: s.usedMemory(), EntryBytes: s.entryMemory(), ClientBytes: s.clientMemory(),
+		BacklogBytes: s.stream.MemoryBytes(), AOFBufferBytes: s.store.LogBufferBytes(),
+		Scripts: s.scripts.Count(), ScriptBytes: s.scripts.CacheBytes(),
+	}
+	m.Exceeded, m.Exceeding = s.maxmemory.exceeded.Read(s.clock.Now())
+	return m
+}
+
+func (s *Server) reportReplication() info.Replication {
+	now, replicas := s.clock.Now(), &s.replicas
+	r := info.Replication{
+		GoodReplicas:   replicas.good(now, s.replicaPatience()),
+		FailoverState:  s.failoverState(),
+		BacklogActive:  replicas.isOn.Load(),
+		FullResyncs:    replicas.copies.Load(),
+		PartialResyncs: replicas.resumed.Load(),
+		RefusedResyncs: replicas.refused.Load(),
+	}
+	if link := s.link.Load(); link != nil {
+		r.Master = s.follower.Status(link)
+	}
+	for _, one := range replicas.standings(now) {
+		r.Replicas = append(r.Replicas, info.Replica{IP: one.ip, Port: one.port, State: one.phase.String(), Acked: one.acked, Lag: one.lag})
+	}
+	// After the link, so that a link that is up never comes with the history from before its full resync.
+	r.History, r.LeftOut = s.stream.History(), s.stream.LeftOut()
+	r.BacklogBegin, r.BacklogLength = s.stream.Backlog()
+	r.InputBytes, r.InputRate = s.follower.ReceivedBytes.Read(now)
+	r.OutputBytes, r.OutputRate = replicas.sentBytes.Read(now)
+	return r
+}
