@@ -1,6 +1,9 @@
 package server
 
-import "github.com/cellserver/cellserver/server/internal/info"
+import (
+	"github.com/cellserver/cellserver/server/internal/info"
+	"github.com/cellserver/cellserver/server/internal/metrics"
+)
 
 // This file gathers the server's figures for INFO, MEMORY and /metrics. No function here takes a shard
 // or waits for a loop.
@@ -77,4 +80,17 @@ func (s *Server) reportReplication() info.Replication {
 	r.InputBytes, r.InputRate = s.follower.ReceivedBytes.Read(now)
 	r.OutputBytes, r.OutputRate = replicas.sentBytes.Read(now)
 	return r
+}
+
+func (s *Server) reportState() metrics.State {
+	state := metrics.State{
+		Ready:          len(s.obstacles()) == 0,
+		ChangesRefused: s.diskTrouble() != nil,
+		EventsLost:     s.pubsub.lost.Load(),
+		View:           s.view.Load(),
+	}
+	if s.member != nil {
+		state.MayDecide, state.KnowsLeader, state.SilentNodes = s.mayDecide(), s.member.KnowsLeader(), len(s.member.Silent())
+	}
+	return state
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/metrics"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
@@ -126,7 +127,7 @@ func (s *Server) openWeb() *web.Port {
 		Log:       s.log,
 		Config:    s.config,
 		ACL:       s.acl,
-		Metrics:   s.metricsHandler(),
+		Metrics:   metrics.Handler(s.report(), s.reportState, s.log),
 		Obstacles: s.obstacles,
 		Nodes: func() (text string, inCluster bool) {
 			if s.member == nil {

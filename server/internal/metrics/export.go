@@ -1,4 +1,4 @@
-package server
+package metrics
 
 import (
 	"net/http"
@@ -7,19 +7,46 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // This file hands the server's figures to Prometheus. They are those that INFO has: the loops publish them anyway, and a scrape stops no
 // loop.
 
-// metricsHandler returns what answers /metrics.
-func (s *Server) metricsHandler() http.Handler {
+// State has the figures that /metrics tells and INFO does not.
+type State struct {
+	Ready          bool // as /readyz says
+	ChangesRefused bool // because they can't be saved
+	EventsLost     int64
+
+	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning
+	MayDecide   bool
+	KnowsLeader bool
+	SilentNodes int // that the map does not show as failed yet
+}
+
+// A scrape holds a server's figures, read once for one request.
+type scrape struct {
+	config      *config.Config
+	connections info.Connections
+	memory      info.Memory
+	persistence storage.Status
+	replication info.Replication
+	state       State
+}
+
+// Handler returns what answers /metrics. It calls state once for each request.
+func Handler(source *info.Source, state func() State, log *logging.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(newExporter(s), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: promLog{s.log}})
+	registry.MustRegister(newExporter(source, state), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: promLog{log}})
 }
 
 // promLog writes what goes wrong in a scrape.
@@ -29,14 +56,16 @@ func (p promLog) Println(parts ...any) { p.log.Warning("/metrics: %v", parts) }
 
 // An exporter reads the server for Prometheus.
 type exporter struct {
-	server        *Server
+	source        *info.Source
+	state         func() State
 	rows          []*prometheus.Desc // of metricRows
 	calls, passes *prometheus.Desc
 }
 
-func newExporter(s *Server) *exporter {
+func newExporter(source *info.Source, state func() State) *exporter {
 	e := &exporter{
-		server: s,
+		source: source,
+		state:  state,
 		calls: prometheus.NewDesc("cellserver_command_duration_seconds",
 			"How long calls took in the server, by command. The calls of a batch share its time.", []string{"command"}, nil),
 		passes: prometheus.NewDesc("cellserver_pass_duration_seconds",
@@ -63,22 +92,23 @@ func (e *exporter) Describe(to chan<- *prometheus.Desc) {
 
 // Collect reads everything.
 func (e *exporter) Collect(to chan<- prometheus.Metric) {
-	s := e.server
-	t := s.stats.Collect()
+	source := e.source
+	t := source.Stats.Collect()
+	s := &scrape{source.Config(), source.Connections(), source.Memory(), source.Persistence(), source.Replication(), e.state()}
 	for i, row := range metricRows {
 		row.read(s, t, func(value float64, label ...string) {
 			to <- prometheus.MustNewConstMetric(e.rows[i], row.kind, value, label...)
 		})
 	}
-	for _, cmd := range s.commands.all {
+	for _, cmd := range command.All() {
 		if t.ByCommand[cmd.Index].Calls == 0 {
 			continue
 		}
-		if durations := s.stats.DurationsOf(&cmd.Command); durations != nil {
+		if durations := source.Stats.DurationsOf(cmd); durations != nil {
 			to <- histogramOf(e.calls, durations, cmd.FullName())
 		}
 	}
-	to <- histogramOf(e.passes, s.stats.Passes())
+	to <- histogramOf(e.passes, source.Stats.Passes())
 }
 
 // durationLimits are the buckets of the histograms, in nanoseconds. Calls take from a fraction of a microsecond on.
