@@ -36,15 +36,15 @@ func join(tables ...map[string]handler) map[string]handler {
 	return all
 }
 
-func onTable(h cmdinfo.Handler) handler {
-	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-		h(l.server.commands.names, args, w)
-	}}
-}
-
 func onKeys(h keycmd.Handler) handler {
 	return handler{keyed: func(s *Server, c *call, w *resp.Writer) {
 		h(&s.keys, keycmd.Call{Command: &c.command.Command, Key: c.key, Args: c.args, NoTouch: c.conn != nil && c.conn.noTouch}, w)
+	}}
+}
+
+func onTable(h cmdinfo.Handler) handler {
+	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		h(l.server.commands.names, args, w)
 	}}
 }
 

@@ -15,11 +15,11 @@ import (
 // function.
 var handlers = join(
 	ownHandlers,
-	adapt(stats.Handlers, onStats),
-	adapt(clustercmd.Handlers, onNode),
-	adapt(aclcmd.Handlers, onUsers),
 	adapt(keycmd.Handlers, onKeys),
 	adapt(cmdinfo.Handlers, onTable),
+	adapt(aclcmd.Handlers, onUsers),
+	adapt(clustercmd.Handlers, onNode),
+	adapt(stats.Handlers, onStats),
 )
 
 // ownHandlers are those in this package.
@@ -97,11 +97,10 @@ var ownHandlers = map[string]handler{
 	"psync":     {own: psync},
 	"sync":      {own: syncAll},
 
-	"migrate":   {local: migrateKeys},
-	"readonly":  {local: readOnly},
-	"readwrite": {local: readWrite},
-	"asking":    {local: asking},
-
+	"migrate":     {local: migrateKeys},
+	"readonly":    {local: readOnly},
+	"readwrite":   {local: readWrite},
+	"asking":      {local: asking},
 	"cluster|bus": {own: clusterBus},
 
 	"acl|dryrun": {own: aclDryRun},

@@ -18,7 +18,7 @@ func (s *Server) obstacles() (found []string) {
 			found = append(found, fmt.Sprintf(format, args...))
 		}
 	}
-	loading := s.store.Status().Loading
+	loading := s.store.LoadingStatus()
 	add(loading.Active, "loading the data: %d of %d bytes", loading.Done, loading.Total)
 	add(s.endsSoon(), "shutting down")
 	if err := s.diskTrouble(); err != nil {

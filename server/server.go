@@ -117,6 +117,21 @@ func (s *Server) tellOnShard(deliver func(l *loop)) {
 	}
 }
 
+// onShard runs a function on a loop with its shard. It returns false if the server ends before.
+func (s *Server) onShard(l *loop, do func(l *loop)) bool {
+	done := make(chan struct{})
+	l.post(&envelope{OnShard: true, Deliver: func(l *loop) {
+		do(l)
+		close(done)
+	}})
+	select {
+	case <-done:
+		return true
+	case <-s.stopped:
+		return false
+	}
+}
+
 // onEachShard runs a function on every loop with its shard, and returns when all have run it, or ErrServerClosed if the loops
 // end first.
 func (s *Server) onEachShard(deliver func(l *loop)) error {
@@ -160,18 +175,3 @@ type clientPause struct {
 
 // config returns the current configuration. It is never modified: CONFIG SET replaces it with another.
 func (s *Server) config() *Config { return s.settings.Load() }
-
-// onShard runs a function on a loop with its shard. It returns false if the server ends before.
-func (s *Server) onShard(l *loop, do func(l *loop)) bool {
-	done := make(chan struct{})
-	l.post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		do(l)
-		close(done)
-	}})
-	select {
-	case <-done:
-		return true
-	case <-s.stopped:
-		return false
-	}
-}

@@ -119,7 +119,7 @@ type Link struct {
 
 	copied, copySize atomic.Int64 // bytes of the copy of the master's keys that is coming; its size is -1 if unknown
 
-	nextResync time.Duration // the uptime from which needsResync may end a connection; only for follow's goroutine
+	nextResync time.Duration // the uptime from which needsResync may end a connection; only for Follow's goroutine
 }
 
 // The states of a link, in the order in which it goes through them.

@@ -6,7 +6,6 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
-	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
@@ -31,19 +30,4 @@ func (s *Registry) AddSlow(slow observe.SlowCommand) {
 func (s *Registry) AddEvent(event string, spent time.Duration) {
 	now := s.Clock.Now() / clock.NanosPerSecond
 	s.latency.use(func(m *observe.LatencyMonitor) { m.Add(event, now, spent.Milliseconds()) })
-}
-
-// A Handler appends exactly one reply.
-type Handler func(s *Registry, args [][]byte, w *resp.Writer)
-
-// Handlers are the functions of the commands, by full name.
-var Handlers = map[string]Handler{
-	"slowlog|get":     slowlogGet,
-	"slowlog|len":     slowlogLen,
-	"slowlog|reset":   slowlogReset,
-	"latency|latest":  latencyLatest,
-	"latency|history": latencyHistory,
-	"latency|graph":   latencyGraph,
-	"latency|reset":   latencyReset,
-	"latency|doctor":  latencyDoctor,
 }

@@ -42,17 +42,21 @@ type AOFStatus struct {
 	LastRewriteSeconds, CurrentRewriteSeconds int64 // -1: there is none
 }
 
-// Status returns how the store does. It waits for no loop and for no disk.
+// Status returns how the store does. It waits for no loop.
 func (s *Store) Status() (status Status) {
-	l := &s.loading
-	status.Loading = LoadingStatus{l.active.Load(), l.began, l.done.Load(), l.total.Load()}
-	status.Snapshots = s.Snapshots.Status()
+	status.Loading, status.Snapshots = s.LoadingStatus(), s.Snapshots.Status()
 	a := &status.AOF
 	a.LastRewriteSeconds, a.CurrentRewriteSeconds = s.rewriting.seconds(s.Clock.Uptime())
 	if aof := s.aof.Load(); aof != nil {
 		a.Enabled, a.Stats, a.Err, a.RewriteDue = true, aof.Stats(), aof.Err(), aof.RewriteDue(s.Clock.Now())
 	}
 	return status
+}
+
+// LoadingStatus returns that part of Status. It takes no lock, so a slow disk cannot delay it.
+func (s *Store) LoadingStatus() LoadingStatus {
+	l := &s.loading
+	return LoadingStatus{l.active.Load(), l.began, l.done.Load(), l.total.Load()}
 }
 
 // Status returns how the snapshots do.
