@@ -1,6 +1,7 @@
-// Package server serves the keyspace to Redis clients. It has the event loops, the connections, what each command does, the
-// configuration and INFO, and it decides the order in which things happen. What a limiter answers, how keys are kept and how files
-// are written is decided in the packages below.
+// Package server serves the keyspace to Redis clients. It has the event loops, the connections and the
+// commands that share their state, and it decides the order in which things happen. What needs
+// neither a loop nor a connection is in the packages in server/internal, none of which imports this
+// one. What a limiter answers, how keys are kept and how files are written is decided further below.
 //
 // # Loops and shards
 //
@@ -60,7 +61,7 @@
 // A replica has one goroutine that follows its master, and no loop takes part. It applies what has come at once as one step over all
 // shards, as the taker of package shard, and passes the exact bytes on to the replicas of its own. Clients are answered in between.
 // When the server needs a copy of all keys, they are loaded beside the old ones, which are served until the new ones replace them in
-// one step. REPLICAOF changes the server's part in such a step too: see role.go.
+// one step. REPLICAOF changes the server's part in such a step too: see role.go and package masterlink.
 //
 // # Transports
 //
@@ -76,7 +77,7 @@
 // # Counters
 //
 // Each loop counts for itself and publishes its counters once per batch, before the replies leave. INFO adds up what the
-// loops have published, without stopping them: see stats.go and totals.go. Package observe explains what is counted.
+// loops have published, without stopping them: see stats.go and package stats. Package observe explains what is counted.
 //
 // # Limits
 //
@@ -89,59 +90,32 @@
 //
 // # Files
 //
-//	transit.go targets.go clock.go bustle.go guarded.go client_ids.go words.go buffers.go processors.go rename.go
-//	                                            what knows neither connections nor loops
-//	config.go shutdown_options.go log.go logline.go syslog_unix.go syslog_other.go memory.go bounds.go published.go web.go
-//	web_conns.go privacy.go
-//	                                            and what is built on that
-//	server.go following.go clustering.go replicas.go loop.go conn.go turns.go execution.go operation.go batch.go several.go subscriptions.go survey.go
-//	                                            the state of a server; all these types know each other
-//	stats.go chores.go pause.go maxmemory.go      counting and timing; work put off; CLIENT PAUSE; evicting keys
-//	profile.go access.go userfiles.go           who a client is, and what it may do
-//	watch.go attach.go close.go                 watched keys; replicas come and go; the end of a connection
-//	unsent.go output.go input.go                its bytes
-//	publish.go notify.go monitor.go feed.go busconn.go
-//	                                            what it is sent without asking
-//	rest.go                                     how long to sleep
-//	supervise.go                                messages to systemd
-//	snapshot.go journal.go                      the keyspace on disk
-//	route.go                                    whom a key of a cluster belongs to
-//	limits.go task.go execute.go confirm.go     arguments of a limit; commands in steps, and in batches; replies
-//	                                            that wait for replicas
-//	gates.go                                    whether a command is carried out
-//	step.go transaction.go                      commands one by one; queueing them
-//	ownership.go busy.go parse.go pass.go kill.go evict.go background.go
-//	                                            turning input into work, and closing connections to protect others.
-//	                                            A loop that waits for a shard may do both, so these call each other
-//	parting.go                                  replicas leave last
-//	run.go check.go                             the loop itself
-//	process_unix.go process_other.go exposure.go announce.go quota.go tls.go listen.go accept.go
-//	                                            clients come
-//	dial.go                                     connecting to other servers
-//	followstream.go follow.go role.go failover.go
-//	                                            following a master, and being one
-//	stream.go fullsync.go                       what replicas get
-//	bus.go yield.go migrate.go export.go carry.go clustermap.go
-//	                                            being a node of a cluster
-//	shutdown.go                                 closing the clients and ending the server
-//	loading.go serve.go                         its life, from loading the data to the last snapshot
-//	ping.go                                     whether another server is well
-//	totals.go info_sections.go info_persistence.go info_following.go info_replication.go
-//	                                            what INFO tells
-//	health.go metrics_cluster.go metrics.go console_client.go console_keys.go console.go metrics_export.go
-//	                                            what the metrics port does
-//	cmd_limits.go cmd_keys.go cmd_expire.go cmd_strings.go cmd_dump.go
-//	                                            commands on keys
-//	cmd_keyspace.go cmd_save.go                 on databases
-//	cmd_transaction.go cmd_script.go            of several commands
-//	cmd_tracking.go cmd_client_admin.go cmd_client.go cmd_connection.go cmd_acl.go cmd_pubsub.go
-//	                                            on connections and users
-//	cmd_watching.go cmd_info.go cmd_latency.go cmd_slowlog.go cmd_memory.go
-//	                                            on how the server does
-//	cmd_command.go cmd_config.go cmd_debug.go cmd_replicaof.go cmd_psync.go cmd_failover.go
-//	cmd_replication.go cmd_cluster.go cmd_clusterchange.go cmd_slotjobs.go cmd_migrate.go
-//	cmd_lolwut.go
-//	                                            on the server
-//	handlers.go                                 all of them, by name
-//	new.go                                      a new server
+// The state, whose types all know each other, and its life:
+//
+//	server.go loop.go conn.go batch.go several.go execution.go operation.go buffers.go client_ids.go
+//	new.go serve.go startup.go announce.go exposure.go reload.go shutdown.go shutdown_options.go
+//	config.go deprecated.go          exported helpers
+//	wiring.go adapters.go report.go  what the packages in server/internal get
+//
+// The path of a call:
+//
+//	accept.go input.go parse.go limits.go gates.go route.go execute.go commit.go output.go unsent.go
+//	run.go pass.go turns.go rest.go bustle.go check.go  the loop itself
+//	step.go ownership.go busy.go transaction.go         commands as one step over shards
+//	task.go background.go chores.go                     work in pieces, or on another goroutine
+//
+// Connections:
+//
+//	access.go profile.go watch.go pause.go close.go kill.go evict.go
+//	subscriptions.go publish.go monitor.go  what they are sent without asking
+//	stats.go survey.go health.go            what is told of them and of the server
+//	maxmemory.go resyncmemory.go            making room
+//
+// Replication, where a replica is a connection, and the cluster, where all loops change at once:
+//
+//	role.go failover.go rollback.go
+//	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
+//	clustering.go clustermap.go yield.go carry.go busconn.go busreserve.go
+//
+// The commands are in cmd_*.go, and handlers.go lists them by name.
 package server
