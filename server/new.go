@@ -80,7 +80,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	}
 	s.listeners = listeners
 	if err := s.joinCluster(&config); err != nil {
-		s.listeners.Close()
+		s.listeners.CloseAll()
 		return nil, err
 	}
 	process.SetProcessors(config.Shards)
