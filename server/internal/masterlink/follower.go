@@ -22,7 +22,7 @@ type Options struct {
 	Log    *logging.Logger
 	Clock  *clock.Clock
 	Shards *shard.Set
-	Stream *replication.Stream
+	Stream *replication.Stream // set to be relayed before Follow is called
 
 	// Dial connects to the master.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
