@@ -17,7 +17,7 @@ import (
 const maxSends = 100
 
 // export moves the keys, and returns how many there were.
-func (g *Migrator) export(m *migration) (found int, err error) {
+func (g *Migrator) export(m *Migration) (found int, err error) {
 	var left []shard.Entry
 	for _, name := range m.keys {
 		left = append(left, shard.Entry{Key: g.Shards.Key(m.from, name)})

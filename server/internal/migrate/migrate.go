@@ -36,7 +36,7 @@ const (
 )
 
 // migrate moves the keys, and returns how many there were.
-func (g *Migrator) migrate(m *migration) (found int, err error) {
+func (g *Migrator) migrate(m *Migration) (found int, err error) {
 	index := g.Shards.OfSlot(slot.Of(m.keys[0]))
 	var moving []*movingKey
 	if closed := g.OnShard(index, func(of *shard.Shard, now int64) { moving = g.depart(of, now, m) }); closed != nil {
@@ -53,7 +53,7 @@ func (g *Migrator) migrate(m *migration) (found int, err error) {
 }
 
 // depart marks those keys that are here. Another MIGRATE may have sent some of them already: those are left to that.
-func (g *Migrator) depart(of *shard.Shard, now int64, m *migration) (moving []*movingKey) {
+func (g *Migrator) depart(of *shard.Shard, now int64, m *Migration) (moving []*movingKey) {
 	view, number := g.View(), slot.Of(m.keys[0])
 	m.move, _ = view.Leaves(number)
 	m.peer = m.move.To
@@ -76,7 +76,7 @@ func (g *Migrator) depart(of *shard.Shard, now int64, m *migration) (moving []*m
 // settle deletes the keys that have arrived, and lets commands on all go on. Keys stay if nobody will look for them where they have arrived,
 // because the slot has stopped moving or moves elsewhere, and if only this node's master may delete them. And a key stays that has changed:
 // this node was a replica in between, and the copy lacks what its master has decided.
-func (g *Migrator) settle(of *shard.Shard, now int64, m *migration, moving []*movingKey, sent error) error {
+func (g *Migrator) settle(of *shard.Shard, now int64, m *Migration, moving []*movingKey, sent error) error {
 	e := of.Engine()
 	move, leaves := g.View().Leaves(slot.Of(m.keys[0]))
 	goesOn, stay := leaves && move == m.move, false
@@ -103,7 +103,7 @@ func (g *Migrator) settle(of *shard.Shard, now int64, m *migration, moving []*mo
 
 // sendKeys sends the keys and notes which have arrived. The connection may be one that the other has closed long ago; then another one is
 // tried, for it does no harm if a key arrives twice.
-func (g *Migrator) sendKeys(m *migration, moving []*movingKey) error {
+func (g *Migrator) sendKeys(m *Migration, moving []*movingKey) error {
 	var commands []byte
 	for _, each := range moving {
 		expiry := strconv.FormatInt(persistence.ExpiryMillis(each.tatNanos), 10)
@@ -140,7 +140,7 @@ func (g *Migrator) sendKeys(m *migration, moving []*movingKey) error {
 }
 
 // send writes the commands and reads the replies. The connection is useless afterwards if it is broken.
-func (t *targetConn) send(m *migration, commands []byte, moving []*movingKey) (broken bool, err error) {
+func (t *targetConn) send(m *Migration, commands []byte, moving []*movingKey) (broken bool, err error) {
 	if err := t.SetDeadline(time.Now().Add(m.timeout)); err != nil {
 		return true, errMigrateWrite
 	}
@@ -160,7 +160,7 @@ func (t *targetConn) send(m *migration, commands []byte, moving []*movingKey) (b
 }
 
 // dialTarget connects to the migration's target.
-func (g *Migrator) dialTarget(m *migration) (*targetConn, error) {
+func (g *Migrator) dialTarget(m *Migration) (*targetConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
 	defer cancel()
 	conn, err := g.Dial(ctx, m.address, m.node())

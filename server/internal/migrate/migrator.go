@@ -34,7 +34,7 @@ type Migrator struct {
 func New(options Options) *Migrator { return &Migrator{Options: options} }
 
 // Move moves the keys of a migration that is not empty, and returns how many there were.
-func (g *Migrator) Move(m *migration) (found int, err error) {
+func (g *Migrator) Move(m *Migration) (found int, err error) {
 	if m.inCluster {
 		return g.migrate(m)
 	}

@@ -17,7 +17,7 @@ const migrateTimeout = time.Second
 
 // Prepare reads the words of MIGRATE, sent by a client in database db, and checks them against the map
 // by which its loop goes; view is nil outside a cluster.
-func (g *Migrator) Prepare(args [][]byte, db int, view *cluster.View) (*migration, error) {
+func (g *Migrator) Prepare(args [][]byte, db int, view *cluster.View) (*Migration, error) {
 	m, err := parseMigrate(args)
 	if err != nil {
 		return nil, err
@@ -26,10 +26,10 @@ func (g *Migrator) Prepare(args [][]byte, db int, view *cluster.View) (*migratio
 	return m, g.mayMigrate(m, view)
 }
 
-func parseMigrate(args [][]byte) (*migration, error) {
+func parseMigrate(args [][]byte) (*Migration, error) {
 	db, isDB := resp.ParseRedisInt(args[4])
 	timeout, isTimeout := resp.ParseRedisInt(args[5])
-	m := &migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(timeout) * time.Millisecond,
+	m := &Migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(timeout) * time.Millisecond,
 		db: int(db), keys: argv.CloneWords(args[3:4])}
 	switch {
 	case !isDB || !isTimeout:
@@ -61,7 +61,7 @@ func parseMigrate(args [][]byte) (*migration, error) {
 }
 
 // mayMigrate returns an error unless all keys can be sent. At a node of a cluster they must be of one slot, which moves.
-func (g *Migrator) mayMigrate(m *migration, view *cluster.View) error {
+func (g *Migrator) mayMigrate(m *Migration, view *cluster.View) error {
 	if m.inCluster && m.db != 0 {
 		return argv.ReplyError("ERR A node of a cluster has only database 0")
 	}

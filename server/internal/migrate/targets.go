@@ -13,8 +13,8 @@ import (
 
 // This file has the connections by which MIGRATE reaches other servers.
 
-// A migration is the work of one MIGRATE.
-type migration struct {
+// A Migration is the work of one MIGRATE.
+type Migration struct {
 	address    string
 	user, pass string // no password: the connection does not authenticate
 	timeout    time.Duration
@@ -30,7 +30,7 @@ type migration struct {
 // targets are connections to other servers, kept for the next MIGRATE: there are many of them, one after the other.
 type targets struct {
 	mu   sync.Mutex
-	idle map[string]*targetConn // by migration.target
+	idle map[string]*targetConn // by Migration.target
 }
 
 type targetConn struct {
@@ -43,15 +43,15 @@ type targetConn struct {
 const targetLasts = 10 * time.Second
 
 // IsEmpty reports whether the command has named no key.
-func (m *migration) IsEmpty() bool { return len(m.keys) == 0 }
+func (m *Migration) IsEmpty() bool { return len(m.keys) == 0 }
 
 // target names a server, a database, and who the connection is.
-func (m *migration) target() string {
+func (m *Migration) target() string {
 	return fmt.Sprintf("%s\x00%d\x00%s\x00%s\x00%s", m.address, m.db, m.user, m.pass, m.peer)
 }
 
 // node returns the node that has to answer at the address, or nil outside a cluster.
-func (m *migration) node() *cluster.Node {
+func (m *Migration) node() *cluster.Node {
 	if !m.inCluster {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (t *targets) len() int {
 }
 
 // take returns an idle connection to the migration's target, or nil.
-func (t *targets) take(m *migration) *targetConn {
+func (t *targets) take(m *Migration) *targetConn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	kept := t.idle[m.target()]
@@ -80,7 +80,7 @@ func (t *targets) take(m *migration) *targetConn {
 }
 
 // giveBack keeps a connection for a while.
-func (t *targets) giveBack(m *migration, conn *targetConn) {
+func (t *targets) giveBack(m *Migration, conn *targetConn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.idle == nil {
