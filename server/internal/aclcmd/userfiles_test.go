@@ -1,0 +1,64 @@
+package aclcmd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/unittest"
+)
+
+func TestLoadUsers(t *testing.T) {
+	const inFile = "aclfile users.acl"
+	for _, row := range []struct{ lines, file, want, warning string }{ // want is part of the users or the error
+		{"user alice on", "", "user alice on resetchannels -@all", ""},
+		{"user alice on\nacl-pubsub-default allchannels", "", "user alice on &* -@all", ""},
+		{"requirepass p", "", "user default on #148de9c5", ""},
+		{"requirepass p\nuser default on nopass", "", "user default on nopass", "requirepass has no effect"},
+		{"user alice bogus", "", "line 1: ", ""},
+		{inFile + "\nuser alice on", "", "have them in one place", ""},
+		{inFile, "user alice bogus\n", "cannot start because of ACL errors: ", ""},
+		{inFile, "# \u200b >p\t\nuser alice on\n", "user alice on ", ""},
+		{inFile, "\nuser alice on >p\t~*\n", "user alice on ", "users.acl:2 has a tab after a password"},
+		{inFile, "user alice on >p\u200b\n", "user alice on ", "which may have become part of a name, password or pattern"},
+	} {
+		f := newFixture(t, unittest.Config(t, row.lines))
+		write(t, f.Config.Path("users.acl"), row.file)
+		err := f.Users.LoadUsers(f.Config)
+		got, logged := fmt.Sprint(err), f.logged()
+		if err == nil {
+			got = fmt.Sprint(f.Users.Store.List())
+		}
+		if !strings.Contains(got, row.want) || !strings.Contains(logged, row.warning) || row.warning == "" && logged != "" {
+			t.Errorf("%q: %s, logged %q", row, got, logged)
+		}
+	}
+}
+
+func TestUserLinesLeaveOutIncludedUsers(t *testing.T) {
+	const others = `user default on nopass ~* &* +@all`
+	for change, want := range map[string]string{
+		"SETUSER alice off":   "user alice off resetchannels -@all\n" + others,
+		`SETUSER alice ~it's`: `user alice on "~it's" resetchannels -@all` + "\n" + others,
+		"SETUSER bob off":     "user bob has changed, and is defined in ",
+		"DELUSER bob":         "user bob has changed, and is defined in ",
+	} {
+		c := unittest.Config(t)
+		main, included := c.Path("redis.conf"), c.Path("included.conf")
+		write(t, included, "user bob on +get\n")
+		write(t, main, "user alice on\ninclude "+config.Quote(included)+"\n")
+		if err := c.Load([]string{main}, nil); err != nil {
+			t.Fatal(err)
+		}
+		f := newFixture(t, c)
+		if err := f.Users.LoadUsers(c); err != nil {
+			t.Fatal(err)
+		}
+		f.reply(t, change)
+		lines, err := f.Users.UserLines(c)
+		if got := strings.Join(lines, "\n"); got != want && (err == nil || !strings.HasPrefix(err.Error(), want)) {
+			t.Errorf("after %s: %v\n got %s\nwant %s", change, err, got, want)
+		}
+	}
+}
