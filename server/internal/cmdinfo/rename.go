@@ -9,17 +9,17 @@ import (
 	"github.com/cellserver/cellserver/config"
 )
 
-// A renamer obeys rename-command. It also knows the commands of Redis and Valkey that this server lacks, so that a
+// A Renamer obeys rename-command. It also knows the commands of Redis and Valkey that this server lacks, so that a
 // configuration that disables them causes no error.
-type renamer struct {
+type Renamer struct {
 	names  *command.Table
 	absent map[string]bool // by name; true: no other command may take that name
 	Notes  []string        // for the log
 }
 
-// NewRenamer returns a renamer for a server's commands. absent are the other commands of Redis 7.0.
-func NewRenamer(names *command.Table, absent []string) *renamer {
-	r := &renamer{names: names, absent: make(map[string]bool)}
+// NewRenamer returns a Renamer for a server's commands. absent are the other commands of Redis 7.0.
+func NewRenamer(names *command.Table, absent []string) *Renamer {
+	r := &Renamer{names: names, absent: make(map[string]bool)}
 	for name := range strings.FieldsSeq(laterCommands) {
 		r.absent[name] = false // Redis 7.0 lets another command have it
 	}
@@ -37,7 +37,7 @@ const laterCommands = `
 	vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`
 
 // Rename obeys the configuration's rename-command lines. Errors use Redis's words and name the line.
-func (r *renamer) Rename(lines []config.Line) error {
+func (r *Renamer) Rename(lines []config.Line) error {
 	for _, line := range lines {
 		from, to := strings.ToLower(line.Words[1]), strings.ToLower(line.Words[2])
 		if err := r.renameOne(from, to); err != nil {
@@ -48,7 +48,7 @@ func (r *renamer) Rename(lines []config.Line) error {
 }
 
 // renameOne gives a command another name, or none. COMMAND and error replies still use its original name.
-func (r *renamer) renameOne(from, to string) error {
+func (r *Renamer) renameOne(from, to string) error {
 	known := r.names.Answers(from)
 	_, absent := r.absent[from]
 	switch {
