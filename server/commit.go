@@ -67,7 +67,7 @@ func (l *loop) commit(b *batch) {
 // lookAtDisk checks whether changes must be refused because they could not be saved.
 func (l *loop) lookAtDisk() { l.misconfigured = l.server.diskTrouble() }
 
-// DiskTrouble returns why changes must be refused, as the reply to them, or nil.
+// diskTrouble returns why changes must be refused, as the reply to them, or nil.
 func (s *Server) diskTrouble() error {
 	if s.isBehindReplica() {
 		return errBehindReplica

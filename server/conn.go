@@ -64,7 +64,7 @@ func (c *conn) charge(more int) {
 // again soon.
 const soonUsedBytes = 1 << 20
 
-// LetGo lets the system have memory back that the connection has released, if it is much.
+// letGo lets the system have memory back that the connection has released, if it is much.
 func (c *conn) letGo(bytes int) {
 	if bytes > soonUsedBytes {
 		c.loop.server.memory.LetGo(bytes)

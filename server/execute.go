@@ -241,7 +241,7 @@ func (l *loop) release(b *batch) {
 	l.batches = append(l.batches, b)
 }
 
-// LetGo sends a connection's replies, and has it go on.
+// letGo sends a connection's replies, and has it go on.
 func (l *loop) letGo(e *entry) {
 	c := e.conn
 	c.batch = nil

@@ -155,5 +155,5 @@ func (s *Server) offer(channel, payload string) {
 	s.publish(plainChannel, []byte(channel), []byte(payload))
 }
 
-// HookEvents puts the hooks for events on a loop's shard. The caller has the shard.
+// hookEvents puts the hooks for events on a loop's shard. The caller has the shard.
 func (s *Server) hookEvents(of *loop) { of.events = s.events.HookEvents(of.shard, of.events) }

@@ -14,7 +14,7 @@ import (
 // Each step takes a heavy turn of its connection. Meanwhile the connection's later commands wait, and all other connections are
 // served. Within a transaction or a script, which are themselves atomic steps, such a command runs in one go.
 
-// AtOnce is a deadline for a step that never comes.
+// atOnce is a deadline for a step that never comes.
 const atOnce = time.Duration(math.MaxInt64)
 
 // inSteps executes a command of the loop's client, in steps unless the first one completes it.
