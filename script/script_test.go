@@ -185,8 +185,6 @@ func TestGreed(t *testing.T) {
 		{"local t = {} while true do t = {t, {}, {}} end", "not enough memory"},
 		{"local t = {} for i = 1, 40 do t = {t, t} end return t", "too long"},
 		{"local t = {} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "string is longer than"},
-		{"cjson.encode_max_depth(2^31-1) local t = {} for i = 1, 1e5 + 1 do t = {t} end return cjson.encode(t)", "excessive nesting (100001)"},
-		{"cjson.decode_max_depth(2^31-1) return cjson.decode(string.rep('[', 1e5 + 1))", "too many nested data structures (100001)"},
 		{"local t = {1} t[1] = t return t", "reached lua stack limit"},
 		{"local function f() return 1 + f() end f()", "stack overflow"},
 		{"local function f() return {pcall(f)} end f() return 1", ":1\r\n"},
@@ -220,6 +218,23 @@ func TestGreed(t *testing.T) {
 	for _, c := range greedy {
 		got := run(r, c.body)
 		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: %.300q", c.body, got)
+		}
+		if got := run(r, "return 'fine'"); got != "$4\r\nfine\r\n" {
+			t.Fatalf("after %s: %q", c.body, got)
+		}
+	}
+}
+
+// TestDeepestJSON has the default bound on memory: the stack for this depth comes near that of
+// TestGreed, so that either error could come first.
+func TestDeepestJSON(t *testing.T) {
+	r := New(Options{})
+	for _, c := range []struct{ body, want string }{
+		{"cjson.encode_max_depth(2^31-1) local t = {} for i = 1, 1e5 + 1 do t = {t} end return cjson.encode(t)", "excessive nesting (100001)"},
+		{"cjson.decode_max_depth(2^31-1) return cjson.decode(string.rep('[', 1e5 + 1))", "too many nested data structures (100001)"},
+	} {
+		if got := run(r, c.body); !strings.Contains(got, c.want) {
 			t.Errorf("%s: %.300q", c.body, got)
 		}
 		if got := run(r, "return 'fine'"); got != "$4\r\nfine\r\n" {
