@@ -66,7 +66,7 @@ func (c aclCaller) EndSubscriptions(user *acl.User) { c.loop.endSubscriptions(c.
 
 func onNode(h clustercmd.Handler) handler {
 	return handler{local: func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-		h(clustercmd.Call{Node: l.server.node(), Caller: clusterCaller{l}}, args, w)
+		h(clustercmd.Call{Node: l.server.node, Caller: clusterCaller{l}}, args, w)
 	}}
 }
 

@@ -36,11 +36,9 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) err
 		held.slots[slot] = true
 	}
 	s.held.Store(held)
-	s.showMap()   // from now on, each call on the slots comes to a gate; those that have passed it are judged again
-	for range 2 { // as in yield
-		if err := s.onEachShard((*loop).lookAround); err != nil {
-			return err
-		}
+	s.showMap() // from now on, each call on the slots comes to a gate; those that have passed it are judged again
+	if err := s.awaitLookAround(); err != nil {
+		return err
 	}
 	held.closed.Store(true)
 	var keys []topology.Key
@@ -171,8 +169,7 @@ func (s *Server) vacates(number int) (empty bool) {
 	if s.store.IsLoading() {
 		return false
 	}
-	s.onShard(s.loops[s.shards.OfSlot(number)], func(l *loop) {
-		l.shard.Engine().Advance(l.now)
+	_ = s.betweenPasses(s.shards.OfSlot(number), func() { // if the server ends first, empty stays false
 		empty = true
 		s.shards.EachInSlot(number, func([]byte, int64) bool {
 			empty = false

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
@@ -18,6 +19,7 @@ import (
 // clustering is the server's part as a node. Without cluster-enabled there is neither member nor view.
 type clustering struct {
 	member  *topology.Member
+	node    *clustercmd.Node             // the server as the CLUSTER commands see it
 	view    atomic.Pointer[cluster.View] // what the loops go by. It changes within a step over all shards
 	viewing sync.Mutex                   // held to change it
 	learned chan struct{}                // there is another map

@@ -51,6 +51,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 	})
 	if err == nil {
 		s.view.Store(s.newView())
+		s.node = s.makeNode()
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/storage"
+	"github.com/cellserver/cellserver/shard"
 )
 
 // This file orders replies and the disk: before a reply leaves, the AOF is as safe as appendfsync says.
@@ -76,17 +77,9 @@ func (s *Server) diskTrouble() error {
 }
 
 // betweenPasses asks a shard's loop to encode a piece before its next pass, and waits for that.
-func (s *Server) betweenPasses(shard int, encode func()) error {
-	encoded := make(chan struct{})
-	s.loops[shard].post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		l.shard.Engine().Advance(l.now)
+func (s *Server) betweenPasses(index int, encode func()) error {
+	return s.onShard(index, func(of *shard.Shard, now int64) {
+		of.Engine().Advance(now)
 		encode()
-		close(encoded)
-	}})
-	select {
-	case <-encoded:
-		return nil
-	case <-s.stopped:
-		return ErrServerClosed
-	}
+	})
 }

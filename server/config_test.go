@@ -14,6 +14,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
 // TestConfigCommands has the replies of redis-server 7.0.15.
@@ -242,14 +243,9 @@ func TestFilesOfTheProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(folder)
-	pidFile, socket, notified := filepath.Join(folder, "pid"), filepath.Join(folder, "s"), filepath.Join(folder, "n")
-	systemd, err := net.ListenPacket("unixgram", notified)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer systemd.Close()
-	t.Setenv("NOTIFY_SOCKET", notified)
+	pidFile, socket := filepath.Join(folder, "pid"), filepath.Join(folder, "s")
 	t.Run("while it runs", func(t *testing.T) {
+		nextMessage := unittest.Systemd(t)
 		startServer(t, func(c *Config) {
 			c.UnixSocket, c.UnixSocketPerm, c.PIDFile, c.Supervised = socket, 0o640, pidFile, "systemd"
 		})
@@ -259,11 +255,8 @@ func TestFilesOfTheProcess(t *testing.T) {
 		if info, err := os.Stat(socket); err != nil || info.Mode().Perm() != 0o640 {
 			t.Error(err, info)
 		}
-		message := make([]byte, 100)
-		_ = systemd.SetReadDeadline(time.Now().Add(patience))
-		n, _, err := systemd.ReadFrom(message)
-		if err != nil || string(message[:n]) != "STATUS=Ready to accept connections\nREADY=1\n" {
-			t.Errorf("%v: %q", err, message[:n])
+		if got := nextMessage(); got != "STATUS=Ready to accept connections\nREADY=1\n" {
+			t.Errorf("%q", got)
 		}
 	})
 	for _, path := range []string{pidFile, socket} {

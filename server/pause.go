@@ -80,6 +80,18 @@ func (l *loop) lookAround() {
 	}
 }
 
+// awaitLookAround returns when all loops go by the server's present state, and the shards have executed
+// all calls that were accepted before; or ErrServerClosed if the loops end first. A loop must not call it.
+func (s *Server) awaitLookAround() error {
+	// When the second round comes to a shard, it has executed all calls that loops have sent it before the first.
+	for range 2 {
+		if err := s.onEachShard((*loop).lookAround); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // holdsBack reports whether the pause makes a command wait. Replicas are exempt, and monitors, which Redis treats as a kind of replica; and
 // CLUSTER BUS, for the nodes of a cluster have to talk to end the pause.
 func (l *loop) holdsBack(c *conn, cmd *operation) bool {

@@ -17,21 +17,9 @@ func (s *Server) makeRoomForResync(k *masterlink.Link, loaded *shard.Load) error
 	switch {
 	case loadedBytes == 0:
 	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull()):
-		return s.follower.DropKeys(k, s.endReads)
+		return s.follower.DropKeys(k, s.awaitLookAround)
 	case overMaxMemory && !c.ReplicaIgnoreMaxMemory && c.MaxMemoryPolicy != config.NoEviction:
 		loaded.EvictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
-	}
-	return nil
-}
-
-// endReads waits until the loops have seen that the keys are being dropped.
-func (s *Server) endReads() error {
-	// After the first round no loop accepts a read. After the second, the shards have answered those
-	// that were accepted before.
-	for range 2 {
-		if err := s.onEachShard((*loop).lookAround); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -117,18 +117,19 @@ func (s *Server) tellOnShard(deliver func(l *loop)) {
 	}
 }
 
-// onShard runs a function on a loop with its shard. It returns false if the server ends before.
-func (s *Server) onShard(l *loop, do func(l *loop)) bool {
+// onShard runs a function between two passes of a shard's loop, with the loop's time, and waits for
+// that. It returns ErrServerClosed if the loops end before.
+func (s *Server) onShard(index int, do func(of *shard.Shard, now int64)) error {
 	done := make(chan struct{})
-	l.post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		do(l)
+	s.loops[index].post(&envelope{OnShard: true, Deliver: func(l *loop) {
+		do(l.shard, l.now)
 		close(done)
 	}})
 	select {
 	case <-done:
-		return true
+		return nil
 	case <-s.stopped:
-		return false
+		return ErrServerClosed
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
-	"github.com/cellserver/cellserver/shard"
 )
 
 // This file makes the parts of a server that other packages implement, and gives each what it
@@ -83,14 +82,9 @@ func (s *Server) makeFollower() *masterlink.Follower {
 
 func (s *Server) makeMigrator() *migrate.Migrator {
 	return migrate.New(migrate.Options{
-		Shards: s.shards,
-		View:   s.view.Load,
-		OnShard: func(index int, do func(of *shard.Shard, now int64)) error {
-			if !s.onShard(s.loops[index], func(l *loop) { do(l.shard, l.now) }) {
-				return ErrServerClosed
-			}
-			return nil
-		},
+		Shards:  s.shards,
+		View:    s.view.Load,
+		OnShard: s.onShard,
 		Dial: func(ctx context.Context, address string, node *cluster.Node) (net.Conn, error) {
 			return s.dialChecked(ctx, address, node, s.config().TLSCluster)
 		},
@@ -98,8 +92,7 @@ func (s *Server) makeMigrator() *migrate.Migrator {
 	})
 }
 
-// node returns the server as package clustercmd sees it.
-func (s *Server) node() *clustercmd.Node {
+func (s *Server) makeNode() *clustercmd.Node {
 	return &clustercmd.Node{
 		Member:    s.member,
 		Shards:    s.shards,

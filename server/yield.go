@@ -84,11 +84,8 @@ func (s *Server) yield(context.Context) (end topology.Ending, err error) {
 		return end, errors.New("ERR This node is no master")
 	}
 	s.yields.Store(true)
-	// When the second round comes to a shard, it has executed all calls that loops have sent it before the first.
-	for range 2 {
-		if err := s.onEachShard((*loop).lookAround); err != nil {
-			return end, err
-		}
+	if err := s.awaitLookAround(); err != nil {
+		return end, err
 	}
 	end = topology.Ending{Offset: s.streamedUntil(), History: s.stream.History().ID}
 	s.wakeFeeders()

@@ -14,7 +14,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
-// A Error says why the server can't listen as configured. Text is the explanation, and summary is the last line of the
+// An Error says why the server can't listen as configured. Its text is the explanation, and Summary is the last line of the
 // log. Both are in Redis's words, because tools that start a server look for them in its output.
 type Error struct{ text, Summary string }
 

@@ -48,11 +48,11 @@ func (t *Totals) add(p *Published) {
 	t.OutputRate += output
 
 	shard := &p.shard
-	t.Engine.Add(shard.counted.Since(shard.before))
+	counted := shard.counted.Since(shard.before)
+	t.Engine.Add(counted)
 	t.Bytes += shard.bytes
 	t.Live += shard.live
 	t.Dead += shard.dead
-	counted := shard.counted.Since(shard.before)
 	own := LoopTotals{Decisions: counted.Allowed + counted.Limited, Commands: p.record.Commands}
 	for db, keys := range shard.keys {
 		own.Keys += keys
