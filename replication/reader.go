@@ -28,7 +28,7 @@ func (s *Stream) Resume(id string, offset int64, reclaims bool) (*Reader, Histor
 	h := &s.history
 	known := id == h.ID || id == h.PreviousID && id != "" && offset <= h.PreviousEnd
 	misses := !reclaims && (s.reclaimedFrom < 0 || offset < s.reclaimedFrom)
-	if !known || misses || offset < s.backlog.begin || offset > h.Offset {
+	if !known || misses || offset < max(s.backlog.begin, s.resumeFrom) || offset > h.Offset {
 		return nil, *h
 	}
 	return s.reader(offset), *h

@@ -33,6 +33,9 @@ type Stream struct {
 	// reclaimedFrom is the offset behind which there is a DEL for each dead key that was reclaimed; -1: there are none.
 	reclaimedFrom int64
 	readers       map[*Reader]struct{}
+
+	abandoned  History // the last one that Restart replaced and that was not empty
+	resumeFrom int64   // the lowest offset for a partial resync, apart from what the backlog has
 }
 
 // NewStream returns an empty stream with that history, which keeps its last size bytes, rounded up.
@@ -43,9 +46,19 @@ func NewStream(history History, size int64) *Stream {
 }
 
 // Restart continues with another history, of which the stream has nothing yet. All readers are lost.
+//
+// A full resync that ends where the stream already was has repaired the keys. A replica at that
+// offset may have the old ones, so it gets no partial resync.
 func (s *Stream) Restart(history History) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.history.Offset > 0 {
+		s.abandoned = s.history
+	}
+	s.resumeFrom = history.Offset
+	if history.ID == s.abandoned.ID && history.Offset == s.abandoned.Offset {
+		s.resumeFrom++
+	}
 	s.loseReaders()
 	clear(s.readers)
 	s.history, s.db, s.leftOut = history, -1, false

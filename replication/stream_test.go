@@ -77,6 +77,34 @@ func TestResume(t *testing.T) {
 	}
 }
 
+// TestResumeAfterRepeatedFullResync: the offset does not tell whether a replica has the keys from
+// before a full resync that ended where the stream already was.
+func TestResumeAfterRepeatedFullResync(t *testing.T) {
+	here := History{ID: first, Offset: 1000}
+	for name, c := range map[string]struct {
+		restarts []History
+		resumes  bool
+	}{
+		"same place":    {[]History{here}, false},
+		"keys dropped":  {[]History{{ID: second}, here}, false},
+		"later offset":  {[]History{{ID: first, Offset: 500}, here}, true},
+		"other history": {[]History{{ID: second, Offset: 1000}, here}, true},
+	} {
+		s := NewStream(here, chunkBytes)
+		s.SetRelayed(true)
+		for _, history := range c.restarts {
+			s.Restart(history)
+		}
+		s.Relay([]byte("a"), 0)
+		if r, _ := s.Resume(first, 1000, true); (r != nil) != c.resumes {
+			t.Errorf("%s: resumes: %v", name, r != nil)
+		}
+		if r, _ := s.Resume(first, 1001, true); r == nil {
+			t.Errorf("%s: a replica that has followed since needs a full resync", name)
+		}
+	}
+}
+
 // TestHas: what a stream has of another history does not count, however much that is.
 func TestHas(t *testing.T) {
 	s := NewStream(History{ID: first, Offset: 1000}, chunkBytes)

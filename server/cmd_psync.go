@@ -205,9 +205,13 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 	return false
 }
 
-// hasStreamFor reports whether a replica can follow this server now. It can't while the server itself has lost its master. If it is the
-// first that wants to hear of reclaimed keys, the server has to ask its master for them before, which takeStream does.
+// hasStreamFor reports whether a replica can follow this server now. It can't while the server itself
+// has lost its master or waits for a full resync. If it is the first that wants to hear of reclaimed
+// keys, the server has to ask its master for them before, which takeStream does.
 func (s *Server) hasStreamFor(r *replica) bool {
+	if s.follower.NeedsResync() {
+		return false
+	}
 	k := s.link.Load()
 	if k != nil && r.hearsOfReclaimed() {
 		s.stream.TellReclaimed(true)

@@ -296,3 +296,36 @@ func TestPendingResyncOutlastsRestart(t *testing.T) {
 		t.Error("it continues the old history")
 	}
 }
+
+// TestPendingResyncServesNoReplica: keys that lack a part of the history are not passed on, although
+// the link stays up until the next full resync is due.
+func TestPendingResyncServesNoReplica(t *testing.T) {
+	parallel(t)
+	s := startServer(t, nil)
+	listener, file := listenAsMaster(t, s), emptyFile(t)
+	defer listener.Close()
+	for _, offset := range []int{1000, 2000} {
+		m := meetReplica(t, s, listener)
+		m.send(fmt.Sprintf("+FULLRESYNC %s %d\r\n$%d\r\n%s", strings.Repeat("1", 40), offset, len(file), file))
+		m.expect(fmt.Sprintf(`["REPLCONF" "ACK" "%d"]`, offset), encode("SWAPDB", "0", "16"))
+	}
+	eventually(t, "a full resync is due", s.follower.NeedsResync)
+	c := dial(t, s)
+	expectField(c, "replication", "master_link_status", "up")
+	c.expect("REPLCONF capa eof capa reclaims", "OK")
+	c.expect("PSYNC ? -1", "-"+errNoMasterLink.Error())
+	c.expect("SYNC", "-"+errNoMasterLink.Error())
+}
+
+// TestFetchedKeysReachChainedReplica, which has the database that they came from, so that nothing in
+// the stream tells it that they are missing.
+func TestFetchedKeysReachChainedReplica(t *testing.T) {
+	parallel(t)
+	master, s, chained := startServer(t, nil), startServer(t, func(c *Config) { c.Databases = 1 }), startServer(t, nil)
+	c, replica := dial(t, master), dial(t, chained)
+	mustRun(c, "CONFIG SET repl-ping-replica-period 3600; SELECT 5; SET far $LIMIT")
+	follows(t, s, address(master))
+	follows(t, chained, address(s))
+	mustRun(c, "SWAPDB 0 5")
+	eventually(t, "the chained replica has the key", func() bool { return replica.run("EXISTS far") == "1" })
+}

@@ -86,6 +86,9 @@ func (t *transfer) begin() error {
 	s, r := t.server, t.replica
 	var reader *replication.Reader
 	s.shards.ExclusivelyAll(waitForShard, func() {
+		if s.follower.NeedsResync() { // since PSYNC was accepted
+			return
+		}
 		if !s.replicas.isOn.Load() {
 			if s.isReplica() {
 				return
