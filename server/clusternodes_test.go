@@ -201,7 +201,9 @@ func TestNoMajority(t *testing.T) {
 			}
 		}
 		if lease == "strict" {
-			eventually(t, "the node refuses", func() bool { return c.run("TTL bar") == "-"+cluster.ErrDown })
+			// Not by polling c: a call that is under way when the lease ends costs its connection.
+			eventually(t, "the lease ends", func() bool { return !nodes[0].mayDecide() })
+			c.expect("TTL bar", "-"+cluster.ErrDown)
 			c.expect("CL.THROTTLE bar 1 1 3600", "-"+cluster.ErrDown)
 			c.expect("PSYNC ? -1", "-NOMASTERLINK Can't SYNC before it is clear that this node is still the master")
 			continue
