@@ -18,7 +18,9 @@ import (
 func TestDumpAndRestore(t *testing.T) {
 	parallel(t)
 	const hour = int64(time.Hour / time.Millisecond)
-	tatNanos := time.Now().Add(time.Hour).UnixNano()
+	// RESTORE compares its relative TTL with the TAT, so the clock must stand still.
+	now := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
+	tatNanos := now.Add(time.Hour).UnixNano()
 	tat, ttl, at := strconv.FormatInt(tatNanos, 10), strconv.FormatInt(hour, 10), strconv.FormatInt(tatNanos/clock.NanosPerMilli, 10)
 	other := string(persistence.AppendPayload(nil, 42))
 	list, err := strconv.Unquote(`"\x12\x01\x02\n\n\x00\x00\x00\x01\x00\x81a\x02\xff\n\x00\t\xb9\xed\xf5\x94\xde\xd9\x95"`) // what Redis returns for RPUSH l a
@@ -26,7 +28,7 @@ func TestDumpAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, configure))
+		c := dial(t, startFrozenServer(t, now, configure))
 		c.run("SET a " + tat)
 		payload, err := strconv.Unquote(c.run("DUMP a"))
 		if err != nil {
@@ -65,7 +67,7 @@ func TestDumpAndRestore(t *testing.T) {
 			{[]string{"RESTORE", "b", at, payload, "FREQ", "255", "IDLETIME", "0", "ABSTTL"}, "OK"},
 			{[]string{"GET", "b"}, fmt.Sprintf("%q", tat)},
 			{[]string{"CL.THROTTLE", "a", "15", "30", "60", "0"}, "*"},
-			{[]string{"SET", "a", strconv.FormatInt(time.Now().Add(time.Minute).UnixNano(), 10)}, "OK"},
+			{[]string{"SET", "a", strconv.FormatInt(now.Add(time.Minute).UnixNano(), 10)}, "OK"},
 			{[]string{"RESTORE", "a", ttl, payload, "REPLACE"}, "OK"},
 			{[]string{"GET", "a"}, fmt.Sprintf("%q", tat)},
 		} {
