@@ -100,7 +100,7 @@ func TestLoneNode(t *testing.T) {
 func TestOneSlotAtATime(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, func(c *Config) {
+		c := dial(t, startFrozenServer(t, time.Now(), func(c *Config) {
 			configure(c)
 			inCluster(c)
 		}))
@@ -146,7 +146,7 @@ func addNeighbour(t *testing.T, s *Server) (id string) {
 func TestMovingSlots(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, func(c *Config) {
+		s := startFrozenServer(t, time.Now(), func(c *Config) {
 			configure(c)
 			inCluster(c)
 		})

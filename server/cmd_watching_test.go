@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestInspect: CL.INSPECT describes a key under a limit, of either kind, and changes nothing.
 func TestInspect(t *testing.T) {
 	parallel(t)
-	c := dial(t, startServer(t, nil))
+	c := dial(t, startFrozenServer(t, time.Now(), nil))
 	dialogue{
 		{"CL.INSPECT k 2 1 60", `["remaining" 3 "limit" 3 "owed" 0 "next_token_in" nil "full_in" nil "tat" nil]`},
 		{"CL.THROTTLE k 2 1 60 2", "[0 3 1 -1 120]"},

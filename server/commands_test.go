@@ -425,7 +425,7 @@ func TestResp3(t *testing.T) {
 func TestClientReply(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, configure))
+		c := dial(t, startFrozenServer(t, time.Now(), configure))
 		c.send(encode("CLIENT", "REPLY", "SKIP") + encode("ECHO", "skipped") + encode("ECHO", "one") +
 			encode("CLIENT", "REPLY", "SKIP") + encode("CL.THROTTLE", "k", "15", "30", "60") + encode("ECHO", "two") +
 			encode("CLIENT", "REPLY", "OFF") + encode("CL.THROTTLE", "k", "15", "30", "60") + encode("ECHO", "off") + encode("GET", "k") +

@@ -116,6 +116,7 @@ func TestConsoleKeyNames(t *testing.T) {
 		exhaust(c, key)
 	}
 	p := openConsole(t, s)
+	c = dial(t, s) // the browser may have taken all of the first connection's time
 	p.shows("top", long[:topk.MaxKeyBytes]+" (name is cut)")
 	count := func(selector string) string { return p.Eval(`document.querySelectorAll("` + selector + `").length`) }
 	if buttons, images := count("#top button"), count("#top img"); buttons != fmt.Sprint(len(awkwardKeys)) || images != "0" {

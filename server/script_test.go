@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // idiom is how most Java clients call CL.THROTTLE.
@@ -15,7 +16,7 @@ const idiom = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],A
 func TestScripts(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, configure))
+		c := dial(t, startFrozenServer(t, time.Now(), configure))
 		sha := c.do("SCRIPT", "LOAD", idiom)
 		sha = strings.Trim(sha, `"`)
 		for _, step := range []struct {
@@ -188,7 +189,7 @@ func TestEndDuringScript(t *testing.T) {
 func TestScriptsUnderLoad(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startFrozenServer(t, time.Now(), configure)
 		var running sync.WaitGroup
 		for worker := range 6 {
 			c := dial(t, s)
