@@ -178,7 +178,7 @@ func TestTimeout(t *testing.T) {
 		subscriber.run("SUBSCRIBE a")
 		monitor.run("MONITOR")
 		busy.run("PING") // from here on the server knows all four
-		for asked := time.Now(); time.Since(asked) < patience && s.clients() == 4; time.Sleep(10 * time.Millisecond) {
+		for asked := time.Now(); time.Since(asked) < 2500*time.Millisecond && s.clients() == 4; time.Sleep(10 * time.Millisecond) {
 			busy.run("PING")
 		}
 		idle.closed()
