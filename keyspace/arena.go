@@ -57,24 +57,23 @@ func (a *arena) append(key []byte, pool *pool[arenaBlock]) uint32 {
 		a.used, a.dead, a.lost = 1, 1, 1
 	}
 	record := a.used
-	end := int(record) + recordBytes(len(key))
+	a.extend(recordBytes(len(key)), pool)
+	header := [recordHeaderBytes]byte{byte(len(key)), byte(len(key) >> 8)}
+	a.write(record, header[:])
+	a.write(record+recordHeaderBytes, key)
+	return record
+}
+
+// extend adds n bytes of any content.
+func (a *arena) extend(n int, pool *pool[arenaBlock]) {
+	end := int(a.used) + n
 	if end > 1<<recordBits {
 		panic("keyspace: a segment holds 1 MiB of keys: the hash does not tell them apart")
 	}
 	for len(a.blocks)*arenaBlockBytes < end {
 		a.blocks = append(a.blocks, pool.take())
 	}
-	header := [recordHeaderBytes]byte{byte(len(key)), byte(len(key) >> 8)}
-	a.write(record, header[:])
-	a.write(record+recordHeaderBytes, key)
 	a.used = uint32(end)
-	return record
-}
-
-// reuse writes a key of the same length over a deleted record's.
-func (a *arena) reuse(record uint32, key []byte) {
-	a.write(record+recordHeaderBytes, key)
-	a.dead -= uint32(recordBytes(len(key)))
 }
 
 func (a *arena) write(at uint32, p []byte) {

@@ -91,7 +91,7 @@ func (t *Table) checkSegment(s *segment) error {
 				if found, at := s.find(s.at(s.home(hash)), hash, key); found != g || at != slot {
 					return fmt.Errorf("keyspace: %q in block %d, group %d, slot %d is not found there", key, b, i, slot)
 				}
-				bytes += recordBytes(len(key))
+				bytes += s.recordBytes(g.record(slot))
 				if home := s.at(s.home(hash)); g.displaced(slot) != (home != g) {
 					return fmt.Errorf("keyspace: %q in block %d, group %d, slot %d: displaced = %t", key, b, i, slot, home == g)
 				}

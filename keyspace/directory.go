@@ -34,7 +34,7 @@ func (t *Table) split(s *segment, entries []entry, churning bool) {
 		t.double()
 	}
 	s.depth++
-	upper := newSegment(s.end(), s.depth)
+	upper := newSegment(s.end(), s.depth, s.hasData)
 	t.segments++
 	if s.depth == t.depth {
 		t.deepest += 2

@@ -72,6 +72,12 @@
 // is segmented LRU, approximated by a clock hand. Uses are kept whether or not anything is evicted:
 // they share a cache line with the tags, and they are known when memory first runs short.
 //
+// # Strings
+//
+// A Strings is such a table whose records also hold data, behind the key. So a counter is read from
+// the cache line of its key, and nothing else has to be allocated, swept or compacted. Data that
+// outgrows its room gets a new record, and the old one is dropped like that of a deleted key.
+//
 // # Rejected
 //
 //   - A Go map with string keys: 100 bytes a key, scanned by the collector.
@@ -93,4 +99,6 @@
 //	sweep.go scan.go random.go   going through all entries, or picking one
 //	evict.go use.go              making room where memory is short; which entries to spare
 //	preload.go                   many lookups at once
+//	strings.go data.go           the table with data; its records
+//	scanboth.go                  going through both kinds of table at once
 package keyspace

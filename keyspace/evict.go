@@ -25,6 +25,12 @@ const (
 func (t *Table) Evict(
 	cursor uint64, now int64, order Order, evicted func(hash uint64, key []byte),
 ) (next uint64, freedBytes int) {
+	return t.evict(cursor, now, order, false, func(e entry, key []byte) { evicted(e.hash, key) })
+}
+
+func (t *Table) evict(
+	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(e entry, key []byte),
+) (next uint64, freedBytes int) {
 	s := t.segmentAt(cursor)
 	next = s.end() & (1<<positionBits - 1)
 	if s.live == 0 {
@@ -36,6 +42,8 @@ func (t *Table) Evict(
 	switch {
 	case victims < 0:
 		victims = 0
+	case len(s.groups) == 1 && s.hasData: // few entries, which may be large
+		victims = (int(s.live) + 7) / 8
 	case len(s.groups) == 1:
 		victims = (int(s.live) + 1) / 2
 	}
@@ -45,20 +53,27 @@ func (t *Table) Evict(
 		}
 	}
 	entries := t.gather(s)
-	switch order {
-	case Shuffled:
-		rotate(entries, scatter(t.rebuilds))
-	case StaleOnly:
-		stale := partition(entries, func(e entry) bool { return e.use == Stale })
-		selectSmallest(entries[:stale], victims)
-	default:
-		selectSmallest(entries, victims)
+	candidates := entries
+	if expiringOnly {
+		candidates = candidates[:partition(candidates, func(e entry) bool { return e.value != Never })]
+	}
+	if order == StaleOnly {
+		candidates = candidates[:partition(candidates, func(e entry) bool { return e.use == Stale })]
+	}
+	if victims > 0 && len(candidates) == 0 {
+		return next, 0
+	}
+	victims = min(victims, len(candidates))
+	if order == Shuffled {
+		rotate(candidates, scatter(t.rebuilds))
+	} else {
+		selectSmallest(candidates, victims)
 	}
 	old := t.detachArena(s)
 	t.refill(s, min(len(s.groups), blocksFor(len(entries)-victims)), entries[victims:], &old)
 	t.entries -= victims
 	for _, e := range entries[:victims] {
-		evicted(e.hash, old.key(e.record, &t.keyScratch))
+		evicted(e, old.key(e.record, &t.keyScratch))
 	}
 	t.releaseArena(old)
 	t.checkAfter(s)

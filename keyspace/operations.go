@@ -54,37 +54,44 @@ func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64
 			return
 		}
 	}
-	to, ok := s.vacancyFor(hash, len(key), now)
-	if !ok {
-		t.makeRoom(s, recordBytes(len(key)), now)
-		s = t.splitOverfull(hash, recordBytes(len(key))) // after a split perhaps the other half
-		to, _ = s.vacancyFor(hash, len(key), now)
-	}
+	s, to := t.vacancyFor(s, hash, len(key), recordBytes(len(key)), now)
 	before := s.live
 	if to.group.hasDisplaced() {
 		t.removeDisplaced(s, to.group, now)
 	}
-	t.put(s, to, hash, key, value)
+	s.occupy(to.group, to.slot, entry{hash, value, t.recordFor(s, to, key), Fresh})
 	t.entries += int(s.live - before)
 	t.checkAfter(s)
 }
 
-// put puts a new entry into the vacancy, from which it removes a dead one.
-func (t *Table) put(s *segment, to vacancy, hash uint64, key []byte, value int64) {
+// vacancyFor returns the vacancy for a new key of segment s, whose record takes n bytes, and makes
+// room if there is none. After a split the vacancy may be in another segment.
+func (t *Table) vacancyFor(s *segment, hash uint64, keyBytes, n int, now int64) (*segment, vacancy) {
+	to, ok := s.vacancyFor(hash, keyBytes, n, now)
+	if !ok {
+		t.makeRoom(s, n, now)
+		s = t.splitOverfull(hash, n)
+		to, _ = s.vacancyFor(hash, keyBytes, n, now)
+	}
+	return s, to
+}
+
+// recordFor removes a dead entry from the vacancy, and returns a record with the new key.
+func (t *Table) recordFor(s *segment, to vacancy, key []byte) uint32 {
 	g, slot := to.group, to.slot
 	if g.full().has(slot) {
 		t.reclaim(s, g, slot)
 	}
 	record := g.record(slot)
 	if to.spare {
-		s.arena.reuse(record, key)
-	} else {
-		if record != noRecord {
-			s.arena.lost += uint32(recordBytes(s.arena.keyBytes(record)))
-		}
-		record = s.arena.append(key, &t.arenaPool)
+		s.arena.write(record+recordHeaderBytes, key)
+		s.arena.dead -= uint32(s.recordBytes(record))
+		return record
 	}
-	s.occupy(g, slot, entry{hash, value, record, Fresh})
+	if record != noRecord {
+		s.arena.lost += uint32(s.recordBytes(record))
+	}
+	return s.arena.append(key, &t.arenaPool)
 }
 
 // makeRoom makes a record of n bytes fit into the segment: it drops the dead entries, and where that is not enough it

@@ -44,8 +44,7 @@ func (t *Table) regroup(s *segment, blocks int) {
 func (t *Table) refill(s *segment, blocks int, entries []entry, old *arena) {
 	t.regroup(s, blocks)
 	for _, e := range entries {
-		key := old.key(e.record, &t.keyScratch)
-		e.record = s.arena.append(key, &t.arenaPool)
+		e.record = t.copyRecord(s, old, e.record)
 		s.put(e)
 	}
 	s.arena.limit = max(maxArenaBytes, s.arena.used+s.arena.used/8)
@@ -68,8 +67,7 @@ func (t *Table) absorb(lower, upper *segment, now int64) {
 	before := lower.arena.used
 	entries = t.gather(upper)
 	for _, e := range entries {
-		key := upper.arena.key(e.record, &t.keyScratch)
-		e.record = lower.arena.append(key, &t.arenaPool)
+		e.record = t.copyRecord(lower, &upper.arena, e.record)
 		lower.put(e)
 	}
 	lower.arena.limit = max(maxArenaBytes, lower.arena.limit)

@@ -13,10 +13,12 @@ type segment struct {
 	start  uint64 // first position of the range
 	live   int32  // slots with an entry
 	depth  uint8  // the range is 1/2^depth of all positions
+
+	hasData bool // its records have data: see data.go
 }
 
-func newSegment(start uint64, depth uint8) *segment {
-	return &segment{groups: make([]*groupBlock, 0, maxBlocks), start: start, depth: depth}
+func newSegment(start uint64, depth uint8, hasData bool) *segment {
+	return &segment{groups: make([]*groupBlock, 0, maxBlocks), start: start, depth: depth, hasData: hasData}
 }
 
 // end returns the first position behind the range.
@@ -106,29 +108,30 @@ type vacancy struct {
 	spare bool // the slot has a record of the new key's length, left by an entry that is gone or dead
 }
 
-// vacancyFor returns the vacancy for a new key of that length: in the first group on its probe that has any, one with a
+// vacancyFor returns the vacancy for a new key of that length, in a record of n bytes: in the first group on its probe that has any, one with a
 // spare record if possible. ok is false if the segment must be rebuilt first.
 //
 // Where keys come and go and are of one length, as limiter keys mostly are, a new one nearly always finds a spare
 // record. So nothing needs to be moved to make room, neither slots nor bytes.
-func (s *segment) vacancyFor(hash uint64, keyBytes int, now int64) (found vacancy, ok bool) {
+func (s *segment) vacancyFor(hash uint64, keyBytes, n int, now int64) (found vacancy, ok bool) {
 	if len(s.groups) == 0 {
 		return vacancy{}, false
 	}
 	for p := s.home(hash); found.group == nil; p = s.next(p) {
-		found = s.vacancyIn(s.at(p), keyBytes, now)
+		found = s.vacancyIn(s.at(p), keyBytes, n, now)
 	}
 	if found.group.free().has(found.slot) && int(s.live) >= s.capacity() {
 		return found, false
 	}
-	return found, found.spare || s.arena.hasRoom(recordBytes(keyBytes))
+	return found, found.spare || s.arena.hasRoom(n)
 }
 
 // vacancyIn returns the group's best vacancy, or none.
-func (s *segment) vacancyIn(g *group, keyBytes int, now int64) (best vacancy) {
+func (s *segment) vacancyIn(g *group, keyBytes, n int, now int64) (best vacancy) {
 	for m := g.vacant(now); m != 0; m = m.rest() {
 		slot := m.first()
-		if record := g.record(slot); record != noRecord && s.arena.keyBytes(record) == keyBytes {
+		record := g.record(slot)
+		if record != noRecord && s.arena.keyBytes(record) == keyBytes && (!s.hasData || s.recordBytes(record) == n) {
 			return vacancy{g, slot, true}
 		}
 		if best.group == nil {
@@ -191,7 +194,7 @@ func (s *segment) occupy(g *group, slot int, e entry) {
 
 // vacate takes the entry out of its slot and leaves its record there as a spare. It does not unpass a displaced one.
 func (s *segment) vacate(g *group, slot int) {
-	s.arena.dead += uint32(recordBytes(s.arena.keyBytes(g.record(slot))))
+	s.arena.dead += uint32(s.recordBytes(g.record(slot)))
 	s.live--
 	g.setTag(slot, tagFree)
 }

@@ -25,9 +25,11 @@ type Table struct {
 	moves        moves
 	rebuilds     uint64 // of segments, since the table was made
 	reclaimed    func(key []byte)
+	hasData      bool // the table is that of a Strings
 
 	entryScratch []entry
 	keyScratch   []byte
+	dataScratch  []byte
 	blockScratch []*arenaBlock
 }
 
@@ -54,9 +56,9 @@ func New(hash func(key []byte) uint64) *Table {
 func (t *Table) Clear() {
 	leaving := append(append(t.leaving, t.groupPool.slabs...), t.arenaPool.slabs...)
 	*t = Table{
-		hash: t.hash, directory: []*segment{newSegment(0, 0)}, deepest: 1, segments: 1,
+		hash: t.hash, directory: []*segment{newSegment(0, 0, t.hasData)}, deepest: 1, segments: 1,
 		leaving: leaving, leavingBytes: t.leavingBytes + t.groupPool.bytes + t.arenaPool.bytes,
-		moves: t.moves, rebuilds: t.rebuilds + 1, reclaimed: t.reclaimed,
+		moves: t.moves, rebuilds: t.rebuilds + 1, reclaimed: t.reclaimed, hasData: t.hasData,
 	}
 }
 
@@ -105,5 +107,5 @@ func (t *Table) Bytes() int {
 	return t.groupPool.bytes + t.arenaPool.bytes + t.leavingBytes + slabs*slabBytes +
 		t.arenaPool.used*listedBytes + t.segments*segmentBytes + len(t.directory)*pointerBytes +
 		cap(t.entryScratch)*int(unsafe.Sizeof(entry{})) + cap(t.keyScratch) + cap(t.blockScratch)*pointerBytes +
-		int(unsafe.Sizeof(*t))
+		cap(t.dataScratch) + int(unsafe.Sizeof(*t))
 }

@@ -59,11 +59,16 @@ func (a *Aging) NextRound() {
 }
 
 // Age visits the segment at a cursor of Evict for the current round.
-func (t *Table) Age(cursor uint64, aging *Aging) {
+func (t *Table) Age(cursor uint64, aging *Aging) { t.age(cursor, false, aging) }
+
+func (t *Table) age(cursor uint64, expiringOnly bool, aging *Aging) {
 	for _, block := range t.segmentAt(cursor).groups {
 		for i := range block {
 			g := &block[i]
 			for m := g.full(); m != 0; m = m.rest() {
+				if expiringOnly && g.values[m.first()] == Never {
+					continue
+				}
 				use := g.use(m.first())
 				if Stale < use && use <= aging.lowered {
 					use--

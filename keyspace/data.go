@@ -1,0 +1,89 @@
+package keyspace
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// In a Strings table each record goes on behind its key:
+//
+//	length uint16 | key | room uint16 | used uint16 | data, in room bytes
+const dataHeaderBytes = 4
+
+// MaxDataBytes is the length of the longest data in a Strings table.
+const MaxDataBytes = 16 << 10
+
+// roomFor returns the room that new data gets. It grows in steps of an eighth at most, so data that
+// keeps growing moves only now and then.
+func roomFor(dataBytes int) int {
+	step := max(4, 1<<bits.Len(uint(dataBytes))/16)
+	return max(step, (dataBytes+step-1)&^(step-1))
+}
+
+// fits reports whether data may stay in that room: there is enough, and not far too much.
+func fits(dataBytes, room int) bool { return dataBytes <= room && room <= 2*dataBytes+64 }
+
+// recordBytes returns the length of a record of the segment.
+func (s *segment) recordBytes(record uint32) int {
+	if !s.hasData {
+		return recordBytes(s.arena.keyBytes(record))
+	}
+	header := s.arena.dataHeader(record)
+	return int(header-record) + dataHeaderBytes + s.arena.uint16At(header)
+}
+
+// dataHeader returns the offset of what follows a record's key.
+func (a *arena) dataHeader(record uint32) uint32 {
+	return record + uint32(recordBytes(a.keyBytes(record)))
+}
+
+func (a *arena) uint16At(at uint32) int { return int(a.byte(at)) | int(a.byte(at+1))<<8 }
+
+// data returns the record's data: a part of its block, or a copy in scratch where it lies across
+// blocks. It is never nil.
+func (a *arena) data(record uint32, scratch *[]byte) []byte {
+	header := a.dataHeader(record)
+	at, n := header+dataHeaderBytes, a.uint16At(header+2)
+	if begin := int(at % arenaBlockBytes); begin+n <= arenaBlockBytes {
+		return a.blocks[at/arenaBlockBytes].bytes()[begin : begin+n : begin+n]
+	}
+	data := (*scratch)[:0]
+	for len(data) < n {
+		piece := a.blocks[at/arenaBlockBytes].bytes()[at%arenaBlockBytes:]
+		piece = piece[:min(len(piece), n-len(data))]
+		data, at = append(data, piece...), at+uint32(len(piece))
+	}
+	*scratch = data
+	return data
+}
+
+// appendRoom makes room for data behind the key that was appended last.
+func (a *arena) appendRoom(room int, pool *pool[arenaBlock]) {
+	header := a.used
+	a.extend(dataHeaderBytes+room, pool)
+	a.writeUint16(header, room)
+}
+
+// writeData replaces the data of a record, which has room for it.
+func (a *arena) writeData(record uint32, data []byte) {
+	header := a.dataHeader(record)
+	a.writeUint16(header+2, len(data))
+	a.write(header+dataHeaderBytes, data)
+}
+
+func (a *arena) writeUint16(at uint32, n int) {
+	var b [2]byte
+	binary.LittleEndian.PutUint16(b[:], uint16(n))
+	a.write(at, b[:])
+}
+
+// copyRecord appends a record of another arena to the segment's, and returns its new offset. Data
+// keeps its room, so a rebuild never needs more memory than the live records had.
+func (t *Table) copyRecord(s *segment, from *arena, record uint32) uint32 {
+	copied := s.arena.append(from.key(record, &t.keyScratch), &t.arenaPool)
+	if s.hasData {
+		s.arena.appendRoom(from.uint16At(from.dataHeader(record)), &t.arenaPool)
+		s.arena.writeData(copied, from.data(record, &t.dataScratch))
+	}
+	return copied
+}

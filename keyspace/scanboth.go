@@ -1,0 +1,71 @@
+package keyspace
+
+// Both walks over a Table and a Strings with the same hash as if they were one table. A key that
+// moves from one to the other during a walk is still visited exactly once. Strings may be nil.
+//
+// A visitor gets nil data for an entry of the Table. Key and data are valid during that call only,
+// and it must not change either table.
+type Both struct {
+	Table   *Table
+	Strings *Strings
+}
+
+// A Visitor is called for each entry of a walk over Both.
+type Visitor func(key []byte, deadline int64, data []byte)
+
+// Scan is Table.Scan. It visits about count entries of each table at most.
+func (b Both) Scan(cursor uint64, count int, visit Visitor) (next uint64) {
+	if b.Strings == nil || b.Strings.Len() == 0 {
+		return b.Table.Scan(cursor, count, func(key []byte, value int64) { visit(key, value, nil) })
+	}
+	end := func(t *Table) uint64 {
+		if next := t.Scan(cursor, count, func([]byte, int64) {}); next != 0 {
+			return next
+		}
+		return 1 << positionBits
+	}
+	return b.scanRange(cursor&(1<<positionBits-1), min(end(b.Table), end(&b.Strings.table)), visit)
+}
+
+// ScanSegment is Table.ScanSegment. It goes as far as the shorter of the cursor's two segments.
+func (b Both) ScanSegment(cursor uint64, visit Visitor) (next uint64) {
+	end := b.Table.segmentAt(cursor).end()
+	if b.Strings != nil {
+		end = min(end, b.Strings.table.segmentAt(cursor).end())
+	}
+	return b.scanRange(cursor&(1<<positionBits-1), end, visit)
+}
+
+func (b Both) scanRange(from, to uint64, visit Visitor) (next uint64) {
+	b.Table.scanRange(from, to, visit)
+	if b.Strings != nil {
+		b.Strings.table.scanRange(from, to, visit)
+	}
+	return to & (1<<positionBits - 1)
+}
+
+// scanRange visits the entries whose position is at least from and less than to.
+func (t *Table) scanRange(from, to uint64, visit Visitor) {
+	for at := from; at < to; {
+		s := t.segmentAt(at)
+		whole := from <= s.start && s.end() <= to
+		for _, block := range s.groups {
+			for i := range block {
+				g := &block[i]
+				for m := g.full(); m != 0; m = m.rest() {
+					record := g.record(m.first())
+					key := s.arena.key(record, &t.keyScratch)
+					if !whole && position(t.hash(key))-from >= to-from {
+						continue
+					}
+					var data []byte
+					if s.hasData {
+						data = s.arena.data(record, &t.dataScratch)
+					}
+					visit(key, g.values[m.first()], data)
+				}
+			}
+		}
+		at = s.end()
+	}
+}

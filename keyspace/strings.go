@@ -1,0 +1,162 @@
+package keyspace
+
+import "math"
+
+// Never is the deadline of an entry that lives until it is deleted.
+const Never = math.MaxInt64
+
+// Strings is a table in which each entry has up to MaxDataBytes of data besides its deadline. It is
+// a Table whose records are longer, and has the same bounds on the work of one operation. Keys have
+// the same cursors in all tables with one hash.
+//
+// A Strings is for one goroutine at a time.
+type Strings struct {
+	table   Table
+	lasting int    // entries whose deadline is Never
+	scratch []byte // for data that lies across blocks
+}
+
+// NewStrings is New for a table with data.
+func NewStrings(hash func(key []byte) uint64) *Strings {
+	s := &Strings{table: Table{hash: hash, hasData: true}}
+	s.table.Clear()
+	return s
+}
+
+// A StringEntry refers to a key's slot and data until the table is changed. The deadline must not
+// be written through it.
+type StringEntry struct {
+	Entry
+	segment *segment
+}
+
+// Find returns the key's entry, alive or dead, if it has one.
+func (s *Strings) Find(hash uint64, key []byte) StringEntry {
+	var place Place
+	entry := s.table.EntryAt(&place, hash, key)
+	return StringEntry{entry, place.segment}
+}
+
+// Data returns the data of an entry that exists. It is never nil. It is valid until the next call
+// that returns data or changes the table, and must be copied before it is passed to Put.
+func (s *Strings) Data(e StringEntry) []byte {
+	return e.segment.arena.data(e.group.record(e.slot), &s.scratch)
+}
+
+// Put gives a key that data and deadline. old is what Find returned for the key. It panics on a key
+// longer than MaxKeyBytes and on data longer than MaxDataBytes.
+func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
+	if len(key) > MaxKeyBytes || len(data) > MaxDataBytes {
+		panic("keyspace: Put of a key or of data that is too long")
+	}
+	s.count(deadline, +1)
+	use := Fresh
+	if old.Exists() {
+		s.count(*old.Value(), -1)
+		a, record := &old.segment.arena, old.group.record(old.slot)
+		if fits(len(data), a.uint16At(a.dataHeader(record))) {
+			a.writeData(record, data)
+			*old.Value() = deadline
+			return
+		}
+		use = old.group.use(old.slot)
+		s.table.remove(old.segment, old.group, old.slot)
+		s.table.entries--
+	}
+	s.insert(entry{hash: hash, value: deadline, use: use}, key, data, now)
+}
+
+func (s *Strings) insert(e entry, key, data []byte, now int64) {
+	t, room := &s.table, roomFor(len(data))
+	n := recordBytes(len(key)) + dataHeaderBytes + room
+	segment, to := t.vacancyFor(t.segmentOf(e.hash), e.hash, len(key), n, now)
+	before := segment.live
+	if to.group.hasDisplaced() {
+		t.removeDisplaced(segment, to.group, now)
+	}
+	e.record = t.recordFor(segment, to, key)
+	if !to.spare {
+		segment.arena.appendRoom(room, &t.arenaPool)
+	}
+	segment.arena.writeData(e.record, data)
+	segment.occupy(to.group, to.slot, e)
+	t.entries += int(segment.live - before)
+	t.checkAfter(segment)
+}
+
+func (s *Strings) count(deadline int64, change int) {
+	if deadline == Never {
+		s.lasting += change
+	}
+}
+
+// Delete removes the key's entry and reports whether there was one.
+func (s *Strings) Delete(hash uint64, key []byte) bool {
+	if e := s.Find(hash, key); e.Exists() {
+		s.count(*e.Value(), -1)
+		return s.table.Delete(hash, key)
+	}
+	return false
+}
+
+// Clear is Table.Clear.
+func (s *Strings) Clear() {
+	s.table.Clear()
+	s.lasting = 0
+}
+
+// Len returns the number of entries, including dead ones that have not been removed yet.
+func (s *Strings) Len() int { return s.table.entries }
+
+// Lasting returns the number of entries whose deadline is Never.
+func (s *Strings) Lasting() int { return s.lasting }
+
+// StringBytes is EntryBytes for an entry with data of that length.
+func StringBytes(keyBytes, dataBytes int) int {
+	return EntryBytes(keyBytes) + dataHeaderBytes + roomFor(dataBytes)
+}
+
+// UsedBytes is Table.UsedBytes.
+func (s *Strings) UsedBytes() int { return s.table.UsedBytes() }
+
+// Bytes is Table.Bytes.
+func (s *Strings) Bytes() int { return s.table.Bytes() + cap(s.scratch) }
+
+// TellReclaimed is Table.TellReclaimed.
+func (s *Strings) TellReclaimed(reclaimed func(key []byte)) { s.table.TellReclaimed(reclaimed) }
+
+// Sweep is Table.Sweep.
+func (s *Strings) Sweep(cursor uint64, now int64, budget int) (next uint64, looked, removed int) {
+	return s.table.Sweep(cursor, now, budget)
+}
+
+// GiveBack is Table.GiveBack.
+func (s *Strings) GiveBack() (more bool) { return s.table.GiveBack() }
+
+// Random is Table.Random.
+func (s *Strings) Random(r uint64) (key []byte, deadline int64, ok bool) { return s.table.Random(r) }
+
+// Age is Table.Age, for the entries that Evict may remove.
+func (s *Strings) Age(cursor uint64, expiringOnly bool, aging *Aging) {
+	s.table.age(cursor, expiringOnly, aging)
+}
+
+// Evict is Table.Evict. If expiringOnly is set, it removes no entry whose deadline is Never, and
+// leaves a segment alone that has no others.
+func (s *Strings) Evict(
+	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(hash uint64, key []byte),
+) (next uint64, freedBytes int) {
+	return s.table.evict(cursor, now, order, expiringOnly, func(e entry, key []byte) {
+		s.count(e.value, -1)
+		evicted(e.hash, key)
+	})
+}
+
+// AddStrings is Add for a key in a table with data.
+func (p *Preload) AddStrings(s *Strings, hash uint64, key []byte) {
+	p.Add(&s.table, hash, key)
+	p.lengths[p.keys-1] += dataHeaderBytes + preloadedDataBytes
+}
+
+// preloadedDataBytes reaches into the next cache line where a short value may.
+const preloadedDataBytes = 32
