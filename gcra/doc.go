@@ -72,6 +72,15 @@
 // until the earlier end. A bucket reads a window's number as debt: use a separate key for each kind
 // of limit.
 //
+// With a Calendar, end is the end of a day, week, month or year in a time zone, and length is the
+// least that such a period can last. The rest is the same.
+//
+// # Queues
+//
+// Schedule makes a bucket a queue. A call that would be refused takes its tokens anyway, as in
+// Debit, and its caller waits as long as retry_after would have been. Callers that do so act within
+// the bucket's bound, in the order of their calls.
+//
 // # Leases
 //
 // A client with many calls on one key can take tokens in advance and spend them by itself. The server keeps nothing for that:

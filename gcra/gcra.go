@@ -21,6 +21,11 @@ var (
 	ErrWindowCount      = errors.New("ERR count is out of range, a window counts at most one for each nanosecond of its period")
 	ErrWindowQuantity   = errors.New("ERR quantity is out of range, a window of this period cannot count so far")
 	ErrNegativeQuantity = errors.New("ERR quantity is out of range, must not be negative")
+
+	// ErrCalendar is for a Calendar with a kind of window that takes none.
+	ErrCalendar = errors.New("ERR DAY, WEEK, MONTH and YEAR are periods of WINDOW only")
+	// ErrNoTAT is for a limit that this package cannot decide on: see Limit.HasTAT.
+	ErrNoTAT = errors.New("ERR the state of this limit is not a TAT")
 )
 
 const (
@@ -59,7 +64,35 @@ type Limit struct {
 	Period   int64 // in Unit, above 0
 	Unit     Unit
 	Window   bool // count in windows of one Period, instead of refilling all the time
+
+	// These two mean nothing unless Window is set.
+	Kind     WindowKind
+	Calendar *Calendar // if set, it takes the place of Period; only for Fixed windows
 }
+
+// A WindowKind is a way to count in windows. This package decides only on Fixed ones: the others
+// have more state than one number, and package engine decides on them.
+type WindowKind uint8
+
+const (
+	Fixed   WindowKind = iota // WINDOW: whole again at the end of each period
+	Sliding                   // SLIDING: the previous window counts by its overlap with the last period
+	Log                       // LOG: each token counts for exactly one period
+)
+
+// String returns the word that stands for the kind in commands.
+func (k WindowKind) String() string {
+	switch k {
+	case Sliding:
+		return "SLIDING"
+	case Log:
+		return "LOG"
+	}
+	return "WINDOW"
+}
+
+// HasTAT reports whether the limit's state is one number, so that this package can decide on it.
+func (l *Limit) HasTAT() bool { return !l.Window || l.Kind == Fixed }
 
 // Write is what a call does to the stored TAT.
 type Write uint8
@@ -178,8 +211,11 @@ func (l *Limit) errTooFar(now int64) error {
 	return ErrQuantity
 }
 
-// periodLength is the period as a span.
+// periodLength is the period of a window as a span; for a calendar, the least that it can be.
 func (l *Limit) periodLength() span {
+	if l.Calendar != nil {
+		return l.Calendar.shortest()
+	}
 	hi, lo := bits.Mul64(uint64(l.Period), l.Unit.nanos())
 	return span{nanos: lo, beyond: hi != 0}
 }

@@ -65,11 +65,13 @@ func (l *Limit) decideInWindow(stored, now, quantity int64, decision *Decision) 
 
 func (l *Limit) checkWindow() error {
 	switch length := l.periodLength(); {
+	case l.Kind != Fixed:
+		return ErrNoTAT
 	case l.Count < 0:
 		return ErrCount
-	case l.Period < 0:
+	case l.Period < 0 && l.Calendar == nil:
 		return ErrPeriod
-	case l.Period == 0:
+	case length == span{}:
 		return ErrZeroRate
 	case length.shorterThan(uint64(l.Count)):
 		return ErrWindowCount
@@ -82,6 +84,8 @@ func (l *Limit) windowAt(now int64) window {
 	length := l.periodLength()
 	var nanosLeft uint64
 	switch {
+	case l.Calendar != nil:
+		nanosLeft = distance(now, l.Calendar.End(now))
 	case now < 0 && length.beyond:
 		nanosLeft = distance(now, 0)
 	case now < 0:

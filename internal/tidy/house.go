@@ -62,11 +62,11 @@ var cellserver = house{
 		"server/internal/identity": {row: 4, only: ofServer},
 		"server/internal/logging":  {row: 4, only: ofServer},
 
-		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot"}},
+		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp"}},
 		"script":      {row: 2, only: []string{"resp"}},
-		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk"}, pure: true},
+		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/limitstate"}, pure: true},
 		"keyspace":    {row: 1, only: []string{"internal/*"}, pure: true},
 		"persistence": {row: 1, only: []string{"internal/*", "resp", "gcra"}},
 		"config":      {row: 1, only: []string{"internal/*", "resp", "netio"}},
@@ -79,6 +79,9 @@ var cellserver = house{
 		"expiry":      {row: 0, pure: true},
 		"netio":       {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":  {row: 0},
+
+		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
+		"internal/calendar":   {row: 1, only: []string{"gcra"}},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},

@@ -1,0 +1,101 @@
+package gcra
+
+import (
+	"math"
+	"time"
+)
+
+// A CalendarPeriod is a period whose length the calendar decides.
+type CalendarPeriod uint8
+
+// The calendar periods. Each begins at midnight.
+const (
+	Day  CalendarPeriod = iota + 1
+	Week                // from Monday
+	Month
+	Year
+)
+
+var calendarPeriodNames = [...]string{Day: "DAY", Week: "WEEK", Month: "MONTH", Year: "YEAR"}
+
+// shortestHours bounds the length of each period from below, in any time zone.
+var shortestHours = [...]uint64{Day: 12, Week: 6 * 24, Month: 27 * 24, Year: 364 * 24}
+
+// String returns the period's name in commands, or "" if it is none of the four.
+func (p CalendarPeriod) String() string {
+	if p > Year {
+		return ""
+	}
+	return calendarPeriodNames[p]
+}
+
+// A Calendar divides time into the days, weeks, months or years of a time zone.
+type Calendar struct {
+	Period CalendarPeriod
+	Zone   *time.Location // nil means UTC
+}
+
+// String returns the calendar as commands have it: MONTH, or MONTH@Europe/Berlin.
+func (c *Calendar) String() string {
+	if c.Zone == nil || c.Zone == time.UTC {
+		return c.Period.String()
+	}
+	return c.Period.String() + "@" + c.Zone.String()
+}
+
+// End returns the end of the period that contains now: the first instant at which the zone's clocks
+// show the next period's first day, also where they skip or repeat midnight. Both times are Unix
+// nanoseconds, and an end past the year 2262 is math.MaxInt64.
+func (c *Calendar) End(now int64) int64 {
+	t := time.Unix(0, now).UTC()
+	if c.Zone != nil {
+		t = t.In(c.Zone)
+	}
+	end := firstShowing(t, c.nextMidnight(t))
+	if end > math.MaxInt64/nanosPerSecond {
+		return math.MaxInt64
+	}
+	return end * nanosPerSecond
+}
+
+// nextMidnight returns what clocks show when the period after t's begins, in seconds since they
+// showed 1970.
+func (c *Calendar) nextMidnight(t time.Time) int64 {
+	year, month, day := t.Date()
+	switch c.Period {
+	case Week:
+		day += 7 - (int(t.Weekday())+6)%7
+	case Month:
+		month, day = month+1, 1
+	case Year:
+		year, month, day = year+1, time.January, 1
+	default:
+		day++
+	}
+	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()
+}
+
+// firstShowing returns the first Unix second from t on at which the clocks of t's zone show that
+// reading or a later one. time.Date makes no such promise around a change of the offset.
+func firstShowing(t time.Time, reading int64) int64 {
+	for {
+		_, offset := t.Zone()
+		at := max(reading-int64(offset), t.Unix())
+		_, change := t.ZoneBounds()
+		if !change.IsZero() && !change.After(t) { // as on the last day of a leap year
+			change = t.Add(time.Hour)
+		}
+		if change.IsZero() || at < change.Unix() {
+			return at
+		}
+		t = change
+	}
+}
+
+// shortest returns a length that no period falls below, or 0 if Period is invalid.
+func (c *Calendar) shortest() span {
+	if c.Period > Year {
+		return span{}
+	}
+	return span{nanos: shortestHours[c.Period] * uint64(time.Hour)}
+}
