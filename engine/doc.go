@@ -5,6 +5,13 @@
 // lock and reads no clock: the shard's owner (package shard ensures that there is one at a time) tells it the time
 // with Advance and then calls it. The server loads files into the same object from which it serves.
 //
+// # Strings
+//
+// A key that holds anything but a TAT is in a second table of its database, which is made when it is
+// first needed: plain strings, and the states of sliding counters, logs and permits, whose arithmetic
+// is in package limitstate. Value and StoreString show both tables as one. Methods that take or
+// return a TAT see only the TATs.
+//
 // # Time
 //
 // The engine's clock is the latest time given to Advance. Another event loop, whose pass began some microseconds
@@ -14,11 +21,11 @@
 //
 // A key whose TAT has passed has a full bucket, and so has a missing key. So a key expires at its TAT: every operation
 // treats it as missing from then on, and Sweep frees its memory. Only Len counts dead keys that are not swept yet, as
-// Redis's DBSIZE does.
+// Redis's DBSIZE does. A string has an expiry in milliseconds, or none, and is swept in the same way.
 //
 // # Change
 //
-// State changes only by the effects "key has this TAT", "key is gone", "database is empty" and "two databases have changed
+// State changes only by the effects "key has this value", "key is gone", "database is empty" and "two databases have changed
 // places". Store, Delete, Flush and Swap are those effects themselves, Evict is a few of the second kind, and Throttle and its kin end
 // in one of the first two for each key, or in none; refused calls and reads change nothing. Every effect is told to the sinks that are attached (type
 // Effects): the log, the counts of watched keys, and whatever else wants to follow the shard. A caller that makes a change has
@@ -32,6 +39,8 @@
 //
 // # Files
 //
-//	engine.go effects.go memory.go watch.go top.go   the shard; what is told of it; evicting keys; watched keys; keys in the lead
-//	limits.go walk.go                                several limits at once; going through all keys
+//	engine.go effects.go watch.go top.go  the shard; what is told of it; watched keys; keys in the lead
+//	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
+//	strings.go value.go                   the second table; both tables as one
+//	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all
 package engine

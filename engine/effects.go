@@ -18,6 +18,20 @@ type Effects interface {
 	Swap(a, b int)
 }
 
+// StringEffects is a sink that is also told of values that are not TATs. Any other sink is told that
+// such a key is deleted, so it has exactly the TATs.
+type StringEffects interface {
+	Effects
+	// SetString says that the key has this value, which is valid until the call returns, and this
+	// expiry, in Unix milliseconds or NoExpiry.
+	SetString(db int, hash uint64, key, value []byte, expiryMillis int64)
+}
+
+// tatsOnly stands in for a sink that knows no strings.
+type tatsOnly struct{ Effects }
+
+func (t tatsOnly) SetString(db int, hash uint64, key, _ []byte, _ int64) { t.Delete(db, hash, key) }
+
 // Attach has a sink told of all changes from now on, after the sinks that are attached already.
 func (e *Engine) Attach(sink Effects) { e.setSinks(append(slices.Clone(e.sinks), sink)) }
 
@@ -27,7 +41,14 @@ func (e *Engine) Detach(sink Effects) {
 }
 
 func (e *Engine) setSinks(sinks fanOut) {
-	e.sinks = sinks
+	e.sinks, e.stringSinks = sinks, nil
+	for _, sink := range sinks {
+		stringSink, ok := sink.(StringEffects)
+		if !ok {
+			stringSink = tatsOnly{sink}
+		}
+		e.stringSinks = append(e.stringSinks, stringSink)
+	}
 	switch len(sinks) {
 	case 0:
 		e.effects = nil
@@ -71,10 +92,13 @@ func (f fanOut) Swap(a, b int) {
 func (e *Engine) TellReclaimed(reclaimed func(db int, key []byte)) {
 	e.reclaimed = reclaimed
 	for db, table := range e.databases {
-		if reclaimed == nil {
-			table.TellReclaimed(nil)
-		} else {
-			table.TellReclaimed(func(key []byte) { reclaimed(db, key) })
+		var tell func(key []byte)
+		if reclaimed != nil {
+			tell = func(key []byte) { reclaimed(db, key) }
+		}
+		table.TellReclaimed(tell)
+		if e.strings[db] != nil {
+			e.strings[db].TellReclaimed(tell)
 		}
 	}
 }
@@ -83,7 +107,7 @@ func (e *Engine) TellReclaimed(reclaimed func(db int, key []byte)) {
 // during the call.
 func (e *Engine) TellRefused(refused func(db int, key []byte)) { e.refused = refused }
 
-// HasAdded reports, while a sink is told of a Set, whether the key was not there before.
+// HasAdded reports, while a sink is told of a Set or a SetString, whether the key was not there before.
 func (e *Engine) HasAdded() bool { return e.hasAdded }
 
 // stored and deleted count and tell an effect on one key. Before it the key had the TAT before, or any value up to now if it was not there.

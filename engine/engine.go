@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"github.com/cellserver/cellserver/expiry"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -24,7 +24,8 @@ type Key struct {
 type Engine struct {
 	hasher    keyspace.Hasher
 	databases [Databases]*keyspace.Table
-	sweeps    [Databases]sweep
+	strings   [Databases]*keyspace.Strings // nil until the database has had one
+	sweeps    [Databases]sweeps
 	eviction  eviction
 	now       int64 // Unix ns, the latest time given
 	stats     Stats
@@ -39,6 +40,12 @@ type Engine struct {
 	sampler   sampler
 	decisions []gcra.Decision // of the last call of several limits
 	recorder  Effects         // the sink that Record attached
+
+	stringSinks   []StringEffects // all sinks, as they are told of strings
+	stringPreload keyspace.Preload
+	preloads      bool              // stringPreload has keys
+	text          []byte            // of the last value that was returned
+	change        limitstate.Change // of the last decision on a string
 }
 
 // Stats counts what happened since the engine was made.
@@ -78,7 +85,7 @@ func (s Stats) Since(earlier Stats) Stats {
 
 // New returns an empty engine. The engines of one server must have the same hasher, since the hash chooses the shard.
 func New(hasher keyspace.Hasher) *Engine {
-	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}}
+	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}, text: []byte{}}
 	for db := range e.databases {
 		e.databases[db] = keyspace.New(hasher.Sum)
 	}
@@ -102,94 +109,18 @@ func (e *Engine) Announce(key *Key) {
 		e.Preload()
 	}
 	key.place = e.preload.Add(e.databases[key.DB], key.Hash, key.Bytes)
+	if e.hasStrings(key.DB) {
+		e.stringPreload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
+		e.preloads = true
+	}
 }
 
 // Preload ends a run of Announce.
-func (e *Engine) Preload() { e.preload.Run(e.now) }
-
-// Throttle applies one CL.THROTTLE call and puts the outcome into decision. An error changes nothing; its text is the reply.
-func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
-	table := e.databases[key.DB]
-	entry := table.EntryAt(key.place, key.Hash, key.Bytes)
-	stored := e.now
-	if entry.Exists() {
-		stored = *entry.Value()
-	}
-	e.countLookup(stored)
-	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
-		return err
-	}
-	markUse(entry, decision)
-	switch {
-	case quantity <= 0: // it looks, or gives back
-	case decision.Limited:
-		e.countRefused(key)
-	default:
-		e.countAllowed(key, quantity)
-	}
-	switch decision.Write {
-	case gcra.Keep:
-	case gcra.Remove:
-		table.Delete(key.Hash, key.Bytes)
-		e.deleted(key)
-	case gcra.Store:
-		if entry.Exists() {
-			*entry.Value() = decision.TAT
-		} else {
-			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now)
-		}
-		e.stored(key, stored, decision.TAT)
-	}
-	return nil
-}
-
-// Probe puts into decision what Throttle would, and changes nothing.
-func (e *Engine) Probe(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
-	entry, stored := e.lookUp(key)
-	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
-		return err
-	}
-	markUse(entry, decision)
-	return nil
-}
-
-// Take applies one CL.TAKE call, as Throttle does CL.THROTTLE.
-func (e *Engine) Take(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
-	entry, stored := e.lookUp(key)
-	if err := gcra.Take(stored, e.now, limit, quantity, decision); err != nil {
-		return err
-	}
-	markUse(entry, decision)
-	e.carryOut(key, entry, min(quantity, max(1, decision.Taken)), decision)
-	return nil
-}
-
-// Debit applies one CL.DEBIT call, as Throttle does CL.THROTTLE.
-func (e *Engine) Debit(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
-	entry, stored := e.lookUp(key)
-	if err := gcra.Debit(stored, e.now, limit, quantity, decision); err != nil {
-		return err
-	}
-	markUse(entry, decision)
-	e.carryOut(key, entry, quantity, decision)
-	return nil
-}
-
-// carryOut counts a decision whose maker has stored nothing yet, and does to the key what it says. The entry is what find returns
-// for the key.
-func (e *Engine) carryOut(key *Key, entry keyspace.Entry, quantity int64, decision *gcra.Decision) {
-	switch decision.Write {
-	case gcra.Keep:
-		if quantity > 0 && decision.Limited {
-			e.countRefused(key)
-		}
-	case gcra.Remove:
-		e.Delete(*key)
-	case gcra.Store:
-		if quantity > 0 {
-			e.countAllowed(key, quantity)
-		}
-		e.store(key, entry, decision.TAT)
+func (e *Engine) Preload() {
+	e.preload.Run(e.now)
+	if e.preloads {
+		e.stringPreload.Run(e.stringClock())
+		e.preloads = false
 	}
 }
 
@@ -199,17 +130,7 @@ func (e *Engine) find(key *Key) keyspace.Entry {
 	return e.databases[key.DB].EntryAt(key.place, key.Hash, key.Bytes)
 }
 
-// lookUp returns the key's entry and the TAT to decide on, and counts a hit or a miss.
-func (e *Engine) lookUp(key *Key) (entry keyspace.Entry, storedNanos int64) {
-	entry, storedNanos = e.find(key), e.now
-	if entry.Exists() {
-		storedNanos = *entry.Value()
-	}
-	e.countLookup(storedNanos)
-	return entry, storedNanos
-}
-
-// Get returns the TAT of a live key.
+// Get returns the TAT of a live key. To Get and Touch any other string is a missing key: see Value.
 func (e *Engine) Get(key Key) (tatNanos int64, live bool) {
 	tatNanos, live = e.peek(&key)
 	e.countLookup(tatNanos)
@@ -218,18 +139,16 @@ func (e *Engine) Get(key Key) (tatNanos int64, live bool) {
 
 // Touch is Get for a read that counts as a use of the key when keys are evicted.
 func (e *Engine) Touch(key Key) (tatNanos int64, live bool) {
-	entry, stored := e.lookUp(&key)
-	if stored <= e.now {
-		return e.now, false
+	if tatNanos, live = e.Get(key); live {
+		e.find(&key).Mark(keyspace.Reused)
 	}
-	entry.Mark(keyspace.Reused)
-	return stored, true
+	return tatNanos, live
 }
 
 // Live says whether a key is alive. It counts neither as a hit nor as a miss.
 func (e *Engine) Live(key Key) bool {
 	_, live := e.peek(&key)
-	return live
+	return live || e.lives(e.stringEntry(&key))
 }
 
 // peek is Get without counting a hit or a miss. A key that is not live has the TAT of a full bucket, the engine's time.
@@ -269,6 +188,9 @@ func (e *Engine) store(key *Key, entry keyspace.Entry, tatNanos int64) {
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
 	default:
+		if e.hasStrings(key.DB) && e.dropString(key) {
+			before = tatNanos
+		}
 		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now)
 	}
 	e.stored(key, before, tatNanos)
@@ -276,12 +198,15 @@ func (e *Engine) store(key *Key, entry keyspace.Entry, tatNanos int64) {
 
 // Delete removes the key and says whether it was there, alive.
 func (e *Engine) Delete(key Key) bool {
-	_, live := e.peek(&key)
-	if live {
+	if _, live := e.peek(&key); live {
 		e.databases[key.DB].Delete(key.Hash, key.Bytes)
-		e.deleted(&key)
+	} else if e.lives(e.stringEntry(&key)) {
+		e.strings[key.DB].Delete(key.Hash, key.Bytes)
+	} else {
+		return false
 	}
-	return live
+	e.deleted(&key)
+	return true
 }
 
 // Flush empties one database. It takes the same time for any number of keys: Sweep gives the memory back later. It is reported
@@ -290,11 +215,14 @@ func (e *Engine) Flush(db int) {
 	if e.effects != nil {
 		e.effects.Flush(db)
 	}
-	if e.databases[db].Len() == 0 {
+	if e.Len(db) == 0 {
 		return
 	}
 	e.databases[db].Clear()
-	e.sweeps[db] = sweep{}
+	if e.strings[db] != nil {
+		e.strings[db].Clear()
+	}
+	e.sweeps[db] = sweeps{}
 	e.stats.Changes++
 }
 
@@ -307,6 +235,7 @@ func (e *Engine) Swap(a, b int) {
 		e.effects.Swap(a, b)
 	}
 	e.databases[a], e.databases[b] = e.databases[b], e.databases[a]
+	e.strings[a], e.strings[b] = e.strings[b], e.strings[a]
 	e.sweeps[a], e.sweeps[b] = e.sweeps[b], e.sweeps[a]
 	e.TellReclaimed(e.reclaimed)
 	e.stats.Changes++
@@ -320,9 +249,10 @@ func (e *Engine) Adopt(other *Engine) {
 		e.Flush(db)
 	}
 	e.databases, other.databases = other.databases, e.databases
+	e.strings, other.strings = other.strings, e.strings
 	e.TellReclaimed(e.reclaimed)
 	other.TellReclaimed(other.reclaimed)
-	e.sweeps, e.eviction = [Databases]sweep{}, eviction{}
+	e.sweeps, e.eviction = [Databases]sweeps{}, eviction{}
 	e.Advance(other.now)
 	e.stats.Changes++
 	e.swaps++
@@ -337,34 +267,7 @@ func (e *Engine) Adopt(other *Engine) {
 func (e *Engine) Swaps() uint64 { return e.swaps }
 
 // Len returns how many entries a database holds, dead ones that were not swept yet included.
-func (e *Engine) Len(db int) int { return e.databases[db].Len() }
-
-// sweep is the progress of the sweep of one database.
-type sweep struct {
-	pacer  expiry.Pacer
-	cursor uint64
-}
-
-// Sweep reclaims dead entries: a bounded number, which is small unless the caller is idle. It also returns unused memory to the
-// system, bit by bit. It reports whether there is more to do at once; only an idle caller should do so.
-func (e *Engine) Sweep(idle bool) (more bool) {
-	for db, table := range e.databases {
-		if !more { // one table per call is enough
-			more = table.GiveBack()
-		}
-		if table.Len() == 0 {
-			continue
-		}
-		s := &e.sweeps[db]
-		budget, behind := s.pacer.Budget(e.now, table.Len(), idle)
-		if budget == 0 {
-			continue
-		}
-		next, looked, removed := table.Sweep(s.cursor, e.now, budget)
-		s.cursor = next
-		s.pacer.Swept(looked, removed, next == 0)
-		e.stats.Expired += uint64(removed)
-		more = more || behind
-	}
-	return more
+func (e *Engine) Len(db int) int {
+	strings, _ := e.Strings(db)
+	return e.databases[db].Len() + strings
 }

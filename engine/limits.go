@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -63,7 +64,7 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 	}
 	for i := range requests {
 		if r := &requests[i]; !r.entry.Exists() {
-			e.carryOut(&r.Key, r.entry, r.Quantity, &decisions[i])
+			e.carryOutRequest(r, r.entry, &decisions[i])
 		}
 	}
 	return decisions, nil
@@ -94,7 +95,15 @@ func (e *Engine) ProbeAll(requests []Request) ([]gcra.Decision, error) {
 
 // Decide decides on one request by itself, and stores nothing.
 func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
-	entry, stored := e.lookUp(&r.Key)
+	if !r.Limit.HasTAT() {
+		r.entry = keyspace.Entry{}
+		_, err := e.decideOnState(limitstate.Throttle, &r.Key, &r.Limit, r.Quantity, decision)
+		return err
+	}
+	entry, stored, err := e.lookUp(&r.Key)
+	if err != nil {
+		return err
+	}
 	r.entry = entry
 	if err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision); err != nil {
 		return err
@@ -103,20 +112,48 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 	return nil
 }
 
+// decideAgain decides on a request that Decide has accepted, with that quantity, and counts nothing.
+func (e *Engine) decideAgain(r *Request, quantity int64, decision *gcra.Decision) (entry keyspace.StringEntry) {
+	var err error
+	if r.Limit.HasTAT() {
+		stored, live := e.peek(&r.Key)
+		if !live {
+			stored, _ = e.tatInString(&r.Key)
+		}
+		err = gcra.Decide(stored, e.now, &r.Limit, quantity, decision)
+	} else {
+		var value []byte
+		entry, value = e.findString(&r.Key)
+		err = limitstate.Decide(limitstate.Throttle, value, e.now, &r.Limit, quantity, decision, &e.change)
+	}
+	if err != nil {
+		panic("engine: a limit that was good is not: " + err.Error())
+	}
+	return entry
+}
+
 // Refuse makes the decision on one request that of a call that was refused: a limit that would have let it pass answers what is
 // there.
 func (e *Engine) Refuse(r *Request, decision *gcra.Decision) {
 	if decision.Limited {
 		return
 	}
-	stored, _ := e.peek(&r.Key)
-	if err := gcra.Decide(stored, e.now, &r.Limit, 0, decision); err != nil {
-		panic("engine: a limit that was good is not: " + err.Error())
-	}
+	e.decideAgain(r, 0, decision)
 	decision.Limited, decision.RetryAfter, decision.RetryNanos = false, -1, 0
 }
 
 // CarryOut stores what was decided on one request, and counts it.
 func (e *Engine) CarryOut(r *Request, decision *gcra.Decision) {
-	e.carryOut(&r.Key, e.find(&r.Key), r.Quantity, decision)
+	e.carryOutRequest(r, e.find(&r.Key), decision)
+}
+
+// carryOutRequest is carryOut for a limit of any kind. A new state is encoded once more, so that
+// requests need no memory for it.
+func (e *Engine) carryOutRequest(r *Request, entry keyspace.Entry, decision *gcra.Decision) {
+	if r.Limit.HasTAT() || decision.Write != gcra.Store {
+		e.carryOut(&r.Key, entry, r.Quantity, decision)
+		return
+	}
+	e.count(&r.Key, r.Quantity, decision)
+	e.writeState(&r.Key, e.decideAgain(r, r.Quantity, decision))
 }

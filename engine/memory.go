@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -11,8 +9,11 @@ import (
 // freely.
 func (e *Engine) Bytes() int {
 	total := 0
-	for _, table := range e.databases {
+	for db, table := range e.databases {
 		total += table.Bytes()
+		if e.strings[db] != nil {
+			total += e.strings[db].Bytes()
+		}
 	}
 	return total
 }
@@ -21,17 +22,33 @@ func (e *Engine) Bytes() int {
 // rest of Bytes is a reserve of 1 or 2 MiB for each database in use, and memory that Sweep gives back within seconds.
 func (e *Engine) UsedBytes() int {
 	total := 0
-	for _, table := range e.databases {
+	for db, table := range e.databases {
 		total += table.UsedBytes()
+		if e.strings[db] != nil {
+			total += e.strings[db].UsedBytes()
+		}
+	}
+	return total
+}
+
+// LastingBytes estimates how much of UsedBytes belongs to keys without an expiry, which
+// EvictExpiring spares. It is less than UsedBytes as long as any key has an expiry.
+func (e *Engine) LastingBytes() int {
+	total := 0
+	for db, strings := range e.strings {
+		if entries, lasting := e.Strings(db); lasting > 0 {
+			total += int(float64(strings.UsedBytes()) * (float64(lasting) / float64(entries)))
+		}
 	}
 	return total
 }
 
 // eviction is where the next step of Evict continues.
 type eviction struct {
-	db     int
-	cursor uint64
-	aging  keyspace.Aging // of all databases together
+	db      int
+	strings bool // the cursor is in the database's second table
+	cursor  uint64
+	aging   keyspace.Aging // of all databases together
 }
 
 // markUse records a decision on a key that had an entry before it. A caller that is being refused
@@ -57,27 +74,63 @@ const evictedSegments = 64
 // does that among the keys that were used once or not lately; a step that finds none only ages
 // keys and frees nothing. keyspace.Shuffled removes any keys.
 func (e *Engine) Evict(order keyspace.Order) (freedBytes int, more bool) {
+	return e.evict(order, false)
+}
+
+// EvictExpiring is Evict among the keys that have an expiry.
+func (e *Engine) EvictExpiring(order keyspace.Order) (freedBytes int, more bool) {
+	return e.evict(order, true)
+}
+
+func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int, more bool) {
 	at := &e.eviction
 	for range evictedSegments {
-		table, cursor := e.databases[at.db], at.cursor
-		ages := order == keyspace.StaleOnly && table.Len() > 0
+		tats, strings := e.evictable(at.db, expiringOnly)
+		cursor, ages := at.cursor, order == keyspace.StaleOnly
 		at.cursor = 0
-		if table.Len() > 0 {
-			at.cursor, freedBytes = table.Evict(cursor, e.now, order, e.evicted)
-		}
-		if ages {
-			table.Age(cursor, &at.aging)
+		switch {
+		case !at.strings && tats:
+			table := e.databases[at.db]
+			if at.cursor, freedBytes = table.Evict(cursor, e.now, order, e.evicted); ages {
+				table.Age(cursor, &at.aging)
+			}
+		case at.strings && strings:
+			table := e.strings[at.db]
+			if at.cursor, freedBytes = table.Evict(cursor, e.stringClock(), order, expiringOnly, e.evicted); ages {
+				table.Age(cursor, expiringOnly, &at.aging)
+			}
+		default:
+			ages = false
 		}
 		if at.cursor == 0 {
-			if at.db = (at.db + 1) % Databases; at.db == 0 {
-				at.aging.NextRound()
-			}
+			at.nextTable(strings)
 		}
 		if freedBytes > 0 || ages {
 			break
 		}
 	}
-	return freedBytes, slices.ContainsFunc(e.databases[:], func(table *keyspace.Table) bool { return table.Len() > 0 })
+	for db := range e.databases {
+		if tats, strings := e.evictable(db, expiringOnly); tats || strings {
+			return freedBytes, true
+		}
+	}
+	return freedBytes, false
+}
+
+// evictable reports which tables of a database have entries that may be evicted.
+func (e *Engine) evictable(db int, expiringOnly bool) (tats, strings bool) {
+	entries, lasting := e.Strings(db)
+	return e.databases[db].Len() > 0, entries > lasting || entries > 0 && !expiringOnly
+}
+
+// nextTable goes on to the database's strings, if it has any to evict, or to the next database.
+func (at *eviction) nextTable(hasStrings bool) {
+	if at.strings = !at.strings && hasStrings; at.strings {
+		return
+	}
+	if at.db = (at.db + 1) % Databases; at.db == 0 {
+		at.aging.NextRound()
+	}
 }
 
 func (e *Engine) evicted(hash uint64, key []byte) {

@@ -23,7 +23,7 @@ type Watch struct {
 // A Glimpse is what a watched key looked like at some time.
 type Glimpse struct {
 	changes  uint64
-	tatNanos int64 // 0: the key did not exist
+	endNanos int64 // when the key dies; 0: it did not exist
 }
 
 // Watch begins to count the changes of a key, until Unwatch is called as often as Watch was. It is what WATCH needs:
@@ -46,16 +46,16 @@ func (e *Engine) Watch(key Key) *Watch {
 // Glimpse looks at a watched key.
 func (e *Engine) Glimpse(w *Watch) Glimpse {
 	g := Glimpse{changes: w.changes}
-	if tatNanos, live := e.peek(&Key{DB: w.key.db, Hash: w.Hash, Bytes: []byte(w.key.name)}); live {
-		g.tatNanos = tatNanos
+	if v, live := e.PeekValue(Key{DB: w.key.db, Hash: w.Hash, Bytes: []byte(w.key.name)}); live {
+		g.endNanos = v.endNanos()
 	}
 	return g
 }
 
 // HasChanged says whether a watched key was stored or deleted since the glimpse, or has expired. A key that was not stored
-// since has the TAT that it had, so that there is nothing to look up.
+// since has the expiry that it had, so that there is nothing to look up.
 func (e *Engine) HasChanged(w *Watch, since Glimpse) bool {
-	return w.changes != since.changes || since.tatNanos != 0 && since.tatNanos <= e.now
+	return w.changes != since.changes || since.endNanos != 0 && since.endNanos <= e.now
 }
 
 // Unwatch ends one Watch.
@@ -79,6 +79,9 @@ func (e *Engine) Watched() int {
 
 // Set counts a change.
 func (w *watches) Set(db int, _ uint64, key []byte, _ int64) { w.count(db, key) }
+
+// SetString counts a change.
+func (w *watches) SetString(db int, _ uint64, key, _ []byte, _ int64) { w.count(db, key) }
 
 // Delete counts a change.
 func (w *watches) Delete(db int, _ uint64, key []byte) { w.count(db, key) }

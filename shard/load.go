@@ -48,6 +48,15 @@ func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
 	}
 }
 
+// EvictExpiringTo is EvictTo among the keys that have an expiry.
+func (l *Load) EvictExpiringTo(bytes int64, order keyspace.Order) {
+	evictable := func(s *Shard) int { return s.engine.UsedBytes() - s.engine.LastingBytes() }
+	for more := true; more && l.UsedBytes() > bytes; {
+		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a) - evictable(b) })
+		_, more = fullest.engine.EvictExpiring(order)
+	}
+}
+
 // Discard gives back the memory of a Load that is not needed any more. Waiting for the garbage collector could take minutes, since it
 // does not see that memory.
 func (l *Load) Discard() {

@@ -1,0 +1,75 @@
+package engine
+
+import "github.com/cellserver/cellserver/keyspace"
+
+// This file keeps the second table of each database, which has all values that are not TATs.
+//
+// A key has an entry in one table at most, alive or dead. If a dead one were left in the other
+// table, TellReclaimed would later name a key that lives.
+
+// stringClock is the time by which the string tables judge their entries, whose deadline is their
+// expiry: as in Redis, a key lives through that millisecond.
+func (e *Engine) stringClock() int64 { return max(0, e.now/nanosPerMilli-1) }
+
+// hasStrings reports whether the database has any entry that is not a TAT.
+func (e *Engine) hasStrings(db int) bool { return e.strings[db] != nil && e.strings[db].Len() > 0 }
+
+// stringEntry returns the key's entry in the string table, alive or dead, if it has one.
+func (e *Engine) stringEntry(key *Key) keyspace.StringEntry {
+	if !e.hasStrings(key.DB) {
+		return keyspace.StringEntry{}
+	}
+	return e.strings[key.DB].Find(key.Hash, key.Bytes)
+}
+
+func (e *Engine) lives(entry keyspace.StringEntry) bool {
+	return entry.Exists() && *entry.Value() > e.stringClock()
+}
+
+// findString returns stringEntry, and its data if it is alive. The data belongs to the table.
+func (e *Engine) findString(key *Key) (entry keyspace.StringEntry, data []byte) {
+	if entry = e.stringEntry(key); e.lives(entry) {
+		data = e.strings[key.DB].Data(entry)
+	}
+	return entry, data
+}
+
+// storeString stores a value that is not a TAT. The entry is what stringEntry returns for the key.
+func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64) {
+	wasLive := e.lives(entry)
+	if !entry.Exists() {
+		if tat := e.find(key); tat.Exists() {
+			wasLive = *tat.Value() > e.now
+			e.databases[key.DB].Delete(key.Hash, key.Bytes)
+		}
+		if e.strings[key.DB] == nil {
+			e.strings[key.DB] = keyspace.NewStrings(e.hasher.Sum)
+			e.TellReclaimed(e.reclaimed)
+		}
+	}
+	e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
+	e.stats.Changes++
+	e.hasAdded = !wasLive
+	for _, sink := range e.stringSinks {
+		sink.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
+	}
+}
+
+// dropString removes the key's entry from the string table, tells nobody, and reports whether it
+// was alive.
+func (e *Engine) dropString(key *Key) (wasLive bool) {
+	entry := e.stringEntry(key)
+	if wasLive = e.lives(entry); entry.Exists() {
+		e.strings[key.DB].Delete(key.Hash, key.Bytes)
+	}
+	return wasLive
+}
+
+// Strings returns how many of the entries that Len counts are not TATs, and how many of those have
+// no expiry.
+func (e *Engine) Strings(db int) (entries, lasting int) {
+	if s := e.strings[db]; s != nil {
+		return s.Len(), s.Lasting()
+	}
+	return 0, 0
+}

@@ -1,0 +1,49 @@
+package engine
+
+import "github.com/cellserver/cellserver/expiry"
+
+// sweep is the progress of the sweep of one table.
+type sweep struct {
+	pacer  expiry.Pacer
+	cursor uint64
+}
+
+// sweeps are those of the two tables of a database.
+type sweeps struct{ tats, strings sweep }
+
+// A sweptTable is either kind of table.
+type sweptTable interface {
+	Len() int
+	Sweep(cursor uint64, now int64, budget int) (next uint64, looked, removed int)
+}
+
+// Sweep reclaims dead entries: a bounded number, which is small unless the caller is idle. It also returns unused memory to the
+// system, bit by bit. It reports whether there is more to do at once; only an idle caller should do so.
+func (e *Engine) Sweep(idle bool) (more bool) {
+	for db, table := range e.databases {
+		more = more || table.GiveBack() // one table per call is enough
+		if table.Len() > 0 {
+			more = e.sweepTable(table, &e.sweeps[db].tats, e.now, idle) || more
+		}
+		if strings := e.strings[db]; strings != nil {
+			more = more || strings.GiveBack()
+			if strings.Len() > 0 {
+				more = e.sweepTable(strings, &e.sweeps[db].strings, e.stringClock(), idle) || more
+			}
+		}
+	}
+	return more
+}
+
+// sweepTable gives a table its turn. clock is the time in the unit of the table's deadlines.
+func (e *Engine) sweepTable(table sweptTable, s *sweep, clock int64, idle bool) (behind bool) {
+	budget, behind := s.pacer.Budget(e.now, table.Len(), idle)
+	if budget == 0 {
+		return false
+	}
+	next, looked, removed := table.Sweep(s.cursor, clock, budget)
+	s.cursor = next
+	s.pacer.Swept(looked, removed, next == 0)
+	e.stats.Expired += uint64(removed)
+	return behind
+}

@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
+)
+
+// This file shows every key as Redis would: a string with an expiry, whichever table has it.
+
+const (
+	// MaxStringBytes is the length of the longest value.
+	MaxStringBytes = keyspace.MaxDataBytes
+	// NoExpiry is the expiry of a key that lives until it is deleted.
+	NoExpiry = keyspace.Never
+
+	nanosPerMilli = 1_000_000
+	tatDigits     = 19
+)
+
+// A Value is what a key holds: a TAT, or any other string.
+type Value struct {
+	TATNanos int64  // 0 unless the key is a TAT
+	Bytes    []byte // nil for a TAT
+	// ExpiryMillis is the last Unix millisecond in which a string lives, or NoExpiry. For a TAT it is
+	// the TAT, rounded up.
+	ExpiryMillis int64
+}
+
+// TATValue returns the value of a key with this TAT, which must be above 0.
+func TATValue(tatNanos int64) Value {
+	return Value{TATNanos: tatNanos, ExpiryMillis: (tatNanos-1)/nanosPerMilli + 1}
+}
+
+// IsTAT reports whether the value is kept as a TAT.
+func (v Value) IsTAT() bool { return v.TATNanos != 0 }
+
+// AppendText appends the value as GET returns it.
+func (v Value) AppendText(dst []byte) []byte {
+	if v.IsTAT() {
+		return strconv.AppendInt(dst, v.TATNanos, 10)
+	}
+	return append(dst, v.Bytes...)
+}
+
+// Clone returns a value with bytes of its own.
+func (v Value) Clone() Value {
+	if !v.IsTAT() {
+		v.Bytes = append([]byte{}, v.Bytes...)
+	}
+	return v
+}
+
+// endNanos returns the instant from which on the key is dead.
+func (v Value) endNanos() int64 {
+	switch {
+	case v.IsTAT():
+		return v.TATNanos
+	case v.ExpiryMillis >= math.MaxInt64/nanosPerMilli:
+		return math.MaxInt64
+	}
+	return (v.ExpiryMillis + 1) * nanosPerMilli
+}
+
+// parseTAT returns the number in a string, if it is written as a TAT is.
+func parseTAT(text []byte) (tatNanos int64, ok bool) {
+	if len(text) != tatDigits {
+		return 0, false
+	}
+	var n uint64
+	for _, c := range text {
+		if c < '0' || c > '9' {
+			return 0, false
+		}
+		n = n*10 + uint64(c-'0')
+	}
+	return int64(n), gcra.IsTAT(int64(n))
+}
+
+// Value returns the value of a live key. Its bytes are valid until the engine returns another
+// value, and may be stored again.
+func (e *Engine) Value(key Key) (v Value, live bool) {
+	_, v, live = e.findValue(&key)
+	e.countLookup(v.endNanos())
+	return v, live
+}
+
+// TouchValue is Value for a read that counts as a use of the key when keys are evicted.
+func (e *Engine) TouchValue(key Key) (v Value, live bool) {
+	entry, v, live := e.findValue(&key)
+	e.countLookup(v.endNanos())
+	if live {
+		entry.Mark(keyspace.Reused)
+	}
+	return v, live
+}
+
+// PeekValue is Value without counting a hit or a miss.
+func (e *Engine) PeekValue(key Key) (v Value, live bool) {
+	_, v, live = e.findValue(&key)
+	return v, live
+}
+
+// absent is the value of a key that is not live. It ended before any time that the engine can have.
+var absent = Value{ExpiryMillis: -1}
+
+func (e *Engine) findValue(key *Key) (entry keyspace.Entry, v Value, live bool) {
+	if found, data := e.findString(key); data != nil {
+		e.text = append(e.text[:0], data...)
+		return found.Entry, Value{Bytes: e.text, ExpiryMillis: *found.Value()}, true
+	}
+	if entry = e.find(key); entry.Exists() && *entry.Value() > e.now {
+		return entry, TATValue(*entry.Value()), true
+	}
+	return entry, absent, false
+}
+
+// StoreValue gives the key a value: its TAT if it has one, and otherwise its bytes and expiry, as
+// StoreString does.
+func (e *Engine) StoreValue(key Key, v Value) {
+	if v.IsTAT() {
+		e.Store(key, v.TATNanos)
+	} else {
+		e.StoreString(key, v.Bytes, v.ExpiryMillis)
+	}
+}
+
+// StoreString gives the key a value of up to MaxStringBytes, and an expiry in Unix milliseconds or
+// NoExpiry. An expiry in the past deletes the key. A value that is its own expiry in nanoseconds,
+// by gcra.AgreesWithExpiry, is stored as a TAT unless that has passed.
+func (e *Engine) StoreString(key Key, value []byte, expiryMillis int64) {
+	if expiryMillis <= e.stringClock() {
+		e.Delete(key)
+		return
+	}
+	if tatNanos, ok := parseTAT(value); ok && tatNanos > e.now && expiryMillis != NoExpiry &&
+		gcra.AgreesWithExpiry(tatNanos, min(expiryMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli) {
+		e.Store(key, tatNanos)
+		return
+	}
+	entry := e.stringEntry(&key)
+	if entry.Exists() {
+		entry.Mark(keyspace.Reused)
+	}
+	e.storeString(&key, entry, value, expiryMillis)
+}
