@@ -1,45 +1,5 @@
 package command
 
-// throttleRows are the commands of limits. Those on one limit have a twin with P, whose periods and waits are in milliseconds.
-var throttleRows = []*Command{
-	{Name: "cl.throttle", Arity: -5, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.1.0", Summary: "Decides whether a call may pass, and takes its tokens if so.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period", "[quantity]")},
-	{Name: "cl.probe", Arity: -5, Flags: ReadOnly | Fast | Module, Keys: oneKey(RO | Reads),
-		Group: "module", Since: "0.1.0", Summary: "Answers as CL.THROTTLE would, and takes nothing.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period", "[quantity]")},
-	{Name: "cl.take", Arity: 6, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Takes as many tokens as there are, up to a quantity.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period", "quantity")},
-	{Name: "cl.debit", Arity: 6, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Takes tokens even if there are not enough.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period", "quantity")},
-	{Name: "cl.pthrottle", Arity: -5, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Works like CL.THROTTLE, in milliseconds.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period_ms", "[quantity]")},
-	{Name: "cl.pprobe", Arity: -5, Flags: ReadOnly | Fast | Module, Keys: oneKey(RO | Reads),
-		Group: "module", Since: "0.2.0", Summary: "Works like CL.PROBE, in milliseconds.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period_ms", "[quantity]")},
-	{Name: "cl.ptake", Arity: 6, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Works like CL.TAKE, in milliseconds.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period_ms", "quantity")},
-	{Name: "cl.pdebit", Arity: 6, Flags: Write | DenyOOM | Fast | Module, Keys: oneKey(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Works like CL.DEBIT, in milliseconds.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period_ms", "quantity")},
-	{Name: "cl.mthrottle", Arity: -6, Flags: Write | DenyOOM | Fast | Module, Keys: keysWithLimits(RW | Reads | Updates),
-		Group: "module", Since: "0.2.0", Summary: "Decides by several limits whether a call may pass, and takes its tokens from all of them or from none.",
-		Arguments: arguments("limit={key burst=max_burst|WINDOW count period quantity}...")},
-	{Name: "cl.mprobe", Arity: -6, Flags: ReadOnly | Fast | Module, Keys: keysWithLimits(RO | Reads),
-		Group: "module", Since: "0.2.0", Summary: "Answers as CL.MTHROTTLE would, and takes nothing.",
-		Arguments: arguments("limit={key burst=max_burst|WINDOW count period quantity}...")},
-	{Name: "cl.inspect", Arity: 5, Flags: ReadOnly | Fast | Module, Keys: oneKey(RO | Reads),
-		Group: "module", Since: "0.2.0", Summary: "Describes how a key stands under a limit, for people.",
-		Arguments: arguments("key", "burst=max_burst|WINDOW", "count", "period")},
-	{Name: "cl.top", Arity: -1, Flags: Admin | Stale | Module, Needs: AllShards,
-		Group: "module", Since: "0.2.0", Summary: "Returns the keys that were refused, allowed or charged the most lately.",
-		Arguments: arguments("[count]", "[by=DENIED|ALLOWED|COST]", "[WITHSCORES]")},
-}
-
 // stringRows are the commands on values: a value is a TAT in Unix nanoseconds.
 var stringRows = []*Command{
 	{Name: "get", Arity: 2, Flags: ReadOnly | Fast, Categories: inString, Keys: oneKey(RO | Reads),

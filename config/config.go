@@ -96,6 +96,7 @@ type Storage struct {
 	Dir                      string // absolute
 	Save                     []SavePoint
 	DBFilename               string
+	LimitsOnly               bool // plain strings are refused, and left out of files and of a master's stream
 	StopWritesOnBGSaveError  bool
 	AppendOnly               bool
 	AppendDirname            string

@@ -178,7 +178,9 @@ var working = []directive{
 	{name: "shutdown-on-sigint", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGINT }},
 	{name: "shutdown-on-sigterm", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGTERM }},
 
-	{name: "strict-load", kind: boolean{}, value: "no", when: atStart, help: "refuse to start from a file that holds anything but limiter keys",
+	{name: "limits-only", kind: boolean{}, value: "no", when: atStart, help: "refuse plain strings and counters, and keep only limits",
+		field: func(c *Config) any { return &c.LimitsOnly }},
+	{name: "strict-load", kind: boolean{}, value: "no", when: atStart, help: "refuse to start from a file that holds keys that would be left out",
 		field: func(c *Config) any { return &c.StrictLoad }},
 	{name: "sync-replicas", kind: count, value: "0", help: "answer changes when so many replicas have them: a failover forgets none",
 		field: func(c *Config) any { return &c.SyncReplicas }},

@@ -20,10 +20,39 @@ func take(s *Server, c *call, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	w.Array(5)
-	for _, n := range [...]int64{decision.Taken, decision.Limit, decision.Remaining, decision.RetryAfter, decision.ResetAfter} {
+	writeIntegers(w, decision.Taken, decision.Limit, decision.Remaining, decision.RetryAfter, decision.ResetAfter)
+}
+
+// scheduleCall answers CL.SCHEDULE key max_burst count period quantity max_wait_ms.
+func scheduleCall(s *Server, c *call, w *resp.Writer) {
+	var maxWaitMillis [1]int64
+	var decision gcra.Decision
+	limit, quantity, err := parseLimit(c.args[2:6], c.command.unit)
+	if err == nil {
+		err = parseIntegers(c.args[6:], maxWaitMillis[:])
+	}
+	if err == nil {
+		err = s.shards.EngineOf(c.key).Schedule(&c.key, &limit, quantity, maxWaitMillis[0], &decision)
+	}
+	if err != nil {
+		w.Error(err.Error())
+		return
+	}
+	writeIntegers(w, boolInt(decision.Limited), decision.WaitMillis())
+}
+
+func writeIntegers(w *resp.Writer, integers ...int64) {
+	w.Array(len(integers))
+	for _, n := range integers {
 		w.Int(n)
 	}
+}
+
+func boolInt(condition bool) int64 {
+	if condition {
+		return 1
+	}
+	return 0
 }
 
 // answerAll answers CL.MTHROTTLE key max_burst count period quantity [key max_burst count period quantity ...], and CL.MPROBE,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -15,13 +16,11 @@ import (
 
 // This file has the commands with which people see who is being limited, and why.
 
-// inspect answers CL.INSPECT key max_burst count period: a map for people. It counts no token and changes nothing.
+// inspect answers CL.INSPECT key max_burst count period, and CL.INSPECT key PERMITS limit: a map for
+// people. It counts no token and changes nothing.
 func inspect(s *Server, c *call, w *resp.Writer) {
-	limit, _, err := limitOfCall(c.command, c.args)
-	e := s.shards.EngineOf(c.key)
-	tat, live := e.Get(c.key)
-	standing, errStanding := limit.Standing(tat, e.Now())
-	if err = cmp.Or(err, errStanding); err != nil {
+	standing, tat, err := standingOf(s.shards.EngineOf(c.key), c)
+	if err != nil {
 		w.Error(err.Error())
 		return
 	}
@@ -43,10 +42,28 @@ func inspect(s *Server, c *call, w *resp.Writer) {
 	text("next_token_in", waitText(standing.NextNanos))
 	text("full_in", waitText(standing.FullNanos))
 	at := ""
-	if live {
+	if tat != 0 {
 		at = time.Unix(0, tat).UTC().Format(time.RFC3339Nano)
 	}
 	text("tat", at)
+}
+
+func standingOf(e *engine.Engine, c *call) (standing gcra.Standing, tatNanos int64, err error) {
+	switch {
+	case len(c.args) == 4 && argv.Is(c.args[2], "PERMITS"):
+		var limit [1]int64
+		if err = parseIntegers(c.args[3:], limit[:]); err == nil {
+			standing, err = e.PermitStanding(&c.key, limit[0])
+		}
+		return standing, 0, err
+	case len(c.args) != 5:
+		return standing, 0, usage(c.command)
+	}
+	limit, _, err := limitOfCall(c.command, c.args)
+	if err != nil {
+		return standing, 0, err
+	}
+	return e.Standing(&c.key, &limit)
 }
 
 // waitText writes a time for people, such as 1m3.25s: to the millisecond, and never 0s for one that is still to pass. No wait is empty.

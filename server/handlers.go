@@ -34,7 +34,12 @@ var ownHandlers = map[string]handler{
 	"cl.pdebit":    {decide: (*engine.Engine).Debit, unit: gcra.Milliseconds},
 	"cl.mthrottle": {keyed: answerAll, parse: parseSeveral},
 	"cl.mprobe":    {keyed: answerAll, parse: parseSeveral},
-	"cl.inspect":   {keyed: inspect},
+	"cl.schedule":  {keyed: scheduleCall, arguments: limitArguments + " <quantity> <max_wait_ms>"},
+	"cl.pschedule": {keyed: scheduleCall, arguments: limitArguments + " <quantity> <max_wait_ms>", unit: gcra.Milliseconds},
+	"cl.acquire":   {keyed: acquire, arguments: "<key> <limit> <ttl_ms> <id>"},
+	"cl.renew":     {keyed: renew, arguments: "<key> <ttl_ms> <id>"},
+	"cl.release":   {keyed: releasePermit, arguments: "<key> <id>"},
+	"cl.inspect":   {keyed: inspect, arguments: limitArguments},
 	"cl.top":       {local: top},
 
 	"keys":         {local: keys},

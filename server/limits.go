@@ -3,17 +3,20 @@ package server
 import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // usage is redis-cell's error for the wrong number of arguments.
 func usage(c *operation) error {
-	text := "Cell error: Store error: Usage: " + c.Name + " <key> <max_burst> <count per period> <period>"
+	if c.arguments != "" {
+		return argv.ReplyError("Cell error: Store error: Usage: " + c.Name + " " + c.arguments)
+	}
+	text := "Cell error: Store error: Usage: " + c.Name + " " + limitArguments
 	switch {
 	case c.Keys.Last < 0:
 		text += " <quantity> [<key> <max_burst> <count per period> <period> <quantity> ...]"
-	case c.Arity == 5: // CL.INSPECT
 	case c.Arity > 0:
 		text += " <quantity>"
 	default:
@@ -21,6 +24,9 @@ func usage(c *operation) error {
 	}
 	return argv.ReplyError(text)
 }
+
+// limitArguments are the first arguments of a command on a limit, as usage shows them.
+const limitArguments = "<key> <max_burst> <count per period> <period>"
 
 // limitOfCall reads what follows the key of a command on one limit: max_burst count period [quantity].
 func limitOfCall(cmd *operation, words [][]byte) (limit gcra.Limit, quantity int64, err error) {
@@ -30,22 +36,64 @@ func limitOfCall(cmd *operation, words [][]byte) (limit gcra.Limit, quantity int
 	return parseLimit(words[2:], cmd.unit)
 }
 
-// parseLimit reads max_burst count period [quantity], with redis-cell's error for a word that is not an integer. The word
-// WINDOW may take the place of max_burst.
+// parseLimit reads max_burst count period [quantity], with redis-cell's error for a word that is not an integer. WINDOW,
+// SLIDING or LOG may take the place of max_burst, and after WINDOW a calendar period that of period.
 func parseLimit(words [][]byte, unit gcra.Unit) (limit gcra.Limit, quantity int64, err error) {
 	integers := [4]int64{3: 1}
 	for i, word := range words {
 		n, isInteger := resp.ParseInt(word)
-		if !isInteger {
-			if i != 0 || !argv.Is(word, "WINDOW") {
-				return limit, 0, argv.ReplyError("Cell error: Store error: Couldn't parse as integer: " + string(word))
-			}
+		switch {
+		case isInteger:
+			integers[i] = n
+		case i == 0:
+			limit.Kind, err = parseWindowKind(word)
 			limit.Window = true
+		case i == 2 && limit.Window:
+			limit.Calendar, err = parseCalendar(word)
+		default:
+			err = errNotInteger(word)
 		}
-		integers[i] = n
+		if err != nil {
+			return limit, 0, err
+		}
 	}
 	limit.MaxBurst, limit.Count, limit.Period, limit.Unit = integers[0], integers[1], integers[2], unit
 	return limit, integers[3], nil
+}
+
+func parseWindowKind(word []byte) (gcra.WindowKind, error) {
+	for kind := gcra.Fixed; kind <= gcra.Log; kind++ {
+		if argv.Is(word, kind.String()) {
+			return kind, nil
+		}
+	}
+	return 0, errNotInteger(word)
+}
+
+func parseCalendar(word []byte) (*gcra.Calendar, error) {
+	c, err := calendar.Parse(word)
+	switch err {
+	case calendar.ErrPeriod:
+		return nil, errNotInteger(word)
+	case calendar.ErrZone:
+		return nil, argv.ReplyError("ERR " + err.Error())
+	}
+	return c, nil
+}
+
+// parseIntegers reads as many integers as there are words.
+func parseIntegers(words [][]byte, integers []int64) error {
+	for i, word := range words {
+		var isInteger bool
+		if integers[i], isInteger = resp.ParseInt(word); !isInteger {
+			return errNotInteger(word)
+		}
+	}
+	return nil
+}
+
+func errNotInteger(word []byte) error {
+	return argv.ReplyError("Cell error: Store error: Couldn't parse as integer: " + string(word))
 }
 
 // parseSeveral parses the limits of a call into memory of the batch.

@@ -113,13 +113,35 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
 	s.noteEvent(observe.EventEvictionCycle, spent)
 	excess := s.usedMemory() - c.MaxMemoryBytes
 	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
-	return excess > evictionSlackBytes || excess > 0 && s.entryMemory() == 0
+	return excess > evictionSlackBytes || excess > 0 && s.evictableMemory(c) == 0
 }
 
 // evict removes some keys from the loop's shard, in the order that the policy asks for. The caller must hold the shard.
 func (l *loop) evict(c *Config) {
-	l.shard.Engine().Evict(evictionOrder(c))
+	if e := l.shard.Engine(); evictsExpiringOnly(c) {
+		e.EvictExpiring(evictionOrder(c))
+	} else {
+		e.Evict(evictionOrder(c))
+	}
 	l.weighShard()
+}
+
+func evictsExpiringOnly(c *Config) bool { return strings.HasPrefix(c.MaxMemoryPolicy, "volatile-") }
+
+// evictableBytes returns how many bytes the entries of the loop's shard use that the policy may remove.
+func (l *loop) evictableBytes(c *Config) int64 {
+	if evictsExpiringOnly(c) {
+		return max(0, l.published.TableBytes()-l.published.LastingBytes())
+	}
+	return l.published.TableBytes()
+}
+
+// evictableMemory is evictableBytes for all shards.
+func (s *Server) evictableMemory(c *Config) (bytes int64) {
+	for _, l := range s.loops {
+		bytes += l.evictableBytes(c)
+	}
+	return bytes
 }
 
 func evictionOrder(c *Config) keyspace.Order {
@@ -151,7 +173,7 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, s.usedMemory()-int64(l.unweighedBytes))
 	for s.usedMemory() > goal {
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
-			return cmp.Compare(a.published.TableBytes(), b.published.TableBytes())
+			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
 		})
 		if !s.evictsFrom(fullest, c) {
 			return true // and so the next command is checked too
@@ -173,6 +195,6 @@ func (s *Server) evictsFrom(l *loop, c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
 		return false
 	}
-	bytes := l.published.TableBytes()
-	return bytes > 0 && bytes*int64(len(s.loops)) >= s.entryMemory()
+	bytes := l.evictableBytes(c)
+	return bytes > 0 && bytes*int64(len(s.loops)) >= s.evictableMemory(c)
 }

@@ -24,7 +24,8 @@ type handler struct {
 	// own is like local, for a command that acts on the connection itself or that scripts may not call for another reason.
 	own func(l *loop, c *conn, args [][]byte, w *resp.Writer)
 
-	unit gcra.Unit // of the periods and waits of a command on a limit
+	unit      gcra.Unit // of the periods and waits of a command on a limit
+	arguments string    // of a CL. command, for the error that shows its usage; "": those of a limit and a quantity
 }
 
 // An operation is a command of the table together with what the server adds to it: the function that does its work, and its

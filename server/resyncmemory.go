@@ -19,7 +19,11 @@ func (s *Server) makeRoomForResync(k *masterlink.Link, loaded *shard.Load) error
 	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull()):
 		return s.follower.DropKeys(k, s.awaitLookAround)
 	case overMaxMemory && !c.ReplicaIgnoreMaxMemory && c.MaxMemoryPolicy != config.NoEviction:
-		loaded.EvictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
+		evictTo := loaded.EvictTo
+		if evictsExpiringOnly(c) {
+			evictTo = loaded.EvictExpiringTo
+		}
+		evictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
 	}
 	return nil
 }

@@ -50,13 +50,13 @@ func severalWords(cmd *operation, requests []engine.Request) [][]byte {
 func appendLimit(words [][]byte, limit *gcra.Limit, quantity int64) [][]byte {
 	burst := strconv.AppendInt(nil, limit.MaxBurst, 10)
 	if limit.Window {
-		burst = []byte("WINDOW")
+		burst = []byte(limit.Kind.String())
 	}
-	words = append(words, burst)
-	for _, n := range []int64{limit.Count, limit.Period, quantity} {
-		words = append(words, strconv.AppendInt(nil, n, 10))
+	period := strconv.AppendInt(nil, limit.Period, 10)
+	if limit.Window && limit.Calendar != nil {
+		period = []byte(limit.Calendar.String())
 	}
-	return words
+	return append(words, burst, strconv.AppendInt(nil, limit.Count, 10), period, strconv.AppendInt(nil, quantity, 10))
 }
 
 // forgetRequests makes the memory ready for other calls.

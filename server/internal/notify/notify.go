@@ -85,6 +85,9 @@ func (h *shardEvents) Set(db int, _ uint64, key []byte, _ int64) {
 	}
 }
 
+// SetString is Set for any other value.
+func (h *shardEvents) SetString(db int, hash uint64, key, _ []byte, _ int64) { h.Set(db, hash, key, 0) }
+
 // Delete tells of a key that was evicted.
 func (h *shardEvents) Delete(db int, _ uint64, key []byte) {
 	if evicted := h.engine.Stats().Evicted; evicted != h.evicted {
