@@ -167,10 +167,11 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	if l.unweighedBytes < weighScriptBytes {
 		return false
 	}
+	before := s.usedMemory() // a few short words can make a long value
 	for _, each := range s.loops {
 		each.weighShard()
 	}
-	goal := max(c.MaxMemoryBytes+evictionSlackBytes, s.usedMemory()-int64(l.unweighedBytes))
+	goal := max(c.MaxMemoryBytes+evictionSlackBytes, min(before, s.usedMemory()-int64(l.unweighedBytes)))
 	for s.usedMemory() > goal {
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
 			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
