@@ -31,6 +31,7 @@ var argumentTypes = map[string]string{
 	"unix-time-seconds": "unix-time", "unix-time-milliseconds": "unix-time",
 	"max_burst": "integer", "count": "integer", "period": "integer", "period_ms": "integer", "quantity": "integer",
 	"limit": "integer", "ttl_ms": "integer", "max_wait_ms": "integer",
+	"increment": "integer", "decrement": "integer", "integer": "integer", "float": "double",
 	"seconds": "integer", "milliseconds": "integer", "ttl": "integer", "timeout": "integer", "frequency": "integer",
 	"start": "integer", "end": "integer", "cursor": "integer", "numkeys": "integer", "numreplicas": "integer", "numlocal": "integer", "offset": "integer",
 	"port": "integer", "index": "integer", "index1": "integer", "index2": "integer", "db": "integer", "destination-db": "integer",

@@ -173,12 +173,16 @@ func (c *Command) KeyAccess(key int, words [][]byte) Access {
 	if access&Variable == 0 {
 		return access
 	}
+	unread := OW | Updates
 	for _, word := range words[min(3, len(words)):] {
 		if isWord(word, "GET") {
 			return access &^ Variable
 		}
+		if isWord(word, "IFEQ") || isWord(word, "IFNE") {
+			unread = RW | Updates
+		}
 	}
-	return OW | Updates
+	return unread
 }
 
 func isWord(word []byte, keyword string) bool { return bytes.EqualFold(word, []byte(keyword)) }

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
 
 // This file has the subcommands of DEBUG that tests and drivers use. A client that may use DEBUG can stop the server, so no
@@ -77,7 +78,7 @@ func debugSleep(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 func debugDigest(l *loop, _ *conn, args [][]byte, w *resp.Writer) { l.inSteps(args, w, &digesting{}) }
 
 // digesting is DEBUG DIGEST. It answers with a number, as Redis's 40 hex digits, that is the same wherever the same keys have the
-// same TATs. Keys that change between its steps count as they were when a step came to them; within a transaction there is only
+// same values. Keys that change between its steps count as they were when a step came to them; within a transaction there is only
 // one step.
 type digesting struct {
 	walk   // of the database that it has come to
@@ -86,7 +87,7 @@ type digesting struct {
 
 func (t *digesting) step(l *loop, _ [][]byte, _ *resp.Writer, until time.Duration) (done bool) {
 	for t.db < engine.Databases {
-		if !t.walk.step(l, until, func(key []byte, tatNanos int64) { t.digest ^= engine.DigestOf(t.db, key, tatNanos) }) {
+		if !t.walk.step(l, until, func(key []byte, v engine.Value) { t.digest ^= engine.DigestOfValue(t.db, key, v) }) {
 			return false
 		}
 		t.walk = walk{db: t.db + 1}
@@ -98,41 +99,47 @@ func (t *digesting) reply(w *resp.Writer) { w.Simple(fmt.Sprintf("%040x", t.dige
 
 func (t *digesting) gathered() *gathering { return nil }
 
-// tats returns the TATs of keys of the connection's database at one instant, 0 for a missing key.
-func (l *loop) tats(c *conn, words [][]byte) []int64 {
-	found := make([]int64, len(words))
-	l.exclusively(l.server.shards.All(), func() {
-		for i, word := range words {
-			key := l.server.shards.Key(c.db, word)
-			if tatNanos, live := l.server.shards.EngineOf(key).Get(key); live {
-				found[i] = tatNanos
-			}
-		}
-	})
-	return found
+// peek returns the value of a key of the connection's database. The caller holds all shards.
+func (l *loop) peek(c *conn, word []byte) (v engine.Value, live bool) {
+	key := l.server.shards.Key(c.db, word)
+	return l.server.shards.EngineOf(key).PeekValue(key)
 }
 
 func debugDigestValue(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.Array(len(args) - 2)
-	for _, tatNanos := range l.tats(c, args[2:]) {
-		var digest [sha1.Size]byte // zero for a missing key, as in Redis
-		if tatNanos != 0 {
-			digest = sha1.Sum(strconv.AppendInt(nil, tatNanos, 10))
+	l.exclusively(l.server.shards.All(), func() {
+		for _, word := range args[2:] {
+			var digest [sha1.Size]byte // zero for a missing key, as in Redis
+			if v, live := l.peek(c, word); live {
+				digest = sha1.Sum(v.AppendText(nil))
+			}
+			w.Simple(fmt.Sprintf("%x", digest))
 		}
-		w.Simple(fmt.Sprintf("%x", digest))
-	}
+	})
 }
 
 // debugObject reports what Redis does about a key, as far as it applies here: there is no pointer and no access time.
 func debugObject(l *loop, c *conn, args [][]byte, w *resp.Writer) {
-	tatNanos := l.tats(c, args[2:3])[0]
-	if tatNanos == 0 {
-		w.Error(argv.ErrNoSuchKey.Error())
-		return
+	l.exclusively(l.server.shards.All(), func() {
+		v, live := l.peek(c, args[2])
+		if !live {
+			w.Error(argv.ErrNoSuchKey.Error())
+			return
+		}
+		w.Simple(fmt.Sprintf("Value at:0x%x refcount:1 encoding:%s serializedlength:%d",
+			l.server.shards.Hash(args[2]), keycmd.Encoding(v), serializedBytes(len(v.AppendText(nil)))))
+	})
+}
+
+// serializedBytes returns how many bytes a string takes in a dump, with its length and uncompressed.
+func serializedBytes(length int) int {
+	switch {
+	case length < 1<<6:
+		return 1 + length
+	case length < 1<<14:
+		return 2 + length
 	}
-	digits := len(strconv.FormatInt(tatNanos, 10))
-	w.Simple(fmt.Sprintf("Value at:0x%x refcount:1 encoding:embstr serializedlength:%d",
-		l.server.shards.Hash(args[2]), 1+digits)) // in a dump, the length takes one byte
+	return 5 + length
 }
 
 func debugLog(l *loop, _ *conn, args [][]byte, w *resp.Writer) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/glob"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -27,7 +28,7 @@ type listing struct {
 }
 
 func (t *listing) step(l *loop, words [][]byte, _ *resp.Writer, until time.Duration) (done bool) {
-	return t.walk.step(l, until, func(key []byte, _ int64) {
+	return t.walk.step(l, until, func(key []byte, _ engine.Value) {
 		if glob.Match(words[1], key) {
 			t.found.bulk(key)
 			t.count++
@@ -46,12 +47,12 @@ type walk struct {
 }
 
 // step continues until all keys are visited, in which case it returns true, or until the server's uptime reaches until.
-func (t *walk) step(l *loop, until time.Duration, visit func(key []byte, tatNanos int64)) (done bool) {
+func (t *walk) step(l *loop, until time.Duration, visit func(key []byte, v engine.Value)) (done bool) {
 	for shards := len(l.server.loops); t.shard < shards; {
 		stop := false
 		l.exclusively([]int{t.shard}, func() {
 			for next := true; next && !stop; next = t.cursor != 0 {
-				t.cursor = l.server.shards.At(t.shard).Engine().ScanSegment(t.db, t.cursor, visit)
+				t.cursor = l.server.shards.At(t.shard).Engine().ScanSegmentValues(t.db, t.cursor, visit)
 				stop = l.server.clock.Uptime() >= until
 			}
 		})
@@ -169,7 +170,7 @@ type drawing struct {
 }
 
 func (t *drawing) step(l *loop, _ [][]byte, _ *resp.Writer, until time.Duration) (done bool) {
-	return t.walk.step(l, until, func(key []byte, _ int64) {
+	return t.walk.step(l, until, func(key []byte, _ engine.Value) {
 		t.visited++
 		if rand.Uint64N(t.visited) == 0 {
 			t.key = append([]byte{}, key...)
@@ -272,7 +273,7 @@ func scan(l *loop, s *session, args [][]byte, w *resp.Writer) {
 	}
 	for shard < shards && looked < options.count {
 		l.exclusively([]int{int(shard)}, func() {
-			within = l.server.shards.At(int(shard)).Engine().Scan(s.db, within, options.count-looked, func(key []byte, _ int64) {
+			within = l.server.shards.At(int(shard)).Engine().ScanValues(s.db, within, options.count-looked, func(key []byte, _ engine.Value) {
 				looked++
 				if options.pattern == nil || glob.Match(options.pattern, key) {
 					found.Bulk(key)

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
 
@@ -96,7 +97,7 @@ func (l *loop) unknownInScript(words [][]byte) string {
 	if container := l.server.commands.find(words[:1]); container != nil {
 		return resp.UnknownSubcommandInScript(container.Name, words[1])
 	}
-	return resp.UnknownInScript(words[0])
+	return keycmd.WithAdvice(resp.UnknownInScript(words[0]), words[0])
 }
 
 // Log writes a line for redis.log.

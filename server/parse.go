@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
 
 // parse turns a connection's input into calls of the batch, until the input is used up or the batch is full, and returns the
@@ -177,7 +178,7 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 	if cmd == nil || !bytes.Equal(words[0], l.lastName) || cmd.Subcommands != nil || cmd.Container != "" {
 		cmd = l.server.commands.find(words)
 		if cmd == nil {
-			return nil, argv.ReplyError(resp.UnknownCommand(words))
+			return nil, argv.ReplyError(keycmd.WithAdvice(resp.UnknownCommand(words), words[0]))
 		}
 		l.lastCommand, l.lastName = cmd, append(l.lastName[:0], words[0]...)
 	}

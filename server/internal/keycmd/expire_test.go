@@ -5,7 +5,7 @@ import "testing"
 // TestExpire: a key expires at its TAT, so EXPIRE leaves it as it is, deletes it, or is refused.
 func TestExpire(t *testing.T) {
 	const tooEarly = "-" + errExpiresEarlier
-	newFixture(t).run([]step{
+	newFixture(t, "limits-only yes").run([]step{
 		{"EXPIRE k 60", "0", ""},
 		{"PERSIST k", "0", ""},
 		{"SET k T60", "OK", "set k"},

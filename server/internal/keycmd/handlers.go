@@ -44,6 +44,15 @@ var Handlers = map[string]Handler{
 	"getrange": getRange,
 	"substr":   getRange,
 
+	"append":      onPlainStrings(appendTo),
+	"setrange":    onPlainStrings(setRange),
+	"incr":        onPlainStrings(incr),
+	"decr":        onPlainStrings(decr),
+	"incrby":      onPlainStrings(incrBy),
+	"decrby":      onPlainStrings(decrBy),
+	"incrbyfloat": onPlainStrings(incrByFloat),
+	"increx":      onPlainStrings(increx),
+
 	"del":             del,
 	"unlink":          del,
 	"exists":          exists,

@@ -8,16 +8,13 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/keyspace"
-	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/notify"
 )
 
-// This file has the commands on single keys that neither read nor write a key's value, nor set its expiry: those are in
-// strings.go and expire.go. A key's value is its TAT in decimal, as redis-cell stores it, and its expiry is the TAT
-// rounded up to Redis's milliseconds.
+// This file has the commands on single keys that neither read nor write a key's value, nor set its expiry.
 
 // eachKey calls do for each key, in order, of a call whose words are all keys. If there are several, it first prefetches the
 // memory that their lookups need, which halves the time of a command with very many keys.
@@ -51,12 +48,12 @@ func del(env *Env, c Call, w *resp.Writer) {
 	w.Int(deleted)
 }
 
-func exists(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).Get) }
+func exists(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).Value) }
 
-func touch(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).Touch) }
+func touch(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).TouchValue) }
 
 // countLive replies with the number of the call's keys that read finds alive.
-func countLive(env *Env, c Call, w *resp.Writer, read func(*engine.Engine, engine.Key) (int64, bool)) {
+func countLive(env *Env, c Call, w *resp.Writer, read func(*engine.Engine, engine.Key) (engine.Value, bool)) {
 	found := int64(0)
 	env.eachKey(c, func(e *engine.Engine, key engine.Key) {
 		if _, live := read(e, key); live {
@@ -67,7 +64,7 @@ func countLive(env *Env, c Call, w *resp.Writer, read func(*engine.Engine, engin
 }
 
 func typeOf(env *Env, c Call, w *resp.Writer) {
-	if _, live := env.Shards.EngineOf(c.Key).Get(c.Key); live {
+	if _, live := env.Shards.EngineOf(c.Key).Value(c.Key); live {
 		w.Simple("string")
 	} else {
 		w.Simple("none")
@@ -75,18 +72,20 @@ func typeOf(env *Env, c Call, w *resp.Writer) {
 }
 
 // inSeconds rounds milliseconds to seconds as TTL and EXPIRETIME do.
-func inSeconds(millis int64) int64 { return (millis + 500) / 1000 }
+func inSeconds(millis int64) int64 { return millis/1000 + millis%1000/500 }
 
-// writeExpiry replies with a value computed from a key's expiry, or with Redis's -2 for a missing key. Redis's -1, for a key
-// without an expiry, never occurs here.
+// writeExpiry replies with a value computed from a key's expiry, or with Redis's -2 for a missing key and -1 for a key without
+// an expiry.
 func writeExpiry(env *Env, c Call, w *resp.Writer, of func(expiryMillis, nowMillis int64) int64) {
 	e := env.Shards.EngineOf(c.Key)
-	tatNanos, live := e.Get(c.Key)
-	if !live {
+	switch v, live := e.Value(c.Key); {
+	case !live:
 		w.Int(-2)
-		return
+	case v.ExpiryMillis == engine.NoExpiry:
+		w.Int(-1)
+	default:
+		w.Int(of(v.ExpiryMillis, e.Now()/clock.NanosPerMilli))
 	}
-	w.Int(of(persistence.ExpiryMillis(tatNanos), e.Now()/clock.NanosPerMilli))
 }
 
 func ttl(env *Env, c Call, w *resp.Writer) {
@@ -106,42 +105,42 @@ func pexpireTime(env *Env, c Call, w *resp.Writer) {
 }
 
 func rename(env *Env, c Call, w *resp.Writer) {
-	if tatNanos, live := move(env, c, w); live {
-		moveTo(env, c, tatNanos)
+	if v, live := move(env, c, w); live {
+		moveTo(env, c, v)
 		w.OK()
 	}
 }
 
 func renameNX(env *Env, c Call, w *resp.Writer) {
-	tatNanos, live := move(env, c, w)
+	v, live := move(env, c, w)
 	if !live {
 		return
 	}
 	to := env.Shards.Key(c.Key.DB, c.Args[2])
-	if _, taken := env.Shards.EngineOf(to).Get(to); taken {
+	if env.Shards.EngineOf(to).Live(to) {
 		w.Int(0)
 		return
 	}
-	moveTo(env, c, tatNanos)
+	moveTo(env, c, v)
 	w.Int(1)
 }
 
-// move returns the TAT of the key to be renamed, or replies that the key does not exist.
-func move(env *Env, c Call, w *resp.Writer) (tatNanos int64, live bool) {
-	tatNanos, live = env.Shards.EngineOf(c.Key).Get(c.Key)
+// move returns the value of the key to be renamed, or replies that the key does not exist.
+func move(env *Env, c Call, w *resp.Writer) (v engine.Value, live bool) {
+	v, live = env.Shards.EngineOf(c.Key).PeekValue(c.Key)
 	if !live {
 		w.Error(argv.ErrNoSuchKey.Error())
 	}
-	return tatNanos, live
+	return v, live
 }
 
-func moveTo(env *Env, c Call, tatNanos int64) {
+func moveTo(env *Env, c Call, v engine.Value) {
 	if bytes.Equal(c.Args[1], c.Args[2]) {
 		return
 	}
 	to := env.Shards.Key(c.Key.DB, c.Args[2])
 	env.Shards.EngineOf(c.Key).Delete(c.Key)
-	env.Shards.EngineOf(to).Store(to, tatNanos)
+	env.Shards.EngineOf(to).StoreValue(to, v)
 	env.Events.Notify(notify.EventOfKeys, "rename_from", c.Key.DB, c.Key.Bytes)
 	env.Events.Notify(notify.EventOfKeys, "rename_to", to.DB, to.Bytes)
 }
@@ -176,13 +175,12 @@ func copyKey(env *Env, c Call, w *resp.Writer) {
 		w.Error(errSameObject)
 		return
 	}
-	tatNanos, live := env.Shards.EngineOf(c.Key).Get(c.Key)
-	_, taken := env.Shards.EngineOf(to).Get(to)
-	if !live || taken && !replace {
+	v, live := env.Shards.EngineOf(c.Key).Value(c.Key)
+	if !live || !replace && env.Shards.EngineOf(to).Live(to) {
 		w.Int(0)
 		return
 	}
-	env.Shards.EngineOf(to).Store(to, tatNanos)
+	env.Shards.EngineOf(to).StoreValue(to, v)
 	env.Events.Notify(notify.EventOfKeys, "copy_to", to.DB, to.Bytes)
 	w.Int(1)
 }
@@ -204,13 +202,13 @@ func moveKey(env *Env, c Call, w *resp.Writer) {
 	}
 	e, to := env.Shards.EngineOf(c.Key), c.Key
 	to.DB = db
-	tatNanos, live := e.Get(c.Key)
-	if _, taken := e.Get(to); !live || taken {
+	v, live := e.PeekValue(c.Key)
+	if !live || e.Live(to) {
 		w.Int(0)
 		return
 	}
 	e.Delete(c.Key)
-	e.Store(to, tatNanos)
+	e.StoreValue(to, v)
 	env.Events.Notify(notify.EventOfKeys, "move_from", c.Key.DB, c.Key.Bytes)
 	env.Events.Notify(notify.EventOfKeys, "move_to", to.DB, to.Bytes)
 	w.Int(1)
@@ -231,63 +229,6 @@ func (env *Env) ParseDB(word []byte) (int, error) {
 		return 0, argv.ErrDBIndex
 	}
 	return int(n), nil
-}
-
-// ofLive answers an OBJECT subcommand, with null for a missing key, as Redis does.
-func ofLive(env *Env, c Call, w *resp.Writer, answer func()) {
-	if _, live := env.Shards.EngineOf(c.Key).Get(c.Key); live {
-		answer()
-	} else {
-		w.Null()
-	}
-}
-
-func objectEncoding(env *Env, c Call, w *resp.Writer) {
-	ofLive(env, c, w, func() { w.BulkString("embstr") }) // the encoding of redis-cell's keys
-}
-
-func objectRefcount(env *Env, c Call, w *resp.Writer) {
-	ofLive(env, c, w, func() { w.Int(1) })
-}
-
-func objectIdleTime(env *Env, c Call, w *resp.Writer) {
-	ofLive(env, c, w, func() { w.Error("ERR idle times are not kept: a limiter key holds its TAT and nothing else") })
-}
-
-func objectFreq(env *Env, c Call, w *resp.Writer) {
-	ofLive(env, c, w, func() { w.Error("ERR access frequencies are not kept: a limiter key holds its TAT and nothing else") })
-}
-
-// memoryUsage answers MEMORY USAGE key [SAMPLES n].
-func memoryUsage(env *Env, c Call, w *resp.Writer) {
-	switch options := c.Args[3:]; {
-	case len(options) == 0:
-	case len(options) == 2 && argv.Is(options[0], "SAMPLES"):
-		if n, ok := resp.ParseRedisInt(options[1]); !ok {
-			w.Error(argv.ErrNotInteger.Error())
-			return
-		} else if n < 0 {
-			w.Error(argv.ErrSyntax.Error())
-			return
-		}
-	default:
-		w.Error(argv.ErrSyntax.Error())
-		return
-	}
-	ofLive(env, c, w, func() { w.Int(int64(keyspace.EntryBytes(len(c.Key.Bytes)))) })
-}
-
-// put stores a key for a command on strings, and tells of it. hasExpiry says whether the client has given an expiry.
-func (env *Env) put(e *engine.Engine, key engine.Key, tatNanos int64, hasExpiry bool) {
-	if tatNanos <= e.Now() {
-		env.remove(e, key)
-		return
-	}
-	e.Store(key, tatNanos)
-	env.Events.Notify(notify.EventOfStrings, "set", key.DB, key.Bytes)
-	if hasExpiry {
-		env.Events.Notify(notify.EventOfKeys, "expire", key.DB, key.Bytes)
-	}
 }
 
 // remove deletes a key, tells of it, and reports whether it was there.

@@ -3,7 +3,7 @@ package keycmd
 import "testing"
 
 func TestSet(t *testing.T) {
-	newFixture(t).run([]step{
+	newFixture(t, "limits-only yes").run([]step{
 		{"SET k T60 XX", "nil", ""},
 		{"SET k T60 NX", "OK", "set k"},
 		{"SET k T90 NX GET", `"T60"`, ""},
@@ -26,7 +26,7 @@ func TestSet(t *testing.T) {
 }
 
 func TestRelativesOfSet(t *testing.T) {
-	newFixture(t).run([]step{
+	newFixture(t, "limits-only yes").run([]step{
 		{"SETNX a T60", "1", "set a"},
 		{"SETNX a T90", "0", ""},
 		{"GETSET a x", notTAT, ""},
@@ -47,7 +47,7 @@ func TestRelativesOfSet(t *testing.T) {
 }
 
 func TestPartsOfValues(t *testing.T) {
-	newFixture(t).run([]step{
+	newFixture(t, "limits-only yes").run([]step{
 		{"SET k 1812345678901234567", "OK", "set k"},
 		{"STRLEN k", "19", ""},
 		{"STRLEN missing", "0", ""},
@@ -61,7 +61,7 @@ func TestPartsOfValues(t *testing.T) {
 }
 
 func TestGetEX(t *testing.T) {
-	newFixture(t).run([]step{
+	newFixture(t, "limits-only yes").run([]step{
 		{"GETEX k EX x", "nil", ""},
 		{"SET k T60", "OK", "set k"},
 		{"GETEX k", `"T60"`, ""},
