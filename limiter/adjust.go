@@ -6,12 +6,17 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
 // Settle corrects an estimate once the real cost is known. For the limits of d that have this name,
 // it charges or refunds the difference between cost and what d has paid so far. A charge may
 // overdraw the limit, which then refuses calls until the debt is paid off or the window ends. A
-// refund is dropped if the window that was charged has ended.
+// refund is dropped if the window that was charged has ended, or for a Log after one Period.
+//
+// A Log gives back its latest tokens. If those are of calls made since d, these stop counting when d
+// would have, which is early by at most the time between d and the refund.
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
 // for a call that was refused or that failed open, and corrects a local decision locally.
@@ -47,14 +52,27 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		return err
 	}
 	rule := s.storeRule(s.part)
+	if s.Algorithm == Log {
+		// More would refuse no more calls, and would push out other calls' tokens, which a refund
+		// could not bring back.
+		cost = min(cost, limitstate.MaxLogCount)
+	}
+	// A call that has paid nothing so far belongs to the window of this charge.
+	first, asked := s.charged == 0, l.now()
 	tokens := min(cost-s.charged, rule.maxDebit())
 	if s.charged += tokens; tokens == 0 {
 		return nil
 	}
 	if s.Source == SourceLocal || l.remote == nil {
+		if first {
+			s.windowEnd = l.localWindowEnd(s, asked)
+		}
 		return l.debitLocal(s, tokens)
 	}
-	err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), rule, tokens, s.windowEnd, deadline)
+	answer, err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), rule, tokens, s.windowEnd, deadline)
+	if err == nil && first {
+		s.windowEnd = answer.windowEnd(rule, asked)
+	}
 	if err != nil && tokens > 0 && s.OnFailure == FailLocal {
 		return errors.Join(err, l.debitLocal(s, tokens))
 	}
@@ -63,7 +81,7 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 
 func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 	refundBy := int64(math.MaxInt64)
-	if s.Algorithm == Window {
+	if s.Algorithm != GCRA {
 		refundBy = l.unixNanos(s.windowEnd)
 	}
 	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(l.config.LocalShare)
@@ -75,12 +93,12 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 }
 
 // debit charges or refunds tokens in the store.
-func (l *Limiter) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
-	err := l.remote.debit(key, rule, tokens, windowEnd, deadline)
+func (l *Limiter) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) (reply, error) {
+	answer, err := l.remote.debit(key, rule, tokens, windowEnd, deadline)
 	if tokens < 0 {
 		l.refunded(l.hash(key), rule)
 	}
-	return err
+	return answer, err
 }
 
 // refunded keeps the deny cache and the leases from refusing calls that a refund has made room for.
@@ -94,7 +112,7 @@ func (l *Limiter) refunded(hash uint64, rule rule) {
 // giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits
 // nobody; the breaker or the log reports the cause.
 func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.Duration) {
-	_ = l.debit(key, rule, -tokens, windowEnd, l.now()+l.longTimeout())
+	_, _ = l.debit(key, rule, -tokens, windowEnd, l.now()+l.longTimeout())
 }
 
 // Reset forgets what the limits have counted, in the store and in this Limiter, so that they are

@@ -11,7 +11,8 @@ import (
 
 // Debit takes each limit's Cost even if that overdraws it, for a cost that is known only afterwards
 // and has no Decision to settle. An overdrawn limit refuses calls, also Free ones, until the debt
-// is paid off or the window ends. The limits are charged one by one, in a single round trip.
+// is paid off or the window ends. The limits are charged one by one, in a single round trip. A Log
+// remembers its latest 2,000 tokens.
 //
 // The Decision is Allowed unless a limit is now overdrawn, is invalid or fails closed. Its
 // RetryAfter is the time until there is a token again. As with Settle, the charge is made even if
@@ -21,7 +22,7 @@ func (l *Limiter) Debit(ctx context.Context, limits ...Limit) Decision {
 }
 
 // Credit is the opposite of Debit: it gives each limit's Cost back, until the limit is full. A
-// Window credits its current period, whichever was charged.
+// Window credits its current period, whichever was charged, and Sliding and Log their latest tokens.
 func (l *Limiter) Credit(ctx context.Context, limits ...Limit) Decision {
 	return l.transfer(ctx, limits, -1)
 }
@@ -61,7 +62,7 @@ func (r *request) transferInStore(sign int64) {
 		} else {
 			answer := parseReply(integers, time.Millisecond)
 			s.Source, s.Exceeded = SourceStore, answer.first != 0
-			s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(r.start)
+			s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
 			s.setRemaining(answer.remaining)
 			r.consider(i)
 		}

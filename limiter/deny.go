@@ -27,8 +27,8 @@ func (r *request) askDenyCache() {
 		}
 		need := min(s.Cost, maxTokens+1) + it.rule.reserve
 		refusal, ok := r.denied.Get(it.hash, r.hashWithoutReserve(it.rule), need, r.start)
-		if !ok {
-			continue
+		if !ok || it.rule.uneven() && need != refusal.Need && s.Cost <= it.rule.capacity() {
+			continue // only the store knows the wait for more tokens
 		}
 		s.Source, s.Exceeded = SourceCache, true
 		s.setRemaining(refusal.Available - it.rule.reserve)

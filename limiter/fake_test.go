@@ -17,6 +17,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
@@ -108,8 +109,8 @@ func (f *fakeStore) used(lim Limit) (tokens int64) {
 	limit := lim.storeRule(whole).inMilliseconds()
 	f.set(func() {
 		f.engine.Advance(time.Now().UnixNano())
-		stored, _ := f.engine.Get(f.key(string(appendKey(nil, "rl:", &lim, whole))))
-		standing, _ := limit.Standing(stored, f.engine.Now())
+		key := f.key(string(appendKey(nil, "rl:", &lim, whole)))
+		standing, _, _ := f.engine.Standing(&key, &limit)
 		tokens = standing.Limit - standing.Remaining + standing.Owed
 	})
 	return tokens
@@ -229,7 +230,9 @@ func (f *fakeStore) execute(args []string) string {
 	var requests []engine.Request
 	for words := range slices.Chunk(args[1:], 5) {
 		number := func(i int) int64 { n, _ := strconv.ParseInt(words[i], 10, 64); return n }
-		limit := gcra.Limit{MaxBurst: number(1), Count: number(2), Period: number(3), Window: words[1] == "WINDOW"}
+		limit := gcra.Limit{MaxBurst: number(1), Count: number(2), Period: number(3)}
+		limit.Kind, limit.Window = map[string]gcra.WindowKind{"WINDOW": gcra.Fixed, "SLIDING": gcra.Sliding, "LOG": gcra.Log}[words[1]]
+		limit.Calendar, _ = calendar.Parse([]byte(words[3]))
 		if strings.HasPrefix(args[0], "CL.P") {
 			limit.Unit = gcra.Milliseconds
 		}

@@ -12,6 +12,9 @@ import (
 //
 //	rl:{alice}:login:5/1h          GCRA: count/period
 //	rl:{alice}:quota:w/24h         Window: w/period
+//	rl:{alice}:quota:w/month       with a Calendar; in a Zone, w/month@Europe/Berlin
+//	rl:{alice}:search:s/1m         Sliding: s/period
+//	rl:{alice}:login:l/15m         Log: l/period
 //	rl:{alice%p03}:api:900/1s/8    part 3 of a limit that is split in 8
 //
 // Keys and names are percent-encoded. A percent sign that no upper-case hex digit follows cannot
@@ -23,6 +26,8 @@ const maxPlainBytes = 96
 
 // whole stands for a limit that is not split, in place of a part's number.
 const whole = -1
+
+var algorithmLetters = [...]byte{Window: 'w', Sliding: 's', Log: 'l'}
 
 // appendKey appends the stored key of a limit, or of one part of it.
 func appendKey(b []byte, prefix string, lim *Limit, part int) []byte {
@@ -36,12 +41,16 @@ func appendKey(b []byte, prefix string, lim *Limit, part int) []byte {
 	}
 	b = append(b, '}', ':')
 	b = append(appendText(b, lim.Name, &plainInName), ':')
-	if lim.Algorithm == Window {
-		b = append(b, 'w')
-	} else {
+	if lim.Algorithm == GCRA {
 		b = strconv.AppendInt(b, lim.Count, 10)
+	} else {
+		b = append(b, algorithmLetters[lim.Algorithm])
 	}
-	b = appendPeriod(append(b, '/'), lim.Period)
+	if b = append(b, '/'); lim.Calendar != 0 {
+		b = appendCalendar(b, lim.Calendar.String(), lim.Zone)
+	} else {
+		b = appendPeriod(b, lim.Period)
+	}
 	if part != whole {
 		b = strconv.AppendInt(append(b, '/'), int64(lim.Split), 10)
 	}

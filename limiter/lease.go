@@ -55,6 +55,7 @@ func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
 	return lease.Bucket{
 		MaxTokens: rule.capacity() / leaseDivisor,
 		Interval:  rule.timeFor(1),
+		Uneven:    rule.uneven(),
 		Take: func(tokens int64) (lease.Reply, error) {
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
@@ -72,7 +73,7 @@ func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
 				WindowEnd: lease.Never,
 			}
 			if rule.window {
-				taken.WindowEnd = answer.windowEnd(asked)
+				taken.WindowEnd = answer.windowEnd(rule, asked)
 			}
 			return taken, err
 		},

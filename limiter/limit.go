@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// A Limit is one rule applied to one caller. Name, Count and Period are required.
+// A Limit is one rule applied to one caller. Name, Count, and Period or Calendar are required.
 //
 // The store keeps no definitions: every call carries its limits, so they can differ by caller and
 // change at any time.
@@ -21,13 +22,19 @@ type Limit struct {
 	// Key is a caller like any other, and suits a limit that all callers share.
 	Key string
 
-	// Count tokens are granted every Period. Period is a whole number of milliseconds, or of
-	// seconds for a Window.
+	// Count tokens are granted every Period. Period is a whole number of milliseconds for GCRA,
+	// and of seconds for the other algorithms.
 	Count  int64
 	Period time.Duration
 
-	// Burst is the number of tokens that can be taken at once. It defaults to Count, and a Window
-	// can have no other.
+	// Calendar takes the place of Period in a Window: Count tokens are granted every day, week, month
+	// or year of Zone, which defaults to UTC. The store is told the zone's name, so Zone must come from
+	// [time.LoadLocation] with an IANA name. [time.Local] and a [time.FixedZone] are invalid.
+	Calendar CalendarPeriod
+	Zone     *time.Location
+
+	// Burst is the number of tokens that can be taken at once. It defaults to Count, and only GCRA
+	// can have another.
 	Burst int64
 
 	// Cost is the number of tokens that this call takes. It defaults to 1.
@@ -50,7 +57,8 @@ type Limit struct {
 
 	// Lease lets the Limiter take tokens for a busy key in advance, and spend them without asking
 	// the store. It holds at most an eighth of Burst, for at most 100 ms. Keys with fewer than 80
-	// calls a second, and calls that cost over a sixteenth of Burst, still go to the store.
+	// calls a second, and calls that cost over a sixteenth of Burst, still go to the store. A Log
+	// cannot have it, since a token would count from before the call that spends it.
 	Lease bool
 
 	// Split, from 2 to 64, divides the limit into that many equal parts in different hash slots,
@@ -59,7 +67,8 @@ type Limit struct {
 	Split int
 
 	// Verbatim uses Key as the stored key, without prefix or escaping, to share state with other
-	// callers of CL.THROTTLE. Keeping limits and callers apart is then up to you.
+	// callers of CL.THROTTLE. Keeping limits and callers apart is then up to you, and so is a new Key
+	// for a new Algorithm.
 	Verbatim bool
 }
 
@@ -71,9 +80,20 @@ const (
 	GCRA Algorithm = iota
 
 	// Window grants Count tokens at the start of each Period. Periods are aligned to the Unix
-	// epoch, so days begin at midnight UTC.
+	// epoch, so days begin at midnight UTC, unless the limit has a Calendar.
 	Window
+
+	// Sliding estimates the tokens taken in the last Period: those of the current window, and those
+	// of the previous one by its overlap with that Period. It avoids the double burst that Window
+	// allows around the end of a period.
+	Sliding
+
+	// Log remembers when each token was taken, and so allows at most Count in any stretch of one
+	// Period. Count is at most 1,000.
+	Log
 )
+
+var algorithmNames = [...]string{GCRA: "GCRA", Window: "Window", Sliding: "Sliding limit", Log: "Log"}
 
 // A FailureMode says how a limit decides when the store is slow, unreachable or answers an error.
 type FailureMode uint8
@@ -133,10 +153,13 @@ func (lim *Limit) validate() error {
 
 // fault returns what is wrong with a limit whose defaults are set, or "".
 func (lim *Limit) fault() string {
-	switch {
+	if fault := lim.calendarFault(); fault != "" {
+		return fault
+	}
+	switch period := lim.shortestPeriod(); {
 	case lim.Name == "":
 		return "Name is empty"
-	case lim.Algorithm > Window:
+	case lim.Algorithm > Log:
 		return "unknown Algorithm"
 	case lim.OnFailure > FailClosed:
 		return "unknown OnFailure"
@@ -148,15 +171,19 @@ func (lim *Limit) fault() string {
 		return "Cost is negative; Settle gives tokens back"
 	case lim.Free && lim.Cost != 0:
 		return "a Free call has no Cost"
-	case lim.Period <= 0 || lim.Period > maxRefill || lim.Period%time.Millisecond != 0:
+	case period <= 0 || period > maxRefill || period%time.Millisecond != 0:
 		return "Period must be a whole number of milliseconds, from 1 ms to 100 years"
-	case lim.Count > int64(lim.Period):
+	case lim.Count > int64(period):
 		return "the rate is above one token a nanosecond"
-	case lim.Algorithm == Window && lim.Period%time.Second != 0:
-		return "the Period of a Window must be a whole number of seconds"
-	case lim.Algorithm == Window && lim.Burst != lim.Count:
-		return "a Window has no Burst other than its Count"
-	case float64(lim.Burst)*float64(lim.Period) > float64(maxRefill)*float64(lim.Count):
+	case lim.Algorithm != GCRA && period%time.Second != 0: // CL.MTHROTTLE has no smaller unit
+		return "the Period of a " + algorithmNames[lim.Algorithm] + " must be a whole number of seconds"
+	case lim.Algorithm != GCRA && lim.Burst != lim.Count:
+		return "a " + algorithmNames[lim.Algorithm] + " has no Burst other than its Count"
+	case lim.Algorithm == Log && lim.Count > limitstate.MaxLogCount:
+		return "the Count of a Log is at most 1000; use Sliding for more"
+	case lim.Algorithm == Log && lim.Lease:
+		return "a Log cannot have a Lease, which would let more than Count calls pass in a Period"
+	case float64(lim.Burst)*float64(period) > float64(maxRefill)*float64(lim.Count):
 		return "Burst would take over 100 years to refill"
 	case !(lim.Headroom >= 0 && lim.Headroom <= maxHeadroom):
 		return "Headroom must be from 0 to 0.99"

@@ -20,8 +20,9 @@ var (
 	// ErrClosed is the error of calls on a Limiter that was closed.
 	ErrClosed = errors.New("limiter: closed")
 
-	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command. Redis
-	// with redis-cell decides on one GCRA limit at a time, without Lease, Settle, Debit or Credit.
+	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command or an
+	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
+	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log and Calendar.
 	ErrUnsupported = store.ErrUnsupported
 )
 

@@ -114,6 +114,9 @@ func TestChangedPlanStartsAfresh(t *testing.T) {
 			func(l *Limit) { l.Count = 1000 },
 			func(l *Limit) { l.Period = time.Minute },
 			func(l *Limit) { l.Algorithm = Window },
+			func(l *Limit) { l.Algorithm = Sliding },
+			func(l *Limit) { l.Algorithm = Log },
+			func(l *Limit) { l.Algorithm, l.Period, l.Calendar = Window, 0, Day },
 			func(l *Limit) { l.Name = "other" },
 		} {
 			if lim := with(hourly, change); admitted(l, 5, lim) != 5 {
@@ -210,7 +213,7 @@ func TestCallsThatAreNotChecked(t *testing.T) {
 func TestInvalidLimits(t *testing.T) {
 	for want, changes := range map[string][]func(*Limit){
 		"Name":       {func(l *Limit) { l.Name = "" }},
-		"Algorithm":  {func(l *Limit) { l.Algorithm = 2 }},
+		"Algorithm":  {func(l *Limit) { l.Algorithm = Log + 1 }},
 		"OnFailure":  {func(l *Limit) { l.OnFailure = 3 }},
 		"Count must": {func(l *Limit) { l.Count = 0 }, func(l *Limit) { l.Count = maxTokens + 1 }},
 		"Burst must": {func(l *Limit) { l.Burst = -1 }, func(l *Limit) { l.Burst = math.MaxInt64 }},
@@ -280,11 +283,14 @@ func TestExtremeLimitsAreDecided(t *testing.T) {
 		l, _ := f.limiter(t, Config{LocalShare: minLocalShare})
 		random := rand.New(rand.NewPCG(1, 1))
 		number := func() int64 { return int64(math.Pow(10, float64(random.IntN(16)))) - random.Int64N(2) }
-		for valid := 0; valid < 1000; {
+		for valid := 0; valid < 1500; {
 			lim := Limit{
 				Name: fmt.Sprint(valid), Count: number(), Burst: number() * random.Int64N(2), Cost: number() % 1000,
-				Period: time.Duration(number()%4e12) * time.Millisecond, Algorithm: Algorithm(random.IntN(2)),
+				Period: time.Duration(number()%4e12) * time.Millisecond, Algorithm: Algorithm(random.IntN(4)),
 				Headroom: maxHeadroom * float64(random.IntN(2)), Split: 64 * random.IntN(2),
+			}
+			if lim.Algorithm == Window && random.IntN(2) == 0 {
+				lim.Period, lim.Calendar = 0, Day+CalendarPeriod(random.IntN(4))
 			}
 			if Validate(lim) != nil {
 				continue
@@ -323,6 +329,9 @@ func TestModesAgreeOnRandomHistories(t *testing.T) {
 				{Name: "b", Count: 9, Period: 5 * time.Second},
 				{Name: "c", Count: 6, Period: time.Second, Algorithm: Window},
 				{Name: "d", Count: 20, Period: 7 * time.Second, Algorithm: Window},
+				{Name: "e", Count: 8, Period: 2 * time.Second, Algorithm: Sliding},
+				{Name: "f", Count: 7, Period: 3 * time.Second, Algorithm: Log},
+				{Name: "g", Count: 90, Calendar: Month, Algorithm: Window},
 			}
 			var last [4]Decision
 			for step := range 400 {

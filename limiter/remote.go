@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,22 @@ func parseReply(integers []int64, unit time.Duration) reply {
 }
 
 // windowEnd returns an instant before which the window of a call made at asked does not end.
-func (r reply) windowEnd(asked time.Duration) time.Duration { return asked + r.resetAfter - r.unit }
+// rule.windowEndAt says what that window is.
+func (r reply) windowEnd(rule rule, asked time.Duration) time.Duration {
+	if rule.kind == gcra.Log {
+		return asked + rule.period()
+	}
+	return asked + r.windowLeft(rule) - r.unit
+}
+
+// windowLeft returns the time until the current window ends, rounded up. It is not above 0 if the
+// window has no tokens.
+func (r reply) windowLeft(rule rule) time.Duration {
+	if rule.kind == gcra.Sliding { // its tokens count through the next window too
+		return r.resetAfter - rule.period()
+	}
+	return r.resetAfter
+}
 
 func (r *remote) now() time.Duration { return time.Since(r.epoch) }
 
@@ -67,9 +83,12 @@ func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64)
 	b := append(buffer[:0], key...)
 	ends[0] = len(b)
 	for i, n := range [...]int64{limit.MaxBurst, limit.Count, limit.Period, quantity} {
-		if i == 0 && limit.Window {
-			b = append(b, "WINDOW"...)
-		} else {
+		switch {
+		case i == 0 && limit.Window:
+			b = append(b, limit.Kind.String()...)
+		case i == 2 && limit.Calendar != nil:
+			b = appendCalendar(b, limit.Calendar.Period.String(), limit.Calendar.Zone)
+		default:
 			b = strconv.AppendInt(b, n, 10)
 		}
 		ends[i+1] = len(b)
@@ -84,6 +103,9 @@ func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64)
 // wait returns the reply to a call that was started, which must have so many integers.
 func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {
 	integers, err := call.Wait(ctx, r.epoch.Add(deadline))
+	if err != nil {
+		err = explainUnknownWord(err)
+	}
 	switch {
 	case err == nil && len(integers) != want:
 		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
@@ -94,6 +116,16 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 		r.log.rejected(r.now(), err)
 	}
 	return integers, err
+}
+
+// explainUnknownWord turns the complaint of an older store about a word such as SLIDING or MONTH
+// into an ErrUnsupported. It returns other errors as they are.
+func explainUnknownWord(err error) error {
+	reply, _ := errors.AsType[store.ReplyError](err)
+	if _, word, found := strings.Cut(string(reply), "Couldn't parse as integer: "); found {
+		return fmt.Errorf("%w: it does not know %s and needs an upgrade (%w)", ErrUnsupported, word, err)
+	}
+	return err
 }
 
 // limitCommand returns a call of one of the commands that take a limit in milliseconds.
@@ -115,15 +147,14 @@ func (r *remote) do(ctx context.Context, call *store.Call, deadline time.Duratio
 }
 
 // debit charges tokens, or refunds them if they are negative. windowEnd is that of the call which
-// is corrected.
-func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
+// is corrected. A refund to a window has no reply.
+func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) (reply, error) {
 	if tokens < 0 && rule.window {
-		return r.refundToWindow(key, rule, tokens, windowEnd, deadline)
+		return reply{}, r.refundToWindow(key, rule, tokens, windowEnd, deadline)
 	}
 	call := r.limitCommand("CL.PDEBIT", key, rule, tokens)
 	call.Keep = true
-	_, err := r.do(context.Background(), call, deadline)
-	return err
+	return r.do(context.Background(), call, deadline)
 }
 
 // refundMargin is the time that a refund is allowed for reaching the store before its window ends.
@@ -134,14 +165,14 @@ func (r *remote) refundToWindow(key []byte, rule rule, tokens int64, windowEnd, 
 	if asked := r.now(); asked+refundMargin >= windowEnd {
 		// windowEnd may be up to a second early, so ask when the current window ends. The next one
 		// would end a whole period after windowEnd, or later.
-		nextEnd := windowEnd + time.Duration(rule.periodMs)*time.Millisecond
-		if asked >= nextEnd {
+		nextEnd := windowEnd + rule.period()
+		if asked >= nextEnd || rule.kind == gcra.Log { // a log's windowEnd is not rounded
 			return nil
 		}
 		current, err := r.do(context.Background(), r.limitCommand("CL.PPROBE", key, rule, 0), deadline)
 		now := r.now()
-		windowEnd = current.windowEnd(asked)
-		if err != nil || now+current.resetAfter >= nextEnd || now+refundMargin >= windowEnd {
+		windowEnd = current.windowEnd(rule, asked)
+		if err != nil || now+current.windowLeft(rule) >= nextEnd || now+refundMargin >= windowEnd {
 			return err
 		}
 	}

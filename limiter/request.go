@@ -182,7 +182,8 @@ func (r *request) askLocal() {
 	}
 	var err error
 	if r.decisions, err = r.local.Throttle(r.unixNanos(now), r.locals, r.decisions[:0]); err != nil {
-		// Valid limits fail only if their state would reach past the year 2262.
+		// Valid limits fail only if their state would reach past the year 2262, or if a Verbatim key
+		// holds that of another algorithm.
 		r.Err = fmt.Errorf("limiter: %w", err)
 		r.Limits[r.inLocal[0]].Source = SourceFailClosed
 		r.consider(r.inLocal[0])
@@ -195,12 +196,16 @@ func (r *request) askLocal() {
 		if !r.decisions[decisive].Limited {
 			s.charged = s.Cost
 		}
-		if s.Algorithm == Window { // the table stores the window's end plus the tokens used
-			used := r.locals[j].Limit.Count - g.Remaining
-			s.windowEnd = time.Duration(g.TAT - used - r.unixNanos(0))
+		if s.Algorithm != GCRA {
+			s.windowEnd = r.localWindowEnd(s, now)
 		}
 	}
 	r.consider(r.inLocal[decisive])
+}
+
+// localWindowEnd returns the end of the window that a charge in process at now goes to.
+func (l *Limiter) localWindowEnd(s *Status, now time.Duration) time.Duration {
+	return time.Duration(s.storeRule(whole).windowEndAt(l.unixNanos(now)) - l.unixNanos(0))
 }
 
 func (s *Status) setLocal(g *gcra.Decision) {

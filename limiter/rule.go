@@ -5,25 +5,32 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
 // A rule is the arithmetic of one stored key: a limit, a part of a split one, or the local share.
 type rule struct {
-	window   bool
+	window   bool // any algorithm but GCRA
+	kind     gcra.WindowKind
+	calendar *gcra.Calendar
 	burst    int64 // tokens in a full bucket or window
 	reserve  int64 // tokens of burst that this call must leave
 	count    int64 // tokens per period; for a window, the same as burst
-	periodMs int64
+	periodMs int64 // with a calendar, the least that a period lasts
 }
+
+var windowKinds = [...]gcra.WindowKind{Window: gcra.Fixed, Sliding: gcra.Sliding, Log: gcra.Log}
 
 // storeRule returns the rule for one part of a limit, or for the whole. The bursts of the parts
 // add up to Burst, and their rates to the limit's rate.
 func (lim *Limit) storeRule(part int) rule {
 	r := rule{
-		window:   lim.Algorithm == Window,
+		window:   lim.Algorithm != GCRA,
+		kind:     windowKinds[lim.Algorithm],
+		calendar: lim.calendar(),
 		burst:    lim.Burst,
 		count:    lim.Count,
-		periodMs: lim.Period.Milliseconds(),
+		periodMs: lim.shortestPeriod().Milliseconds(),
 	}
 	if part != whole {
 		parts := int64(lim.Split)
@@ -82,10 +89,37 @@ func (r rule) timeFor(tokens int64) time.Duration {
 	return time.Duration(float64(tokens) * float64(r.periodMs) * float64(time.Millisecond) / float64(r.count))
 }
 
+// uneven reports whether tokens come back at times that only the store knows, so that the wait for
+// one number of them does not tell the wait for another.
+func (r rule) uneven() bool { return r.kind != gcra.Fixed }
+
+func (r rule) period() time.Duration { return time.Duration(r.periodMs) * time.Millisecond }
+
+// windowEndAt returns the end of the window that a charge at now goes to, both in Unix nanoseconds.
+// A later refund would give back the tokens of other calls. In a log each charge has a window of
+// its own, and a bucket's never ends.
+func (r rule) windowEndAt(now int64) int64 {
+	switch period := int64(r.period()); {
+	case !r.window:
+		return math.MaxInt64
+	case r.calendar != nil:
+		return r.calendar.End(now)
+	case r.kind == gcra.Log:
+		return now + period
+	default:
+		return now - now%period + period
+	}
+}
+
 // maxDebit is the largest charge that a key can record. A larger one would be rejected, and so cost
 // nothing.
 func (r rule) maxDebit() int64 {
-	if r.window {
+	switch {
+	case r.kind == gcra.Log:
+		return 2 * limitstate.MaxLogCount
+	case r.kind == gcra.Sliding:
+		return math.MaxInt64 / 2
+	case r.window:
 		return r.periodMs * int64(time.Millisecond) / 2
 	}
 	return int64(float64(maxRefill.Milliseconds()) / float64(r.periodMs) * float64(r.count))
@@ -94,7 +128,10 @@ func (r rule) maxDebit() int64 {
 // inMilliseconds returns the arguments for CL.PTHROTTLE and its kin.
 func (r rule) inMilliseconds() gcra.Limit {
 	if r.window {
-		return gcra.Limit{Window: true, Count: r.capacity(), Period: r.periodMs, Unit: gcra.Milliseconds}
+		return gcra.Limit{
+			Window: true, Kind: r.kind, Calendar: r.calendar,
+			Count: r.capacity(), Period: r.periodMs, Unit: gcra.Milliseconds,
+		}
 	}
 	return gcra.Limit{
 		MaxBurst: r.capacity() - 1, Count: r.count, Period: r.periodMs, Unit: gcra.Milliseconds,

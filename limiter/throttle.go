@@ -128,7 +128,7 @@ func (r *request) receive(ctx context.Context, index int) error {
 		s := &r.Limits[i]
 		s.Source, s.Exceeded = SourceStore, answer.first != 0 || refused && n == decisive
 		s.setRemaining(answer.remaining)
-		s.ResetAfter, s.windowEnd = answer.resetAfter, answer.windowEnd(r.start)
+		s.ResetAfter, s.windowEnd = answer.resetAfter, answer.windowEnd(r.items[i].rule, r.start)
 		if !refused {
 			s.charged = s.Cost
 		}

@@ -32,6 +32,9 @@ var (
 //	Retry-After            over a limit, the seconds to wait, unless the request can never pass
 //	Cache-Control          no-store, on every refusal
 //
+// With a Calendar, w is the length of the present period. For Sliding and Log, more tokens may come
+// before t.
+//
 // A limit without figures, such as one that failed open, appears in RateLimit-Policy only. Bytes of
 // a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter
 // of up to a fifth of the wait, or a second if that is more.
@@ -88,7 +91,7 @@ func (p Responder) reset(s *limiter.Status) int64 {
 		return middleware.Seconds(s.ResetAfter)
 	}
 	full := time.Now().Add(s.ResetAfter)
-	if s.Algorithm == limiter.Window {
+	if s.Algorithm == limiter.Window || s.Algorithm == limiter.Sliding {
 		// A window ends on a whole second, and ResetAfter is rounded up already.
 		return full.Round(time.Second).Unix()
 	}

@@ -116,3 +116,39 @@ func FuzzFields(f *testing.F) {
 		}
 	})
 }
+
+// A bubble's time begins on 1 January 2000, in a leap year.
+func TestCalendarHeaders(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		plan := limiter.Limit{Name: "plan", Count: 9, Algorithm: limiter.Window, Calendar: limiter.Month, Zone: berlin}
+		for month, hours := range []int{31 * 24, 29 * 24, 31*24 - 1} {
+			end := time.Date(2000, time.Month(month+2), 1, 0, 0, 0, 0, berlin)
+			time.Sleep(time.Until(end) - 90*time.Second)
+			l := newLimiter(t, limiter.Config{})
+			h := wrapWith(t, l, httplimit.Config{Limits: []limiter.Limit{plan}}, hello)
+			expect(t, serve(h, request()), 200,
+				"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(hours*3600), "RateLimit", `"plan";r=8;t=90`,
+				"X-RateLimit-Reset", strconv.FormatInt(end.Unix(), 10))
+			l.Close() // or it would sweep its table for every second of the next month
+		}
+	})
+}
+
+func TestSlidingAndLogHeaders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := wrap(t, httplimit.Config{Limits: []limiter.Limit{
+			{Name: "s", Count: 4, Cost: 2, Period: time.Minute, Algorithm: limiter.Sliding},
+			{Name: "l", Count: 5, Period: time.Minute, Algorithm: limiter.Log},
+		}}, hello)
+		reset := strconv.FormatInt(time.Now().Unix()+120, 10)
+		time.Sleep(20*time.Second + 123456*time.Microsecond)
+		serve(h, request())
+		expect(t, serve(h, request()), 200, "RateLimit-Policy", `"s";q=4;w=60, "l";q=5;w=60`,
+			"RateLimit", `"s";r=0;t=55, "l";r=3;t=60`, "X-RateLimit-Reset", reset)
+		expect(t, serve(h, request()), 429, "RateLimit", `"s";r=0;t=70, "l";r=3;t=60`)
+	})
+}

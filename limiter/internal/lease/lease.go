@@ -30,6 +30,7 @@ const (
 type Bucket struct {
 	MaxTokens int64         // the most that may be held or asked for at a time
 	Interval  time.Duration // in which it gains a token; 0 for a window
+	Uneven    bool          // tokens come back neither at that interval nor all at once
 
 	// Take and Return block until the store has answered or failed.
 	Take   func(tokens int64) (Reply, error)
@@ -151,7 +152,8 @@ func (l *Lease) spendLocked(cost int64, now time.Duration) (answer Answer, ok bo
 	answer.Remaining, answer.ResetAt = held+l.last.Remaining, l.last.ResetAt
 
 	if now < l.pausedUntil {
-		if answer.grant == nil && l.short {
+		// Of an uneven bucket, only the store knows the wait for more than the next token.
+		if answer.grant == nil && l.short && (!l.bucket.Uneven || cost-held == 1) {
 			more := time.Duration(cost-held-1) * l.bucket.Interval
 			answer.Refused, answer.RetryAt = true, max(l.pausedUntil, l.last.RetryAt+more)
 		}

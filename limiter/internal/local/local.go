@@ -13,19 +13,23 @@ const (
 	// one step of eviction frees.
 	checkEveryBytes = 1024
 
+	// stringsReserveBytes is for the free blocks of the engine's second table.
+	stringsReserveBytes = 1 << 20
+
 	// sweepSteps bounds one Sweep. The lock is released between steps.
 	sweepSteps = 1024
 )
 
 // A Table holds the state of limits. It is safe for concurrent use. Times are Unix nanoseconds.
 type Table struct {
-	hasher    keyspace.Hasher
-	softBytes int // above this, stale keys are evicted
-	hardBytes int // above this, any keys are
+	hasher keyspace.Hasher
 
 	mu         sync.Mutex
 	engine     *engine.Engine
-	addedBytes int // at most so much was added since the last look at the size
+	softBytes  int  // above this, stale keys are evicted
+	hardBytes  int  // above this, any keys are
+	hasStrings bool // the engine's second table, for states that are more than a TAT, is in use
+	addedBytes int  // at most so much was added since the last look at the size
 }
 
 // New returns a Table that takes less than maxBytes, which must be several MiB. The margin covers
@@ -47,7 +51,7 @@ func (t *Table) Throttle(now int64, requests []engine.Request, out []gcra.Decisi
 	decisions, err := t.engine.ThrottleAll(requests)
 	out = append(out, decisions...)
 	for i := range decisions {
-		t.grew(requests[i].Key.Bytes)
+		t.grew(requests[i].Key.Bytes, &requests[i].Limit)
 	}
 	return out, err
 }
@@ -63,7 +67,7 @@ func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundB
 		return decision, nil
 	}
 	err = t.engine.Debit(&k, &limit, quantity, &decision)
-	t.grew(key)
+	t.grew(key, &limit)
 	return decision, err
 }
 
@@ -76,21 +80,36 @@ func (t *Table) Delete(key []byte) {
 }
 
 // grew notes that a key may have been added, and makes room if the table is too large. Looking for
-// stale keys can take many steps, so each call does a few; the hard bound holds regardless.
-func (t *Table) grew(key []byte) {
-	if t.addedBytes += keyspace.EntryBytes(len(key)); t.addedBytes < checkEveryBytes {
+// stale keys can take many steps, so each call does a few; the hard bound holds regardless. A
+// state that is more than a TAT can grow by kilobytes in one call, so it is looked at every time.
+func (t *Table) grew(key []byte, limit *gcra.Limit) {
+	if t.addedBytes += keyspace.EntryBytes(len(key)); t.addedBytes < checkEveryBytes && limit.HasTAT() {
 		return
 	}
 	t.addedBytes = 0
+	if !limit.HasTAT() && !t.hasStrings {
+		t.hasStrings = true
+		t.softBytes, t.hardBytes = t.softBytes-stringsReserveBytes, t.hardBytes-stringsReserveBytes
+	}
 	for range 4 {
 		if t.engine.UsedBytes() <= t.softBytes {
 			return
 		}
-		t.engine.Evict(keyspace.StaleOnly)
+		t.evict(keyspace.StaleOnly)
 	}
 	for more := true; more && t.engine.UsedBytes() > t.hardBytes; {
-		_, more = t.engine.Evict(keyspace.SmallestFirst)
+		more = t.evict(keyspace.SmallestFirst)
 	}
+}
+
+// evict does one step of eviction, and reports whether keys are left. The engine's two tables cannot
+// use each other's free blocks, so what one loses must go back to the system as the other grows.
+func (t *Table) evict(order keyspace.Order) (more bool) {
+	freed, more := t.engine.Evict(order)
+	if freed > 0 && t.hasStrings {
+		t.engine.Sweep(false)
+	}
+	return more
 }
 
 // Sweep frees keys whose limits are full again, and returns unused memory to the system.

@@ -56,6 +56,31 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
+func TestMemoryBoundCountsValues(t *testing.T) {
+	bucket := gcra.Limit{MaxBurst: 2, Count: 1, Period: 3600}
+	sliding := gcra.Limit{Window: true, Kind: gcra.Sliding, Count: 1000, Period: 3600}
+	log := gcra.Limit{Window: true, Kind: gcra.Log, Count: 1000, Period: 3600}
+	table := New(maxBytes)
+	// Each kind in turn fills the table, and has to make room for the next.
+	for phase, c := range []struct {
+		limit                gcra.Limit
+		keys, tokens, debits int
+	}{{bucket, 90_000, 1, 1}, {log, 1000, 2000, 1}, {sliding, 20_000, 1, 1}, {log, 1000, 250, 4}} {
+		for i := range c.keys * c.debits {
+			key := fmt.Append(nil, "phase ", phase, ", key number ", i%c.keys)
+			if _, err := table.Debit(start, key, c.limit, int64(c.tokens), 0); err != nil {
+				t.Fatal(err)
+			}
+			if i%10 == 0 && table.Bytes() > maxBytes-1<<20 {
+				t.Fatalf("phase %d: %d bytes after %d calls", phase, table.Bytes(), i)
+			}
+		}
+	}
+	if table.Clear(); table.Bytes() > 64<<10 {
+		t.Errorf("%d bytes after Clear", table.Bytes())
+	}
+}
+
 func TestSweepFreesFullBuckets(t *testing.T) {
 	table := New(64 << 20)
 	for i := range 200_000 {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -33,13 +34,35 @@ func Policy(d limiter.Decision) string {
 		}
 		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
 		// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
-		ms := s.Period.Milliseconds()
+		ms := currentPeriod(&s.Limit).Milliseconds()
 		factor := 1000 / gcd(ms, 1000)
 		b = appendItem(b, s.Name)
 		b = appendParameter(b, "q", s.Count*factor)
 		b = appendParameter(b, "w", ms*factor/1000)
 	}
 	return string(b)
+}
+
+// currentPeriod returns the Period of a valid limit, or the length of the present day, week, month
+// or year.
+func currentPeriod(lim *limiter.Limit) time.Duration {
+	if lim.Calendar == 0 {
+		return lim.Period
+	}
+	calendar := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), Zone: lim.Zone}
+	now := time.Now().UnixNano()
+	start := now - int64(longestPeriods[lim.Calendar]) // in an earlier period
+	end := calendar.End(start)
+	for end <= now {
+		start, end = end, calendar.End(end)
+	}
+	return time.Duration(end - start)
+}
+
+// longestPeriods are lengths that no calendar period reaches, even where clocks go back by a day.
+var longestPeriods = [...]time.Duration{
+	limiter.Day: 49 * time.Hour, limiter.Week: 9 * 24 * time.Hour,
+	limiter.Month: 33 * 24 * time.Hour, limiter.Year: 368 * 24 * time.Hour,
 }
 
 // Quota returns the value of RateLimit, which has an item for each limit with figures. A limit that

@@ -41,7 +41,8 @@ func Seconds(d time.Duration) int64 {
 }
 
 // untilMoreQuota returns the time until s.Remaining grows, or 0 if the limit has all its tokens.
-// For GCRA it is an estimate where Remaining is one, and under a LocalShare below 1.
+// For GCRA it is an estimate where Remaining is one, and under a LocalShare below 1. For Sliding
+// and Log it is an upper bound, unless the call waits for just the next token.
 func untilMoreQuota(s *limiter.Status) time.Duration {
 	latest := s.ResetAfter
 	if s.RetryAfter > 0 {
@@ -50,13 +51,21 @@ func untilMoreQuota(s *limiter.Status) time.Duration {
 			return latest // the call waits for just the next token
 		}
 	}
-	if s.Algorithm != limiter.GCRA || s.Count < 1 {
+	if s.Algorithm == limiter.Window || s.Algorithm == limiter.Log || s.Count < 1 {
 		return latest
 	}
-	// ResetAfter is the time for all missing tokens, and all but the next take a whole interval.
 	// The factor keeps a product such as 100 × 0.07 from being rounded up to 8.
 	reserve := int64(math.Ceil(float64(s.Burst) * s.Headroom * (1 - 1e-15)))
 	missing := s.Burst - reserve - s.Remaining
+	if s.Algorithm == limiter.Sliding {
+		if missing < 1 || s.Exceeded && s.Remaining == 0 { // it may be overdrawn
+			return latest
+		}
+		// At the latest, the missing tokens come back evenly in the last Period of ResetAfter.
+		draining := min(s.ResetAfter, s.Period)
+		return min(s.ResetAfter-draining+(draining-1)/time.Duration(missing)+1, latest)
+	}
+	// ResetAfter is the time for all missing tokens, and all but the next take a whole interval.
 	interval := float64(s.Period) / float64(s.Count)
 	next := time.Duration(float64(s.ResetAfter) - float64(missing-1)*interval).Round(time.Microsecond)
 	// ResetAfter was rounded up, but only a bucket without tokens can be further from its next.
