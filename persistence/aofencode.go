@@ -13,7 +13,8 @@ const (
 	// annotationBytes is the longest line that may begin with #: Redis 7 reads such a line into a buffer of that size plus a
 	// zero byte.
 	annotationBytes = 127
-	// blockBytes is the size at which a block is closed. One more command fits: a key of MaxKeyBytes.
+	// blockBytes is the size at which a block is closed. One more command fits: a key of MaxKeyBytes
+	// with a value of MaxStringBytes.
 	blockBytes = 256 << 10
 	// maxBlockBytes is the longest block that a reader accepts.
 	maxBlockBytes = 1 << 20
@@ -101,10 +102,13 @@ func (e *encoder) begin(clockNanos, syncedBytes int64) {
 func (e *encoder) batch(b *Batch, from, to int) {
 	for i := from; i < to; i++ {
 		r := &b.records[i]
-		if r.gone {
+		switch r.effect {
+		case setsTAT:
+			e.commands.Set(int(r.db), b.key(r), r.deadline)
+		case setsString:
+			e.commands.SetString(int(r.db), b.key(r), b.value(i), r.deadline)
+		case deletes:
 			e.commands.Delete(int(r.db), b.key(r))
-		} else {
-			e.commands.Set(int(r.db), b.key(r), r.tatNanos)
 		}
 		e.endFull()
 	}

@@ -118,6 +118,7 @@ func (r *aofReader) all() error {
 		case '#':
 			err = r.annotation()
 		case '*':
+			r.applier.Shadow.source = redisSource // our commands are in blocks
 			err = r.command(math.MaxInt)
 		default:
 			err = fmt.Errorf("byte 0x%02x where a command should begin", r.buf[r.pos])
@@ -229,7 +230,8 @@ func (r *aofReader) block(header blockHeader) error {
 		return errors.New("a block within a transaction")
 	}
 	r.blocks = true
-	r.applier.Renamed = nil // our own log uses the commands' original names
+	r.applier.Shadow.source = anySource // a Redis may have continued the log
+	r.applier.Renamed = nil             // our own log uses the commands' original names
 	defer func() { r.applier.Renamed = r.options.Renamed }()
 	if err := r.clock(header.clockNanos, 1, func(int64) {}); err != nil {
 		return err

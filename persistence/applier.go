@@ -18,8 +18,10 @@ type Applier struct {
 	// Source says where the current commands come from, for Event.
 	Source any
 	// Lookup, if set, returns the TAT that the sink has for a key. MOVE, COPY and RENAME need it, and
-	// are Unknown without it.
+	// are Unknown without it, unless the sink is a [StringSink].
 	Lookup func(db int, key []byte) (tatNanos int64, found bool)
+	// Shadow is empty at first. It may be replaced by the one that the history has had so far.
+	Shadow *Shadow
 
 	databases   int // number of databases
 	tell        func(Event) error
@@ -28,13 +30,17 @@ type Applier struct {
 	transaction *transaction // nil outside a transaction
 	strings     waitingStrings
 	name        []byte // buffer for a name
+
+	keeper  StringSink // Sink, if it is one
+	edited  []byte     // buffer for a value
+	longKey []byte     // that the current command has left out, if that is not its first argument
 }
 
 // NewApplier returns an Applier that is in database 0. It calls tell after every command except MULTI and EXEC, and for every
 // string that has waited in vain. If tell returns an error, the current call of Apply or Finish stops and returns it, and the
 // rest of a transaction is dropped.
 func NewApplier(databases int, sink Sink, tell func(Event) error) *Applier {
-	a := &Applier{Sink: sink, databases: databases, tell: tell}
+	a := &Applier{Sink: sink, Shadow: &Shadow{}, databases: databases, tell: tell}
 	a.strings.leaveOut = func(key string, source any) error {
 		return tell(Event{Outcome: OtherString, Key: []byte(key), Source: source})
 	}
@@ -55,7 +61,7 @@ type Outcome int
 // The outcomes. From LongKey on, they say why a command or a key is left out.
 const (
 	Applied     Outcome = iota // nothing more to report. This includes a string that is not a limiter key, since it may become one
-	Stored                     // the key has a TAT
+	Stored                     // the key has a TAT, or a string that the sink keeps
 	Expired                    // the value had already expired, and the key is deleted
 	Throttled                  // CL.THROTTLE was passed to the sink
 	LongKey                    // the key is longer than MaxKeyBytes
@@ -63,7 +69,7 @@ const (
 	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own
 	NoTime                     // CL.THROTTLE at an unknown time
 	NoDatabase                 // the command names a database that does not exist, or writes a key while one is selected
-	Unknown                    // a command that is not applied, or not with these arguments
+	Unknown                    // a command that is not applied, or not with these arguments. A StringSink has lost the strings that it changes
 )
 
 // An Event reports what became of a command. The words are valid until tell returns.

@@ -51,7 +51,11 @@ func (a *Applier) exec(at Times) error {
 
 // apply executes a command and reports its outcome.
 func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
+	a.keeper, _ = a.Sink.(StringSink)
 	command := appliedCommands[string(name)]
+	if command == nil && a.keeper != nil {
+		command = stringCommands[string(name)]
+	}
 	if command == nil || len(words) < command.minWords {
 		return a.tell(Event{Outcome: Unknown, Words: words, Source: a.Source})
 	}
@@ -68,8 +72,11 @@ func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
 	case Unknown:
 		event.Name = ""
 	case LongKey, OtherType:
-		event.Key = words[1]
+		if event.Key = words[1]; a.longKey != nil {
+			event.Key = a.longKey
+		}
 	}
+	a.longKey = nil
 	if told := a.tell(event); told != nil {
 		return told
 	}

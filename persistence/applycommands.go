@@ -78,26 +78,37 @@ func parseDatabase(word []byte) int {
 
 func (a *Applier) exists(db int) bool { return db < a.databases }
 
-// set handles the options that set an expiry. The others are conditions, which must have been met, since the SET was logged.
 func (a *Applier) set(words [][]byte, at Times) (Outcome, error) {
+	return a.store(words[1], words[2], a.expiryOfSet(words[1], words[3:], at), at)
+}
+
+// expiryOfSet reads the options that set an expiry. The others are conditions, which must have been met, since the SET was logged.
+func (a *Applier) expiryOfSet(key []byte, options [][]byte, at Times) int64 {
 	expiry := int64(NoExpiry)
-	for i := 3; i+1 < len(words); i++ {
-		n, isNumber := resp.ParseRedisInt(words[i+1])
-		if !isNumber {
+	for i := 0; i < len(options); i++ {
+		var n int64
+		var isNumber bool
+		if i+1 < len(options) {
+			n, isNumber = resp.ParseRedisInt(options[i+1])
+		}
+		switch option := options[i]; {
+		case isNumber && bytes.EqualFold(option, []byte("PXAT")):
+			expiry = n
+		case isNumber && bytes.EqualFold(option, []byte("EXAT")):
+			expiry = times(n, 1000)
+		case isNumber && bytes.EqualFold(option, []byte("PX")):
+			expiry = at.after(n)
+		case isNumber && bytes.EqualFold(option, []byte("EX")):
+			expiry = at.after(times(n, 1000))
+		case isOneOf(option, "KEEPTTL"):
+			expiry = a.current(a.db, key).expiryMillis
+			continue
+		case !isOneOf(option, "IFEQ", "IFNE", "IFDEQ", "IFDNE"):
 			continue
 		}
-		switch option := words[i]; {
-		case bytes.EqualFold(option, []byte("PXAT")):
-			expiry = n
-		case bytes.EqualFold(option, []byte("EXAT")):
-			expiry = times(n, 1000)
-		case bytes.EqualFold(option, []byte("PX")):
-			expiry = at.after(n)
-		case bytes.EqualFold(option, []byte("EX")):
-			expiry = at.after(times(n, 1000))
-		}
+		i++ // the option's argument
 	}
-	return a.store(words[1], words[2], expiry, at)
+	return expiry
 }
 
 // setWithTTL is SETEX or PSETEX.
@@ -118,26 +129,57 @@ func (t Times) after(millis int64) int64 {
 
 // store gives the key a value, which replaces any earlier one.
 func (a *Applier) store(key, value []byte, expiryMillis int64, at Times) (Outcome, error) {
+	return a.storeIn(a.db, key, value, expiryMillis, at)
+}
+
+func (a *Applier) storeIn(db int, key, value []byte, expiryMillis int64, at Times) (Outcome, error) {
 	if len(key) > MaxKeyBytes {
 		return LongKey, nil
 	}
-	tatNanos, v := judge(value, expiryMillis, at.NowNanos)
-	if v == otherKey {
-		a.Sink.Delete(a.db, key)
-		return Applied, a.strings.wait(a.db, key, tatNanos, a.Source)
+	kept := keeps(a.keeper, value)
+	tatNanos, v := judgeFor(kept, value, expiryMillis, at.NowNanos)
+	if kept || a.keepsPlain() {
+		a.Shadow.note(db, key, value, expiryMillis, v, kept)
+	} else {
+		a.Shadow.forget(db, key)
 	}
-	return a.put(key, tatNanos, v), nil
+	switch v {
+	case otherKey:
+		a.Sink.Delete(db, key)
+		return Applied, a.strings.wait(db, key, tatNanos, a.Source)
+	case keptString:
+		a.strings.forget(db, key)
+		a.keeper.StoreString(db, key, value, expiryMillis)
+		return Stored, nil
+	}
+	return a.put(db, key, tatNanos, v), nil
 }
 
 // put stores or deletes the key according to judge's verdict.
-func (a *Applier) put(key []byte, tatNanos int64, v verdict) Outcome {
-	a.strings.forget(a.db, key)
+func (a *Applier) put(db int, key []byte, tatNanos int64, v verdict) Outcome {
+	a.strings.forget(db, key)
 	if v == hasExpired {
-		a.Sink.Delete(a.db, key)
+		a.Sink.Delete(db, key)
 		return Expired
 	}
-	a.Sink.Store(a.db, key, tatNanos)
+	a.Sink.Store(db, key, tatNanos)
 	return Stored
+}
+
+// remove deletes a key that the source no longer has as a string.
+func (a *Applier) remove(db int, key []byte) {
+	if len(key) <= MaxKeyBytes {
+		a.strings.forget(db, key)
+		a.Shadow.forget(db, key)
+		a.Sink.Delete(db, key)
+	}
+}
+
+// flush empties a database.
+func (a *Applier) flush(db int) {
+	a.strings.flush(db)
+	a.Shadow.flush(db)
+	a.Sink.Flush(db)
 }
 
 // restore handles RESTORE, whose expiry is separate from the value: milliseconds, or 0 for none.
@@ -156,37 +198,34 @@ func (a *Applier) restore(words [][]byte, at Times) (Outcome, error) {
 		}
 	}
 	value, err := payloadString(words[3])
-	switch {
-	case err == nil:
+	if err == nil {
 		return a.store(key, value, expiry, at)
-	case expiry != NoExpiry && expired(expiry, at.NowNanos):
-		return a.put(key, 0, hasExpired), nil
 	}
-	a.strings.forget(a.db, key)
-	a.Sink.Delete(a.db, key)
+	a.remove(a.db, key)
+	if a.keepsPlain() { // it may be a string that is too long
+		a.Shadow.leaveOut(a.db, key, expiry)
+	}
+	if expiry != NoExpiry && expired(expiry, at.NowNanos) {
+		return Expired, nil
+	}
 	return OtherType, nil
 }
 
 func (a *Applier) del(words [][]byte, _ Times) (Outcome, error) {
 	for _, key := range words[1:] {
-		if len(key) <= MaxKeyBytes {
-			a.strings.forget(a.db, key)
-			a.Sink.Delete(a.db, key)
-		}
+		a.remove(a.db, key)
 	}
 	return Applied, nil
 }
 
 func (a *Applier) flushDB([][]byte, Times) (Outcome, error) {
-	a.strings.flush(a.db)
-	a.Sink.Flush(a.db)
+	a.flush(a.db)
 	return Applied, nil
 }
 
 func (a *Applier) flushAll([][]byte, Times) (Outcome, error) {
 	for db := range a.databases {
-		a.strings.flush(db)
-		a.Sink.Flush(db)
+		a.flush(db)
 	}
 	return Applied, nil
 }
@@ -195,19 +234,20 @@ func (a *Applier) swapDB(words [][]byte, _ Times) (Outcome, error) {
 	one, other := parseDatabase(words[1]), parseDatabase(words[2])
 	if low, high := min(one, other), max(one, other); !a.exists(high) {
 		if a.exists(low) && high != invalidDatabase {
-			a.strings.flush(low)
-			a.Sink.Flush(low)
+			a.flush(low)
 			a.lacksKeys = true
 		}
 		return NoDatabase, nil
 	}
 	a.strings.swap(one, other)
+	a.Shadow.swap(one, other)
 	a.Sink.Swap(one, other)
 	return Applied, nil
 }
 
-// expire handles EXPIRE and its relatives. It deletes the key if the time has passed, and turns a string that waits for its
-// expiry into a limiter key. Otherwise it changes nothing, since a TAT is its own expiry.
+// expire handles EXPIRE and its relatives. For a value that the sink does not keep as a string, it deletes the key if the time
+// has passed, and turns a string that waits for its expiry into a limiter key. Otherwise it changes nothing then, since a TAT is
+// its own expiry.
 func expire(unitMillis int64, relative bool) func(*Applier, [][]byte, Times) (Outcome, error) {
 	return func(a *Applier, words [][]byte, at Times) (Outcome, error) {
 		key := words[1]
@@ -219,15 +259,18 @@ func expire(unitMillis int64, relative bool) func(*Applier, [][]byte, Times) (Ou
 		if relative {
 			expiry = at.after(expiry)
 		}
+		if outcome, done, err := a.changeExpiry(key, expiry, at); done {
+			return outcome, err
+		}
 		waiting, waits := a.strings.waiting(a.db, key)
 		switch {
 		case expired(expiry, at.NowNanos) && waits:
-			return a.put(key, 0, hasExpired), nil
+			return a.put(a.db, key, 0, hasExpired), nil
 		case expired(expiry, at.NowNanos):
 			a.Sink.Delete(a.db, key)
 		case waits && waiting.tatNanos > 0:
 			if v := judgeTAT(waiting.tatNanos, expiry, at.NowNanos); v != otherKey {
-				return a.put(key, waiting.tatNanos, v), nil
+				return a.put(a.db, key, waiting.tatNanos, v), nil
 			}
 		}
 		return Applied, nil
@@ -246,6 +289,7 @@ func (a *Applier) throttle(words [][]byte, at Times) (Outcome, error) {
 		return NoTime, nil
 	}
 	a.strings.forget(a.db, words[1])
+	a.Shadow.forget(a.db, words[1])
 	a.Sink.Throttle(a.db, words[1], &limit, quantity, at.CallNanos)
 	return Throttled, nil
 }

@@ -5,38 +5,40 @@ import "bytes"
 // This file applies the commands that give a key's value to another key or database. A master sends
 // them only if they succeeded, so their conditions need no check.
 
-func (a *Applier) move(words [][]byte, _ Times) (Outcome, error) {
-	return a.transfer(words[1], parseDatabase(words[2]), words[1], false)
+func (a *Applier) move(words [][]byte, at Times) (Outcome, error) {
+	return a.transfer(words[1], parseDatabase(words[2]), words[1], false, at)
 }
 
-func (a *Applier) rename(words [][]byte, _ Times) (Outcome, error) {
-	return a.transfer(words[1], a.db, words[2], false)
+func (a *Applier) rename(words [][]byte, at Times) (Outcome, error) {
+	return a.transfer(words[1], a.db, words[2], false, at)
 }
 
 // copy handles COPY source target [DB number] [REPLACE].
-func (a *Applier) copy(words [][]byte, _ Times) (Outcome, error) {
+func (a *Applier) copy(words [][]byte, at Times) (Outcome, error) {
 	db := a.db
 	for i := 3; i+1 < len(words); i++ {
 		if bytes.EqualFold(words[i], []byte("DB")) {
 			db = parseDatabase(words[i+1])
 		}
 	}
-	return a.transfer(words[1], db, words[2], true)
+	return a.transfer(words[1], db, words[2], true, at)
 }
 
 // transfer replaces the target in a database by the source in the selected one.
-func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool) (Outcome, error) {
-	if a.Lookup == nil {
+func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool, at Times) (Outcome, error) {
+	if a.Lookup == nil && a.keeper == nil {
 		return Unknown, nil
 	}
 	var tatNanos int64
 	var isLimit bool
+	var known knownString
 	waiting, waits := a.strings.waiting(a.db, source)
 	if a.exists(a.db) && len(source) <= MaxKeyBytes {
-		tatNanos, isLimit = a.Lookup(a.db, source)
+		if known = a.current(a.db, source); a.keeper == nil {
+			tatNanos, isLimit = a.Lookup(a.db, source)
+		}
 		if !keepSource {
-			a.strings.forget(a.db, source)
-			a.Sink.Delete(a.db, source)
+			a.remove(a.db, source)
 		}
 	}
 	switch {
@@ -44,13 +46,14 @@ func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool
 		return NoDatabase, nil
 	case len(target) > MaxKeyBytes:
 		return LongKey, nil
+	case isLimit:
+		return a.put(db, target, tatNanos, alive), nil
+	case known.exists && !known.leftOut:
+		return a.storeIn(db, target, known.value, known.expiryMillis, at)
 	}
-	a.strings.forget(db, target)
-	if isLimit {
-		a.Sink.Store(db, target, tatNanos)
-		return Stored, nil
+	if a.remove(db, target); known.leftOut {
+		a.Shadow.leaveOut(db, target, known.expiryMillis)
 	}
-	a.Sink.Delete(db, target)
 	switch {
 	case waits:
 		return Applied, a.strings.wait(db, target, waiting.tatNanos, a.Source)

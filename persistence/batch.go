@@ -9,22 +9,33 @@ type Batch struct {
 	records []record
 	slots   []uint32 // a hash table of positions in records, plus one; 0: free. Its length is a power of two
 	keys    []byte   // of all records
+	spans   []span   // of the records, by position, up to the last one that has had a string
+	values  []byte   // of all spans
 	epoch   uint64   // of the log when the batch was last empty
 }
 
-// record says that a key has this TAT, or is gone.
+// record says that a key has this TAT or string, or is gone.
 type record struct {
 	hash      uint64
-	tatNanos  int64
+	deadline  int64 // the TAT, or the expiry of a string
 	keyStart  uint32
 	keyLength uint16
 	db        uint8
-	gone      bool
+	effect    effect
 }
+
+type effect uint8
+
+const (
+	setsTAT effect = iota
+	setsString
+	deletes
+)
 
 const (
 	// fullRecords and fullKeyBytes are how much a batch holds, at most by the effects of one pass more, before the log takes it,
 	// whatever the policy: about a megabyte. If new keys come by the hundred thousand, they must not fill the memory.
+	// Strings count as keys do.
 	fullRecords  = 1 << 14
 	fullKeyBytes = 1 << 20
 	// minSlots is the size of the first table.
@@ -37,17 +48,19 @@ const (
 
 // Set records that the key has this TAT. The hash is any function of the key's bytes.
 func (b *Batch) Set(db int, hash uint64, key []byte, tatNanos int64) {
-	r := b.record(db, hash, key)
-	r.tatNanos, r.gone = tatNanos, false
+	i := b.position(db, hash, key)
+	b.records[i].deadline, b.records[i].effect = tatNanos, setsTAT
 }
 
 // Delete records that the key is gone.
 func (b *Batch) Delete(db int, hash uint64, key []byte) {
-	b.record(db, hash, key).gone = true
+	i := b.position(db, hash, key)
+	b.records[i].effect = deletes
 }
 
 // Flush drops the effects on a database that is emptied. The emptying itself has to be recorded elsewhere.
 func (b *Batch) Flush(db int) {
+	b.flushSpans(db)
 	kept := b.records[:0]
 	for _, r := range b.records {
 		if int(r.db) != db {
@@ -62,12 +75,14 @@ func (b *Batch) Flush(db int) {
 func (b *Batch) Len() int { return len(b.records) }
 
 // bytes is about how much memory the batch takes: each record has its place in a table too.
-func (b *Batch) bytes() int { return len(b.keys) + 40*len(b.records) }
+func (b *Batch) bytes() int { return len(b.keys) + len(b.values) + 40*len(b.records) + 12*len(b.spans) }
 
-func (b *Batch) isFull() bool { return len(b.records) >= fullRecords || len(b.keys) >= fullKeyBytes }
+func (b *Batch) isFull() bool {
+	return len(b.records) >= fullRecords || len(b.keys)+len(b.values) >= fullKeyBytes
+}
 
-// record returns the key's record, creating it if necessary.
-func (b *Batch) record(db int, hash uint64, key []byte) *record {
+// position returns where the key's record is, creating it if necessary.
+func (b *Batch) position(db int, hash uint64, key []byte) int {
 	if len(b.records) >= len(b.slots)/2 {
 		b.rehash(max(minSlots, 2*len(b.slots)))
 	}
@@ -76,13 +91,13 @@ func (b *Batch) record(db int, hash uint64, key []byte) *record {
 	for ; b.slots[slot] != 0; slot = (slot + 1) & mask {
 		r := &b.records[b.slots[slot]-1]
 		if r.hash == hash && int(r.db) == db && bytes.Equal(b.key(r), key) {
-			return r
+			return int(b.slots[slot] - 1)
 		}
 	}
 	b.records = append(b.records, record{hash: hash, db: uint8(db), keyStart: uint32(len(b.keys)), keyLength: uint16(len(key))})
 	b.slots[slot] = uint32(len(b.records))
 	b.keys = append(b.keys, key...)
-	return &b.records[len(b.records)-1]
+	return len(b.records) - 1
 }
 
 func (b *Batch) key(r *record) []byte {
@@ -115,17 +130,20 @@ func (b *Batch) rehash(slots int) {
 func (b *Batch) absorb(later *Batch) {
 	for i := range later.records {
 		r := &later.records[i]
-		if r.gone {
+		switch r.effect {
+		case setsTAT:
+			b.Set(int(r.db), r.hash, later.key(r), r.deadline)
+		case setsString:
+			b.SetString(int(r.db), r.hash, later.key(r), later.value(i), r.deadline)
+		case deletes:
 			b.Delete(int(r.db), r.hash, later.key(r))
-		} else {
-			b.Set(int(r.db), r.hash, later.key(r), r.tatNanos)
 		}
 	}
 }
 
 // empty drops all effects but keeps the memory, unless there is a lot of it.
 func (b *Batch) empty() {
-	if len(b.records) > keptRecords || len(b.keys) > 2*fullKeyBytes {
+	if len(b.records) > keptRecords || len(b.keys)+len(b.values) > 2*fullKeyBytes {
 		*b = Batch{}
 		return
 	}
@@ -133,5 +151,6 @@ func (b *Batch) empty() {
 		b.slots = nil
 	}
 	b.records, b.keys = b.records[:0], b.keys[:0]
+	b.spans, b.values = b.spans[:0], b.values[:0]
 	clear(b.slots)
 }

@@ -57,6 +57,11 @@ func isSnapshot(path string) bool {
 // options would, but continues after a file that can't be loaded. An error is about the disk, or about a manifest that can't be
 // read.
 func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions) ([]Checked, error) {
+	return CheckInto(fsys, listing, fix, options, Discard)
+}
+
+// CheckInto is Check with a sink, which decides which strings count as left out: see [DiscardLike].
+func CheckInto(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink Sink) ([]Checked, error) {
 	paths, snapshot := []string{listing}, isSnapshot(listing)
 	head, err := readHead(fsys, listing)
 	if err != nil {
@@ -79,7 +84,7 @@ func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions) ([]Checke
 	h := newHistory(options)
 	for i, path := range paths {
 		reports[i].Path = path
-		if err := reports[i].load(fsys, snapshot, h); err != nil && path != listing {
+		if err := reports[i].load(fsys, snapshot, h, sink); err != nil && path != listing {
 			return reports[:i], fmt.Errorf("%s lists %q, which can't be read: %w", listing, filepath.Base(path), withoutPath(err))
 		} else if err != nil {
 			return reports[:i], err
@@ -128,7 +133,7 @@ func readHead(fsys vfs.FS, path string) ([]byte, error) {
 }
 
 // load reads a file. Faults in the file go into the report, and all other errors are returned.
-func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history) error {
+func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history, sink Sink) error {
 	file, size, err := openSized(fsys, c.Path)
 	if err != nil {
 		return err
@@ -138,11 +143,13 @@ func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history) error {
 	c.Loaded.totalBytes = size
 	if snapshot {
 		var end int64
-		end, err = c.Loaded.rdb(c.Path, file, h.options, Discard)
+		options := h.options
+		options.Shadow = nil // no commands follow
+		end, err = c.Loaded.rdb(c.Path, file, options, sink)
 		c.Whole, c.Beyond = size, size-end
 	} else {
 		var part loadedFile
-		part, err = c.Loaded.part(c.Path, file, size, h, Discard)
+		part, err = c.Loaded.part(c.Path, file, size, h, sink)
 		c.Whole = part.whole
 	}
 	var more *databasesError

@@ -73,6 +73,18 @@ func putDigits(dst []byte, n uint64) {
 	}
 }
 
+// SetString encodes that the key has this value, and an expiry in Unix milliseconds or NoExpiry.
+func (c *Commands) SetString(db int, key, value []byte, expiryMillis int64) {
+	c.choose(db)
+	if expiryMillis == NoExpiry {
+		c.Bytes = appendBulk(appendBulk(append(c.Bytes, "*3\r\n$3\r\nSET\r\n"...), key), value)
+		return
+	}
+	c.Bytes = appendBulk(appendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key), value)
+	c.Bytes = append(c.Bytes, "$4\r\nPXAT\r\n"...)
+	c.number(expiryMillis)
+}
+
 // Delete encodes that the key is gone.
 func (c *Commands) Delete(db int, key []byte) {
 	c.choose(db)

@@ -7,7 +7,7 @@ type Found struct {
 	Entries      int64 // passed to the caller
 	Expired      int64 // left out: their TAT or expiry has passed
 	OtherTypes   int64 // left out: values that are no strings
-	OtherStrings int64 // left out: strings that are not TATs, or have another expiry
+	OtherStrings int64 // left out: strings that are not TATs and that the sink does not keep
 	LongKeys     int64 // left out: longer than MaxKeyBytes
 	Functions    int64 // left out: function libraries
 	ClockNanos   int64 // the latest clock reading of the store in the files; 0: none
@@ -18,7 +18,13 @@ type Found struct {
 
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown
+
+	keptPlain bool // the sink keeps plain strings, so OtherStrings are too long
+	ours      bool // a cellserver wrote the RDB file
 }
+
+// ByCellserver reports whether a cellserver wrote the RDB file.
+func (f *Found) ByCellserver() bool { return f.ours }
 
 // leaveOut counts something that is not loaded. Its key becomes an example, if there is one: a function library has no key, and
 // the reader does not hold keys of an RDB file that are too long.
@@ -32,6 +38,8 @@ func (f *Found) leaveOut(counter *int64, key []byte, strict bool) error {
 		return nil
 	case counter == &f.Functions:
 		return fmt.Errorf("it holds libraries of functions, and %w", errStrict)
+	case counter == &f.OtherStrings && f.keptPlain && key != nil:
+		return fmt.Errorf("it holds strings of more than %d bytes, and %w: %s; cellserver check tells more", MaxStringBytes, errStrict, quoteExample(key))
 	case key == nil:
 		return fmt.Errorf("it holds keys of more than %d bytes, and %w", MaxKeyBytes, errStrict)
 	}
@@ -47,7 +55,7 @@ func (f *Found) add(other *Found) {
 	f.OtherDatabases += other.OtherDatabases
 	f.Functions += other.Functions
 	f.ClockNanos = max(f.ClockNanos, other.ClockNanos)
-	f.created = other.created
+	f.created, f.keptPlain, f.ours = other.created, other.keptPlain, other.ours
 	if other.Stream.ID != "" {
 		f.Stream = other.Stream
 	}

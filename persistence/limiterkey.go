@@ -18,6 +18,7 @@ const (
 	alive      verdict = iota // a limiter key
 	hasExpired                // has expired, whatever it was
 	otherKey                  // belongs to another program
+	keptString                // is not a TAT, but the sink keeps it
 )
 
 // judge distinguishes limiter keys from others: the value is a TAT, and the key expires at that time. A number with a different
@@ -42,6 +43,22 @@ func judgeTAT(tatNanos, expiryMillis, nowNanos int64) verdict {
 		return hasExpired
 	}
 	return alive
+}
+
+// judgeFor is judge for a sink that may keep the value as a string. A TAT that has passed is such a
+// string too if its key outlives it, as after SETEX key 1 with the present time.
+func judgeFor(kept bool, value []byte, expiryMillis, nowNanos int64) (tatNanos int64, v verdict) {
+	tatNanos, v = judge(value, expiryMillis, nowNanos)
+	if kept && (v == otherKey || v == hasExpired && tatNanos > 0 && expiryMillis > ExpiryMillis(tatNanos)) {
+		v = keptString
+	}
+	return tatNanos, v
+}
+
+// isTATRecord reports whether a value is a TAT, passed or not, whose key does not outlive it.
+func isTATRecord(value []byte, expiryMillis int64) bool {
+	tatNanos, v := judge(value, expiryMillis, 0)
+	return v == alive && expiryMillis <= ExpiryMillis(tatNanos)
 }
 
 const nanosPerMilli = 1e6

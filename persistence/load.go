@@ -37,18 +37,19 @@ func openSized(fsys vfs.FS, path string) (vfs.File, int64, error) {
 
 // rdb loads an RDB file, or the RDB part at the start of a log, and returns its length.
 func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink) (int64, error) {
-	found, size, err := ReadRDB(io.NewSectionReader(file, 0, 1<<62), RDBOptions{
+	found, size, err := ReadRDBInto(io.NewSectionReader(file, 0, 1<<62), RDBOptions{
 		NowNanos:  options.NowNanos,
 		Databases: options.Databases,
 		Strict:    options.Strict,
 		AnyClock:  options.AnyClock,
+		Shadow:    options.Shadow,
 		Progress: func(bytesRead int64) error {
 			if options.Progress == nil {
 				return nil
 			}
 			return options.Progress(l.doneBytes+bytesRead, l.totalBytes)
 		},
-	}, sink.Store)
+	}, sink)
 	l.Found.add(&found)
 	if errors.Is(err, ErrDamage) {
 		reason := strings.TrimPrefix(err.Error(), fmt.Sprintf("%v at offset %d: ", ErrDamage, size))
@@ -181,6 +182,8 @@ func (l *Loaded) part(path string, file vfs.File, size int64, h *history, sink S
 	r := newAOFReader(path, file, start, size)
 	r.loaded, r.history, r.options, r.applier = l, h, h.options, h.applier
 	r.applier.Sink, r.applier.Source = sink, l
+	keeper, _ := sink.(StringSink)
+	l.keptPlain = keeps(keeper, nil)
 	r.applier.Restart(0)
 	err := r.all()
 	l.doneBytes += size

@@ -22,6 +22,8 @@ type LoadOptions struct {
 	// Progress, if set, is called after roughly every 100 KB with the number of bytes read and the total. If it returns an
 	// error, the load stops and returns that error.
 	Progress func(done, total int64) error
+	// Shadow, if set, is filled by LoadSnapshot, for a replica that goes on with its master's stream.
+	Shadow *Shadow
 }
 
 // Loaded describes what was loaded.
@@ -29,7 +31,7 @@ type Loaded struct {
 	Found
 	From           string // a snapshot's path, "the append only file", or "" if there was neither
 	Records        int64  // commands that were applied
-	OtherCommands  int64  // left out: commands that can't change a TAT
+	OtherCommands  int64  // left out: commands that are not applied
 	Throttles      int64  // CL.THROTTLE applied as of a recorded time
 	TimelessCalls  int64  // CL.THROTTLE left out because their time is unknown
 	CallsSinceBase int64  // CL.THROTTLE applied as of the time of the base, for lack of a better one
@@ -57,13 +59,17 @@ type loadedFile struct {
 
 // Warning says in one line what was left out and why; "" if nothing was left out except expired keys.
 func (l *Loaded) Warning() string {
+	otherStrings := "strings that are not TATs"
+	if l.keptPlain {
+		otherStrings = fmt.Sprintf("strings of more than %d bytes", MaxStringBytes)
+	}
 	var parts []string
 	for _, part := range []struct {
 		count int64
 		what  string
 	}{
 		{l.OtherTypes, "values of other types"},
-		{l.OtherStrings, "strings that are not TATs"},
+		{l.OtherStrings, otherStrings},
 		{l.LongKeys, "keys that are too long"},
 		{l.OtherDatabases, "limits in databases that this server does not have"},
 		{l.Functions, "libraries of functions"},

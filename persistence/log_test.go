@@ -44,8 +44,8 @@ func TestBatchKeepsTheLastEffect(t *testing.T) {
 	}
 	for i := range merged.records {
 		r := &merged.records[i]
-		tat := r.tatNanos
-		if r.gone {
+		tat := r.deadline
+		if r.effect == deletes {
 			tat = 0
 		}
 		if p := (place{int(r.db), string(merged.key(r))}); want[p] != tat {

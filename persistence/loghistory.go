@@ -21,6 +21,8 @@ func newHistory(options LoadOptions) *history {
 	h := &history{options: options}
 	h.applier = NewApplier(options.Databases, Discard, h.count)
 	h.applier.Renamed = options.Renamed
+	h.applier.Shadow.forFiles = true
+	h.options.Shadow = h.applier.Shadow // for the base
 	return h
 }
 
@@ -64,6 +66,9 @@ func (h *history) count(e Event) error {
 			return errStrictCalls
 		}
 	case NoDatabase:
+		if e.Name == "move" || e.Name == "copy" { // the log may never select that database
+			return loaded.leaveOut(&loaded.OtherDatabases, e.Words[1], h.options.Strict)
+		}
 		return &databasesError{h.options.Databases}
 	case Unknown:
 		return loaded.leaveOutCommand(e.Words[0], h.options.Strict)

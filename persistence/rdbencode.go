@@ -58,7 +58,7 @@ func appendLength(dst []byte, n uint64) []byte {
 }
 
 // appendString appends a string as Redis does, with small numbers in integer form. It does not compress: a TAT is shorter than
-// what Redis compresses, and keys are short.
+// what Redis compresses, and keys and most other values are short.
 func appendString(dst, s []byte) []byte {
 	if len(s) <= maxIntegerDigits {
 		if n, ok := resp.ParseRedisInt(s); ok && n == int64(int32(n)) {
@@ -100,4 +100,12 @@ func AppendEntry(dst, key []byte, tatNanos int64) []byte {
 	dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(ExpiryMillis(tatNanos)))
 	dst = appendString(append(dst, typeString), key)
 	return appendTAT(dst, tatNanos)
+}
+
+// AppendStringEntry is AppendEntry for any other string, whose expiry may be NoExpiry.
+func AppendStringEntry(dst, key, value []byte, expiryMillis int64) []byte {
+	if expiryMillis != NoExpiry {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(expiryMillis))
+	}
+	return appendString(appendString(append(dst, typeString), key), value)
 }

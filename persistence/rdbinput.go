@@ -12,6 +12,8 @@ const (
 	inputBytes = 128 << 10
 	// MaxKeyBytes is the longest key that is loaded: the keyspace's limit. Longer ones are counted and left out.
 	MaxKeyBytes = 1<<16 - 1
+	// MaxStringBytes is the longest value that is loaded: the keyspace's limit too.
+	MaxStringBytes = 16 << 10
 	// maxTATBytes is the longest string that can be an int64.
 	maxTATBytes = len("-9223372036854775808")
 )

@@ -26,6 +26,8 @@ type RDBOptions struct {
 	// Progress, if set, is called about every inputBytes with the number of bytes read. If it returns an error, the reading
 	// stops.
 	Progress func(bytesRead int64) error
+	// Shadow, if set, is filled by ReadRDBInto, for the Applier of the commands that follow the file.
+	Shadow *Shadow
 }
 
 // An rdbReader reads one file.
@@ -33,6 +35,7 @@ type rdbReader struct {
 	in      *rdbInput
 	options RDBOptions
 	store   func(db int, key []byte, tatNanos int64)
+	keeper  StringSink // nil: only TATs are kept
 	found   Found
 	version int
 	valkey  bool
@@ -51,7 +54,18 @@ type rdbReader struct {
 // Its memory is bounded, whatever the file says. An error that wraps ErrDamage says where it stopped. The entries already
 // passed to store are then worthless, since a wrong checksum shows only at the end.
 func ReadRDB(source io.Reader, options RDBOptions, store func(db int, key []byte, tatNanos int64)) (Found, int64, error) {
-	r := &rdbReader{in: newRDBInput(source), options: options, store: store, expiryMillis: NoExpiry}
+	return readRDB(source, options, store, nil)
+}
+
+// ReadRDBInto is ReadRDB for a sink, which also gets the other strings if it is a [StringSink].
+func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
+	keeper, _ := sink.(StringSink)
+	return readRDB(source, options, sink.Store, keeper)
+}
+
+func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64), keeper StringSink) (Found, int64, error) {
+	r := &rdbReader{in: newRDBInput(source), options: options, store: store, keeper: keeper, expiryMillis: NoExpiry}
+	r.found.keptPlain = keeps(keeper, nil)
 	if options.Progress != nil {
 		r.in.refilled = options.Progress
 	}
@@ -59,10 +73,20 @@ func ReadRDB(source io.Reader, options RDBOptions, store func(db int, key []byte
 	for done := false; err == nil && !done; {
 		done, err = r.item()
 	}
+	r.describeSource()
 	if err != nil && r.in.trouble == nil && !isRefusal(err) {
 		err = fmt.Errorf("%w at offset %d: %w", ErrDamage, r.in.consumed(), err)
 	}
 	return r.found, r.in.consumed(), err
+}
+
+// describeSource tells the shadow what the fields before the entries say.
+func (r *rdbReader) describeSource() {
+	if s := r.options.Shadow; s != nil && r.found.ours {
+		s.incomplete = s.incomplete || r.found.Stream.LeftOut
+	} else if s != nil {
+		s.source = redisSource
+	}
 }
 
 // header reads "REDIS" and four digits, or "VALKEY" and three.
@@ -99,6 +123,7 @@ func (r *rdbReader) item() (done bool, err error) {
 		}
 		return true, &databasesError{r.options.Databases}
 	case opSelectDB:
+		r.describeSource()
 		r.db, err = r.in.plainLength()
 		r.beyond = r.beyond || r.inOtherDatabase() && !r.options.SkipOtherDatabases
 	case opResizeDB:
@@ -170,7 +195,7 @@ func (r *rdbReader) aux() error {
 	unitNanos := int64(0)
 	switch string(name) {
 	case auxClock:
-		unitNanos = 1
+		unitNanos, r.found.ours = 1, true
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:
@@ -267,14 +292,22 @@ func (r *rdbReader) entry(kind byte) error {
 		}
 		return r.leaveOut(&r.found.OtherTypes, name)
 	}
-	value, longValue, err := r.in.string(maxTATBytes)
+	maxBytes := maxTATBytes
+	if r.keeper != nil {
+		maxBytes = MaxStringBytes
+	}
+	value, longValue, err := r.in.string(maxBytes)
 	if err != nil {
 		return err
 	}
 	if longValue {
 		value = nil // which is not a TAT either
 	}
-	tatNanos, v := judge(value, r.expiryMillis, r.options.NowNanos)
+	kept := !longValue && keeps(r.keeper, value)
+	tatNanos, v := judgeFor(kept, value, r.expiryMillis, r.options.NowNanos)
+	if s := r.options.Shadow; s != nil && (kept || r.found.keptPlain) && !longKey && !r.inOtherDatabase() {
+		s.note(int(r.db), r.key, value, r.expiryMillis, v, kept)
+	}
 	switch {
 	case r.beyond: // reported at the end, since until then this may be damage
 	case v == hasExpired:
@@ -285,6 +318,9 @@ func (r *rdbReader) entry(kind byte) error {
 		return r.leaveOut(&r.found.OtherDatabases, name)
 	case longKey:
 		return r.leaveOut(&r.found.LongKeys, name)
+	case v == keptString:
+		r.found.Entries++
+		r.keeper.StoreString(int(r.db), r.key, value, r.expiryMillis)
 	default:
 		r.found.Entries++
 		r.store(int(r.db), r.key, tatNanos)

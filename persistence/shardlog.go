@@ -20,6 +20,11 @@ func (s *ShardLog) Set(db int, hash uint64, key []byte, tatNanos int64) {
 	s.batch.Set(db, hash, key, tatNanos)
 }
 
+// SetString records that the key has this value and expiry: see [Batch.SetString].
+func (s *ShardLog) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
+	s.batch.SetString(db, hash, key, value, expiryMillis)
+}
+
 // Delete records that the key is gone.
 func (s *ShardLog) Delete(db int, hash uint64, key []byte) { s.batch.Delete(db, hash, key) }
 

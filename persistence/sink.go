@@ -16,6 +16,43 @@ type Sink interface {
 	Throttle(db int, key []byte, limit *gcra.Limit, quantity, atNanos int64)
 }
 
+// A StringSink is a Sink that also keeps strings that are not TATs. Any other sink is told to delete
+// such keys, and they are reported as left out. Expiries are Unix milliseconds, or NoExpiry.
+type StringSink interface {
+	Sink
+	// KeepsString reports whether the sink wants a value, which has at most MaxStringBytes. A sink
+	// that wants the empty one must want all. Only then are INCR and its like applied.
+	KeepsString(value []byte) bool
+	// StoreString gives a key a value that the sink wants and that is not a live TAT. The expiry has
+	// not passed.
+	StoreString(db int, key, value []byte, expiryMillis int64)
+	// LookupString returns a live key as Redis would have it, so a TAT in digits. The value is valid
+	// until the next lookup, and may be stored again.
+	LookupString(db int, key []byte) (value []byte, expiryMillis int64, found bool)
+}
+
+// keeps reports whether a sink, which may be nil, keeps a value as a string.
+func keeps(sink StringSink, value []byte) bool {
+	return sink != nil && len(value) <= MaxStringBytes && sink.KeepsString(value)
+}
+
+// DiscardLike returns a sink that keeps nothing, but with which a load counts and refuses what it
+// would with a StringSink that has this KeepsString.
+func DiscardLike(keepsString func(value []byte) bool) StringSink {
+	return noStrings{keeps: keepsString}
+}
+
+type noStrings struct {
+	nothing
+	keeps func(value []byte) bool
+}
+
+func (n noStrings) KeepsString(value []byte) bool { return n.keeps(value) }
+
+func (noStrings) StoreString(int, []byte, []byte, int64) {}
+
+func (noStrings) LookupString(int, []byte) ([]byte, int64, bool) { return nil, 0, false }
+
 // Discard is a Sink that keeps nothing.
 var Discard Sink = nothing{}
 

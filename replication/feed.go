@@ -25,6 +25,12 @@ func (s *Stream) Feed(first bool) *Feed {
 // Set says that the key has this TAT.
 func (f *Feed) Set(db int, _ uint64, key []byte, tatNanos int64) { f.into.Set(db, key, tatNanos) }
 
+// SetString says that the key has this value, and an expiry in Unix milliseconds or
+// persistence.NoExpiry.
+func (f *Feed) SetString(db int, _ uint64, key, value []byte, expiryMillis int64) {
+	f.into.SetString(db, key, value, expiryMillis)
+}
+
 // Delete says that the key is gone.
 func (f *Feed) Delete(db int, _ uint64, key []byte) { f.into.Delete(db, key) }
 

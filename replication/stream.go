@@ -26,10 +26,11 @@ type Stream struct {
 	mu      sync.Mutex
 	history History
 	backlog backlog
-	size    int64 // how many bytes are kept at least
-	db      int   // that a reader of the stream is in; -1: it needs a SELECT first
-	relayed bool  // every byte is a master's
-	leftOut bool  // see SetLeftOut
+	size    int64               // how many bytes are kept at least
+	db      int                 // that a reader of the stream is in; -1: it needs a SELECT first
+	relayed bool                // every byte is a master's
+	leftOut bool                // see SetLeftOut
+	shadow  *persistence.Shadow // see Shadow; nil: an empty one
 	// reclaimedFrom is the offset behind which there is a DEL for each dead key that was reclaimed; -1: there are none.
 	reclaimedFrom int64
 	readers       map[*Reader]struct{}
@@ -62,6 +63,7 @@ func (s *Stream) Restart(history History) {
 	s.loseReaders()
 	clear(s.readers)
 	s.history, s.db, s.leftOut = history, -1, false
+	s.shadow = nil
 	s.backlog.restart(history.Offset)
 	if s.reclaimedFrom >= 0 {
 		s.reclaimedFrom = history.Offset
@@ -100,6 +102,25 @@ func (s *Stream) LeftOut() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.leftOut
+}
+
+// SetShadow records the shadow that belongs to the history of a relayed stream; nil drops it. It
+// outlasts a partial resync, with whichever master, but not Restart.
+func (s *Stream) SetShadow(shadow *persistence.Shadow) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.shadow = shadow
+}
+
+// Shadow returns what SetShadow has recorded, or else a new one. Only the user of all shards may
+// use it.
+func (s *Stream) Shadow() *persistence.Shadow {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.shadow == nil {
+		s.shadow = &persistence.Shadow{}
+	}
+	return s.shadow
 }
 
 // TellReclaimed says whether the stream has, from now on, a DEL for each dead key that is reclaimed. A Redis needs them: as a replica it

@@ -1,17 +1,23 @@
 package shard
 
 import (
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// A Sink applies to a set what files or a master say. It is a persistence.Sink. The caller must have all shards.
+// A Sink applies to a set what files or a master say. It is a persistence.StringSink. The caller must have all shards.
 type Sink struct {
 	*Set
 	PutBackNanos int64 // how much earlier all times are here than in the loaded files
+	LimitsOnly   bool  // of the strings that are not TATs, only the states of limits are kept
+
+	digits [19]byte // of the last TAT that LookupString has returned
 }
 
 // A Load is a keyspace being loaded: a set of shards that nothing else uses yet. Once it is complete, the live set gets its keys,
@@ -95,6 +101,42 @@ func (s *Sink) Lookup(db int, bytes []byte) (tatNanos int64, found bool) {
 	return tatNanos + s.PutBackNanos, found
 }
 
+// KeepsString reports whether a value that is not a TAT is kept.
+func (s *Sink) KeepsString(value []byte) bool {
+	return !s.LimitsOnly || limitstate.KindOf(value) != limitstate.None
+}
+
+// StoreString gives a key a value that is not a TAT, and an expiry in Unix milliseconds or
+// engine.NoExpiry.
+func (s *Sink) StoreString(db int, bytes, value []byte, expiryMillis int64) {
+	if s.PutBackNanos > 0 {
+		value = limitstate.PutBack(value, s.PutBackNanos)
+	}
+	if expiryMillis != engine.NoExpiry {
+		expiryMillis -= s.putBackMillis()
+	}
+	e, key := s.find(db, bytes)
+	e.StoreVerbatim(key, value, expiryMillis)
+}
+
+// putBackMillis is rounded down, so that no key ends before its state does.
+func (s *Sink) putBackMillis() int64 { return time.Duration(s.PutBackNanos).Milliseconds() }
+
+// LookupString returns the value and the expiry of a live key of either kind. The value is valid
+// until the next call.
+func (s *Sink) LookupString(db int, bytes []byte) (value []byte, expiryMillis int64, found bool) {
+	e, key := s.find(db, bytes)
+	v, found := e.PeekValue(key)
+	switch {
+	case v.IsTAT():
+		v = engine.TATValue(v.TATNanos + s.PutBackNanos)
+		v.Bytes = v.AppendText(s.digits[:0])
+	case v.ExpiryMillis != engine.NoExpiry:
+		v.ExpiryMillis += s.putBackMillis()
+	}
+	return v.Bytes, v.ExpiryMillis, found
+}
+
 // Delete removes a key.
 func (s *Sink) Delete(db int, bytes []byte) {
 	e, key := s.find(db, bytes)
@@ -106,5 +148,9 @@ func (s *Sink) Throttle(db int, bytes []byte, limit *gcra.Limit, quantity, atNan
 	e, key := s.find(db, bytes)
 	e.Advance(atNanos - s.PutBackNanos)
 	var decision gcra.Decision
-	_ = e.Throttle(&key, limit, quantity, &decision) // a call that was refused then changes nothing now
+	// A call that was refused then changes nothing now. But redis-cell overwrites a small number.
+	if err := e.Throttle(&key, limit, quantity, &decision); errors.Is(err, engine.ErrWrongType) {
+		e.Delete(key)
+		_ = e.Throttle(&key, limit, quantity, &decision)
+	}
 }

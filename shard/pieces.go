@@ -57,8 +57,12 @@ func (s *Set) WritePiecesSince(swaps uint64, w PieceWriter, use func(shard int, 
 }
 
 func encodePiece(e *engine.Engine, db int, cursor uint64, buf []byte) (next uint64, entries []byte) {
-	next = e.ScanSegment(db, cursor, func(key []byte, tatNanos int64) {
-		buf = persistence.AppendEntry(buf, key, tatNanos)
+	next = e.ScanSegmentValues(db, cursor, func(key []byte, v engine.Value) {
+		if v.IsTAT() {
+			buf = persistence.AppendEntry(buf, key, v.TATNanos)
+		} else {
+			buf = persistence.AppendStringEntry(buf, key, v.Bytes, v.ExpiryMillis)
+		}
 	})
 	return next, buf
 }

@@ -10,19 +10,23 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/shard"
 )
 
-const checkUsage = "usage: cellserver check [--fix] FILE..."
+const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..."
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
-// it can't read.
+// it can't read. With --limits-only it counts plain strings as left out, as that directive does.
 func check(args []string) error {
 	var paths []string
 	fix := false
+	var server shard.Sink
 	for _, arg := range args {
 		if arg == "--fix" {
 			fix = true
+		} else if arg == "--limits-only" {
+			server.LimitsOnly = true
 		} else if _, err := os.Stat(arg); err != nil && strings.HasPrefix(arg, "-") {
 			return fmt.Errorf("unknown option %s; %s", arg, checkUsage)
 		} else {
@@ -36,7 +40,7 @@ func check(args []string) error {
 	bad := 0
 	var unread []error
 	for _, path := range paths {
-		checked, err := persistence.Check(vfs.OS{}, path, fix, options)
+		checked, err := persistence.CheckInto(vfs.OS{}, path, fix, options, persistence.DiscardLike(server.KeepsString))
 		if err != nil {
 			unread = append(unread, err)
 			continue

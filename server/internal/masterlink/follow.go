@@ -207,11 +207,14 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	k.copySize.Store(payload.Length)
 	data := f.Shards.NewLoad()
 	defer data.Discard() // afterwards it has the old keys
+	data.LimitsOnly = f.Config().LimitsOnly
+	shadow := &persistence.Shadow{}
 	told := f.Clock.Uptime()
-	found, _, err := persistence.ReadRDB(payload, persistence.RDBOptions{
+	found, _, err := persistence.ReadRDBInto(payload, persistence.RDBOptions{
 		NowNanos:           f.Clock.Now(),
 		Databases:          f.Config().Databases,
 		SkipOtherDatabases: true,
+		Shadow:             shadow,
 		Progress: func(bytesRead int64) error {
 			k.copied.Store(bytesRead)
 			if err := f.MakeRoom(k, data); err != nil {
@@ -223,7 +226,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 			}
 			return nil
 		},
-	}, data.Store)
+	}, data)
 	if err == nil {
 		_, err = io.Copy(io.Discard, payload)
 	}
@@ -241,6 +244,8 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 		f.Stream.Restart(history)
 		f.Stream.Relay(nil, found.Stream.DB)
 		f.Stream.SetLeftOut(warning != "" || found.Stream.LeftOut)
+		f.Stream.SetShadow(shadow)
+		f.lacksStrings.Store(found.ByCellserver() && found.OtherStrings > 0)
 		f.completeAt.Store(found.CompleteAt)
 		f.keysDropped.Store(false)
 		f.needsResync.Store(false)

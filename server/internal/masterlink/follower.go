@@ -64,6 +64,8 @@ type Follower struct {
 	keysDropped atomic.Bool
 	// needsResync says that the stream has referred to keys that only a full resync can bring.
 	needsResync atomic.Bool
+	// lacksStrings says that limits-only has left out strings that a cellserver has.
+	lacksStrings atomic.Bool
 
 	ReceivedBytes meter.Counter // from masters
 }
@@ -91,6 +93,8 @@ func (f *Follower) NeedsResync() bool { return f.needsResync.Load() }
 func (f *Follower) Promote() {
 	f.completeAt.Store(0)
 	f.needsResync.Store(false)
+	f.lacksStrings.Store(false)
+	f.Stream.SetShadow(nil)
 	if f.keysDropped.Swap(false) {
 		f.Log.Warning("Promoted without keys: they were dropped for a full resync that did not finish")
 	}

@@ -26,6 +26,7 @@ type replayer struct {
 	applier  *persistence.Applier
 
 	mustAnswer bool // the master wants to hear at once how far the server is
+	leftString bool // a string that came over this connection was left out
 	heardClock bool // the master is a cellserver
 	leftOut    bool // the master has data that the server lacks, apart from strings that wait for an expiry
 
@@ -38,9 +39,9 @@ type replayer struct {
 
 func newReplayer(f *Follower, k *Link, stream *replication.Link) *replayer {
 	r := &replayer{follower: f, link: k, stream: stream, leftOut: f.Stream.LeftOut()}
-	sink := &shard.Sink{Set: f.Shards}
+	sink := &shard.Sink{Set: f.Shards, LimitsOnly: f.Config().LimitsOnly}
 	r.applier = persistence.NewApplier(f.Config().Databases, sink, r.heed)
-	r.applier.Lookup = sink.Lookup
+	r.applier.Shadow = f.Stream.Shadow()
 	r.applier.Renamed = cmdinfo.Renamed(f.Config().Renames)
 	r.applier.Restart(f.Stream.Place().DB)
 	return r
@@ -52,6 +53,9 @@ func (r *replayer) apply() (err error) {
 	r.mustAnswer = false
 	var done int
 	if !f.InStep(r.link, func(now int64) {
+		if !r.heardClock {
+			r.applier.Shadow.Reconnected()
+		}
 		for words := [][]byte(nil); ; {
 			if words, err = r.stream.Next(); err != nil || len(words) == 0 {
 				break
@@ -99,7 +103,10 @@ func (r *replayer) heed(e persistence.Event) error {
 		if !r.obey(e.Words) {
 			r.leaveOut(e.Words[0])
 		}
-	case persistence.LongKey, persistence.OtherType, persistence.OtherString:
+	case persistence.OtherString:
+		r.leftString = true
+		r.leaveOut(e.Key)
+	case persistence.LongKey, persistence.OtherType:
 		r.leaveOut(e.Key)
 	case persistence.NoDatabase:
 		if e.Name != "select" {
@@ -143,9 +150,14 @@ func (r *replayer) hearClock(word []byte) {
 		f.Log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
 	}
 	r.heardClock = true
-	// A cellserver has only limits, whatever the Redis had that it took over from.
+	r.applier.Shadow.FromCellserver()
+	// A cellserver has nothing that this one cannot keep, whatever the Redis had that it took over
+	// from. Only under limits-only are some of its strings left out.
 	_ = r.applier.Finish() // heed returns no error
-	r.leftOut = false
+	if r.leftString && f.Config().LimitsOnly {
+		f.lacksStrings.Store(true)
+	}
+	r.leftOut = f.lacksStrings.Load()
 	f.skewNs.Store(ahead)
 	f.hasSkew.Store(true)
 	f.Clock.NotBefore(nanos)

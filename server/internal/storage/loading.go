@@ -67,6 +67,7 @@ func newLoad(s *Store) *load {
 		Renamed:     cmdinfo.Renamed(l.config.Renames),
 		Progress:    l.progress,
 	}
+	l.data.LimitsOnly = l.config.LimitsOnly
 	if l.config.ClusterEnabled {
 		l.options.Databases = 1 // no client could select another
 	}
@@ -76,11 +77,14 @@ func newLoad(s *Store) *load {
 // run loads what is on disk, and returns the log to continue with.
 func (l *load) run() (*persistence.Log, error) {
 	if l.config.AcceptMachineClock {
-		found, _, err := l.read(persistence.Discard)
+		found, _, err := l.read(persistence.DiscardLike(l.data.KeepsString))
 		if err != nil {
 			return nil, err
 		}
 		l.acceptMachineClock(found.ClockNanos)
+	}
+	if l.followsMaster() {
+		l.options.Shadow = &persistence.Shadow{}
 	}
 	found, fromLog, err := l.read(l.data)
 	if err != nil {
@@ -200,13 +204,16 @@ func (l *load) finish(found *persistence.Loaded) {
 // resume continues the stream of a replica where its snapshot ends, so that the master need not send all keys again. A log does not say
 // where its changes end in the stream, so after loading one a replica needs them.
 func (l *load) resume(place persistence.StreamPlace) {
-	if place.ID != "" && (l.config.ReplicaOf != "" || l.store.FollowsInCluster()) {
+	if place.ID != "" && l.followsMaster() {
 		l.store.Stream.Restart(replication.History{ID: place.ID, Offset: place.Offset})
 		l.store.Stream.SetRelayed(true)
 		l.store.Stream.Relay(nil, place.DB)
 		l.store.Stream.SetLeftOut(place.LeftOut)
+		l.store.Stream.SetShadow(l.options.Shadow)
 	}
 }
+
+func (l *load) followsMaster() bool { return l.config.ReplicaOf != "" || l.store.FollowsInCluster() }
 
 // clockStep is how far the clocks must differ to be worth a warning: more than a restart on the same machine can cause.
 const clockStep = time.Second
