@@ -35,10 +35,26 @@ var (
 	ErrOtherExpiry = errors.New(notTAT + "a limiter key expires when its TAT is reached, and this one does not. Do the servers' clocks agree?")
 )
 
+// The errors of ParseStringPayload for sound payloads.
+var (
+	// ErrNotString is for a value of another type.
+	ErrNotString = errors.New("ERR the value is not a string, which is the only type that this server has")
+	// ErrStringTooLong is for a string that is longer than the caller can keep.
+	ErrStringTooLong = errors.New("ERR the string is too long")
+)
+
 // AppendPayload appends DUMP's reply for a key with this TAT: byte for byte what Redis 7.0 returns for redis-cell's key.
 func AppendPayload(dst []byte, tatNanos int64) []byte {
-	start := len(dst)
-	dst = appendTAT(append(dst, typeString), tatNanos)
+	return appendFooter(appendTAT(append(dst, typeString), tatNanos), len(dst))
+}
+
+// AppendStringPayload appends DUMP's reply for a key with any value. Unlike Redis it never compresses.
+func AppendStringPayload(dst, value []byte) []byte {
+	return appendFooter(appendString(append(dst, typeString), value), len(dst))
+}
+
+// appendFooter completes the payload that begins at dst[start].
+func appendFooter(dst []byte, start int) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, payloadVersion)
 	return binary.LittleEndian.AppendUint64(dst, updateCRC(0, dst[start:]))
 }
@@ -67,6 +83,16 @@ func ParsePayload(payload []byte, expiryMillis, nowNanos int64) (tatNanos int64,
 
 // payloadString returns the string in a payload. For another type, or a string longer than any TAT, the error is ErrNotTAT.
 func payloadString(payload []byte) (value []byte, err error) {
+	if value, err = ParseStringPayload(payload, maxTATBytes); err != nil && err != ErrPayload {
+		err = ErrNotTAT
+	}
+	return value, err
+}
+
+// ParseStringPayload returns the string in a payload of the same writers as ParsePayload reads, if it
+// has at most maxBytes, which must not exceed MaxKeyBytes. The errors are ErrPayload, ErrNotString and
+// ErrStringTooLong.
+func ParseStringPayload(payload []byte, maxBytes int) (value []byte, err error) {
 	end := len(payload) - payloadFooterBytes
 	if end < 1 {
 		return nil, ErrPayload
@@ -77,7 +103,8 @@ func payloadString(payload []byte) (value []byte, err error) {
 	if !known || binary.LittleEndian.Uint64(footer[2:]) != updateCRC(0, payload[:len(payload)-8]) {
 		return nil, ErrPayload
 	}
-	in := newRDBInput(bytes.NewReader(payload[:end]))
+	// The buffer needs room for the value and for the read that finds its end, and no more.
+	in := &rdbInput{source: bytes.NewReader(payload[:end]), buf: make([]byte, min(end+1, inputBytes)), refilled: func(int64) error { return nil }}
 	kind, err := in.byte()
 	if err == nil && kind == opKeyMetadata {
 		if err = in.skipKeyMetadata(); err == nil {
@@ -88,14 +115,14 @@ func payloadString(payload []byte) (value []byte, err error) {
 		return nil, ErrPayload
 	}
 	if kind != typeString {
-		return nil, ErrNotTAT
+		return nil, ErrNotString
 	}
-	value, tooLong, err := in.string(maxTATBytes)
+	value, tooLong, err := in.string(maxBytes)
 	if err != nil || in.consumed() != int64(end) {
 		return nil, ErrPayload
 	}
 	if tooLong {
-		return nil, ErrNotTAT
+		return nil, ErrStringTooLong
 	}
 	return value, nil
 }

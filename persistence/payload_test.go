@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"strings"
 	"testing"
 )
 
@@ -120,4 +121,36 @@ func FuzzParsePayload(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// TestStringPayload has the forms in which Redis writes a string: as it is, as an integer, compressed.
+func TestStringPayload(t *testing.T) {
+	const maxBytes = 27
+	for _, c := range []struct {
+		encoded, value string
+		err            error
+	}{
+		{"\x00\x00", "", nil},
+		{"\x00\x0205", "05", nil},
+		{"\x00\xc0\xfb", "-5", nil},
+		{"\x00\xc1\xe8\x03", "1000", nil},
+		{"\x00\xc2\x00\x00\x00\x80", "-2147483648", nil},
+		{"\x00\x0a2147483648", "2147483648", nil},
+		{"\x00\xc3\x09\x1b\x01aa\xe0\x0e\x00\x01aa", strings.Repeat("a", maxBytes), nil},
+		{"\x00\xc3\x09\x1c\x01aa\xe0\x0f\x00\x01aa", "", ErrStringTooLong},
+		{"\x00\x1c" + strings.Repeat("a", maxBytes+1), "", ErrStringTooLong},
+		{"\x00\xc3\x09\x1a\x01aa\xe0\x0e\x00\x01aa", "", ErrPayload},
+		{"\x00\x05abc", "", ErrPayload},
+		{"\x00\x80\x7f\xff\xff\xffabc", "", ErrPayload},
+		{"\x02\x01\x01a", "", ErrNotString},
+	} {
+		sound := payload(payloadVersion, c.encoded)
+		if value, err := ParseStringPayload(sound, maxBytes); string(value) != c.value || err != c.err {
+			t.Errorf("%q: got %q, %v", c.encoded, value, err)
+		}
+		got := AppendStringPayload([]byte("x"), []byte(c.value))
+		if c.err == nil && c.encoded[1] != stringLZF && string(got) != "x"+string(sound) {
+			t.Errorf("payload of %q is %q, want %q", c.value, got[1:], sound)
+		}
+	}
 }

@@ -28,7 +28,7 @@ func TestDumpAndRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startFrozenServer(t, now, configure))
+		c := dial(t, startFrozenServer(t, now, func(c *Config) { configure(c); c.LimitsOnly = true }))
 		c.run("SET a " + tat)
 		payload, err := strconv.Unquote(c.run("DUMP a"))
 		if err != nil {
@@ -78,11 +78,11 @@ func TestDumpAndRestore(t *testing.T) {
 	})
 }
 
-// TestMigrateFromRedis: MIGRATE moves limiter keys here and nothing else; a refused key stays where it was.
+// TestMigrateFromRedis: with limits-only, MIGRATE moves limiter keys here and nothing else; a refused key stays where it was.
 func TestMigrateFromRedis(t *testing.T) {
 	parallel(t)
 	source := realredis.Start(t)
-	s := startServer(t, nil)
+	s := startServer(t, func(c *Config) { c.LimitsOnly = true })
 	port := strconv.Itoa(s.config().Port)
 	redis, c := dialTo(t, "tcp", source.Address), dial(t, s)
 	tat := time.Now().Add(time.Hour).UnixNano()

@@ -42,4 +42,5 @@
 //	limit.go           Throttle, Take and Debit, on either kind of counter
 //	sliding.go log.go  the two counters
 //	permits.go         Acquire, Renew and Release
+//	expiry.go          when the copy of a state may expire
 package limitstate

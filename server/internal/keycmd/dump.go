@@ -1,9 +1,12 @@
 package keycmd
 
 import (
+	"errors"
 	"math"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -21,16 +24,16 @@ const (
 )
 
 func dump(env *Env, c Call, w *resp.Writer) {
-	tatNanos, live := env.Shards.EngineOf(c.Key).Get(c.Key)
+	v, live := env.Shards.EngineOf(c.Key).Value(c.Key)
 	if !live {
 		w.Null()
 		return
 	}
-	w.Bulk(persistence.AppendPayload(nil, tatNanos))
+	w.Bulk(persistence.AppendStringPayload(nil, v.AppendText(nil)))
 }
 
 // restore answers RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]. It makes Redis's checks in
-// Redis's order. Only a limiter's key can be restored; an expired payload creates no key, whatever it held.
+// Redis's order. An expired payload creates no key, whatever it held.
 func restore(env *Env, c Call, w *resp.Writer) {
 	options, err := parseRestoreOptions(c.Args[4:])
 	if err != nil {
@@ -38,7 +41,7 @@ func restore(env *Env, c Call, w *resp.Writer) {
 		return
 	}
 	e := env.Shards.EngineOf(c.Key)
-	before, taken := e.Get(c.Key)
+	before, taken := e.Value(c.Key)
 	if taken && !options.replace {
 		w.Error(errBusyKey)
 		return
@@ -52,24 +55,50 @@ func restore(env *Env, c Call, w *resp.Writer) {
 		w.Error(errInvalidTTL)
 		return
 	}
-	expiry := int64(persistence.NoExpiry)
-	switch nowMillis := e.Now() / clock.NanosPerMilli; {
-	case options.absolute && ttl > 0:
-		expiry = ttl
-	case ttl > 0:
-		expiry = nowMillis + min(ttl, math.MaxInt64-1-nowMillis)
-	}
-	tatNanos, err := persistence.ParsePayload(c.Args[3], expiry, e.Now())
+	v, err := restoredValue(c.Args[3], ttl, options.absolute, e.Now(), env.Config().LimitsOnly)
 	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	if c.Command.Has(command.Asking) {
-		tatNanos = max(tatNanos, before) // a copy that comes late or twice forgets nothing
+	// A TAT that comes late or twice forgets nothing. Strings have no such order, and their copy
+	// wins: what is here was left by a MIGRATE that failed, after which the sender went on deciding.
+	if c.Command.Has(command.Asking) && before.IsTAT() && v.Bytes == nil && v.TATNanos < before.TATNanos {
+		v = before
 	}
-	e.Store(c.Key, tatNanos)
+	e.StoreValue(c.Key, v)
 	env.Events.Notify(notify.EventOfKeys, "restore", c.Key.DB, c.Key.Bytes)
 	w.OK()
+}
+
+// restoredValue returns the value that a payload and a TTL stand for. That of an expired key has no
+// bytes and no TAT, and storing it deletes the key.
+func restoredValue(payload []byte, ttl int64, absolute bool, nowNanos int64, limitsOnly bool) (engine.Value, error) {
+	nowMillis, expiry := nowNanos/clock.NanosPerMilli, int64(engine.NoExpiry)
+	relative := ttl > 0 && !absolute
+	if relative {
+		expiry = nowMillis + min(ttl, math.MaxInt64-1-nowMillis)
+	} else if ttl > 0 {
+		expiry = ttl
+	}
+	tatNanos, notTAT := persistence.ParsePayload(payload, expiry, nowNanos)
+	switch {
+	case notTAT == nil && tatNanos > 0:
+		return engine.TATValue(tatNanos), nil
+	case notTAT == nil, errors.Is(notTAT, persistence.ErrPayload):
+		return engine.Value{}, notTAT
+	}
+	value, err := persistence.ParseStringPayload(payload, engine.MaxStringBytes)
+	switch {
+	case limitsOnly && limitstate.KindOf(value) == limitstate.None:
+		return engine.Value{}, notTAT
+	case errors.Is(err, persistence.ErrStringTooLong):
+		return engine.Value{}, errTooLong
+	case err != nil:
+		return engine.Value{}, err
+	case relative:
+		expiry = limitstate.ExpiryOfCopy(value, nowMillis, expiry-nowMillis)
+	}
+	return engine.Value{Bytes: value, ExpiryMillis: expiry}.Clone(), nil
 }
 
 type restoreOptions struct{ replace, absolute bool }
