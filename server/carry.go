@@ -1,12 +1,13 @@
 package server
 
 import (
-	"slices"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
@@ -27,7 +28,7 @@ const (
 )
 
 // carry has all calls on slots wait, and ships all their keys.
-func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) error) error {
+func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, strings []topology.StringKey) error) error {
 	if s.store.IsLoading() {
 		return errLoading // the shards are still empty
 	}
@@ -42,27 +43,30 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key) err
 	}
 	held.closed.Store(true)
 	var keys []topology.Key
+	var strings []topology.StringKey
 	bytes := 0
-	for piece, err := range s.shards.InSlots(numbers, s.betweenPasses) {
+	for piece, err := range s.shards.ValuesInSlots(numbers, s.betweenPasses) {
 		if err != nil {
 			return err
 		}
-		keys = slices.Grow(keys, len(piece))
 		for _, each := range piece {
-			keys = append(keys, topology.Key{Name: each.Key.Bytes, TATNanos: each.TATNanos})
-			bytes += len(each.Key.Bytes)
-		}
-		if len(keys) >= cargoKeys || bytes >= cargoBytes {
-			if err := ship(keys); err != nil {
-				return err
+			if v := each.Value; v.IsTAT() {
+				keys = append(keys, topology.Key{Name: each.Key.Bytes, TATNanos: v.TATNanos})
+			} else {
+				strings = append(strings, topology.StringKey{Name: each.Key.Bytes, Value: v.Bytes, ExpiryMillis: v.ExpiryMillis})
 			}
-			keys, bytes = keys[:0], 0
+			if bytes += len(each.Key.Bytes) + len(each.Value.Bytes); len(keys)+len(strings) >= cargoKeys || bytes >= cargoBytes {
+				if err := ship(keys, strings); err != nil {
+					return err
+				}
+				keys, strings, bytes = keys[:0], strings[:0], 0
+			}
 		}
 	}
-	if len(keys) == 0 {
+	if len(keys)+len(strings) == 0 {
 		return nil
 	}
-	return ship(keys)
+	return ship(keys, strings)
 }
 
 // release lets the calls go on by the latest map.
@@ -74,11 +78,11 @@ func (s *Server) release() {
 
 // forgetSlots deletes the keys of slots, as long as the latest map allows it.
 func (s *Server) forgetSlots(slots []int, may func(view *cluster.View, slot int) bool) error {
-	for piece, err := range s.shards.InSlots(slots, s.betweenPasses) {
+	for piece, err := range s.shards.ValuesInSlots(slots, s.betweenPasses) {
 		if err != nil {
 			return err
 		}
-		if err := s.migrator.ChangeKeys(piece, func(e *engine.Engine, each *shard.Entry) error {
+		if err := s.migrator.ChangeKeys(piece, func(e *engine.Engine, each *shard.KeyValue) error {
 			if may(s.view.Load(), keyspace.SlotOfHash(each.Key.Hash)) {
 				e.Delete(each.Key)
 			}
@@ -134,11 +138,11 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 			return err
 		}
 	}
-	keys := make([]shard.Entry, len(cargo.Keys))
-	for i, each := range cargo.Keys {
-		keys[i] = shard.Entry{Key: s.shards.Key(0, each.Name), TATNanos: each.TATNanos}
+	keys, err := s.keysOf(cargo)
+	if err != nil {
+		return err
 	}
-	if err := s.migrator.ChangeKeys(keys, func(e *engine.Engine, each *shard.Entry) error {
+	if err := s.migrator.ChangeKeys(keys, func(e *engine.Engine, each *shard.KeyValue) error {
 		if err := s.view.Load().TakesIn(cargo.Job, cargo.Since); err != nil {
 			return err
 		}
@@ -148,8 +152,8 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 		if s.loops[s.shards.OfHash(each.Key.Hash)].outOfMemory {
 			return errOOM
 		}
-		if each.TATNanos > e.Now() {
-			e.Store(each.Key, each.TATNanos)
+		if !each.Value.IsTAT() || each.Value.TATNanos > e.Now() {
+			e.StoreValue(each.Key, each.Value)
 		}
 		return nil
 	}); err != nil {
@@ -158,10 +162,30 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	if err := s.commitAOF(); err != nil { // the source is about to delete the keys
 		return err
 	}
-	if len(cargo.Keys) > 0 {
+	if len(keys) > 0 {
 		return s.awaitCopy()
 	}
 	return nil
+}
+
+// keysOf returns the keys of a cargo, or an error if this node cannot keep one of them.
+func (s *Server) keysOf(cargo *topology.Cargo) ([]shard.KeyValue, error) {
+	keys := make([]shard.KeyValue, 0, len(cargo.Keys)+len(cargo.Strings))
+	for _, each := range cargo.Keys {
+		keys = append(keys, shard.KeyValue{Key: s.shards.Key(0, each.Name), Value: engine.Value{TATNanos: each.TATNanos}})
+	}
+	limitsOnly := s.config().LimitsOnly
+	for _, each := range cargo.Strings {
+		switch {
+		case len(each.Value) > engine.MaxStringBytes || len(each.Name) > keyspace.MaxKeyBytes:
+			return nil, fmt.Errorf("%w: key %.64q or its value is too long", topology.ErrStringsRefused, each.Name)
+		case limitsOnly && limitstate.KindOf(each.Value) == limitstate.None:
+			return nil, fmt.Errorf("%w: it has limits-only, and key %.64q is not a limit", topology.ErrStringsRefused, each.Name)
+		}
+		value := engine.Value{Bytes: each.Value, ExpiryMillis: each.ExpiryMillis}
+		keys = append(keys, shard.KeyValue{Key: s.shards.Key(0, each.Name), Value: value})
+	}
+	return keys, nil
 }
 
 // vacates reports whether this node has no keys of a slot any more, nor any on their way. While the slot moves, none are born.
@@ -171,7 +195,7 @@ func (s *Server) vacates(number int) (empty bool) {
 	}
 	_ = s.betweenPasses(s.shards.OfSlot(number), func() { // if the server ends first, empty stays false
 		empty = true
-		s.shards.EachInSlot(number, func([]byte, int64) bool {
+		s.shards.EachValueInSlot(number, func([]byte, engine.Value) bool {
 			empty = false
 			return false
 		})

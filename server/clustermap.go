@@ -45,9 +45,9 @@ func (s *Server) joinCluster(c *Config) (err error) {
 			s.showMap()
 			return s.vacates(slot)
 		},
-		Carry:   s.carry,
-		Release: s.release,
-		TakeIn:  s.takeIn,
+		CarryValues: s.carry,
+		Release:     s.release,
+		TakeIn:      s.takeIn,
 	})
 	if err == nil {
 		s.view.Store(s.newView())

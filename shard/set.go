@@ -1,13 +1,10 @@
 package shard
 
 import (
-	"bytes"
-	"iter"
 	"slices"
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/replication"
 )
@@ -35,67 +32,6 @@ func NewForSlots(shards int) *Set { return newSet(keyspace.NewHasher().ForSlots(
 
 // OfSlot returns the number of the shard that has the keys of a slot.
 func (s *Set) OfSlot(slot int) int { return s.OfHash(keyspace.HashOfSlot(slot)) }
-
-// EachInSlot calls visit for the live keys of a slot until that returns false. The caller must have the slot's shard.
-func (s *Set) EachInSlot(number int, visit func(key []byte, tatNanos int64) bool) {
-	e := s.shards[s.OfSlot(number)].engine
-	cursor, end := keyspace.CursorsOfSlot(number)
-	for goesOn := true; goesOn; goesOn = goesOn && cursor != 0 && cursor < end {
-		cursor = e.ScanSegment(0, cursor, func(key []byte, tatNanos int64) {
-			if goesOn && slot.Of(key) == number {
-				goesOn = visit(key, tatNanos)
-			}
-		})
-	}
-}
-
-// An Entry is a key with its TAT.
-type Entry struct {
-	Key      engine.Key
-	TATNanos int64
-}
-
-// segmentsAtOnce is how many segments of a table are searched between two passes of a loop: up to 4,000 keys, which take some 0.2 ms.
-const segmentsAtOnce = 4
-
-// InSlots returns the live keys of slots, in pieces that are each of one shard. use calls look where the numbered shard may be used, and
-// returns when that is done. Keys that are born meanwhile may be missing. A piece is good until the next one.
-func (s *Set) InSlots(slots []int, use func(shard int, look func()) error) iter.Seq2[[]Entry, error] {
-	type region struct {
-		shard    int
-		from, to uint64
-	}
-	regions := make(map[region]bool) // many slots have the same one, which is searched once
-	wanted := make([]bool, slot.Count)
-	for _, i := range slots {
-		r := region{shard: s.OfSlot(i)}
-		r.from, r.to = keyspace.CursorsOfSlot(i)
-		regions[r], wanted[i] = true, true
-	}
-	return func(yield func([]Entry, error) bool) {
-		var piece []Entry
-		for r := range regions {
-			for cursor := r.from; cursor < r.to; {
-				piece = piece[:0]
-				err := use(r.shard, func() {
-					for n := 0; n < segmentsAtOnce && cursor < r.to; n++ {
-						cursor = s.shards[r.shard].engine.ScanSegment(0, cursor, func(key []byte, tatNanos int64) {
-							if wanted[slot.Of(key)] {
-								piece = append(piece, Entry{engine.Key{Hash: s.Hash(key), Bytes: bytes.Clone(key)}, tatNanos})
-							}
-						})
-						if cursor == 0 {
-							cursor = r.to // the last region ends with the table
-						}
-					}
-				})
-				if !yield(piece, err) || err != nil {
-					return
-				}
-			}
-		}
-	}
-}
 
 func newSet(hasher keyspace.Hasher, shards int) *Set {
 	s := &Set{hasher: hasher}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -93,6 +94,8 @@ type answer struct {
 	Recovery *recovery      `json:",omitempty"` // to Hello from an earlier generation
 	Nodes    []cluster.Node `json:",omitempty"` // to Addresses
 	Survivor *survivor      `json:",omitempty"` // to Survey
+
+	NoStrings bool `json:",omitempty"` // to Cargo: it was refused with ErrStringsRefused
 }
 
 func (a *answer) err() error {
@@ -101,16 +104,24 @@ func (a *answer) err() error {
 		return errNoLeader
 	case a.Unknown:
 		return errUnknown
+	case a.NoStrings:
+		return stringsRefusal(a.Refused)
 	case a.Refused != "":
 		return errors.New(a.Refused)
 	}
 	return nil
 }
 
+// A stringsRefusal is another member's error that wrapped ErrStringsRefused.
+type stringsRefusal string
+
+func (r stringsRefusal) Error() string { return string(r) }
+func (stringsRefusal) Unwrap() error   { return ErrStringsRefused }
+
 func answerOf(index uint64, err error) *answer {
 	a := &answer{Index: index, NoLeader: errors.Is(err, errNoLeader), Unknown: errors.Is(err, errUnknown)}
 	if err != nil {
-		a.Refused = err.Error()
+		a.Refused, a.NoStrings = err.Error(), errors.Is(err, ErrStringsRefused)
 	}
 	return a
 }
@@ -119,7 +130,8 @@ func answerOf(index uint64, err error) *answer {
 type link struct {
 	net.Conn
 	*json.Decoder
-	group *group // for which its handshake was made
+	group   *group // for which its handshake was made
+	version int    // of the bus at the other end, if this one has dialed
 }
 
 func newLink(conn net.Conn) *link { return &link{Conn: conn, Decoder: json.NewDecoder(conn)} }
@@ -131,6 +143,9 @@ func (l *link) ask(ctx context.Context, q *request) (*answer, error) {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.SetDeadline(time.Unix(1, 0)) })() // ends the wait
+	if q.Cargo != nil && len(q.Cargo.Strings) > 0 && l.version < stringsVersion {
+		return answerOf(0, fmt.Errorf("%w: it has an older version, so upgrade it first", ErrStringsRefused)), nil
+	}
 	if err := l.send(q); err != nil {
 		return nil, err
 	}
@@ -145,7 +160,9 @@ func (l *link) send(q *request) error {
 	var packed []byte
 	if q.Cargo != nil {
 		packed = pack(q.Cargo.Keys)
-		q.Cargo.Bytes = len(packed)
+		strings := packStrings(q.Cargo.Strings)
+		q.Cargo.Bytes, q.Cargo.StringBytes = len(packed), len(strings)
+		packed = append(packed, strings...)
 	}
 	text, err := json.Marshal(q)
 	if err != nil {
@@ -170,16 +187,29 @@ func (l *link) receive() (*request, error) {
 	if err := l.Decode(&q); err != nil || q.Cargo == nil {
 		return &q, err
 	}
-	packed, err := io.ReadAll(io.LimitReader(io.MultiReader(l.Buffered(), l.Conn), int64(q.Cargo.Bytes)))
+	in := io.MultiReader(l.Buffered(), l.Conn)
+	keys, err := readPacked(in, q.Cargo.Bytes)
 	if err != nil {
 		return nil, err
 	}
-	if len(packed) != q.Cargo.Bytes {
-		return nil, io.ErrUnexpectedEOF
+	strings, err := readPacked(in, q.Cargo.StringBytes)
+	if err != nil {
+		return nil, err
 	}
 	l.Decoder = json.NewDecoder(l.Conn) // the last one may have read keys
-	q.Cargo.Keys, err = unpack(packed)
+	if q.Cargo.Keys, err = unpack(keys); err == nil {
+		q.Cargo.Strings, err = unpackStrings(strings)
+	}
 	return &q, err
+}
+
+// readPacked reads so many bytes. It allocates only for those that arrive.
+func readPacked(in io.Reader, bytes int) ([]byte, error) {
+	packed, err := io.ReadAll(io.LimitReader(in, int64(bytes)))
+	if err == nil && len(packed) != bytes {
+		err = io.ErrUnexpectedEOF
+	}
+	return packed, err
 }
 
 // links are links that wait for the next request, by node.

@@ -15,6 +15,11 @@ type Cargo struct {
 	// them where Bytes is, and refuse a number.
 	Keys  []Key `json:"-"`
 	Bytes int   `json:"Keys"` // of the packed keys
+
+	// Strings are the keys that are not TATs. They are packed behind the others, and go only to members
+	// of stringsVersion or later: an older one would overlook them.
+	Strings     []StringKey `json:"-"`
+	StringBytes int         `json:",omitempty"` // of the packed strings
 }
 
 // A Key is one with its TAT.
@@ -22,6 +27,16 @@ type Key struct {
 	Name     []byte
 	TATNanos int64
 }
+
+// A StringKey is a key with any other value than a TAT.
+type StringKey struct {
+	Name, Value  []byte
+	ExpiryMillis int64 // Unix time, or math.MaxInt64 for never
+}
+
+// ErrStringsRefused means that a target cannot keep the strings of a cargo, so trying again is
+// useless. A job ends at once if Options.TakeIn returns an error that wraps it.
+var ErrStringsRefused = errors.New("the target cannot keep the strings")
 
 const tatBytes = 8
 
@@ -45,13 +60,48 @@ var errPacked = errors.New("the keys are damaged")
 // unpack returns the keys that pack was given. Their names are parts of packed.
 func unpack(packed []byte) (keys []Key, err error) {
 	for len(packed) > 0 {
-		length, n := binary.Uvarint(packed)
-		if n <= 0 || length > uint64(len(packed)) || len(packed) < n+int(length)+tatBytes {
+		name, rest := cutField(packed)
+		if len(rest) < tatBytes {
 			return nil, errPacked
 		}
-		name, rest := packed[n:n+int(length):n+int(length)], packed[n+int(length):]
 		keys = append(keys, Key{name, int64(binary.LittleEndian.Uint64(rest))})
 		packed = rest[tatBytes:]
 	}
 	return keys, nil
+}
+
+// packStrings returns the strings for unpackStrings: for each the length of its name, the name, the
+// length of its value, the value and the expiry.
+func packStrings(strings []StringKey) (packed []byte) {
+	for _, each := range strings {
+		packed = append(binary.AppendUvarint(packed, uint64(len(each.Name))), each.Name...)
+		packed = append(binary.AppendUvarint(packed, uint64(len(each.Value))), each.Value...)
+		packed = binary.LittleEndian.AppendUint64(packed, uint64(each.ExpiryMillis))
+	}
+	return packed
+}
+
+// unpackStrings returns the strings that packStrings was given. Their bytes are parts of packed.
+func unpackStrings(packed []byte) (strings []StringKey, err error) {
+	const expiryBytes = 8
+	for len(packed) > 0 {
+		name, rest := cutField(packed)
+		value, rest := cutField(rest)
+		if len(rest) < expiryBytes {
+			return nil, errPacked
+		}
+		strings = append(strings, StringKey{name, value, int64(binary.LittleEndian.Uint64(rest))})
+		packed = rest[expiryBytes:]
+	}
+	return strings, nil
+}
+
+// cutField returns the bytes that follow a length, and the rest. Both are nil if packed is damaged.
+func cutField(packed []byte) (field, rest []byte) {
+	length, n := binary.Uvarint(packed)
+	if n <= 0 || length > uint64(len(packed)-n) {
+		return nil, nil
+	}
+	end := n + int(length)
+	return packed[n:end:end], packed[end:]
 }

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"bytes"
+	"errors"
 	"math"
 	"net"
 	"reflect"
@@ -60,5 +62,55 @@ func TestDamagedCargo(t *testing.T) {
 		if q, err := newLink(to).receive(); err == nil {
 			t.Errorf("%q is accepted: %+v", text, q.Cargo)
 		}
+	}
+}
+
+// TestStringsArePacked: they arrive beside the TATs, and the request behind them does too.
+func TestStringsArePacked(t *testing.T) {
+	t.Parallel()
+	from, to := net.Pipe()
+	sender, receiver := newLink(from), newLink(to)
+	strings := []StringKey{{[]byte{}, []byte{}, math.MaxInt64}, {[]byte("k"), make([]byte, 16<<10), 1}}
+	for _, keys := range [][]Key{nil, {{[]byte("tat"), 1}}} {
+		q, sent := &request{Cargo: &Cargo{Job: "j", Keys: keys, Strings: strings}}, make(chan error)
+		go func() { sent <- sender.send(q) }()
+		if got, err := receiver.receive(); err != nil || <-sent != nil || !reflect.DeepEqual(got, q) {
+			t.Errorf("with %d TATs: %v, or another cargo", len(keys), err)
+		}
+	}
+	packed := packStrings([]StringKey{{[]byte("key"), []byte("value"), 1}})
+	for end := 1; end < len(packed); end++ {
+		if _, err := unpackStrings(packed[:end]); err == nil {
+			t.Errorf("%d bytes are accepted", end)
+		}
+	}
+}
+
+// TestOlderMemberGetsNoStrings: it would confirm the cargo without them. TATs reach it in the bytes that
+// it has always read.
+func TestOlderMemberGetsNoStrings(t *testing.T) {
+	t.Parallel()
+	from, to := net.Pipe()
+	sender := newLink(from)
+	sender.version = stringsVersion - 1
+	cargo := &Cargo{Job: "j", Keys: []Key{{[]byte("k"), 1}}, Strings: []StringKey{{Name: []byte("s")}}}
+	received := make(chan []byte)
+	go func() {
+		buffer := make([]byte, 4096)
+		n, _ := to.Read(buffer)
+		_, _ = to.Write([]byte("{}"))
+		received <- buffer[:n]
+	}()
+	if a, err := sender.ask(t.Context(), &request{Cargo: cargo}); err != nil || !errors.Is(a.err(), ErrStringsRefused) {
+		t.Fatalf("%+v, %v", a, err)
+	}
+	cargo.Strings = nil
+	if a, err := sender.ask(t.Context(), &request{Cargo: cargo}); err != nil || a.err() != nil {
+		t.Fatalf("%+v, %v", a, err)
+	}
+	got := <-received
+	if !bytes.Contains(got, []byte(`"Cargo":{"Job":"j","Since":0,"IsFirst":false,"Keys":10}`)) ||
+		!bytes.HasSuffix(got, []byte("}\x01k\x01\x00\x00\x00\x00\x00\x00\x00")) {
+		t.Errorf("it is sent %q", got)
 	}
 }

@@ -19,7 +19,11 @@ import (
 //
 //	1  Release 0.2.0. It sends no greeting, and answers Hello with its node ID alone.
 //	2  Greetings, Raft on the greeted connection, address lists and recovery.
-const busVersion = 2
+//	3  Cargo with strings.
+const busVersion = 3
+
+// stringsVersion is the first version that knows Cargo.Strings.
+const stringsVersion = 3
 
 // A greeting says who is at one end of a connection. A peer of version 1 has only Node.ID.
 type greeting struct {
@@ -64,6 +68,7 @@ func (m *Member) handshake(ctx context.Context, at *cluster.Node, wantsRaft bool
 		a.From = &greeting{Version: 1, Node: *at}
 		a.From.Node.ID = a.ID
 	}
+	l.version = a.From.Version
 	if a.IsAlone || !m.isPeer(a.From) {
 		return l, a, nil
 	}

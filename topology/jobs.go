@@ -51,7 +51,7 @@ func (m *Member) keepMoving(g *group) {
 		if failing == 0 {
 			failing = bootTime()
 		}
-		if bootTime()-failing > hopeless*m.options.NodeTimeout() {
+		if errors.Is(failure, ErrStringsRefused) || bootTime()-failing > hopeless*m.options.NodeTimeout() {
 			end := &cluster.Change{Action: cluster.End, Job: job.ID, State: cluster.Failed, Why: failure.Error()}
 			if m.Change(end) == nil {
 				failure, failing = nil, 0
@@ -104,8 +104,8 @@ func (m *Member) moveBatch(g *group, job *cluster.Job, batch []cluster.Range, be
 		return held, err
 	}
 	began := bootTime()
-	if err := m.options.Carry(job.Batch, func(keys []Key) error {
-		return m.ship(g, job.To, &Cargo{Job: job.ID, Since: job.Since, Keys: keys})
+	if err := m.carry(job.Batch, func(keys []Key, strings []StringKey) error {
+		return m.ship(g, job.To, &Cargo{Job: job.ID, Since: job.Since, Keys: keys, Strings: strings})
 	}); err != nil {
 		return held, err
 	}
@@ -123,6 +123,14 @@ func (m *Member) moveBatch(g *group, job *cluster.Job, batch []cluster.Range, be
 	latest, _ := m.Map()
 	_ = m.ship(g, job.To, &Cargo{Since: latest.Index}) // or else clients are sent back and forth until it hears that it owns the slots
 	return held, nil
+}
+
+// carry has the server hold the calls on slots and ship their keys.
+func (m *Member) carry(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error {
+	if m.options.CarryValues != nil {
+		return m.options.CarryValues(slots, ship)
+	}
+	return m.options.Carry(slots, func(keys []Key) error { return ship(keys, nil) })
 }
 
 // ship has a node take in keys.
@@ -147,6 +155,9 @@ func (m *Member) takeIn(ctx context.Context, cargo *Cargo) error {
 	}
 	if cargo.Job != "" && !m.MayDecide() { // after a restart, a replica that lacks the keys may be about to take over
 		return errors.New("ERR The target may not decide now")
+	}
+	if len(cargo.Strings) > 0 && m.options.CarryValues == nil {
+		return fmt.Errorf("%w: it has only TATs", ErrStringsRefused)
 	}
 	return m.options.TakeIn(cargo)
 }

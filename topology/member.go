@@ -36,6 +36,9 @@ type Options struct {
 	Vacates func(slot int) bool
 	// Carry has all calls on slots wait, until Release, and then calls ship with all their keys, some at a time.
 	Carry func(slots []cluster.Range, ship func(keys []Key) error) error
+	// CarryValues is Carry for a server that has strings too, and is used instead if it is set. Without
+	// it, a cargo with strings is refused before TakeIn sees it.
+	CarryValues func(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error
 	// Release lets the calls go on by the latest map.
 	Release func()
 	// TakeIn stores keys. It goes by the latest map.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -132,7 +133,7 @@ func (c Call) keysInSlot(slot, most int) (keys []string) {
 		if most == 0 {
 			return
 		}
-		shards.EachInSlot(slot, func(key []byte, _ int64) bool {
+		shards.EachValueInSlot(slot, func(key []byte, _ engine.Value) bool {
 			keys = append(keys, string(key))
 			return len(keys) != most
 		})

@@ -21,18 +21,18 @@ func TestChangeKeys(t *testing.T) {
 		{258, "[256 2]", errChange},
 	} {
 		s := newSource(t, nil)
-		var keys []shard.Entry
+		var keys []shard.KeyValue
 		for i := range 513 {
-			keys = append(keys, shard.Entry{Key: s.Shards.Key(0, fmt.Append(nil, "{foo}", i))})
+			keys = append(keys, shard.KeyValue{Key: s.Shards.Key(0, fmt.Append(nil, "{foo}", i))})
 		}
-		keys = append(keys, shard.Entry{Key: s.Shards.Key(0, []byte("bar"))}) // of the second shard
+		keys = append(keys, shard.KeyValue{Key: s.Shards.Key(0, []byte("bar"))}) // of the second shard
 		var batches []int
 		onShard, calls := s.OnShard, 0
 		s.OnShard = func(index int, do func(*shard.Shard, int64)) error {
 			batches = append(batches, 0)
 			return onShard(index, do)
 		}
-		err := s.ChangeKeys(keys, func(e *engine.Engine, each *shard.Entry) error {
+		err := s.ChangeKeys(keys, func(e *engine.Engine, each *shard.KeyValue) error {
 			if e != s.Shards.EngineOf(each.Key) || e.Now() != now {
 				t.Fatalf("%s: another engine, or the time %d", each.Key.Bytes, e.Now())
 			}

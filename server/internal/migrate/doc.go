@@ -2,7 +2,7 @@
 //
 // A key is deleted here only once the target has it in its latest state. In a cluster a key is marked
 // while it is on its way, and routing makes calls on it wait: see [Migrator.InTransit]. Outside a
-// cluster calls go on, and a key that has changed meanwhile is sent again.
+// cluster calls go on, and a key that has changed meanwhile is sent again, or deleted there too.
 //
 // Keys are touched only between two passes of their shard's loop, and no loop waits for the network.
 package migrate

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -20,6 +21,7 @@ func TestKeysStay(t *testing.T) {
 		{"the slot stops", stay, "foo"},
 		{"the slot turns elsewhere", stay, "foo"},
 		{"the key changes", stay, "foo"},
+		{"the key becomes a string", stay, "foo"},
 		{"nothing happens", "1", ""},
 	} {
 		inBubble(t, row.meanwhile, func(t *testing.T) {
@@ -33,6 +35,8 @@ func TestKeysStay(t *testing.T) {
 					s.view = elsewhere
 				case "the key changes":
 					s.store("foo", tat+1)
+				case "the key becomes a string":
+					s.storeString("foo", "1", tat/1e6)
 				}
 				return "+OK"
 			}
@@ -140,5 +144,36 @@ func TestShutdown(t *testing.T) {
 				check(t, "keys left", s.left("foo"), "foo")
 			})
 		}
+	}
+}
+
+// TestLongStringsGoInBatches: the first keys have gone before the last are copied. After a refusal the
+// rest stays.
+func TestLongStringsGoInBatches(t *testing.T) {
+	const count = 300
+	value := strings.Repeat("v", engine.MaxStringBytes)
+	for mode, view := range map[string]*cluster.View{"standalone": nil, "cluster": viewOf(t, "a", "b")} {
+		inBubble(t, mode, func(t *testing.T) {
+			s, names := newSource(t, view), ""
+			for i := range count {
+				s.storeString(fmt.Sprint("{foo}", i), value, engine.NoExpiry)
+				names += fmt.Sprint(" {foo}", i)
+			}
+			s.answer = func(string) string { return "-ERR the value is not a TAT" }
+			check(t, "refusal", s.move(`"" 0 0 KEYS`+names), "ERR Target instance replied with error: ERR the value is not a TAT"+
+				" (the target keeps no strings: it has limits-only or an older version)")
+			check(t, "only some are sent", len(s.received) < count, true)
+			check(t, "keys left after it", s.Shards.Len(0), count)
+
+			s.received = nil
+			s.answer = func(string) string {
+				if len(s.received) == count {
+					check(t, "left when the last one arrives", s.left("{foo}0 {foo}299"), "{foo}299")
+				}
+				return "+OK"
+			}
+			check(t, "reply", s.move(`"" 0 0 KEYS`+names), fmt.Sprint(count))
+			check(t, "keys left", s.Shards.Len(0), 0)
+		})
 	}
 }

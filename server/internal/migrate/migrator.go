@@ -27,18 +27,32 @@ type Options struct {
 type Migrator struct {
 	Options
 	transit transit // keys that are on their way to another node
+	exports exports // keys that are on their way to another server, outside a cluster
 	targets targets // connections to other nodes, for them
 }
 
 // New returns a migrator with no key on its way.
 func New(options Options) *Migrator { return &Migrator{Options: options} }
 
-// Move moves the keys of a migration that is not empty, and returns how many there were.
+// batchBytes is how many bytes of values end a batch, which is copied and sent at once.
+const batchBytes = 1 << 20
+
+// Move moves the keys of a migration that is not empty, and returns how many there were. It moves them
+// in batches, and begins none after an error.
 func (g *Migrator) Move(m *Migration) (found int, err error) {
+	moveBatch := g.export
 	if m.inCluster {
-		return g.migrate(m)
+		moveBatch = g.migrate
+	} else if !m.copies {
+		g.exports.use(m, 1)
+		defer g.exports.use(m, -1)
 	}
-	return g.export(m)
+	for names := m.keys; len(names) > 0 && err == nil; {
+		var n int
+		n, names, err = moveBatch(m, names)
+		found += n
+	}
+	return found, err
 }
 
 // InTransit reports whether one of the keys is on its way, and whether it takes long.

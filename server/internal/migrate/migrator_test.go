@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -40,7 +41,7 @@ type source struct {
 	view   *cluster.View
 	answer func(command string) string // the target's reply, without the line end
 
-	received []string        // by the target, with the TAT in place of each payload
+	received []string        // by the target, with the value in place of each payload
 	dialed   []*cluster.Node // the node that each connection has asked for
 	open     atomic.Int32    // connections
 }
@@ -75,7 +76,7 @@ func newSource(t *testing.T, view *cluster.View, keys ...string) *source {
 func (s *source) serve(conn net.Conn) {
 	defer conn.Close()
 	defer s.open.Add(-1)
-	for in := bufio.NewReader(conn); ; {
+	for in := bufio.NewReaderSize(conn, 5<<20); ; { // a pipe has no buffer, so this one must hold a batch
 		command, err := respclient.Read(in)
 		if err != nil {
 			break
@@ -85,12 +86,16 @@ func (s *source) serve(conn net.Conn) {
 			words = append(words, word.Text)
 		}
 		if strings.HasPrefix(words[0], "RESTORE") {
-			expiryMillis, _ := strconv.ParseInt(words[2], 10, 64)
-			tatNanos, err := persistence.ParsePayload([]byte(words[3]), expiryMillis, now)
+			value, err := persistence.ParseStringPayload([]byte(words[3]), engine.MaxStringBytes)
 			if err != nil {
 				s.t.Error(err)
 			}
-			words[3] = fmt.Sprint(tatNanos)
+			if expiryMillis, _ := strconv.ParseInt(words[2], 10, 64); len(value) == len(fmt.Sprint(tat)) {
+				if _, err := persistence.ParsePayload([]byte(words[3]), expiryMillis, now); err != nil {
+					s.t.Error(err)
+				}
+			}
+			words[3] = string(value)
 		}
 		line := strings.Join(words, " ")
 		s.received = append(s.received, line)
@@ -118,6 +123,11 @@ func (s *source) closeAfter(visits int) {
 func (s *source) store(name string, tatNanos int64) {
 	key := s.Shards.Key(0, []byte(name))
 	s.Shards.EngineOf(key).Store(key, tatNanos)
+}
+
+func (s *source) storeString(name, value string, expiryMillis int64) {
+	key := s.Shards.Key(0, []byte(name))
+	s.Shards.EngineOf(key).StoreString(key, []byte(value), expiryMillis)
 }
 
 // left returns those of the keys that are still in database 0.

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"math"
 	"net"
 	"strconv"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 // migrateTimeout is how long a target may take to answer if MIGRATE says 0 or less, as in Redis.
 const migrateTimeout = time.Second
+
+// maxTimeoutMillis is the longest timeout that a time.Duration holds: 292 years.
+const maxTimeoutMillis = int64(math.MaxInt64 / time.Millisecond)
 
 // Prepare reads the words of MIGRATE, sent by a client in database db, and checks them against the map
 // by which its loop goes; view is nil outside a cluster.
@@ -29,7 +33,7 @@ func (g *Migrator) Prepare(args [][]byte, db int, view *cluster.View) (*Migratio
 func parseMigrate(args [][]byte) (*Migration, error) {
 	db, isDB := resp.ParseRedisInt(args[4])
 	timeout, isTimeout := resp.ParseRedisInt(args[5])
-	m := &Migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(timeout) * time.Millisecond,
+	m := &Migration{address: net.JoinHostPort(string(args[1]), string(args[2])), timeout: time.Duration(min(timeout, maxTimeoutMillis)) * time.Millisecond,
 		db: int(db), keys: argv.CloneWords(args[3:4])}
 	switch {
 	case !isDB || !isTimeout:

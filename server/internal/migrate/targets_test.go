@@ -113,3 +113,31 @@ func TestDialFails(t *testing.T) {
 		})
 	}
 }
+
+// TestKeysAreNotSentTwice: after a timeout or a reply, the target may have them, and would answer BUSYKEY.
+func TestKeysAreNotSentTwice(t *testing.T) {
+	for left, answers := range map[string][]string{
+		"{k}1 {k}2": {"+OK", silence, silence},
+		"{k}2":      {"+OK", "+OK", hangUp},
+	} {
+		inBubble(t, left, func(t *testing.T) {
+			s := newSource(t, nil, "foo", "{k}1", "{k}2")
+			answers = append(answers, "-BUSYKEY", "-BUSYKEY")
+			s.answer = func(string) string { return answers[len(s.received)-1] }
+			s.move("foo 0 0")
+			check(t, "reply", s.move(`"" 0 0 KEYS {k}1 {k}2`), string(errMigrateRead))
+			check(t, "dialed", len(s.dialed), 1)
+			check(t, "keys left", s.left("{k}1 {k}2"), left)
+		})
+	}
+}
+
+func TestLongestTimeouts(t *testing.T) {
+	for _, timeout := range []string{"9223372036854", "9223372036855", "9223372036854775807"} {
+		s := newSource(t, nil, "foo")
+		m, _ := s.Prepare(migrateArgs("foo 0 "+timeout), 0, nil)
+		check(t, timeout, m.timeout, 9223372036854*time.Millisecond)
+		_, err := s.Move(m)
+		check(t, timeout, err, nil)
+	}
+}
