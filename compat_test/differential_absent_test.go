@@ -13,8 +13,8 @@ import (
 // absentCommands are the commands of Redis that cellserver, being a limiter, does not have. A word that begins with @ stands
 // for all of Redis's commands in that category, and a container also for its subcommands.
 var absentCommands = []struct{ commands, reason string }{
-	{"@hash @list @set @sortedset @stream @bitmap @hyperloglog @geo", "a key holds a TAT and nothing else"},
-	{"append decr decrby incr incrby incrbyfloat lcs setrange", "they make something of a value that is no TAT"},
+	{"@hash @list @set @sortedset @stream @bitmap @hyperloglog @geo", "every key is a string, and what limiters build from these is a command here"},
+	{"lcs", "no limiter compares texts"},
 	{"function fcall fcall_ro", "a limiter's scripts are short enough for EVAL"},
 	{"module|load module|loadex module|unload", "the commands of redis-cell are built in, and there are no other modules"},
 	{"script|debug", "there is no debugger for scripts"},

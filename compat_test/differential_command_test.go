@@ -98,6 +98,9 @@ func TestCommandDocsArguments(t *testing.T) {
 	redisSays["cl.throttle"], redisSays["cl.probe"] = throttle, throttle
 	redisSays["cl.mthrottle"] = "[map[arguments:[map[key_spec_index:0 name:key type:key]" + burst + " map[name:count type:integer]" +
 		" map[name:period type:integer] map[name:quantity type:integer]] flags:[multiple] name:limit type:block]]"
+	const xx = "map[name:xx token:XX type:pure-token]" // the conditions after it came with Redis 8.4
+	redisSays["set"] = strings.Replace(redisSays["set"], xx,
+		xx+" map[name:ifeq-value token:IFEQ type:string] map[name:ifne-value token:IFNE type:string]", 1)
 	delete(redisSays, "migrate") // some of its alternatives are optional, which makes no sense
 	for _, name := range d.cell.ask(t, 3, "COMMAND", "LIST").([]any) {
 		name := name.(string)

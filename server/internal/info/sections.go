@@ -264,8 +264,9 @@ func infoCluster(s *Source, _ *stats.Totals, b *strings.Builder) {
 func infoKeyspace(_ *Source, t *stats.Totals, b *strings.Builder) {
 	for db, n := range t.Keys {
 		if n > 0 {
-			averageMillis := int64(t.TTLNanos[db] / float64(n) / clock.NanosPerMilli)
-			fmt.Fprintf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", db, n, n, averageMillis)
+			expiring := n - t.Lasting[db]
+			averageMillis := int64(t.TTLNanos[db] / float64(max(1, expiring)) / clock.NanosPerMilli)
+			fmt.Fprintf(b, "db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", db, n, expiring, averageMillis)
 		}
 	}
 }

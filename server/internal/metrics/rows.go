@@ -62,13 +62,23 @@ var limitMetrics = []metricRow{
 		tell(float64(probes), "probe")
 		tell(float64(errors), "error")
 	}},
-	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db", func(s *scrape, t *stats.Totals, tell tell) {
-		for db, keys := range t.Keys[:s.config.Databases] {
-			tell(float64(keys), strconv.Itoa(db))
-		}
-	}},
-	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because their limits were full again.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
+	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db",
+		byDatabase(func(t *stats.Totals, db int) int { return t.Keys[db] })},
+	{"cellserver_string_keys", "Those of cellserver_keys that are not TATs: counters, other strings, and the state of SLIDING, LOG and permits.", gauge, "db",
+		byDatabase(func(t *stats.Totals, db int) int { return t.Strings[db] })},
+	{"cellserver_keys_without_expiry", "Those of cellserver_keys that stay until they are deleted. A counter among them never starts again.", gauge, "db",
+		byDatabase(func(t *stats.Totals, db int) int { return t.Lasting[db] })},
+	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit does when it is full again.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
 	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
+}
+
+// byDatabase tells a number of keys for each database.
+func byDatabase(count func(t *stats.Totals, db int) int) func(*scrape, *stats.Totals, tell) {
+	return func(s *scrape, t *stats.Totals, tell tell) {
+		for db := range s.config.Databases {
+			tell(float64(count(t, db)), strconv.Itoa(db))
+		}
+	}
 }
 
 // limiterCalls returns how many calls only asked about limits, and how many calls about limits got an error.

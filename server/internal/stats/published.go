@@ -90,9 +90,11 @@ type shardFigures struct {
 	counted engine.Stats
 	before  engine.Stats // the counters at the last CONFIG RESETSTAT
 	keys    [engine.Databases]int
+	strings [engine.Databases]int // the keys that are not TATs
+	lasting [engine.Databases]int // those without an expiry
 
 	sampledNs  int64                     // the store's clock, when the fields below were sampled
-	ttlNanos   [engine.Databases]float64 // on average
+	ttlNanos   [engine.Databases]float64 // on average, of the keys with an expiry
 	live, dead int                       // among the keys sampled for that
 	bytes      int
 }
@@ -101,15 +103,19 @@ type shardFigures struct {
 const ttlSamples = 64
 
 // update reads the figures from the shard's engine. It reads those that take long to compute only once a tick, and when a
-// database gets its first keys.
+// database gets its first keys with an expiry.
 func (f *shardFigures) update(e *engine.Engine, now int64) {
 	f.counted = e.Stats()
 	isDue := now-f.sampledNs >= int64(clock.Tick)
 	for db := range f.keys {
-		if n := e.Len(db); n != f.keys[db] {
-			isDue = isDue || f.keys[db] == 0
-			f.keys[db] = n
+		n := e.Len(db)
+		if n == 0 && f.keys[db] == 0 {
+			continue
 		}
+		hadNoExpiry := f.keys[db] == f.lasting[db]
+		f.keys[db] = n
+		f.strings[db], f.lasting[db] = e.Strings(db)
+		isDue = isDue || hadNoExpiry && n > f.lasting[db]
 	}
 	if isDue {
 		f.sample(e, now)

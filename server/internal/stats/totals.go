@@ -12,7 +12,9 @@ type Totals struct {
 	Clients    observe.Clients
 	Engine     engine.Stats
 	Keys       [engine.Databases]int
-	TTLNanos   [engine.Databases]float64 // sum over the keys, estimated from samples
+	Strings    [engine.Databases]int     // the keys that are not TATs
+	Lasting    [engine.Databases]int     // those without an expiry
+	TTLNanos   [engine.Databases]float64 // sum over the keys with an expiry, estimated from samples
 	Live, Dead int                       // among the keys sampled for that
 	Bytes      int
 
@@ -57,7 +59,9 @@ func (t *Totals) add(p *Published) {
 	for db, keys := range shard.keys {
 		own.Keys += keys
 		t.Keys[db] += keys
-		t.TTLNanos[db] += shard.ttlNanos[db] * float64(keys)
+		t.Strings[db] += shard.strings[db]
+		t.Lasting[db] += shard.lasting[db]
+		t.TTLNanos[db] += shard.ttlNanos[db] * float64(keys-shard.lasting[db])
 	}
 	t.ByLoop = append(t.ByLoop, own)
 }

@@ -229,7 +229,9 @@ function forgetKey() {
 // inspect judges the key by the limit in the form. The server stores no limits, so without one there is nothing to say.
 async function inspect() {
   const isLatest = forgetKey();
-  const limit = ["burst", "count", "period"].map((id) => $(id).value.trim());
+  const kind = $("burst").value.trim().toUpperCase();
+  const fields = kind === "PERMITS" ? ["burst", "count"] : ["burst", "count", "period"];
+  const limit = fields.map((id) => $(id).value.trim());
   if (limit.includes("")) {
     $("key-note").textContent = "To inspect the key, enter the limit that its callers use.";
     return;
@@ -244,7 +246,7 @@ async function inspect() {
       ["Tokens left", `${s.remaining} of ${s.limit}` + (s.owed ? `, and ${s.owed} are owed` : "")],
       ["One more in", s.next_token_in ?? "–"],
       ["All back in", s.full_in ?? "–"],
-      ["TAT", s.tat ?? "none: the key is not in use"],
+      ...(["SLIDING", "LOG", "PERMITS"].includes(kind) ? [] : [["TAT", s.tat ?? "none: the key is not in use"]]),
     ]);
   } catch (error) {
     if (isLatest()) $("key-note").textContent = error.message;
