@@ -37,7 +37,7 @@ func TestCommandLine(t *testing.T) {
 		{"bad value", []string{"--port", "x"}, 1, "", "*** FATAL CONFIG FILE ERROR (cellserver) ***\nReading the command line\n>>> '--port x'\nargument couldn't be parsed into an integer\n"},
 		{"no file", []string{"no.conf"}, 1, "", "cellserver: can't open config file"},
 		{"help and more", []string{"--help", "extra"}, 0, "Usage: cellserver", ""},
-		{"help on check", []string{"check", "--help"}, 0, "Usage: cellserver check [--fix] FILE...\n", ""},
+		{"help on check", []string{"check", "--help"}, 0, "Usage: cellserver check [--fix] [--limits-only] FILE...\n", ""},
 		{"help on ping", []string{"ping", "-h"}, 0, "Usage: cellserver ping [FILE]", ""},
 		{"help on completion", []string{"completion", "--help"}, 0, "Usage: cellserver completion bash|zsh|fish\n", ""},
 		{"help on man", []string{"man", "--help"}, 0, "Usage: cellserver man\n", ""},

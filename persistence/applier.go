@@ -66,7 +66,7 @@ const (
 	Throttled                  // CL.THROTTLE was passed to the sink
 	LongKey                    // the key is longer than MaxKeyBytes
 	OtherType                  // RESTORE of a type other than string, which has deleted the key
-	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own
+	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own. Or RESTORE of a string too long
 	NoTime                     // CL.THROTTLE at an unknown time
 	NoDatabase                 // the command names a database that does not exist, or writes a key while one is selected
 	Unknown                    // a command that is not applied, or not with these arguments. A StringSink has lost the strings that it changes
@@ -75,8 +75,8 @@ const (
 // An Event reports what became of a command. The words are valid until tell returns.
 type Event struct {
 	Outcome Outcome
-	Name    string   // the command's original name, in lower case. "" for Unknown and OtherString
-	Words   [][]byte // the command as it arrived. nil for OtherString
+	Name    string   // the command's original name, in lower case. "" for Unknown and a string that waited
+	Words   [][]byte // the command as it arrived. nil for a string that waited
 	Key     []byte   // the key that LongKey, OtherType and OtherString refer to
 	Source  any      // the Applier's source when the command was executed
 }

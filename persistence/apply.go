@@ -71,7 +71,7 @@ func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
 	switch outcome {
 	case Unknown:
 		event.Name = ""
-	case LongKey, OtherType:
+	case LongKey, OtherType, OtherString:
 		if event.Key = words[1]; a.longKey != nil {
 			event.Key = a.longKey
 		}

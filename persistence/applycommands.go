@@ -197,16 +197,20 @@ func (a *Applier) restore(words [][]byte, at Times) (Outcome, error) {
 			}
 		}
 	}
-	value, err := payloadString(words[3])
-	if err == nil {
+	value, err := ParseStringPayload(words[3], MaxStringBytes)
+	if err == nil && (len(value) <= maxTATBytes || keeps(a.keeper, value)) {
 		return a.store(key, value, expiry, at)
 	}
 	a.remove(a.db, key)
-	if a.keepsPlain() { // it may be a string that is too long
+	tooLong := err == ErrStringTooLong && a.keepsPlain()
+	if tooLong {
 		a.Shadow.leaveOut(a.db, key, expiry)
 	}
-	if expiry != NoExpiry && expired(expiry, at.NowNanos) {
+	switch {
+	case expiry != NoExpiry && expired(expiry, at.NowNanos):
 		return Expired, nil
+	case tooLong:
+		return OtherString, nil
 	}
 	return OtherType, nil
 }

@@ -633,11 +633,14 @@ func FuzzLoadLog(f *testing.F) {
 	e.begin(now, 0)
 	var b Batch
 	b.Set(1, 1, []byte("k"), later)
-	e.batch(&b, 0, 1)
+	b.SetString(1, 2, []byte("s"), []byte("5"), NoExpiry)
+	e.batch(&b, 0, 2)
 	e.end()
+	f.Add([]byte(respOf("SET k 1 PXAT 5", "INCR k", "PERSIST k", "APPEND k x", "RENAME k j")))
 	f.Add(append(e.buf, e.buf...))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		at := logOf(t, string(content))
+		_, _ = LoadLog(at, loadOptions, newStringState()) // which panics at what it cannot keep
 		first := newState()
 		loaded, err := LoadLog(at, loadOptions, first)
 		if err != nil {

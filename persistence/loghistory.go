@@ -41,7 +41,7 @@ func (h *history) times() Times {
 // refuse.
 func (h *history) count(e Event) error {
 	loaded := e.Source.(*Loaded)
-	if e.Outcome != Unknown && e.Outcome != OtherString && e.Name != "select" { // SELECT changes nothing
+	if e.Name != "" && e.Name != "select" { // SELECT changes nothing
 		loaded.Records++
 	}
 	switch e.Outcome {

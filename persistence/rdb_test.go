@@ -545,5 +545,10 @@ func FuzzReadRDB(f *testing.F) {
 				t.Errorf("entry %v", e)
 			}
 		}
+		s := newStringState()
+		found, _, _ = ReadRDBInto(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16, Shadow: &Shadow{}}, s)
+		if int64(len(s.tats)+len(s.texts)) > found.Entries {
+			t.Errorf("%d TATs, %d strings, %+v", len(s.tats), len(s.texts), found)
+		}
 	})
 }
