@@ -1,5 +1,5 @@
-// Package persistence keeps limits on disk, in Redis's own formats, and loads them again. It knows entries (database, key, TAT)
-// and what changes them, but no engine; the time is an argument.
+// Package persistence keeps limits on disk, in Redis's own formats, and loads them again. It knows entries (database, key, TAT
+// or other string) and what changes them, but no engine; the time is an argument.
 //
 // # Snapshot
 //
@@ -15,8 +15,9 @@
 // Integers are little endian, except within lengths. A string is a length (one to nine bytes, [appendLength]) and its bytes; a
 // decimal number of up to 32 bits may be stored as one of three integers instead, and Redis compresses longer strings with LZF.
 // The value is the one that redis-cell stores, so a Redis with redis-cell reads our files, and [ReadRDB] reads everything that
-// Redis 6 to 8 and Valkey write. A string is a limiter key if it is a TAT and expires at that time; the reader skips and counts
-// everything else.
+// Redis 6 to 8 and Valkey write. A string is a limiter key if it is a TAT and expires at that time. Any other string, such as
+// the state of a limit or a counter, is written as it is, with or without an expiry. A [StringSink] gets those of up to
+// [MaxStringBytes] that it wants; the reader skips and counts everything else.
 //
 // A snapshot is taken piece by piece while the keys change. So it shows each key as it was at some moment between its beginning
 // and its end, not all keys at one moment. Limits need no more than that.
@@ -29,8 +30,8 @@
 //	appendonlydir/appendonly.aof.manifest      file appendonly.aof.1.base.rdb seq 1 type b
 //	                                           file appendonly.aof.1.incr.aof seq 1 type i
 //
-// The commands are SET key TAT PXAT milliseconds, DEL key, FLUSHDB and SELECT. They are absolute, so only the last one on a key
-// matters. That is why a [Batch] keeps no others, and why an increment that was begun before the base corrects a base whose
+// The commands are SET key value [PXAT milliseconds], DEL key, FLUSHDB and SELECT. They are absolute, so only the last one on a
+// key matters. That is why a [Batch] keeps no others, and why an increment that was begun before the base corrects a base whose
 // entries date from different moments. The commands are grouped in blocks, each after a line that Redis treats as an annotation
 // and ignores:
 //
@@ -43,7 +44,7 @@
 // In a log written by Redis, a string may get its expiry from a later command, and calls of redis-cell are recorded as they
 // were made, to be applied as of the time in Redis's annotations. Both carry over from one file of the log to the next: see
 // history. The [Applier] knows what each command does. It knows nothing of files, since the stream of a master consists of the
-// same commands.
+// same commands. Some of Redis's, such as INCR, depend on a value that may have expired by our clock: see [Shadow].
 //
 // # When the disk fails
 //
@@ -61,10 +62,12 @@
 //	rdbwriter.go snapshot.go                   writing one
 //	found.go rdbvalue.go rdbreader.go          reading one
 //	payload.go                                 the payloads of DUMP and RESTORE
-//	applier.go waitingstrings.go               what is known between two commands
-//	applycommands.go                           what each command does
+//	applier.go waitingstrings.go shadow.go     what is known between two commands
+//	applycommands.go applymove.go              what each command does
+//	applystrings.go unapplied.go               those that only a Redis sends; those that cost a string
 //	apply.go                                   commands in their order, and transactions
 //	batch.go commands.go logqueue.go aofencode.go   effects on their way into a log
+//	batchstrings.go                            the values in a batch
 //	manifest.go logplace.go                    which files a log has, and where
 //	loaded.go loghistory.go                    what is known of the files read so far
 //	aofreader.go                               one file of a log

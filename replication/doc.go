@@ -4,8 +4,8 @@
 //
 // # The stream
 //
-// A master sends its changes to all replicas as one stream of commands, in the form that the log has too: SET key TAT PXAT
-// milliseconds, and DEL key. They are absolute, so a replica decides nothing again, and a command that it executes twice does no
+// A master sends its changes to all replicas as one stream of commands, in the form that the log has too: SET key value [PXAT
+// milliseconds], and DEL key. They are absolute, so a replica decides nothing again, and a command that it executes twice does no
 // harm. PING, which may carry the master's clock, and REPLCONF GETACK travel in the stream as well.
 //
 // A key that dies needs no DEL, unless a replica is a Redis: that keeps dead keys in memory until its master deletes them. For such a

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -36,6 +37,8 @@ func mustRun(c *client, commands string) {
 	}
 }
 
+func keepLimitsOnly(c *Config) { c.LimitsOnly = true }
+
 func expectField(c *client, section, name, want string) {
 	c.t.Helper()
 	if got := field(c, section, name); got != want {
@@ -59,14 +62,15 @@ func refusesFailover(t *testing.T, redis, replica *client) {
 func TestFailoverSparesOtherKeys(t *testing.T) {
 	parallel(t)
 	for name, commands := range map[string]string{
-		"string":         "SET other x",
-		"timestamp":      "SET other $TAT",
-		"renamed string": "SET k x; RENAME k other",
-		"list":           "RPUSH other x",
-		"function":       "FUNCTION LOAD $LIBRARY",
-		"long key":       "SET " + strings.Repeat("k", 1<<17) + " $LIMIT",
-		"database 16":    "SELECT 16; SET k $LIMIT",
-		"moved to 16":    "SET k $LIMIT; MOVE k 16",
+		"limits-only string":         "SET other x",
+		"limits-only timestamp":      "SET other $TAT",
+		"limits-only renamed string": "SET k x; RENAME k other",
+		"long string":                "SETRANGE other 16384 x",
+		"list":                       "RPUSH other x",
+		"function":                   "FUNCTION LOAD $LIBRARY",
+		"long key":                   "SET " + strings.Repeat("k", 1<<17) + " $LIMIT",
+		"database 16":                "SELECT 16; SET k $LIMIT",
+		"moved to 16":                "SET k $LIMIT; MOVE k 16",
 	} {
 		for _, inStream := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, "/stream=", inStream), func(t *testing.T) {
@@ -75,7 +79,7 @@ func TestFailoverSparesOtherKeys(t *testing.T) {
 				if !inStream {
 					mustRun(redis, commands)
 				}
-				s := startServer(t, nil)
+				s := startServer(t, func(c *Config) { c.LimitsOnly = strings.HasPrefix(name, "limits-only") })
 				follows(t, s, master)
 				if inStream {
 					mustRun(redis, commands)
@@ -90,7 +94,7 @@ func TestFailoverSparesOtherKeys(t *testing.T) {
 func TestOtherKeysAreRemembered(t *testing.T) {
 	parallel(t)
 	master, redis := startRedisMaster(t)
-	s := startServer(t, nil)
+	s := startServer(t, keepLimitsOnly)
 	replica := dial(t, s)
 	follows(t, s, master)
 	mustRun(redis, "SET gone x; DEL gone; SET k $TAT; PEXPIREAT k $EXPIRY; SELECT 20; FLUSHDB; SELECT 0")
@@ -158,7 +162,7 @@ func everyType() map[string]string {
 func TestFollowEveryType(t *testing.T) {
 	parallel(t)
 	master, redis := startRedisMaster(t)
-	first, logged := startLogged(t, nil)
+	first, logged := startLogged(t, keepLimitsOnly)
 	follows(t, first, master)
 	mustRun(redis, "SET limit $LIMIT")
 	payload := func(key string) string {
@@ -177,7 +181,7 @@ func TestFollowEveryType(t *testing.T) {
 	replicas := []*Server{first}
 	for _, diskless := range []string{"yes", "no"} {
 		mustRun(redis, "CONFIG SET repl-diskless-sync "+diskless)
-		s := startServer(t, nil)
+		s := startServer(t, keepLimitsOnly)
 		follows(t, s, master)
 		replicas = append(replicas, s)
 	}
@@ -190,6 +194,11 @@ func TestFollowEveryType(t *testing.T) {
 		}
 	}
 	expectField(redis, "stats", "sync_full", "3")
+	withStrings := startServer(t, nil)
+	follows(t, withStrings, master)
+	want := allKeys(redis)
+	maps.DeleteFunc(want, func(_, value string) bool { return strings.HasPrefix(value, "-WRONGTYPE") })
+	hasKeys(dial(t, withStrings), want)
 	if strings.Contains(logged(), "REPLCONF") {
 		t.Error(logged())
 	}
@@ -270,7 +279,7 @@ func TestOtherKeysOutlastRestart(t *testing.T) {
 	t.Run("before", func(t *testing.T) {
 		s := startServer(t, configure)
 		linkIsUp(t, s)
-		mustRun(redis, "SET other x")
+		mustRun(redis, "RPUSH other x")
 		caughtUp(t, redis, dial(t, s))
 	})
 	s, chained := startServer(t, configure), startServer(t, nil)

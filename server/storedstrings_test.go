@@ -1,18 +1,14 @@
 package server
 
 import (
-	"bytes"
-	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/persistence"
 )
 
 // These tests take strings, plain ones and the states of limits, through files and streams.
@@ -119,7 +115,8 @@ func changesOfStrings(redis *client) string {
 func TestStringsOfRedis(t *testing.T) {
 	parallel(t)
 	dir := t.TempDir()
-	master, redis := startRedisMaster(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always")
+	master, redis := startRedisMaster(t, "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
+		"--aof-disable-auto-gc", "yes", "--repl-diskless-sync", "yes") // no file goes while they are copied
 	streamed, chained, copied := startServer(t, nil), startServer(t, nil), startServer(t, nil)
 	follows(t, streamed, master)
 	follows(t, chained, address(streamed))
@@ -135,29 +132,7 @@ func TestStringsOfRedis(t *testing.T) {
 			rewriteLog(t, redis)
 			mustRun(redis, "APPEND m1 more")
 		}
-		files := t.TempDir() // only what the manifest lists: Redis removes older files in the background
-		manifest, err := os.ReadFile(filepath.Join(dir, "appendonlydir", "appendonly.aof.manifest"))
-		names := []string{"appendonly.aof.manifest"}
-		for line := range strings.Lines(string(manifest)) {
-			if !strings.Contains(line, "type h") {
-				names = append(names, strings.Fields(line)[1])
-			}
-		}
-		if err == nil {
-			err = os.Mkdir(filepath.Join(files, "appendonlydir"), 0o700)
-		}
-		for _, name := range names {
-			var content []byte
-			if err == nil {
-				content, err = os.ReadFile(filepath.Join(dir, "appendonlydir", name))
-			}
-			if err == nil {
-				err = os.WriteFile(filepath.Join(files, "appendonlydir", name), content, 0o600)
-			}
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		files := copyOfDir(t, dir)
 		s := startServer(t, withLog("no", func(c *Config) { c.Dir, c.StrictLoad = files, true }))
 		hasKeys(dial(t, s), allKeys(redis))
 	}
@@ -190,36 +165,11 @@ func TestCounterExpiresOnReplicaFirst(t *testing.T) {
 	expectField(redis, "stats", "sync_full", "1")
 }
 
-// TestPassedTATIsAString if its key outlives it, although the keys are loaded before the shards know
-// the time.
-func TestPassedTATIsAString(t *testing.T) {
-	parallel(t)
-	s := startServer(t, nil)
-	now := time.Now().Add(-time.Millisecond)
-	var file bytes.Buffer
-	w := persistence.NewRDBWriter(&file, persistence.RDBHeader{})
-	value := fmt.Append(nil, now.UnixNano())
-	_ = w.Write(0, persistence.AppendStringEntry(nil, []byte("k"), value, now.UnixMilli()+900)) // Close repeats an error
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	load := s.shards.NewLoad()
-	defer load.Discard()
-	if _, _, err := persistence.ReadRDBInto(&file, persistence.RDBOptions{NowNanos: now.UnixNano() + 1, Databases: 1}, load); err != nil {
-		t.Fatal(err)
-	}
-	load.Advance(now.UnixNano() + 1)
-	if got, _, _ := load.LookupString(0, []byte("k")); !bytes.Equal(got, value) {
-		t.Errorf("k is %q", got)
-	}
-}
-
 // TestLimitsOnlyKeepsStates from a snapshot, a full resync and a stream. A replica that lacks its
 // master's plain strings says so, though that master is a cellserver.
 func TestLimitsOnlyKeepsStates(t *testing.T) {
 	parallel(t)
-	limitsOnly := func(c *Config) { c.LimitsOnly = true }
-	master, streamed, copied := startServer(t, nil), startServer(t, limitsOnly), startServer(t, limitsOnly)
+	master, streamed, copied := startServer(t, nil), startServer(t, keepLimitsOnly), startServer(t, keepLimitsOnly)
 	c := dial(t, master)
 	follows(t, streamed, address(master))
 	storeEveryKind(c, "")

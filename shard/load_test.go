@@ -26,7 +26,7 @@ func TestFilesAndEngineAgreeOnLimits(t *testing.T) {
 
 func TestSinkPutsStringsBack(t *testing.T) {
 	const second, expiry = 1_000_000_000, 1_900_000_000_000
-	sink := Sink{Set: newSet(keyspace.Hasher{}, 2), PutBackNanos: 5 * second, LimitsOnly: true}
+	sink := Sink{Set: newSet(keyspace.NewHasher(), 2), PutBackNanos: 5 * second, LimitsOnly: true}
 	state := []byte("\xce\x11L\x01\x00\x00\x00\x00\x00\x00\x00\x1a")
 	if !sink.KeepsString(state) || sink.KeepsString(state[:8]) || sink.KeepsString(nil) {
 		t.Error("limits-only keeps other values than sound states")
@@ -47,10 +47,21 @@ func TestSinkPutsStringsBack(t *testing.T) {
 
 // TestThrottleOverwritesANumber, as redis-cell has done if it logs the call.
 func TestThrottleOverwritesANumber(t *testing.T) {
-	sink := Sink{Set: newSet(keyspace.Hasher{}, 1)}
+	sink := Sink{Set: newSet(keyspace.NewHasher(), 1)}
 	sink.StoreString(0, []byte("k"), []byte("5"), engine.NoExpiry)
 	sink.Throttle(0, []byte("k"), &gcra.Limit{MaxBurst: 1, Count: 1, Period: 1}, 1, 1.9e18)
 	if value, _, _ := sink.LookupString(0, []byte("k")); string(value) != "1900000001000000000" {
+		t.Errorf("k is %q", value)
+	}
+}
+
+// TestPassedTATStaysAString, although the shards of a load do not know the time yet.
+func TestPassedTATStaysAString(t *testing.T) {
+	const passed = "1900000000000000000"
+	sink := Sink{Set: newSet(keyspace.NewHasher(), 1)}
+	sink.StoreString(0, []byte("k"), []byte(passed), 1_900_000_000_900)
+	sink.Advance(1.9e18 + 1e6)
+	if value, _, _ := sink.LookupString(0, []byte("k")); string(value) != passed {
 		t.Errorf("k is %q", value)
 	}
 }

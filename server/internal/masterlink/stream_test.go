@@ -55,7 +55,7 @@ func TestMastersClockAndLeftOutCommands(t *testing.T) {
 			}
 		}
 		if f.Stream.LeftOut() {
-			t.Error("LeftOut is still set, although a master that tells its clock has only limits")
+			t.Error("LeftOut is still set, although a master that tells its clock has no lists")
 		}
 	})
 }
