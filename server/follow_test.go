@@ -133,9 +133,7 @@ func TestReplicaOfRedis(t *testing.T) {
 			t.Fatal(step, got)
 		}
 		set("after "+step, 50)
-		if step != "SET text hello" && step != "SET k 5" {
-			sameKeys(t, master, replica)
-		}
+		sameKeys(t, master, replica)
 	}
 	master.run("MULTI")
 	_, words = tat(70)
@@ -150,7 +148,7 @@ func TestReplicaOfRedis(t *testing.T) {
 	}
 
 	if got := replica.do("GET", "text"); got != "nil" {
-		t.Errorf("a value that is no TAT is kept: %s", got)
+		t.Errorf("a string has outlasted FLUSHALL: %s", got)
 	}
 	if got := replica.do("CL.THROTTLE", "k", "1", "1", "1"); got != "-"+errReadOnly.Error() {
 		t.Errorf("a replica decides: %s", got)

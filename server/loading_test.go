@@ -183,6 +183,7 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 		{"appendonlydir/appendonly.aof.1.incr.aof", encode("RESTORE", "seen", "0", "x"), "seen"},
 		{"appendonlydir/appendonly.aof.1.incr.aof", encode("INCR", "visits"), "INCR"},
 		{"appendonly.aof", encode("SET", "visits", "42"), "visits"},
+		{"appendonlydir/appendonly.aof.1.incr.aof", encode("SETRANGE", "long", "16384", "x"), "long"},
 	} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, c.file)
@@ -199,7 +200,10 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		configure := func(c *Config) { c.Dir, c.AppendOnly, c.LogFile = dir, isLog, filepath.Join(dir, "log") }
+		limitsOnly := c.named != "long" // which is left out in any case
+		configure := func(c *Config) {
+			c.Dir, c.AppendOnly, c.LogFile, c.LimitsOnly = dir, isLog, filepath.Join(dir, "log"), limitsOnly
+		}
 		strict := DefaultConfig()
 		configure(&strict)
 		strict.StrictLoad = true
