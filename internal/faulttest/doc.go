@@ -7,6 +7,7 @@
 //
 // # The bound
 //
+// The keys are buckets, sliding counters, logs, permits and counters of INCR, side by side in a slot.
 // No key regains a token during a test, so the reply to an admitted call tells its ordinal: how
 // many calls the key has admitted by that node's count. A call is confirmed if all replicas of its
 // shard acknowledged it, by WAIT or under sync-replicas. For each key:

@@ -68,7 +68,7 @@ func newSchedule(t *testing.T, seed uint64) *schedule {
 	s.appendfsync = []string{"", "always", "everysec"}[seed%3]
 	s.hostnames, s.syncReplicas = pick(r, false, true), pick(r, false, false, true)
 	c := startCluster(t, s)
-	return &schedule{c, r, c.startLoad()}
+	return &schedule{c, r, c.startLoad(stringKinds...)}
 }
 
 // round applies faults, ends them, and checks that the cluster recovers within the bound.

@@ -33,11 +33,15 @@ func (a admission) String() string {
 type history struct {
 	admissions []admission
 	unanswered int
+	refusedAt  int // the highest count at which a call was refused
 }
 
 // check returns the first violation of the rules in the package's documentation.
 func (h *history) check() error {
 	all := h.admissions
+	if calls := len(all) + h.unanswered; h.refusedAt > calls {
+		return fmt.Errorf("overcharged: refused at a count of %d, after %d calls", h.refusedAt, calls)
+	}
 	slices.SortFunc(all, func(a, b admission) int { return a.sent.Compare(b.sent) })
 	previous := map[process]int{}
 	for i, a := range all {

@@ -5,7 +5,9 @@ package faulttest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +16,7 @@ import (
 )
 
 const (
-	loadLimit     = 100_000 // calls per key: never reached, so that every reply has an ordinal
+	loadLimit     = 100_000 // calls per key: never reached, but for the kinds that cap it
 	callInterval  = 25 * time.Millisecond
 	slotsPerShard = 2
 )
@@ -31,11 +33,18 @@ type load struct {
 	histories map[string]*history
 }
 
-// startLoad runs clients until the test ends.
-func (c *cluster) startLoad() *load {
+// startLoad runs clients until the test ends. Each slot has two buckets, and a key of each of the
+// other kinds. Those take turns, so that they last.
+func (c *cluster) startLoad(others ...kind) *load {
 	l := &load{c: c, histories: map[string]*history{}}
 	for _, tag := range c.tags(slotsPerShard) {
-		l.keys = append(l.keys, tag+"a", tag+"b")
+		l.keys = append(l.keys, keyOf(tag+"a", bucket), keyOf(tag+"b", bucket))
+	}
+	turns := slices.Repeat([][]string{slices.Clip(l.keys)}, max(1, len(others)))
+	for i, k := range others {
+		for _, tag := range c.tags(slotsPerShard) {
+			l.keys, turns[i] = append(l.keys, keyOf(tag, k)), append(turns[i], keyOf(tag, k))
+		}
 	}
 	for _, key := range l.keys {
 		l.histories[key] = &history{}
@@ -45,10 +54,12 @@ func (c *cluster) startLoad() *load {
 		go func() {
 			cl := l.newClient()
 			defer cl.close()
-			for ; ctx.Err() == nil; time.Sleep(callInterval) {
-				for i, o := range cl.call(n, false, l.keys...) {
+			for turn := 0; ctx.Err() == nil; time.Sleep(callInterval) {
+				keys := turns[turn%len(turns)]
+				turn++
+				for i, o := range cl.call(n, false, keys...) {
 					if target := c.network.redirection("ASK", o.reply); target != nil {
-						cl.call(target, true, l.keys[i])
+						cl.call(target, true, keys[i])
 					}
 				}
 			}
@@ -127,7 +138,7 @@ func (cl *client) close() {
 type outcome struct {
 	reply      respclient.Reply
 	answered   time.Time
-	replicated bool // it was admitted, and all replicas have it
+	replicated bool // it was decided, and all replicas have it
 }
 
 // call calls keys at a node, and records the outcomes.
@@ -160,9 +171,13 @@ func (cl *client) call(n *node, asking bool, keys ...string) []outcome {
 		if !o.answered.IsZero() {
 			h.unanswered--
 		}
-		if o.reply.IsArray() {
-			remaining, _ := o.reply.Elements[2].Integer()
-			a := admission{by: by, ordinal: loadLimit - int(remaining), sent: sent, answered: o.answered}
+		if !isDecision(o.reply) {
+			continue
+		}
+		if ordinal, admitted := ordinalOf(keys[i], loadLimit, o.reply); !admitted {
+			h.refusedAt = max(h.refusedAt, ordinal)
+		} else {
+			a := admission{by: by, ordinal: ordinal, sent: sent, answered: o.answered}
 			if o.replicated || lossless {
 				a.confirmed = ended
 			}
@@ -182,7 +197,7 @@ func (cl *client) exchange(conn *respclient.Conn, asking bool, keys []string, ou
 	}
 	var pipeline []byte
 	for _, key := range keys {
-		pipeline = respclient.Append(pipeline, "CL.THROTTLE", key, strconv.Itoa(loadLimit-1), "1", "3600")
+		pipeline = respclient.Append(pipeline, strings.Fields(callOn(key, loadLimit))...)
 	}
 	if _, err := conn.Write(pipeline); err != nil {
 		return err
@@ -193,8 +208,8 @@ func (cl *client) exchange(conn *respclient.Conn, asking bool, keys []string, ou
 		if err != nil {
 			return err
 		}
-		outcomes[i] = outcome{reply, time.Now(), reply.IsArray() && cl.c.syncReplicas}
-		admitted = admitted || reply.IsArray()
+		outcomes[i] = outcome{reply, time.Now(), isDecision(reply) && cl.c.syncReplicas}
+		admitted = admitted || isDecision(reply)
 	}
 	if !admitted || cl.c.syncReplicas {
 		return nil
@@ -203,7 +218,7 @@ func (cl *client) exchange(conn *respclient.Conn, asking bool, keys []string, ou
 	reply, err := conn.Do("WAIT", strconv.Itoa(cl.c.replicas), "25")
 	if acks, ok := reply.Integer(); ok && int(acks) >= cl.c.replicas {
 		for i := range outcomes {
-			outcomes[i].replicated = outcomes[i].reply.IsArray()
+			outcomes[i].replicated = isDecision(outcomes[i].reply)
 		}
 	}
 	return err

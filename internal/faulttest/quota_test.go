@@ -9,7 +9,7 @@ import (
 
 const quotaLimit = 100 // calls per key
 
-// A quota counts what one key of each shard admits, on all nodes together.
+// A quota counts what one key of each kind in each shard admits, on all nodes together.
 type quota struct {
 	c        *cluster
 	admitted map[string]int
@@ -18,12 +18,15 @@ type quota struct {
 // useHalf uses half of each key's limit, and waits until the replicas know.
 func (c *cluster) useHalf() *quota {
 	q := &quota{c, map[string]int{}}
-	for shard, key := range c.tags(1) {
+	for shard, tag := range c.tags(1) {
 		var master *node
-		eventually(c.t, "calls on "+key, func() error {
-			master = c.master(shard)
-			return q.take(master, key, quotaLimit/2)
-		})
+		for _, k := range append([]kind{bucket}, stringKinds...) {
+			key := keyOf(tag, k)
+			eventually(c.t, "calls on "+key, func() error {
+				master = c.master(shard)
+				return q.take(master, key, quotaLimit/2)
+			})
+		}
 		eventually(c.t, "the replicas", func() error {
 			return master.reports(fmt.Sprintf("WAIT %d 1000", c.replicas), fmt.Sprint(":", c.replicas))
 		})
@@ -34,9 +37,12 @@ func (c *cluster) useHalf() *quota {
 // take calls a key at a node until the key has admitted that total, or is throttled.
 func (q *quota) take(n *node, key string, total int) error {
 	for q.admitted[key] < total {
-		reply, err := n.try("CL.THROTTLE %s %d 1 3600", key, quotaLimit-1)
-		if err != nil || reply.Elements[0].Text != "0" {
+		reply, err := n.try("%s", callOn(key, quotaLimit))
+		if err != nil {
 			return err
+		}
+		if _, admitted := ordinalOf(key, quotaLimit, reply); !admitted {
+			return nil
 		}
 		q.admitted[key]++
 	}

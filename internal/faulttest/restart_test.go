@@ -72,6 +72,25 @@ func TestRestartSkipsPastRoles(t *testing.T) {
 	q.exhaust()
 }
 
+// With appendfsync always and no replica, every answered call is confirmed. None is forgotten when all
+// nodes are killed, with one slot just imported and another half moved.
+func TestKilledClusterForgetsNothing(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, settings{shards: 2, appendfsync: "always"})
+	l, tags := c.startLoad(stringKinds...), c.tags(slotsPerShard)
+	c.beginImport(slotOf(tags[2]), 1)()
+	finish := c.beginMigrate(slotOf(tags[3]), 0)
+	kill(c.nodes...)
+	for _, n := range c.nodes {
+		n.start()
+	}
+	c.settle()
+	l.verify()
+	finish()
+	c.settle()
+	l.verify()
+}
+
 func TestUnusableRaftStore(t *testing.T) {
 	t.Parallel()
 	t.Run("locked", func(t *testing.T) {

@@ -3,6 +3,8 @@
 package faulttest
 
 import (
+	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -29,7 +31,11 @@ func testRollingUpgrade(t *testing.T, old, leaderBinary string) {
 		n.binary, n.config = old, append(n.config, "cluster-node-timeout 2000")
 	}
 	c.create()
-	l := c.startLoad()
+	var others []kind
+	if old == currentBinary(t) {
+		others = stringKinds
+	}
+	l := c.startLoad(others...)
 	l.lossless.Store(true)
 	check := func() {
 		t.Helper()
@@ -63,6 +69,10 @@ func testRollingUpgrade(t *testing.T, old, leaderBinary string) {
 			check()
 		}
 	}
+	if old != currentBinary(t) {
+		c.checkStringsStay(c.master(1), c.master(0), c.tags(slotsPerShard + 1)[slotsPerShard*c.shards+1])
+		check()
+	}
 	for range 2 {
 		replica := c.replica(2)
 		c.step("--- planned failover to %v", replica)
@@ -84,4 +94,38 @@ func testRollingUpgrade(t *testing.T, old, leaderBinary string) {
 	l.lossless.Store(true)
 
 	upgrade(without(c.nodes, first...)...)
+}
+
+// checkStringsStay tries both ways of moving a slot with strings to a node that knows only TATs. The
+// slot is the source's, and has no keys yet.
+func (c *cluster) checkStringsStay(source, old *node, tag string) {
+	slot, keys := slotOf(tag), []string{keyOf(tag, bucket), keyOf(tag, sliding), keyOf(tag, counter)}
+	count := func(want int) {
+		for _, key := range keys {
+			if got, _ := ordinalOf(key, quotaLimit, source.do("%s", callOn(key, quotaLimit))); got != want {
+				c.t.Fatalf("%s has counted %d calls, want %d", key, got, want)
+			}
+		}
+	}
+	count(1)
+	old.do("CLUSTER MIGRATION IMPORT %d %d", slot, slot)
+	for _, n := range []*node{source, old} {
+		eventually(c.t, "the job to fail", func() error { return n.reports("CLUSTER MIGRATION STATUS ALL", "it has an older version") })
+	}
+	count(2)
+
+	old.do("CLUSTER SETSLOT %d IMPORTING %s", slot, source.id)
+	source.do("CLUSTER SETSLOT %d MIGRATING %s", slot, old.id)
+	for _, key := range keys[1:] {
+		_, err := source.try("MIGRATE %s %d %s 0 5000 AUTH2 migrate-%v %s", old.ip, c.network.port, key, source, password)
+		if !strings.Contains(fmt.Sprint(err), "an older version") {
+			c.t.Fatalf("MIGRATE of %s: %v", key, err)
+		}
+	}
+	if _, err := old.try("CLUSTER SETSLOT %d NODE %s", slot, old.id); !strings.Contains(fmt.Sprint(err), "still hold keys") {
+		c.t.Fatalf("the slot is given away with strings left: %v", err)
+	}
+	source.do("CLUSTER SETSLOT %d STABLE", slot)
+	old.do("CLUSTER SETSLOT %d STABLE", slot)
+	count(3)
 }
