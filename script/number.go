@@ -24,6 +24,19 @@ func appendNumber(dst []byte, f float64, digits int) []byte {
 	return appendFloat(dst, f, 'g', digits)
 }
 
+// maxWholeArgument is the largest number that redis.call writes without an exponent, as in Redis 8.
+const maxWholeArgument = 1 << 62
+
+// appendArgument appends a number as an argument of redis.call. A whole number is written so that
+// commands take it for an integer. Redis 7.0 gives -0 its sign, and an exponent to numbers from
+// 1e17, which include times in nanoseconds; scripts written for later versions fail on that.
+func appendArgument(dst []byte, f float64) []byte {
+	if f == math.Trunc(f) && math.Abs(f) <= maxWholeArgument {
+		return strconv.AppendInt(dst, int64(f), 10)
+	}
+	return appendFloat(dst, f, 'g', redisDigits)
+}
+
 // appendFloat is strconv.AppendFloat with C's words for infinity and NaN.
 func appendFloat(dst []byte, f float64, format byte, digits int) []byte {
 	switch {

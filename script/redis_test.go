@@ -95,6 +95,9 @@ var differences = map[string]string{
 	"return select(2,loadstring(":                   "the text of a syntax error",
 	";":                                             "an empty statement is no syntax error here",
 	"#!lua flags=no-writes\nreturn redis.call('set": "the server refuses writes, and the test's host knows no flags",
+	"return redis.call('echo',-0.0)":                "a whole number is written as in Redis 8: see TestNumbersAsArguments",
+	"return redis.call('echo',1e17)":                "the same",
+	"return redis.call('echo',123456789012345678)":  "the same",
 	"local t={1} local u=t for i=1,7990":            "how deep a reply may nest",
 }
 

@@ -90,7 +90,7 @@ func (r *Runtime) takeWords(L *lua.LState) (words [][]byte, problem string) {
 		case lua.LString:
 			buffer = append(buffer, v...)
 		case lua.LNumber:
-			buffer = appendNumber(buffer, float64(v), redisDigits)
+			buffer = appendArgument(buffer, float64(v))
 		}
 		words = append(words, buffer[start:len(buffer):len(buffer)])
 	}
