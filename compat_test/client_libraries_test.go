@@ -202,7 +202,21 @@ const clientPatience = 2 * time.Minute
 // testClient runs a client's program against its own server, which it restarts when the program asks for it. limits says that
 // the program knows that step; it takes it unless the server is a reference.
 func testClient(t *testing.T, program []string, access access, limits bool) {
-	server := startForClient(t, access)
+	environment, wanted := slices.Clone(access.client), slices.Clone(clientSteps)
+	if limits && os.Getenv("CELLSERVER_REFERENCE") == "" {
+		environment = append(environment, "CELLSERVER_LIMITS=clients/limits.txt")
+	} else {
+		wanted = slices.DeleteFunc(wanted, func(step string) bool { return step == "ok limits" })
+	}
+	steps, stderr, err := runClient(t, startForClient(t, access), program, environment...)
+	if err != nil || !slices.Equal(steps, wanted) {
+		t.Errorf("%v after the steps %q\n%s", err, steps, stderr)
+	}
+}
+
+// runClient runs a program to its end, and restarts the server when the program asks for it. It returns the lines of its
+// standard output, its standard error, and how it ended.
+func runClient(t *testing.T, server *clientServer, program []string, environment ...string) (steps []string, stderr string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
 	command := exec.CommandContext(ctx, program[0], program[1:]...)
@@ -211,15 +225,9 @@ func testClient(t *testing.T, program []string, access access, limits bool) {
 		t.Fatal(err)
 	}
 	command.Env = append(os.Environ(), "CELLSERVER_HOST="+host, "CELLSERVER_PORT="+port)
-	command.Env = append(command.Env, access.client...)
-	wanted := slices.Clone(clientSteps)
-	if limits && os.Getenv("CELLSERVER_REFERENCE") == "" {
-		command.Env = append(command.Env, "CELLSERVER_LIMITS=clients/limits.txt")
-	} else {
-		wanted = slices.DeleteFunc(wanted, func(step string) bool { return step == "ok limits" })
-	}
-	var stderr bytes.Buffer
-	command.Stderr = &stderr
+	command.Env = append(command.Env, environment...)
+	var errorOutput strings.Builder
+	command.Stderr = &errorOutput
 	stdin, err := command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -231,7 +239,6 @@ func testClient(t *testing.T, program []string, access access, limits bool) {
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var steps []string
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		steps = append(steps, lines.Text())
 		if lines.Text() == "restart" {
@@ -239,7 +246,6 @@ func testClient(t *testing.T, program []string, access access, limits bool) {
 			_, _ = io.WriteString(stdin, "\n") // fails only where the program has ended, which shows below
 		}
 	}
-	if err := command.Wait(); err != nil || !slices.Equal(steps, wanted) {
-		t.Errorf("%v after the steps %q\n%s", err, steps, &stderr)
-	}
+	err = command.Wait()
+	return steps, errorOutput.String(), err
 }

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -66,7 +65,7 @@ func recipeProgram(t *testing.T, template string, fills ...string) []string {
 		return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libraries, source}
 	}
 	folder := map[string]string{".py": "python", ".cjs": "node", ".php": "php", ".rb": "ruby"}[extension]
-	program := languages[slices.IndexFunc(languages, func(l language) bool { return l.folder == folder })].program(t)
+	program := languageIn(folder).program(t)
 	program[len(program)-1] = source // in place of the language's main program
 	return program
 }

@@ -112,8 +112,9 @@ var cellserver = house{
 		"bench/*":     {row: outside},
 		"compat_test": {row: outside},
 
-		"compat_test/clients/go": {row: outside}, // a module of its own
-		"internal/faulttest":     {row: outside},
+		"compat_test/clients/go":          {row: outside}, // a module of its own
+		"compat_test/clients/go/limiters": {row: outside},
+		"internal/faulttest":              {row: outside},
 	},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
