@@ -14,6 +14,7 @@
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
+//	go run ./bench/compare algorithms                          # CPU and memory of each algorithm, about 7 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset, and Debian's redis-server and
 // redis-benchmark (7.0). Each server has its own folder below a temporary one in -dir, which should be on a real disk; the
@@ -199,6 +200,40 @@
 //	CELLSERVER_RATELIMIT=/path/ratelimit go run ./bench/compare cellgate -loads one -rounds 3
 //	go run ./bench/compare cellgate -loads three -rounds 1 -seconds 5 -cpuprofile cpu
 //
+// # Mode algorithms
+//
+// Each algorithm on cellserver, beside the same rule on the first redis-server in PATH. The targets
+// are set against Redis 8.8. -loads selects from:
+//
+//	load       on Redis      CPU, ratio to Redis   bytes a key
+//	gcra       gcra.lua      see below             36
+//	window
+//	calendar
+//	sliding    sliding.lua   0.2                   80
+//	log        log.lua       0.2                   110
+//	permits    permits.lua   0.2                   150
+//	schedule
+//	incr       INCR          1                     56
+//
+// If -baseline names an earlier cellserver binary, gcra may take 5 % more CPU time than on that,
+// which stands for the noise of the method. Telling so little apart takes more and longer rounds:
+//
+//	go run ./bench/compare algorithms -loads gcra -parts cpu -baseline old -redis=false -rounds 21 -keys 200000
+//
+// Each measurement has a new server. The client is this command, with 50 connections at depth 16.
+// It makes the first call on all keys, then the second, and so on. Nothing expires meanwhile, so
+// every reply is known beforehand, and the run fails on any other. -parts selects from:
+//
+//	cpu      -keys keys under a limit of 5. Five calls on each are admitted, the first of which
+//	         creates it, and a sixth is refused. The targets apply to the admitted ones. For incr,
+//	         the keys exist and have a TTL.
+//	memory   The growth of resident memory over -memory-calls calls, and a tenth as many on Redis.
+//	         A key takes five calls in log and permits, INCR and EXPIRE in incr, and otherwise one.
+//	         It runs once, whatever -rounds says.
+//	full     log and permits on 800 keys under a limit of 1,000, with the AOF (everysec, never
+//	         rewritten) and a replica on the clients' core. Calls 991 to 1,000 on each key are
+//	         admitted, and 40 more are refused. It has at most 3 rounds.
+//
 // # The bars
 //
 // For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard and the loads above; see
@@ -225,5 +260,8 @@
 //	cellgate.go cellgate_plan.go                   mode cellgate, and its loads and flags
 //	cellgate_service.go cellgate_client.go         a service with its store, and the callers
 //	cellgate_report.go                             its report
+//	algorithms.go algorithms_loads.go              mode algorithms, and its loads and flags
+//	algorithms_client.go algorithms_cost.go        its calls, and what they cost
+//	algorithms_report.go                           its report
 //	modes.go main.go                               choosing one
 package main

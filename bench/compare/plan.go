@@ -38,6 +38,7 @@ type plan struct {
 	attacks     []attack // of mode bystander
 	library     libraryPlan
 	gate        gatePlan
+	algorithms  algorithmsPlan
 	references  []string
 	cellserver  string // path of the binary; empty: build it
 	serverCores string // as taskset -c takes them
@@ -117,7 +118,7 @@ func (p plan) validate(cellModule string) error {
 	if p.rounds < 1 {
 		errs = append(errs, errors.New("-rounds must be at least 1"))
 	}
-	if p.name != "load" && !(p.seconds > 0) {
+	if p.name != "load" && p.name != "algorithms" && !(p.seconds > 0) {
 		errs = append(errs, errors.New("-seconds must be above 0"))
 	}
 	if slices.Contains([]string{"snapshot", "bystander", "library", "cellgate"}, p.name) && p.rate < 1 {
@@ -128,6 +129,9 @@ func (p plan) validate(cellModule string) error {
 	}
 	if p.name == "cellgate" {
 		errs = append(errs, p.gate.validate())
+	}
+	if p.name == "algorithms" {
+		errs = append(errs, p.algorithms.validate())
 	}
 	if p.keys < 1 {
 		errs = append(errs, errors.New("-keys must be at least 1"))
