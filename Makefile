@@ -1,8 +1,8 @@
-# Shortcuts. All but compare, durability, bystander and clients need Go alone; ci installs what it needs (Debian, as root).
+# Shortcuts. All but compare, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test heavy race fuzz bench compare durability bystander clients screenshot lint ci
+.PHONY: build dist licenses test heavy race fuzz bench compare durability bystander algorithms plot clients screenshot lint ci
 
 # Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -42,6 +42,14 @@ durability:
 
 bystander:
 	go run ./bench/compare bystander
+
+# The targets are set against Redis 8.8: put its redis-server first in PATH.
+algorithms:
+	go run ./bench/compare algorithms
+
+# The plot in docs/ALGORITHMS.md.
+plot:
+	go run ./bench/plot -out docs/algorithms.svg
 
 clients:
 	compat_test/clients/install
