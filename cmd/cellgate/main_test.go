@@ -33,7 +33,8 @@ func TestCommands(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"r.yaml": example, "root/config/r": example, "more.yaml": "domain: api\nshadow_mode: true\n",
-		"bad.yaml": "domain: x\ndescriptors:\n  - key: k\n    rate_limit: {unit: hours}\n",
+		"month.yaml": "domain: x\ndescriptors: [{key: k, rate_limit: {unit: month, requests_per_unit: 9}}]\n",
+		"bad.yaml":   "domain: x\ndescriptors:\n  - key: k\n    rate_limit: {unit: hours}\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -79,6 +80,11 @@ staff=1
   limit  k: 9 per 1d, window
   key    gate:{api:k=}:w/1d
   hits   7, charged even if they do not fit
+`, ""},
+		{"explain --rules month.yaml k=v", "USE_CALENDAR_MONTH_RATE_LIMIT=true", `k=v
+  rule   x.k at month.yaml:2
+  limit  k: 9 per calendar month, window
+  key    gate:{x:k=v}:w/month
 `, ""},
 		{"explain --rules r.yaml --header x-staff:1", "", "staff=1\n  rule   api.staff at r.yaml:6\n  limit  none: the rule is unlimited\n", ""},
 		{"explain --rules r.yaml --url /login --address 10.0.0.1", "", "The address is exempt, so the request passes.\n", ""},

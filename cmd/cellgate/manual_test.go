@@ -8,7 +8,16 @@ import (
 )
 
 func TestRulesInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/CELLGATE-RULES.md")
+	for name, validated := range map[string]string{
+		"CELLGATE-RULES.md": "ok: 6 rules in 3 domains\n", "CELLGATE-ALGORITHMS.md": "ok: 2 rules in 1 domain\n",
+	} {
+		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
+	}
+}
+
+// checkExamples validates the rule files of a page, and runs its first command on them.
+func checkExamples(t *testing.T, name, validated string) {
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +28,7 @@ func TestRulesInTheManual(t *testing.T) {
 		}
 	}
 	session := regexp.MustCompile("(?s)\\$ cellgate ([^\n]*)\n(.*?)```").FindStringSubmatch(string(page))
-	for command, want := range map[string]string{"validate --strict .": "ok: 6 rules in 3 domains\n", session[1]: session[2]} {
+	for command, want := range map[string]string{"validate --strict .": validated, session[1]: session[2]} {
 		var out strings.Builder
 		if err := run(strings.Fields(command), nil, &out); err != nil || out.String() != want {
 			t.Errorf("cellgate %s: got %v and\n%s", command, err, &out)

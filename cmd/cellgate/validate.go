@@ -99,5 +99,8 @@ func (f *ruleFlags) load(environ []string) (*settings.Settings, *rules.Set, erro
 		return nil, nil, fmt.Errorf("there are no files in %s", config.Rules.Paths[0])
 	}
 	set, err := rules.Compile(files, config.Rules.MergeDomains)
+	if err == nil && config.Rules.CalendarMonths {
+		err = set.UseCalendarMonths()
+	}
 	return config, set, err
 }

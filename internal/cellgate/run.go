@@ -119,6 +119,9 @@ func (s *service) load(files []*rules.File, err error) error {
 		return err
 	}
 	set, err := rules.Compile(files, s.Rules.MergeDomains)
+	if err == nil && s.Rules.CalendarMonths {
+		err = set.UseCalendarMonths()
+	}
 	if err != nil {
 		return err
 	}

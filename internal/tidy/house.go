@@ -97,7 +97,7 @@ var cellserver = house{
 		"internal/cellgate/*":        {row: 9},
 		"internal/cellgate/gate":     {row: 8},
 		"internal/cellgate/metrics":  {row: 7},
-		"internal/cellgate/rules":    {row: 6, only: []string{"limiter", "internal/textfile"}},
+		"internal/cellgate/rules":    {row: 6, only: []string{"limiter", "gcra", "internal/calendar", "internal/limitstate", "internal/textfile"}},
 		"internal/cellgate/settings": {row: 6},
 
 		"internal/chromium":   {row: testSupport},

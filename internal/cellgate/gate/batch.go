@@ -38,9 +38,9 @@ func (b *batch) add(s *Status) {
 	}
 }
 
-// merge makes a counter for each key. A window's uses may differ in their count, and each must fit
-// its own after the hits of those before it. So the counter's count is the smallest sum of a use's
-// count and the hits that come after it.
+// merge makes a counter for each key. Except in a bucket, the uses may differ in their count, and
+// each must fit its own after the hits of those before it. So the counter's count is the smallest
+// sum of a use's count and the hits that come after it.
 func (b *batch) merge() {
 	index := map[string]int{}
 	b.counters = make([]counter, 0, len(b.uses))
@@ -57,7 +57,7 @@ func (b *batch) merge() {
 		c.uses = append(c.uses, u)
 		c.limit.Cost += u.Hits
 		c.limit.Burst = min(c.limit.Burst+u.Hits, u.Limit.Burst)
-		if c.limit.Algorithm == limiter.Window {
+		if c.limit.Algorithm != limiter.GCRA {
 			c.limit.Count = c.limit.Burst
 		}
 		c.limit.Headroom = max(c.limit.Headroom, u.Limit.Headroom)

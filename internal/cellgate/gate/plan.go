@@ -117,7 +117,7 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 		rule := s.Rule
 		switch {
 		case domain != nil && d.Override != nil:
-			override, err := overrideOf(req.Domain, d, rule)
+			override, err := overrideOf(set, req.Domain, d, rule)
 			if err != nil {
 				return nil, err
 			}
@@ -151,16 +151,15 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 	return statuses, nil
 }
 
-func overrideOf(domain string, d *Descriptor, rule *rules.Rule) (rules.Limit, error) {
-	unit, multiplier := rules.UnitLength(d.Override.Unit), time.Duration(max(d.Override.Multiplier, 1))
-	if unit == 0 || multiplier > rules.MaxPeriod/unit {
-		return rules.Limit{}, errors.New("a descriptor's limit needs a unit, and a period of at most 100 years")
-	}
+func overrideOf(set *rules.Set, domain string, d *Descriptor, rule *rules.Rule) (rules.Limit, error) {
 	keys := make([]string, len(d.Entries))
 	for i, e := range d.Entries {
 		keys[i] = e.Key
 	}
-	lim := rules.Override(strings.Join(keys, "."), int64(d.Override.Count), multiplier*unit)
+	lim, err := set.Override(strings.Join(keys, "."), int64(d.Override.Count), d.Override.Unit, d.Override.Multiplier)
+	if err != nil {
+		return lim, err
+	}
 	if rule != nil && !rule.Unlimited {
 		lim.Name, lim.OnFailure = rule.Limits[0].Name, rule.Limits[0].OnFailure
 	} else if lim.Name == "" {

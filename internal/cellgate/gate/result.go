@@ -113,7 +113,7 @@ func (r *Result) setWindowEnds(now time.Time) {
 	for i := range r.Statuses {
 		for j := range r.Statuses[i].Uses {
 			if u := &r.Statuses[i].Uses[j]; u.Limit.Algorithm == limiter.Window && u.Source.Counted() {
-				u.ResetAfter = u.Limit.Period - time.Duration(now.UnixNano())%u.Limit.Period
+				u.ResetAfter = u.Limit.UntilWindowEnds(now)
 			}
 		}
 	}

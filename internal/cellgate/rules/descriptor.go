@@ -141,6 +141,7 @@ func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
 	case count > math.MaxUint32:
 		r.fail(n, "requests_per_unit is above %d", uint32(math.MaxUint32))
 	default:
+		rule.monthly = calendarPeriod(unitName) == limiter.Month
 		rule.Limits = []Limit{{Label: rule.Name, Limit: limiter.Limit{
 			Name: cmp.Or(rule.Name, strings.Join(rule.keys(), ".")), Algorithm: limiter.Window,
 			Count: count, Burst: count, Period: period,

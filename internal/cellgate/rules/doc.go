@@ -1,4 +1,4 @@
-// Package rules turns rule files into limits and stored keys. It does no I/O.
+// Package rules turns rule files into limits and stored keys. It does no I/O, except to load time zones.
 //
 // The files are those of envoyproxy/ratelimit, with two additions: metadata.cellserver on a rule,
 // and a check section that makes descriptors from an HTTP request. docs/CELLGATE.md describes both.

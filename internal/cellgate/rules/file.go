@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -122,7 +123,8 @@ func toNode(value any) *yaml.Node {
 }
 
 func fromNode(name string, root *yaml.Node) (*File, error) {
-	r, f := &reader{file: name}, &File{name: name, position: position(name, root.Line)}
+	r := &reader{file: name, zones: map[string]*time.Location{}}
+	f := &File{name: name, position: position(name, root.Line)}
 	if budget := maxExpandedBytes; !r.fits(root, 0, &budget) {
 		return nil, r.faults[0]
 	}

@@ -12,6 +12,13 @@ import (
 //	gate:{shop:user=bob}:w/1h               a window of an hour
 //	gate:{shop:plan=pro,user=bob}:100/15m   GCRA, 100 in 15 minutes
 //	gate:{shop:checkout}:w/1m               an entry whose value repeats its key
+//	gate:{shop:user=bob}:s/1m               a sliding counter of a minute
+//	gate:{shop:user=bob}:l/1m               a log of a minute
+//	gate:{shop:user=bob}:w/month            a calendar month in UTC
+//	gate:{shop:user=bob}:w/day@Asia/Tokyo   a calendar day in a zone
+//
+// Each algorithm, period and zone has its own ending, so a rule that changes one of them never meets
+// the state that it has left.
 //
 // The braces keep a descriptor's limits in one hash slot. Separators, "%" and bytes that are not
 // printable ASCII are percent-encoded, so different descriptors never share a key. A long text is

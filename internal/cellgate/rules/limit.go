@@ -22,8 +22,32 @@ type Limit struct {
 	suffix string // of its stored keys
 }
 
-// Override returns the window that a descriptor asks for in place of its rule's limits.
-func Override(name string, count int64, period time.Duration) Limit {
+// algorithmNames are those of rule files. Their first letters are in stored keys.
+var algorithmNames = [...]string{
+	limiter.GCRA: "gcra", limiter.Window: "window", limiter.Sliding: "sliding", limiter.Log: "log",
+}
+
+// Override returns the window that a descriptor asks for in place of its rule's limits: count in
+// multiplier times a unit such as "MINUTE".
+func (s *Set) Override(name string, count int64, unit string, multiplier uint32) (Limit, error) {
+	length, times := UnitLength(unit), time.Duration(max(multiplier, 1))
+	if length == 0 || times > MaxPeriod/length {
+		return Limit{}, errors.New("a descriptor's limit needs a unit, and a period of at most 100 years")
+	}
+	lim := window(name, count, times*length)
+	if s.calendarMonths && calendarPeriod(unit) == limiter.Month {
+		switch times { // the store has no period of any other number of calendar months
+		case 1:
+			lim.setCalendar(limiter.Month)
+		case 12:
+			lim.setCalendar(limiter.Year)
+		}
+	}
+	return lim, nil
+}
+
+// window returns a fixed window.
+func window(name string, count int64, period time.Duration) Limit {
 	lim := Limit{Limit: limiter.Limit{Name: name, Algorithm: limiter.Window, Count: count, Burst: count, Period: period}}
 	lim.setSuffix()
 	return lim
@@ -32,8 +56,12 @@ func Override(name string, count int64, period time.Duration) Limit {
 // Scale returns how many hits count as one token. A window records at most one token for each
 // nanosecond of its period, overdraft included, so it is 1 up to 250 million hits a second.
 func Scale(lim *limiter.Limit) int64 {
-	most := int64(lim.Period) / 4
-	if lim.Algorithm != limiter.Window || lim.Count <= most {
+	period := lim.Period
+	if lim.Calendar != 0 {
+		period = UnitLength(lim.Calendar.String())
+	}
+	most := int64(period) / 4
+	if lim.Algorithm != limiter.Window && lim.Algorithm != limiter.Sliding || lim.Count <= most {
 		return 1
 	}
 	return (lim.Count-1)/most + 1
@@ -50,22 +78,39 @@ func (lim *Limit) validate() error {
 }
 
 // setSuffix keeps the count out of a window's keys, so that a new count applies to the hits so far.
-// A bucket's state means nothing at another rate.
+// The same goes for a sliding counter and a log. A bucket's state means nothing at another rate.
 func (lim *Limit) setSuffix() {
-	rate := "w"
+	rate := algorithmNames[lim.Algorithm][:1]
 	if lim.Algorithm == limiter.GCRA {
 		rate = strconv.FormatInt(lim.Count, 10)
 	}
-	lim.suffix = unique.Make(":" + rate + "/" + FormatPeriod(lim.Period)).Value()
+	lim.suffix = unique.Make(":" + rate + "/" + lim.periodName()).Value()
+}
+
+// sharesKeys reports whether the two limits would count a descriptor under the same stored key.
+func (lim *Limit) sharesKeys(other Limit) bool { return lim.suffix == other.suffix }
+
+// periodName returns "15m", or for a calendar period "month" or "month@Europe/Berlin".
+func (lim *Limit) periodName() string {
+	if lim.Calendar == 0 {
+		return FormatPeriod(lim.Period)
+	}
+	name := lim.Calendar.String()
+	if lim.Zone != nil {
+		name += "@" + lim.Zone.String()
+	}
+	return name
 }
 
 // String describes the limit, as in "100 per 15m, gcra, burst 20".
 func (lim *Limit) String() string {
-	text := strconv.FormatInt(lim.Count, 10) + " per " + FormatPeriod(lim.Period)
-	if lim.Algorithm == limiter.Window {
-		text += ", window"
-	} else {
-		text += ", gcra, burst " + strconv.FormatInt(lim.Burst, 10)
+	text := strconv.FormatInt(lim.Count, 10) + " per "
+	if lim.Calendar != 0 {
+		text += "calendar "
+	}
+	text += lim.periodName() + ", " + algorithmNames[lim.Algorithm]
+	if lim.Algorithm == limiter.GCRA {
+		text += ", burst " + strconv.FormatInt(lim.Burst, 10)
 	}
 	if lim.Headroom > 0 {
 		text += ", headroom " + strconv.FormatFloat(lim.Headroom, 'f', -1, 64)
@@ -108,6 +153,9 @@ func UnitLength(name string) time.Duration {
 // InUnits returns the limit's rate as Envoy's protocol has it: count in multiplier times a unit,
 // such as "MINUTE". A period that is not whole seconds is multiplied until it is.
 func (lim *Limit) InUnits() (count int64, unit string, multiplier int64) {
+	if lim.Calendar != 0 {
+		return lim.Count, strings.ToUpper(lim.Calendar.String()), 1
+	}
 	count, period := lim.Count, lim.Period
 	for period%time.Second != 0 && period < day {
 		count, period = count+lim.Count, period+lim.Period

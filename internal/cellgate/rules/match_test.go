@@ -103,7 +103,7 @@ func TestFirstPatternAgreesWithRegexp(t *testing.T) {
 }
 
 func TestDescriptorsNeverShareAKey(t *testing.T) {
-	random, lim := rand.New(rand.NewPCG(3, 4)), Override("n", 1, day)
+	random, lim := rand.New(rand.NewPCG(3, 4)), window("n", 1, day)
 	owners := map[string]string{}
 	for range 50_000 {
 		text := func() string { return randomText(random, "a:=,}%", 2) }

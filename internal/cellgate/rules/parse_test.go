@@ -143,7 +143,7 @@ func TestFaults(t *testing.T) {
 		{withLimit("unit: day, name: n, replaces: [{}]"), "4: an element of replaces needs"},
 		{withLimit("unlimited: true") + "    metadata: {cellserver: {burst: 1}}", "5: metadata.cellserver needs a rate_limit"},
 		{extended("bursts: 1"), `4: unknown key "bursts" in metadata.cellserver`},
-		{extended("algorithm: leaky"), "4: algorithm must be window or gcra"},
+		{extended("algorithm: leaky"), "4: algorithm must be window, sliding, log or gcra"},
 		{extended("algorithm: window, burst: 5"), "4: a window has no burst"},
 		{extended("burst: 0"), "4: a burst must be at least 1"},
 		{extended("period: 15"), "4: period must be a number and one of"},
@@ -289,7 +289,7 @@ func TestPeriods(t *testing.T) {
 		time.Minute: "10 MINUTE 1", 15 * time.Minute: "10 MINUTE 15", 14 * day: "10 WEEK 2", 30 * day: "10 MONTH 1",
 		100 * time.Millisecond: "100 SECOND 1", 1500 * time.Millisecond: "20 SECOND 3",
 	} {
-		lim := Override("n", 10, period)
+		lim := window("n", 10, period)
 		if got := strings.TrimSpace(fmt.Sprintln(lim.InUnits())); got != want {
 			t.Errorf("%v: got %s, want %s", period, got, want)
 		}
@@ -299,6 +299,7 @@ func TestPeriods(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(plainFile)
 	f.Add(extended("burst: 3, period: 1h30m, count_by: k, limits: [&l {count: 5, period: 1d}, {<<: *l, period: 2w}]"))
+	f.Add(extended("calendar: day, zone: Asia/Tokyo, limits: [{count: 5, period: 1d, algorithm: log}, {count: 9, calendar: week}]"))
 	f.Add(checked("{when: {path: [/a*], headers: {a: b}, address: '::1'}, entries: [{key: k, header: h, default: x}]}"))
 	f.Fuzz(func(t *testing.T, text string) {
 		set, err := tryCompile(text)

@@ -17,6 +17,8 @@ type Set struct {
 	domains map[string]*Domain
 	checked []*Domain // those with a check section
 
+	calendarMonths bool // see UseCalendarMonths
+
 	// Warnings has a line "name:line: cause" for each part of a file that is accepted, as
 	// envoyproxy/ratelimit accepts it, but probably does not do what its author meant.
 	Warnings []string
@@ -125,7 +127,7 @@ func (s *Set) Dump(w io.Writer) {
 		if !rule.Unlimited {
 			first := &rule.Limits[0]
 			count, unit, multiplier = first.InUnits()
-			if len(rule.Limits) > 1 || multiplier > 1 || first.Algorithm != limiter.Window ||
+			if len(rule.Limits) > 1 || multiplier > 1 || first.Algorithm != limiter.Window || first.Calendar != 0 ||
 				first.OnFailure != limiter.FailLocal || first.Lease || first.Headroom > 0 {
 				var limits []string
 				for i := range rule.Limits {

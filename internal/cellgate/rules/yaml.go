@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -23,6 +24,7 @@ type reader struct {
 	file     string
 	faults   []error
 	warnings []string
+	zones    map[string]*time.Location // those loaded so far, by name
 }
 
 // position returns "file:line", or just the name for rules that are not from text.

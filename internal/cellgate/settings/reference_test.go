@@ -64,7 +64,7 @@ var referenceVariables = []struct{ class, given, variables string }{
 	{stops, "", "BACKEND_TYPE=memcache REDIS_PERSECOND=true"},
 
 	// Two more: one of later versions, and one that Envoy Gateway sets in vain.
-	{stops, "", "USE_CALENDAR_MONTH_RATE_LIMIT=true"},
+	{works, "", "USE_CALENDAR_MONTH_RATE_LIMIT=true"},
 	{ignored, "", "GRPC_SERVER_TLS_CA_CERT=ca"},
 }
 

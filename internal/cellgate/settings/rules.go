@@ -14,7 +14,10 @@ const defaultRuntimeRoot = "/srv/runtime_data/current"
 
 // rules returns neither paths nor a server if nothing says where the rules are.
 func (in *input) rules() Rules {
-	r := Rules{MergeDomains: in.boolean(in.option("merge-domains"))}
+	r := Rules{
+		MergeDomains:   in.boolean(in.option("merge-domains")),
+		CalendarMonths: in.enabled("USE_CALENDAR_MONTH_RATE_LIMIT"),
+	}
 	byXDS := in.choice(in.variable("CONFIG_TYPE").or("FILE"), "FILE", "GRPC_XDS_SOTW") != "FILE"
 	switch {
 	case in.hasFlag("rules") && in.hasFlag("xds"):

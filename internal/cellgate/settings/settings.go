@@ -61,6 +61,9 @@ type Rules struct {
 	// MergeDomains lets several files have the same domain.
 	MergeDomains bool
 
+	// CalendarMonths makes the unit month a month of the calendar in UTC, in place of 30 days.
+	CalendarMonths bool
+
 	// StartWithout serves before the first rules have arrived by xDS.
 	StartWithout bool
 }

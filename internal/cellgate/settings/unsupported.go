@@ -44,9 +44,6 @@ func (in *input) checkUnsupported() {
 	if in.enabled("REDIS_PERSECOND") {
 		in.fail("REDIS_PERSECOND is not supported: unset it to count all units in one store")
 	}
-	if in.enabled("USE_CALENDAR_MONTH_RATE_LIMIT") {
-		in.fail("USE_CALENDAR_MONTH_RATE_LIMIT is not supported: unset it to count a month as 30 days")
-	}
 	if !in.boolean(in.variable("STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT").or("true")) {
 		in.ignore("STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT", "a refused request is never charged")
 	}

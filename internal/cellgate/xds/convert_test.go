@@ -33,6 +33,9 @@ func TestResourceMeansWhatAFileMeans(t *testing.T) {
     {"key": "b", "quota_mode": true, "rate_limit": {"name": "n", "unit": "WEEK", "requests_per_unit": 4294967295}}]},
   {"key": "free", "rate_limit": {"unlimited": true, "replaces": [{"name": "n"}]}},
   {"key": "never", "shadow_mode": true, "detailed_metric": true, "rate_limit": {"unit": "SECOND", "requests_per_unit": 0}},
+  {"key": "plan", "rate_limit": {"unit": "MONTH", "requests_per_unit": 9}, "metadata": {"cellserver": {
+    "calendar": "month", "zone": "Europe/Berlin", "limits": [{"count": 3, "calendar": "day"},
+    {"count": 2, "period": "1m", "algorithm": "log"}, {"count": 2, "period": "1m", "algorithm": "sliding"}]}}},
   {"key": "smooth", "rate_limit": {"unit": "MONTH", "requests_per_unit": 5000000}, "metadata": {"team": "x",
     "cellserver": {"burst": 2000000, "headroom": 0.5, "limits": [{"name": "daily", "count": 3, "period": "1d"}]}}}]}`)
 	config := &rlsconfig.RateLimitConfig{}
@@ -60,7 +63,7 @@ func TestResourceMeansWhatAFileMeans(t *testing.T) {
 	}
 	file, err := rules.Parse("d", text)
 	want, got := compile([]*rules.File{file}, err), compile(convert(pack(t, config)))
-	if len(got) != 4 || !slices.Equal(got, want) {
+	if len(got) != 5 || !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)
 	}
 }

@@ -1,0 +1,77 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// calendarPeriod returns the period with a name such as "month", in any case, or 0 if there is none.
+func calendarPeriod(name string) limiter.CalendarPeriod {
+	for period := limiter.Day; period <= limiter.Year; period++ {
+		if strings.EqualFold(name, period.String()) {
+			return period
+		}
+	}
+	return 0
+}
+
+// zone returns the time zone with an IANA name, or nil for UTC. The rules of a file share each zone,
+// since loading one takes longer than reading a rule.
+func (r *reader) zone(name string) (*time.Location, error) {
+	if name == "UTC" {
+		return nil, nil
+	}
+	if zone := r.zones[name]; zone != nil {
+		return zone, nil
+	}
+	zone, err := calendar.Zone(name)
+	if err == nil {
+		r.zones[name] = zone
+	}
+	return zone, err
+}
+
+// UntilWindowEnds returns how long the fixed window that contains now still lasts.
+func (lim *Limit) UntilWindowEnds(now time.Time) time.Duration {
+	nanos := now.UnixNano()
+	if lim.Calendar == 0 {
+		return lim.Period - time.Duration(nanos)%lim.Period
+	}
+	c := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), Zone: lim.Zone}
+	return time.Duration(c.End(nanos) - nanos)
+}
+
+// UseCalendarMonths does what USE_CALENDAR_MONTH_RATE_LIMIT does in envoyproxy/ratelimit: fixed
+// windows with the unit month, of rules and of overrides, count by the months of UTC. A rule's own
+// algorithm, period or calendar stays.
+//
+// It changes the rules of the Set's files, so call it before the Set is in use. After an error the
+// Set must not be used.
+func (s *Set) UseCalendarMonths() error {
+	s.calendarMonths = true
+	var faults []error
+	for rule := range s.Rules() {
+		if !rule.monthly {
+			continue
+		}
+		first := &rule.Limits[0]
+		first.setCalendar(limiter.Month)
+		if slices.ContainsFunc(rule.Limits[1:], first.sharesKeys) && len(faults) < maxFaults {
+			faults = append(faults, fmt.Errorf("%s: with USE_CALENDAR_MONTH_RATE_LIMIT, the rule has two limits for the calendar month; remove one", rule.Position))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// setCalendar replaces the period of a window with a calendar period in UTC.
+func (lim *Limit) setCalendar(period limiter.CalendarPeriod) {
+	lim.Period, lim.Calendar = 0, period
+	lim.setSuffix()
+}

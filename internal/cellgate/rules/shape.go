@@ -1,0 +1,109 @@
+package rules
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// shape is what metadata.cellserver and each of its further limits say about counting.
+type shape struct {
+	algorithm, period, calendar, zone string
+	burst                             int64 // -1 if absent
+}
+
+// keysWith adds the keys of a shape to the other keys of its mapping.
+func (s *shape) keysWith(others schema) schema {
+	maps.Copy(others, schema{
+		"algorithm": &s.algorithm, "period": &s.period, "calendar": &s.calendar, "zone": &s.zone, "burst": &s.burst,
+	})
+	return others
+}
+
+// shaped returns the window lim with the algorithm, period and burst of s. defaultZone is for a
+// calendar period for which s has none.
+func (r *reader) shaped(n *yaml.Node, lim Limit, s shape, defaultZone *time.Location) Limit {
+	err := s.setAlgorithm(&lim)
+	if err == nil {
+		err = r.setPeriod(&lim, s, defaultZone)
+	}
+	if err == nil {
+		err = lim.validate()
+	}
+	if err != nil {
+		r.fail(n, "%v", err)
+		return lim
+	}
+	lim.setSuffix()
+	return lim
+}
+
+// setAlgorithm sets the algorithm and the burst.
+func (s *shape) setAlgorithm(lim *Limit) error {
+	if s.algorithm != "" {
+		i := slices.Index(algorithmNames[:], strings.ToLower(s.algorithm))
+		if i < 0 {
+			return fmt.Errorf("algorithm must be window, sliding, log or gcra, not %.60q", s.algorithm)
+		}
+		lim.Algorithm = limiter.Algorithm(i)
+	} else if s.burst >= 0 {
+		lim.Algorithm = limiter.GCRA
+	}
+	switch {
+	case lim.Algorithm == limiter.Log && lim.Count > limitstate.MaxLogCount:
+		return fmt.Errorf("log counts up to %d hits, not %d; use algorithm: sliding for more", limitstate.MaxLogCount, lim.Count)
+	case lim.Algorithm == limiter.Log && lim.Lease:
+		return errors.New("lease would make a log inexact; remove it, or use algorithm: sliding")
+	case s.burst < 0:
+		lim.Burst = lim.Count
+	case lim.Algorithm == limiter.Window:
+		return errors.New("a window has no burst; gcra has")
+	case lim.Algorithm != limiter.GCRA:
+		return fmt.Errorf("%s has no burst; gcra has", algorithmNames[lim.Algorithm])
+	case s.burst == 0 || lim.Count == 0:
+		return errors.New("a burst must be at least 1, and needs a count of at least 1")
+	default:
+		lim.Burst = s.burst
+	}
+	return nil
+}
+
+// setPeriod sets the period, or the calendar and zone, of a limit whose algorithm is set.
+func (r *reader) setPeriod(lim *Limit, s shape, defaultZone *time.Location) (err error) {
+	switch {
+	case s.calendar == "" && s.zone != "":
+		return errors.New("zone needs a calendar beside it, such as calendar: day")
+	case s.calendar == "" && s.period == "":
+		return nil
+	case s.calendar == "":
+		var ok bool
+		if lim.Period, ok = ParsePeriod(s.period); !ok {
+			return fmt.Errorf("period must be a number and one of ms, s, m, h, d or w, such as 15m or 1h30m, not %.60q", s.period)
+		}
+		return nil
+	case s.period != "":
+		return errors.New("a limit has a period or a calendar, not both")
+	case lim.Algorithm == limiter.GCRA && s.algorithm == "":
+		return errors.New("a calendar period has no burst; put a bucket with a period under limits")
+	case lim.Algorithm != limiter.Window:
+		return fmt.Errorf("calendar is for a window; give %s a period, such as 1d or 30d", algorithmNames[lim.Algorithm])
+	}
+	lim.Period, lim.Calendar, lim.Zone = 0, calendarPeriod(s.calendar), defaultZone
+	if lim.Calendar == 0 {
+		return fmt.Errorf("calendar must be day, week, month or year, not %.60q; zone sets its time zone", s.calendar)
+	}
+	if s.zone != "" {
+		if lim.Zone, err = r.zone(s.zone); err != nil {
+			return fmt.Errorf("zone must be an IANA name such as Europe/Berlin, not %.60q", s.zone)
+		}
+	}
+	return nil
+}
