@@ -118,7 +118,7 @@ func TestLimiterPasswords(t *testing.T) {
 
 // The least ACL rules with which every feature works.
 const (
-	limiterRules = "~rl:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +del +ping"
+	limiterRules = "~rl:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +cl.pschedule +cl.acquire +cl.renew +cl.release +del +ping"
 
 	limiterClusterRules  = limiterRules + " +cluster|slots +asking"
 	limiterSentinelRules = limiterRules + " +role"

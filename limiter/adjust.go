@@ -34,7 +34,7 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 	var errs []error
 	found, deadline := false, l.now()+l.config.Timeout
 	for i := range d.Limits {
-		if s := &d.Limits[i]; s.Name == name {
+		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency {
 			found = true
 			if d.Allowed && s.Source.Counted() {
 				errs = append(errs, l.settle(s, cost, deadline))
@@ -42,7 +42,7 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 		}
 	}
 	if !found {
-		return fmt.Errorf("limiter: the decision has no limit named %q", name)
+		return fmt.Errorf("limiter: the decision has no rate limit named %q", name)
 	}
 	return errors.Join(errs...)
 }
@@ -116,7 +116,8 @@ func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.D
 }
 
 // Reset forgets what the limits have counted, in the store and in this Limiter, so that they are
-// full again. Other Limiters may go on refusing from their deny caches for up to a second.
+// full again. Other Limiters may go on refusing from their deny caches for up to a second. A
+// Concurrency limit cannot be reset: its places are freed by Release, or expire.
 //
 // It waits for the store until ctx ends, and at most [Config.ConnectTimeout] or [Config.Timeout],
 // whichever is longer.
@@ -126,6 +127,9 @@ func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
 		lim.setDefaults()
 		if err := lim.validate(); err != nil {
 			return err
+		}
+		if lim.Algorithm == Concurrency {
+			return errNeedsAcquire(lim.Name)
 		}
 		key := appendKey(nil, l.config.Prefix, &lim, whole)
 		wholeKeys = append(wholeKeys, key)

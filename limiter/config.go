@@ -67,13 +67,25 @@ type Config struct {
 //
 // Its methods are called concurrently. They must return quickly and must not call the Limiter.
 type Observer interface {
-	// ObserveDecision is called before Allow or Wait returns d. For Wait, elapsed covers only the
-	// last attempt.
+	// ObserveDecision is called before Allow, Acquire or Wait returns d. For Wait, elapsed covers
+	// only the last attempt, and no sleep.
 	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
 
 	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, and
 	// with nil when it uses that master again or no longer needs it.
 	ObserveHealth(addr string, err error)
+}
+
+// A PermitObserver is an Observer that is also told about the places of Concurrency limits.
+type PermitObserver interface {
+	Observer
+
+	// ObservePermits is called with 1 when the Limiter takes a place in the limit of that name, and
+	// with -1 when its Permit is released.
+	ObservePermits(name string, change int)
+
+	// ObservePermitLost is called when such a place has expired, or the store has forgotten it.
+	ObservePermitLost(name string)
 }
 
 const (

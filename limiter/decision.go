@@ -39,7 +39,7 @@ func (d Decision) OverLimit() bool {
 
 // A Status is the state of one limit after a call.
 type Status struct {
-	// Limit is the limit as it was passed, with Burst and Cost set to their defaults.
+	// Limit is the limit as it was passed, with Burst, Cost and TTL set to their defaults.
 	Limit
 
 	// Source says what decided on this limit. The fields below are zero unless Source.Counted.
@@ -49,14 +49,14 @@ type Status struct {
 	Exceeded bool
 
 	// Remaining is the number of tokens left, less the Headroom. It is an estimate for limits with
-	// Lease or Split, and for refusals from the deny cache.
+	// Lease or Split, and for refusals from the deny cache. For Concurrency it is the free places.
 	Remaining int64
 
 	// RetryAfter is the time until this limit has enough tokens for the call. It is 0 if it has
 	// them, or never will.
 	RetryAfter time.Duration
 
-	// ResetAfter is the time until the limit has all its tokens again.
+	// ResetAfter is the time until the limit has all its tokens again, or 0 for Concurrency.
 	//
 	// Both times are rounded up to milliseconds. In a call with several limits the store rounds
 	// them up to seconds, except for the RetryAfter of the decisive limit.

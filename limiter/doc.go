@@ -15,11 +15,15 @@
 // [Config.Timeout], each limit's [FailureMode] decides, and a circuit breaker for each master then
 // spares later calls the wait. Without a URL, the server's own engine decides in process.
 //
-// Concurrent calls share pipelines on one connection to each master. A command is never sent
-// twice, so no call is charged twice. A refusal is repeated locally for up to a second, and
+// A limit counts by one of several algorithms, which mix in one call; see [Algorithm].
+// [Limiter.Acquire] also limits the calls in flight, and [Limiter.Wait] queues calls instead of
+// refusing them.
+//
+// Concurrent calls share pipelines on one connection to each master. A charge is never sent
+// twice. A refusal is repeated locally for up to a second, and
 // [Limit.Lease] and [Limit.Split] take load off a single busy key.
 //
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
 // docs/LIBRARY.md in the repository says how to choose a failure mode, and how many extra calls
-// each mechanism can admit.
+// each mechanism can admit. docs/LIBRARY-ALGORITHMS.md compares the algorithms.
 package limiter

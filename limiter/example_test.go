@@ -113,3 +113,43 @@ func ExampleLimiter_Reset() {
 	fmt.Println(l.Allow(ctx, login).Limits[0].Remaining)
 	// Output: 4
 }
+
+// Algorithms mix in one call: an exact limit on attempts, and a budget for each month in Berlin.
+func ExampleLimit_calendar() {
+	l, _ := limiter.New(limiter.Config{})
+	defer l.Close()
+
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		log.Fatal(err)
+	}
+	attempts := limiter.Limit{Name: "attempts", Key: "alice", Algorithm: limiter.Log, Count: 2, Period: time.Hour}
+	budget := limiter.Limit{Name: "sms", Key: "acme", Algorithm: limiter.Window, Count: 500, Calendar: limiter.Month, Zone: berlin}
+	for range 3 {
+		d := l.Allow(context.Background(), attempts, budget)
+		fmt.Println(d.Allowed, d.Limits[d.Decisive].Name)
+	}
+	// Output:
+	// true attempts
+	// true attempts
+	// false attempts
+}
+
+// One export at a time, and 100 an hour.
+func ExampleLimiter_Acquire() {
+	l, _ := limiter.New(limiter.Config{})
+	defer l.Close()
+	ctx := context.Background()
+
+	limits := []limiter.Limit{
+		{Name: "running", Key: "alice", Algorithm: limiter.Concurrency, Count: 1},
+		{Name: "exports", Key: "alice", Count: 100, Period: time.Hour},
+	}
+	permit, first := l.Acquire(ctx, limits...)
+	_, during := l.Acquire(ctx, limits...)
+	permit.Release()
+	permit, after := l.Acquire(ctx, limits...)
+	defer permit.Release()
+	fmt.Println(first.Allowed, during.Allowed, after.Allowed, after.Limits[1].Remaining)
+	// Output: true false true 98
+}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -209,7 +210,7 @@ func (f *fakeStore) answer(addr string, args []string, asking bool) string {
 		}
 	}
 	if f.masters != nil && !asking {
-		for i := 6; i < len(args); i += 5 {
+		for i := 6; i < len(args) && args[0] == "CL.MTHROTTLE"; i += 5 {
 			if slot.Of([]byte(args[i])) != slot.Of([]byte(args[1])) {
 				return "-CROSSSLOT Keys in request don't hash to the same slot\r\n"
 			}
@@ -226,6 +227,9 @@ func (f *fakeStore) execute(args []string) string {
 	if args[0] == "DEL" {
 		f.engine.Delete(f.key(args[1]))
 		return ":1\r\n"
+	}
+	if reply := f.executeOnOneKey(args); reply != "" {
+		return reply
 	}
 	var requests []engine.Request
 	for words := range slices.Chunk(args[1:], 5) {
@@ -268,12 +272,45 @@ func (f *fakeStore) execute(args []string) string {
 	return five(d)
 }
 
+// executeOnOneKey executes CL.PSCHEDULE and the commands on permits, and returns "" for others.
+func (f *fakeStore) executeOnOneKey(args []string) string {
+	key, id := f.key(args[1]), []byte(args[len(args)-1])
+	number := func(i int) int64 { n, _ := strconv.ParseInt(args[i], 10, 64); return n }
+	bit := map[bool]int{true: 1}
+	var reply string
+	var held bool
+	var err error
+	switch args[0] {
+	case "CL.PSCHEDULE":
+		var d gcra.Decision
+		limit := gcra.Limit{MaxBurst: number(2), Count: number(3), Period: number(4), Unit: gcra.Milliseconds}
+		err = f.engine.Schedule(&key, &limit, number(5), number(6), &d)
+		reply = fmt.Sprintf("*2\r\n:%d\r\n:%d\r\n", bit[d.Limited], d.WaitMillis())
+	case "CL.ACQUIRE":
+		var g engine.Grant
+		g, err = f.engine.Acquire(&key, number(2), number(3), id)
+		reply = fmt.Sprintf("*4\r\n:%d\r\n:%s\r\n:%d\r\n:%d\r\n", bit[g.Refused], args[2], g.InFlight, g.RetryAfterMillis)
+	case "CL.RENEW":
+		held, err = f.engine.Renew(&key, number(2), id)
+		reply = fmt.Sprintf(":%d\r\n", bit[held])
+	case "CL.RELEASE":
+		held, err = f.engine.Release(&key, id)
+		reply = fmt.Sprintf(":%d\r\n", bit[held])
+	}
+	if err != nil {
+		return "-" + err.Error() + "\r\n"
+	}
+	return reply
+}
+
 // A recorder keeps a Limiter's log and what its Observer is told.
 type recorder struct {
 	mu        sync.Mutex
 	log       bytes.Buffer
 	health    []string
 	decisions int
+
+	permitsHeld, permitsLost atomic.Int64
 }
 
 func (r *recorder) Write(p []byte) (int, error) {
@@ -293,6 +330,10 @@ func (r *recorder) ObserveHealth(addr string, err error) {
 	defer r.mu.Unlock()
 	r.health = append(r.health, fmt.Sprint(addr, " ", err == nil))
 }
+
+func (r *recorder) ObservePermits(_ string, change int) { r.permitsHeld.Add(int64(change)) }
+
+func (r *recorder) ObservePermitLost(string) { r.permitsLost.Add(1) }
 
 func (r *recorder) logged(text string) int {
 	r.mu.Lock()

@@ -15,6 +15,7 @@ import (
 //	rl:{alice}:quota:w/month       with a Calendar; in a Zone, w/month@Europe/Berlin
 //	rl:{alice}:search:s/1m         Sliding: s/period
 //	rl:{alice}:login:l/15m         Log: l/period
+//	rl:{alice}:export:c            Concurrency
 //	rl:{alice%p03}:api:900/1s/8    part 3 of a limit that is split in 8
 //
 // Keys and names are percent-encoded. A percent sign that no upper-case hex digit follows cannot
@@ -41,9 +42,12 @@ func appendKey(b []byte, prefix string, lim *Limit, part int) []byte {
 	}
 	b = append(b, '}', ':')
 	b = append(appendText(b, lim.Name, &plainInName), ':')
-	if lim.Algorithm == GCRA {
+	switch lim.Algorithm {
+	case Concurrency:
+		return append(b, 'c')
+	case GCRA:
 		b = strconv.AppendInt(b, lim.Count, 10)
-	} else {
+	default:
 		b = append(b, algorithmLetters[lim.Algorithm])
 	}
 	if b = append(b, '/'); lim.Calendar != 0 {

@@ -9,7 +9,8 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// A Limit is one rule applied to one caller. Name, Count, and Period or Calendar are required.
+// A Limit is one rule applied to one caller. Name and Count are required, and except for
+// Concurrency a Period or Calendar.
 //
 // The store keeps no definitions: every call carries its limits, so they can differ by caller and
 // change at any time.
@@ -32,6 +33,10 @@ type Limit struct {
 	// [time.LoadLocation] with an IANA name. [time.Local] and a [time.FixedZone] are invalid.
 	Calendar CalendarPeriod
 	Zone     *time.Location
+
+	// TTL is for Concurrency alone: a permit's place is freed that long after its last renewal, as
+	// when its process has died. It is from 100 ms to 24 hours, and defaults to 10 s.
+	TTL time.Duration
 
 	// Burst is the number of tokens that can be taken at once. It defaults to Count, and only GCRA
 	// can have another.
@@ -91,9 +96,15 @@ const (
 	// Log remembers when each token was taken, and so allows at most Count in any stretch of one
 	// Period. Count is at most 1,000.
 	Log
+
+	// Concurrency limits the calls in flight to Count, at most 1,000. Only [Limiter.Acquire] takes
+	// it. It has no Period, Cost, Lease or Split.
+	Concurrency
 )
 
-var algorithmNames = [...]string{GCRA: "GCRA", Window: "Window", Sliding: "Sliding limit", Log: "Log"}
+var algorithmNames = [...]string{
+	GCRA: "GCRA", Window: "Window", Sliding: "Sliding limit", Log: "Log", Concurrency: "Concurrency limit",
+}
 
 // A FailureMode says how a limit decides when the store is slow, unreachable or answers an error.
 type FailureMode uint8
@@ -121,7 +132,7 @@ const (
 )
 
 // Validate reports whether the limits can be those of one call: each is valid, none is there twice
-// for one Key, and there are at most 64. Allow refuses every other call, so check limits that come
+// for one Key, and there are at most 64. Every other call is refused, so check limits that come
 // from configuration when you load them.
 func Validate(limits ...Limit) error {
 	r := request{Limiter: &Limiter{config: Config{Prefix: defaultPrefix}}}
@@ -142,6 +153,9 @@ func (lim *Limit) setDefaults() {
 	if lim.Cost == 0 && !lim.Free {
 		lim.Cost = 1
 	}
+	if lim.TTL == 0 && lim.Algorithm == Concurrency {
+		lim.TTL = defaultTTL
+	}
 }
 
 func (lim *Limit) validate() error {
@@ -156,11 +170,20 @@ func (lim *Limit) fault() string {
 	if fault := lim.calendarFault(); fault != "" {
 		return fault
 	}
-	switch period := lim.shortestPeriod(); {
+	period := lim.shortestPeriod()
+	if lim.Algorithm == Concurrency {
+		if fault := lim.concurrencyFault(); fault != "" {
+			return fault
+		}
+		period = time.Second // any that passes the checks below
+	}
+	switch {
 	case lim.Name == "":
 		return "Name is empty"
-	case lim.Algorithm > Log:
+	case lim.Algorithm > Concurrency:
 		return "unknown Algorithm"
+	case lim.TTL != 0 && lim.Algorithm != Concurrency:
+		return "only a Concurrency limit has a TTL"
 	case lim.OnFailure > FailClosed:
 		return "unknown OnFailure"
 	case lim.Count < 1 || lim.Count > maxTokens:

@@ -22,7 +22,7 @@ var (
 
 	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command or an
 	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
-	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log and Calendar.
+	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency.
 	ErrUnsupported = store.ErrUnsupported
 )
 
@@ -38,6 +38,9 @@ type Limiter struct {
 	requests sync.Pool // of *request
 	local    *local.Table
 	log      *logger
+
+	permits        permitTable
+	permitObserver PermitObserver // the Observer, if it is one
 
 	// These are nil without a URL.
 	remote *remote
@@ -73,6 +76,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 		log:    &logger{Logger: config.Logger},
 		stop:   make(chan struct{}),
 	}
+	l.permitObserver, _ = config.Observer.(PermitObserver)
 	if config.URL != "" {
 		target, err := store.ParseURL(config.URL)
 		if err != nil {
@@ -98,12 +102,14 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	return l, nil
 }
 
-// Close gives leased tokens back and closes the connections. Later calls are refused with
-// ErrClosed. It may be called more than once, and always returns nil.
+// Close gives leased tokens and the places of permits back, and closes the connections. Permits that
+// are still held are lost, so let their calls end first. Later calls are refused with ErrClosed. Close
+// may be called more than once, and always returns nil.
 func (l *Limiter) Close() error {
 	l.closeOnce.Do(func() {
 		l.closed.Store(true)
 		close(l.stop)
+		l.permits.close()
 		if l.remote != nil {
 			l.leases.Close()
 			l.remote.client.Close()
@@ -128,30 +134,6 @@ func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
 	d := l.decide(ctx, start, limits)
 	l.observe(ctx, d, l.since(start))
 	return d
-}
-
-// Wait is like Allow, but while the call is over a limit it sleeps and tries again, until the call
-// passes or ctx ends. It returns at once if waiting cannot help: the call costs more than a limit
-// ever holds, a limit is invalid, or one fails closed. Waiters are not served in order.
-func (l *Limiter) Wait(ctx context.Context, limits ...Limit) Decision {
-	for {
-		start := l.now()
-		d := l.decide(ctx, start, limits)
-		elapsed := l.since(start)
-		if d.RetryAfter > 0 {
-			select {
-			case <-time.After(d.RetryAfter):
-				continue
-			case <-ctx.Done():
-				d.Err = ctx.Err()
-			case <-l.stop:
-				d.Err = ErrClosed
-			}
-			d.RetryAfter = max(time.Millisecond, d.RetryAfter-(l.now()-start))
-		}
-		l.observe(ctx, d, elapsed)
-		return d
-	}
 }
 
 func (l *Limiter) observe(ctx context.Context, d Decision, elapsed time.Duration) {

@@ -163,7 +163,7 @@ func TestWait(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 		defer cancel()
 		d := l.Wait(ctx, lim)
-		wantDecision(t, d, "over by "+source+", 0 left, retry in 70ms, error")
+		wantDecision(t, d, "over by "+source+", 0 left, retry in 100ms, error")
 		if d.Err != context.DeadlineExceeded {
 			t.Errorf("Err is %v", d.Err)
 		}
@@ -213,7 +213,7 @@ func TestCallsThatAreNotChecked(t *testing.T) {
 func TestInvalidLimits(t *testing.T) {
 	for want, changes := range map[string][]func(*Limit){
 		"Name":       {func(l *Limit) { l.Name = "" }},
-		"Algorithm":  {func(l *Limit) { l.Algorithm = Log + 1 }},
+		"Algorithm":  {func(l *Limit) { l.Algorithm = Concurrency + 1 }},
 		"OnFailure":  {func(l *Limit) { l.OnFailure = 3 }},
 		"Count must": {func(l *Limit) { l.Count = 0 }, func(l *Limit) { l.Count = maxTokens + 1 }},
 		"Burst must": {func(l *Limit) { l.Burst = -1 }, func(l *Limit) { l.Burst = math.MaxInt64 }},

@@ -23,6 +23,8 @@ type remote struct {
 	epoch      time.Time
 	log        *logger
 	basicUntil atomic.Int64
+
+	noScheduleUntil atomic.Int64 // the store is believed not to know CL.PSCHEDULE
 }
 
 // A reply is the five integers that the store answers for one limit.
@@ -110,8 +112,8 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	case err == nil && len(integers) != want:
 		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
 		r.log.rejected(r.now(), err)
-	case call.Args[0] == "CL.PTHROTTLE" && errors.Is(err, ErrUnsupported):
-		// The caller may get by with CL.THROTTLE.
+	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
+		// The caller may get by with an older command.
 	case err != nil && store.Rejected(err):
 		r.log.rejected(r.now(), err)
 	}

@@ -21,6 +21,9 @@ type request struct {
 	items []item // one for each of Limits
 	keys  []byte // holds the items' keys
 
+	acquiring bool    // the call may have Concurrency limits
+	permit    *Permit // has the places taken of those
+
 	groups    []group
 	inLocal   []int // indexes of the limits that the local table decides
 	locals    []engine.Request
@@ -50,27 +53,25 @@ func (l *Limiter) newRequest(start time.Duration, limits int) *request {
 	return r
 }
 
-// decide asks each source in turn, the cheapest first, and stops at the first that refuses.
 func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
 	r := l.newRequest(start, len(limits))
 	defer r.release()
-	if r.Err = r.prepare(ctx, limits); r.Err != nil {
-		return r.Decision
+	if r.Err = r.prepare(ctx, limits); r.Err == nil {
+		r.ask(ctx)
 	}
-	if l.remote == nil {
-		r.decideAllLocally()
-		r.askLocal()
-		r.conclude()
-		return r.Decision
-	}
+	return r.Decision
+}
 
+// ask asks each source in turn, the cheapest first, and stops at the first that refuses. Places come
+// before tokens, since a place can always be given back exactly.
+func (r *request) ask(ctx context.Context) {
 	r.askDenyCache()
-	if !r.refused() {
+	cancelled := r.acquiring && !r.refused() && r.askPermits(ctx)
+	if r.remote == nil {
+		r.decideAllLocally()
+	} else if !r.refused() && !cancelled {
 		r.askLeases(ctx)
-	}
-	cancelled := false
-	if !r.refused() {
-		cancelled = r.askStore(ctx)
+		cancelled = !r.refused() && r.askStore(ctx)
 	}
 	if !r.refused() && !cancelled {
 		r.askLocal()
@@ -80,15 +81,14 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 	}
 	if cancelled && !r.refused() {
 		r.Decisive = max(r.Decisive, 0)
-		return r.Decision
+		return
 	}
 	r.conclude()
-	return r.Decision
 }
 
 func (r *request) release() {
 	clear(r.items)
-	r.Decision = Decision{}
+	r.Decision, r.acquiring, r.permit = Decision{}, false, nil
 	r.items, r.keys, r.inLocal = r.items[:0], r.keys[:0], r.inLocal[:0]
 	r.requests.Put(r)
 }
@@ -101,7 +101,12 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 		r.Limits[i].setDefaults()
 	}
 	for i := range r.Limits {
-		if err := r.addItem(&r.Limits[i]); err != nil {
+		s := &r.Limits[i]
+		err := r.addItem(s)
+		if err == nil && s.Algorithm == Concurrency && !r.acquiring {
+			err = errNeedsAcquire(s.Name)
+		}
+		if err != nil {
 			r.Decisive = i
 			r.log.invalid(r.start, err)
 			return err
@@ -158,7 +163,9 @@ func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
 
 func (r *request) decideAllLocally() {
 	for i := range r.Limits {
-		r.inLocal = append(r.inLocal, i)
+		if r.Limits[i].Algorithm != Concurrency {
+			r.inLocal = append(r.inLocal, i)
+		}
 	}
 }
 

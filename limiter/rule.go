@@ -19,7 +19,7 @@ type rule struct {
 	periodMs int64 // with a calendar, the least that a period lasts
 }
 
-var windowKinds = [...]gcra.WindowKind{Window: gcra.Fixed, Sliding: gcra.Sliding, Log: gcra.Log}
+var windowKinds = [Concurrency + 1]gcra.WindowKind{Window: gcra.Fixed, Sliding: gcra.Sliding, Log: gcra.Log}
 
 // storeRule returns the rule for one part of a limit, or for the whole. The bursts of the parts
 // add up to Burst, and their rates to the limit's rate.

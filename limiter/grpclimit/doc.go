@@ -1,4 +1,4 @@
-// Package grpclimit applies rate limits to the calls of a gRPC server.
+// Package grpclimit applies rate and concurrency limits to the calls of a gRPC server.
 //
 // An [Interceptor] takes a key from each call, asks a [limiter.Limiter], and either calls the
 // handler or ends the call with one of these codes:

@@ -14,7 +14,8 @@ import (
 // Config configures an Interceptor. Either Limits or LimitsFunc is required.
 type Config struct {
 	// Limits apply to every call, health checks included, all or nothing. A limit with an empty Key
-	// gets the call's key. One with a Key keeps it, and so is shared by all callers.
+	// gets the call's key. One with a Key keeps it, and so is shared by all callers. A call or stream
+	// holds its place in a Concurrency limit until the handler returns or panics.
 	Limits []limiter.Limit
 
 	// LimitsFunc returns the limits of one call, for plans and costs that vary. It gets the full
@@ -27,7 +28,7 @@ type Config struct {
 
 	// PerMessage also charges each message that is received from a streaming client. The first one
 	// that is refused ends the stream: RecvMsg returns the refusal from then on, and the client gets
-	// it whatever the handler returns.
+	// it whatever the handler returns. Messages take no place in a Concurrency limit.
 	PerMessage bool
 
 	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
@@ -62,10 +63,12 @@ func New(l *limiter.Limiter, config Config) (*Interceptor, error) {
 func (in *Interceptor) Unary(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
 ) (any, error) {
-	d, exempt := in.decide(ctx, info.FullMethod, request)
-	if exempt {
+	limits := in.limits(ctx, info.FullMethod, request)
+	if len(limits) == 0 {
 		return handler(ctx, request)
 	}
+	permit, d := middleware.Acquire(ctx, in.limiter, limits, in.config.Shadow)
+	defer permit.Release()
 	// SetTrailer fails only if there is no client to tell, so its error is ignored.
 	if in.refuses(d) {
 		r := newRefusal(ctx, d)
@@ -75,19 +78,13 @@ func (in *Interceptor) Unary(
 	if !in.config.Shadow {
 		_ = grpc.SetTrailer(ctx, quotaMetadata(d))
 	}
-	return handler(middleware.NewContext(ctx, d), request)
+	return handler(middleware.NewContext(ctx, d, permit), request)
 }
 
-// decide applies the limits of a call or message, if it has any.
-func (in *Interceptor) decide(
-	ctx context.Context, method string, request any,
-) (d limiter.Decision, exempt bool) {
+// limits returns the limits of a call or message, in a slice of their own.
+func (in *Interceptor) limits(ctx context.Context, method string, request any) []limiter.Limit {
 	key := func() string { return in.config.Key(ctx, method) }
-	limits := middleware.WithKey(in.config.LimitsFunc(ctx, method, request), key)
-	if len(limits) == 0 {
-		return limiter.Decision{Allowed: true, Decisive: -1}, true
-	}
-	return middleware.Allow(ctx, in.limiter, limits, in.config.Shadow), false
+	return middleware.WithKey(in.config.LimitsFunc(ctx, method, request), key)
 }
 
 func (in *Interceptor) refuses(d limiter.Decision) bool { return !d.Allowed && !in.config.Shadow }
@@ -98,5 +95,13 @@ func (in *Interceptor) refuses(d limiter.Decision) bool { return !d.Allowed && !
 //
 // Pass the decision to [limiter.Limiter.Settle] once the real cost of the call is known.
 func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
-	return middleware.FromContext(ctx, name)
+	d, _, ok := middleware.FromContext(ctx, name)
+	return d, ok
+}
+
+// PermitFromContext returns the Permit that came with the decision that FromContext returns, or nil.
+// A handler can watch its Lost channel, or release it before it returns.
+func PermitFromContext(ctx context.Context, name string) *limiter.Permit {
+	_, permit, _ := middleware.FromContext(ctx, name)
+	return permit
 }

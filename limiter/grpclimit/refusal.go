@@ -29,8 +29,11 @@ func newRefusal(ctx context.Context, d limiter.Decision) *refusal {
 	r := &refusal{trailer: quotaMetadata(d)}
 	switch {
 	case d.OverLimit():
-		name := middleware.PolicyName(d.Limits[d.Decisive].Name)
-		st := status.Newf(codes.ResourceExhausted, "rate limit %q exceeded", name)
+		lim, kind := d.Limits[d.Decisive].Limit, "rate"
+		if middleware.IsConcurrency(lim) {
+			kind = "concurrency"
+		}
+		st := status.Newf(codes.ResourceExhausted, "%s limit %q exceeded", kind, middleware.PolicyName(lim.Name))
 		pushbackMs := int64(-1)
 		if seconds := middleware.RetryAfter(d); seconds > 0 {
 			pushbackMs = seconds * 1000

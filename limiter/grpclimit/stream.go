@@ -2,6 +2,7 @@ package grpclimit
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -15,14 +16,16 @@ func (in *Interceptor) Stream(
 	server any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
 ) error {
 	s := &stream{ServerStream: ss, ctx: ss.Context(), interceptor: in, info: info}
-	if d, exempt := in.decide(s.ctx, info.FullMethod, nil); !exempt {
+	if limits := in.limits(s.ctx, info.FullMethod, nil); len(limits) > 0 {
+		permit, d := middleware.Acquire(s.ctx, in.limiter, limits, in.config.Shadow)
+		defer permit.Release()
 		if in.refuses(d) {
 			return newRefusal(s.ctx, d).end(ss)
 		}
 		if !in.config.Shadow {
 			_ = ss.SetHeader(quotaMetadata(d)) // fails if an earlier interceptor sent the header
 		}
-		s.ctx = middleware.NewContext(s.ctx, d)
+		s.ctx = middleware.NewContext(s.ctx, d, permit)
 	}
 	err := handler(server, s)
 	if r := s.refusal.Load(); r != nil {
@@ -53,7 +56,11 @@ func (s *stream) RecvMsg(message any) error {
 	if err != nil || !in.config.PerMessage || !s.info.IsClientStream {
 		return err
 	}
-	if d, _ := in.decide(s.ctx, s.info.FullMethod, message); in.refuses(d) {
+	limits := slices.DeleteFunc(in.limits(s.ctx, s.info.FullMethod, message), middleware.IsConcurrency)
+	if len(limits) == 0 {
+		return nil
+	}
+	if _, d := middleware.Acquire(s.ctx, in.limiter, limits, in.config.Shadow); in.refuses(d) {
 		r := newRefusal(s.ctx, d)
 		s.refusal.Store(r)
 		return r.err

@@ -1,4 +1,4 @@
-// Package httplimit applies rate limits to net/http handlers.
+// Package httplimit applies rate and concurrency limits to net/http handlers and clients.
 //
 // [New] returns middleware that takes a key from each request, asks a [limiter.Limiter], and either
 // calls the handler or refuses the request:
@@ -10,6 +10,8 @@
 // Allowed and refused requests alike get the X-RateLimit and IETF RateLimit header fields. A
 // response names limits, but never holds a key or the text of an error. [Responder] writes the same
 // responses without the middleware.
+//
+// [NewTransport] paces the requests of an http.Client instead.
 //
 // By default the key is the address of the connection's peer. Behind a proxy, set
 // [ClientAddress.TrustedProxies], or all clients share the proxy's limit.

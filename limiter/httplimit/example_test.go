@@ -141,3 +141,31 @@ func ExampleFromContext() {
 	// 90
 	// 50
 }
+
+// The client sends at most 200 requests a second to each host, however many goroutines use it.
+func ExampleNewTransport() {
+	partner := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer partner.Close()
+	l, _ := limiter.New(limiter.Config{})
+	defer l.Close()
+
+	transport, err := httplimit.NewTransport(l, httplimit.TransportConfig{
+		Limits:  []limiter.Limit{{Name: "partner", Burst: 1, Count: 200, Period: time.Second}},
+		MaxWait: time.Minute,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	client := &http.Client{Transport: transport}
+	for range 2 {
+		response, err := client.Get(partner.URL)
+		if err != nil {
+			log.Fatal(err)
+		}
+		response.Body.Close()
+		fmt.Println(response.Status)
+	}
+	// Output:
+	// 200 OK
+	// 200 OK
+}

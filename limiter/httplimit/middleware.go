@@ -14,7 +14,8 @@ import (
 // Config configures the middleware. Either Limits or LimitsFunc is required.
 type Config struct {
 	// Limits apply to every request, all or nothing. A limit with an empty Key gets the request's
-	// key. One with a Key keeps it, and so is shared by all callers.
+	// key. One with a Key keeps it, and so is shared by all callers. A request holds its
+	// place in a Concurrency limit until the handler returns or panics.
 	Limits []limiter.Limit
 
 	// LimitsFunc returns the limits of one request, for plans and costs that vary. Empty Keys are
@@ -73,7 +74,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.next.ServeHTTP(w, r)
 		return
 	}
-	d := middleware.Allow(r.Context(), h.limiter, limits, h.config.Shadow)
+	permit, d := middleware.Acquire(r.Context(), h.limiter, limits, h.config.Shadow)
+	defer permit.Release()
 	if !h.config.Shadow {
 		h.config.Responder.SetHeaders(w.Header(), d)
 		if !d.Allowed {
@@ -81,7 +83,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	h.next.ServeHTTP(w, r.WithContext(middleware.NewContext(r.Context(), d)))
+	h.next.ServeHTTP(w, r.WithContext(middleware.NewContext(r.Context(), d, permit)))
 }
 
 // FromContext returns the decision that applied the limit called name to a request, given the
@@ -90,5 +92,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 //
 // Pass the decision to [limiter.Limiter.Settle] once the real cost of the request is known.
 func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
-	return middleware.FromContext(ctx, name)
+	d, _, ok := middleware.FromContext(ctx, name)
+	return d, ok
+}
+
+// PermitFromContext returns the Permit that came with the decision that FromContext returns, or nil.
+// A handler can watch its Lost channel, or release it before it returns.
+func PermitFromContext(ctx context.Context, name string) *limiter.Permit {
+	_, permit, _ := middleware.FromContext(ctx, name)
+	return permit
 }

@@ -107,6 +107,25 @@ func (c *decisionCounters) add(l labels) prometheus.Counter {
 	return counter
 }
 
+// label returns the label value for a limit's name, which is the same every time.
+func (c *decisionCounters) label(name string) string {
+	c.mu.RLock()
+	known, overflows := c.names[name], c.overflows(name)
+	c.mu.RUnlock()
+	if !known && !overflows && name != otherName {
+		c.mu.Lock()
+		if overflows = c.overflows(name); !overflows {
+			name = strings.Clone(name)
+			c.names[name] = true
+		}
+		c.mu.Unlock()
+	}
+	if overflows {
+		return otherName
+	}
+	return labelValue(name)
+}
+
 // overflows reports whether name gets no label value of its own. The caller holds mu.
 func (c *decisionCounters) overflows(name string) bool {
 	return name == "" || len(name) > maxNameBytes || len(c.names) >= c.maxNames && !c.names[name]

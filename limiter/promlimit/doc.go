@@ -4,6 +4,8 @@
 //	cellserver_limiter_decision_duration_seconds{source}        histogram, one sample a call
 //	cellserver_limiter_store_errors_total                       counter
 //	cellserver_limiter_degraded{address}                        gauge
+//	cellserver_limiter_permits_held{limit}                      gauge
+//	cellserver_limiter_permits_lost_total{limit}                counter
 //
 // An allowed call counts once for each of its limits, with the result "allowed". A refused call
 // counts for the limits that refused it: as "limited" if it was over them, and as "failed" if the
@@ -11,8 +13,11 @@
 // "shadow_failed". The source is a [limiter.Source], such as "store", "local" or "fail_open".
 //
 // A store error is a call that was decided by a failure mode, whether or not it was allowed. The
-// gauge appears when a master first fails: it is 1 while the Limiter does without that master, and
-// 0 afterwards.
+// degraded gauge appears when a master first fails: it is 1 while the Limiter does without that
+// master, and 0 afterwards.
+//
+// The permit metrics are the places of Concurrency limits that this process holds, and those that
+// expired or that the store forgot while they were held.
 //
 // A key is never a label, and the numbers of limit names and of addresses are bounded.
 package promlimit

@@ -34,7 +34,7 @@ type Config struct {
 	MaxNames int
 }
 
-// An Observer is a [limiter.Observer] and a [prometheus.Collector]. Set it in [limiter.Config] and
+// An Observer is a [limiter.PermitObserver] and a [prometheus.Collector]. Set it in [limiter.Config] and
 // register it. Once it has seen a combination of labels, it counts that without allocating.
 //
 // Give each Limiter its own. To register several, or to add labels, use
@@ -45,6 +45,7 @@ type Observer struct {
 	bySource    [limiter.SourceFailClosed + 1]func() prometheus.Observer
 	storeErrors prometheus.Counter
 	degraded    *prometheus.Desc
+	permits     permitMetrics
 
 	mu      sync.Mutex
 	masters map[string]float64 // the gauge's values, by address
@@ -68,6 +69,7 @@ func New(config Config) *Observer {
 		}),
 		degraded: prometheus.NewDesc(prefix+"degraded",
 			"1 while the limiter does without the master at this address.", []string{"address"}, nil),
+		permits: newPermitMetrics(),
 		masters: map[string]float64{},
 	}
 	for source := range o.bySource {
@@ -93,7 +95,8 @@ func (o *Observer) ObserveDecision(ctx context.Context, d limiter.Decision, elap
 
 // storeFailed tells the store's errors from the caller's, which no failure mode handles.
 func storeFailed(d limiter.Decision) bool {
-	if d.Err == nil {
+	switch d.Err {
+	case nil, context.Canceled, context.DeadlineExceeded, limiter.ErrClosed:
 		return false
 	}
 	for i := range d.Limits {
@@ -124,6 +127,8 @@ func (o *Observer) Describe(ch chan<- *prometheus.Desc) {
 	o.decisions.vec.Describe(ch)
 	o.duration.Describe(ch)
 	o.storeErrors.Describe(ch)
+	o.permits.held.Describe(ch)
+	o.permits.lost.Describe(ch)
 	ch <- o.degraded
 }
 
@@ -132,6 +137,8 @@ func (o *Observer) Collect(ch chan<- prometheus.Metric) {
 	o.decisions.vec.Collect(ch)
 	o.duration.Collect(ch)
 	o.storeErrors.Collect(ch)
+	o.permits.held.Collect(ch)
+	o.permits.lost.Collect(ch)
 
 	o.mu.Lock()
 	masters := maps.Clone(o.masters) // a slow scrape must not hold up the Limiter

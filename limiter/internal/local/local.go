@@ -71,6 +71,18 @@ func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundB
 	return decision, err
 }
 
+// Schedule books a turn in a bucket. The decision's wait counts from at, the table's time, which
+// another caller may have moved past now.
+func (t *Table) Schedule(now int64, key []byte, limit gcra.Limit, quantity, maxWaitMillis int64) (decision gcra.Decision, at int64, err error) {
+	k := t.Key(key)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Advance(now)
+	err = t.engine.Schedule(&k, &limit, quantity, maxWaitMillis, &decision)
+	t.grew(key, &limit)
+	return decision, t.engine.Now(), err
+}
+
 // Delete forgets a key.
 func (t *Table) Delete(key []byte) {
 	k := t.Key(key)

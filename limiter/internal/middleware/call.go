@@ -37,14 +37,17 @@ func WithKey(limits []limiter.Limit, key func() string) []limiter.Limit {
 	return limits
 }
 
-// Allow asks l. In shadow mode only this call is marked, and not the handler's own.
-func Allow(
+// IsConcurrency reports whether a limit is on calls in flight.
+func IsConcurrency(lim limiter.Limit) bool { return lim.Algorithm == limiter.Concurrency }
+
+// Acquire asks l. In shadow mode only this call is marked, and not the handler's own.
+func Acquire(
 	ctx context.Context, l *limiter.Limiter, limits []limiter.Limit, inShadow bool,
-) limiter.Decision {
+) (*limiter.Permit, limiter.Decision) {
 	if inShadow {
 		ctx = shadow.Mark(ctx)
 	}
-	return l.Allow(ctx, limits...)
+	return l.Acquire(ctx, limits...)
 }
 
 type contextKey struct{}
@@ -52,23 +55,24 @@ type contextKey struct{}
 // decisions lists the decisions of nested middleware, from the innermost.
 type decisions struct {
 	limiter.Decision
-	outer *decisions
+	permit *limiter.Permit
+	outer  *decisions
 }
 
-// NewContext returns a context that holds d in addition to the decisions in ctx.
-func NewContext(ctx context.Context, d limiter.Decision) context.Context {
+// NewContext returns a context that holds d and its permit in addition to the decisions in ctx.
+func NewContext(ctx context.Context, d limiter.Decision, permit *limiter.Permit) context.Context {
 	outer, _ := ctx.Value(contextKey{}).(*decisions)
-	return context.WithValue(ctx, contextKey{}, &decisions{d, outer})
+	return context.WithValue(ctx, contextKey{}, &decisions{d, permit, outer})
 }
 
-// FromContext returns the innermost decision in ctx that has a limit of that name.
-func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
+// FromContext returns the innermost decision in ctx that has a limit of that name, and its permit.
+func FromContext(ctx context.Context, name string) (limiter.Decision, *limiter.Permit, bool) {
 	for d, _ := ctx.Value(contextKey{}).(*decisions); d != nil; d = d.outer {
 		for i := range d.Limits {
 			if d.Limits[i].Name == name {
-				return d.Decision, true
+				return d.Decision, d.permit, true
 			}
 		}
 	}
-	return limiter.Decision{}, false
+	return limiter.Decision{}, nil, false
 }

@@ -32,6 +32,11 @@ func Policy(d limiter.Decision) string {
 		if !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
 			continue
 		}
+		if s.Algorithm == limiter.Concurrency {
+			b = appendParameter(appendItem(b, s.Name), "q", s.Count)
+			b = append(b, `;qu="concurrent-requests"`...)
+			continue
+		}
 		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
 		// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
 		ms := currentPeriod(&s.Limit).Milliseconds()

@@ -51,7 +51,7 @@ func untilMoreQuota(s *limiter.Status) time.Duration {
 			return latest // the call waits for just the next token
 		}
 	}
-	if s.Algorithm == limiter.Window || s.Algorithm == limiter.Log || s.Count < 1 {
+	if s.Algorithm != limiter.GCRA && s.Algorithm != limiter.Sliding || s.Count < 1 {
 		return latest
 	}
 	// The factor keeps a product such as 100 × 0.07 from being rounded up to 8.

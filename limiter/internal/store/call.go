@@ -28,13 +28,14 @@ type Call struct {
 	// Keep has the command sent even if Wait gives up first.
 	Keep bool
 
-	client    *Client
-	node      *node
-	report    func(error) // to the node's breaker
-	asking    bool
-	abandoned bool // a sender may still use the call, so it cannot be reused
-	timer     *time.Timer
-	refusal   error // why the call was not queued
+	client     *Client
+	node       *node
+	report     func(error) // to the node's breaker
+	asking     bool
+	abandoned  bool // a sender may still use the call, so it cannot be reused
+	unanswered bool
+	timer      *time.Timer
+	refusal    error // why the call was not queued
 
 	taken atomic.Bool   // by a sender to write it, or by Wait to drop it
 	done  chan struct{} // gets a value once reply and err are set
@@ -54,7 +55,7 @@ func (c *Client) NewCall() *Call {
 func (c *Call) Release() {
 	if !c.abandoned {
 		clear(c.Args)
-		c.Args, c.Keep, c.asking, c.node = c.Args[:0], false, false, nil
+		c.Args, c.Keep, c.asking, c.unanswered, c.node = c.Args[:0], false, false, false, nil
 		c.client.calls.Put(c)
 	}
 }
@@ -96,6 +97,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		}
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
+		c.unanswered = !isReply && c.err != errNotConnected
 		if !isReply || reply.isFailure() {
 			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
 				c.node.demoted.Store(true)
@@ -129,6 +131,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 	}
 }
 
+// Unanswered reports whether the server may execute a command for which Wait has returned an error.
+func (c *Call) Unanswered() bool { return c.unanswered }
+
 // await waits for the sender. If it returns an error, it has reported to the breaker.
 func (c *Call) await(ctx context.Context, deadline time.Time) error {
 	if c.timer == nil {
@@ -152,9 +157,7 @@ func (c *Call) await(ctx context.Context, deadline time.Time) error {
 		return nil
 	default:
 	}
-	if !c.Keep {
-		c.taken.Store(true)
-	}
+	c.unanswered = c.Keep || c.taken.Swap(true)
 	c.abandoned = true
 	c.report(verdict)
 	return err

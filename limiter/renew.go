@@ -1,0 +1,101 @@
+package limiter
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// This file keeps a Permit's places in the store. Unlike a charge, CL.RENEW and CL.RELEASE may be
+// repeated, and a renewal that arrives after the release does nothing.
+
+const (
+	// renewalsPerTTL leaves two thirds of the TTL for trying again.
+	renewalsPerTTL = 3
+
+	// triesPerTTL sets the pause after a renewal or release has failed.
+	triesPerTTL = 20
+)
+
+// keep renews a place that the store granted to a call made at asked, and releases it when the
+// Permit ends.
+func (p *Permit) keep(name, key string, ttl, asked time.Duration) {
+	l, returned := p.limiter, make(chan struct{})
+	p.returned = append(p.returned, returned)
+	l.permits.running.Go(func() {
+		if lost := p.renew(key, ttl, asked); lost {
+			if o := l.permitObserver; o != nil {
+				o.ObservePermitLost(name)
+			}
+			p.lose()
+		}
+		// Even a lost place may be there, if only the replies to its renewals were lost.
+		<-p.holding.Done()
+		done := p.releaseInStore(key)
+		close(returned)
+		if !done {
+			p.retryRelease(key, ttl)
+		}
+	})
+}
+
+// disown releases a place that the store may have granted, though its reply did not arrive.
+func (p *Permit) disown(key string, ttl time.Duration) {
+	p.limiter.permits.running.Go(func() {
+		if !p.releaseInStore(key) {
+			p.retryRelease(key, ttl)
+		}
+	})
+}
+
+// renew returns when the Permit ends or the place is lost. The TTL counts from before each command,
+// so the holder learns of a loss no later than the store frees the place.
+func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
+	l := p.limiter
+	expires, next := asked+ttl, asked+ttl/renewalsPerTTL
+	for l.sleepUntil(p.holding, next) == nil && p.holding.Err() == nil {
+		if asked = l.now(); asked >= expires {
+			return true
+		}
+		deadline := min(asked+l.longTimeout(), expires)
+		held, err := l.remote.onPermit(p.holding, deadline, "CL.RENEW", key, strconv.FormatInt(ttl.Milliseconds(), 10), p.id)
+		switch {
+		case err != nil:
+			next = min(l.now()+ttl/triesPerTTL, expires)
+		case held:
+			expires, next = asked+ttl, asked+ttl/renewalsPerTTL
+		default:
+			return p.holding.Err() == nil
+		}
+	}
+	return false
+}
+
+// releaseInStore reports whether the store has answered, so that another try would not help.
+func (p *Permit) releaseInStore(key string) (done bool) {
+	l := p.limiter
+	_, err := l.remote.onPermit(context.Background(), l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
+	return err == nil || store.Rejected(err)
+}
+
+// retryRelease tries until the place has expired by itself, or the Limiter is closed.
+func (p *Permit) retryRelease(key string, ttl time.Duration) {
+	l := p.limiter
+	for expires := l.now() + ttl; l.now() < expires; {
+		if l.sleepUntil(context.Background(), l.now()+min(ttl/triesPerTTL, time.Second)) != nil || p.releaseInStore(key) {
+			return
+		}
+	}
+}
+
+// onPermit sends CL.RENEW or CL.RELEASE, and reports whether the holder had a place.
+func (r *remote) onPermit(ctx context.Context, deadline time.Duration, name string, args ...string) (held bool, err error) {
+	call := r.command(name)
+	defer call.Release()
+	call.Args = append(call.Args, args...)
+	call.Start()
+	integers, err := r.wait(ctx, call, deadline, 1)
+	return err == nil && integers[0] != 0, err
+}
