@@ -92,12 +92,17 @@ func TestCommandDocsArguments(t *testing.T) {
 	redisSays, cellSays := map[string]string{}, map[string]string{}
 	arguments(d.redis.ask(t, 3, "COMMAND", "DOCS"), redisSays)
 	arguments(d.cell.ask(t, 3, "COMMAND", "DOCS"), cellSays)
-	burst := " map[arguments:[map[name:max_burst type:integer] map[name:window token:WINDOW type:pure-token]] name:burst type:oneof]"
-	throttle := "[map[key_spec_index:0 name:key type:key]" + burst + " map[name:count type:integer]" +
-		" map[name:period type:integer] map[flags:[optional] name:quantity type:integer]]"
+	word := func(token string) string {
+		return " map[name:" + strings.ToLower(token) + " token:" + token + " type:pure-token]"
+	}
+	limit := "map[key_spec_index:0 name:key type:key]" +
+		" map[arguments:[map[name:max_burst type:integer]" + word("WINDOW") + word("SLIDING") + word("LOG") + "] name:burst type:oneof]" +
+		" map[name:count type:integer]" +
+		" map[arguments:[map[name:period type:integer]" + word("DAY") + word("WEEK") + word("MONTH") + word("YEAR") +
+		" map[name:period@zone type:string]] name:span type:oneof]"
+	throttle := "[" + limit + " map[flags:[optional] name:quantity type:integer]]"
 	redisSays["cl.throttle"], redisSays["cl.probe"] = throttle, throttle
-	redisSays["cl.mthrottle"] = "[map[arguments:[map[key_spec_index:0 name:key type:key]" + burst + " map[name:count type:integer]" +
-		" map[name:period type:integer] map[name:quantity type:integer]] flags:[multiple] name:limit type:block]]"
+	redisSays["cl.mthrottle"] = "[map[arguments:[" + limit + " map[name:quantity type:integer]] flags:[multiple] name:limit type:block]]"
 	const xx = "map[name:xx token:XX type:pure-token]" // the conditions after it came with Redis 8.4
 	redisSays["set"] = strings.Replace(redisSays["set"], xx,
 		xx+" map[name:ifeq-value token:IFEQ type:string] map[name:ifne-value token:IFNE type:string]", 1)

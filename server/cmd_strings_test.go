@@ -68,7 +68,7 @@ var stringsDialogue = dialogue{
 	{"SUBSTR none 1 x", "-ERR value is not an integer or out of range"},
 }
 
-// valuesDialogue: every command that takes a value refuses one that is not a TAT, or not the TAT of a key with that expiry.
+// valuesDialogue: with limits-only, every command that takes a value refuses one that is not a TAT, or not the TAT of a key with that expiry.
 var valuesDialogue = dialogue{
 	{"SET s " + far, "OK"},
 	{"SET s hello", noTAT},
@@ -137,7 +137,7 @@ var msetDialogue = dialogue{
 // TestValuesInScripts: a script gets the errors too.
 func TestValuesInScripts(t *testing.T) {
 	parallel(t)
-	c := dial(t, startServer(t, nil))
+	c := dial(t, startServer(t, refusePlainStrings))
 	for _, call := range []string{
 		"'SET',KEYS[1],1,'EX',60", "'SET',KEYS[1],1,'NX','PX',30000", "'SET',KEYS[1],'x'",
 		"'SETEX',KEYS[1],60,1", "'PSETEX',KEYS[1],60000,1", "'SETNX',KEYS[1],1", "'GETSET',KEYS[1],1", "'MSET',KEYS[1],1",
@@ -157,7 +157,7 @@ func TestValuesInScripts(t *testing.T) {
 // TestRelativeExpiries: a TAT and an expiry that counts from now agree within a second.
 func TestRelativeExpiries(t *testing.T) {
 	parallel(t)
-	c := dial(t, startServer(t, nil))
+	c := dial(t, startServer(t, refusePlainStrings))
 	tat := func(seconds float64) string {
 		return fmt.Sprint(time.Now().Add(time.Duration(seconds * float64(time.Second))).UnixNano())
 	}

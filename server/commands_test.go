@@ -264,7 +264,7 @@ var dialogues = map[string]dialogue{
 		{"COMMAND INFO client|id", `[["client|id" 2 *]]`},
 		{"COMMAND DOCS cl.probe", `["cl.probe" ["summary" "*" "since" "0.1.0" "group" "module" "arguments" *]]`},
 		{"COMMAND DOCS foo", "[]"},
-		{"COMMAND LIST FILTERBY MODULE redis-cell", `["cl.throttle" "cl.probe" "cl.take" "cl.debit" "cl.pthrottle" "cl.pprobe" "cl.ptake" "cl.pdebit" "cl.mthrottle" "cl.mprobe" "cl.inspect" "cl.top"]`},
+		{"COMMAND LIST FILTERBY MODULE redis-cell", `["cl.throttle" "cl.probe" "cl.take" "cl.debit" "cl.pthrottle" "cl.pprobe" "cl.ptake" "cl.pdebit" "cl.mthrottle" "cl.mprobe" "cl.schedule" "cl.pschedule" "cl.acquire" "cl.renew" "cl.release" "cl.inspect" "cl.top"]`},
 		{"COMMAND LIST FILTERBY PATTERN expire*", `["expiretime" "expire" "expireat"]`},
 		{"COMMAND LIST FILTERBY ACLCAT dangerous", `["cl.top" "restore" "keys" "flushdb" "flushall" *]`},
 		{"COMMAND LIST FILTERBY FOO x", "-ERR syntax error"},
@@ -357,14 +357,31 @@ var dialogues = map[string]dialogue{
 	},
 }
 
+// startForDialogues returns the server for a dialogue: one with limits-only for those in which
+// plain strings are refused.
+func startForDialogues(t *testing.T, configure func(*Config)) (serverFor func(name string) *Server) {
+	usual := startFrozenServer(t, time.Now(), configure)
+	strict := startFrozenServer(t, time.Now(), func(c *Config) {
+		configure(c)
+		c.LimitsOnly = true
+	})
+	return func(name string) *Server {
+		switch name {
+		case "strings", "values", "expire", "getex":
+			return strict
+		}
+		return usual
+	}
+}
+
 // TestCommands runs every dialogue on every front end.
 func TestCommands(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startFrozenServer(t, time.Now(), configure)
+		serverFor := startForDialogues(t, configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
-				c := dial(t, s)
+				c := dial(t, serverFor(name))
 				c.run("FLUSHALL")
 				d.run(t, c)
 			})
@@ -376,10 +393,10 @@ func TestCommands(t *testing.T) {
 func TestCommandsPipelined(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startFrozenServer(t, time.Now(), configure)
+		serverFor := startForDialogues(t, configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
-				c := dial(t, s)
+				c := dial(t, serverFor(name))
 				c.run("FLUSHALL")
 				var all strings.Builder
 				for _, line := range d {

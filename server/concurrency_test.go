@@ -301,7 +301,7 @@ func TestStepsOverShardsKnowTheTime(t *testing.T) {
 		for range 10 {
 			tat := time.Now().Add(30 * time.Millisecond).UnixNano()
 			for _, name := range names {
-				c.do("SET", name, fmt.Sprint(tat))
+				c.do("SET", name, fmt.Sprint(tat), "PXAT", fmt.Sprint(tat/1e6)) // without it, a TAT that comes late would stay
 			}
 			time.Sleep(time.Until(time.Unix(0, tat)) + 5*time.Millisecond)
 			if got := c.do(append([]string{"EXISTS"}, names...)...); got != "0" {

@@ -36,7 +36,7 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 	for _, c := range []*client{theirs, ours} {
 		_ = c.SetDeadline(time.Now().Add(5 * patience))
 	}
-	commands := keyCommands(s)
+	commands := slices.DeleteFunc(keyCommands(s), func(words []string) bool { return words[0] == "increx" }) // Redis 7 lacks it
 	for _, name := range []string{"eval", "evalsha_ro", "watch", "ssubscribe", "object encoding", "memory usage", "copy"} {
 		if !slices.ContainsFunc(commands, func(words []string) bool { return strings.Join(words, " ") == name }) {
 			t.Errorf("%s is not among the commands with keys", name)

@@ -37,7 +37,7 @@ func TestScripts(t *testing.T) {
 			{[]string{"EVALSHA_RO", sha, "1", "user123", "15", "30", "60", "1"}, "-ERR Write commands are not allowed from read-only scripts. script: " + sha + ", on @user_script:1."},
 			{[]string{"EVAL_RO", "return redis.call('cl.probe', KEYS[1], 15, 30, 60)", "1", "user123"}, "[0 16 15 -1 2]"},
 			{[]string{"EVAL", "return redis.pcall('nosuch').err", "0"}, `"ERR Unknown Redis command called from script: 'nosuch' (cellserver holds limiter keys only)"`},
-			{[]string{"EVAL", "return redis.call('HMSET', 'k', 'tokens', 1)", "0"}, "-ERR Unknown Redis command called from script: 'HMSET' (cellserver holds limiter keys only) script: ac67d9a20fb4e1d66a1fbfcb271f8a0e5aee85ae, on @user_script:1."},
+			{[]string{"EVAL", "return redis.call('HMSET', 'k', 'tokens', 1)", "0"}, "-ERR Unknown Redis command called from script: 'HMSET' (cellserver holds limiter keys only) - cellserver has no hashes: for a token bucket use CL.THROTTLE script: ac67d9a20fb4e1d66a1fbfcb271f8a0e5aee85ae, on @user_script:1."},
 			{[]string{"EVAL", "return redis.pcall(ARGV[1]).err", "0", strings.Repeat("\r\n", 200)}, `"ERR Unknown Redis command called from script: '` + strings.Repeat(" ", 128) + `' (cellserver holds limiter keys only)"`},
 			{[]string{"EVAL", "return redis.pcall('client', 'nosuch').err", "0"}, `"ERR Unknown Redis command called from script: 'CLIENT nosuch'"`},
 			{[]string{"EVAL", "return redis.call('multi')", "0"}, "-ERR This Redis command is not allowed from script*"},
