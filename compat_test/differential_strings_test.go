@@ -27,7 +27,7 @@ func TestDifferentialStrings(t *testing.T) {
 		d.clean(t)
 		if isRecent && seed%4 == 0 {
 			if redis, cell := sideEffects(t, d.redis, s), sideEffects(t, d.cell, s); redis != cell {
-				t.Fatalf("seed %d: %s", seed, firstDifferentLine(redis, cell))
+				t.Errorf("seed %d: %s", seed, firstDifferentLine(redis, cell))
 			}
 			d.clean(t)
 		}

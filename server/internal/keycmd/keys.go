@@ -140,9 +140,19 @@ func moveTo(env *Env, c Call, v engine.Value) {
 	}
 	to := env.Shards.Key(c.Key.DB, c.Args[2])
 	env.Shards.EngineOf(c.Key).Delete(c.Key)
-	env.Shards.EngineOf(to).StoreValue(to, v)
+	env.replace(to, v)
 	env.Events.Notify(notify.EventOfKeys, "rename_from", c.Key.DB, c.Key.Bytes)
 	env.Events.Notify(notify.EventOfKeys, "rename_to", to.DB, to.Bytes)
+}
+
+// replace stores the value that RENAME or COPY brings. To Redis the key is then new, whatever it
+// held, and it has the event of a new key. A TAT is stored in place, without that event.
+func (env *Env) replace(key engine.Key, v engine.Value) {
+	e := env.Shards.EngineOf(key)
+	if !v.IsTAT() {
+		e.Delete(key)
+	}
+	e.StoreValue(key, v)
 }
 
 const errSameObject = "ERR source and destination objects are the same"
@@ -180,7 +190,7 @@ func copyKey(env *Env, c Call, w *resp.Writer) {
 		w.Int(0)
 		return
 	}
-	env.Shards.EngineOf(to).StoreValue(to, v)
+	env.replace(to, v)
 	env.Events.Notify(notify.EventOfKeys, "copy_to", to.DB, to.Bytes)
 	w.Int(1)
 }
