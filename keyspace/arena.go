@@ -53,15 +53,20 @@ func (a *arena) mayGrow(n int) bool { return int(a.used)+n <= int(a.limit) && a.
 
 // append adds key's record and returns its offset.
 func (a *arena) append(key []byte, pool *pool[arenaBlock]) uint32 {
-	if a.used == noRecord {
-		a.used, a.dead, a.lost = 1, 1, 1
-	}
-	record := a.used
+	record := a.begin()
 	a.extend(recordBytes(len(key)), pool)
 	header := [recordHeaderBytes]byte{byte(len(key)), byte(len(key) >> 8)}
 	a.write(record, header[:])
 	a.write(record+recordHeaderBytes, key)
 	return record
+}
+
+// begin returns the offset of the next record.
+func (a *arena) begin() uint32 {
+	if a.used == noRecord {
+		a.used, a.dead, a.lost = 1, 1, 1
+	}
+	return a.used
 }
 
 // extend adds n bytes of any content.

@@ -28,8 +28,12 @@ func (s *segment) recordBytes(record uint32) int {
 	if !s.hasData {
 		return recordBytes(s.arena.keyBytes(record))
 	}
-	header := s.arena.dataHeader(record)
-	return int(header-record) + dataHeaderBytes + s.arena.uint16At(header)
+	return s.arena.dataRecordBytes(record)
+}
+
+func (a *arena) dataRecordBytes(record uint32) int {
+	header := a.dataHeader(record)
+	return int(header-record) + dataHeaderBytes + a.uint16At(header)
 }
 
 // dataHeader returns the offset of what follows a record's key.
@@ -80,10 +84,49 @@ func (a *arena) writeUint16(at uint32, n int) {
 // copyRecord appends a record of another arena to the segment's, and returns its new offset. Data
 // keeps its room, so a rebuild never needs more memory than the live records had.
 func (t *Table) copyRecord(s *segment, from *arena, record uint32) uint32 {
-	copied := s.arena.append(from.key(record, &t.keyScratch), &t.arenaPool)
-	if s.hasData {
-		s.arena.appendRoom(from.uint16At(from.dataHeader(record)), &t.arenaPool)
-		s.arena.writeData(copied, from.data(record, &t.dataScratch))
+	if !s.hasData {
+		return s.arena.append(from.key(record, &t.keyScratch), &t.arenaPool)
+	}
+	n := from.dataRecordBytes(record)
+	copied := s.arena.begin()
+	s.arena.extend(n, &t.arenaPool)
+	for at := copied; n > 0; {
+		piece := from.blocks[record/arenaBlockBytes].bytes()[record%arenaBlockBytes:]
+		piece = piece[:min(len(piece), n)]
+		s.arena.write(at, piece)
+		at, record, n = at+uint32(len(piece)), record+uint32(len(piece)), n-len(piece)
 	}
 	return copied
+}
+
+// Data that grows leaves a record behind at each step, so a table with data puts up with half the
+// waste of one without. It can afford to, as dropWaste is much cheaper than a rebuild.
+const dataWasteShare = 10
+
+// hasRoomForData is arena.hasRoom for a segment with data.
+func (s *segment) hasRoomForData(n int) bool {
+	a := &s.arena
+	end := max(1, int(a.used)) + n
+	return end <= len(a.blocks)*arenaBlockBytes || end <= int(a.limit) && a.dead <= a.used/dataWasteShare
+}
+
+// dropWaste moves the records of the segment's entries together. The entries keep their slots, so
+// no key is hashed.
+func (t *Table) dropWaste(s *segment) {
+	old := t.detachArena(s)
+	for _, block := range s.groups {
+		for i := range block {
+			g := &block[i]
+			for slot := range slotsPerGroup {
+				record := uint32(noRecord)
+				if g.full().has(slot) {
+					record = t.copyRecord(s, &old, g.record(slot))
+				}
+				g.setRecord(slot, record)
+			}
+		}
+	}
+	s.arena.limit = maxArenaBytes
+	t.moves.bytes += int(s.arena.used)
+	t.releaseArena(old)
 }

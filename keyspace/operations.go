@@ -106,8 +106,12 @@ func (t *Table) makeRoom(s *segment, n int, now int64) {
 	if churning && blocks <= len(s.groups) && s.arena.mayGrow(n) {
 		return
 	}
-	entries := t.gather(s)
 	bytes := s.arena.live() + n
+	if s.hasData && !churning && int(s.live) < s.capacity() && bytes+bytes/8 <= maxArenaBytes {
+		t.dropWaste(s)
+		return
+	}
+	entries := t.gather(s)
 	full := blocks > maxBlocks || bytes+bytes/16 > maxArenaBytes
 	if full && t.maySplit(s) {
 		t.split(s, entries, churning)
@@ -116,7 +120,7 @@ func (t *Table) makeRoom(s *segment, n int, now int64) {
 	if churning {
 		blocks = max(blocks, len(s.groups))
 	}
-	if churning || s.arena.wasteful() || int(s.arena.used)+n > int(s.arena.limit) {
+	if churning || s.arena.wasteful() || int(s.arena.used)+n > int(s.arena.limit) || s.hasData && !s.hasRoomForData(n) {
 		old := t.detachArena(s)
 		t.refill(s, blocks, entries, &old)
 		t.releaseArena(old)

@@ -123,6 +123,9 @@ func (s *segment) vacancyFor(hash uint64, keyBytes, n int, now int64) (found vac
 	if found.group.free().has(found.slot) && int(s.live) >= s.capacity() {
 		return found, false
 	}
+	if s.hasData {
+		return found, found.spare || s.hasRoomForData(n)
+	}
 	return found, found.spare || s.arena.hasRoom(n)
 }
 

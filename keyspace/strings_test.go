@@ -139,7 +139,7 @@ func TestGrowingDataKeepsUseAndWastesLittle(t *testing.T) {
 	if e := m.table.Find(goodHash(name(0)), name(0)); e.group.use(e.slot) != Favored {
 		t.Error("an entry lost its use when its data grew")
 	}
-	if got, least := m.table.UsedBytes()/keys, StringBytes(16, 84); got < least || got > least*4/3 {
+	if got, least := m.table.UsedBytes()/keys, StringBytes(16, 84); got < least || got > least*6/5 {
 		t.Errorf("%d bytes a key, of which %d are needed", got, least)
 	}
 	for i := range keys {
