@@ -131,13 +131,20 @@ func (e *Engine) StoreValue(key Key, v Value) {
 // NoExpiry. An expiry in the past deletes the key. A value that is its own expiry in nanoseconds,
 // by gcra.AgreesWithExpiry, is stored as a TAT unless that has passed.
 func (e *Engine) StoreString(key Key, value []byte, expiryMillis int64) {
-	if expiryMillis <= e.stringClock() {
-		e.Delete(key)
-		return
-	}
-	if tatNanos, ok := parseTAT(value); ok && tatNanos > e.now && expiryMillis != NoExpiry &&
+	tatNanos, isTAT := parseTAT(value)
+	if isTAT && tatNanos > e.now && expiryMillis > e.stringClock() && expiryMillis != NoExpiry &&
 		gcra.AgreesWithExpiry(tatNanos, min(expiryMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli) {
 		e.Store(key, tatNanos)
+	} else {
+		e.StoreVerbatim(key, value, expiryMillis)
+	}
+}
+
+// StoreVerbatim is StoreString for a caller who has found that the value is not a TAT. A load needs
+// it: its engine does not know the time yet, and would take a TAT that has passed for a live one.
+func (e *Engine) StoreVerbatim(key Key, value []byte, expiryMillis int64) {
+	if expiryMillis <= e.stringClock() {
+		e.Delete(key)
 		return
 	}
 	entry := e.stringEntry(&key)

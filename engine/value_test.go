@@ -262,3 +262,23 @@ func TestCallsOnStringsAllocateNothing(t *testing.T) {
 		t.Errorf("%v allocations, %+v", n, d)
 	}
 }
+
+// BenchmarkGrowingStates gives 64,000 keys five permits each, so that every call moves a record.
+func BenchmarkGrowingStates(b *testing.B) {
+	e := atMidday()
+	keys := make([]Key, 64_000)
+	for i := range keys {
+		keys[i] = e.keyNamed(0, strconv.Itoa(1e15+i))
+	}
+	for i := 0; b.Loop(); i++ {
+		round := i / len(keys) % 5
+		if i%len(keys) == 0 && round == 0 {
+			e.Flush(0)
+			for e.Sweep(true) {
+			}
+		}
+		if grant, err := e.Acquire(&keys[i%len(keys)], 5, 1000, keys[round].Bytes); err != nil || grant.Refused {
+			b.Fatal(grant, err)
+		}
+	}
+}

@@ -20,6 +20,16 @@ func roomFor(dataBytes int) int {
 	return max(step, (dataBytes+step-1)&^(step-1))
 }
 
+// roomAfter returns the room for data that no longer fits the old one. Data that has grown by a small
+// step, as a log does with each call, gets room for another such step.
+func roomAfter(dataBytes, oldRoom int) int {
+	const smallStepBytes = 32
+	if step := dataBytes - oldRoom; 0 < step && step <= smallStepBytes {
+		return roomFor(dataBytes + step)
+	}
+	return roomFor(dataBytes)
+}
+
 // fits reports whether data may stay in that room: there is enough, and not far too much.
 func fits(dataBytes, room int) bool { return dataBytes <= room && room <= 2*dataBytes+64 }
 

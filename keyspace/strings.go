@@ -50,24 +50,25 @@ func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, 
 		panic("keyspace: Put of a key or of data that is too long")
 	}
 	s.count(deadline, +1)
-	use := Fresh
+	use, room := Fresh, roomFor(len(data))
 	if old.Exists() {
 		s.count(*old.Value(), -1)
 		a, record := &old.segment.arena, old.group.record(old.slot)
-		if fits(len(data), a.uint16At(a.dataHeader(record))) {
+		oldRoom := a.uint16At(a.dataHeader(record))
+		if fits(len(data), oldRoom) {
 			a.writeData(record, data)
 			*old.Value() = deadline
 			return
 		}
-		use = old.group.use(old.slot)
+		use, room = old.group.use(old.slot), roomAfter(len(data), oldRoom)
 		s.table.remove(old.segment, old.group, old.slot)
 		s.table.entries--
 	}
-	s.insert(entry{hash: hash, value: deadline, use: use}, key, data, now)
+	s.insert(entry{hash: hash, value: deadline, use: use}, key, data, room, now)
 }
 
-func (s *Strings) insert(e entry, key, data []byte, now int64) {
-	t, room := &s.table, roomFor(len(data))
+func (s *Strings) insert(e entry, key, data []byte, room int, now int64) {
+	t := &s.table
 	n := recordBytes(len(key)) + dataHeaderBytes + room
 	segment, to := t.vacancyFor(t.segmentOf(e.hash), e.hash, len(key), n, now)
 	before := segment.live
