@@ -49,6 +49,9 @@ func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool
 	case isLimit:
 		return a.put(db, target, tatNanos, alive), nil
 	case known.exists && !known.leftOut:
+		if !isTATRecord(known.value, known.expiryMillis) {
+			a.Shadow.edits.Add(1)
+		}
 		return a.storeIn(db, target, known.value, known.expiryMillis, at)
 	}
 	if a.remove(db, target); known.leftOut {

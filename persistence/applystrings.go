@@ -95,6 +95,7 @@ func change(edit edit) func(*Applier, [][]byte, Times) (Outcome, error) {
 		if old := a.current(a.db, words[1]); a.keepsPlain() && !old.leftOut {
 			if value, ok := edit(append(a.edited[:0], old.value...), old.exists, words); ok {
 				a.edited = value
+				a.Shadow.edits.Add(1)
 				return a.store(words[1], value, old.expiryMillis, at)
 			}
 		}

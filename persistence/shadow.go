@@ -1,6 +1,9 @@
 package persistence
 
-import "bytes"
+import (
+	"bytes"
+	"sync/atomic"
+)
 
 // A Shadow remembers strings that a Redis still has, though the sink may not.
 //
@@ -23,6 +26,7 @@ type Shadow struct {
 	forFiles bool
 	// incomplete says that strings were left out of which the shadow does not know.
 	incomplete bool
+	edits      atomic.Uint64
 }
 
 type sourceKind int
@@ -47,6 +51,10 @@ type knownString struct {
 	exists       bool
 	leftOut      bool // it exists, but its value is unknown
 }
+
+// Edits returns how many commands have changed a string in a way that must not be repeated, as INCR
+// does. Any goroutine may call it.
+func (s *Shadow) Edits() uint64 { return s.edits.Load() }
 
 // FromCellserver says that the commands now come from a cellserver, and frees the memory.
 func (s *Shadow) FromCellserver() {

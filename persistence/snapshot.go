@@ -21,6 +21,9 @@ func NewSnapshot(fsys vfs.FS, path string, header RDBHeader) (*Snapshot, error) 
 // Write writes entries of a database, made by AppendEntry. After an error, the snapshot must be aborted.
 func (s *Snapshot) Write(db int, entries []byte) error { return s.writer.Write(db, entries) }
 
+// ReplaceHistory gives the header's StreamPlace another ID, after all entries.
+func (s *Snapshot) ReplaceHistory(id string) { s.writer.aux(auxStreamID, id) }
+
 // Written returns how many bytes have gone to the file.
 func (s *Snapshot) Written() int64 { return s.writer.Written() }
 

@@ -113,7 +113,7 @@ func (s *Stream) SetShadow(shadow *persistence.Shadow) {
 }
 
 // Shadow returns what SetShadow has recorded, or else a new one. Only the user of all shards may
-// use it.
+// change it.
 func (s *Stream) Shadow() *persistence.Shadow {
 	s.mu.Lock()
 	defer s.mu.Unlock()

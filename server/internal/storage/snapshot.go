@@ -151,9 +151,12 @@ func directly(_ int, encode func()) error {
 func (p *Snapshots) write(use UsePiece) error {
 	config := p.store.Config()
 	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion}
-	var swaps uint64
+	var swaps, edits uint64
+	var shadow *persistence.Shadow
 	if err := use(0, func() {
 		swaps = p.store.Shards.Swaps()
+		shadow = p.store.Stream.Shadow()
+		edits = shadow.Edits()
 		header.Stream = p.store.SnapshotPlace() // read before the keys are, which may then include later changes
 	}); err != nil {
 		return err
@@ -165,6 +168,11 @@ func (p *Snapshots) write(use UsePiece) error {
 	if err := p.store.Shards.WritePiecesSince(swaps, file, use); err != nil {
 		file.Abort()
 		return err
+	}
+	if shadow.Edits() != edits {
+		// The keys may include a Redis's INCR that a partial resync would bring again. An unknown ID
+		// rules that out.
+		file.ReplaceHistory(identity.NewID())
 	}
 	if err = file.Finish(); err == nil {
 		p.savedOffset.Store(header.Stream.Offset)

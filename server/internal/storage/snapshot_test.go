@@ -1,15 +1,20 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
+	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/unittest"
+	"github.com/cellserver/cellserver/shard"
 )
 
 // wantSavedAfter checks that the next good snapshot is taken after exactly that long.
@@ -168,6 +173,27 @@ func TestAtEnd(t *testing.T) {
 			err := f.Snapshots.AtEnd()
 			if got := f.Snapshots.Status().Count; err != nil || got != row.snapshots {
 				t.Errorf("%s: %d snapshots, want %d; error %v", row.name, got, row.snapshots, err)
+			}
+		})
+	}
+}
+
+// TestSnapshotDuringIncrements is no basis for a partial resync, which would count them twice.
+func TestSnapshotDuringIncrements(t *testing.T) {
+	for command, resumes := range map[string]bool{"SET k 1": true, "INCRBY k 1": false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := start(t, vfs.NewDisk(1))
+			f.place = persistence.StreamPlace{ID: strings.Repeat("1", 40), Offset: 100}
+			master := persistence.NewApplier(1, &shard.Sink{Set: f.Shards}, func(persistence.Event) error { return nil })
+			master.Shadow = f.Stream.Shadow()
+			f.must(f.Snapshots.write(func(_ int, encode func()) error {
+				encode()
+				return master.Apply(bytes.Fields([]byte(command)), persistence.Times{})
+			}))
+			path := filepath.Join(f.Config().Dir, f.Config().DBFilename)
+			loaded, err := persistence.LoadSnapshot(f.disk, path, persistence.LoadOptions{Databases: 1}, persistence.Discard)
+			if f.must(err); (loaded.Stream == f.place) != resumes {
+				t.Errorf("during %s: the snapshot is at %+v", command, loaded.Stream)
 			}
 		})
 	}
