@@ -141,7 +141,8 @@ func TestRedisCli(t *testing.T) {
 	// A session starts with COMMAND DOCS, from which HELP is answered.
 	session := run("CL.THROTTLE a 1 1 60\nHELP CL.THROTTLE\nNOSUCH\nINFO\n")
 	for _, part := range []string{
-		"0\n2\n1\n-1\n60\n", "key max_burst|WINDOW count period [quantity]", "Decides whether a call may pass",
+		"0\n2\n1\n-1\n60\n", "key max_burst|WINDOW|SLIDING|LOG count period|DAY|WEEK|MONTH|YEAR|period@zone [quantity]",
+		"Decides whether a call may pass",
 		"ERR unknown command 'NOSUCH'", "# Server", "redis_version:7.0", "# Clients", "# Memory", "# Stats", "db5:keys=1",
 	} {
 		if !strings.Contains(session, part) {
