@@ -39,6 +39,7 @@ type rdbReader struct {
 	found   Found
 	version int
 	valkey  bool
+	strings bool // the file has auxStrings
 
 	db           uint64
 	beyond       bool  // the file has a database that does not exist here
@@ -196,6 +197,10 @@ func (r *rdbReader) aux() error {
 	switch string(name) {
 	case auxClock:
 		unitNanos, r.found.ours = 1, true
+		r.found.Stream.SkipsStrings = r.found.Stream.ID != "" && !r.strings // both come before the clock
+	case auxStrings:
+		r.strings = true
+		return r.in.skipStrings(1)
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:

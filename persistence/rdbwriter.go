@@ -24,6 +24,8 @@ const (
 	auxCompleteAt = "cellserver-complete-at"
 	// auxLeftOut is the name of the field for StreamPlace.LeftOut.
 	auxLeftOut = "cellserver-left-out"
+	// auxStrings is the name of the field that a file has unless StreamPlace.SkipsStrings is set.
+	auxStrings = "cellserver-strings"
 	// writerBytes is the size of a write.
 	writerBytes = 64 << 10
 )
@@ -50,6 +52,8 @@ type StreamPlace struct {
 	DB     int    // the database that the stream has selected there
 
 	LeftOut bool // the history includes keys or functions that the file lacks
+	// SkipsStrings says that the writer kept no plain strings: it had limits-only, or was release 0.2.0.
+	SkipsStrings bool
 }
 
 // RDBWriter writes an RDB file to out, piece by piece. Only one goroutine may use it.
@@ -84,6 +88,9 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		w.aux(auxStreamOffset, strconv.FormatInt(stream.Offset, 10))
 		if stream.LeftOut {
 			w.aux(auxLeftOut, "1")
+		}
+		if !stream.SkipsStrings {
+			w.aux(auxStrings, "1")
 		}
 	}
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))

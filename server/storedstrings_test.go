@@ -192,3 +192,27 @@ func TestLimitsOnlyKeepsStates(t *testing.T) {
 		t.Error(logged())
 	}
 }
+
+// The same goes for a replica that was 0.2.0: its snapshot lacks the same field.
+func TestReplicaFetchesStringsThatItSkipped(t *testing.T) {
+	parallel(t)
+	master, dir := startServer(t, nil), t.TempDir()
+	c := dial(t, master)
+	mustRun(c, "SET counter 7")
+	for _, run := range []struct {
+		limitsOnly       bool
+		fullSyncs, value string
+	}{{true, "1", "nil"}, {true, "1", "nil"}, {false, "2", `"7"`}, {false, "2", `"7"`}} {
+		t.Run("", func(t *testing.T) {
+			s := newServer(t, func(c *Config) {
+				c.Dir, c.LimitsOnly, c.ReplicaOf = dir, run.limitsOnly, strings.Replace(address(master), ":", " ", 1)
+			})
+			serveLoaded(t, s)
+			linkIsUp(t, s)
+			replica := dial(t, s)
+			replica.expect("GET counter", run.value)
+			replica.expect("SAVE", "OK")
+			expectField(dial(t, master), "stats", "sync_full", run.fullSyncs)
+		})
+	}
+}

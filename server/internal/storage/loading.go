@@ -202,9 +202,13 @@ func (l *load) finish(found *persistence.Loaded) {
 }
 
 // resume continues the stream of a replica where its snapshot ends, so that the master need not send all keys again. A log does not say
-// where its changes end in the stream, so after loading one a replica needs them.
+// where its changes end in the stream, so after loading one a replica needs them. So does one that has begun to keep strings.
 func (l *load) resume(place persistence.StreamPlace) {
-	if place.ID != "" && l.followsMaster() {
+	switch {
+	case place.ID == "" || !l.followsMaster():
+	case place.SkipsStrings && !l.config.LimitsOnly:
+		l.store.Log.Notice("The snapshot was written by a server that skipped strings, so this replica asks for a full resync")
+	default:
 		l.store.Stream.Restart(replication.History{ID: place.ID, Offset: place.Offset})
 		l.store.Stream.SetRelayed(true)
 		l.store.Stream.Relay(nil, place.DB)

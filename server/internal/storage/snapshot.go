@@ -158,6 +158,7 @@ func (p *Snapshots) write(use UsePiece) error {
 		shadow = p.store.Stream.Shadow()
 		edits = shadow.Edits()
 		header.Stream = p.store.SnapshotPlace() // read before the keys are, which may then include later changes
+		header.Stream.SkipsStrings = p.store.Config().LimitsOnly
 	}); err != nil {
 		return err
 	}
