@@ -198,7 +198,8 @@ func (t trial) measureMemory(ctx context.Context, b bench) (sample algorithmSamp
 	if err := st.run(steps...); err != nil {
 		return sample, err
 	}
-	if err := t.server.waitQuiet(ctx); err != nil {
+	// A server that sweeps millions of keys is never quiet, and no other one is running.
+	if err := sleep(ctx, quietInterval); err != nil {
 		return sample, err
 	}
 	after, err := t.server.resident()

@@ -134,7 +134,7 @@ func algorithmNames() (names []string) {
 func (p *algorithmsPlan) define(flags *flag.FlagSet) {
 	flags.StringVar(&p.loads, "loads", strings.Join(algorithmNames(), ","), "which algorithms, by name")
 	flags.StringVar(&p.parts, "parts", strings.Join(algorithmParts, ","), "what to measure of them")
-	flags.IntVar(&p.memoryCalls, "memory-calls", 10_000_000, "calls that fill cellserver in the part memory; Redis gets a tenth")
+	flags.IntVar(&p.memoryCalls, "memory-calls", 5_000_000, "calls that fill cellserver in the part memory; Redis gets a tenth")
 	flags.StringVar(&p.baseline, "baseline", "", "an earlier cellserver binary, to compare the load gcra with")
 	flags.BoolVar(&p.withRedis, "redis", true, "measure Redis too, which takes most of the time")
 }
