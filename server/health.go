@@ -48,8 +48,13 @@ func (s *Server) isOutOfMemory() bool {
 		return false
 	}
 	// Not usedMemory minus entryMemory, which would read the entries twice while they are evicted.
-	withoutKeys := s.clientMemory() + s.maxmemory.otherBytes.Load()
-	return c.MaxMemoryPolicy == config.NoEviction || withoutKeys > c.MaxMemoryBytes
+	remaining := s.clientMemory() + s.maxmemory.otherBytes.Load()
+	if evictsExpiringOnly(c) {
+		for _, l := range s.loops {
+			remaining += l.published.LastingBytes()
+		}
+	}
+	return c.MaxMemoryPolicy == config.NoEviction || remaining > c.MaxMemoryBytes
 }
 
 // isToFollow reports whether the cluster has made this node a replica, which it may learn only after a start. The loops hear it a moment later.

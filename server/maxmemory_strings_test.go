@@ -13,7 +13,7 @@ func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
 	for _, policy := range []string{"volatile-ttl", "volatile-random", "allkeys-lru"} {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, policy })
 		c := dial(t, s)
-		leaveRoom(t, s, c)
+		bound := leaveRoom(t, s, c)
 		for n := range 20 {
 			c.expect(fmt.Sprintf("SET kept:%d 1", n), "OK")
 		}
@@ -26,6 +26,10 @@ func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
 		}
 		if refused != strings.HasPrefix(policy, "volatile") {
 			t.Errorf("%s: writes were refused: %t", policy, refused)
+		}
+		if refused { // well over the bound, whatever the client's buffers take
+			c.expect(fmt.Sprint("CONFIG SET maxmemory ", bound-roomForKeys/2), "OK")
+			eventually(t, "the server is not ready", s.isOutOfMemory)
 		}
 		for n := 0; n < 20 && refused; n++ {
 			c.expect(fmt.Sprintf("GET kept:%d", n), `"1"`)
