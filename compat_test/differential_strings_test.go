@@ -16,10 +16,10 @@ import (
 func TestDifferentialStrings(t *testing.T) {
 	t.Parallel()
 	d := startDuel(t, []string{"--shards", "3"}, []string{"--notify-keyspace-events", "EAn"})
-	isRecent := d.redis.ask(t, 2, "COMMAND", "INFO", "INCREX").([]any)[0] != nil &&
-		!strings.Contains(fmt.Sprint(d.redis.ask(t, 2, "INFO", "server")), "valkey")
+	isValkey := strings.Contains(fmt.Sprint(d.redis.ask(t, 2, "INFO", "server")), "valkey")
+	isRecent := !isValkey && d.redis.ask(t, 2, "COMMAND", "INFO", "INCREX").([]any)[0] != nil
 	for seed := range uint64(testenv.Size(40, 1000)) {
-		g := stringGrammar{grammar{rand.New(rand.NewPCG(seed, 0))}, isRecent}
+		g := stringGrammar{grammar{rand.New(rand.NewPCG(seed, 0))}, isRecent, isValkey}
 		s := sequence{steps: g.steps(randomSteps), pipelined: true, resp3: seed%2 == 1}
 		if differences, _ := d.fight(s); len(differences) > 0 {
 			t.Fatalf("seed %d\n%s\n%s", seed, strings.Join(differences, "\n"), d.shrink(t, s))
@@ -82,6 +82,7 @@ func firstDifferentLine(redis, cell string) string {
 type stringGrammar struct {
 	grammar
 	isRecent bool // the other server is Redis 8.8 or later
+	isValkey bool
 }
 
 func (g stringGrammar) steps(n int) (steps []step) {
@@ -114,7 +115,11 @@ func (g stringGrammar) command() string {
 	case 12:
 		return g.expire(key)
 	case 13:
-		return g.pick("GETEX "+key+g.expiry("PERSIST"), "PERSIST "+key, "GETDEL "+key, "DEL "+key+" "+g.key())
+		expiry := g.expiry("PERSIST")
+		if g.isValkey { // it refuses an invalid time even for a missing key, where Redis answers nil
+			expiry = g.pick("", " PERSIST", " EX 90000", " PXAT 4102444800123")
+		}
+		return g.pick("GETEX "+key+expiry, "PERSIST "+key, "GETDEL "+key, "DEL "+key+" "+g.key())
 	case 14:
 		return g.pick("RENAME ", "RENAMENX ", "COPY ") + key + " " + g.key()
 	case 15, 16, 17:
