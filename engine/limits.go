@@ -100,16 +100,9 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 		_, err := e.decideOnState(limitstate.Throttle, &r.Key, &r.Limit, r.Quantity, decision)
 		return err
 	}
-	entry, stored, err := e.lookUp(&r.Key)
-	if err != nil {
-		return err
-	}
+	entry, err := e.decideOnTAT(&r.Key, &r.Limit, r.Quantity, decision)
 	r.entry = entry
-	if err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision); err != nil {
-		return err
-	}
-	markUse(entry, decision)
-	return nil
+	return err
 }
 
 // decideAgain decides on a request that Decide has accepted, with that quantity, and counts nothing.

@@ -38,7 +38,7 @@ func scheduleCall(s *Server, c *call, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	writeIntegers(w, boolInt(decision.Limited), decision.WaitMillis())
+	writeIntegers(w, int64(count(decision.Limited)), decision.WaitMillis())
 }
 
 func writeIntegers(w *resp.Writer, integers ...int64) {
@@ -46,13 +46,6 @@ func writeIntegers(w *resp.Writer, integers ...int64) {
 	for _, n := range integers {
 		w.Int(n)
 	}
-}
-
-func boolInt(condition bool) int64 {
-	if condition {
-		return 1
-	}
-	return 0
 }
 
 // answerAll answers CL.MTHROTTLE key max_burst count period quantity [key max_burst count period quantity ...], and CL.MPROBE,

@@ -20,7 +20,7 @@ func acquire(s *Server, c *call, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	writeIntegers(w, boolInt(grant.Refused), limit, grant.InFlight, grant.RetryAfterMillis)
+	writeIntegers(w, int64(count(grant.Refused)), limit, grant.InFlight, grant.RetryAfterMillis)
 }
 
 // renew answers CL.RENEW key ttl_ms id.
@@ -43,6 +43,6 @@ func writeHeld(w *resp.Writer, held bool, err error) {
 	if err != nil {
 		w.Error(err.Error())
 	} else {
-		w.Int(boolInt(held))
+		w.Int(int64(count(held)))
 	}
 }
