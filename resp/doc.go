@@ -38,8 +38,8 @@
 // were cut into packets (Redis lets a too long line pass if it arrives in one
 // piece), and in that a zero byte does not end a line.
 //
-// Nearly all commands are calls of CL.THROTTLE in one form, and
-// [Parser.NextThrottle] takes such a call whole. It is a short cut through the rules above, not an exception to them:
+// Nearly all commands are calls of CL.THROTTLE and its kin in a few forms, and
+// [Parser.NextShortCall] takes such a call whole. It is a short cut through the rules above, not an exception to them:
 // it gives the same result as Next and [ParseInt].
 //
 // # Replies
@@ -65,7 +65,7 @@
 //	protocolerror.go integer.go splitargs.go   what a command is made of, and what is not a command
 //	limits.go                                  how long it may be
 //	parser.go                                  any command
-//	shortcall.go                               the usual call of CL.THROTTLE
-//	shortlimits.go                             the usual call of CL.MTHROTTLE
+//	shortcall.go shortlimit.go                 the usual calls: their heads and their arguments
+//	deprecated.go                              earlier functions for those
 //	writer.go throttle.go errors.go            replies
 package resp

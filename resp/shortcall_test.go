@@ -3,63 +3,75 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// asThrottle says what NextThrottle should find in input: what Next does, if that is a call in the short form.
-func asThrottle(input []byte, limits Limits) string {
-	parser := Parser{Limits: limits}
-	words, n, err := parser.Next(input, nil)
-	if err != nil || len(words) < 5 || len(words) > 6 || !bytes.EqualFold(words[0], []byte("CL.THROTTLE")) || len(words[1]) > 999 {
-		return "none"
-	}
-	integers := [4]int64{3: 1}
-	for i, word := range words[2:] {
-		integer, ok := ParseInt(word)
-		if !ok || len(word) > 8 || word[0] == '+' || word[0] == '-' {
-			return "none"
-		}
-		integers[i] = integer
-	}
-	written := fmt.Appendf(nil, "*%d\r\n", len(words))
-	anything := func(count int) { // as Next does not look at what ends an argument
-		written = append(written, input[min(len(written), n):min(len(written)+count, n)]...)
-	}
-	for i, word := range words {
-		written = fmt.Appendf(written, "$%d\r", len(word))
-		if i == 1 {
-			anything(1)
-		} else {
-			written = append(written, '\n')
-		}
-		written = append(written, word...)
-		if i == 0 {
-			written = append(written, "\r\n"...)
-		} else {
-			anything(2)
-		}
-	}
-	if !bytes.Equal(written, input[:n]) { // blank commands before it, or lines with other ends
-		return "none"
-	}
-	return fmt.Sprint(string(words[1]), integers, n)
-}
+var (
+	shortNames  = []string{ShortThrottle: "CL.THROTTLE", ShortPThrottle: "CL.PTHROTTLE", ShortMThrottle: "CL.MTHROTTLE"}
+	windowNames = []string{ShortFixed: "WINDOW", ShortSliding: "SLIDING", ShortLog: "LOG"}
+)
 
-// nextThrottle says what NextThrottle finds in input, where that is a part of a larger buffer.
-func nextThrottle(input []byte, limits Limits) string {
-	parser := Parser{Limits: limits}
-	input = append(bytes.Clone(input), "\r\n99999999\r\n$1\r\n1\r\n"...)[:len(input)]
-	var integers [4]int64
-	key, n := parser.NextThrottle(input, &integers)
+// takeShort returns the words of the call that the short path finds in input, where that is a part of
+// a larger buffer. limit may have been used before.
+func takeShort(input []byte, limit *ShortLimit) (words []string, n int) {
+	parser := Parser{Limits: DefaultLimits()}
+	input = append(bytes.Clone(input), "\r\n9999999999999999\r\n$1\r\n1\r\n"...)[:len(input)]
+	command, arguments, n := parser.NextShortCall(input)
 	if n == 0 {
-		return "none"
+		return nil, 0
 	}
-	return fmt.Sprint(string(key), integers, n)
+	words = []string{shortNames[command]}
+	for ; arguments > 0; arguments -= LimitArguments {
+		size := limit.Parse(input[n:], min(arguments, LimitArguments))
+		if size == 0 {
+			return nil, 0
+		}
+		n += size
+		words = append(words, string(limit.Key), windowNames[limit.Window]+fmt.Sprint(limit.Integers[0]))
+		for _, integer := range limit.Integers[1:] {
+			words = append(words, fmt.Sprint(integer))
+		}
+	}
+	return words, n
 }
 
-func throttle(words ...string) string {
-	words = append([]string{"CL.THROTTLE"}, words...)
+// checkShort holds what the short path takes against what Next and ParseInt make of the same input.
+func checkShort(t *testing.T, input []byte, limit *ShortLimit) {
+	t.Helper()
+	got, size := takeShort(input, limit)
+	if size == 0 {
+		return
+	}
+	parser := Parser{Limits: DefaultLimits()}
+	words, n, err := parser.Next(input, nil)
+	var want []string
+	for i, word := range words {
+		integer, isInteger := ParseInt(word)
+		switch {
+		case i == 0:
+			want = append(want, strings.ToUpper(string(word)))
+		case i%LimitArguments == 1:
+			want = append(want, string(word))
+		case isInteger:
+			want = append(want, fmt.Sprint(integer))
+		case i%LimitArguments == 2:
+			want = append(want, strings.ToUpper(string(word))+"0")
+		default:
+			want = append(want, "no integer")
+		}
+	}
+	if len(want) == LimitArguments {
+		want = append(want, "1")
+	}
+	if err != nil || n != size || !slices.Equal(got, want) {
+		t.Fatalf("%.200q: %q of %d bytes, and by Next %q of %d, %v", input, got, size, want, n, err)
+	}
+}
+
+func multibulk(call string) string {
+	words := strings.Fields(call)
 	text := fmt.Sprintf("*%d\r\n", len(words))
 	for _, word := range words {
 		text += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
@@ -67,119 +79,104 @@ func throttle(words ...string) string {
 	return text
 }
 
-var shortCalls = []string{
-	throttle("user123", "15", "30", "60"),
-	throttle("user123", "15", "30", "60", "2"),
-	throttle("", "0", "1", "1"),
-	throttle("k", "99999999", "007", "00000000", "0"),
-	throttle(strings.Repeat("k", 99), "1", "2", "3"),
-	throttle(strings.Repeat("k", 100), "1", "2", "3"),
-	throttle(strings.Repeat("k", 999), "1", "2", "3"),
-	strings.Replace(throttle("\r\n$1\r\n", "15", "30", "60"), "CL.THROTTLE", "cl.Throttle", 1),
-	throttle("a", "1", "2", "3") + throttle("b", "4", "5", "6", "7"),
-	strings.Replace(throttle("k", "1", "2", "3"), "k\r\n", "k\rx", 1),
-	strings.Replace(throttle("k", "1", "2", "3"), "3\r\n", "3x\n", 1),
+var usualCalls = []string{
+	"CL.THROTTLE user123 15 30 60",
+	"CL.THROTTLE user123 15 30 60 2",
+	"cl.pThrottle k 15 30 60000",
+	"CL.PTHROTTLE k Sliding 100 60000 0",
+	"CL.THROTTLE k WINDOW 100 60",
+	"CL.THROTTLE k log 100 60 -1",
+	"CL.THROTTLE k -1 +0 -0 +1234567",
+	"CL.THROTTLE k 123456789 -12345678 1234567890 +123456789012345",
+	"CL.THROTTLE k 9999999999999999 0000000000000001 -999999999999999 1234567812345678",
+	"CL.MTHROTTLE a 1 2 3 4 b 1 2 3 4 c LOG +6 123456789 -8",
+	"CL.MTHROTTLE a 1 2 3 4 " + strings.Repeat("k", 100) + " 5 6 7 8",
 }
 
-var otherCalls = []string{
-	"",
-	"*6\r\n",
-	"CL.THROTTLE user123 15 30 60\r\n",
-	"\r\n" + throttle("user123", "15", "30", "60"),
-	throttle(),
-	throttle("user123", "15", "30"),
-	throttle("user123", "15", "30", "60", "2", "3"),
-	throttle(strings.Repeat("k", 1000), "1", "2", "3"),
-	strings.Replace(throttle(strings.Repeat("k", 99), "1", "2", "3"), "$99", "$099", 1),
-	throttle("k", "100000000", "2", "3"),
-	throttle("k", "-1", "2", "3"),
-	throttle("k", "1", "+2", "3"),
-	throttle("k", "1", "2", ""),
-	throttle("k", "1", "2", "3", "4x"),
-	throttle("k", "1", "2", "3", "4/"),
-	throttle("k", "1", "2", "3", "4:"),
-	strings.Replace(throttle("k", "1", "2", "3"), "$1\r\nk", "$01\r\nk", 1),
-	strings.Replace(throttle("k", "1", "2", "3"), "$1\r\n3", "$1\rx3", 1),
-	strings.Replace(throttle("k", "1", "2", "3"), "CL.THROTTLE", "CL\x0eTHROTTLE", 1),
-	strings.Replace(throttle("k", "1", "2", "3"), "*5", "*4", 1),
-	strings.Replace(throttle("k", "1", "2", "3"), "*5", "*7", 1),
+var unusualCalls = []string{
+	"CL.THROTTLE k 12345678123456789 1 1",
+	"CL.THROTTLE k + 1 1",
+	"CL.THROTTLE k +-1 1 1",
+	"CL.THROTTLE k 1 WINDOW 1",
+	"CL.THROTTLE k WINDOW 1 DAY",
+	"CL.THROTTLE k WINDOWS 1 1",
+	"CL.THROTTLE k SLIDINGS 1 1",
+	"CL.THROTTLE k LO 1 1",
+	"CL.PTHROTTLE k 1 1",
+	"CL.PTHROTTLE k 1 1 1 1 1",
+	"CL.MTHROTTLE k 1 1 1 1",
+	"CL.MTHROTTLE a 1 1 1 1 b 1 1 1",
+	"CL.PROBE k 1 1 1",
 }
 
-// NextThrottle takes a call as Next does, or leaves it.
-func TestNextThrottle(t *testing.T) {
-	limits := DefaultLimits()
-	for _, input := range shortCalls {
-		if got, want := nextThrottle([]byte(input), limits), asThrottle([]byte(input), limits); got != want || got == "none" {
-			t.Errorf("%.80q: %s, want %s", input, got, want)
+func TestShortCallForms(t *testing.T) {
+	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+		if _, n := takeShort([]byte(multibulk(call)), new(ShortLimit)); (n > 0) != slices.Contains(usualCalls, call) {
+			t.Errorf("%s: %d bytes taken", call, n)
 		}
 	}
-	for _, input := range otherCalls {
-		if got := nextThrottle([]byte(input), limits); got != "none" {
-			t.Errorf("%.80q: %s, want none", input, got)
+}
+
+// A call is taken as Next does, or left, whatever byte of it is changed and wherever it is cut. That
+// holds for a new ShortLimit and for one that has just parsed nearly the same call.
+func TestShortCallsAgreeWithNext(t *testing.T) {
+	var used ShortLimit
+	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+		input := []byte(multibulk(call))
+		check := func(variant []byte) {
+			checkShort(t, variant, new(ShortLimit))
+			checkShort(t, variant, &used)
+			checkShort(t, input, &used)
 		}
-	}
-	// Every cut and every changed byte of every input.
-	for _, input := range append(shortCalls, otherCalls...) {
-		if len(input) > 200 {
-			continue // a key of 100 bytes shows the same in less time
-		}
-		for i := range len(input) {
-			if got, want := nextThrottle([]byte(input[:i]), limits), asThrottle([]byte(input[:i]), limits); got != want {
-				t.Errorf("%.80q cut at %d: %s, want %s", input, i, got, want)
-			}
-			for change := range 256 {
-				changed := []byte(input)
-				changed[i] = byte(change)
-				if got, want := nextThrottle(changed, limits), asThrottle(changed, limits); got != want {
-					t.Errorf("%.80q: %s, want %s", changed, got, want)
-				}
+		for i := range input {
+			check(input[:i])
+			for _, change := range []byte("\x00\n\r\x0e\x17 $*+,-./0123456789:WwPM\x80\xb0\xff") {
+				changed := bytes.Clone(input)
+				changed[i] = change
+				check(changed)
 			}
 		}
 	}
 }
 
-// Where the buffer ends soon after the call, it is left to Next.
-func TestNextThrottleAtTheEndOfTheBuffer(t *testing.T) {
-	input := []byte(throttle("k", "1", "2", "3"))
-	longest := len("$8\r\n12345678\r\n") - len("$1\r\n3\r\n")
-	for spare := range longest + 1 {
-		buf := append(bytes.Clone(input), make([]byte, spare)...)[: len(input) : len(input)+spare]
-		parser := Parser{Limits: DefaultLimits()}
-		_, n := parser.NextThrottle(buf, new([4]int64))
-		if taken := n == len(input); taken != (spare == longest) {
-			t.Errorf("with %d bytes to spare it takes %d of %d", spare, n, len(input))
+// A ShortLimit keeps a copy of the last arguments, since servers reuse their buffers.
+func TestShortLimitInReusedBuffer(t *testing.T) {
+	var limit ShortLimit
+	buffer := make([]byte, 0, 100)
+	for count := range int64(3) {
+		input := append(buffer, strings.TrimPrefix(multibulk(fmt.Sprintf("k 5 %d 60", count)), "*4\r\n")...)
+		if n := limit.Parse(input, 4); n != len(input) || limit.Integers != [4]int64{5, count, 60, 1} {
+			t.Errorf("count %d: %v from %d bytes", count, limit.Integers, n)
 		}
 	}
 }
 
-// A command that has begun, and limits that not every short call keeps, are for Next.
-func TestNextThrottleStandsBack(t *testing.T) {
-	call := []byte(throttle("user123", "15", "30", "60"))
-	parser := Parser{Limits: DefaultLimits()}
-	if _, _, err := parser.Next(call[:10], nil); err != ErrIncomplete {
-		t.Fatal(err)
-	}
-	if _, n := parser.NextThrottle(call, new([4]int64)); n != 0 {
-		t.Error("took a command that Next has begun")
-	}
-	for name, limits := range map[string]Limits{
-		"unauthenticated": UnauthenticatedLimits(),
-		"few arguments":   {MaxArgs: 5, MaxBulkBytes: DefaultMaxBulkBytes},
-		"short arguments": {MaxArgs: DefaultMaxArgs, MaxBulkBytes: 998},
-	} {
-		if got := nextThrottle(call, limits); got != "none" {
-			t.Errorf("%s: took %s", name, got)
+// Nothing is read beyond the capacity, however close to it a call ends.
+func TestShortCallAtTheEndOfTheBuffer(t *testing.T) {
+	for _, call := range usualCalls[:9] {
+		input := []byte(multibulk(call))
+		for room := range len(input) + 20 {
+			buf := append(make([]byte, 0, room), input[:min(room, len(input))]...)
+			parser := Parser{Limits: DefaultLimits()}
+			_, arguments, n := parser.NextShortCall(buf)
+			if n > 0 {
+				n += new(ShortLimit).Parse(buf[n:], arguments)
+			}
+			if taken := n == len(input); taken && room < len(input) || !taken && room >= len(input)+7 {
+				t.Errorf("%s in %d bytes: %d of %d taken", call, room, n, len(input))
+			}
 		}
 	}
 }
 
-func FuzzNextThrottle(f *testing.F) {
-	for _, input := range append(shortCalls, otherCalls...) {
-		f.Add([]byte(input))
+func FuzzShortCall(f *testing.F) {
+	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+		f.Add([]byte(multibulk(call)), []byte(multibulk(usualCalls[0])))
 	}
-	f.Fuzz(func(t *testing.T, input []byte) {
-		if got, want := nextThrottle(input, DefaultLimits()), asThrottle(input, DefaultLimits()); got != want {
-			t.Errorf("%.200q: %s, want %s", input, got, want)
+	f.Fuzz(func(t *testing.T, first, second []byte) {
+		var limit ShortLimit
+		for _, input := range [][]byte{first, second, first} {
+			checkShort(t, input, &limit)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -71,6 +72,8 @@ type batch struct {
 	asking      map[*call]bool   // those that came after ASKING
 	position    shard.Position   // the log must be safe up to here before the replies leave, and perhaps replicas must have the stream
 	parkedNs    int64            // when the batch began to wait for replicas
+
+	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
 }
 
 func newBatch(shards int) *batch {

@@ -40,7 +40,7 @@
 //
 // A command is looked up and then has to pass the gates: one list of everything that can stop a command, in Redis's order (gates.go).
 // The list is the same for commands from connections, transactions and scripts. While every gate is open for a connection, its
-// calls of CL.THROTTLE in their usual form skip all this and go straight from the input into the batch (loop.addShortCalls).
+// calls on limits in their usual forms skip all this and go straight from the input into the batch (loop.addShortCalls).
 //
 // A command runs in a [session], which has the database and the version of the protocol: that of the connection, or that of a script.
 //
@@ -99,7 +99,7 @@
 //
 // The path of a call:
 //
-//	accept.go input.go parse.go limits.go gates.go route.go execute.go commit.go output.go unsent.go
+//	accept.go input.go parse.go shortcalls.go limits.go gates.go route.go execute.go commit.go output.go unsent.go
 //	run.go pass.go turns.go rest.go bustle.go check.go  the loop itself
 //	step.go ownership.go busy.go transaction.go         commands as one step over shards
 //	task.go background.go chores.go                     work in pieces, or on another goroutine

@@ -106,42 +106,6 @@ func parseSeveral(s *Server, b *batch, c *call) error {
 	return nil
 }
 
-// addShortSeveral adds the call of CL.MTHROTTLE at the start of data, if package resp recognizes it, and returns its length. It
-// returns 0 for any other call, and for one with very many keys or with keys of several shards: admit handles those.
-func (l *loop) addShortSeveral(b *batch, c *conn, data []byte) (n int) {
-	count, n := c.parser.NextThrottleAll(data)
-	if n == 0 || count > usualLimits || l.server.throttleAll == nil {
-		return 0
-	}
-	shards, before := l.server.shards, len(b.requests)
-	requests := b.requests
-	var integers [4]int64
-	for range count {
-		key, size := resp.NextLimit(data[n:], &integers)
-		if size == 0 {
-			return 0
-		}
-		n += size
-		var r *engine.Request
-		requests, r = addRequest(requests)
-		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(key), key
-		r.Limit.MaxBurst, r.Limit.Count, r.Limit.Period, r.Quantity = integers[0], integers[1], integers[2], integers[3]
-		r.Limit.Unit, r.Limit.Window = gcra.Seconds, false
-		if first := requests[before].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(r.Key.Hash, first) {
-			return 0
-		}
-	}
-	b.requests = requests
-	c.last = l.server.throttleAll
-	call := b.add()
-	call.conn, call.command, call.mute, call.err = c, l.server.throttleAll, false, nil
-	call.several, call.args = requests[before:], nil
-	call.key = call.several[0].Key
-	call.shard = shards.OfHash(call.key.Hash)
-	b.furtherKeys += count - 1
-	return n
-}
-
 // appendRequests parses the words of a call of several limits.
 func appendRequests(requests []engine.Request, s *Server, c *call) ([]engine.Request, error) {
 	words, wordsEach := c.args[1:], c.command.Keys.Step

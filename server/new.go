@@ -102,12 +102,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 
 // findShortCalls finds the commands that addShortCalls looks for, by the names that they answer to.
 func (s *Server) findShortCalls() {
-	if cmd := s.commands.named([]byte("cl.throttle")); cmd != nil && cmd.decide != nil {
-		s.throttle = cmd
-	}
-	if cmd := s.commands.named([]byte("cl.mthrottle")); cmd != nil && cmd.parse != nil {
-		s.throttleAll = cmd
-	}
+	s.short = findShortCommands(s.commands)
 }
 
 func (s *Server) newLoop(index int) (*loop, error) {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -100,7 +99,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		c.tracking.endCaching(cmd)
 	}
 	l.asked = c.asking || c.multi != nil && c.multi.asked || cmd != nil && cmd.Has(command.Asking)
-	if err == nil && !(short && cmd == l.server.throttle && l.view == nil) {
+	if err == nil && !(short && cmd == l.server.short[resp.ShortThrottle] && l.view == nil) {
 		by := asGiven
 		if c.multi != nil {
 			by = asQueued
@@ -212,49 +211,6 @@ func (l *loop) add(b *batch, c *conn, cmd *operation, shard int) *call {
 func (l *loop) addFailure(b *batch, c *conn, err error) {
 	call := l.add(b, c, nil, l.index)
 	call.key, call.err = engine.Key{}, err
-}
-
-// takesShortCalls reports whether admit would add any CL.THROTTLE to the batch without further checks, which is true of nearly
-// all connections nearly all the time.
-func (l *loop) takesShortCalls(c *conn) bool {
-	if l.server.throttle == nil || c.held != nil || c.multi != nil || c.reply != replyOn || c.tracking.caching || l.monitored {
-		return false
-	}
-	for i := range gates {
-		if isOpen := gates[i].isOpen; isOpen != nil && !isOpen(l, c) {
-			return false
-		}
-	}
-	return true
-}
-
-// addShortCalls adds the calls of CL.THROTTLE and CL.MTHROTTLE at the start of data, as far as package resp recognizes them, and
-// returns what follows. The path that all commands take would produce the same calls; this one is only shorter.
-func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
-	var integers [4]int64
-	for len(data) > 0 && len(b.calls) < cap(b.calls) {
-		key, n := c.parser.NextThrottle(data, &integers)
-		if n == 0 {
-			if n = l.addShortSeveral(b, c, data); n == 0 {
-				return data
-			}
-			data = data[n:]
-			continue
-		}
-		hash := l.server.shards.Hash(key)
-		if !l.serves(hash) {
-			return data
-		}
-		data = data[n:]
-		c.last = l.server.throttle
-		call := b.add()
-		call.conn, call.command, call.mute, call.err = c, l.server.throttle, false, nil
-		call.key.DB, call.key.Hash, call.key.Bytes = c.db, hash, key
-		call.shard = l.server.shards.OfHash(call.key.Hash)
-		call.limit.MaxBurst, call.limit.Count, call.limit.Period, call.quantity = integers[0], integers[1], integers[2], integers[3]
-		call.limit.Unit, call.limit.Window = gcra.Seconds, false
-	}
-	return data
 }
 
 // addDecision adds a call of CL.THROTTLE key max_burst count period [quantity], or of a command like it.

@@ -109,7 +109,7 @@ func BenchmarkPublish(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				l.book(l.server.throttle, 16, 1600)
+				l.book(l.server.commands.named([]byte("cl.throttle")), 16, 1600)
 				publish()
 			}
 		})

@@ -32,15 +32,14 @@ type Server struct {
 	lifetime
 	replicating
 
-	settings    atomic.Pointer[Config] // read by config
-	setting     sync.Mutex             // held to change settings
-	log         *logging.Logger
-	clock       clock.Clock
-	acl         *acl.Store
-	commands    *operations
-	throttle    *operation // the command named CL.THROTTLE; nil if it was renamed
-	throttleAll *operation // the same for CL.MTHROTTLE
-	scripts     *script.Runtime
+	settings atomic.Pointer[Config] // read by config
+	setting  sync.Mutex             // held to change settings
+	log      *logging.Logger
+	clock    clock.Clock
+	acl      *acl.Store
+	commands *operations
+	short    shortCommands
+	scripts  *script.Runtime
 
 	store       *storage.Store
 	keys        keycmd.Env

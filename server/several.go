@@ -1,7 +1,6 @@
 package server
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/cellserver/cellserver/engine"
@@ -21,13 +20,6 @@ const (
 	// keptRequests is how many requests a batch keeps memory for.
 	keptRequests = usualLimits * batchCalls
 )
-
-// addRequest returns a request to fill in. It still has the fields of its previous use.
-func addRequest(requests []engine.Request) ([]engine.Request, *engine.Request) {
-	n := len(requests)
-	requests = slices.Grow(requests, 1)[:n+1]
-	return requests, &requests[n]
-}
 
 // announceAll makes the engine preload the memory that looking up the keys needs.
 func announceAll(e *engine.Engine, requests []engine.Request) {

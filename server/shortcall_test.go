@@ -2,13 +2,14 @@ package server
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-// TestShortCalls sends calls in the form that takes the short path, and the same ones with a + before an integer, which do not.
+// TestShortCalls sends calls in the form that takes the short path, and the same ones with 20 digits in a count, which do not.
 // In every state of a connection the replies must be the same, even if everything arrives in one piece.
 func TestShortCalls(t *testing.T) {
 	parallel(t)
@@ -32,7 +33,7 @@ func TestShortCalls(t *testing.T) {
 	}
 	longScript := make([]string, len(script))
 	for i, line := range script {
-		longScript[i] = strings.ReplaceAll(line, " 15 ", " +15 ")
+		longScript[i] = strings.NewReplacer(" 30 ", " 00000000000000000030 ", " 15 0 ", " 15 00000000000000000000 ").Replace(line)
 	}
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		for _, pieces := range []bool{false, true} {
@@ -43,6 +44,64 @@ func TestShortCalls(t *testing.T) {
 			}
 		}
 	})
+}
+
+// usualForms take the short path. Their neighbours differ in every field, so that one left from the
+// call before would show.
+var usualForms = []string{
+	"CL.THROTTLE a 15 30 600",
+	"CL.PTHROTTLE b 15 30 600000 2",
+	"CL.THROTTLE b 15 30 600000 2",
+	"CL.THROTTLE c SLIDING 30 600 3",
+	"CL.THROTTLE d window 30 600",
+	"CL.PTHROTTLE e LOG 30 60000 4",
+	"CL.THROTTLE f 9999999999 30 3600 1000000",
+	"CL.THROTTLE a +15 30 +600 -1",
+	"CL.THROTTLE a -1 30 600",
+	"CL.THROTTLE a -2 30 600",
+	"CL.THROTTLE c 15 30 600",
+	"CL.MTHROTTLE {u}1 WINDOW 30 600 1 {u}2 15 30 600 +2 {u}3 LOG 30 60 1",
+	"CL.MTHROTTLE {u}2 15 30 600 1 {u}1 WINDOW 30 600 -1 {u}4 SLIDING 30 6000000000 31",
+}
+
+// Each usual form is taken by the short path, and gets the reply that the general path gives.
+func TestUsualFormsAreShort(t *testing.T) {
+	parallel(t)
+	s := newStage(t)
+	c, _ := s.join()
+	for _, form := range usualForms {
+		b := newBatch(1)
+		input := append(b.input[:0], encode(strings.Fields(form)...)...)
+		if rest := s.addShortCalls(b, c, input); len(rest) > 0 || len(b.calls) != 1 {
+			t.Errorf("%s takes the general path", form)
+		}
+	}
+	everySetting(t, func(t *testing.T, configure func(*Config)) {
+		at := time.Now()
+		short, general := dial(t, startFrozenServer(t, at, configure)), dial(t, startFrozenServer(t, at, configure))
+		for _, form := range slices.Concat(usualForms, usualForms) {
+			calendar := "CL.THROTTLE calendar WINDOW 30 DAY"
+			for _, call := range []string{calendar, form, form} {
+				long := strings.ReplaceAll(call, " 30 ", " 00000000000000000030 ")
+				if got, want := short.run(call), general.run(long); got != want {
+					t.Errorf("%s: %s, want %s", call, got, want)
+				}
+			}
+		}
+	})
+}
+
+// A command that has taken the name of a usual one keeps its own meaning.
+func TestShortCallsOfRenamedCommands(t *testing.T) {
+	parallel(t)
+	c := dial(t, startFrozenServer(t, time.Now(), func(c *Config) {
+		readLines(t, c, "rename-command CL.THROTTLE old\nrename-command CL.PTHROTTLE CL.THROTTLE\n")
+	}))
+	c.expect("CL.THROTTLE k 9 1 1500", "[0 10 9 -1 1500]")
+	c.expect("old k 9 1 1 0", "[0 10 8 -1 2]")
+	if got := c.run("CL.PTHROTTLE k 9 1 1500"); !strings.HasPrefix(got, "-ERR unknown command") {
+		t.Errorf("under its former name: %s", got)
+	}
 }
 
 // replies sends the commands, one by one or together, and returns all that the server says before it closes the connection.

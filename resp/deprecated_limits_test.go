@@ -36,11 +36,11 @@ func checkThrottleAll(t *testing.T, input []byte) {
 	}
 	parser := Parser{Limits: DefaultLimits()}
 	words, n, err := parser.Next(input, nil)
-	if err != nil || n != size || len(words)%wordsPerLimit != 1 || !bytes.EqualFold(words[0], []byte("CL.MTHROTTLE")) {
+	if err != nil || n != size || len(words)%LimitArguments != 1 || !bytes.EqualFold(words[0], []byte("CL.MTHROTTLE")) {
 		t.Fatalf("%.200q: %s of %d bytes, and by Next %q of %d, %v", input, got, size, words, n, err)
 	}
 	want := ""
-	for words = words[1:]; len(words) > 0; words = words[wordsPerLimit:] {
+	for words = words[1:]; len(words) > 0; words = words[LimitArguments:] {
 		var integers [4]int64
 		for i := range integers {
 			integers[i], _ = ParseInt(words[1+i])

@@ -1,0 +1,122 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/resp"
+)
+
+// This file has the fast path for the usual calls, which package resp calls short. The path that all
+// commands take would put the same calls into the batch.
+
+// shortCommands are the operations by resp.ShortCommand. One is nil if its command was renamed.
+type shortCommands [resp.ShortMThrottle + 1]*operation
+
+func findShortCommands(commands *operations) (found shortCommands) {
+	for short, name := range map[resp.ShortCommand]string{
+		resp.ShortThrottle: "cl.throttle", resp.ShortPThrottle: "cl.pthrottle", resp.ShortMThrottle: "cl.mthrottle",
+	} {
+		if cmd := commands.named([]byte(name)); cmd != nil && cmd.Name == name {
+			found[short] = cmd
+		}
+	}
+	return found
+}
+
+// takesShortCalls reports whether admit would add any CL.THROTTLE to the batch without further checks, which is true of nearly
+// all connections nearly all the time.
+func (l *loop) takesShortCalls(c *conn) bool {
+	if c.held != nil || c.multi != nil || c.reply != replyOn || c.tracking.caching || l.monitored {
+		return false
+	}
+	for i := range gates {
+		if isOpen := gates[i].isOpen; isOpen != nil && !isOpen(l, c) {
+			return false
+		}
+	}
+	return true
+}
+
+// addShortCalls adds the calls at the start of data, as far as package resp recognizes them, and
+// returns what follows.
+func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
+	shards, commands, parsed := l.server.shards, &l.server.short, &b.shortLimits[0]
+	for len(b.calls) < cap(b.calls) {
+		short, arguments, head := c.parser.NextShortCall(data)
+		cmd := commands[short]
+		if cmd == nil {
+			break
+		}
+		if short == resp.ShortMThrottle {
+			n := l.addShortSeveral(b, c, cmd, data[head:], arguments/resp.LimitArguments)
+			if n == 0 {
+				break
+			}
+			data = data[head+n:]
+			continue
+		}
+		n := parsed.Parse(data[head:], arguments)
+		if n == 0 {
+			break
+		}
+		hash := shards.Hash(parsed.Key)
+		if !l.serves(hash) {
+			break
+		}
+		data = data[head+n:]
+		c.last = cmd
+		call := b.add()
+		call.conn, call.command, call.mute, call.err = c, cmd, false, nil
+		call.key.DB, call.key.Hash, call.key.Bytes = c.db, hash, parsed.Key
+		call.shard = shards.OfHash(hash)
+		call.quantity = setLimit(&call.limit, parsed, cmd.unit)
+	}
+	return data
+}
+
+// setLimit sets all fields of a limit, and returns the quantity.
+func setLimit(limit *gcra.Limit, parsed *resp.ShortLimit, unit gcra.Unit) (quantity int64) {
+	limit.MaxBurst, limit.Count, limit.Period, limit.Unit = parsed.Integers[0], parsed.Integers[1], parsed.Integers[2], unit
+	if limit.Window = parsed.Window != 0; limit.Window {
+		limit.Kind, limit.Calendar = windowKinds[parsed.Window], nil
+	}
+	return parsed.Integers[3]
+}
+
+var windowKinds = [...]gcra.WindowKind{resp.ShortFixed: gcra.Fixed, resp.ShortSliding: gcra.Sliding, resp.ShortLog: gcra.Log}
+
+// addShortSeveral adds the call of CL.MTHROTTLE whose limits are at the start of data, and returns
+// their length. It returns 0 for limits that package resp does not recognize, for very many and for
+// keys of several shards: admit handles those.
+func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, count int) (n int) {
+	if count > usualLimits {
+		return 0
+	}
+	shards, before := l.server.shards, len(b.requests)
+	requests := slices.Grow(b.requests, count)[:before+count] // with the fields of their previous use
+	several := requests[before:]
+	for i := range several {
+		parsed := &b.shortLimits[1+i]
+		size := parsed.Parse(data[n:], resp.LimitArguments)
+		if size == 0 {
+			return 0
+		}
+		n += size
+		r := &several[i]
+		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(parsed.Key), parsed.Key
+		r.Quantity = setLimit(&r.Limit, parsed, cmd.unit)
+		if first := several[0].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(r.Key.Hash, first) {
+			return 0
+		}
+	}
+	b.requests = requests
+	c.last = cmd
+	call := b.add()
+	call.conn, call.command, call.mute, call.err = c, cmd, false, nil
+	call.several, call.args = several, nil
+	call.key = several[0].Key
+	call.shard = shards.OfHash(call.key.Hash)
+	b.furtherKeys += count - 1
+	return n
+}
