@@ -56,6 +56,11 @@ func (a *arena) append(key []byte, pool *pool[arenaBlock]) uint32 {
 	record := a.begin()
 	a.extend(recordBytes(len(key)), pool)
 	header := [recordHeaderBytes]byte{byte(len(key)), byte(len(key) >> 8)}
+	if room := a.blocks[record/arenaBlockBytes].bytes()[record%arenaBlockBytes:]; len(room) >= recordBytes(len(key)) {
+		*(*[recordHeaderBytes]byte)(room) = header
+		copy(room[recordHeaderBytes:], key)
+		return record
+	}
 	a.write(record, header[:])
 	a.write(record+recordHeaderBytes, key)
 	return record
@@ -134,12 +139,6 @@ func (a *arena) equal(at uint32, p []byte) bool {
 func (a *arena) keyBytes(record uint32) int { return int(a.byte(record)) | int(a.byte(record+1))<<8 }
 
 func (a *arena) byte(at uint32) byte { return a.blocks[at/arenaBlockBytes].bytes()[at%arenaBlockBytes] }
-
-// piece returns the part of a record, with a key of that length, that is in the block where it begins.
-func (a *arena) piece(record uint32, keyBytes int) []byte {
-	begin := int(record % arenaBlockBytes)
-	return a.blocks[record/arenaBlockBytes].bytes()[begin:min(begin+recordBytes(keyBytes), arenaBlockBytes)]
-}
 
 // key returns the record's key: a part of its block, or a copy in scratch where it lies across blocks.
 func (a *arena) key(record uint32, scratch *[]byte) []byte {

@@ -98,7 +98,7 @@
 //	operations.go                Find, Insert, Delete
 //	sweep.go scan.go random.go   going through all entries, or picking one
 //	evict.go use.go              making room where memory is short; which entries to spare
-//	preload.go                   many lookups at once
+//	preload.go                   fetching the memory of many lookups at once
 //	strings.go data.go           the table with data; its records
 //	scanboth.go                  going through both kinds of table at once
 package keyspace

@@ -21,6 +21,8 @@ func (t *Table) EntryAt(place *Place, hash uint64, key []byte) Entry {
 	}
 	if !place.isFor(t, hash) {
 		t.locate(place, hash)
+	} else if place.likely.holds(key) {
+		return Entry{place.likely.group, int(place.likely.slot)}
 	}
 	g, slot := place.segment.find(place.group, hash, key)
 	return Entry{g, slot}

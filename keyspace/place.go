@@ -1,5 +1,10 @@
 package keyspace
 
+import (
+	"encoding/binary"
+	"unsafe"
+)
+
 // A Place is where a lookup of a key begins: the key's segment and home group in a table, located once for all that a call
 // does with the key. FindAt and InsertAt check the Place they are given and locate it anew if it is zero, of another key,
 // or out of date after a rebuild; so any may be given.
@@ -9,6 +14,37 @@ type Place struct {
 	hash     uint64
 	segment  *segment
 	group    *group // emptyGroup where the segment has none
+	likely   candidate
+}
+
+// A candidate is a slot in which a Preload has seen the key's tag. It saves the lookup from finding
+// the slot and its record again, but proves nothing: the key is still compared.
+type candidate struct {
+	group  *group // nil: there is none
+	block  **arenaBlock
+	record uint32
+	slot   uint8
+}
+
+// expect makes a full slot the place's candidate, and returns the span of its record.
+func (p *Place) expect(g *group, slot, keyBytes int) recordSpan {
+	record := g.record(slot)
+	span := p.segment.arena.span(record, keyBytes)
+	p.likely = candidate{g, span.block, record, uint8(slot)}
+	return span
+}
+
+// holds reports whether the slot has the key now, in a record that lies in one block. The place must
+// be up to date, so that an offset still means the same block.
+func (c *candidate) holds(key []byte) bool {
+	slot, at := int(c.slot%slotsPerGroup), int(c.record%arenaBlockBytes)
+	if c.group == nil || !c.group.full().has(slot) || c.group.record(slot) != c.record ||
+		at+recordBytes(len(key)) > arenaBlockBytes {
+		return false
+	}
+	record := unsafe.Add(unsafe.Pointer(*c.block), at)
+	return int(binary.LittleEndian.Uint16((*[recordHeaderBytes]byte)(record)[:])) == len(key) &&
+		unsafe.String((*byte)(unsafe.Add(record, recordHeaderBytes)), len(key)) == string(key)
 }
 
 // emptyGroup is the home group in a segment that has no groups. Nothing is ever put into it.
@@ -26,7 +62,7 @@ func (t *Table) locate(p *Place, hash uint64) {
 
 // locateSegment is the first half of locate, and locateGroup, from the segment to the group, the second.
 func (t *Table) locateSegment(p *Place, hash uint64) {
-	p.table, p.rebuilds, p.hash = t, t.rebuilds, hash
+	p.table, p.rebuilds, p.hash, p.likely.group = t, t.rebuilds, hash, nil
 	p.segment = t.segmentOf(hash)
 }
 

@@ -7,6 +7,7 @@ func (t *Table) gather(s *segment) []entry { return t.entriesFrom(s, 0) }
 
 // entriesFrom lists the segment's entries of a position of at least from, in the table's scratch.
 func (t *Table) entriesFrom(s *segment, from uint64) []entry {
+	s.arena.prefetch()
 	entries := t.entryScratch[:0]
 	for _, block := range s.groups {
 		for i := range block {
@@ -79,6 +80,7 @@ func (t *Table) absorb(lower, upper *segment, now int64) {
 // detachArena leaves the segment with an arena of no blocks and returns the old one, to be read until releaseArena.
 // Only one can be detached at a time: its list of blocks is in the table's scratch.
 func (t *Table) detachArena(s *segment) arena {
+	t.rebuilds++
 	old := s.arena
 	t.blockScratch = append(t.blockScratch[:0], old.blocks...)
 	old.blocks = t.blockScratch
@@ -107,6 +109,5 @@ func scramble(block *arenaBlock) {
 func (t *Table) release(s *segment) {
 	t.regroup(s, 0)
 	t.releaseArena(s.arena)
-	s.arena.blocks = s.arena.blocks[:0]
-	s.arena = arena{}
+	s.arena = arena{blocks: s.arenaList[:0]}
 }

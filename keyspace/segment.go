@@ -7,18 +7,29 @@ const (
 )
 
 // A segment is a small hash table of its own: all entries whose position begins with the segment's prefix.
+//
+// Its lists of blocks are part of it. In a large table, reading them from another page would be one
+// more TLB miss in each lookup. It takes 320 bytes, so it begins on a cache line.
 type segment struct {
-	groups []*groupBlock
+	groups []*groupBlock // in groupList, unless the segment could not split
 	arena  arena
 	start  uint64 // first position of the range
 	live   int32  // slots with an entry
 	depth  uint8  // the range is 1/2^depth of all positions
 
 	hasData bool // its records have data: see data.go
+
+	groupList [maxBlocks]*groupBlock
+	arenaList [listedArenaBlocks]*arenaBlock // for arena.blocks, until there are more
 }
 
+// listedArenaBlocks hold the records of a full segment whose keys have 16 bytes.
+const listedArenaBlocks = 18
+
 func newSegment(start uint64, depth uint8, hasData bool) *segment {
-	return &segment{groups: make([]*groupBlock, 0, maxBlocks), start: start, depth: depth, hasData: hasData}
+	s := &segment{start: start, depth: depth, hasData: hasData}
+	s.groups, s.arena.blocks = s.groupList[:0], s.arenaList[:0]
+	return s
 }
 
 // end returns the first position behind the range.
@@ -172,20 +183,32 @@ func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64)
 
 // put puts an entry whose record is in the arena into the first free slot on its probe.
 func (s *segment) put(e entry) {
-	for p := s.home(e.hash); ; p = s.next(p) {
-		if g := s.at(p); g.free() != 0 {
-			s.occupy(g, g.free().first(), e)
-			return
-		}
+	p := s.home(e.hash)
+	g := s.at(p)
+	for ; g.free() == 0; g = s.at(p) {
+		g.pass()
+		p = s.next(p)
+	}
+	slot := g.free().first()
+	g.set(slot, e)
+	s.live++
+	if p.steps > 0 {
+		g.setDisplaced(slot)
 	}
 }
 
-// occupy gives the entry a free slot.
-func (s *segment) occupy(g *group, slot int, e entry) {
+// set writes an entry into a slot.
+func (g *group) set(slot int, e entry) {
+	slot &= slotsPerGroup - 1 // which spares the shifts and indexes their range checks
 	g.setTag(slot, tagOf(e.hash))
 	g.setRecord(slot, e.record)
 	g.setUse(slot, e.use)
 	g.values[slot] = e.value
+}
+
+// occupy gives the entry a free slot.
+func (s *segment) occupy(g *group, slot int, e entry) {
+	g.set(slot, e)
 	s.live++
 	if p := s.home(e.hash); s.at(p) != g {
 		g.setDisplaced(slot)

@@ -98,11 +98,13 @@ func (t *Table) Bytes() int {
 	const (
 		pointerBytes = 8
 		// A slab has a number, and what pool, slab and the runtime know of it.
-		slabBytes = 160
-		// Lists of arena blocks grow by doubling: up to two pointers a block.
-		listedBytes  = 2 * pointerBytes
-		segmentBytes = 80 + maxBlocks*pointerBytes
+		slabBytes    = 160
+		segmentBytes = int(unsafe.Sizeof(segment{}))
 	)
+	listedBytes := 0
+	if t.arenaPool.used > t.segments*listedArenaBlocks {
+		listedBytes = 2 * pointerBytes // such lists are on the heap, and grow by doubling
+	}
 	slabs := len(t.groupPool.slabs) + len(t.arenaPool.slabs) + len(t.leaving)
 	return t.groupPool.bytes + t.arenaPool.bytes + t.leavingBytes + slabs*slabBytes +
 		t.arenaPool.used*listedBytes + t.segments*segmentBytes + len(t.directory)*pointerBytes +
