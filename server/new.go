@@ -84,6 +84,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		return nil, err
 	}
 	process.SetProcessors(config.Shards)
+	process.ChoosePages(config.Shards)
 	for i := range config.Shards {
 		l, err := s.newLoop(i)
 		if err != nil {

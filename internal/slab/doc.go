@@ -11,5 +11,12 @@
 //
 // The owner may also just drop a Slab: a later garbage collection frees it.
 //
+// # Huge pages
+//
+// Slabs have small pages unless [UseHugePages] was called. After that, once 16 MiB of slabs are taken, a
+// goroutine keeps a huge page of 2 MiB ready, and new slabs are cut from it. Take never waits for one.
+// What is ready and not taken, at most 2.25 MiB, is resident but not counted by [InUse]. If only some
+// slabs of a huge page are freed, Linux may not reuse their memory until it runs short.
+//
 // On systems other than Linux, slabs come from Go's heap, and freed slabs are kept for the next Take.
 package slab

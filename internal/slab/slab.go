@@ -2,71 +2,56 @@ package slab
 
 import (
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"unsafe"
 )
 
-const (
-	// Bytes is the length of a slab. Freeing one takes some microseconds.
-	Bytes = 64 << 10
-	// regionBytes is how much address space is taken at a time. It costs no memory until it is used.
-	regionBytes = 4 << 20
-)
+// Bytes is the length of a slab. Freeing one takes some microseconds.
+const Bytes = 64 << 10
 
 // A Slab is memory for one owner.
 type Slab struct {
-	memory  unsafe.Pointer
+	part    part
 	cleanup runtime.Cleanup
 }
 
-var inUse atomic.Int64 // slabs
+var (
+	inUse atomic.Int64 // slabs
+	spare supply
+)
 
 // InUse returns the total size in bytes of all slabs that are taken and not yet freed.
 func InUse() int64 { return inUse.Load() * Bytes }
 
-// spare holds the addresses of free slabs. The system has their memory back.
-var spare struct {
-	sync.Mutex
-	memory []unsafe.Pointer
+// UseHugePages lets the process have slabs on huge pages from now on. The package comment says when
+// it gets them and what that costs.
+func UseHugePages() {
+	if hasHugePages() {
+		spare.useHugePages()
+	}
 }
 
 // Take returns a slab with arbitrary content. It panics if the system has no more memory.
 func Take() *Slab {
-	spare.Lock()
-	if len(spare.memory) == 0 {
-		// A region need not begin at a multiple of Bytes, so it may have room for one slab less.
-		region := mapRegion(regionBytes)
-		first := int(-uintptr(region) & (Bytes - 1))
-		for at := first; at+Bytes <= regionBytes; at += Bytes {
-			spare.memory = append(spare.memory, unsafe.Add(region, at))
-		}
-	}
-	last := len(spare.memory) - 1
-	s := &Slab{memory: spare.memory[last]}
-	spare.memory = spare.memory[:last]
-	spare.Unlock()
+	s := &Slab{part: spare.take()}
 	inUse.Add(1)
-	s.cleanup = runtime.AddCleanup(s, giveBack, s.memory)
+	s.cleanup = runtime.AddCleanup(s, giveBack, s.part)
 	return s
 }
 
 // Memory returns where the slab begins.
-func (s *Slab) Memory() unsafe.Pointer { return s.memory }
+func (s *Slab) Memory() unsafe.Pointer { return s.part.memory }
 
 // Free gives the slab's memory back to the system. Nothing may use it any more.
 func (s *Slab) Free() {
 	s.cleanup.Stop()
-	giveBack(s.memory)
-	s.memory = nil
+	giveBack(s.part)
+	s.part = part{}
 }
 
-func giveBack(memory unsafe.Pointer) {
-	discard(memory)
+func giveBack(p part) {
+	spare.give(p)
 	inUse.Add(-1)
-	spare.Lock()
-	spare.memory = append(spare.memory, memory)
-	spare.Unlock()
 }
 
 // Start returns the beginning of the slab that p points into.

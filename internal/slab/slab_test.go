@@ -7,7 +7,7 @@ import (
 )
 
 func TestSlabsAreApart(t *testing.T) {
-	const n = 3 * regionBytes / Bytes
+	const n = 20 * slabsPerExtent
 	before := InUse()
 	seen := map[unsafe.Pointer]bool{}
 	var slabs []*Slab

@@ -4,6 +4,13 @@ package slab
 
 import "unsafe"
 
-func mapRegion(bytes int) unsafe.Pointer { return unsafe.Pointer(&make([]byte, bytes)[0]) }
+func mapExtents() []unsafe.Pointer {
+	region := unsafe.Pointer(&make([]byte, extentBytes+Bytes)[0])
+	return []unsafe.Pointer{unsafe.Add(region, -uintptr(region)&(Bytes-1))}
+}
+
+func hasHugePages() bool { return false }
+
+func makeHuge(unsafe.Pointer) {}
 
 func discard(unsafe.Pointer) {}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/slab"
 )
 
 // lowerProcessors limits the runtime's processors to what the quotas of all control groups around the process allow, unless the
@@ -28,6 +29,16 @@ func SetProcessors(loops int) {
 	lowerProcessors()
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), loops+1))
 }
+
+// ChoosePages lets large tables have huge pages if there is a core to spare. Preparing one can take
+// milliseconds, for which a loop that shared its core would wait.
+func ChoosePages(loops int) {
+	if hasSpareCore(loops, cgroup.Cores()) {
+		slab.UseHugePages()
+	}
+}
+
+func hasSpareCore(loops int, available float64) bool { return float64(loops+1) <= available }
 
 // tooManyShards reports whether there are more loops than cores for them.
 func tooManyShards(loops int, available float64) bool { return float64(loops) > max(1, available) }

@@ -54,3 +54,15 @@ func TestQuotaChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestHasSpareCore(t *testing.T) {
+	for _, test := range []struct {
+		loops     int
+		available float64
+		want      bool
+	}{{1, 1, false}, {1, 1.5, false}, {1, 2, true}, {2, 2, false}, {4, 8, true}} {
+		if got := hasSpareCore(test.loops, test.available); got != test.want {
+			t.Errorf("%d loops on %g cores: %t", test.loops, test.available, got)
+		}
+	}
+}
