@@ -106,6 +106,7 @@
 // 64-bit multiplication on today's processors yields its upper half anyway. Rejected: float64, as in redis-cell (remaining
 // above the limit); answering an overflow with an error, as in Dragonfly (limits of more than 292 years are legal, the debts
 // under them are short); and a plain int64 path beside a 128-bit one (every formula twice, to save about 2 ns).
+// Function divide uses float64 only where that is exact.
 //
 // The one thing that must fit int64 is a TAT to be stored. It cannot pass the end of Unix nanoseconds in the year 2262.
 //

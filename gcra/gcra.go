@@ -55,7 +55,13 @@ func (u Unit) nanos() uint64 {
 }
 
 // roundUp turns nanoseconds into whole units.
-func (u Unit) roundUp(nanos uint64) int64 { return int64(ceilDiv(nanos, u.nanos())) }
+// Each divisor is a constant, so that the compiler multiplies instead.
+func (u Unit) roundUp(nanos uint64) int64 {
+	if u == Milliseconds {
+		return int64(ceilDiv(nanos, nanosPerMilli))
+	}
+	return int64(ceilDiv(nanos, nanosPerSecond))
+}
 
 // Limit is the limit arguments of a call, as the client sent them.
 type Limit struct {
@@ -228,7 +234,7 @@ func (l *Limit) emissionInterval() span {
 	count := uint64(l.Count)
 	hi, lo := bits.Mul64(uint64(l.Period), l.Unit.nanos())
 	if hi == 0 {
-		return span{nanos: lo / count}
+		return span{nanos: divide(lo, count)}
 	}
 	if hi >= count {
 		return span{beyond: true}
@@ -241,8 +247,8 @@ func (l *Limit) emissionInterval() span {
 // rounding those left down, and never leaves the integers.
 func remaining(capacity int64, interval span, ttl uint64) int64 {
 	missing := min(ttl, 1)
-	if !interval.beyond {
-		missing = ceilDiv(ttl, interval.nanos)
+	if !interval.beyond && ttl > 0 {
+		missing = divide(ttl-1, interval.nanos) + 1
 	}
 	if missing >= uint64(capacity) {
 		return 0
@@ -285,6 +291,16 @@ func (s span) lengthen(nanos, most uint64) (sum uint64, fits bool) {
 // distance is to - from, for from <= to: it always fits, also where an int64 would overflow.
 func distance(from, to int64) uint64 {
 	return uint64(to) - uint64(from)
+}
+
+// divide is dividend / divisor, for a divisor above 0. Intel's processors up to Cascade Lake take several
+// times as long for that as for a division of floats. Below 2⁵² the result is the same: a quotient that
+// is not whole is at least 1/divisor below the next integer, and rounding moves it by less.
+func divide(dividend, divisor uint64) uint64 {
+	if (dividend|divisor)>>52 != 0 {
+		return dividend / divisor
+	}
+	return uint64(int64(float64(int64(dividend)) / float64(int64(divisor))))
 }
 
 func ceilDiv(dividend, divisor uint64) uint64 {
