@@ -57,12 +57,21 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 		return nil, err
 	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
+	missing := false
 	for i := range requests {
-		if r := &requests[i]; r.entry.Exists() {
-			e.carryOut(&r.Key, r.entry, r.Quantity, &decisions[i])
+		switch r, d := &requests[i], &decisions[i]; {
+		case !r.entry.Exists():
+			missing = true
+		case d.Write == gcra.Store && r.Quantity > 0: // what carryOut would do, without its three calls
+			e.countAllowed(&r.Key, r.Quantity)
+			before := *r.entry.Value()
+			*r.entry.Value() = d.TAT
+			e.stored(&r.Key, before, d.TAT)
+		default:
+			e.carryOut(&r.Key, r.entry, r.Quantity, d)
 		}
 	}
-	for i := range requests {
+	for i := 0; missing && i < len(requests); i++ {
 		if r := &requests[i]; !r.entry.Exists() {
 			e.carryOutRequest(r, r.entry, &decisions[i])
 		}
@@ -100,8 +109,19 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 		_, err := e.decideOnState(limitstate.Throttle, &r.Key, &r.Limit, r.Quantity, decision)
 		return err
 	}
-	entry, err := e.decideOnTAT(&r.Key, &r.Limit, r.Quantity, decision)
-	r.entry = entry
+	if r.entry = e.find(&r.Key); !r.entry.Exists() && e.hasStrings(r.Key.DB) {
+		_, err := e.decideOnTAT(&r.Key, &r.Limit, r.Quantity, decision)
+		return err
+	}
+	stored := e.now
+	if r.entry.Exists() {
+		stored = *r.entry.Value()
+	}
+	e.countLookup(stored)
+	err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision)
+	if err == nil {
+		markUse(r.entry, decision)
+	}
 	return err
 }
 

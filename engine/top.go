@@ -25,6 +25,9 @@ const (
 	refusalsToCount = 64 // at one instant, before samples have to do: as long as one pass of the caller lasts
 	maxRefusalGap   = 16
 	meanRefusalGap  = (1 + maxRefusalGap) / 2.0
+
+	largeToCount = 4  // calls of maxGap tokens or more at one instant, before samples have to do
+	meanLargeGap = 64 // in calls of their usual size
 )
 
 // sampler chooses the tokens that are counted.
@@ -36,6 +39,10 @@ type sampler struct {
 	refusals     int                    // how many there were at that time,
 	refusalsLeft int64                  // and how many are left until the next sample
 	ranks        *[rankings]topk.Sketch // 100 kB; nil: nothing was counted yet
+
+	largeNs     int64   // the instant of the last large call,
+	large       int     // how many there were at that time,
+	largeTokens float64 // and the tokens of the first largeToCount
 }
 
 // Top returns the keys that a ranking knows, in no particular order, those of all databases.
@@ -82,13 +89,15 @@ func (e *Engine) countAllowed(key *Key, tokens int64) {
 	}
 }
 
-// sample counts a call that took the token to be counted next. One that takes more tokens than any gap has is always counted, as it is.
+// sample counts a call that took the token to be counted next.
 func (e *Engine) sample(key *Key, tokens int64) {
 	s := &e.sampler
 	if tokens >= maxGap {
 		s.left += tokens
-		e.rank(ByCalls, key, 1)
-		e.rank(ByTokens, key, float64(tokens))
+		if calls := s.sampleLarge(e.now, float64(tokens)); calls > 0 {
+			e.rank(ByCalls, key, calls)
+			e.rank(ByTokens, key, calls*float64(tokens))
+		}
 		return
 	}
 	stoodFor := 0.0
@@ -97,6 +106,25 @@ func (e *Engine) sample(key *Key, tokens int64) {
 	}
 	e.rank(ByCalls, key, stoodFor/float64(tokens))
 	e.rank(ByTokens, key, stoodFor)
+}
+
+// sampleLarge returns for how many calls one with more tokens than any gap stands, or 0 if it is not
+// counted. Limits on bytes have nothing but such calls. The first few at an instant count as they are.
+// The chance of the others grows with their tokens, so that one which is far larger always counts.
+func (s *sampler) sampleLarge(now int64, tokens float64) (calls float64) {
+	if now != s.largeNs {
+		s.largeNs, s.large, s.largeTokens = now, 0, 0
+	}
+	if s.large++; s.large <= largeToCount {
+		s.largeTokens += tokens
+		return 1
+	}
+	const sides = 1 << 20
+	gapTokens := s.largeTokens * (meanLargeGap / largeToCount)
+	if roll := float64(s.gap(sides)) / sides; roll*gapTokens > tokens && roll > 1/meanGap {
+		return 0
+	}
+	return min(max(1, gapTokens/tokens), meanGap)
 }
 
 // gap returns a random number from 1 to most, a power of two, by Knuth's linear congruential generator.

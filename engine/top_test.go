@@ -68,8 +68,8 @@ func TestFloodsAreSampled(t *testing.T) {
 	}
 }
 
-// TestAllowedAreSampled: clients that ask for their keys in turn have each of them counted, whatever their number; large quantities count as
-// they are.
+// TestAllowedAreSampled: clients that ask for their keys in turn have each of them counted, whatever their number and
+// their quantities.
 func TestAllowedAreSampled(t *testing.T) {
 	const rounds = 100_000
 	for _, keys := range []int{3, 32, 64} {
@@ -103,5 +103,36 @@ func TestAllowedAreSampled(t *testing.T) {
 				t.Errorf("%d keys: %d of them has %.2f of its tokens", keys, i, share)
 			}
 		}
+	}
+}
+
+// Large calls are sampled when many come at once, but keep their shares. A few are all counted, and
+// so is one that is far larger than the rest.
+func TestLargeCallsAreSampled(t *testing.T) {
+	e := New(keyspace.NewHasher())
+	const now = 1_800_000_000_000_000_000
+	// With its name for a hash, each key has a set of the sketch to itself.
+	take := func(name byte, tokens int64) { e.countAllowed(&Key{Hash: uint64(name), Bytes: []byte{name}}, tokens) }
+	const rounds = 40_000
+	for round := range int64(rounds) {
+		if round%32 == 0 {
+			e.Advance(now + round)
+		}
+		take('a', 1000)
+		take('b', 5000)
+		take('c', 300)
+		take('d', 100_000)
+	}
+	take('g', 1e9)
+	e.Advance(now + rounds)
+	take('h', 256)
+	calls, tokens := scores(e, ByCalls), scores(e, ByTokens)
+	for name, quantity := range map[string]float64{"a": 1000, "b": 5000, "c": 300, "d": 100_000} {
+		if math.Abs(calls[name]/rounds-1) > 0.15 || math.Abs(tokens[name]/rounds/quantity-1) > 0.15 {
+			t.Errorf("%s: %.0f calls and %.0f tokens, of %d calls of %.0f", name, calls[name], tokens[name], rounds, quantity)
+		}
+	}
+	if math.Round(calls["g"]) != 1 || math.Abs(tokens["g"]/1e9-1) > 1e-6 || math.Round(tokens["h"]) != 256 {
+		t.Errorf("calls %v, tokens %v", calls, tokens)
 	}
 }
