@@ -61,6 +61,7 @@
 //	lzf.go crc64.go rdbencode.go rdbinput.go   the elements of an RDB file
 //	rdbwriter.go snapshot.go                   writing one
 //	found.go rdbvalue.go rdbreader.go          reading one
+//	storebatch.go                              storing its keys many at a time
 //	payload.go                                 the payloads of DUMP and RESTORE
 //	applier.go waitingstrings.go shadow.go     what is known between two commands
 //	applycommands.go applymove.go              what each command does

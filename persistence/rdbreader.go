@@ -61,7 +61,16 @@ func ReadRDB(source io.Reader, options RDBOptions, store func(db int, key []byte
 // ReadRDBInto is ReadRDB for a sink, which also gets the other strings if it is a [StringSink].
 func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
 	keeper, _ := sink.(StringSink)
-	return readRDB(source, options, sink.Store, keeper)
+	preload, ok := sink.(preloader)
+	if !ok {
+		return readRDB(source, options, sink.Store, keeper)
+	}
+	batch := &storeBatch{sink: sink, preload: preload}
+	defer batch.flush()
+	if keeper != nil {
+		keeper = afterBatch{keeper, batch}
+	}
+	return readRDB(source, options, batch.store, keeper)
 }
 
 func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64), keeper StringSink) (Found, int64, error) {

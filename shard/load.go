@@ -88,6 +88,17 @@ func (s *Sink) find(db int, bytes []byte) (*engine.Engine, engine.Key) {
 	return s.EngineOf(key), key
 }
 
+// Preload loads the memory that storing the keys will need. It changes nothing.
+func (s *Sink) Preload(db int, keys [][]byte) {
+	for _, bytes := range keys {
+		key := engine.Key{DB: db, Hash: s.Hash(bytes), Bytes: bytes}
+		s.shards[s.OfHash(key.Hash)].engine.Announce(&key)
+	}
+	for _, shard := range s.shards {
+		shard.engine.Preload()
+	}
+}
+
 // Store gives a key a TAT.
 func (s *Sink) Store(db int, bytes []byte, tatNanos int64) {
 	e, key := s.find(db, bytes)
