@@ -8,54 +8,6 @@ import (
 	"time"
 )
 
-// What redis-benchmark 7.0.15 prints.
-const benchmarkCSV = `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"
-"cl.throttle key:__rand_int__ 100 1000 60 1","657894.75","1.083","0.296","1.039","1.727","2.255","2.975"
-`
-
-func TestParseBenchmark(t *testing.T) {
-	got, err := parseBenchmark([]byte(benchmarkCSV))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := (sample{requestsPerSecond: 657894.75, p50Micros: 1039, p99Micros: 2255}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
-func TestParseBenchmarkRefuses(t *testing.T) {
-	for name, output := range map[string]string{
-		"nothing":         "",
-		"no values":       "\"test\",\"rps\",\"p50_latency_ms\",\"p99_latency_ms\"\n",
-		"missing column":  "\"test\",\"rps\",\"p50_latency_ms\"\n\"x\",\"1\",\"2\"\n",
-		"not a number":    "\"test\",\"rps\",\"p50_latency_ms\",\"p99_latency_ms\"\n\"x\",\"fast\",\"1\",\"2\"\n",
-		"NaN":             "\"test\",\"rps\",\"p50_latency_ms\",\"p99_latency_ms\"\n\"x\",\"nan\",\"1\",\"2\"\n",
-		"ragged":          "\"test\",\"rps\"\n\"x\"\n",
-		"two result rows": benchmarkCSV + "\"y\",\"1\",\"1\",\"1\",\"1\",\"1\",\"1\",\"1\"\n",
-	} {
-		if got, err := parseBenchmark([]byte(output)); err == nil {
-			t.Errorf("%s: accepted as %+v", name, got)
-		}
-	}
-}
-
-func TestWholePasses(t *testing.T) {
-	for _, test := range []struct {
-		load     load
-		requests float64
-		want     int
-	}{
-		{load{depth: 1, clients: 1}, 7, 7},
-		{load{depth: 16, clients: 50}, 0.5, 800},
-		{load{depth: 16, clients: 50}, 800, 800},
-		{load{depth: 16, clients: 50}, 801, 1600},
-	} {
-		if got := test.load.wholePasses(test.requests); got != test.want {
-			t.Errorf("%+v: %g requests rounded to %d, want %d", test.load, test.requests, got, test.want)
-		}
-	}
-}
-
 func TestParseThrottleReply(t *testing.T) {
 	got, err := parseThrottleReply("0\n101\n100\n-1\n1")
 	if want := [5]int64{0, 101, 100, -1, 1}; err != nil || got != want {

@@ -2,10 +2,11 @@ package main
 
 import (
 	_ "embed"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/cellserver/cellserver/bench/internal/loadgen"
 )
 
 // Policies of the append-only file, as the report names them.
@@ -22,6 +23,7 @@ const (
 	null       = "null"
 	redisCell  = "redis-cell"
 	redisLua   = "redis-lua"
+	earlier    = "baseline" // the cellserver binary of -baseline
 )
 
 // contender is one server to measure: how it is started, and the script that it runs, if any.
@@ -34,8 +36,9 @@ type contender struct {
 	scriptKeys int  // number of keys that the script takes; 0: one
 	replicated bool // it has a replica
 	clustered  bool // it is a node of a cluster, and gets all slots
+	constant   bool // it gives the same reply to all calls
 
-	limits int // number of limits in a call of CL.MTHROTTLE; 0: one, by CL.THROTTLE
+	work loadgen.Workload // in the modes that use package loadgen
 
 	// portVariable, if set, gives the port in place of --port, and env is then all the rest of the environment.
 	portVariable string
@@ -67,14 +70,7 @@ func (c contender) request(sha, key string, l limit) []string {
 		n := max(1, c.scriptKeys)
 		words = append([]string{"evalsha", sha, strconv.Itoa(n)}, slices.Repeat([]string{key}, n)...)
 	}
-	words = append(words, l.words()...)
-	if c.limits > 0 {
-		words = []string{"cl.mthrottle"}
-		for i := range c.limits {
-			words = append(append(words, fmt.Sprintf("{tag}%d:%s", i, key)), l.words()...)
-		}
-	}
-	return words
+	return append(words, l.words()...)
 }
 
 // stored returns the number that the contender stores for a TAT: Unix nanoseconds like redis-cell, or microseconds if it is the

@@ -1,8 +1,11 @@
 // Command compare measures cellserver and its references side by side, in one run on one machine, and reports whether
 // cellserver meets its bars.
 //
-//	go run ./bench/compare                                     # 5 rounds against redis-lua and null, about 4 minutes
+//	go run ./bench/compare                                     # CPU time of a call, about 3 minutes
 //	REDIS_CELL_SO=/path/libredis_cell.so go run ./bench/compare -out result.md
+//	go run ./bench/compare forms                               # the usual forms of a call, about 2 minutes
+//	go run ./bench/compare size                                # ten times the keys, about 4 minutes
+//	go run ./bench/compare latency -plot latency.svg           # latency against offered load, about 8 minutes
 //	go run ./bench/compare persistence                         # what each policy of the log costs, about 4 minutes
 //	go run ./bench/compare write-through                       # what writing the AOF before replies costs, about 2 minutes
 //	go run ./bench/compare load -keys 10000000 -rounds 1       # what files cost that keep the keys, about 2 minutes
@@ -10,35 +13,39 @@
 //	go run ./bench/compare bystander                           # latency while others attack, about 30 minutes
 //	go run ./bench/compare replica                             # what a replica costs its master, and its lag, about 2 minutes
 //	go run ./bench/compare cluster                             # what it costs to be a node of a cluster, about 2 minutes
-//	go run ./bench/compare limits                              # three limits in one call, about 2 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
 //	go run ./bench/compare algorithms                          # CPU and memory of each algorithm, about 7 minutes
 //
-// Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset, and Debian's redis-server and
-// redis-benchmark (7.0). Each server has its own folder below a temporary one in -dir, which should be on a real disk; the
-// report names the file system.
+// Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset and
+// redis-server, of which it takes the first in PATH. Each server has its own folder below a temporary
+// one in -dir, which should be on a real disk; the report names the file system.
 //
 // # What is measured
 //
-// Without a mode, or with mode throughput, every server is pinned to one core and redis-benchmark to another;
-// redis-benchmark sends
+// Without a mode, or with mode throughput, every server is pinned to one core. On another, package
+// loadgen runs a closed loop and checks the replies. There are four loads: 50 clients at pipeline depths
+// 1, 16 and 128, and one client alone at depth 1. -workloads selects from these, on -keys keys:
 //
-//	cl.throttle key:__rand_int__ 100 1000 60 1
+//	long-lived    CL.THROTTLE key 9999 1 3600 1. All keys exist, and all calls are allowed.
+//	short-lived   CL.THROTTLE key 100 1000 60 1. A key lives for 60 ms, so most calls create theirs.
+//	zipf          As long-lived, but the n-th key has 1/n of the calls of the first. The first few run out.
+//	hot           As long-lived, but all calls are on one key, which soon refuses them.
+//	mixed         As long-lived, but a random half of the calls ask for too much and are refused.
 //
-// with keys drawn from a million, once for each load: 50 clients at pipeline depths 1, 16 and 128, and one client alone
-// at depth 1. The servers:
+// The servers:
 //
 //	cellserver   ours, built from ./cmd/cellserver unless -cellserver names a binary
 //	redis-cell   redis-server with the module that REDIS_CELL_SO names
 //	redis-lua    redis-server and gcra.lua by EVALSHA: what a careful user has without the module
 //	null         cellserver with --constant-reply yes: parses, looks nothing up, replies a constant. It is the floor:
 //	             what is left between it and cellserver is the decision and the table.
+//	baseline     the earlier cellserver binary that -baseline names
 //
-// For each load and server it reports requests/s, p50 and p99 as seen by redis-benchmark, the server's CPU time per request,
+// For each load and server it reports requests/s, p50 and p99 as seen by the client, the server's CPU time per request,
 // and how busy that kept its core. The bars apply to CPU per request, which other activity on the machine disturbs far less
-// than requests/s and latencies. Those measure redis-benchmark rather than the server wherever the server's core is far from
+// than requests/s and latencies. Those measure the client rather than the server wherever the server's core is far from
 // busy.
 //
 // # How
@@ -56,11 +63,32 @@
 // and not at the expense of the server measured next. The command also waits for a log that is written once a second, and for
 // background saves.
 //
-// There is no FLUSHALL between rounds. At 1000 calls a minute a key lives for 60 ms after a single call. So of the million keys
-// only 0.06 s × requests/s are alive at a time (6,000 at 100,000 requests/s), nearly every call creates its key, and all of
-// them are gone when the next load starts. The load therefore measures creating, deciding and expiring. Before the first round
-// each server gets a million calls, so that its tables and its allocator have grown, and two short runs per load, which
-// determine the number of requests in a round.
+// Before the first round each server gets one call on each key, so that its tables and its allocator have
+// grown. Each measurement has new connections.
+//
+// # Mode forms
+//
+// Each of loadgen.Forms with long-lived keys, on a cellserver of its own, at depth 128. The bars: 1.1 of
+// the plain call's CPU time, or 2.5 for three limits. All servers have equally many keys. One more
+// server gets the plain call too, so its ratio shows the noise.
+//
+// # Mode size
+//
+// Two cellservers, with -keys long-lived keys and with ten times as many, at depths 16 and 128. Then each
+// saves a snapshot and is restarted with it up to five times, as in mode load. The bars: the larger
+// may take 1.4 times the CPU time of a call, and 11 times as long to start.
+//
+// # Mode latency
+//
+// An open loop of package loadgen on long-lived keys, from -clients connections. Each round offers each
+// server a ladder of rates from 25,000 a second up, for -seconds each, until the median latency is above
+// 20 ms twice in a row. A point is the median over the rounds of each round's percentile. A server's
+// highest rate is the last one before the first p99 of 1 ms or more. The bar: cellserver's is 5 times
+// redis-cell's. -plot draws the curves.
+//
+// Then cellserver alone is offered -rate for 16 times as long: without an AOF, with one that is synced
+// every second and never rewritten, and with one that is rewritten by default. Syncs and rewrites share
+// the server's cores.
 //
 // # Mode persistence
 //
@@ -111,16 +139,9 @@
 // # Mode scripts
 //
 // The loads of 50 clients at depths 1 and 16, but the calls are EVALSHAs of a script that calls CL.THROTTLE once, or three
-// times on three random keys. The reference is redis-cell, called by the same scripts. A second cellserver has two shards, all
+// times on three keys. The reference is redis-cell, called by the same scripts. A second cellserver has two shards, all
 // of which a script takes. The bars, on CPU per EVALSHA, are 0.75 of redis-cell's and, for two shards, 1.3 of that for one. If
 // all servers have the same core, as they do by default, the loops of two shards take turns on it.
-//
-// # Mode limits
-//
-// The loads of 50 clients at depths 1, 16 and 128, but each call is about three limits: cellserver gets CL.MTHROTTLE, with keys
-// that share a tag, and redis-cell the script of mode scripts, since it has no command for that. A second cellserver gets
-// CL.THROTTLE, with one limit. The bars on CPU per call say how much more than one limit three limits in one call may cost, and
-// how much less than a script.
 //
 // # Mode replica
 //
@@ -236,8 +257,8 @@
 //
 // # The bars
 //
-// For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard and the loads above; see
-// bars.go. If redis-cell is measured, its bars count; otherwise those of redis-lua.
+// For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard, long-lived keys and
+// redis-cell on Redis 8.8; see bars.go.
 //
 // # Files
 //
@@ -247,8 +268,9 @@
 //	attacks_keyspace.go attacks.go                 other clients that are a burden
 //	plan.go                                        one run of the tool
 //	setting.go bars.go results.go                  what its report consists of
-//	benchmark.go report.go                         redis-benchmark, and a report of it
-//	throughput.go persistence.go keeping.go snapshot.go bystander.go scripts.go limits.go
+//	closedloop.go report.go                        calls by package loadgen, and a report of them
+//	openloop.go openloop_plot.go                   mode latency, and its plot
+//	throughput.go forms.go size.go persistence.go keeping.go snapshot.go bystander.go scripts.go
 //	replica.go cluster.go writethrough.go
 //	                                               the modes
 //	library.go library_plan.go                     mode library, and its loads and flags

@@ -132,6 +132,9 @@ func TestModesMiniature(t *testing.T) {
 	}{
 		{"persistence -rounds 1 -seconds 0.05 -depths 16", 2 + 8 + 2 + 6 + 2 + 4},
 		{"load -rounds 1", 2 + 10},
+		{"throughput -rounds 1 -seconds 0.02 -depths 16 -workloads short-lived,mixed", 2 * (2 + 6 + 2 + 4)},
+		{"forms -rounds 1 -seconds 0.02", 2 + 8},
+		{"size -rounds 1 -seconds 0.02 -depths 16", 2 + 2 + 2 + 1},
 		{"snapshot -rounds 1 -seconds 0.2 -rate 2000", 2 + 8 + 2 + 6 + 2 + 4 + 2 + 8},
 	} {
 		if !testenv.Heavy() && !strings.HasPrefix(test.arguments, "load") {
@@ -152,5 +155,13 @@ func TestModesMiniature(t *testing.T) {
 				t.Error("a figure is none")
 			}
 		})
+	}
+}
+
+// Mode write-through builds its binaries from the source as it is now.
+func TestWriteThroughFindsItsConstant(t *testing.T) {
+	path, source, err := withWriteThrough(t.Context(), false)
+	if err != nil || !strings.Contains(string(source), "const writeThroughByDefault = false\n") {
+		t.Errorf("%s: %v", path, err)
 	}
 }

@@ -61,23 +61,30 @@ func run(ctx context.Context, arguments []string, cellModule string, stdout, pro
 			return err
 		}
 	}
-	setting := describeSetting(p, binary, cellModule, arguments, time.Now())
-	report, err := p.measure(ctx, bench{p, binary, cellModule, folder, setting, progress})
-	if err != nil {
-		return err
-	}
-	if _, err := io.WriteString(stdout, report); err != nil {
-		return err
+	var reports []byte
+	for _, p := range p.byWorkload() {
+		setting := describeSetting(p, binary, cellModule, arguments, time.Now())
+		report, err := p.measure(ctx, bench{p, binary, cellModule, folder, setting, progress})
+		if err != nil {
+			return err
+		}
+		if len(reports) > 0 {
+			report = "\n" + report
+		}
+		if _, err := io.WriteString(stdout, report); err != nil {
+			return err
+		}
+		reports = append(reports, report...)
 	}
 	if p.out == "" {
 		return nil
 	}
-	return os.WriteFile(p.out, []byte(report), 0o644)
+	return os.WriteFile(p.out, reports, 0o644)
 }
 
 // checkTools reports the first tool that is missing, before anything is built or started.
 func checkTools() error {
-	for _, tool := range []string{"taskset", "chrt", "redis-server", "redis-benchmark"} {
+	for _, tool := range []string{"taskset", "chrt", "redis-server"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return err
 		}

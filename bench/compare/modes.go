@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -11,15 +13,17 @@ import (
 // modes returns all modes; the first one is the default.
 func modes() []mode {
 	return []mode{
-		{name: "throughput", rounds: 5, seconds: 2.5, depths: "1,16,128", alone: true, keys: 1_000_000, measure: measureThroughput},
-		{name: "persistence", rounds: 5, seconds: 1, depths: "1,16", keys: 1_000_000, measure: measurePersistence},
-		{name: "write-through", rounds: 11, seconds: 1, depths: "16", keys: 1_000_000, measure: measureWriteThrough},
+		{name: "throughput", rounds: 11, seconds: 0.5, depths: "1,16,128", alone: true, keys: 2_000_000, workloads: longLived + ",short-lived", measure: measureThroughput},
+		{name: "forms", rounds: 41, seconds: 0.25, depths: "128", keys: 2_000_000, workloads: longLived, measure: measureForms},
+		{name: "size", rounds: 21, seconds: 0.5, depths: "16,128", keys: 2_000_000, workloads: longLived, measure: measureSize},
+		{name: "latency", rounds: 9, seconds: 0.5, keys: 2_000_000, rate: 200_000, workloads: longLived, measure: measureLatency},
+		{name: "persistence", rounds: 5, seconds: 1, depths: "1,16", keys: 2_000_000, workloads: longLived, measure: measurePersistence},
+		{name: "write-through", rounds: 11, seconds: 1, depths: "16", keys: 2_000_000, workloads: longLived, measure: measureWriteThrough},
 		{name: "load", rounds: 3, keys: 1_000_000, measure: measureLoad},
 		{name: "snapshot", rounds: 5, seconds: 3, keys: 10_000_000, rate: 20_000, measure: measureSnapshot},
-		{name: "scripts", rounds: 5, seconds: 1, depths: "1,16", keys: 1_000_000, measure: measureScripts},
-		{name: "limits", rounds: 5, seconds: 1, depths: "1,16,128", keys: 1_000_000, measure: measureLimits},
-		{name: "replica", rounds: 5, seconds: 1, depths: "16,128", keys: 1_000_000, measure: measureReplica},
-		{name: "cluster", rounds: 10, seconds: 1, depths: "1,16", keys: 1_000_000, measure: measureCluster},
+		{name: "scripts", rounds: 5, seconds: 0.5, depths: "1,16", keys: 200_000, workloads: longLived, measure: measureScripts},
+		{name: "replica", rounds: 5, seconds: 1, depths: "16,128", keys: 2_000_000, workloads: longLived, measure: measureReplica},
+		{name: "cluster", rounds: 11, seconds: 0.5, depths: "1,16", keys: 2_000_000, workloads: longLived, measure: measureCluster},
 		{name: "bystander", rounds: 3, seconds: 3, keys: 1_000_000, rate: 1000, measure: measureBystander},
 		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
 		{name: "cellgate", rounds: 7, seconds: 2.5, keys: 10_000, rate: 5000, measure: measureGate},
@@ -47,8 +51,22 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 		p.gate.define(flags)
 	case "algorithms":
 		p.algorithms.define(flags)
+	case "forms", "size": // they compare cellserver with itself
 	default:
 		flags.StringVar(&names, "references", names, "what to compare with; redis-cell needs REDIS_CELL_SO")
+	}
+	if p.workloads != "" {
+		p.workload = longLived
+	}
+	switch p.name {
+	case "throughput":
+		flags.StringVar(&p.baseline, "baseline", "", "an earlier cellserver binary, to compare with as well")
+		fallthrough
+	case "persistence", "write-through", "scripts", "replica", "cluster":
+		flags.StringVar(&p.workloads, "workloads", p.workloads, "any of "+strings.Join(workloadNames, ",")+"; each has a report")
+	case "latency":
+		flags.IntVar(&p.connections, "clients", 4, "connections, each of which batches as package limiter does")
+		flags.StringVar(&p.plot, "plot", "", "file for a plot, in SVG")
 	}
 	attackNames := ""
 	if p.name == "bystander" {
@@ -57,7 +75,7 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	clients, benchmarked := 0, p.depths != ""
 	if benchmarked {
 		flags.StringVar(&p.depths, "depths", p.depths, "pipeline depths, each with -clients")
-		flags.IntVar(&clients, "clients", 50, "clients of redis-benchmark")
+		flags.IntVar(&clients, "clients", 50, "connections")
 	}
 	if err := flags.Parse(args); err != nil {
 		return plan{}, err
@@ -75,7 +93,16 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	if p.attacks, err = parseAttacks(attackNames); err != nil {
 		return plan{}, err
 	}
-	p.references = strings.Split(names, ",")
+	if p.references = nil; names != "" {
+		p.references = strings.Split(names, ",")
+	} else if p.name == "scripts" {
+		return plan{}, errors.New("-references: mode scripts needs one")
+	}
+	if p.baseline != "" {
+		if p.baseline, err = filepath.Abs(p.baseline); err != nil {
+			return plan{}, err
+		}
+	}
 	return p, p.validate(cellModule)
 }
 

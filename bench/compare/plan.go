@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/bench/internal/loadgen"
 )
 
-// load is what redis-benchmark does in one measurement: a number of clients, each with depth calls in flight.
+// load is what a closed loop does in one measurement: a number of clients, each with depth calls in flight.
 type load struct {
 	depth   int
 	clients int
@@ -23,17 +26,24 @@ type mode struct {
 	name    string // the first argument
 	rounds  int
 	seconds float64 // approximate length of one measurement; 0: it ends by itself
-	depths  string  // empty: redis-benchmark is not used
+	depths  string  // empty: there is no closed loop
 	alone   bool    // a single client at depth 1 is a load too
 	keys    int
-	rate    int // calls per second, where redis-benchmark is not used
+	rate    int // calls per second, where calls are paced
 	measure func(context.Context, bench) (string, error)
+
+	workloads string // the mode runs once for each; empty: it does not use package loadgen
 }
 
 // plan is one run of the tool, as the command line asks for it.
 type plan struct {
 	mode
 	loads       []load
+	workload    string // the one that byWorkload has chosen; empty if the mode has none
+	work        loadgen.Workload
+	connections int    // of mode latency
+	plot        string // its file
+	baseline    string // path of an earlier cellserver binary, or empty
 	shards      int
 	attacks     []attack // of mode bystander
 	library     libraryPlan
@@ -80,14 +90,28 @@ func (p *plan) define(flags *flag.FlagSet) {
 	}
 }
 
+// length returns that of one measurement.
+func (p plan) length() time.Duration { return time.Duration(p.seconds * float64(time.Second)) }
+
+// byWorkload returns a plan for each workload of a valid plan, or the plan itself if it has none.
+func (p plan) byWorkload() (plans []plan) {
+	for p.workload = range strings.SplitSeq(p.workloads, ",") {
+		p.work, _ = workloadNamed(p.workload, p.keys)
+		plans = append(plans, p)
+	}
+	return plans
+}
+
 // defaultReferences returns redis-cell if the module is available, or else the script that stands in for it.
 func (m mode) defaultReferences(cellModule string) []string {
 	switch {
 	case m.name == "throughput" && cellModule != "":
-		return []string{redisLua, null, redisCell}
+		return []string{redisCell, null}
 	case m.name == "throughput":
 		return []string{redisLua, null}
-	case cellModule != "" || m.name == "scripts" || m.name == "limits":
+	case m.name == "forms" || m.name == "size":
+		return nil
+	case cellModule != "" || m.name == "scripts":
 		return []string{redisCell}
 	}
 	return []string{redisLua}
@@ -121,7 +145,7 @@ func (p plan) validate(cellModule string) error {
 	if p.name != "load" && p.name != "algorithms" && !(p.seconds > 0) {
 		errs = append(errs, errors.New("-seconds must be above 0"))
 	}
-	if slices.Contains([]string{"snapshot", "bystander", "library", "cellgate"}, p.name) && p.rate < 1 {
+	if slices.Contains([]string{"latency", "snapshot", "bystander", "library", "cellgate"}, p.name) && p.rate < 1 {
 		errs = append(errs, errors.New("-rate must be at least 1"))
 	}
 	if p.name == "library" {
@@ -139,8 +163,14 @@ func (p plan) validate(cellModule string) error {
 	if p.shards < 1 {
 		errs = append(errs, errors.New("-shards must be at least 1"))
 	}
-	if len(p.loads) > 0 && p.loads[0].clients < 1 {
+	if len(p.loads) > 0 && p.loads[0].clients < 1 || p.name == "latency" && p.connections < 1 {
 		errs = append(errs, errors.New("-clients must be at least 1"))
+	}
+	if p.workload != "" {
+		for name := range strings.SplitSeq(p.workloads, ",") {
+			_, err := workloadNamed(name, p.keys)
+			errs = append(errs, err)
+		}
 	}
 	for i, name := range p.references {
 		switch {
@@ -155,22 +185,25 @@ func (p plan) validate(cellModule string) error {
 	return errors.Join(errs...)
 }
 
-// contenders returns cellserver first, then the plan's references in their order.
+// contenders returns cellserver first, then the plan's references in their order, then the baseline.
 func contenders(p plan, binary, cellModule string) []contender {
 	ours := []string{binary, "--bind", "127.0.0.1", "--shards", strconv.Itoa(p.shards), "--save", ""}
 	redis := []string{"redis-server", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"}
-	all := []contender{{name: cellserver, argv: ours}}
+	all := []contender{{name: cellserver, argv: ours, work: p.work}}
 	for _, name := range p.references {
-		c := contender{name: name}
+		c := contender{name: name, work: p.work}
 		switch name {
 		case redisLua:
 			c.argv, c.script = redis, gcraScript
 		case redisCell:
 			c.argv = append(redis[:len(redis):len(redis)], "--loadmodule", cellModule)
 		case null:
-			c.argv = append(ours[:len(ours):len(ours)], "--constant-reply", "yes")
+			c.argv, c.constant = append(ours[:len(ours):len(ours)], "--constant-reply", "yes"), true
 		}
 		all = append(all, c)
+	}
+	if p.baseline != "" {
+		all = append(all, contender{name: earlier, argv: append([]string{p.baseline}, ours[1:]...), work: p.work})
 	}
 	return all
 }

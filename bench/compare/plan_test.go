@@ -57,7 +57,13 @@ func TestPlanRefuses(t *testing.T) {
 		{"bystander -attacks watch,nonsense", `"nonsense"`},
 		{"-attacks watch", "-attacks"},
 		{"scripts", "REDIS_CELL_SO"},
-		{"limits", "REDIS_CELL_SO"},
+		{"-workloads long-lived,other", `"other"`},
+		{"-workloads=", `""`},
+		{"forms -workloads hot", "-workloads"},
+		{"size -references null", "-references"},
+		{"latency -rate 0", "-rate"},
+		{"latency -clients 0", "-clients"},
+		{"scripts -references=", "-references"},
 		{"snapshot load", `"load"`},
 	} {
 		_, err := parsePlan(strings.Fields(test.arguments), "")
@@ -106,25 +112,39 @@ func TestWithPolicy(t *testing.T) {
 	}
 }
 
-func TestLimitContenders(t *testing.T) {
-	p, err := parsePlan([]string{"limits"}, "cell.so")
+func TestWorkloadsOfPlan(t *testing.T) {
+	p, err := parsePlan(strings.Fields("-workloads short-lived,zipf,mixed -keys 900 -baseline /old"), "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := limitContenders(bench{plan: p, binary: "cellserver", cellModule: "cell.so"})
-	for i, want := range []string{
-		"cl.mthrottle {tag}0:k 100 1000 60 1 {tag}1:k 100 1000 60 1 {tag}2:k 100 1000 60 1",
-		"cl.throttle k 100 1000 60 1",
-		"evalsha SHA 3 k k k 100 1000 60 1",
-	} {
-		if request := strings.Join(all[i].request("SHA", "k", usualLimit), " "); request != want {
-			t.Errorf("%s: request %q, want %q", all[i].name, request, want)
+	var got []string
+	for _, p := range p.byWorkload() {
+		for _, c := range contenders(p, "/new", "") {
+			if c.work.String() != p.work.String() {
+				t.Errorf("%s gets %v, not %v", c.name, c.work, p.work)
+			}
 		}
+		got = append(got, p.work.String())
 	}
-	for _, b := range limitsBars {
-		if !slices.ContainsFunc(all, func(c contender) bool { return c.name == b.reference }) || !slices.Contains(p.loads, b.load) {
-			t.Errorf("nothing is measured for the bar %+v", b)
-		}
+	want := []string{
+		"CL.THROTTLE key:############ 100 1000 60 1, 900 keys, uniform",
+		"CL.THROTTLE key:############ 9999 1 3600 1, 900 keys, zipf",
+		"CL.THROTTLE key:############ 9999 1 3600 1, 900 keys, uniform, 50% refused",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("workloads %q, want %q", got, want)
+	}
+	if last := contenders(p, "/new", "")[3]; last.name != earlier || last.argv[0] != "/old" {
+		t.Errorf("the baseline is %+v", last)
+	}
+}
+
+func TestWorkloadOfScript(t *testing.T) {
+	w, err := workloadNamed(longLived, 900)
+	s := server{contender: contender{script: "x", scriptKeys: 3, work: w}, scriptSHA: "SHA"}
+	const want = "EVALSHA SHA 3 key:############ ke1:############ ke2:############ 9999 1 3600 1, 300 keys, uniform"
+	if got := s.workload().String(); err != nil || got != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }
 

@@ -34,6 +34,16 @@ func luaServer(t *testing.T) *server {
 	return s
 }
 
+// smallLua returns Redis with gcra.lua, for calls on a few keys.
+func smallLua(t testing.TB) contender {
+	t.Helper()
+	w, err := workloadNamed(longLived, 10_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return contenders(plan{references: []string{redisLua}, work: w}, "", "")[1]
+}
+
 func (s *server) mustCall(t *testing.T, arguments ...string) string {
 	t.Helper()
 	reply, err := s.call(t.Context(), arguments...)
@@ -127,7 +137,7 @@ func BenchmarkTwins(b *testing.B) {
 
 func compareTwins(t testing.TB) (cpuRatio float64) {
 	requireTools(t)
-	one := contenders(plan{references: []string{redisLua}}, "", "")[1]
+	one := smallLua(t)
 	two := one
 	one.name, two.name = "one", "two"
 	l := load{depth: 16, clients: 10}
@@ -196,11 +206,11 @@ func TestStartServerRefuses(t *testing.T) {
 // Ctrl-C in mid-measurement ends it, though it would take hours.
 func TestCompareCancelled(t *testing.T) {
 	requireTools(t)
-	lua := contenders(plan{references: []string{redisLua}}, "", "")[1]
+	lua := smallLua(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	p := plan{mode: mode{rounds: 100, seconds: 3600, keys: 10_000}, loads: []load{{1, 1}}, serverCores: "0", clientCores: "0"}
-	if _, err := compare(ctx, p, []contender{lua}, t.TempDir(), t.Output()); err == nil {
-		t.Error("a cancelled run returned results")
+	if _, err := compare(ctx, p, []contender{lua}, t.TempDir(), t.Output()); err == nil || ctx.Err() == nil {
+		t.Errorf("a cancelled run ended with %v", err)
 	}
 }

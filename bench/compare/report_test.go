@@ -63,7 +63,7 @@ func TestVerdict(t *testing.T) {
 		}
 	}
 	const none = "No bar applies to this run.\n"
-	if report := formatReport(nil, fixedResults(), barsFor(2, []string{redisLua})); !strings.HasSuffix(report, none) {
+	if report := formatReport(nil, fixedResults(), barsFor(2, longLived, []string{redisCell})); !strings.HasSuffix(report, none) {
 		t.Errorf("two shards: want %q at the end of\n%s", none, report)
 	}
 }
@@ -90,22 +90,29 @@ func TestBarsFor(t *testing.T) {
 	for _, test := range []struct {
 		references []string
 		shards     int
+		workload   string
 		bars       int
-		reference  string
 	}{
-		{[]string{redisLua, null}, 1, 3, redisLua},
-		{[]string{redisLua, null, redisCell}, 1, 4, redisCell},
-		{[]string{redisLua, null, redisCell}, 2, 0, ""},
+		{[]string{redisLua, null}, 1, longLived, 0},
+		{[]string{null, redisCell}, 1, longLived, 3},
+		{[]string{null, redisCell}, 1, "hot", 0},
+		{[]string{null, redisCell}, 2, longLived, 0},
 	} {
-		got := barsFor(test.shards, test.references)
-		if len(got) != test.bars {
-			t.Errorf("%v, %d shards: %d bars, want %d", test.references, test.shards, len(got), test.bars)
+		if got := barsFor(test.shards, test.workload, test.references); len(got) != test.bars {
+			t.Errorf("%+v: %d bars", test, len(got))
 		}
-		for _, b := range got {
-			if b.reference != test.reference {
-				t.Errorf("%v, %d shards: a bar of %s", test.references, test.shards, b.reference)
-			}
-		}
+	}
+}
+
+func TestBesideFirst(t *testing.T) {
+	var text strings.Builder
+	writeBesideFirst(&text, fixedResults(), func(_ load, i int) float64 { return []float64{0, 8, 0.65}[i] })
+	const want = `| 16 | cellserver | 1.100 | 45% | | | |
+| 16 | redis-lua | 9.000 | 90% | 8.33 [6.67..10.00] | 8.00 | FAIL |
+| 16 | null | 0.700 | 35% | 0.650 [0.500..0.800] | 0.650 | pass |
+`
+	if !strings.HasSuffix(text.String(), want) {
+		t.Errorf("got\n%s\nwant at the end\n%s", &text, want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cellserver/cellserver/bench/internal/loadgen"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -40,6 +41,8 @@ type server struct {
 	process   *exec.Cmd
 	exited    chan struct{} // closed once the process is gone
 	replica   *server       // follows this one; nil: there is none
+
+	calls *loadgen.Generator // set by client.fill
 }
 
 // newServer starts c on a free port of 127.0.0.1, pinned to cores, with its own folder below parent.
@@ -162,9 +165,6 @@ func (s *server) tryCall(ctx context.Context) error {
 	reply, err := s.call(ctx, s.request(s.scriptSHA, "probe", usualLimit)...)
 	if err != nil {
 		return err
-	}
-	if lines := strings.Split(reply, "\n"); s.limits > 0 && len(lines) > 5 { // it ends with the reply to the last limit
-		reply = strings.Join(lines[len(lines)-5:], "\n")
 	}
 	if _, err := parseThrottleReply(reply); err != nil {
 		return err

@@ -23,12 +23,13 @@ func describeSetting(p plan, binary, cellModule string, arguments []string, star
 		{"pinned", fmt.Sprintf("servers to core %s, clients to core %s", p.serverCores, p.clientCores)},
 		{"cellserver", fmt.Sprintf("%s, shards %d", binaryVersion(binary), p.shards)},
 		{"redis-server", firstLine("redis-server", "--version")},
-		{"redis-benchmark", firstLine("redis-benchmark", "--version")},
 		{"disk", fmt.Sprintf("%s, which is %s", p.dir, strings.Join(strings.Fields(firstLine("findmnt", "-n", "-o", "FSTYPE,SOURCE", "-T", p.dir)), " on "))},
 	}
-	if len(p.loads) > 0 {
-		request := strings.Join(contender{}.request("", "key:__rand_int__", usualLimit), " ")
-		facts = append(facts, fact{"request", fmt.Sprintf("%s, %d keys", request, p.keys)})
+	if p.workload != "" {
+		facts = append(facts, fact{"workload", fmt.Sprintf("%s: %v", p.workload, p.work)})
+	}
+	if p.baseline != "" {
+		facts = append(facts, fact{earlier, binaryVersion(p.baseline)})
 	}
 	if cellModule != "" {
 		facts = append(facts, fact{"redis-cell", cellModule})

@@ -8,7 +8,7 @@ import (
 
 // measureThroughput measures every load on every server.
 func measureThroughput(ctx context.Context, b bench) (string, error) {
-	return b.report(ctx, contenders(b.plan, b.binary, b.cellModule), barsFor(b.shards, b.references))
+	return b.report(ctx, contenders(b.plan, b.binary, b.cellModule), barsFor(b.shards, b.workload, b.references))
 }
 
 // report compares servers and returns what is to be said of them.
@@ -20,32 +20,56 @@ func (b bench) report(ctx context.Context, all []contender, bars []bar) (string,
 	return formatReport(b.setting, r, bars), nil
 }
 
-// compare starts every contender below folder, warms it up, and measures round by round. All servers have ended when it
+// compare starts every contender below folder, fills it, and measures round by round. All servers have ended when it
 // returns.
 func compare(ctx context.Context, p plan, all []contender, folder string, progress io.Writer) (results, error) {
-	benchmark := client{cores: p.clientCores, keys: p.keys}
-	var servers []*server
-	var names []string
-	requests := make(map[*server]map[load]int)
+	servers, err := p.startAll(ctx, all, folder, progress)
+	defer stopAll(servers)
+	if err != nil {
+		return results{}, err
+	}
+	return p.measureRounds(ctx, servers, progress)
+}
+
+// startAll starts the contenders and gives them their keys. The caller stops the servers that it
+// returns, also with an error.
+func (p plan) startAll(ctx context.Context, all []contender, folder string, progress io.Writer) (servers []*server, err error) {
 	for _, c := range all {
-		fmt.Fprintf(progress, "starting and warming up %s\n", c.name)
+		fmt.Fprintf(progress, "starting and filling %s\n", c.name)
 		s, err := p.start(ctx, c, folder)
 		if err != nil {
-			return results{}, err
+			return servers, err
 		}
-		defer s.stop()
-		servers, names = append(servers, s), append(names, s.name)
-		if requests[s], err = benchmark.warmUp(ctx, s, p); err != nil {
-			return results{}, err
+		servers = append(servers, s)
+		if err := (client{p.clientCores}).fill(ctx, s); err != nil {
+			return servers, err
 		}
 	}
-	r := newResults(p.loads, names, p.rounds)
+	return servers, nil
+}
+
+func stopAll(servers []*server) {
+	for _, s := range servers {
+		s.stop()
+	}
+}
+
+func namesOf(servers []*server) (names []string) {
+	for _, s := range servers {
+		names = append(names, s.name)
+	}
+	return names
+}
+
+// measureRounds measures every load on every server in each round.
+func (p plan) measureRounds(ctx context.Context, servers []*server, progress io.Writer) (results, error) {
+	r := newResults(p.loads, namesOf(servers), p.rounds)
 	for round := range p.rounds {
+		fmt.Fprintf(progress, "round %d of %d\n", round+1, p.rounds)
 		for _, l := range p.loads {
-			fmt.Fprintf(progress, "round %d of %d: depth %d, clients %d\n", round+1, p.rounds, l.depth, l.clients)
 			for i := range servers {
 				s := servers[(round+i)%len(servers)]
-				measured, err := benchmark.measure(ctx, s, l, requests[s][l])
+				measured, err := client{p.clientCores}.measure(ctx, s, l, p.length())
 				if err != nil {
 					return results{}, err
 				}
@@ -65,21 +89,4 @@ func (p plan) start(ctx context.Context, c contender, folder string) (*server, e
 		}
 	}
 	return s, err
-}
-
-// warmUp sends as many calls as there are keys, and finds the number of requests for each load.
-func (c client) warmUp(ctx context.Context, s *server, p plan) (map[load]int, error) {
-	deep := load{depth: 16, clients: 50}
-	if _, err := c.run(ctx, s, deep, deep.wholePasses(float64(p.keys))); err != nil {
-		return nil, err
-	}
-	requests := make(map[load]int)
-	for _, l := range p.loads {
-		n, err := c.calibrate(ctx, s, l, p.seconds)
-		if err != nil {
-			return nil, err
-		}
-		requests[l] = n
-	}
-	return requests, s.settle(ctx)
 }

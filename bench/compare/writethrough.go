@@ -35,23 +35,32 @@ func measureWriteThrough(ctx context.Context, b bench) (string, error) {
 	return b.report(ctx, all, writeThroughBars)
 }
 
-// buildWithWriteThrough builds cellserver with this value of the constant writeThroughByDefault.
-func buildWithWriteThrough(ctx context.Context, binary string, on bool) error {
-	const module = "github.com/cellserver/cellserver"
-	dir, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", module+"/server").Output()
+const module = "github.com/cellserver/cellserver"
+
+// withWriteThrough returns the file that declares the constant writeThroughByDefault, with this value.
+func withWriteThrough(ctx context.Context, on bool) (path string, source []byte, err error) {
+	dir, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", module+"/server/internal/storage").Output()
 	if err != nil {
-		return fmt.Errorf("go list: %w", err)
+		return "", nil, fmt.Errorf("go list: %w", err)
 	}
-	path := filepath.Join(strings.TrimSpace(string(dir)), "journal.go")
-	source, err := os.ReadFile(path)
+	path = filepath.Join(strings.TrimSpace(string(dir)), "aof.go")
+	source, err = os.ReadFile(path)
 	if err != nil {
-		return err
+		return "", nil, err
 	}
 	constant := regexp.MustCompile(`(const writeThroughByDefault =) \w+`)
 	if !constant.Match(source) {
-		return fmt.Errorf("%s does not declare writeThroughByDefault", path)
+		return "", nil, fmt.Errorf("%s does not declare writeThroughByDefault", path)
 	}
-	source = constant.ReplaceAll(source, fmt.Appendf(nil, "$1 %t", on))
+	return path, constant.ReplaceAll(source, fmt.Appendf(nil, "$1 %t", on)), nil
+}
+
+// buildWithWriteThrough builds cellserver with this value of the constant.
+func buildWithWriteThrough(ctx context.Context, binary string, on bool) error {
+	path, source, err := withWriteThrough(ctx, on)
+	if err != nil {
+		return err
+	}
 	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{path: binary + ".go"}})
 	if err := errors.Join(err, os.WriteFile(binary+".go", source, 0o644), os.WriteFile(binary+".json", overlay, 0o644)); err != nil {
 		return err

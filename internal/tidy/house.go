@@ -109,8 +109,11 @@ var cellserver = house{
 		"internal/cellgate/gatetest": {row: testSupport},
 		"server/internal/unittest":   {row: testSupport},
 
-		"bench":       {row: outside},
-		"bench/*":     {row: outside},
+		"bench":   {row: outside},
+		"bench/*": {row: outside},
+
+		"bench/internal/loadgen": {row: outside},
+
 		"compat_test": {row: outside},
 
 		"compat_test/clients/go":          {row: outside}, // a module of its own

@@ -1,0 +1,20 @@
+//go:build !unix
+
+package loadgen
+
+import (
+	"errors"
+	"net"
+)
+
+var errNotUnix = errors.New("the load generator needs Linux, macOS or another Unix")
+
+func descriptor(net.Conn) (int, error)  { return 0, errNotUnix }
+func readNow(int, []byte) (int, error)  { return 0, errNotUnix }
+func writeNow(int, []byte) (int, error) { return 0, errNotUnix }
+
+type poller struct{}
+
+func (*poller) add(int)       {}
+func (poller) poll() error    { return errNotUnix }
+func (poller) ready(int) bool { return false }

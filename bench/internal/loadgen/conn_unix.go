@@ -1,0 +1,54 @@
+//go:build unix
+
+package loadgen
+
+import (
+	"io"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// descriptor returns that of a connection, which is valid until the connection is closed.
+func descriptor(c net.Conn) (fd int, err error) {
+	raw, err := c.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	err = raw.Control(func(d uintptr) { fd = int(d) })
+	return fd, err
+}
+
+func readNow(fd int, p []byte) (int, error) {
+	n, err := unix.Read(fd, p)
+	if n == 0 && err == nil {
+		return 0, io.EOF
+	}
+	return max(n, 0), unlessBusy(err)
+}
+
+func writeNow(fd int, p []byte) (int, error) {
+	n, err := unix.Write(fd, p)
+	return max(n, 0), unlessBusy(err)
+}
+
+func unlessBusy(err error) error {
+	if err == unix.EAGAIN || err == unix.EINTR {
+		return nil
+	}
+	return err
+}
+
+// A poller finds the connections that have input. Trying to read each would lock sockets that the
+// server is about to write to.
+type poller []unix.PollFd
+
+func (p *poller) add(fd int) { *p = append(*p, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}) }
+
+func (p poller) poll() error {
+	_, err := unix.Poll(p, 0)
+	return unlessBusy(err)
+}
+
+func (p poller) ready(i int) bool { return p[i].Revents != 0 }
