@@ -16,6 +16,6 @@
 // 20 ns for each entry removed that is 20 µs. An idle loop takes [IdleTurn] and comes back at once for more. A busy loop
 // does not make up later for what it could not do in time: the debt is at most one round.
 //
-// What it costs an idle server: a million live keys in a slow cycle are 125,000 entries a second at 2 ns, which is 0.03% of
-// a processor.
+// What it costs an idle server: a million live keys in a slow cycle are 125,000 entries a second. Each takes 2 ns while the
+// table is in the processor's cache, and up to 15 ns beyond, which is 0.2% of a processor.
 package expiry

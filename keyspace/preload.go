@@ -176,15 +176,16 @@ func (s *segment) lines() (first, second, third unsafe.Pointer) {
 	return unsafe.Pointer(s), unsafe.Add(unsafe.Pointer(s), lineBytes), unsafe.Add(unsafe.Pointer(s), 2*lineBytes)
 }
 
-// prefetch loads the arena in order, which is faster than one miss after the other in the order of the
-// slots. It stops where the first blocks would leave the cache again.
-func (a *arena) prefetch() {
+// prefetchBlocks loads blocks that are about to be read whole. They lie scattered, so the processor
+// can't guess the next one. It stops where the first would leave the cache again.
+func prefetchBlocks[Block arenaBlock | groupBlock](blocks []*Block) {
 	const mostBlocks = 64
-	var lines [arenaBlockBytes / lineBytes]unsafe.Pointer
-	for _, block := range a.blocks[:min(len(a.blocks), mostBlocks)] {
+	var room [unsafe.Sizeof(groupBlock{}) / lineBytes]unsafe.Pointer
+	for _, block := range blocks[:min(len(blocks), mostBlocks)] {
+		lines := room[:unsafe.Sizeof(*block)/lineBytes]
 		for i := range lines {
 			lines[i] = unsafe.Add(unsafe.Pointer(block), i*lineBytes)
 		}
-		prefetch.All(lines[:])
+		prefetch.All(lines)
 	}
 }

@@ -7,7 +7,7 @@ func (t *Table) gather(s *segment) []entry { return t.entriesFrom(s, 0) }
 
 // entriesFrom lists the segment's entries of a position of at least from, in the table's scratch.
 func (t *Table) entriesFrom(s *segment, from uint64) []entry {
-	s.arena.prefetch()
+	prefetchBlocks(s.arena.blocks)
 	entries := t.entryScratch[:0]
 	for _, block := range s.groups {
 		for i := range block {

@@ -37,6 +37,7 @@ func (t *Table) removeDead(s *segment, g *group, now int64) (removed int) {
 
 // dropDead removes the dead entries of a segment and returns their number.
 func (t *Table) dropDead(s *segment, now int64) (removed int) {
+	prefetchBlocks(s.groups)
 	for _, block := range s.groups {
 		for i := range block {
 			removed += t.removeDead(s, &block[i], now)

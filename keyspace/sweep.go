@@ -36,6 +36,8 @@ func (t *Table) Sweep(cursor uint64, now int64, budget int) (next uint64, looked
 // cursor cannot name, in a segment of millions of entries of one hash, are swept in one go.)
 func (t *Table) sweepSegment(s *segment, group int, now int64, budget int) (looked, removed, resume int) {
 	groups := len(s.groups) * groupsPerBlock
+	ahead := s.groups[min(group/groupsPerBlock, len(s.groups)):]
+	prefetchBlocks(ahead[:min(len(ahead), budget/entriesPerBlock+2)])
 	for ; group < groups; group++ {
 		if looked >= budget && group < 1<<groupBits {
 			resume = group
