@@ -25,6 +25,8 @@ const (
 	quietInterval = 100 * time.Millisecond
 	quietShare    = 0.02
 	quietLimit    = 15 * time.Second
+	// sweepShare is added for each key, since an idle server keeps looking for those that have expired.
+	sweepShare = 0.003 / 1e6
 
 	// logLag is how long after the replies a log may still have work left, unless it is synced for each reply: it is written
 	// once a second.
@@ -219,6 +221,14 @@ func (s *server) settle(ctx context.Context) error {
 
 // waitQuiet returns when the server has come to rest.
 func (s *server) waitQuiet(ctx context.Context) error {
+	reply, err := s.call(ctx, "DBSIZE")
+	if err != nil {
+		return err
+	}
+	keys, err := strconv.ParseFloat(reply, 64)
+	if err != nil {
+		return fmt.Errorf("DBSIZE: %w", err)
+	}
 	deadline := time.Now().Add(quietLimit)
 	for {
 		share, err := s.cpuShare(ctx, quietInterval)
@@ -229,7 +239,7 @@ func (s *server) waitQuiet(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if share < quietShare && !saving {
+		if share < quietShare+keys*sweepShare && !saving {
 			return nil
 		}
 		if time.Now().After(deadline) {
