@@ -1,8 +1,8 @@
-# Shortcuts. All but compare, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
+# Shortcuts. All but compare, latency, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test heavy race fuzz bench compare durability bystander algorithms plot clients screenshot lint ci
+.PHONY: build dist licenses test heavy race fuzz bench compare latency durability bystander algorithms plot clients screenshot lint ci
 
 # Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -31,13 +31,18 @@ fuzz:
 bench:
 	go test -run '^$$' -bench . ./...
 
+# The figures and the plot of docs/PERFORMANCE.md, which says what they need.
 compare:
 	go run ./bench/compare
+	go run ./bench/compare forms
+	go run ./bench/compare size
+
+latency:
+	go run ./bench/compare latency -plot docs/latency.svg
 
 durability:
-	go run ./bench/compare persistence
-	go run ./bench/compare load
-	go run ./bench/compare load -keys 10000000 -rounds 1
+	go run ./bench/compare persistence -rounds 3
+	go run ./bench/compare load -keys 2000000
 	go run ./bench/compare snapshot -rounds 3
 
 bystander:

@@ -16,8 +16,8 @@ var algorithmsLoad = load{depth: 16, clients: 50}
 // replyLimit is how long the replies to one pipeline may take.
 const replyLimit = 30 * time.Second
 
-// A stepper makes calls on a server's keys, and checks each reply, which redis-benchmark can't do.
-// Like redis-benchmark it serves all connections from one thread, a full pipeline at a time.
+// A stepper makes calls on a server's keys, of any command, and knows each reply beforehand.
+// It serves all connections from one thread, a full pipeline at a time.
 type stepper struct {
 	conns  []*conn
 	keys   []int32

@@ -3,8 +3,8 @@
 //
 //	go run ./bench/compare                                     # CPU time of a call, about 3 minutes
 //	REDIS_CELL_SO=/path/libredis_cell.so go run ./bench/compare -out result.md
-//	go run ./bench/compare forms                               # the usual forms of a call, about 2 minutes
-//	go run ./bench/compare size                                # ten times the keys, about 4 minutes
+//	go run ./bench/compare forms                               # the usual forms of a call, about 3 minutes
+//	go run ./bench/compare size                                # ten times the keys, about 5 minutes
 //	go run ./bench/compare latency -plot latency.svg           # latency against offered load, about 8 minutes
 //	go run ./bench/compare persistence                         # what each policy of the log costs, about 4 minutes
 //	go run ./bench/compare write-through                       # what writing the AOF before replies costs, about 2 minutes

@@ -67,7 +67,7 @@ func drawHead(c draw.Canvas, title string, curves []curve) {
 		}
 		c.StrokeLine2(draw.LineStyle{Color: style.Color, Width: 2}, at.X, at.Y+5, at.X+14, at.Y+5)
 		c.FillText(style, vg.Point{X: at.X + 19, Y: at.Y}, label)
-		at.X += style.Width(label) + 40
+		at.X += 1.2*style.Width(label) + 40 // a browser may take a wider font
 	}
 }
 
