@@ -335,7 +335,7 @@ func TestCellgateProxyOutlastsStall(t *testing.T) { forEachCheckProxy(t, testPro
 
 // testProxyOutlastsStall runs with the files' own timeouts, against a port that never answers.
 func testProxyOutlastsStall(t *testing.T, kind proxyKind) {
-	stalled := serveOnLoopback(t, func(conn net.Conn) {
+	stalled := testenv.ServeOnLoopback(t, func(conn net.Conn) {
 		defer conn.Close()
 		_, _ = io.Copy(io.Discard, conn) // until the proxy gives up
 	})

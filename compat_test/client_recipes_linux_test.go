@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestFirstCallRecipe runs the first example of docs/CLIENTS.md.
@@ -67,7 +69,7 @@ type replyLoser struct {
 }
 
 func (l *replyLoser) listen(t *testing.T) (address string) {
-	return serveOnLoopback(t, l.serve).String()
+	return testenv.ServeOnLoopback(t, l.serve).String()
 }
 
 func (l *replyLoser) serve(client net.Conn) {

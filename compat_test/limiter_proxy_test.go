@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A replyFate is what a faultyProxy does with the replies on a connection.
@@ -26,7 +28,7 @@ type faultyProxy struct {
 // first fate other than deliverReplies holds for the rest of that connection.
 func startFaultyProxy(t testing.TB, target string, judge func(input []byte) replyFate) faultyProxy {
 	t.Helper()
-	address := serveOnLoopback(t, func(client net.Conn) { relayWithFaults(client, target, judge) })
+	address := testenv.ServeOnLoopback(t, func(client net.Conn) { relayWithFaults(client, target, judge) })
 	return faultyProxy{address.String(), address.Port}
 }
 

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A link is the network between a server and those who reach it by the link's port. It can be slow, and it can be cut: then what is
@@ -22,7 +24,7 @@ type link struct {
 func linkTo(t testing.TB, target string, delay time.Duration) *link {
 	t.Helper()
 	l := &link{target: target, delay: delay}
-	l.port = strconv.Itoa(serveOnLoopback(t, l.connect).Port)
+	l.port = strconv.Itoa(testenv.ServeOnLoopback(t, l.connect).Port)
 	return l
 }
 

@@ -184,6 +184,6 @@ func (b bench) gateJob(g *gate, load string) job {
 		Routes:   g.routes,
 		Distinct: b.gate.distinct,
 		Rate:     b.rate,
-		Duration: time.Duration(b.seconds * float64(time.Second)),
+		Duration: b.length(),
 	}
 }

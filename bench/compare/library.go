@@ -205,7 +205,7 @@ func (b bench) jobFor(s *server, load string, round int) job {
 		Keys:     b.keys,
 		Distinct: b.library.distinct,
 		Rate:     b.rate,
-		Duration: time.Duration(b.seconds * float64(time.Second)),
+		Duration: b.length(),
 	}
 	if b.library.cpuProfile != "" && s.name == ourLibrary {
 		j.Profile = fmt.Sprintf("%s.%s.%d.pprof", b.library.cpuProfile, load, round+1)

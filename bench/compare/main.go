@@ -101,7 +101,7 @@ func commandBinary(ctx context.Context, name, given, folder string) (string, err
 		return filepath.Abs(given)
 	}
 	built := filepath.Join(folder, name)
-	build := exec.CommandContext(ctx, "go", "build", "-o", built, "github.com/cellserver/cellserver/cmd/"+name)
+	build := exec.CommandContext(ctx, "go", "build", "-o", built, module+"/cmd/"+name)
 	if output, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, output)
 	}

@@ -75,11 +75,8 @@ func writeScript(text *strings.Builder, name string, r results) {
 				text.WriteString(" | | | |\n")
 				continue
 			}
-			ratio, verdict := r.ratio(l, server, to, cpuMicrosPerRequest), "FAIL"
-			if ratio.median <= limit {
-				verdict = "pass"
-			}
-			fmt.Fprintf(text, " %s | %v | %s | %s |\n", to, ratio, formatRatio(limit), verdict)
+			fmt.Fprintf(text, " %s |", to)
+			writeJudged(text, r.ratio(l, server, to, cpuMicrosPerRequest), limit)
 		}
 	}
 }

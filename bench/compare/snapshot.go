@@ -136,7 +136,7 @@ func (b bench) pass(ctx context.Context, s *server, phase string) error {
 		_, err := s.save(ctx, phase, askEvery)
 		return err
 	}
-	for end := time.Now().Add(time.Duration(b.seconds * float64(time.Second))); time.Now().Before(end); {
+	for end := time.Now().Add(b.length()); time.Now().Before(end); {
 		if _, err := s.saving(ctx); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -68,22 +69,8 @@ func (m *mock) decide(call respclient.Reply) (d gcra.Decision) {
 
 // listen serves each connection with the function, and closes it then.
 func listen(t *testing.T, serve func(net.Conn)) (address string) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	go func() {
-		for {
-			c, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer c.Close()
-				serve(c)
-			}()
-		}
-	}()
-	return listener.Addr().String()
+	return testenv.ServeOnLoopback(t, func(c net.Conn) {
+		defer c.Close()
+		serve(c)
+	}).String()
 }
