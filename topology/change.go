@@ -91,9 +91,12 @@ func (m *Member) tryPropose(ctx context.Context, c *cluster.Change, relayed bool
 		if c.Action == cluster.Join && c.Joins != nil {
 			g.expect(c.Joins.ID)
 		}
-		if c.Action == cluster.Promote && !c.Yielded {
+		switch {
+		case c.Action == cluster.Promote && !c.Yielded:
 			index, err = g.depose(ctx, c.By)
-		} else {
+		case c.Action == cluster.Forget:
+			index, err = m.forget(ctx, g, c)
+		default:
 			index, err = g.apply(c)
 		}
 		signal(g.stir)

@@ -26,11 +26,11 @@ type bootReading struct {
 
 var lastBootReading atomic.Pointer[bootReading]
 
-// bootTime returns the time since the machine has started, by a clock that nobody can set and that goes on while the machine sleeps.
+// systemBootTime returns the time since the machine has started, by a clock that nobody can set and that goes on while the machine sleeps.
 //
 // Each pass of a loop asks for it, and reading that clock is a system call. So the time since the last reading comes from the clock that the
 // runtime reads by itself. That one stands still while the machine sleeps, but the time of day does not, and tells.
-func bootTime() time.Duration {
+func systemBootTime() time.Duration {
 	now := time.Now()
 	if last := lastBootReading.Load(); last != nil {
 		if since := now.Sub(last.at); since < readingLasts && (time.Duration(now.UnixNano()-last.wallNanos)-since).Abs() < readingTolerance {

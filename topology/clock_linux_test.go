@@ -18,7 +18,7 @@ func TestBootTime(t *testing.T) {
 	}
 	isRight := func() bool { // some time is lost between the readings
 		for range 100 {
-			if before, got, after := system(), bootTime(), system(); got > before-readingTakes && got < after+readingTakes {
+			if before, got, after := system(), systemBootTime(), system(); got > before-readingTakes && got < after+readingTakes {
 				return true
 			}
 		}
@@ -41,6 +41,6 @@ func TestBootTime(t *testing.T) {
 
 func BenchmarkBootTime(b *testing.B) {
 	for b.Loop() {
-		bootTime()
+		systemBootTime()
 	}
 }

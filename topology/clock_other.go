@@ -6,6 +6,6 @@ import "time"
 
 var started = time.Now()
 
-// bootTime returns the time since the program has started, by a clock that nobody can set. On some systems it stands still while the
-// machine sleeps.
-func bootTime() time.Duration { return time.Since(started) }
+// systemBootTime returns the time since the program has started, by a clock that nobody can set. On some systems it stands still while
+// the machine sleeps.
+func systemBootTime() time.Duration { return time.Since(started) }

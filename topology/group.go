@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -36,6 +37,8 @@ type group struct {
 
 	lease func() time.Duration // how long leases last
 	terms reign
+
+	steppingDown atomic.Int32 // calls of StepDown that are under way
 
 	generation uint64
 	superseded sync.Once // by a later generation
@@ -170,7 +173,10 @@ var (
 
 // result waits for a future. raft never resolves those that it has committed but not yet applied when
 // it shuts down.
-func (g *group) result(future raft.Future) error {
+func (g *group) result(future raft.Future) error { return g.resultWithin(context.Background(), future) }
+
+// resultWithin is result for a caller that may give up sooner.
+func (g *group) resultWithin(ctx context.Context, future raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- future.Error() }()
 	select {
@@ -178,6 +184,8 @@ func (g *group) result(future raft.Future) error {
 		return err
 	case <-g.ctx.Done():
 		return raft.ErrRaftShutdown
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

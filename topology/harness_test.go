@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,8 +28,19 @@ const testPatience = time.Minute
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(8)
-	messagePatience = testPatience
+	booted := time.Date(1999, time.December, 31, 0, 0, 0, 0, time.UTC) // fake time begins a day later
+	bootTime = func() time.Duration { return time.Since(booted) }
 	os.Exit(m.Run())
+}
+
+// inFakeTime runs a test in parallel with others, on a clock that moves only while all of the test's
+// goroutines wait. So no timeout passes because the machine is slow.
+func inFakeTime(t *testing.T, test func(t *testing.T)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(testPatience) }) // raft's goroutines end after their last timeouts
+		test(t)
+	})
 }
 
 // A network connects members by pipes. The member with the letter a has port 1, b has 2, and so on, past z if there are many.

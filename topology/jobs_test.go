@@ -28,51 +28,54 @@ func stateOf(m *Member) func() string {
 
 // TestMoveSlots: slots move with their keys, whichever node is asked for it, and all know when that is done.
 func TestMoveSlots(t *testing.T) {
-	t.Parallel()
-	n := newNetwork(t)
-	n.timeout = testPatience // a node that seems to have failed would end the job
-	members := n.start("abc")
-	change(t, members[0], addSlots("a", 0, 99))
-	beginJob(t, members[2], 10, 27)
-	for _, m := range members {
-		eventually(t, "done ", stateOf(m))
-	}
-	expect(t, "a[{0 9} {28 99}] b[{10 27}] c[]", members...)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if got := n.cargo["b"]; got != "10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 " {
-		t.Errorf("b has keys of the slots %s", got)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.timeout = testPatience // a node that seems to have failed would end the job
+		members := n.start("abc")
+		change(t, members[0], addSlots("a", 0, 99))
+		beginJob(t, members[2], 10, 27)
+		for _, m := range members {
+			eventually(t, "done ", stateOf(m))
+		}
+		expect(t, "a[{0 9} {28 99}] b[{10 27}] c[]", members...)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if got := n.cargo["b"]; got != "10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 " {
+			t.Errorf("b has keys of the slots %s", got)
+		}
+	})
 }
 
 // TestReplacedSource: a source that hears late that another has taken its place sends nothing: its keys are old.
 func TestReplacedSource(t *testing.T) {
-	t.Parallel()
-	n := newNetwork(t)
-	n.timeout = testPatience
-	members := n.start("abc")
-	change(t, members[0], addSlots("a", 0, 99))
-	var carried atomic.Int32
-	reached, goOn := make(chan struct{}), make(chan struct{})
-	n.carried = func(int) {
-		if carried.Add(1) == 1 {
-			close(reached)
-			<-goOn
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.timeout = testPatience
+		members := n.start("abc")
+		change(t, members[0], addSlots("a", 0, 99))
+		var carried atomic.Int32
+		reached, goOn := make(chan struct{}), make(chan struct{})
+		n.carried = func(int) {
+			if carried.Add(1) == 1 {
+				close(reached)
+				<-goOn
+			}
 		}
-	}
-	defer close(goOn)
-	beginJob(t, members[0], 10, 10)
-	<-reached
-	c := members[2]
-	if _, err := c.moveBatch(c.group.Load(), &cluster.Job{ID: "j"}, nil, nil); err != nil || carried.Load() > 1 {
-		t.Errorf("c sends keys for the attempt of a: %v", err)
-	}
+		defer close(goOn)
+		beginJob(t, members[0], 10, 10)
+		<-reached
+		c := members[2]
+		if _, err := c.moveBatch(c.group.Load(), &cluster.Job{ID: "j"}, nil, nil); err != nil || carried.Load() > 1 {
+			t.Errorf("c sends keys for the attempt of a: %v", err)
+		}
+	})
 }
 
 // TestHandOverBeyondLeader: when the leader falls silent, calls on a batch wait until the next one has it handed over.
 func TestHandOverBeyondLeader(t *testing.T) {
-	t.Parallel()
-	handOverBeyondLeader(t)
+	inFakeTime(t, func(t *testing.T) {
+		handOverBeyondLeader(t)
+	})
 }
 
 // BenchmarkHandOverBeyondLeader: that should take less than the timeout of a request to the old leader.
@@ -145,35 +148,36 @@ func TestInterruptedJobs(t *testing.T) {
 	for want, interrupt := range map[string]func(n *network, c *Member){
 		"failed The target has failed": func(n *network, _ *Member) { n.setCut("b", true) },
 		"failed The source has failed": func(n *network, _ *Member) { n.setCut("a", true) },
-		"cancelled ":                   func(_ *network, c *Member) { change(t, c, &cluster.Change{Action: cluster.End, Job: "j"}) },
+		"cancelled ":                   func(n *network, c *Member) { change(n.t, c, &cluster.Change{Action: cluster.End, Job: "j"}) },
 	} {
 		t.Run(want, func(t *testing.T) {
-			t.Parallel()
-			n := newNetwork(t)
-			members := n.start("abc")
-			c := members[2]
-			eventually(t, "abc", func() string { return voters(c) })
-			change(t, members[0], addSlots("a", 0, 99))
-			reached, goOn := make(chan struct{}), make(chan struct{})
-			stop := sync.OnceFunc(func() {
-				close(reached)
-				<-goOn
-			})
-			n.carried = func(slot int) {
-				if slot == 20 {
-					stop()
+			inFakeTime(t, func(t *testing.T) {
+				n := newNetwork(t)
+				members := n.start("abc")
+				c := members[2]
+				eventually(t, "abc", func() string { return voters(c) })
+				change(t, members[0], addSlots("a", 0, 99))
+				reached, goOn := make(chan struct{}), make(chan struct{})
+				stop := sync.OnceFunc(func() {
+					close(reached)
+					<-goOn
+				})
+				n.carried = func(slot int) {
+					if slot == 20 {
+						stop()
+					}
 				}
-			}
-			beginJob(t, c, 0, 99)
-			<-reached
-			known, _ := members[0].Map()
-			first := known.Job("j").Batch[0].First
-			interrupt(n, c)
-			eventually(t, want, stateOf(c))
-			close(goOn)
-			n.setCut("a", false)
-			n.setCut("b", false)
-			expect(t, fmt.Sprintf("a[{%d 99}] b[{0 %d}] c[]", first, first-1), members...)
+				beginJob(t, c, 0, 99)
+				<-reached
+				known, _ := members[0].Map()
+				first := known.Job("j").Batch[0].First
+				interrupt(n, c)
+				eventually(t, want, stateOf(c))
+				close(goOn)
+				n.setCut("a", false)
+				n.setCut("b", false)
+				expect(t, fmt.Sprintf("a[{%d 99}] b[{0 %d}] c[]", first, first-1), members...)
+			})
 		})
 	}
 }

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -55,20 +54,18 @@ func (g *group) arrange() {
 	if future.Error() != nil {
 		return
 	}
-	var members, voters []string
+	var members []string
 	for _, server := range future.Configuration().Servers {
 		members = append(members, string(server.ID))
-		if server.Suffrage == raft.Voter {
-			voters = append(voters, string(server.ID))
-		}
 	}
-	if step := g.nextStep(state, members, voters); step != nil && g.result(step) == nil {
+	if step := g.nextStep(state, members, votersOf(future.Configuration().Servers)); step != nil && g.result(step) == nil {
 		signal(g.stir)
 	}
 }
 
 // nextStep makes one change of the group if one is needed. Newcomers get the log before anything else, and a voter is added before another
 // one loses its vote. Who was forgotten loses it first: it may be dead, and the others would have no majority with one fewer that lives.
+// For the same reason, if it does answer, a surplus voter that does not goes before it.
 func (g *group) nextStep(state *cluster.Topology, members, voters []string) raft.Future {
 	wanted := state.Voters(g.self, voters)
 	for _, n := range state.Nodes() {
@@ -80,11 +77,20 @@ func (g *group) nextStep(state *cluster.Topology, members, voters []string) raft
 			return g.raft.AddVoter(id, address, 0, arrangeEvery)
 		}
 	}
-	if i := slices.IndexFunc(members, func(id string) bool { return state.Node(id) == nil }); i >= 0 {
-		return g.raft.RemoveServer(raft.ServerID(members[i]), 0, arrangeEvery)
+	var surplus []string
+	if len(voters) > len(wanted) && g.steppingDown.Load() == 0 { // StepDown may have added a voter
+		surplus = slices.DeleteFunc(slices.Clone(voters), func(id string) bool { return slices.Contains(wanted, id) })
 	}
-	if i := slices.IndexFunc(voters, func(id string) bool { return !slices.Contains(wanted, id) }); i >= 0 && len(voters) > len(wanted) {
-		return g.raft.DemoteVoter(raft.ServerID(voters[i]), 0, arrangeEvery)
+	isDown := func(id string) bool {
+		return id != g.self && !g.transport.hasAcked(raft.ServerID(id), g.raft.CurrentTerm(), 0)
+	}
+	down := slices.IndexFunc(surplus, isDown)
+	forgotten := slices.IndexFunc(members, func(id string) bool { return state.Node(id) == nil })
+	switch {
+	case forgotten >= 0 && (down < 0 || isDown(members[forgotten])):
+		return g.raft.RemoveServer(raft.ServerID(members[forgotten]), 0, arrangeEvery)
+	case len(surplus) > 0:
+		return g.raft.DemoteVoter(raft.ServerID(surplus[max(0, down)]), 0, arrangeEvery)
 	}
 	return nil
 }
@@ -95,51 +101,4 @@ func signal(c chan struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// StepDown has another voter take over as the leader if this node leads and is about to end, so that no
-// lease runs out during an election. It reports whether another node has taken over.
-func (m *Member) StepDown(ctx context.Context) bool {
-	g := m.group.Load()
-	if g == nil {
-		return false
-	}
-	for ctx.Err() == nil && g.ctx.Err() == nil && g.raft.State() == raft.Leader {
-		successor := g.successor(ctx)
-		if successor == "" {
-			return false
-		}
-		if g.result(g.raft.LeadershipTransferToServer(successor, raft.ServerAddress(successor))) != nil {
-			g.wait(askAgain)
-			continue
-		}
-		// The successor may need this node's vote until it grants leases.
-		for ; ctx.Err() == nil && g.ctx.Err() == nil && g.leader() != g.self; g.wait(askAgain / 4) {
-			if to := m.find(g.leader()); to != nil && to.ID != g.self {
-				if a, err := m.ask(ctx, to, &request{Report: m.report(m.options.NodeTimeout())}); err != nil || a.Granted {
-					return true
-				}
-			}
-		}
-	}
-	return false
-}
-
-// successor returns a voter that answers now, or nothing if the others have no majority without this
-// node. raft's own choice could be a node that is down.
-func (g *group) successor(ctx context.Context) (chosen raft.ServerID) {
-	term, since := g.raft.CurrentTerm(), bootTime()
-	g.raft.VerifyLeader()
-	g.transport.await(ctx, term, func(servers []raft.Server) bool {
-		if !isMajority(servers, func(id raft.ServerID) bool { return g.transport.hasAcked(id, term, 0) }) {
-			return true
-		}
-		for _, s := range servers {
-			if s.Suffrage == raft.Voter && g.transport.hasAcked(s.ID, term, since) {
-				chosen = s.ID
-			}
-		}
-		return chosen != ""
-	})
-	return chosen
 }

@@ -65,143 +65,149 @@ func expectTerms(t *testing.T, m *Member) {
 
 // TestReplicaTakesOver: if a master is cut off, its replica decides instead, and at no time do both. When the master is back, it follows.
 func TestReplicaTakesOver(t *testing.T) {
-	t.Parallel()
-	n, b, d := startWithReplica(t)
-	eventually(t, "b decides", func() string {
+	inFakeTime(t, func(t *testing.T) {
+		n, b, d := startWithReplica(t)
+		eventually(t, "b decides", func() string {
+			if decides(b) {
+				return "b decides"
+			}
+			return "nobody"
+		})
+		n.setCut("b", true)
+		for began := time.Now(); !decides(d); time.Sleep(time.Millisecond) {
+			if time.Since(began) > testPatience {
+				t.Fatal("nobody takes over from b")
+			}
+		}
 		if decides(b) {
-			return "b decides"
+			t.Fatal("two decide")
 		}
-		return "nobody"
+		expect(t, "a[] b[] c[] d[{0 9}]", d)
+		if known, _ := d.Map(); !known.Node(idOf("b")).Failed {
+			t.Error("b is not said to have failed")
+		}
+		n.setCut("b", false)
+		eventually(t, "b follows d", func() string {
+			known, _ := b.Map()
+			if node := known.Node(idOf("b")); node.Master == idOf("d") && !node.Failed && b.MayDecide() {
+				return "b follows d"
+			}
+			return "something else"
+		})
+		expectTerms(t, b)
 	})
-	n.setCut("b", true)
-	for began := time.Now(); !decides(d); time.Sleep(time.Millisecond) {
-		if time.Since(began) > testPatience {
-			t.Fatal("nobody takes over from b")
-		}
-	}
-	if decides(b) {
-		t.Fatal("two decide")
-	}
-	expect(t, "a[] b[] c[] d[{0 9}]", d)
-	if known, _ := d.Map(); !known.Node(idOf("b")).Failed {
-		t.Error("b is not said to have failed")
-	}
-	n.setCut("b", false)
-	eventually(t, "b follows d", func() string {
-		known, _ := b.Map()
-		if node := known.Node(idOf("b")); node.Master == idOf("d") && !node.Failed && b.MayDecide() {
-			return "b follows d"
-		}
-		return "something else"
-	})
-	expectTerms(t, b)
 }
 
 // TestHandOver: a master that ends hands over to its replica first, and others have nobody to hand over to.
 func TestHandOver(t *testing.T) {
-	t.Parallel()
-	n, b, d := startWithReplica(t)
-	if !b.HandOver(t.Context()) || !decides(d) {
-		t.Error("nobody has taken over")
-	}
-	if n.members[portOf("c")].HandOver(t.Context()) {
-		t.Error("somebody has taken over from a node without slots")
-	}
+	inFakeTime(t, func(t *testing.T) {
+		n, b, d := startWithReplica(t)
+		if !b.HandOver(t.Context()) || !decides(d) {
+			t.Error("nobody has taken over")
+		}
+		if n.members[portOf("c")].HandOver(t.Context()) {
+			t.Error("somebody has taken over from a node without slots")
+		}
+	})
 }
 
 // TestMinority: a node that reaches no majority stops deciding, and says so. Nor does it say that it has no keys: its replica may have them.
 func TestMinority(t *testing.T) {
-	t.Parallel()
-	n, b, _ := startWithReplica(t)
-	n.setCut("a", true)
-	n.setCut("c", true)
-	eventually(t, "down", func() string {
-		if b.MayDecide() {
-			return "up"
+	inFakeTime(t, func(t *testing.T) {
+		n, b, _ := startWithReplica(t)
+		n.setCut("a", true)
+		n.setCut("c", true)
+		eventually(t, "down", func() string {
+			if b.MayDecide() {
+				return "up"
+			}
+			return "down"
+		})
+		if err := b.vacate(t.Context(), &vacancy{Slot: 5}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
+			t.Errorf("b is asked whether it has keys: %v", err)
 		}
-		return "down"
-	})
-	if err := b.vacate(t.Context(), &vacancy{Slot: 5}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
-		t.Errorf("b is asked whether it has keys: %v", err)
-	}
-	if err := b.takeIn(t.Context(), &Cargo{Job: "j"}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
-		t.Errorf("b is sent keys: %v", err)
-	}
-	n.logs("b", lostLease)
-	eventually(t, "ac", func() (silent string) {
-		for _, id := range slices.Sorted(slices.Values(b.Silent())) {
-			silent += id[:1]
+		if err := b.takeIn(t.Context(), &Cargo{Job: "j"}); err == nil || !strings.Contains(err.Error(), "may not decide now") {
+			t.Errorf("b is sent keys: %v", err)
 		}
-		return silent
+		n.logs("b", lostLease)
+		eventually(t, "ac", func() (silent string) {
+			for _, id := range slices.Sorted(slices.Values(b.Silent())) {
+				silent += id[:1]
+			}
+			return silent
+		})
+		n.setCut("a", false)
+		n.setCut("c", false)
+		n.logs("b", backLease)
 	})
-	n.setCut("a", false)
-	n.setCut("c", false)
-	n.logs("b", backLease)
 }
 
 // TestTakeOver: a replica takes over at once from a master that yields, and from one that does not, only when its lease is over.
 func TestTakeOver(t *testing.T) {
-	t.Parallel()
-	_, b, d := startWithReplica(t)
-	caughtUp := int64(0)
-	catchUp := func(_ context.Context, end Ending) error {
-		caughtUp = end.Offset
-		if decides(b) {
-			t.Error("b decides after it has yielded")
+	inFakeTime(t, func(t *testing.T) {
+		_, b, d := startWithReplica(t)
+		caughtUp := int64(0)
+		catchUp := func(_ context.Context, end Ending) error {
+			caughtUp = end.Offset
+			if decides(b) {
+				t.Error("b decides after it has yielded")
+			}
+			return nil
 		}
-		return nil
-	}
-	if err := d.TakeOver(false, catchUp, func() {}); err != nil || caughtUp != 7 || !decides(d) {
-		t.Fatalf("%v; caught up to %d, decides %t", err, caughtUp, decides(d))
-	}
-	if err := d.TakeOver(false, catchUp, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR You should send") {
-		t.Error(err)
-	}
-	expect(t, "a[] b[] c[] d[{0 9}]", b)
-	if err := b.TakeOver(true, nil, func() {}); err != nil || decides(d) || !decides(b) {
-		t.Errorf("forced: %v; the old master decides: %t, the new one: %t", err, decides(d), decides(b))
-	}
-	expectTerms(t, b)
+		if err := d.TakeOver(false, catchUp, func() {}); err != nil || caughtUp != 7 || !decides(d) {
+			t.Fatalf("%v; caught up to %d, decides %t", err, caughtUp, decides(d))
+		}
+		if err := d.TakeOver(false, catchUp, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR You should send") {
+			t.Error(err)
+		}
+		expect(t, "a[] b[] c[] d[{0 9}]", b)
+		if err := b.TakeOver(true, nil, func() {}); err != nil || decides(d) || !decides(b) {
+			t.Errorf("forced: %v; the old master decides: %t, the new one: %t", err, decides(d), decides(b))
+		}
+		expectTerms(t, b)
+	})
 }
 
 // TestTakeOverIsOutdated: a planned takeover fails if the master has gone on meanwhile. And a node whose map says that it follows another has
 // nothing to hand over, even if its server still acts as a master.
 func TestTakeOverIsOutdated(t *testing.T) {
-	t.Parallel()
-	_, b, d := startWithReplica(t)
-	if a := d.yield(t.Context()); a.err() == nil {
-		t.Error("a replica says that it stops deciding")
-	}
-	goesOn := func(context.Context, Ending) error {
-		return b.Change(&cluster.Change{Action: cluster.Resume, By: idOf("b")})
-	}
-	if err := d.TakeOver(false, goesOn, nil); err == nil || !strings.Contains(err.Error(), "has gone on in the meantime") {
-		t.Errorf("b has gone on, and d takes over: %v", err)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		_, b, d := startWithReplica(t)
+		if a := d.yield(t.Context()); a.err() == nil {
+			t.Error("a replica says that it stops deciding")
+		}
+		goesOn := func(context.Context, Ending) error {
+			return b.Change(&cluster.Change{Action: cluster.Resume, By: idOf("b")})
+		}
+		if err := d.TakeOver(false, goesOn, nil); err == nil || !strings.Contains(err.Error(), "has gone on in the meantime") {
+			t.Errorf("b has gone on, and d takes over: %v", err)
+		}
+	})
 }
 
 // TestRestart: a node that has started decides only after the log says so, and tells the leader that it is new.
 func TestRestart(t *testing.T) {
-	t.Parallel()
-	n, b, d := startWithReplica(t)
-	before, _ := b.Map()
-	n.stop("d")
-	d = n.open("d")
-	eventually(t, "d goes on", func() string {
-		known, _ := b.Map()
-		if known.Node(idOf("d")).Since > before.Index && d.MayDecide() {
-			return "d goes on"
-		}
-		return "nothing new of d"
-	})
-	if d.report(time.Second).IsNew {
-		t.Error("d has a lease, and says that it has had none")
-	}
-	eventually(t, "new", func() string {
-		d.lease.use(func(rules *cluster.Lease) { *rules = cluster.NewLease() })
+	inFakeTime(t, func(t *testing.T) {
+		n, b, d := startWithReplica(t)
+		before, _ := b.Map()
+		n.stop("d")
+		d = n.open("d")
+		eventually(t, "d goes on", func() string {
+			known, _ := b.Map()
+			if known.Node(idOf("d")).Since > before.Index && d.MayDecide() {
+				return "d goes on"
+			}
+			return "nothing new of d"
+		})
 		if d.report(time.Second).IsNew {
-			return "new"
+			t.Error("d has a lease, and says that it has had none")
 		}
-		return "old"
+		eventually(t, "new", func() string {
+			d.lease.use(func(rules *cluster.Lease) { *rules = cluster.NewLease() })
+			if d.report(time.Second).IsNew {
+				return "new"
+			}
+			return "old"
+		})
 	})
 }

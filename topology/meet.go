@@ -184,6 +184,7 @@ func (m *Member) Reset(hard bool) error {
 	defer m.ends()
 	r := m.current.Load()
 	if m.group.Load() != nil {
+		m.stepDownToLeave(ctx) // also if the others then refuse to forget it, and it leaves by a hard reset
 		// The others may have forgotten this node long ago, and so tell it nothing any more.
 		if err := m.askAnyone(ctx, &cluster.Change{Action: cluster.Forget, Node: r.ID}); err != nil && !hard {
 			return err

@@ -96,6 +96,9 @@ func (m *Member) self(id string) *cluster.Node {
 	return &n
 }
 
+// bootTime is the clock of leases. Tests replace it by one that follows fake time.
+var bootTime = systemBootTime
+
 // A lease is a node's right to decide, by bootTime.
 type lease struct {
 	mu     sync.Mutex

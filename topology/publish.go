@@ -11,7 +11,7 @@ const maxUnsentMessages = 10_000
 
 // messagePatience is how long a node may take to accept a message before it misses it, as subscribers do that are away.
 // Tests change it.
-var messagePatience = 100 * time.Millisecond
+const messagePatience = 100 * time.Millisecond
 
 // firstMessageTimeout applies instead until a node has missed a message. It leaves time to connect.
 const firstMessageTimeout = time.Second

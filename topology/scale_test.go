@@ -14,18 +14,19 @@ import (
 
 // TestManyNodes: after some changes all nodes of a cluster have the same map, whose size is in proportion to their number.
 func TestManyNodes(t *testing.T) {
-	t.Parallel()
-	_, members := startManyNodes(t, testenv.Size(5, 15))
-	spreadChanges(t, members, 3)
-	if size := len(encodedMap(t, members[0])); size > 400*len(members) {
-		t.Errorf("the map of %d nodes has %d bytes", len(members), size)
-	}
-	for _, m := range members {
-		eventually(t, "true", func() string { return fmt.Sprint(encodedMap(t, m) == encodedMap(t, members[0])) })
-		if known, _ := m.Map(); len(known.Nodes()) != len(members) {
-			t.Errorf("a node knows %d of %d", len(known.Nodes()), len(members))
+	inFakeTime(t, func(t *testing.T) {
+		_, members := startManyNodes(t, testenv.Size(5, 15))
+		spreadChanges(t, members, 3)
+		if size := len(encodedMap(t, members[0])); size > 400*len(members) {
+			t.Errorf("the map of %d nodes has %d bytes", len(members), size)
 		}
-	}
+		for _, m := range members {
+			eventually(t, "true", func() string { return fmt.Sprint(encodedMap(t, m) == encodedMap(t, members[0])) })
+			if known, _ := m.Map(); len(known.Nodes()) != len(members) {
+				t.Errorf("a node knows %d of %d", len(known.Nodes()), len(members))
+			}
+		}
+	})
 }
 
 // BenchmarkManyNodes measures how long a change takes to reach all nodes, and how much they send. With

@@ -23,13 +23,14 @@ func (s *brokenStore) SetUint64(key []byte, value uint64) error {
 
 // TestFullDisk: a vote that can't be saved is saved later, and the log says so once.
 func TestFullDisk(t *testing.T) {
-	t.Parallel()
-	told := 0
-	s := &steadyStore{StableStore: &brokenStore{raft.NewInmemStore(), 2}, ctx: t.Context(), log: func(string) { told++ }}
-	if err := s.SetUint64([]byte("CurrentTerm"), 7); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := s.GetUint64([]byte("CurrentTerm")); got != 7 || err != nil || told != 1 {
-		t.Errorf("term %d, %v; told %d times", got, err, told)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		told := 0
+		s := &steadyStore{StableStore: &brokenStore{raft.NewInmemStore(), 2}, ctx: t.Context(), log: func(string) { told++ }}
+		if err := s.SetUint64([]byte("CurrentTerm"), 7); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.GetUint64([]byte("CurrentTerm")); got != 7 || err != nil || told != 1 {
+			t.Errorf("term %d, %v; told %d times", got, err, told)
+		}
+	})
 }
