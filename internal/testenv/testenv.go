@@ -10,6 +10,14 @@ import (
 // Heavy reports whether CELLSERVER_HEAVY=1 asks for the long versions of the tests.
 func Heavy() bool { return os.Getenv("CELLSERVER_HEAVY") == "1" }
 
+// SkipUnlessAll skips a test or subtest at the default level.
+func SkipUnlessAll(t *testing.T) {
+	t.Helper()
+	if os.Getenv("CELLSERVER_ALL") != "1" && !Heavy() {
+		t.Skip("needs CELLSERVER_ALL=1") // .ci/run looks for this text
+	}
+}
+
 // Size returns short, or long if Heavy. It suits numbers of keys, seeds and rounds.
 func Size[T any](short, long T) T {
 	if Heavy() {
