@@ -104,7 +104,7 @@ spec:
                   app: cellserver-cluster
       containers:
         - name: cellserver
-          image: cellserver:0.2.0
+          image: cellserver:0.4.0
           command:
             - /cellserver
             - /etc/cellserver/node.conf

@@ -99,7 +99,7 @@ spec:
                     app: cellserver
       containers:
         - name: cellserver
-          image: cellserver:0.2.0
+          image: cellserver:0.4.0
           command: ["/cellserver", "/etc/cellserver/$(POD_NAME).conf"]
           env:
             - name: POD_NAME

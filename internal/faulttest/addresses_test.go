@@ -7,10 +7,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A deposed master must not get a majority from a non-voter that answers at a voter's old address.
 func TestNonVoterOnVotersAddress(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	c := startCluster(t, settings{shards: 1, replicas: 3, appendfsync: "always"})
 	q := c.useHalf()
@@ -38,11 +41,12 @@ func TestNonVoterOnVotersAddress(t *testing.T) {
 }
 
 func TestRotatedAddresses(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, hostnames := range []bool{false, true} {
 		t.Run(fmt.Sprint("hostnames=", hostnames), func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, settings{shards: 3, appendfsync: "everysec", hostnames: hostnames})
+			c := startCluster(t, settings{shards: 3, appendfsync: "everysec", hostnames: hostnames}, longTimeout)
 			q := c.useHalf()
 			for range 2 {
 				stop(syscall.SIGTERM, c.nodes...)
@@ -56,6 +60,7 @@ func TestRotatedAddresses(t *testing.T) {
 }
 
 func TestOtherClusterOnOldAddress(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	c := startCluster(t, settings{shards: 3, appendfsync: "everysec"})
 	q := c.useHalf()
@@ -80,6 +85,7 @@ func TestOtherClusterOnOldAddress(t *testing.T) {
 const slowFailover = "cluster-node-timeout 3000"
 
 func TestReplicaKeepsKeys(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	start := func(t *testing.T) (*cluster, *quota) {
 		t.Parallel()
@@ -122,6 +128,7 @@ func TestReplicaKeepsKeys(t *testing.T) {
 }
 
 func TestAllAddressesNew(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, test := range []struct {
 		by  string
@@ -129,7 +136,7 @@ func TestAllAddressesNew(t *testing.T) {
 	}{{"MEET", refusing}, {"MEET", blackhole}, {"hostname", blackhole}, {"hostname", silent}} {
 		t.Run(fmt.Sprint(test.by, "-", test.old), func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, settings{shards: 3, appendfsync: "everysec", hostnames: test.by == "hostname"})
+			c := startCluster(t, settings{shards: 3, appendfsync: "everysec", hostnames: test.by == "hostname"}, longTimeout)
 			q := c.useHalf()
 			stop(syscall.SIGTERM, c.nodes...)
 			c.startElsewhere(test.old, c.nodes...)
@@ -144,6 +151,7 @@ func TestAllAddressesNew(t *testing.T) {
 
 // A node's files must know its cluster as soon as it has joined.
 func TestMeetAfterEarlyCrash(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	c := newCluster(t, settings{shards: 3, appendfsync: "everysec"})
 	c.join()

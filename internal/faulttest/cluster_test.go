@@ -17,6 +17,9 @@ import (
 
 const nodeTimeout = time.Second
 
+// longTimeout is for tests that wait for no node to fail, so that none seems to on a busy machine.
+const longTimeout = "cluster-node-timeout 15000"
+
 type settings struct {
 	shards       int
 	replicas     int    // of each master

@@ -10,18 +10,21 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A leader that started with a long timeout is slow to notice a partition. It must not renew its
 // own lease meanwhile on the word of a non-voter.
 func TestLeaseNeedsVoters(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	c := newCluster(t, settings{shards: 1, replicas: 3})
 	for _, n := range c.nodes {
 		n.config = append(n.config, "cluster-node-timeout 600")
 	}
 	founder := c.nodes[0]
-	founder.config = append(founder.config, "cluster-node-timeout 15000")
+	founder.config = append(founder.config, longTimeout)
 	c.create()
 	founder.do("CONFIG SET cluster-node-timeout 600")
 	l := c.startLoad()
@@ -37,6 +40,7 @@ func TestLeaseNeedsVoters(t *testing.T) {
 }
 
 func TestElectionAtMaxClients(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const maxClients = 20
 	c := startCluster(t, settings{shards: 1, replicas: 2}, fmt.Sprint("maxclients ", maxClients))
@@ -72,10 +76,39 @@ func (c *cluster) replaced(leader *node) error {
 	return nil
 }
 
+// Of two nodes only the leader votes. The other serves on when it shuts down, or is reset.
+func TestOnlyVoterHandsOver(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	c := startCluster(t, settings{shards: 1, replicas: 1, appendfsync: "everysec"}, "cluster-node-timeout 3000")
+	servesAlone := func(n *node) {
+		c.hold(4 * time.Second) // until the last lease from the other has ended
+		c.masterAmong([]*node{n})
+	}
+	q := c.useHalf()
+	first, second := c.nodes[0], c.nodes[1]
+	stop(syscall.SIGTERM, first)
+	servesAlone(second)
+
+	first.start()
+	c.settle()
+	first.do("CLUSTER FAILOVER")
+	c.masterAmong([]*node{first})
+	c.settle()
+	if c.leader() != second {
+		t.Fatalf("%v does not lead", second)
+	}
+	second.do("CLUSTER RESET")
+	servesAlone(first)
+	c.nodes = c.nodes[:1]
+	q.exhaust()
+}
+
 // The followers cannot reach each other, so one can come to lead only while the leader still runs.
 func TestLeaderHandsOverAtSIGTERM(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	c := startCluster(t, settings{shards: 3, appendfsync: "everysec"}, "cluster-node-timeout 15000")
+	c := startCluster(t, settings{shards: 3, appendfsync: "everysec"}, longTimeout)
 	q := c.useHalf()
 	leader := c.leader()
 	followers := without(c.nodes, leader)
@@ -91,8 +124,9 @@ func TestLeaderHandsOverAtSIGTERM(t *testing.T) {
 // Two voters share an address in the map, so the leader would rather have the non-voter vote. That
 // one is down, but the new leader does not know it yet.
 func TestVoterStaysUntilReplaced(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	c := startCluster(t, settings{shards: 4, appendfsync: "everysec"}, "cluster-node-timeout 15000")
+	c := startCluster(t, settings{shards: 4, appendfsync: "everysec"}, longTimeout)
 	q := c.useHalf()
 	voters, moved := c.awaitVoters(), c.leader()
 	nonVoter := without(c.nodes, voters...)[0]

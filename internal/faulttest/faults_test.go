@@ -21,6 +21,7 @@ import (
 const rounds = 6 // of each seed
 
 func TestFaults(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, seed := range seeds(t) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

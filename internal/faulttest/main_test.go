@@ -3,12 +3,9 @@
 package faulttest
 
 import (
-	"fmt"
-	"log"
+	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,61 +13,34 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-const (
-	repository = "../.."
-	release    = "09dd83c" // the oldest release from which a cluster upgrades
-)
-
-var buildDir string
-
 func TestMain(m *testing.M) {
-	testenv.SetParallel(6)
-	var err error
-	if buildDir, err = os.MkdirTemp("", "faulttest"); err != nil {
-		log.Fatal(err)
-	}
-	defer os.RemoveAll(buildDir)
-	m.Run()
+	testenv.SetParallel(4)
+	testenv.Main(m)
 }
-
-func runIn(dir, program string, args ...string) error {
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%v: %w\n%s", cmd, err, out)
-	}
-	return nil
-}
-
-func build(source, name string, flags ...string) (string, error) {
-	path := filepath.Join(buildDir, name)
-	args := append([]string{"build", "-buildvcs=false", "-o", path}, flags...)
-	return path, runIn(source, "go", append(args, "./cmd/cellserver")...)
-}
-
-var buildCurrent = sync.OnceValues(func() (string, error) { return build(repository, "current") })
 
 // currentBinary returns the server under test.
 func currentBinary(t *testing.T) string {
 	if path := os.Getenv("CELLSERVER_FAULT_BINARY"); path != "" {
 		return path
 	}
-	path, err := buildCurrent()
-	must(t, err)
-	return path
+	return testenv.Program(t, "cellserver")
 }
 
-// releaseBinary builds the release from the repository's history.
-func releaseBinary(t *testing.T) string {
-	source := t.TempDir()
-	archive := filepath.Join(source, "release.tar")
-	if err := runIn(repository, "git", "archive", "-o", archive, release); err != nil {
+// releaseBinary builds a release from the repository's history.
+func releaseBinary(t *testing.T, commit string) string {
+	const repository = "../.."
+	if err := testenv.RunIn(repository, "git", "cat-file", "-e", commit); err != nil {
 		realredis.Missing(t, "this test needs git and a clone with its history: ", err)
 	}
-	must(t, runIn(source, realredis.Tool(t, "tar"), "-xf", archive))
-	path, err := build(source, release, "-trimpath") // so that the next run finds it cached
-	must(t, err)
-	return path
+	tar, source := realredis.Tool(t, "tar"), t.TempDir()
+	archive := filepath.Join(source, "release.tar")
+	return testenv.Build(t, commit, func(path string) error {
+		return errors.Join(
+			testenv.RunIn(repository, "git", "archive", "-o", archive, commit),
+			testenv.RunIn(source, tar, "-xf", archive),
+			// With -trimpath, the next run finds it cached.
+			testenv.RunIn(source, "go", "build", "-buildvcs=false", "-trimpath", "-o", path, "./cmd/cellserver"))
+	})
 }
 
 func must(t *testing.T, err error) {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -71,9 +72,8 @@ func (n *node) launch() {
 	must(c.t, err)
 	defer out.Close()
 
-	cmd, exited := exec.Command(n.binary, conf), make(chan struct{})
+	cmd, exited := testenv.Command(n.binary, conf), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	n.starts.Add(1)
 	must(c.t, cmd.Start())
 	n.process, n.exited = cmd, exited

@@ -10,9 +10,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestReadyNodeHasCurrentMap(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for name, probe := range map[string]func(*node) error{"readyz": (*node).ready, "cluster_state": (*node).stateOK} {
 		t.Run(name, func(t *testing.T) {
@@ -39,6 +42,7 @@ func TestReadyNodeHasCurrentMap(t *testing.T) {
 // nodes.conf can lag behind the Raft log. A replica that acted on the entries in between would be a
 // master for a moment, and then no longer count as being in sync.
 func TestRestartSkipsPastRoles(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	c := startCluster(t, settings{shards: 3, replicas: 1, appendfsync: "everysec"}, slowFailover)
 	q := c.useHalf()
@@ -75,8 +79,9 @@ func TestRestartSkipsPastRoles(t *testing.T) {
 // With appendfsync always and no replica, every answered call is confirmed. None is forgotten when all
 // nodes are killed, with one slot just imported and another half moved.
 func TestKilledClusterForgetsNothing(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	c := startCluster(t, settings{shards: 2, appendfsync: "always"})
+	c := startCluster(t, settings{shards: 2, appendfsync: "always"}, longTimeout)
 	l, tags := c.startLoad(stringKinds...), c.tags(slotsPerShard)
 	c.beginImport(slotOf(tags[2]), 1)()
 	finish := c.beginMigrate(slotOf(tags[3]), 0)
@@ -92,10 +97,11 @@ func TestKilledClusterForgetsNothing(t *testing.T) {
 }
 
 func TestUnusableRaftStore(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	t.Run("locked", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t, settings{shards: 3})
+		c := startCluster(t, settings{shards: 3}, longTimeout)
 		q := c.useHalf()
 		second := c.newNode()
 		second.dir = c.nodes[1].dir
@@ -110,7 +116,7 @@ func TestUnusableRaftStore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, settings{shards: 3, appendfsync: "everysec"})
+			c := startCluster(t, settings{shards: 3, appendfsync: "everysec"}, longTimeout)
 			q := c.useHalf()
 			n := c.nodes[1]
 			stop(syscall.SIGTERM, n)

@@ -11,28 +11,40 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
+const (
+	lastRelease = "a24c71a"
+	// releaseWithoutStrings is 0.2.0, the oldest release from which a cluster upgrades.
+	releaseWithoutStrings = "09dd83c"
+)
+
 // Like all clusters here, this one has a password and replication users with minimal permissions.
 func TestRollingUpgrade(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	t.Run("same version", func(t *testing.T) { testRollingUpgrade(t, currentBinary(t), currentBinary(t)) })
-	if !testenv.Heavy() {
-		return // building the release is slow
+	t.Run("same version", func(t *testing.T) { testRollingUpgrade(t, currentBinary(t), true, true) })
+	for prefix, commit := range map[string]string{"": lastRelease, "0.2.0 ": releaseWithoutStrings} {
+		for name, oldLeads := range map[string]bool{"old leader": true, "new leader": false} {
+			t.Run(prefix+name, func(t *testing.T) {
+				testRollingUpgrade(t, releaseBinary(t, commit), oldLeads, commit != releaseWithoutStrings)
+			})
+		}
 	}
-	old := releaseBinary(t)
-	t.Run("old leader", func(t *testing.T) { testRollingUpgrade(t, old, old) })
-	t.Run("new leader", func(t *testing.T) { testRollingUpgrade(t, old, currentBinary(t)) })
 }
 
-// testRollingUpgrade stops halfway to use the mixed cluster under a leader that runs leaderBinary.
-func testRollingUpgrade(t *testing.T, old, leaderBinary string) {
+// testRollingUpgrade stops halfway to use the mixed cluster under an old or a new leader.
+func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) {
 	t.Parallel()
+	leaderBinary := currentBinary(t)
+	if oldLeads {
+		leaderBinary = old
+	}
 	c := newCluster(t, settings{shards: 3, replicas: 1, appendfsync: "everysec"})
 	for _, n := range c.nodes {
 		n.binary, n.config = old, append(n.config, "cluster-node-timeout 2000")
 	}
 	c.create()
 	var others []kind
-	if old == currentBinary(t) {
+	if oldHasStrings {
 		others = stringKinds
 	}
 	l := c.startLoad(others...)
@@ -69,7 +81,7 @@ func testRollingUpgrade(t *testing.T, old, leaderBinary string) {
 			check()
 		}
 	}
-	if old != currentBinary(t) {
+	if !oldHasStrings {
 		c.checkStringsStay(c.master(1), c.master(0), c.tags(slotsPerShard + 1)[slotsPerShard*c.shards+1])
 		check()
 	}

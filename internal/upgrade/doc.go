@@ -3,7 +3,7 @@
 // Each folder in testdata is named after a release's commit and holds what that release's binary
 // wrote: a snapshot (rdb), an append-only file (aof), a rewritten configuration (conf), an ACL file
 // (acl) and, since 09dd83c, the directories of a cluster (node0 to node2). Beside the files,
-// want.txt has that binary's own answers about their contents. No key expires before the year 2200.
+// want.txt has that binary's own answers about their contents. No answer changes before the year 2050.
 //
 // Never edit or regenerate a fixture: if one no longer opens, the server needs a migration. To add
 // a release, extend record_test.go by whatever new things it can store, and run

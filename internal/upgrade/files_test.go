@@ -15,6 +15,9 @@ import (
 // year2200 is in Unix seconds. Windows are aligned to the epoch, so one of this length ends then.
 const year2200 = "7258118400"
 
+// eightyYears is in seconds. A sliding counter with this period keeps its whole count until 2050.
+const eightyYears = "2524608000"
+
 func TestRDB(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "rdb", func(t *testing.T, release string) {
@@ -64,6 +67,18 @@ func TestACLFile(t *testing.T) {
 		c.do("AUTH", "app", "first")
 		c.do("AUTH", "app", "second")
 	})
+}
+
+// TestPermitsKeepTheirHolders: a stored permit has only a hash of its holder's ID.
+func TestPermitsKeepTheirHolders(t *testing.T) {
+	t.Parallel()
+	dir, _ := fixture(t, "a24c71a", "rdb")
+	c := start(t, dir, testenv.FreePort(t))
+	for holder, want := range map[string]string{"first": "1", "released": "0", "renewed": "1", "unknown": "0"} {
+		if got := c.do("CL.RELEASE", "permits:saved", holder).Text; got != want {
+			t.Errorf("CL.RELEASE of %s: %s, want %s", holder, got, want)
+		}
+	}
 }
 
 // eachRelease runs a parallel subtest for each release that has the named fixture.
@@ -122,9 +137,20 @@ func (c *client) keys(db int) (lines []string) {
 	c.do("SELECT", strconv.Itoa(db))
 	for _, element := range c.do("KEYS", "*").Elements {
 		key := element.Text
-		line := fmt.Sprintf("db %d %q = %s, expires %s", db, key, c.do("GET", key).Text, c.do("PEXPIRETIME", key).Text)
-		if strings.HasPrefix(key, "window") { // the same value must also mean the same count
+		value := c.do("GET", key).Text
+		if _, err := strconv.ParseInt(value, 10, 64); err != nil {
+			value = strconv.QuoteToASCII(value)
+		}
+		line := fmt.Sprintf("db %d %q = %s, expires %s", db, key, value, c.do("PEXPIRETIME", key).Text)
+		switch { // the same value must also mean the same count
+		case strings.HasPrefix(key, "window"):
 			line += ", remaining " + c.do("CL.PROBE", key, "WINDOW", "100", year2200, "0").Elements[2].Text
+		case strings.HasPrefix(key, "sliding"):
+			line += ", remaining " + c.do("CL.PROBE", key, "SLIDING", "100", eightyYears, "0").Elements[2].Text
+		case strings.HasPrefix(key, "log"):
+			line += ", remaining " + c.do("CL.PROBE", key, "LOG", "100", eightyYears, "0").Elements[2].Text
+		case strings.HasPrefix(key, "permits"):
+			line += ", remaining " + c.do("CL.INSPECT", key, "PERMITS", "100").Elements[1].Text
 		}
 		lines = append(lines, line)
 	}

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +22,9 @@ var (
 
 // isFirstRelease reports whether the binary is the one without windows and clusters.
 func isFirstRelease() bool { return *releaseFlag == "ee97e0c" }
+
+// hasStrings reports whether the binary has strings, and the algorithms that are stored in them.
+func hasStrings() bool { return !isFirstRelease() && *releaseFlag != "09dd83c" }
 
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
@@ -98,13 +100,15 @@ func recordCluster(t *testing.T) {
 	// The tags are in slots 3300, 7365 and 15495.
 	for tag, c := range map[string]*client{"{b}": a, "{c}": a, "{a}": b} {
 		c.script("CL.THROTTLE gcra"+tag+" 0 1 "+longPeriod, "CL.THROTTLE window"+tag+" WINDOW 100 "+year2200+" 7")
+		c.fillStrings(tag)
 	}
+	keys := b.do("DBSIZE").Text // of one tag
 	b.script("CLUSTER MIGRATION IMPORT 7360 7370")
 	for _, c := range nodes {
 		c.await(" 7360-7370", "CLUSTER", "NODES")
 	}
-	waitFor(t, "the moved keys to go", func() bool { return a.do("DBSIZE").Text == "2" })
-	waitFor(t, "the replica", func() bool { return replica.do("DBSIZE").Text == "2" })
+	waitFor(t, "the moved keys to go", func() bool { return a.do("DBSIZE").Text == keys })
+	waitFor(t, "the replica", func() bool { return replica.do("DBSIZE").Text == keys })
 	replica.rewriteAOF()
 	for i, c := range nodes {
 		write(t, fmt.Sprint("node", i), "want.txt", c.clusterState()...)
@@ -128,6 +132,27 @@ func (c *client) fill(name string) {
 		c.do("CL.THROTTLE", "window", "WINDOW", "100", year2200, "7")
 		c.do("CL.THROTTLE", "window:"+name, "WINDOW", "100", year2200, "100")
 	}
+	c.fillStrings(":" + name)
+}
+
+// fillStrings stores strings, sliding counters, logs and permits under names with a suffix.
+func (c *client) fillStrings(suffix string) {
+	if !hasStrings() {
+		return
+	}
+	for _, command := range []string{
+		"CL.THROTTLE sliding%s SLIDING 100 " + eightyYears + " 7",
+		"CL.THROTTLE log%s LOG 100 " + eightyYears + " 1", "CL.THROTTLE log%s LOG 100 " + eightyYears + " 4",
+		"CL.ACQUIRE permits%s 100 " + longPeriod + "000 first", "CL.ACQUIRE permits%s 100 60000 released",
+		"CL.ACQUIRE permits%s 100 60000 renewed", "CL.RENEW permits%s " + longPeriod + "000 renewed", "CL.RELEASE permits%s released",
+		"INCRBY counter%s 41", "INCR counter%s", "EXPIREAT counter%s " + year2200,
+		"INCRBYFLOAT float%s 1.5", "SET text%s hello", "APPEND text%s ,world",
+	} {
+		c.script(fmt.Sprintf(command, suffix))
+	}
+	c.do("SET", "empty"+suffix, "")
+	c.do("SET", "binary"+suffix, "\x00\r\n\xff", "EXAT", year2200)
+	c.do("SET", "long"+suffix, strings.Repeat("0123456789", 30))
 }
 
 func (c *client) addUsers() {
@@ -165,7 +190,7 @@ func write(t *testing.T, name, file string, lines ...string) {
 // no absolute path gets into the files.
 func startRelease(t *testing.T, name, args string) *client {
 	port := testenv.FreePort(t)
-	cmd := exec.Command(*binaryFlag, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
+	cmd := testenv.Command(*binaryFlag, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
 	cmd.Dir, cmd.Stderr = fixtureDir(t, name), os.Stderr
 	check(t, cmd.Start())
 	t.Cleanup(func() {

@@ -3,5 +3,5 @@
 // cellserver and cellgate are released together, and neither links the other's packages.
 package version
 
-// Number is the version of both programs.
-const Number = "0.2.0"
+// Number is the version of both programs. It is raised right after each release.
+const Number = "0.4.0"
