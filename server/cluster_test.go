@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 )
@@ -27,7 +26,7 @@ func TestNoCluster(t *testing.T) {
 func TestLoneNode(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startFrozenServer(t, time.Now(), func(c *Config) {
+		s := startServer(t, func(c *Config) {
 			configure(c)
 			c.ClusterEnabled = true
 		})
@@ -100,7 +99,7 @@ func TestLoneNode(t *testing.T) {
 func TestOneSlotAtATime(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startFrozenServer(t, time.Now(), func(c *Config) {
+		c := dial(t, startServer(t, func(c *Config) {
 			configure(c)
 			inCluster(c)
 		}))
@@ -146,7 +145,7 @@ func addNeighbour(t *testing.T, s *Server) (id string) {
 func TestMovingSlots(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startFrozenServer(t, time.Now(), func(c *Config) {
+		s := startServer(t, func(c *Config) {
 			configure(c)
 			inCluster(c)
 		})

@@ -69,7 +69,7 @@ func TestDebugProtection(t *testing.T) {
 // TestSetActiveExpire: without sweeping a dead key stays counted, and with it goes.
 func TestSetActiveExpire(t *testing.T) {
 	parallel(t)
-	c := dial(t, startServer(t, func(c *Config) { c.EnableDebugCommand = debugForAll }))
+	c := dial(t, startRealTimeServer(t, func(c *Config) { c.EnableDebugCommand = debugForAll }))
 	c.run("DEBUG SET-ACTIVE-EXPIRE 0")
 	c.run("CL.THROTTLE k 5 100 1")
 	time.Sleep(300 * time.Millisecond)

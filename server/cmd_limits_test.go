@@ -2,14 +2,13 @@ package server
 
 import (
 	"testing"
-	"time"
 )
 
 func TestSeveralLimits(t *testing.T) {
 	parallel(t)
 	const usage = "-Cell error: Store error: Usage: cl.mthrottle <key> <max_burst> <count per period> <period> <quantity> [<key> *"
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startFrozenServer(t, time.Now(), configure))
+		c := dial(t, startServer(t, configure))
 		for _, keys := range []string{"a b", "{u}a {u}b"} {
 			a, b := keys[:len(keys)/2], keys[len(keys)/2+1:]
 			dialogue{
@@ -98,7 +97,7 @@ func TestLimitsOfManyKinds(t *testing.T) {
 		{"CL.PTHROTTLE p 1 1", "-Cell error: Store error: Usage: cl.pthrottle <key> *"},
 		{"CL.THROTTLE p 0 1 60", "[1 1 0 * *]"}, // in seconds again, on the short path
 		{"CL.THROTTLE q 0 1 60", "[0 1 0 -1 60]"},
-	}.run(t, dial(t, startFrozenServer(t, time.Now(), nil)))
+	}.run(t, dial(t, startServer(t, nil)))
 }
 
 // TestShortCallsBehindOthers: what a call of CL.THROTTLE finds in the memory of an earlier one has no effect on it.

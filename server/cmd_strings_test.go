@@ -159,7 +159,7 @@ func TestRelativeExpiries(t *testing.T) {
 	parallel(t)
 	c := dial(t, startServer(t, refusePlainStrings))
 	tat := func(seconds float64) string {
-		return fmt.Sprint(time.Now().Add(time.Duration(seconds * float64(time.Second))).UnixNano())
+		return fmt.Sprint(frozenTime(t).Add(time.Duration(seconds * float64(time.Second))).UnixNano())
 	}
 	for _, row := range []struct {
 		command string

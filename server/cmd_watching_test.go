@@ -10,7 +10,7 @@ import (
 // TestInspect: CL.INSPECT describes a key under a limit, of either kind, and changes nothing.
 func TestInspect(t *testing.T) {
 	parallel(t)
-	c := dial(t, startFrozenServer(t, time.Now(), nil))
+	c := dial(t, startServer(t, nil))
 	dialogue{
 		{"CL.INSPECT k 2 1 60", `["remaining" 3 "limit" 3 "owed" 0 "next_token_in" nil "full_in" nil "tat" nil]`},
 		{"CL.THROTTLE k 2 1 60 2", "[0 3 1 -1 120]"},
@@ -42,9 +42,11 @@ func TestWaitText(t *testing.T) {
 func TestTop(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, configure))
+		s := startServer(t, configure)
+		c := dial(t, s)
 		for i := range 12 {
-			for range i + 2 { // the first call passes
+			setTime(s, frozenTime(t).Add(time.Duration(i))) // many refusals at one instant would be sampled
+			for range i + 2 {                               // the first call passes
 				c.run(fmt.Sprintf("CL.THROTTLE user:%02d 0 1 3600", i))
 			}
 		}

@@ -360,8 +360,8 @@ var dialogues = map[string]dialogue{
 // startForDialogues returns the server for a dialogue: one with limits-only for those in which
 // plain strings are refused.
 func startForDialogues(t *testing.T, configure func(*Config)) (serverFor func(name string) *Server) {
-	usual := startFrozenServer(t, time.Now(), configure)
-	strict := startFrozenServer(t, time.Now(), func(c *Config) {
+	usual := startServer(t, configure)
+	strict := startServer(t, func(c *Config) {
 		configure(c)
 		c.LimitsOnly = true
 	})
@@ -442,7 +442,7 @@ func TestResp3(t *testing.T) {
 func TestClientReply(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startFrozenServer(t, time.Now(), configure))
+		c := dial(t, startServer(t, configure))
 		c.send(encode("CLIENT", "REPLY", "SKIP") + encode("ECHO", "skipped") + encode("ECHO", "one") +
 			encode("CLIENT", "REPLY", "SKIP") + encode("CL.THROTTLE", "k", "15", "30", "60") + encode("ECHO", "two") +
 			encode("CLIENT", "REPLY", "OFF") + encode("CL.THROTTLE", "k", "15", "30", "60") + encode("ECHO", "off") + encode("GET", "k") +

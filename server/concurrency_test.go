@@ -67,7 +67,7 @@ func TestStepsOverShardsAreAtomic(t *testing.T) {
 func TestAdmissionUnderContention(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startRealTimeServer(t, configure)
 		const keys, clients, callsEach, burst, perSecond = 8, 16, 2000, 50, 100
 		var mu sync.Mutex
 		admitted := make([]int, keys)
@@ -172,7 +172,7 @@ func TestScanGuarantee(t *testing.T) {
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c := dial(t, s)
-		const stay = 3000
+		stay := testenv.Size(1000, 3000)
 		for i := range stay {
 			c.do("SET", fmt.Sprint("stay:", i), far)
 		}
@@ -193,9 +193,6 @@ func TestScanGuarantee(t *testing.T) {
 			}
 		})
 		for _, count := range []string{"10", "1", "1000", "100000"} {
-			if count == "1" && !heavy {
-				continue
-			}
 			found := map[string]bool{}
 			cursor := "0"
 			for calls := 0; calls == 0 || cursor != "0"; calls++ {
@@ -296,7 +293,7 @@ func TestShutdownCutsTheDeaf(t *testing.T) {
 func TestStepsOverShardsKnowTheTime(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startServer(t, configure))
+		c := dial(t, startRealTimeServer(t, configure))
 		names := []string{"a", "b", "c", "d", "e", "f", "g", "h"}
 		for range 10 {
 			tat := time.Now().Add(30 * time.Millisecond).UnixNano()

@@ -4,11 +4,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestConsoleLastSnapshot: the server's start, which LASTSAVE reports at first, is not shown as a
 // snapshot.
 func TestConsoleLastSnapshot(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
@@ -27,6 +30,7 @@ func TestConsoleLastSnapshot(t *testing.T) {
 // TestConsoleIsLegible: at any width, no word of a table's head is broken, the plots' labels have
 // their full size, and a long key does not widen the page.
 func TestConsoleIsLegible(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, withMetrics(t))
 	exhaust(dial(t, s), strings.Repeat("x", 100))

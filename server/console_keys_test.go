@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/server/internal/notify"
 )
@@ -107,8 +107,9 @@ func exhaust(c *client, key string) {
 // TestConsoleKeyNames: the console inspects and resets exactly the key that was chosen, and offers
 // nothing for a name that is cut or masked.
 func TestConsoleKeyNames(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
-	s := startFrozenServer(t, time.Now(), withMetrics(t))
+	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
 	long := strings.Repeat("x", topk.MaxKeyBytes+1)
 	exhaust(c, long)
@@ -155,8 +156,9 @@ func TestConsoleKeyNames(t *testing.T) {
 
 // TestConsoleNeedsLimit: there is a verdict only for the key and limit that are in the form.
 func TestConsoleNeedsLimit(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
-	s := startFrozenServer(t, time.Now(), withMetrics(t))
+	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
 	exhaust(c, "k")
 	p := openConsole(t, s)

@@ -12,12 +12,14 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestConsole: the page shows what the server did, says who was refused, and resets a key for who has the password.
 func TestConsole(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
-	s := startFrozenServer(t, time.Now(), func(c *Config) {
+	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.Shards, c.RequirePass = 2, "secret"
 	})
@@ -79,6 +81,7 @@ func TestConsole(t *testing.T) {
 
 // TestConsoleOfCluster: at a node the page shows all nodes, who serves how many slots, and what is wrong.
 func TestConsoleOfCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)

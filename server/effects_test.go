@@ -61,7 +61,7 @@ func sameAsFollowers(t *testing.T, s *Server, followers []*engine.Engine) {
 func TestASinkSeesAllChanges(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, func(c *Config) {
+		s := startRealTimeServer(t, func(c *Config) {
 			configure(c)
 			c.AppendOnly = true
 		})

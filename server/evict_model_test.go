@@ -183,7 +183,7 @@ var _ engine.Effects = (*evictionModel)(nil)
 
 // TestEvictionIsLogged: after a restart the evicted keys are still gone, and all others are there.
 func TestEvictionIsLogged(t *testing.T) {
-	for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
+	eachShardCount(t, func(t *testing.T, shards int) {
 		s := startServer(t, withLog("everysec", func(c *Config) {
 			c.Shards, c.MaxMemoryPolicy, c.EnableDebugCommand = shards, "volatile-ttl", debugForAll
 		}))
@@ -200,5 +200,5 @@ func TestEvictionIsLogged(t *testing.T) {
 			t.Errorf("%d shards: %s of %d keys are left", shards, left, keys)
 		}
 		dialogue{{"DBSIZE", left}, {"DEBUG DIGEST", digest}}.run(t, dial(t, restart(t, s)))
-	}
+	})
 }

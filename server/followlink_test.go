@@ -118,7 +118,7 @@ func TestLinkIsCut(t *testing.T) {
 	redis := realredis.Start(t, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb")
 	wire := newWire(t, redis.Address)
 	stop := keepChanging(t, redis.Address)
-	s := startServer(t, func(c *Config) { c.Shards = 2 })
+	s := startRealTimeServer(t, func(c *Config) { c.Shards = 2 })
 	follows(t, s, wire.Addr().String())
 	const cuts = 20
 	for i := range cuts {
@@ -187,7 +187,7 @@ func TestReplicaRestarts(t *testing.T) {
 		}
 		stop := keepChanging(t, redis.Address)
 		t.Run("", func(t *testing.T) {
-			s := startServer(t, configure)
+			s := startRealTimeServer(t, configure)
 			linkIsUp(t, s)
 			time.Sleep(50 * time.Millisecond)
 			if appendOnly {

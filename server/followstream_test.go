@@ -154,7 +154,7 @@ func TestOffsetForSentinel(t *testing.T) {
 // TestMasterClock: the store's clock is never behind the master's, and never goes back.
 func TestMasterClock(t *testing.T) {
 	parallel(t)
-	s := startServer(t, nil)
+	s := startRealTimeServer(t, nil)
 	m := playMaster(t, s)
 	now := time.Now().UnixNano()
 	for _, c := range []struct{ told, ahead time.Duration }{{time.Hour, time.Hour}, {-time.Hour, time.Hour}, {2 * time.Hour, 2 * time.Hour}} {

@@ -40,8 +40,22 @@ func parallel(t *testing.T) {
 var raiseProcessors = sync.OnceFunc(func() { process.SetProcessors(4 * testenv.Parallel()) })
 
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
-// ends.
+// ends. It is frozen at frozenTime, so no key expires because the machine is slow.
 func startServer(t testing.TB, configure func(*Config)) *Server {
+	t.Helper()
+	return startFrozenServer(t, frozenTime(t), configure)
+}
+
+var frozenTimes sync.Map // by test
+
+// frozenTime returns the instant at which a test first asked for it, so that all its servers agree.
+func frozenTime(t testing.TB) time.Time {
+	at, _ := frozenTimes.LoadOrStore(t, time.Now())
+	return at.(time.Time)
+}
+
+// startRealTimeServer is startServer for a test in which time has to pass for keys.
+func startRealTimeServer(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
 	serveLoaded(t, s)
@@ -50,7 +64,7 @@ func startServer(t testing.TB, configure func(*Config)) *Server {
 
 // startFrozenServer starts a server that decides every call at the given instant. An engine's time
 // never goes back, so it stands still while the server's clock is behind it.
-func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *Server {
+func startFrozenServer(t testing.TB, at time.Time, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
 	s.clock.Start(time.Until(at.AddDate(0, 0, -1)))
@@ -58,6 +72,9 @@ func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *Ser
 	setTime(s, at)
 	return s
 }
+
+// isFrozen reports whether a server's clock is still as far behind as startFrozenServer has set it.
+func isFrozen(s *Server) bool { return time.Since(time.Unix(0, s.clock.Now())) > 12*time.Hour }
 
 // setTime moves the time of a frozen server forward.
 func setTime(s *Server, at time.Time) {
@@ -133,15 +150,15 @@ func startFails(t testing.TB, config Config) error {
 	return nil
 }
 
-// everySetting runs a test on every front end, with one shard and with several. Unless heavy is set,
+// everySetting runs a test on every front end, with one shard and with several. At the default level,
 // the system's own front end runs with several shards and the portable one with one.
 func everySetting(t *testing.T, test func(t *testing.T, configure func(*Config))) {
 	for _, frontEnd := range netio.FrontEnds() {
 		for _, shards := range []int{1, 4} {
-			if !heavy && len(netio.FrontEnds()) > 1 && (frontEnd == netio.Goroutines) != (shards == 1) {
-				continue
-			}
 			t.Run(fmt.Sprintf("%s/shards=%d", frontEnd, shards), func(t *testing.T) {
+				if len(netio.FrontEnds()) > 1 && (frontEnd == netio.Goroutines) != (shards == 1) {
+					testenv.SkipUnlessAll(t)
+				}
 				test(t, func(c *Config) { c.IO, c.Shards = frontEnd, shards })
 			})
 		}

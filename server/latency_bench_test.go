@@ -16,7 +16,7 @@ import (
 // collector from stopping the world, since the collector's signal interrupts the wait. If it did,
 // every collection would take as long as the loop waits.
 func BenchmarkCollectorIsNotHeldUp(b *testing.B) {
-	c := dial(b, startServer(b, func(c *Config) { c.Shards = 4 }))
+	c := dial(b, startRealTimeServer(b, func(c *Config) { c.Shards = 4 }))
 	quickest := time.Hour
 	for b.Loop() {
 		for range 40 {
@@ -42,7 +42,7 @@ func BenchmarkBystander(b *testing.B) {
 	} {
 		for _, frontEnd := range netio.FrontEnds() {
 			b.Run(load.name+"/"+frontEnd, func(b *testing.B) {
-				s := startServer(b, func(c *Config) { c.IO, c.Shards = frontEnd, 1 })
+				s := startRealTimeServer(b, func(c *Config) { c.IO, c.Shards = frontEnd, 1 })
 				for range 10 {
 					other := dial(b, s)
 					go flood(other, load.request)

@@ -315,7 +315,7 @@ func TestFilesAheadOfTheMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 		start := func(accept bool) (*Server, *client) {
-			s := startServer(t, func(c *Config) {
+			s := startRealTimeServer(t, func(c *Config) {
 				c.Dir, c.AppendOnly, c.AcceptMachineClock, c.LogFile = dir, isLog, accept, filepath.Join(dir, "log")
 				c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 			})
@@ -375,7 +375,7 @@ func TestImpossibleClockStopsTheStart(t *testing.T) {
 	if err := startFails(t, configuration); !strings.Contains(err.Error(), "no clock can show. Start with accept-machine-clock yes") {
 		t.Error(err)
 	}
-	c := dial(t, startServer(t, func(c *Config) { c.Dir, c.AcceptMachineClock = dir, true }))
+	c := dial(t, startRealTimeServer(t, func(c *Config) { c.Dir, c.AcceptMachineClock = dir, true }))
 	if off := time.Until(c.storeClock()); off < -patience || off > time.Second {
 		t.Errorf("the store's clock is %v off", off)
 	}

@@ -60,10 +60,19 @@ func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 	return bound
 }
 
+// eachShardCount runs a test with several shards, and at level all with one too.
+func eachShardCount(t *testing.T, test func(t *testing.T, shards int)) {
+	t.Run("shards=3", func(t *testing.T) { test(t, 3) })
+	t.Run("shards=1", func(t *testing.T) {
+		testenv.SkipUnlessAll(t)
+		test(t, 1)
+	})
+}
+
 // TestKeysAreEvicted: with a policy that evicts, clients that make keys without end are all answered, the server stays within maxmemory, and
 // of keys that were used once, those go whose limits are full again soonest.
 func TestKeysAreEvicted(t *testing.T) {
-	for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
+	eachShardCount(t, func(t *testing.T, shards int) {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" })
 		c := dial(t, s)
 		bound := leaveRoom(t, s, c)
@@ -102,45 +111,50 @@ func TestKeysAreEvicted(t *testing.T) {
 		if _, err := fmt.Sscan(rest, &evicted); err != nil || evicted < rounds*calls/4 {
 			t.Errorf("%d shards: %d evicted, %v", shards, evicted, err)
 		}
-	}
+	})
 }
 
 // TestEvictionSparesKeysInUse: under each policy that is not random, a flood of day-long keys frees
 // no caller who is being refused, and no key that a client has read.
 func TestEvictionSparesKeysInUse(t *testing.T) {
 	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
-	for _, policy := range policies[:testenv.Size(2, len(policies))] {
-		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 2, policy })
-		c := dial(t, s)
-		leaveRoom(t, s, c)
-		for _, command := range []string{"GET", "TOUCH", "TTL"} {
-			c.run("CL.THROTTLE " + command + " 4 5 3600")
-			c.run(command + " " + command)
-		}
-		c.run("CL.THROTTLE untouched 4 5 3600")
-		dialogue{{"CLIENT NO-TOUCH ON", "OK"}, {"GET untouched", "*"}}.run(t, c)
-		const rounds, calls = 32, 5000
-		allowed := 0
-		for i := range rounds {
-			c = dial(t, s) // whose deadline is a new one
-			for caller := range 10 {
-				if strings.HasPrefix(c.run(fmt.Sprintf("CL.THROTTLE caller:%d 4 5 3600", caller)), "[0 ") {
-					allowed++
+	for i, policy := range policies {
+		t.Run(policy, func(t *testing.T) {
+			if i >= 2 {
+				testenv.SkipUnlessAll(t)
+			}
+			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 2, policy })
+			c := dial(t, s)
+			leaveRoom(t, s, c)
+			for _, command := range []string{"GET", "TOUCH", "TTL"} {
+				c.run("CL.THROTTLE " + command + " 4 5 3600")
+				c.run(command + " " + command)
+			}
+			c.run("CL.THROTTLE untouched 4 5 3600")
+			dialogue{{"CLIENT NO-TOUCH ON", "OK"}, {"GET untouched", "*"}}.run(t, c)
+			const rounds, calls = 32, 5000
+			allowed := 0
+			for i := range rounds {
+				c = dial(t, s) // whose deadline is a new one
+				for caller := range 10 {
+					if strings.HasPrefix(c.run(fmt.Sprintf("CL.THROTTLE caller:%d 4 5 3600", caller)), "[0 ") {
+						allowed++
+					}
+				}
+				var b strings.Builder
+				for n := range calls {
+					b.WriteString(encode("CL.THROTTLE", fmt.Sprintf("flood:%02d:%06d", i, n), "9", "1", "86400"))
+				}
+				c.send(b.String())
+				for range calls {
+					c.reply()
 				}
 			}
-			var b strings.Builder
-			for n := range calls {
-				b.WriteString(encode("CL.THROTTLE", fmt.Sprintf("flood:%02d:%06d", i, n), "9", "1", "86400"))
+			if allowed != 50 {
+				t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
 			}
-			c.send(b.String())
-			for range calls {
-				c.reply()
-			}
-		}
-		if allowed != 50 {
-			t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
-		}
-		dialogue{{"EXISTS GET TOUCH", "2"}, {"EXISTS TTL untouched", "0"}}.run(t, c)
+			dialogue{{"EXISTS GET TOUCH", "2"}, {"EXISTS TTL untouched", "0"}}.run(t, c)
+		})
 	}
 }
 
@@ -178,23 +192,25 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 		{config.NoEviction, "call", errOOMReply + " script: *"},
 		{config.NoEviction, "pcall", `"done"`},
 	} {
-		for _, shards := range testenv.Size([]int{3}, []int{1, 3}) {
-			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
-			c := dial(t, s)
-			bound := leaveRoom(t, s, c) + evictionSlackBytes
-			for range 2 {
-				if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(row.want, got) {
-					t.Errorf("%s, %s, %d shards: %s", row.policy, row.call, shards, got)
+		t.Run(row.policy+" "+row.call, func(t *testing.T) {
+			eachShardCount(t, func(t *testing.T, shards int) {
+				s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
+				c := dial(t, s)
+				bound := leaveRoom(t, s, c) + evictionSlackBytes
+				for range 2 {
+					if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(row.want, got) {
+						t.Errorf("%s, %s, %d shards: %s", row.policy, row.call, shards, got)
+					}
+					if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {
+						t.Errorf("%s, %s, %d shards: keys take %d bytes, and all %d of %d", row.policy, row.call, shards, used, s.usedMemory(), bound)
+					}
 				}
-				if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {
-					t.Errorf("%s, %s, %d shards: keys take %d bytes, and all %d of %d", row.policy, row.call, shards, used, s.usedMemory(), bound)
+				if row.policy != config.NoEviction {
+					// Slow machines are still evicting what the script has added beyond the slack.
+					eventually(t, "calls are answered", func() bool { return c.run("CL.THROTTLE k 1 1 60") == "[0 2 1 -1 60]" })
 				}
-			}
-			if row.policy != config.NoEviction {
-				// Slow machines are still evicting what the script has added beyond the slack.
-				eventually(t, "calls are answered", func() bool { return c.run("CL.THROTTLE k 1 1 60") == "[0 2 1 -1 60]" })
-			}
-		}
+			})
+		})
 	}
 }
 

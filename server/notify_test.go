@@ -66,7 +66,7 @@ func TestEventsAsRedis(t *testing.T) {
 // turned off nothing is.
 func TestEventsOfLimits(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) { c.Shards = 2 })
+	s := startRealTimeServer(t, func(c *Config) { c.Shards = 2 })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("PSUBSCRIBE __key*")
 	expect := func(events ...string) {
@@ -84,8 +84,9 @@ func TestEventsOfLimits(t *testing.T) {
 		t.Error(got)
 	}
 	c.run("DEL before")
-	c.run("CL.PTHROTTLE k 5 1 50")
-	c.run("CL.PTHROTTLE k 5 1 50")
+	c.send(strings.Repeat(encode("CL.PTHROTTLE", "k", "5", "1", "50"), 2)) // together, so that the key outlives the first
+	c.reply()
+	c.reply()
 	expect(`"__keyevent@0__:new" "k"`, `"__keyevent@0__:expired" "k"`)
 	c.run("CL.THROTTLE v 5 1 3600")
 	c.run("CONFIG SET maxmemory-policy volatile-ttl maxmemory 1")
@@ -102,7 +103,7 @@ func TestEventsOfLimits(t *testing.T) {
 // TestDeniedAreTold: subscribers hear of refused calls: how many there were, whose the last was, and no more than they can bear.
 func TestDeniedAreTold(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) { c.NotifyDenied = "sample" })
+	s := startRealTimeServer(t, func(c *Config) { c.NotifyDenied = "sample" })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("SUBSCRIBE __cell@0__:denied")
 	c.run("CL.THROTTLE k 0 1 3600")

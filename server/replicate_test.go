@@ -93,12 +93,12 @@ func keepCalling(t *testing.T, s *Server, connections int) (stop func()) {
 // at different times, lose their connections, and have what the master has at each offset.
 func TestReplicate(t *testing.T) {
 	parallel(t)
-	master := startServer(t, func(c *Config) { c.Shards, c.ReplBacklogSize = 3, 64<<20 })
+	master := startRealTimeServer(t, func(c *Config) { c.Shards, c.ReplBacklogSize = 3, 64<<20 })
 	stop := keepCalling(t, master, 3)
 	wires := []*wire{newWire(t, address(master))}
-	first := startServer(t, func(c *Config) { c.Shards = 2 })
+	first := startRealTimeServer(t, func(c *Config) { c.Shards = 2 })
 	wires = append(wires, newWire(t, address(first)))
-	second := startServer(t, nil)
+	second := startRealTimeServer(t, nil)
 	time.Sleep(50 * time.Millisecond)
 	follows(t, first, wires[0].Addr().String())
 	follows(t, second, wires[1].Addr().String())
@@ -115,8 +115,8 @@ func TestReplicate(t *testing.T) {
 // all, though the shards forget them by themselves.
 func TestRedisForgets(t *testing.T) {
 	parallel(t)
-	master := startServer(t, nil)
-	between := startServer(t, nil)
+	master := startRealTimeServer(t, nil)
+	between := startRealTimeServer(t, nil)
 	follows(t, between, address(master))
 	client := dial(t, master)
 	live := func(keys int) {
@@ -146,7 +146,7 @@ func TestRandomLayouts(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 14))
 	servers := make([]*Server, 5)
 	for i := range servers {
-		servers[i] = startServer(t, func(c *Config) { c.Shards, c.ReplBacklogSize = 1+i%3, 64<<20 })
+		servers[i] = startRealTimeServer(t, func(c *Config) { c.Shards, c.ReplBacklogSize = 1+i%3, 64<<20 })
 	}
 	for range layouts {
 		clients := make([]*client, len(servers))
@@ -189,7 +189,7 @@ func TestRandomLayouts(t *testing.T) {
 // TestMixedChain has a Redis between two cellservers, and another behind them. What a Redis passes on is the master's stream, byte by byte.
 func TestMixedChain(t *testing.T) {
 	parallel(t)
-	master, third := startServer(t, nil), startServer(t, nil)
+	master, third := startRealTimeServer(t, nil), startRealTimeServer(t, nil)
 	stop := keepCalling(t, master, 2)
 	behind := func(leader string) string {
 		host, port, _ := net.SplitHostPort(leader)

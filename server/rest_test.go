@@ -15,7 +15,7 @@ func TestRest(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		t.Parallel()
-		s := startServer(t, func(c *Config) {
+		s := startRealTimeServer(t, func(c *Config) {
 			configure(c)
 			c.Save, c.TimeoutSeconds = []config.SavePoint{{Seconds: 6, Changes: 1}}, 5
 		})

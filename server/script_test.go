@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // idiom is how most Java clients call CL.THROTTLE.
@@ -16,7 +15,7 @@ const idiom = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],A
 func TestScripts(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		c := dial(t, startFrozenServer(t, time.Now(), configure))
+		c := dial(t, startServer(t, configure))
 		sha := c.do("SCRIPT", "LOAD", idiom)
 		sha = strings.Trim(sha, `"`)
 		for _, step := range []struct {
@@ -189,7 +188,7 @@ func TestEndDuringScript(t *testing.T) {
 func TestScriptsUnderLoad(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startFrozenServer(t, time.Now(), configure)
+		s := startServer(t, configure)
 		var running sync.WaitGroup
 		for worker := range 6 {
 			c := dial(t, s)

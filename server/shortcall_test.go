@@ -94,7 +94,7 @@ func TestUsualFormsAreShort(t *testing.T) {
 // A command that has taken the name of a usual one keeps its own meaning.
 func TestShortCallsOfRenamedCommands(t *testing.T) {
 	parallel(t)
-	c := dial(t, startFrozenServer(t, time.Now(), func(c *Config) {
+	c := dial(t, startServer(t, func(c *Config) {
 		readLines(t, c, "rename-command CL.THROTTLE old\nrename-command CL.PTHROTTLE CL.THROTTLE\n")
 	}))
 	c.expect("CL.THROTTLE k 9 1 1500", "[0 10 9 -1 1500]")

@@ -25,7 +25,11 @@ func restart(t *testing.T, s *Server) *Server {
 	if err := s.Shutdown(ctx); err != nil {
 		t.Fatal(err)
 	}
-	return startServer(t, func(c *Config) { *c = *s.config() })
+	same := func(c *Config) { *c = *s.config() }
+	if isFrozen(s) {
+		return startServer(t, same)
+	}
+	return startRealTimeServer(t, same)
 }
 
 // TestSnapshotBringsKeysBack: each way of saving keeps all databases, and no dead key comes back.
@@ -34,7 +38,7 @@ func TestSnapshotBringsKeysBack(t *testing.T) {
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		for _, how := range []string{"SAVE", "BGSAVE", "BGSAVE SCHEDULE", "end"} {
-			s := startServer(t, func(c *Config) {
+			s := startRealTimeServer(t, func(c *Config) {
 				configure(c)
 				if how == "end" {
 					c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1_000_000}}
@@ -174,7 +178,7 @@ func TestClockDoesNotStepBackOverARestart(t *testing.T) {
 	if err := errors.Join(w.Close(), file.Close()); err != nil {
 		t.Fatal(err)
 	}
-	s := startServer(t, func(c *Config) { c.Dir = dir })
+	s := startRealTimeServer(t, func(c *Config) { c.Dir = dir })
 	c := dial(t, s)
 	micros := func() int64 {
 		parts := strings.Split(c.run("TIME"), `"`)
@@ -204,7 +208,7 @@ func TestClockDoesNotStepBackOverARestart(t *testing.T) {
 func TestSnapshotUnderLoad(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		s := startServer(t, configure)
+		s := startRealTimeServer(t, configure)
 		c, load := dial(t, s), dial(t, s)
 		later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)
 		keys := testenv.Size(8_000, 20_000)

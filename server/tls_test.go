@@ -109,7 +109,7 @@ func (a *authority) dialTLS(s *Server, clientCert string, maxVersion uint16) (*c
 }
 
 func startTLS(t *testing.T, configure func(*Config), options TLSOptions) *Server {
-	return startFrozenServer(t, time.Now(), func(c *Config) {
+	return startServer(t, func(c *Config) {
 		if configure != nil {
 			configure(c)
 		}

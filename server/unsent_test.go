@@ -68,11 +68,11 @@ func TestDeafClients(t *testing.T) {
 		{"large replies", encode("ECHO", strings.Repeat("x", 500_000)), 500_100},
 		{"calls", strings.Repeat(encode("CL.THROTTLE", "deaf", "15", "30", "60"), 1000), 100},
 	}
-	if !heavy { // ten million calls
-		rows = rows[:2]
-	}
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
+			if row.name == "calls" { // it takes millions of them
+				testenv.SkipUnlessAll(t)
+			}
 			everySetting(t, func(t *testing.T, configure func(*Config)) { testDeafClients(t, configure, row.request, row.reply) })
 		})
 	}
