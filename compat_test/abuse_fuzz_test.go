@@ -34,6 +34,7 @@ var notFuzzed = []string{"shutdown", "debug", "client|kill", "client|pause", "co
 // TestFuzzedConnections sends random bytes, random commands, truncated ones and corrupted ones from
 // several connections at once. The server must not end or hang, and must answer a well-behaved client.
 func TestFuzzedConnections(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run("io"+strings.Join(frontEnd, ""), func(t *testing.T) { fuzzConnections(t, frontEnd) })

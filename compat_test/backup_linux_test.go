@@ -71,6 +71,7 @@ func testRestores(t *testing.T, backup string, admitted [fleetKeys]int) {
 
 // TestRunbookBackup restores beside the original cluster, which must not be affected.
 func TestRunbookBackup(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
@@ -84,6 +85,7 @@ func TestRunbookBackup(t *testing.T) {
 
 // TestRunbookFromRedisCluster moves limits, stored as redis-cell stores them, from among other keys.
 func TestRunbookFromRedisCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f, ctx := newFleet(t), t.Context()
 	var addresses []string

@@ -11,6 +11,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -93,6 +95,7 @@ var bucketModel = porcupine.NondeterministicModel{
 // TestPromotedHasTheSameBuckets: with sync-replicas, whatever clients are told about a limit could have come from one bucket, while
 // masters die and replicas take their place.
 func TestPromotedHasTheSameBuckets(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const callers = 4
 	kills := 3

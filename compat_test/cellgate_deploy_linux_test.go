@@ -43,7 +43,7 @@ func newGateImage(t *testing.T) *gateImage {
 	_, err := fmt.Sscan(i.line(`USER (\d+):\d+`), &i.user)
 	must(err)
 	must(os.Chmod(i.root, 0o755))
-	must(os.Link(cellgateBinary(t), filepath.Join(i.root, i.line(`COPY --from=build /out/cellgate (.*)`))))
+	copyFile(t, staticBinary(t, "cellgate"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellgate (.*)`)))
 
 	bin := filepath.Join(i.root, i.line(`COPY --from=build /out/bin (.*)`))
 	target, name, _ := strings.Cut(submatch(t, `RUN ln -s (.*)`, dockerfile), " /out/bin/")
@@ -127,6 +127,7 @@ func variablesIn(text, pattern string, local *strings.Replacer) (environment []s
 
 // TestCellgateImage runs the image as a manifest for envoyproxy/ratelimit does.
 func TestCellgateImage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	i := newGateImage(t)
 	i.addFile("/data/ratelimit/config/api.yaml", deployed(t, "cellgate/rules.yaml"))
@@ -148,6 +149,7 @@ func TestCellgateImage(t *testing.T) {
 }
 
 func TestCellgateCompose(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	i, text := newGateImage(t), deployed(t, "compose-cellgate.yaml")
 	store := start(t, "--requirepass", awkwardPassword)
@@ -158,6 +160,7 @@ func TestCellgateCompose(t *testing.T) {
 
 // TestCellgateKubernetes runs a pod of the manifest, with its rules laid out as a ConfigMap's are.
 func TestCellgateKubernetes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	i, text := newGateImage(t), deployed(t, "kubernetes-cellgate.yaml")
 	store := start(t, "--requirepass", awkwardPassword)

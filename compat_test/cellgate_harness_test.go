@@ -21,16 +21,10 @@ import (
 // longStoreTimeout is the flag that keeps a slow machine from being taken for a failed store.
 const longStoreTimeout = "--store-timeout=1m"
 
-var buildCellgate = sync.OnceValues(func() (string, error) { return build("cellgate", "cellgate", "CGO_ENABLED=0") })
-
 // cellgateBinary returns the path of cellgate, built once.
 func cellgateBinary(t testing.TB) string {
 	t.Helper()
-	path, err := buildCellgate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return testenv.Program(t, "cellgate")
 }
 
 // A gateProcess is a cellgate, or another program that takes envoyproxy/ratelimit's variables.
@@ -72,7 +66,7 @@ func startCellgateWithEnv(t testing.TB, environment []string, flags ...string) *
 // the given variables, which may replace those, and nothing of the test's own.
 func launchGate(t testing.TB, program string, environment []string, flags ...string) *gateProcess {
 	t.Helper()
-	g := &gateProcess{t: t, command: exec.Command(program, flags...), ended: make(chan struct{})}
+	g := &gateProcess{t: t, command: testenv.Command(program, flags...), ended: make(chan struct{})}
 	for prefix, address := range map[string]*string{"": &g.http, "GRPC_": &g.grpc, "DEBUG_": &g.debug} {
 		port := testenv.FreePort(t)
 		*address = testenv.Address(port)

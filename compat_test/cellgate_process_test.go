@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // yearlyRules returns the domain "api" with a rule for each key. Its windows last a year, so that
@@ -107,6 +108,7 @@ func TestCellgatesShareLimit(t *testing.T) {
 
 // TestCellgateOnCluster: descriptors on different masters are still charged all or nothing.
 func TestCellgateOnCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	store := startClusterStore(t)
 	client := startCellgateWithEnv(t, []string{
@@ -167,6 +169,7 @@ func TestCellgateRefusesFaultyRules(t *testing.T) {
 // TestCellgateRefusesPlainRedis: who replaces the service and keeps its Redis is told so, instead
 // of getting limits that hold for each instance alone.
 func TestCellgateRefusesPlainRedis(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	g := launchGate(t, cellgateBinary(t), []string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + realredis.Start(t).Address},
 		"--rules", writeGateRules(t, yearlyRules(1, "user")), longStoreTimeout)
@@ -177,6 +180,7 @@ func TestCellgateRefusesPlainRedis(t *testing.T) {
 }
 
 func TestCellgateHealthNames(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	client := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user"))).client()
 	for _, service := range []string{"", "ratelimit", rlsv3.RateLimitService_ServiceDesc.ServiceName} {
@@ -192,6 +196,7 @@ func TestCellgateHealthNames(t *testing.T) {
 // TestCellgateFollowsConfigMap updates a folder as the kubelet does: each file is a link through
 // ..data, which is replaced by a link to a new folder.
 func TestCellgateFollowsConfigMap(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	root := t.TempDir()
 	in := func(names ...string) string {
@@ -227,6 +232,7 @@ func TestCellgateFollowsConfigMap(t *testing.T) {
 // A refusal by the deny cache or a lease does not ask the store about the other descriptors, whose
 // figures Envoy needs all the same.
 func TestCellgateDenyCacheAndLeases(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const rules = `domain: api
 descriptors:

@@ -290,7 +290,10 @@ func TestCellgateExample(t *testing.T) {
 	}
 }
 
-func TestCellgateProxyLimits(t *testing.T) { forEachCheckProxy(t, testProxyLimits) }
+func TestCellgateProxyLimits(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	forEachCheckProxy(t, testProxyLimits)
+}
 
 // testProxyLimits: the client sees the application's own answers, then 429, whatever it claims.
 // Once cellgate is gone, requests pass.
@@ -324,6 +327,7 @@ func testProxyLimits(t *testing.T, kind proxyKind) {
 }
 
 func TestCellgateProxyFailsClosed(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
 		p, _ := kind.startWithCellgate(t, []string{slowExampleRules(t), storeThatIsDown(t)})
 		p.refuses(503, "GET /export", "X-Api-Key: a")
@@ -331,7 +335,10 @@ func TestCellgateProxyFailsClosed(t *testing.T) {
 	})
 }
 
-func TestCellgateProxyOutlastsStall(t *testing.T) { forEachCheckProxy(t, testProxyOutlastsStall) }
+func TestCellgateProxyOutlastsStall(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	forEachCheckProxy(t, testProxyOutlastsStall)
+}
 
 // testProxyOutlastsStall runs with the files' own timeouts, against a port that never answers.
 func testProxyOutlastsStall(t *testing.T, kind proxyKind) {
@@ -345,6 +352,7 @@ func testProxyOutlastsStall(t *testing.T, kind proxyKind) {
 
 // TestCellgateProxyQuestions looks at what each proxy sends to /check.
 func TestCellgateProxyQuestions(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
 		questions := make(chan *http.Request, 100)
 		check := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -400,6 +408,7 @@ func TestCellgateProxyQuestions(t *testing.T) {
 
 // TestCellgateNginxLocations adds locations of the kinds that real sites have.
 func TestCellgateNginxLocations(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	p, _ := nginxProxy.startWithCellgate(t, []string{slowExampleRules(t)}, "location / {", `
 		location /files { try_files /missing /fallback; }

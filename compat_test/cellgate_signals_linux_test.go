@@ -10,9 +10,12 @@ import (
 	"testing"
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestCellgateSurvivesStoppedStore(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	store := startSingleStore(t)[0]
 	g := startCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"},
@@ -38,6 +41,7 @@ func TestCellgateSurvivesStoppedStore(t *testing.T) {
 }
 
 func TestCellgateServesDuringDrainDelay(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	g := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(2, "user")), "--drain-delay=1h")
 	client := g.client()
@@ -49,6 +53,7 @@ func TestCellgateServesDuringDrainDelay(t *testing.T) {
 }
 
 func TestCellgateFinishesCallsInFlight(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	release := make(chan struct{})
 	var held atomic.Bool
@@ -100,6 +105,7 @@ func TestCellgateReloadsOnSIGHUP(t *testing.T) {
 }
 
 func TestCellgateEndsDespiteSilentConnection(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	g := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user")))
 	silent, err := net.Dial("tcp", g.grpc)

@@ -69,6 +69,7 @@ func TestCellgateMutualTLS(t *testing.T) {
 }
 
 func TestCellgateStoreAccess(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files, identity := makeCertificates(t), makeClientIdentity(t)
 	const password = "the/right/secret@100%" // a colon would end a user's name
@@ -117,6 +118,7 @@ func startManagementServer(t *testing.T, files certificates, client clientIdenti
 // TestCellgateUnderEnvoyGateway starts cellgate with the variables of Envoy Gateway's deployment,
 // and sends rules of the shape that it makes: one for a route, nested in one for the route's name.
 func TestCellgateUnderEnvoyGateway(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const node, domain, route = "envoy-ratelimit", "default/eg/http", "httproute/default/backend/rule/0/match/0/*"
 	files, identity := makeCertificates(t), makeClientIdentity(t)

@@ -8,12 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A language is one folder of compat_test/clients: a program that uses one or several libraries.
@@ -26,7 +27,6 @@ type language struct {
 	// installed is the folder that compat_test/clients/install filled.
 	build     func(t *testing.T, installed string) []string
 	libraries []library
-	slow      bool // building or starting it takes seconds
 	limits    bool // the program takes the step of that name
 }
 
@@ -43,7 +43,7 @@ var languages = []language{
 		folder: "go", tools: []string{"go"}, pins: "go.mod", build: buildGo, limits: true,
 		libraries: []library{
 			{name: "go-redis", version: "9.23.0", pin: "github.com/redis/go-redis/v9 v", resp3: true},
-			{name: "rueidis", version: "1.0.79", pin: "github.com/redis/rueidis v", resp3: true},
+			{name: "rueidis", version: "1.0.80", pin: "github.com/redis/rueidis v", resp3: true},
 			{name: "redigo", version: "1.9.3", pin: "github.com/gomodule/redigo v"},
 		},
 	},
@@ -62,7 +62,7 @@ var languages = []language{
 		},
 	},
 	{
-		folder: "java", tools: []string{"java", "javac"}, pins: "pom.xml", build: buildJava, slow: true,
+		folder: "java", tools: []string{"java", "javac"}, pins: "pom.xml", build: buildJava,
 		libraries: []library{
 			{name: "jedis", version: "8.0.2", pin: "<artifactId>jedis</artifactId>\n      <version>", resp3: true},
 			{name: "lettuce", version: "7.7.0", pin: "<artifactId>lettuce-core</artifactId>\n      <version>", resp3: true},
@@ -70,7 +70,7 @@ var languages = []language{
 		},
 	},
 	{
-		folder: "rust", tools: []string{"cargo"}, pins: "Cargo.lock", build: buildRust, slow: true, limits: true,
+		folder: "rust", tools: []string{"cargo"}, pins: "Cargo.lock", build: buildRust, limits: true,
 		libraries: []library{
 			{name: "redis-rs", version: "1.8.1", pin: "name = \"redis\"\nversion = \"", resp3: true},
 			{name: "redis-cell-rs", version: "0.3.0", pin: "name = \"redis-cell-rs\"\nversion = \"", resp3: true},
@@ -98,15 +98,12 @@ var languages = []language{
 // clientSteps are what a program prints.
 var clientSteps = []string{"ok connect", "ok throttle", "ok pipeline", "ok transaction", "ok script", "ok limits", "restart", "ok reconnect"}
 
-// TestClientLibraries does what applications do with popular client libraries: see compat_test/clients/README.md. Without
-// CELLSERVER_HEAVY=1 it does so once per library, in the languages that are quick to start.
+// TestClientLibraries does what applications do with popular client libraries: see compat_test/clients/README.md.
 func TestClientLibraries(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files := makeCertificates(t)
 	for _, language := range languages {
-		if language.slow && !heavy {
-			continue
-		}
 		t.Run(language.folder, func(t *testing.T) {
 			t.Parallel()
 			program := language.program(t)
@@ -158,9 +155,6 @@ type access struct {
 // accesses are the ways in which each library is tested.
 func (l library) accesses(files certificates) []access {
 	defaults := access{name: "plain"}
-	if !heavy {
-		return []access{defaults}
-	}
 	const secret = "correct horse"
 	requirePassword := []string{"--requirepass", secret}
 	sendPassword := []string{"CELLSERVER_PASSWORD=" + secret}
@@ -219,7 +213,7 @@ func testClient(t *testing.T, program []string, access access, limits bool) {
 func runClient(t *testing.T, server *clientServer, program []string, environment ...string) (steps []string, stderr string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
-	command := exec.CommandContext(ctx, program[0], program[1:]...)
+	command := testenv.CommandContext(ctx, program[0], program[1:]...)
 	host, port, err := net.SplitHostPort(server.address)
 	if err != nil {
 		t.Fatal(err)

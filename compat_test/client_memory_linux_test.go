@@ -65,6 +65,7 @@ func pipeline(nc net.Conn, commands string, replies int) error {
 
 // TestMemoryOfClosedClients: what clients had the server keep goes back to the system after they have gone.
 func TestMemoryOfClosedClients(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	for kind, keep := range greedyClients {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -104,6 +105,7 @@ func closeGreedyClients(t testing.TB, keep func(net.Conn) error) memoryProbe {
 
 // TestMemoryOfFlushedScripts: what loaded scripts took goes back to the system after SCRIPT FLUSH.
 func TestMemoryOfFlushedScripts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	flushManyScripts(t)
 }

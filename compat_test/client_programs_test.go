@@ -2,13 +2,13 @@ package compat_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -24,7 +24,7 @@ func (l language) program(t *testing.T) []string {
 		realredis.Tool(t, name)
 	}
 	if len(l.probe) > 0 {
-		if out, err := exec.Command(l.probe[0], l.probe[1:]...).CombinedOutput(); err != nil {
+		if out, err := testenv.Command(l.probe[0], l.probe[1:]...).CombinedOutput(); err != nil {
 			realredis.Missing(t, fmt.Sprintf("no library: %v\n%s", err, out))
 		}
 	}
@@ -57,15 +57,6 @@ func needInstalled(t *testing.T, installed, pins string) {
 	}
 }
 
-func runIn(t *testing.T, folder, name string, arguments ...string) {
-	t.Helper()
-	command := exec.Command(name, arguments...)
-	command.Dir = folder
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", command, err, out)
-	}
-}
-
 // asIs is for programs that need no building and no installing.
 func asIs(interpreter, file string) func(*testing.T, string) []string {
 	return func(*testing.T, string) []string {
@@ -73,10 +64,13 @@ func asIs(interpreter, file string) func(*testing.T, string) []string {
 	}
 }
 
-func buildGo(t *testing.T, _ string) []string {
-	program := filepath.Join(t.TempDir(), "client.exe")
-	runIn(t, "clients/go", "go", "build", "-o", program, ".")
-	return []string{program}
+func buildGo(t *testing.T, _ string) []string { return goProgram(t, "client", ".") }
+
+// goProgram builds a package of clients/go.
+func goProgram(t *testing.T, name, source string) []string {
+	return []string{testenv.Build(t, "go-"+name, func(path string) error {
+		return testenv.RunIn("clients/go", "go", "build", "-o", path, source)
+	})}
 }
 
 func buildPython(t *testing.T, installed string) []string {
@@ -96,32 +90,30 @@ func buildJava(t *testing.T, installed string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	classes, libraries := t.TempDir(), filepath.Join(installed, "lib", "*")
-	runIn(t, ".", "javac", append([]string{"-d", classes, "-cp", libraries}, sources...)...)
+	libraries := filepath.Join(installed, "lib", "*")
+	classes := testenv.Build(t, "java-client", func(path string) error {
+		return testenv.RunIn(".", "javac", append([]string{"-d", path, "-cp", libraries}, sources...)...)
+	})
 	// The first tier of compilation is quickest for programs that end within a second.
 	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", classes + string(filepath.ListSeparator) + libraries, "Main"}
 }
 
-// rustTarget guards the folder in which all tests build.
-var rustTarget sync.Mutex
-
 func buildRust(t *testing.T, installed string) []string {
-	rustTarget.Lock()
-	defer rustTarget.Unlock()
 	needInstalled(t, installed, "Cargo.lock")
 	target := filepath.Join(installed, "target")
-	// Cargo compares the files' times, and would consider another checkout's build up to date.
-	runIn(t, "clients/rust", "cargo", "clean", "--quiet", "--offline", "--locked", "--package", "clients", "--target-dir", target)
-	runIn(t, "clients/rust", "cargo", "build", "--quiet", "--offline", "--locked", "--target-dir", target)
-	program := filepath.Join(t.TempDir(), "client")
-	runIn(t, ".", "cp", filepath.Join(target, "debug", "clients"), program)
-	return []string{program}
+	return []string{testenv.Build(t, "rust-client", func(path string) error {
+		// Cargo compares the files' times, and would consider another checkout's build up to date.
+		return errors.Join(
+			testenv.RunIn("clients/rust", "cargo", "clean", "--quiet", "--offline", "--locked", "--package", "clients", "--target-dir", target),
+			testenv.RunIn("clients/rust", "cargo", "build", "--quiet", "--offline", "--locked", "--target-dir", target),
+			testenv.RunIn(".", "cp", filepath.Join(target, "debug", "clients"), path))
+	})}
 }
 
 func buildC(t *testing.T, _ string) []string {
-	program := filepath.Join(t.TempDir(), "client")
-	runIn(t, "clients/c", "gcc", "-Wall", "-Wextra", "-Werror", "-o", program, "main.c", "-lhiredis")
-	return []string{program}
+	return []string{testenv.Build(t, "c-client", func(path string) error {
+		return testenv.RunIn("clients/c", "gcc", "-Wall", "-Wextra", "-Werror", "-o", path, "main.c", "-lhiredis")
+	})}
 }
 
 // A clientServer is cellserver, or the command in CELLSERVER_REFERENCE with the same arguments: so the programs are tried
@@ -158,7 +150,7 @@ func startForClient(t *testing.T, access access) *clientServer {
 // start waits until the server accepts connections.
 func (s *clientServer) start() {
 	s.t.Helper()
-	s.command, s.ended = exec.Command(s.words[0], s.words[1:]...), make(chan struct{})
+	s.command, s.ended = testenv.Command(s.words[0], s.words[1:]...), make(chan struct{})
 	s.command.Dir, s.command.Stdout, s.command.Stderr = s.folder, &s.output, &s.output
 	if err := s.command.Start(); err != nil {
 		s.t.Fatal(err)

@@ -14,23 +14,22 @@ import (
 
 // TestFirstCallRecipe runs the first example of docs/CLIENTS.md.
 func TestFirstCallRecipe(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "CLIENTS.md", "Clients", 1)[0])
 	runRecipe(t, program, start(t).address)
 }
 
 // TestTimeoutRecipes: with the settings in docs/CLIENTS.md, a call whose reply is late or lost fails,
-// and is sent only once. Java's libraries take part only with CELLSERVER_HEAVY=1.
+// and is sent only once.
 func TestTimeoutRecipes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
 	for _, row := range tableRows(t, "CLIENTS.md", "Timeouts and retries", len(extensions)) {
 		library := strings.Fields(row[0])[0]
-		if extensions[library] == ".java" && !heavy {
-			continue
-		}
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
 			p := start(t)
@@ -101,6 +100,7 @@ func (l *replyLoser) serve(client net.Conn) {
 
 // TestClusterRecipes: the code in docs/CLIENTS.md sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
 	blocks := codeBlocks(t, "CLIENTS.md", "Sentinel and Cluster", len(templates))

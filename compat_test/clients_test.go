@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestGoRedis uses go-redis as an application does, in both versions of the protocol and on both front ends.
@@ -124,7 +124,7 @@ func TestRedisCli(t *testing.T) {
 	port := p.address[strings.LastIndex(p.address, ":")+1:]
 	run := func(input string, arguments ...string) string {
 		t.Helper()
-		command := exec.Command(cli, append([]string{"-p", port}, arguments...)...)
+		command := testenv.Command(cli, append([]string{"-p", port}, arguments...)...)
 		command.Stdin = strings.NewReader(input)
 		out, err := command.CombinedOutput()
 		if err != nil {
@@ -162,16 +162,17 @@ func TestRedisCli(t *testing.T) {
 }
 
 func TestRedisBenchmark(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	benchmark := realredis.Tool(t, "redis-benchmark")
 	p := start(t, "--shards", "2")
 	port := p.address[strings.LastIndex(p.address, ":")+1:]
-	out, err := exec.Command(benchmark, "-p", port, "-c", "50", "-n", "20000", "-t", "ping", "--csv").CombinedOutput()
+	out, err := testenv.Command(benchmark, "-p", port, "-c", "50", "-n", "20000", "-t", "ping", "--csv").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), `"PING_INLINE"`) || !strings.Contains(string(out), `"PING_MBULK"`) {
 		t.Errorf("ping: %v\n%s", err, out)
 	}
 	for _, depth := range []string{"1", "16"} {
-		out, err := exec.Command(benchmark, "-p", port, "-c", "50", "-n", "20000", "-r", "1000", "-P", depth, "--csv",
+		out, err := testenv.Command(benchmark, "-p", port, "-c", "50", "-n", "20000", "-r", "1000", "-P", depth, "--csv",
 			"cl.throttle", "key:__rand_int__", "100", "1000", "60", "1").CombinedOutput()
 		if err != nil || !strings.Contains(string(out), `"cl.throttle key:__rand_int__ 100 1000 60 1"`) {
 			t.Errorf("depth %s: %v\n%s", depth, err, out)

@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 
 // TestClosedOutput: the server outlives the reader of its log, and still ends in order.
 func TestClosedOutput(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	reader, writer, err := os.Pipe()
 	if err != nil {
@@ -22,7 +22,7 @@ func TestClosedOutput(t *testing.T) {
 	reader.Close()
 	defer writer.Close()
 	port := fmt.Sprint(testenv.FreePort(t))
-	server := exec.Command(binary(t, false), "--bind", "127.0.0.1", "--port", port)
+	server := testenv.Command(binary(t, false), "--bind", "127.0.0.1", "--port", port)
 	server.Dir, server.Stdout, server.Stderr = t.TempDir(), writer, writer
 	if err := server.Start(); err != nil {
 		t.Fatal(err)

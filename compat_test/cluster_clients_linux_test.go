@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,9 +32,9 @@ var clusterPrograms = []struct {
 const movingSlots = 20
 
 // TestClusterClients: client libraries, with their default settings, find all keys of a cluster while slots move from node to node. No call
-// fails, is forgotten or counted twice. The libraries in Go do so once more over TLS and as a user with few rights. The others
-// take part only with CELLSERVER_HEAVY=1.
+// fails, is forgotten or counted twice. The libraries in Go do so once more over TLS and as a user with few rights.
 func TestClusterClients(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const secret = "correct horse"
 	files := makeCertificates(t)
@@ -60,7 +59,7 @@ func TestClusterClients(t *testing.T) {
 		moveSlots(t, nodes[:3], stop)
 	}()
 	t.Run("programs", func(t *testing.T) {
-		for _, each := range testenv.Size(clusterPrograms[:1], clusterPrograms) {
+		for _, each := range clusterPrograms {
 			t.Run(each.folder, func(t *testing.T) {
 				t.Parallel()
 				program := languages[slices.IndexFunc(languages, func(l language) bool { return l.folder == each.folder })].program(t)
@@ -99,7 +98,7 @@ func throttleCluster(t *testing.T, program []string, library, port string, envir
 			keys = append(keys, key)
 		}
 	}
-	command := exec.Command(program[0], slices.Concat(program[1:], []string{library, "cluster"})...)
+	command := testenv.Command(program[0], slices.Concat(program[1:], []string{library, "cluster"})...)
 	command.Env = slices.Concat(os.Environ(), environment,
 		[]string{"CELLSERVER_HOST=127.0.0.1", "CELLSERVER_PORT=" + port, "CELLSERVER_KEYS=" + strings.Join(keys, " ")})
 	if out, err := command.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), "ok\n") {
@@ -124,7 +123,7 @@ func moveSlots(t *testing.T, masters []*process, stop <-chan struct{}) {
 			return
 		default:
 		}
-		out, err := exec.Command("redis-cli", "--cluster", "reshard", masters[0].address, "--cluster-from", ids[i%len(ids)],
+		out, err := testenv.Command("redis-cli", "--cluster", "reshard", masters[0].address, "--cluster-from", ids[i%len(ids)],
 			"--cluster-to", ids[(i+1)%len(ids)], "--cluster-slots", strconv.Itoa(movingSlots), "--cluster-yes").CombinedOutput()
 		switch {
 		case err == nil:

@@ -16,6 +16,7 @@ import (
 // TestLimitsHoldWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots back and forth while clients use up the limits of their keys. Each key admits as
 // many calls as if nothing moved, and no client sees an error.
 func TestLimitsHoldWhileSlotsMove(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	moves := 2
 	if heavy {

@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -36,7 +35,7 @@ func startNode(t testing.TB, folder string, port int, more ...string) *process {
 // clusterCLI runs redis-cli --cluster.
 func clusterCLI(t testing.TB, arguments ...string) string {
 	t.Helper()
-	cli := exec.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...)
+	cli := testenv.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...)
 	cli.Stdin = strings.NewReader("yes\n") // fix asks even with --cluster-yes
 	out, err := cli.CombinedOutput()
 	if err != nil {
@@ -73,6 +72,7 @@ func join(t testing.TB, addresses []string, replicas int) {
 
 // TestClusterByRedisCLI makes a cluster with redis-cli, and adds and removes a node.
 func TestClusterByRedisCLI(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	const agree = "[OK] All 16384 slots covered."
@@ -98,6 +98,7 @@ func TestClusterByRedisCLI(t *testing.T) {
 // TestClusterKill kills the master of a key without warning, again and again, while a client throttles the key through whichever node serves
 // it. Each time the replica takes over, with every call that it has acknowledged and none that was not made.
 func TestClusterKill(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	rounds := 2
 	if heavy {
@@ -159,6 +160,7 @@ func TestClusterKill(t *testing.T) {
 
 // TestInterruptedMove: a move that ends halfway is completed by redis-cli --cluster fix, and no key forgets what it owes.
 func TestInterruptedMove(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	a, b := goRedis(t, nodes[0], nil), goRedis(t, nodes[1], nil)
@@ -189,6 +191,7 @@ func TestInterruptedMove(t *testing.T) {
 
 // TestImport: redis-cli --cluster import brings the limits of a cellserver, or of a Redis with redis-cell, into a cluster.
 func TestImport(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	nodes := createCluster(t, 3, 0)
 	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}})

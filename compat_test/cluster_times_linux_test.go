@@ -178,6 +178,7 @@ func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/10
 
 // TestPlannedFailover: while CLUSTER FAILOVER has a replica take over, calls of its master's keys wait a moment, and none fails.
 func TestPlannedFailover(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	// Not parallel: go-redis follows only a few redirects while a starved node catches up.
 	failOverUnderLoad(t)
 }
@@ -227,6 +228,7 @@ func failOverUnderLoad(t testing.TB) (times []time.Duration) {
 
 // TestCallsWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots with many keys. All arrive, and no call on them fails.
 func TestCallsWhileSlotsMove(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	moveUnderLoad(t, 0)
 }
@@ -386,6 +388,7 @@ func BenchmarkFix(b *testing.B) {
 
 // TestFixUnownedSlots: redis-cli --cluster fix gives every slot an owner.
 func TestFixUnownedSlots(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	fixSlots(t, 30, func(port int) { startNode(t, t.TempDir(), port) })
 }

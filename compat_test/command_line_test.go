@@ -109,6 +109,7 @@ func askUntilClosed(nc net.Conn, asking chan struct{}) (answers int) {
 
 // TestUnixSocketAlone: without TCP the server serves its Unix socket, which is gone when the server has ended.
 func TestUnixSocketAlone(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
@@ -164,6 +165,7 @@ func TestKillAndRestart(t *testing.T) {
 
 // TestCheckGoesOn: cellserver check reports on every file that it is given, even if an earlier one has a fault.
 func TestCheckGoesOn(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	dir := t.TempDir()
 	write := func(name, content string) string {

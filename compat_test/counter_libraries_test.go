@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // This file runs limiter libraries that were written for Redis and keep their state in strings: see
@@ -60,9 +62,7 @@ func languageIn(folder string) language {
 func counterProgram(t *testing.T, folder string) []string {
 	t.Helper()
 	if folder == "go" {
-		program := filepath.Join(t.TempDir(), "limiters.exe")
-		runIn(t, "clients/go", "go", "build", "-o", program, "./limiters")
-		return []string{program}
+		return goProgram(t, "limiters", "./limiters")
 	}
 	program := languageIn(folder).program(t)
 	main := &program[len(program)-1]
@@ -72,6 +72,7 @@ func counterProgram(t *testing.T, folder string) []string {
 
 // TestCounterLibraries: the libraries run unchanged and refuse at the right call, also after a restart.
 func TestCounterLibraries(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, language := range counterLanguages {
 		t.Run(language.folder, func(t *testing.T) {
@@ -92,6 +93,7 @@ func TestCounterLibraries(t *testing.T) {
 
 // TestLibraryThatNeedsLists: the first call fails, with an error that names the algorithm to use instead.
 func TestLibraryThatNeedsLists(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	program := append(counterProgram(t, "python"), "limits/moving-window")
 	steps, stderr, err := runClient(t, startForClient(t, access{}), program)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -22,6 +22,7 @@ const mostExposure = "15"
 
 // TestSystemdUnit: systemd finds no fault in the unit, and little that a server taken over could do.
 func TestSystemdUnit(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	analyze := realredis.Tool(t, "systemd-analyze")
 	unit := filepath.Join(t.TempDir(), "cellserver.service")
@@ -33,7 +34,7 @@ func TestSystemdUnit(t *testing.T) {
 		{"verify", unit},
 		{"security", "--offline=yes", "--threshold=" + mostExposure, "--no-pager", unit},
 	} {
-		if out, err := exec.Command(analyze, arguments...).CombinedOutput(); err != nil || arguments[0] == "verify" && len(out) > 0 {
+		if out, err := testenv.Command(analyze, arguments...).CombinedOutput(); err != nil || arguments[0] == "verify" && len(out) > 0 {
 			t.Errorf("%s: %v\n%s", arguments[0], err, out)
 		}
 	}
@@ -99,6 +100,7 @@ func (m manifest) restartWithoutSnapshot(t *testing.T, pods []*managedNode) {
 // TestKubernetesConfiguration: with the files of the manifest the first pod is a master and the
 // second its replica. Both pass their probes and keep their keys without a snapshot.
 func TestKubernetesConfiguration(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	m, f := readManifest(t, "kubernetes.yaml"), newFleet(t)
 	if !strings.Contains(m.text, "replicaof cellserver-0.cellserver-pods 6379\n") {
@@ -117,6 +119,7 @@ func TestKubernetesConfiguration(t *testing.T) {
 // TestKubernetesCluster runs the pods and the Job of the manifest, with loopback addresses in place
 // of DNS names, through a rolling update and a full stop.
 func TestKubernetesCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	m, f := readManifest(t, "kubernetes-cluster.yaml"), newFleet(t)
 	commands := m.commands()

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // absentCommands are the commands of Redis that cellserver, being a limiter, does not have. A word that begins with @ stands
@@ -45,6 +47,7 @@ func TestAbsentCommandsAreDocumented(t *testing.T) {
 
 // TestAbsentCommands: every command that Redis has and cellserver lacks is listed with its reason, and no other is.
 func TestAbsentCommands(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	ctx := context.Background()
 	d := startDuel(t, nil, nil)

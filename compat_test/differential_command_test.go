@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // ask sends a command to a server, in the given version of the protocol, and returns the reply as go-redis reads it.
@@ -38,6 +40,7 @@ func describe(commands []any, into map[string]string) {
 
 // TestCommandInfo: for every command that Redis has too, COMMAND says the same as in Redis.
 func TestCommandInfo(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	d := startDuel(t, nil, nil)
 	redisSays, cellSays := map[string]string{}, map[string]string{}
@@ -87,6 +90,7 @@ func withoutProse(list any) any {
 // TestCommandDocsArguments: for every command that Redis has too, COMMAND DOCS gives the arguments the same names, types,
 // keywords and structure as in Redis. redis-cli's hints and generated clients depend on them.
 func TestCommandDocsArguments(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	d := startDuel(t, nil, nil)
 	redisSays, cellSays := map[string]string{}, map[string]string{}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // randomSteps is the length of one random sequence. A longer one seldom finds more and takes longer to shrink.
@@ -19,6 +21,7 @@ const shrinkRuns = 300
 
 // TestDifferentialRandom sends random commands over several connections to each server. CELLSERVER_SEED repeats a run.
 func TestDifferentialRandom(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	if text, given := os.LookupEnv("CELLSERVER_SEED"); given {

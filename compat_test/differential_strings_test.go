@@ -14,6 +14,7 @@ import (
 // server. Against Redis 8.8 or later they include INCREX and SET's IFEQ and IFNE, and the keyspace
 // notifications and the numbers of hits and misses are compared too.
 func TestDifferentialStrings(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	d := startDuel(t, []string{"--shards", "3"}, []string{"--notify-keyspace-events", "EAn"})
 	isValkey := strings.Contains(fmt.Sprint(d.redis.ask(t, 2, "INFO", "server")), "valkey")

@@ -297,15 +297,16 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool
 	return func(r, c reply) bool { return sameReply(name, r, c) }
 }
 
-// TestDifferential runs the sequences of testdata/differential in both versions of the protocol, and with
-// CELLSERVER_HEAVY=1 on both front ends.
+// TestDifferential runs the sequences of testdata/differential in both versions of the protocol, and on
+// both front ends.
 func TestDifferential(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/differential/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no sequences: ", err)
 	}
-	for _, frontEnd := range testenv.Size(frontEnds[:1], frontEnds) {
+	for _, frontEnd := range frontEnds {
 		cellOptions := append(slices.Clone(frontEnd), "--shards", "3")
 		plain := startDuel(t, cellOptions, nil)
 		for _, file := range files {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -15,11 +14,12 @@ import (
 // TestFewFiles: if few files may be open, maxclients is lowered by what the shards need as well, so that every client beyond it
 // gets an error instead of being left waiting.
 func TestFewFiles(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, shards := range []int{1, 12} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			port := testenv.FreePort(t)
-			limited := exec.Command("sh", "-c", fmt.Sprintf("ulimit -n 64; exec %s --bind 127.0.0.1 --port %d --shards %d",
+			limited := testenv.Command("sh", "-c", fmt.Sprintf("ulimit -n 64; exec %s --bind 127.0.0.1 --port %d --shards %d",
 				binary(t, false), port, shards))
 			if err := limited.Start(); err != nil {
 				t.Fatal(err)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // fullDiskBytes is the size to which the server's files are limited until the limit is lifted. To the server, that looks like a
@@ -23,6 +25,7 @@ const fullDiskBytes = 300_000
 // TestFullDiskOutside makes the real binary run out of room for its log and then gives it room again. Every change that was
 // answered survives a kill, and meanwhile the server answers what it can.
 func TestFullDiskOutside(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "no"} {
 		t.Run(policy, func(t *testing.T) {

@@ -1,4 +1,6 @@
 // Package compat_test uses the built binary as a stranger would: by its command line, with real clients, over sockets.
+//
+// The default level has only smoke tests of the two programs. Begin any other test with testenv.SkipUnlessAll.
 package compat_test
 
 import (
@@ -12,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -39,44 +42,34 @@ func eventually(t testing.TB, what string, patience time.Duration, condition fun
 	}
 }
 
-var buildOnce = map[bool]func() (string, error){
-	false: sync.OnceValues(func() (string, error) { return build("cellserver", "cellserver", "CGO_ENABLED=0") }),
-	true:  sync.OnceValues(func() (string, error) { return build("cellserver", "cellserver-race", "CGO_ENABLED=1", "-race") }),
-}
-
-var buildFolder string
-
 func TestMain(m *testing.M) {
-	var err error
-	if buildFolder, err = os.MkdirTemp("", "compat"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
-	code := m.Run()
-	os.RemoveAll(buildFolder)
-	os.Exit(code)
+	testenv.SetParallel(testenv.Size(6, 3)) // short tests mostly wait, long ones compute
+	testenv.Main(m, "cellserver", "cellgate")
 }
 
-func build(program, name, cgo string, flags ...string) (path string, err error) {
-	path = filepath.Join(buildFolder, name+".exe")
-	arguments := append(append([]string{"build"}, flags...), "-o", path, "../cmd/"+program)
-	command := exec.Command("go", arguments...)
-	command.Env = append(os.Environ(), cgo)
-	if out, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return path, nil
-}
-
-// binary returns the path of the server, built once. Without race it is static, as in a release.
+// binary returns the path of the server, built once.
 func binary(t testing.TB, race bool) string {
 	t.Helper()
-	path, err := buildOnce[race]()
-	if err != nil {
-		t.Fatal(err)
+	if race {
+		return buildWith(t, "cellserver", "race", "CGO_ENABLED=1", "-race")
 	}
-	return path
+	return testenv.Program(t, "cellserver")
+}
+
+// staticBinary returns the path of a program that needs no C library, as in a release.
+func staticBinary(t testing.TB, program string) string {
+	t.Helper()
+	if os.Getenv("CGO_ENABLED") == "0" {
+		return testenv.Program(t, program)
+	}
+	return buildWith(t, program, "static", "CGO_ENABLED=0")
+}
+
+func buildWith(t testing.TB, program, variant, cgo string, flags ...string) string {
+	t.Helper()
+	return testenv.Build(t, program+"-"+variant, func(path string) error {
+		return testenv.RunIn("..", "env", slices.Concat([]string{cgo, "go", "build", "-o", path}, flags, []string{"./cmd/" + program})...)
+	})
 }
 
 // A process is a running server.
@@ -120,7 +113,7 @@ func launch(t testing.TB, race bool, port int, arguments []string, environment .
 	t.Helper()
 	p := &process{
 		t:       t,
-		command: exec.Command(binary(t, race), arguments...),
+		command: testenv.Command(binary(t, race), arguments...),
 		address: fmt.Sprintf("127.0.0.1:%d", port),
 		stderr:  &bytes.Buffer{},
 		ended:   make(chan struct{}),
@@ -219,7 +212,7 @@ func (p *process) dial() net.Conn {
 func exitCode(t testing.TB, arguments ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	command := exec.Command(binary(t, false), arguments...)
+	command := testenv.Command(binary(t, false), arguments...)
 	command.Stdout, command.Stderr = &out, &errOut
 	err := command.Run()
 	var exit *exec.ExitError

@@ -47,7 +47,7 @@ func newImage(t *testing.T) *imageRoot {
 		t.Fatal(err)
 	}
 	// The image has no C library, so the binary is the static one.
-	copyFile(t, binary(t, false), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
+	copyFile(t, staticBinary(t, "cellserver"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
 	copyFile(t, "../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
 	i.data = i.line(`WORKDIR (.*)`)
 	i.addVolume(i.data)
@@ -90,9 +90,9 @@ func (i *imageRoot) addFile(path, content string) {
 
 // command returns what runs inside the image, as its user.
 func (i *imageRoot) command(words ...string) *exec.Cmd {
-	run := exec.Command(words[0], words[1:]...)
+	run := testenv.Command(words[0], words[1:]...)
 	run.Dir, run.Env = i.data, []string{}
-	run.SysProcAttr = &syscall.SysProcAttr{Chroot: i.root, Credential: &syscall.Credential{Uid: i.user, Gid: i.user}}
+	run.SysProcAttr.Chroot, run.SysProcAttr.Credential = i.root, &syscall.Credential{Uid: i.user, Gid: i.user}
 	return run
 }
 
@@ -107,6 +107,7 @@ func jsonWords(t *testing.T, list string) (words []string) {
 // TestShippedFilesBoundMemory starts the server as each deployment file does, in a control group of
 // 256 MiB. The default of maxmemory has to apply.
 func TestShippedFilesBoundMemory(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	listAfter := func(t *testing.T, file, key string) []string {
 		text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(t, file), "x")
@@ -133,7 +134,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 		"kubernetes cluster": func(i *imageRoot) []string { return pod(i, "kubernetes-cluster.yaml", "node.conf") },
 		"systemd": func(i *imageRoot) []string {
 			words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, deployed(i.t, "cellserver.service")))
-			copyFile(i.t, binary(i.t, false), filepath.Join(i.root, words[0]))
+			copyFile(i.t, staticBinary(i.t, "cellserver"), filepath.Join(i.root, words[0]))
 			copyFile(i.t, "../cellserver.conf", filepath.Join(i.root, words[1]))
 			i.addVolume(words[len(words)-1])
 			return append(words, "--requirepass", "x")
@@ -175,6 +176,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 
 // TestImage runs what the Dockerfile's image runs, as its user.
 func TestImage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	i := newImage(t)
 	inside := func(words string, more ...string) *exec.Cmd {

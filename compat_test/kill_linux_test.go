@@ -39,6 +39,7 @@ type killedClient struct {
 // answered call is forgotten, for any of its keys. And no call appears that no
 // client has made. All the while new keys push out others, but never those of the clients, whose limits are full again last.
 func TestKill(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for policy, rounds := range map[string]int{"always": testenv.Size(2, 20), "everysec": testenv.Size(2, 20), "no": testenv.Size(1, 5)} {
 		t.Run(policy, func(t *testing.T) { killUnderLoad(t, policy, rounds) })

@@ -127,6 +127,7 @@ const (
 
 // TestLimiterLeastACL: the rules suffice, and the server has nothing to refuse such a user.
 func TestLimiterLeastACL(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	onBothStores(t, func(t *testing.T, start storeStarter) {
 		s, rules := start(t, passwordArguments()...), limiterRules
@@ -162,6 +163,7 @@ func (s limiterStore) addUser(t testing.TB, rules string) string {
 
 // TestLimiterDatabases selects a database, over TCP and over a Unix socket.
 func TestLimiterDatabases(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	socket := socketPath(t)
 	n := startSingleStore(t, append(passwordArguments(), "--unixsocket", socket)...)[0]

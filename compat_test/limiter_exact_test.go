@@ -46,6 +46,7 @@ func offerCalls(t testing.TB, limiters []*watchedLimiter, calls int64, limits ..
 
 // TestLimiterAdmitsExactly: twenty Limiters on one key admit the limit, no more and no less.
 func TestLimiterAdmitsExactly(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	onBothStores(t, func(t *testing.T, start storeStarter) {
 		s := start(t)

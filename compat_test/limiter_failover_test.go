@@ -19,6 +19,7 @@ func startClusterWithReplica(t *testing.T, arguments ...string) (s limiterStore)
 
 // TestLimiterClusterFailover: CLUSTER FAILOVER under load forgets no call and doubles none.
 func TestLimiterClusterFailover(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterWithReplica(t)
 	l := openLimiter(t, limiter.Config{URL: s.url()})
@@ -40,6 +41,7 @@ func TestLimiterClusterFailover(t *testing.T) {
 
 // TestLimiterClusterMasterKilled kills the only node that the Limiter's URL names.
 func TestLimiterClusterMasterKilled(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterWithReplica(t, "--cluster-node-timeout", "2000")
 	s[0].do(t, "CONFIG", "SET", "sync-replicas", "1") // so the failover forgets no allowed call

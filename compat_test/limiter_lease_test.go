@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -36,6 +35,7 @@ func spendUntilLeased(t testing.TB, l *watchedLimiter, lim limiter.Limit) (allow
 
 // TestLimiterLeases checks the bounds that gcra/doc.go gives for leases, and that no token is lost.
 func TestLimiterLeases(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	onBothStores(t, func(t *testing.T, start storeStarter) {
 		s := start(t)
@@ -139,6 +139,7 @@ const holderURLVariable = "CELLSERVER_TEST_LEASE_HOLDER"
 // TestLimiterKilledHolders: a process that is killed costs the others at most an eighth of the
 // bucket, and they can use all the rest.
 func TestLimiterKilledHolders(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	const burst, holders = 16_000, 4
 	lim := leasedLimit(limiter.GCRA, "shared", burst)
 	if url := os.Getenv(holderURLVariable); url != "" {
@@ -171,7 +172,7 @@ func TestLimiterKilledHolders(t *testing.T) {
 // runHolder runs a holder until it is killed, and returns the number of calls that it allowed.
 func runHolder(t *testing.T, s limiterStore, url string) (allowed int64) {
 	t.Helper()
-	holder := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+	holder := testenv.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	// A killed process cannot remove its temporary folder.
 	holder.Env = append(os.Environ(), holderURLVariable+"="+url, "TMPDIR="+t.TempDir())
 	out, ending := holder.CombinedOutput()

@@ -37,6 +37,7 @@ func onProxiedStores(t *testing.T, test func(t *testing.T, s limiterStore, url s
 // TestLimiterCutConnections closes connections after the server has carried out a command and
 // before the reply arrives. A client that sent the command again would charge or refund twice.
 func TestLimiterCutConnections(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
 		l := openLimiter(t, limiter.Config{URL: url})
@@ -94,6 +95,7 @@ func testCutCommands(t *testing.T, s limiterStore, l *watchedLimiter, trap *repl
 // TestLimiterDroppedReplies silences a connection without closing it, as a firewall may. The
 // Limiter must give it up by itself, and must not repeat on the next one what it had sent.
 func TestLimiterDroppedReplies(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
 		l := openLimiter(t, limiter.Config{URL: url, Timeout: time.Second, ConnectTimeout: time.Second})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -52,6 +51,7 @@ func main() {
 `
 
 func TestLimiterCodeInTheManual(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
 	readme, err := os.ReadFile("../README.md")
@@ -67,10 +67,10 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	).Replace(source)
 	dir := t.TempDir()
 	writeText(t, filepath.Join(dir, "main.go"), source)
-	if output, err := exec.Command("go", "build", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
+	if output, err := testenv.Command("go", "build", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	app := exec.CommandContext(t.Context(), filepath.Join(dir, "app"))
+	app := testenv.CommandContext(t.Context(), filepath.Join(dir, "app"))
 	if err := app.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -20,7 +20,7 @@ const modulePath = "github.com/cellserver/cellserver"
 func outputOf(t testing.TB, dir string, environment []string, words ...string) string {
 	t.Helper()
 	var stderr bytes.Buffer
-	command := exec.Command(words[0], words[1:]...)
+	command := testenv.Command(words[0], words[1:]...)
 	command.Dir, command.Env, command.Stderr = dir, append(os.Environ(), environment...), &stderr
 	out, err := command.Output()
 	if err != nil {
@@ -32,6 +32,7 @@ func outputOf(t testing.TB, dir string, environment []string, words ...string) s
 // TestLimiterDependencies: the server does not pay for the library, nor the library's users for
 // the server and the optional packages.
 func TestLimiterDependencies(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for pkg, unwanted := range map[string][]string{
 		"./cmd/cellserver": {"rueidis", "gobreaker", "grpc", modulePath + "/limiter"},
@@ -71,9 +72,10 @@ func main() {
 }
 `
 
-// TestLimiterInAnotherModule runs a program of another module with the library. The long version
-// gets the library by git, as a user would, which means compiling all of it again.
+// TestLimiterInAnotherModule runs a program of another module with the library, which it gets by
+// git, as a user would.
 func TestLimiterInAnotherModule(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const version = "v0.999.0"
 	root, err := filepath.Abs("..")
@@ -81,13 +83,8 @@ func TestLimiterInAnotherModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	goMod := fmt.Sprintf("module example.com/service\n\ngo 1.26.0\n\nrequire %s %s\n", modulePath, version)
-	environment := []string{"GOFLAGS=-mod=mod -modcacherw -buildvcs=false", "GOSUMDB=off", "GOWORK=off"}
-	if heavy {
-		environment = append(environment, publishByGit(t, root, version)...)
-	} else {
-		goMod += fmt.Sprintf("\nreplace %s => %q\n", modulePath, root)
-		environment = append(environment, "GOPROXY=off")
-	}
+	flags := "GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod -modcacherw -buildvcs=false"
+	environment := append(publishByGit(t, root, version), flags, "GOSUMDB=off", "GOWORK=off")
 	program := t.TempDir()
 	for name, text := range map[string]string{"go.mod": goMod, "main.go": importingProgram} {
 		if err := os.WriteFile(filepath.Join(program, name), []byte(text), 0o600); err != nil {

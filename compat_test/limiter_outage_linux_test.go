@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -108,7 +107,7 @@ func loadingOutage(t *testing.T) storeOutage {
 		t.Fatal(err)
 	}
 	s[0].kill()
-	loading := exec.Command(binary(t, false), "--bind", "127.0.0.1", "--port", fmt.Sprint(s[0].port), "--dir", dir)
+	loading := testenv.Command(binary(t, false), "--bind", "127.0.0.1", "--port", fmt.Sprint(s[0].port), "--dir", dir)
 	if err := loading.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -148,6 +147,7 @@ func (n *storeNode) resume(t testing.TB) {
 // TestLimiterOutages: whichever way the store fails, each limit's failure mode applies, the Limiter
 // returns to the store by itself, and it reports both changes once.
 func TestLimiterOutages(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for name, prepare := range storeOutages {
 		t.Run(name, func(t *testing.T) {
@@ -185,6 +185,7 @@ func TestLimiterOutages(t *testing.T) {
 
 // TestLimiterStoppedMaster: one silent master of a cluster does not degrade the keys of the others.
 func TestLimiterStoppedMaster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterStore(t, "--cluster-node-timeout", "600000")
 	l := openLimiter(t, limiter.Config{URL: s.url(), Timeout: outageTimeout, LocalShare: outageShare})

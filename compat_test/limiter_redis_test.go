@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -31,6 +32,7 @@ func wantUnsupported(t *testing.T, l *watchedLimiter, limits ...limiter.Limit) {
 
 // TestLimiterOnPlainRedis: a Redis without the module can decide nothing.
 func TestLimiterOnPlainRedis(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	l := openLimiter(t, limiter.Config{URL: "redis://" + realredis.Start(t).Address})
 	bucket, window := longLimit(limiter.GCRA, "bucket", "k", 10), longLimit(limiter.Window, "window", "k", 10)
@@ -60,6 +62,7 @@ func startRedisCell(t *testing.T) string {
 
 // TestLimiterOnRedisCell: single GCRA limits work there, and all else says that it does not.
 func TestLimiterOnRedisCell(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	url := startRedisCell(t)
 	// redis-cell computes in floating point, so its limits get an everyday period.

@@ -25,6 +25,7 @@ func identitiesBelow(bound int) func() string {
 
 // TestLimiterSlotImport has the masters import busy slots from one another.
 func TestLimiterSlotImport(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const slots = 20
 	s := startClusterStore(t)
@@ -46,6 +47,7 @@ func TestLimiterSlotImport(t *testing.T) {
 
 // TestLimiterReshardByRedisCLI has redis-cli move busy slots key by key.
 func TestLimiterReshardByRedisCLI(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	slots := testenv.Size(10, 200)
 	s := startClusterStore(t)
@@ -62,6 +64,7 @@ func TestLimiterReshardByRedisCLI(t *testing.T) {
 
 // TestLimiterHalfMovedSlot leaves a slot between two masters, so that calls get ASK and TRYAGAIN.
 func TestLimiterHalfMovedSlot(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterStore(t)
 	source, target, id := s[0], s[1], identityOn(0)

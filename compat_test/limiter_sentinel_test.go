@@ -55,6 +55,7 @@ func startReplicaOf(t *testing.T, masterPort int) *storeNode {
 
 // TestLimiterSentinel: the Limiter follows the Sentinel to a new master, and charges no call twice.
 func TestLimiterSentinel(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	t.Run("the master is killed", testSentinelReplacesKilledMaster)
 	t.Run("the old master stays up", testSentinelReplacesLiveMaster)

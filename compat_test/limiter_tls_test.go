@@ -50,6 +50,7 @@ func TestLimiterTLS(t *testing.T) {
 
 // TestLimiterSentinelOverTLS also gives the Sentinel a user of its own.
 func TestLimiterSentinelOverTLS(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files := makeCertificates(t)
 	_, master := startTLSStore(t, 1, append(passwordArguments(),

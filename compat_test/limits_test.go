@@ -9,11 +9,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestRedisLoadsSeveralLimits: a real Redis loads what the commands on limits leave in the log and in a snapshot, as strings
 // with an expiry.
 func TestRedisLoadsSeveralLimits(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	ctx, folder := context.Background(), t.TempDir()
 	p := start(t, "--appendonly", "yes", "--dir", folder, "--shards", "2", "--save", "3600 1")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"runtime"
 	"strings"
 	"sync"
@@ -76,6 +75,7 @@ var bindRows = []struct {
 // TestBind: every value of bind has the server listen where redis-server 7.0.15 listens, on port and on tls-port, or not start, for
 // the same reason.
 func TestBind(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	needIPv6(t)
 	files := makeCertificates(t)
@@ -85,6 +85,7 @@ func TestBind(t *testing.T) {
 
 // TestRedisAgreesOnBind holds the same table against redis-server.
 func TestRedisAgreesOnBind(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	needIPv6(t)
 	testBind(t, "TCP", []string{realredis.Tool(t, "redis-server"), "--save", ""})
@@ -127,7 +128,7 @@ func tryBind(t *testing.T, port, path string, arguments []string) (serves int, o
 	t.Helper()
 	within, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	command := exec.CommandContext(within, path, arguments...)
+	command := testenv.CommandContext(within, path, arguments...)
 	command.Dir = t.TempDir()
 	read, written := io.Pipe()
 	command.Stdout = written
@@ -175,6 +176,7 @@ func needIPv6(t *testing.T) {
 
 // TestFailedListening: why a server does not listen stands in its log, in Redis's words, and on the terminal.
 func TestFailedListening(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // libraryRows returns the rows of the table in docs/MIGRATING.md, by library. A row that names no
@@ -31,6 +31,7 @@ func libraryRows(t *testing.T) map[string][][]string {
 // TestStoreForExpress: with the store that docs/MIGRATING.md shows, and with the commands in its
 // table, express-rate-limit answers as with its own store.
 func TestStoreForExpress(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	blocks := codeBlocks(t, "MIGRATING.md", "A store for express-rate-limit", 2)
 	rows := libraryRows(t)["express-rate-limit"]
@@ -82,7 +83,7 @@ func newGoLibrary(t *testing.T, name string, variables map[string]int) *goLibrar
 }
 
 func (l *goLibrary) askLibrary(t *testing.T, key string, steps []libraryStep) []libraryResult {
-	command := exec.Command(l.program[0], key)
+	command := testenv.Command(l.program[0], key)
 	for _, step := range steps {
 		command.Args = append(command.Args, fmt.Sprintf("%d:%d", step.row, step.n))
 	}
@@ -165,6 +166,7 @@ func pastTheBurst(row int) []libraryStep { return slices.Repeat([]libraryStep{{r
 
 // TestRedisRateRecipes: the commands in docs/MIGRATING.md decide as redis_rate does with Redis.
 func TestRedisRateRecipes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	store := realredis.Start(t)
 	l := newGoLibrary(t, "redis_rate", map[string]int{"r": 4, "b": 7, "b-1": 6, "p": 3600})
@@ -181,6 +183,7 @@ func TestRedisRateRecipes(t *testing.T) {
 
 // TestThrottledRecipes: the commands in docs/MIGRATING.md decide as throttled does with its own store.
 func TestThrottledRecipes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	l := newGoLibrary(t, "throttled", map[string]int{"b": 7, "n": 4, "d": 90_500})
 	client := goRedis(t, start(t), nil)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const nanosPerSecond = 1_000_000_000
@@ -53,6 +54,7 @@ func (l *expressRateLimit) allows(now, quantity int64) (bool, int64) {
 
 // TestLibrariesDecideTheSame: the arguments that docs/MIGRATING.md gives for a library's limit make cellserver decide as the library does.
 func TestLibrariesDecideTheSame(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const start = 1_800_000_000 * nanosPerSecond // where a window of a minute begins, too
 	for name, row := range map[string]struct {

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -41,7 +40,7 @@ func startPrometheus(t testing.TB, ports ...int) *prometheus {
 		t.Fatal(err)
 	}
 	p := &prometheus{t, fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))}
-	command := exec.Command(program, "--config.file="+dir+"/prometheus.yml", "--storage.tsdb.path="+dir+"/data", "--web.listen-address="+p.address)
+	command := testenv.Command(program, "--config.file="+dir+"/prometheus.yml", "--storage.tsdb.path="+dir+"/data", "--web.listen-address="+p.address)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +86,7 @@ func await(condition func() bool) bool {
 
 // TestDashboard: each query of the Grafana dashboard finds something where there is something to find.
 func TestDashboard(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	masterMetrics, replicaMetrics, nodeMetrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
 	master := start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
@@ -130,8 +130,9 @@ func TestDashboard(t *testing.T) {
 
 // TestAlerts: each alert fires when it should, and none for a server that is well.
 func TestAlerts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	if out, err := exec.Command(realredis.Tool(t, "promtool"), "test", "rules", "../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
+	if out, err := testenv.Command(realredis.Tool(t, "promtool"), "test", "rules", "../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 	port := testenv.FreePort(t)

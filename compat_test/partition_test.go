@@ -29,6 +29,7 @@ var needsReplica = []string{"--min-replicas-to-write", "1", "--min-replicas-max-
 // clients. Each side keeps the limit by itself, so together they admit more, unless
 // min-replicas-to-write stops the old master. That becomes a replica when the partition heals.
 func TestPartition(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	t.Run("both masters decide", func(t *testing.T) {
 		t.Parallel()

@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 // and its users. cellserver starts on those files with the same values and rights, and again after
 // it has rewritten them.
 func TestFilesOfPeer(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, withACLFile := range []bool{false, true} {
 		t.Run(fmt.Sprint("aclfile=", withACLFile), func(t *testing.T) {
@@ -79,7 +79,7 @@ func startPeerWithFiles(t *testing.T, withACLFile bool) (*redis.Client, string) 
 			t.Fatal(err)
 		}
 	}
-	command := exec.Command(realredis.Tool(t, "redis-server"), conf)
+	command := testenv.Command(realredis.Tool(t, "redis-server"), conf)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}

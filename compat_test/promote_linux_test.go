@@ -102,6 +102,7 @@ func (m member) offset(t testing.TB) int {
 // TestPromotionAfterKill kills masters and replicas without warning under load, again and again, and promotes a replica each time. It knows
 // all calls that WAIT confirmed, and with sync-replicas it knows all. No call appears that no client has made.
 func TestPromotionAfterKill(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for syncReplicas := range 2 {
 		t.Run(fmt.Sprint("sync-replicas ", syncReplicas), func(t *testing.T) { promoteAfterKills(t, syncReplicas) })

@@ -4,13 +4,13 @@ import (
 	"context"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // This file makes programs of the code in the docs and the templates in clients/recipes.
@@ -52,7 +52,9 @@ func recipeProgram(t *testing.T, template string, fills ...string) []string {
 	}
 	switch extension {
 	case ".go":
-		runIn(t, "clients/go", "go", "build", "-o", source+".exe", source)
+		if err := testenv.RunIn("clients/go", "go", "build", "-o", source+".exe", source); err != nil {
+			t.Fatal(err)
+		}
 		return []string{source + ".exe"}
 	case ".java":
 		realredis.Tool(t, "javac")
@@ -76,7 +78,7 @@ func runRecipe(t *testing.T, program []string, address string) {
 	ctx, cancel := context.WithTimeout(t.Context(), clientPatience)
 	defer cancel()
 	_, port, _ := net.SplitHostPort(address)
-	command := exec.CommandContext(ctx, program[0], program[1:]...)
+	command := testenv.CommandContext(ctx, program[0], program[1:]...)
 	command.Env = append(os.Environ(), "CELLSERVER_PORT="+port)
 	var stderr strings.Builder
 	command.Stderr = &stderr

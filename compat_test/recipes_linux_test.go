@@ -3,15 +3,14 @@ package compat_test
 import (
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // docSection returns the text between a heading of a page in docs/ and the next heading.
@@ -53,7 +52,7 @@ func (f *fleet) run(script string, variables ...string) (output string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	setup := codeBlocks(t, "RUNBOOKS.md", "Before you start", 1)[0]
-	shell := exec.CommandContext(ctx, "sh", "-euc", setup+script)
+	shell := testenv.CommandContext(ctx, "sh", "-euc", setup+script)
 	shell.Dir = dir
 	shell.Env = slices.Concat(os.Environ(), variables, []string{
 		"PATH=" + dir + ":" + os.Getenv("PATH"), "TMPDIR=" + dir, "REDISCLI_AUTH=" + f.password,
@@ -65,14 +64,9 @@ func (f *fleet) run(script string, variables ...string) (output string) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	shell.Stdout, shell.Stderr, shell.SysProcAttr = log, log, &syscall.SysProcAttr{Setpgid: true}
-	if err := shell.Start(); err != nil {
-		t.Fatal(err)
-	}
-	failure := shell.Wait()
-	if failure != nil {
-		_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // fails if nothing is left
-	}
+	shell.Stdout, shell.Stderr = log, log
+	testenv.EndWithTest(t, shell)
+	failure := shell.Run()
 	out, err := os.ReadFile(log.Name())
 	if err != nil {
 		t.Fatal(err)

@@ -23,6 +23,7 @@ const abuseMemoryBound = 256<<20 + 128<<20
 // TestAbuseIsBounded: beside hundreds of hostile connections, another client is answered and the
 // memory accounted to clients stays within its bound.
 func TestAbuseIsBounded(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
@@ -148,6 +149,7 @@ func BenchmarkScrapeCost(b *testing.B) {
 
 // TestMemoryPerKey fills the server as a client would and checks the memory that it accounts for.
 func TestMemoryPerKey(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	keys := testenv.Size(200_000, 2_000_000)
 	p := start(t, "--shards", "1")

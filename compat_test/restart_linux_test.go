@@ -94,6 +94,7 @@ func admitsPerKey(t *testing.T, client *redis.Client, calls, want int) {
 
 // A master whose files are complete serves again by itself, and has forgotten nothing.
 func TestRestartKeepsCalls(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const withAOF = "--sync-replicas 1 --appendonly yes"
 	crash := (*restartable).crash
@@ -144,6 +145,7 @@ func TestRestartKeepsCalls(t *testing.T) {
 
 // Wherever a kill falls among calls and rewrites, the replica is not ahead of the AOF.
 func TestRestartUnderLoad(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master := newRestartable(t, "--sync-replicas", "1", "--appendonly", "yes", "--auto-aof-rewrite-min-size", "10kb")
 	newCellserver(t, "--replicaof", "127.0.0.1 "+master.port)
@@ -161,6 +163,7 @@ func TestRestartUnderLoad(t *testing.T) {
 
 // A promoted replica that is killed at once still has what it acknowledged.
 func TestRestartAfterPromotion(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master := newRestartable(t, "--sync-replicas", "2")
 	heir, other := newRestartable(t, "--sync-replicas", "1", "--appendonly", "yes"), newRestartable(t)
@@ -180,6 +183,7 @@ func TestRestartAfterPromotion(t *testing.T) {
 
 // A master whose files lack acknowledged calls leaves its replica alone, which can then be promoted.
 func TestRestartRefusesRollback(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		appendOnly string
@@ -251,6 +255,7 @@ func (r *restartable) refusesRollback() {
 
 // A Redis replica is protected too, until the operator accepts the loss. A new replica changes nothing.
 func TestRestartAcceptingLoss(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master := newRestartable(t, "--sync-replicas", "1", "--save", "")
 	replica := newRedis(t, "--replicaof", "127.0.0.1 "+master.port)
@@ -269,6 +274,7 @@ func TestRestartAcceptingLoss(t *testing.T) {
 
 // A server with keys of its own can be the first replica, and so can a Redis with a history of its own.
 func TestFirstReplicaWithOwnKeys(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master := newRestartable(t, "--sync-replicas", "2")
 	standalone, formerMaster := newCellserver(t), newRedis(t)
@@ -287,6 +293,7 @@ func TestFirstReplicaWithOwnKeys(t *testing.T) {
 
 // Sentinel replaces a master that is back at once without its keys, and makes it a replica.
 func TestRestartUnderSentinel(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master := newRestartable(t, "--sync-replicas", "1", "--save", "")
 	for range 2 {
@@ -305,6 +312,7 @@ func TestRestartUnderSentinel(t *testing.T) {
 
 // A replica that is killed along with its master has what it acknowledged in its AOF.
 func TestRestartBeforePromotion(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	master, replica := newRestartable(t, "--sync-replicas", "1"), newRestartable(t, "--appendonly", "yes")
 	replica.do("REPLICAOF", "127.0.0.1", master.port)

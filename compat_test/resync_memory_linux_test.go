@@ -34,6 +34,7 @@ func resyncTwice(t testing.TB, replica *process, keys int) (resident int) {
 
 // TestResyncWithinProcessLimit: the memory that the process may use counts even without maxmemory.
 func TestResyncWithinProcessLimit(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	replica := startWithEnv(t, "GOMEMLIMIT=24MiB", "--save", "", "--maxmemory", "0", "--shards", "1")
 	resyncTwice(t, replica, 300_000)

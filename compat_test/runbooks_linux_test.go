@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func runbook(t *testing.T, heading string, steps int) []string {
@@ -31,6 +33,7 @@ func (f *fleet) wantFirstPasswordRefused() {
 // TestRunbookPassword restarts a master after each step, because open connections would hide a
 // wrong password.
 func TestRunbookPassword(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
@@ -52,6 +55,7 @@ func TestRunbookPassword(t *testing.T) {
 }
 
 func TestRunbookPasswordByRestarts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	f.create(0, passwordLines)
@@ -70,6 +74,7 @@ func TestRunbookPasswordByRestarts(t *testing.T) {
 
 // TestRunbookNodeUser: the permissions suffice to join, replicate, move slots and fail over.
 func TestRunbookNodeUser(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines+runbook(t, "A user for the nodes", 1)[0])
@@ -93,6 +98,7 @@ func TestRunbookNodeUser(t *testing.T) {
 }
 
 func TestRunbookReplaceRunningNode(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)

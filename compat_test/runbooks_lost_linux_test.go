@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // expectLoss restarts the count for the keys of a master whose only copy is about to be lost.
@@ -28,6 +30,7 @@ func (f *fleet) replaceMasters(ids ...string) {
 }
 
 func TestRunbookDamagedRaftLog(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	damaged := f.create(0, passwordLines)[0]
@@ -43,6 +46,7 @@ func TestRunbookDamagedRaftLog(t *testing.T) {
 // TestRunbookReplaceLostNode: a master comes back at once on its address with an empty disk. Once
 // it is a replica, it has the keys.
 func TestRunbookReplaceLostNode(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
@@ -67,6 +71,7 @@ func TestRunbookReplaceLostNode(t *testing.T) {
 
 // TestRunbookLostMaster: the slots are served again, and a backup brings their keys back.
 func TestRunbookLostMaster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
 	lost := f.create(0, passwordLines)[0]
@@ -95,6 +100,7 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 
 // TestRunbookLostMajority loses three of five voters, or two of three.
 func TestRunbookLostMajority(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	steps := runbook(t, "Recovering a lost majority", 2)
 	takeOver, awaitService := steps[0], steps[1]

@@ -20,6 +20,7 @@ import (
 // TestScreenshot: a picture of the console shows its plots while the server has calls. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets
 // it, that takes five minutes and becomes the picture in docs/MONITORING.md.
 func TestScreenshot(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	path, lasts := os.Getenv("CELLSERVER_SCREENSHOT"), time.Second
 	if path != "" {

@@ -52,6 +52,7 @@ const heavyGreedyScriptsAtOnce = 2
 // TestScriptMemory runs scripts that want all memory, one after the other: each fails, the server
 // has grown by no more than promised, and it returns the memory afterwards.
 func TestScriptMemory(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	runGreedyScripts(t)
 }
@@ -72,7 +73,7 @@ func runGreedyScripts(t testing.TB) memoryProbe {
 			scripts = append(scripts, heavyGreedyScripts[i])
 		}
 	}
-	scripts = append(scripts, testenv.Size(greedyScripts[:2], greedyScripts)...)
+	scripts = append(scripts, greedyScripts...)
 	p := startMemoryProbe(t)
 	c := respclient.New(p.dial())
 	for _, body := range scripts {

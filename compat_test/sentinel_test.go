@@ -128,6 +128,7 @@ func (m member) follows(t testing.TB, masterPort string) {
 // TestSentinel: Sentinels replace a master when they are told to, and when it dies. The new master knows what the old one knew, the
 // others follow it, the old one too when it is back, and clients that ask Sentinels go on by themselves.
 func TestSentinel(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	t.Run("cellservers", func(t *testing.T) {
 		t.Parallel()
@@ -249,7 +250,7 @@ func startSentinelProgram(t *testing.T, sentinels []string) *sentinelProgram {
 		_, port, _ := net.SplitHostPort(address)
 		arguments = append(arguments, port)
 	}
-	p := &sentinelProgram{command: exec.Command(filepath.Join(installed, "bin", "python"), arguments...)}
+	p := &sentinelProgram{command: testenv.Command(filepath.Join(installed, "bin", "python"), arguments...)}
 	p.command.Stderr = os.Stderr
 	if p.stdin, err = p.command.StdinPipe(); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestHelp lists the commands and the directives, but not those that are for benchmarks alone.
@@ -30,9 +31,10 @@ func TestHelp(t *testing.T) {
 
 // TestManualPage: the manual page has every line of --help, and groff finds no fault in it.
 func TestManualPage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	_, page, _ := exitCode(t, "man")
-	command := exec.Command(realredis.Tool(t, "groff"), "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=250n")
+	command := testenv.Command(realredis.Tool(t, "groff"), "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=250n")
 	command.Stdin = strings.NewReader(page)
 	var warnings strings.Builder
 	command.Stderr = &warnings
@@ -51,13 +53,14 @@ func TestManualPage(t *testing.T) {
 
 // TestCompletion: each shell offers commands, directives and values.
 func TestCompletion(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	shells := map[string]func(script, line string) *exec.Cmd{
 		"bash": func(script, line string) *exec.Cmd {
-			return exec.Command("bash", "-c", `source "$0"; COMP_WORDS=($1); [[ $1 == *' ' ]] && COMP_WORDS+=(''); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _cellserver; echo "${COMPREPLY[@]}"`, script, line)
+			return testenv.Command("bash", "-c", `source "$0"; COMP_WORDS=($1); [[ $1 == *' ' ]] && COMP_WORDS+=(''); COMP_CWORD=$((${#COMP_WORDS[@]}-1)); _cellserver; echo "${COMPREPLY[@]}"`, script, line)
 		},
 		"fish": func(script, line string) *exec.Cmd {
-			return exec.Command("fish", "--no-config", "-c", "source $argv[1]; complete --do-complete=$argv[2] | string split -f1 \\t", script, line)
+			return testenv.Command("fish", "--no-config", "-c", "source $argv[1]; complete --do-complete=$argv[2] | string split -f1 \\t", script, line)
 		},
 	}
 	for shell, complete := range shells {

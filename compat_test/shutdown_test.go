@@ -15,6 +15,7 @@ import (
 
 // TestStopWithDeafClient: a client that does not read its replies neither prevents the shutdown nor makes it fail.
 func TestStopWithDeafClient(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, frontEnd := range frontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
@@ -47,6 +48,7 @@ func TestShutdownEnds(t *testing.T) {
 
 // TestShutdownAnswersLast: when the connection that has sent SHUTDOWN ends, the files are complete and another server can use them.
 func TestShutdownAnswersLast(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for range 5 {
@@ -61,6 +63,7 @@ func TestShutdownAnswersLast(t *testing.T) {
 
 // TestStopAtOnce: a signal sent right after the line on stdout still shuts the server down cleanly.
 func TestStopAtOnce(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for range testenv.Size(10, 50) {
 		start(t).stop(syscall.SIGTERM)
@@ -71,6 +74,7 @@ const cannotExit = "Error trying to save the DB, can't exit"
 
 // TestSignalThatCannotSave: the server keeps running if its keyspace can't be saved, and ends on the next signal once it can.
 func TestSignalThatCannotSave(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
@@ -100,6 +104,7 @@ func TestSignalThatCannotSave(t *testing.T) {
 
 // TestSecondInterruptEnds a server that can't save, at once and with exit code 1.
 func TestSecondInterruptEnds(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
@@ -123,6 +128,7 @@ func TestSecondInterruptEnds(t *testing.T) {
 
 // TestFailedStartRemovesNothing: a server that cannot start leaves the files of others alone.
 func TestFailedStartRemovesNothing(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
@@ -156,6 +162,7 @@ func TestFailedStartRemovesNothing(t *testing.T) {
 
 // TestHangUpIsIgnored: a closed terminal doesn't stop the server, as it doesn't stop Redis.
 func TestHangUpIsIgnored(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
@@ -171,6 +178,7 @@ func TestHangUpIsIgnored(t *testing.T) {
 
 // TestSocketOfSuccessorIsKept: when a server ends, it leaves alone a socket with which another server has replaced its own.
 func TestSocketOfSuccessorIsKept(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")

@@ -20,6 +20,7 @@ const (
 // TestSmallContainer: in a container of 64 MB, whatever clients try, the server answers others and
 // the memory that it accounts for fits.
 func TestSmallContainer(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for kind, abuse := range containerAbuses() {
 		t.Run(kind, func(t *testing.T) {

@@ -37,6 +37,7 @@ type soak struct {
 // burst plus what has drained since; no reply may be missing, out of order or torn. In CI the server is built with the race
 // detector and the load lasts a quarter of a minute.
 func TestSoak(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lasting := time.Second
 	if heavy {

@@ -67,6 +67,7 @@ func TestReadyLines(t *testing.T) {
 // TestStartIsTold: the log of a start names the program, the configuration, the folder of the files and what was loaded, and
 // then the addresses at which clients are served.
 func TestStartIsTold(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files := makeCertificates(t)
 	folder, socket := t.TempDir(), socketPath(t)
@@ -79,7 +80,7 @@ func TestStartIsTold(t *testing.T) {
 	}
 	p := startWithFile(t, conf, port)
 	client := goRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", socket })
-	throttle(t, client, "k", 15, 30, 60)
+	throttle(t, client, "k", 15, 1, 3600)
 	p.stop(syscall.SIGTERM)
 	p = startWithFile(t, conf, port)
 	p.stop(syscall.SIGTERM)

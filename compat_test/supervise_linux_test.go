@@ -7,11 +7,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestSystemd: systemd learns when the server serves, when it has reloaded its files, and when it ends, which is not before it can: where the
 // last snapshot fails the server stays at work.
 func TestSystemd(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	path := socketPath(t)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // commandLines are taken as redis-server 7.0.15 takes them. Words are separated by |. want is a directive and its value; without
@@ -103,7 +103,7 @@ func TestRedisAgreesOnCommandLines(t *testing.T) {
 		if row.name == "" {
 			soon, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
-			if out, err := exec.CommandContext(soon, server, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "FATAL CONFIG FILE ERROR") {
+			if out, err := testenv.CommandContext(soon, server, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "FATAL CONFIG FILE ERROR") {
 				t.Errorf("%q: %v, %s", row.args, err, out)
 			}
 			continue
@@ -112,7 +112,7 @@ func TestRedisAgreesOnCommandLines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, err := exec.Command(client, "-p", port, "config", "get", row.name).Output()
+		out, err := testenv.Command(client, "-p", port, "config", "get", row.name).Output()
 		if got := string(out); err != nil || got != row.name+"\n"+row.want+"\n" {
 			t.Errorf("%q: %q, %v", row.args, got, err)
 		}

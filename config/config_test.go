@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // write makes a file in a folder of the test and returns its path.
@@ -353,7 +353,7 @@ func TestRedisHasTheSameDirectives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(realredis.Tool(t, "redis-cli"), "-p", port, "config", "get", "*").Output()
+	out, err := testenv.Command(realredis.Tool(t, "redis-cli"), "-p", port, "config", "get", "*").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -89,7 +89,7 @@ func TestManifestGrammarIsRedis(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, err := exec.Command(checker, path).CombinedOutput()
+		out, err := testenv.Command(checker, path).CombinedOutput()
 		if (err == nil) != c.valid {
 			t.Errorf("%.60q: redis-check-aof says %v\n%s", c.content, err, out)
 		}

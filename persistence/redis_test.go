@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // These tests exchange files with a real Redis (7.0.15 is known to agree).
@@ -21,7 +21,7 @@ import (
 // run runs a checker that must be content, and returns what it says.
 func run(t testing.TB, name string, arguments ...string) string {
 	t.Helper()
-	out, err := exec.Command(realredis.Tool(t, name), arguments...).CombinedOutput()
+	out, err := testenv.Command(realredis.Tool(t, name), arguments...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", name, err, out)
 	}

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"math"
 	"runtime/debug"
 	"strings"
@@ -33,7 +34,7 @@ func watchGrowth() (most func() int64) {
 }
 
 // TestGrowth runs scripts that take memory in large pieces, most of it garbage at once: one for each way to make a long string or
-// a large table. What the process has from the system stays within the bound. Without CELLSERVER_HEAVY=1, every third runs.
+// a large table. What the process has from the system stays within the bound. The default level runs every third.
 func TestGrowth(t *testing.T) {
 	o := Options{MaxStringBytes: 8 << 20, MaxGrowthBytes: 128 << 20}
 	r := New(o)
@@ -55,18 +56,20 @@ func TestGrowth(t *testing.T) {
 		"local t = {} for i = 1, 100 do t[i] = {} t[i][32767] = 1 t[i] = nil end",
 		"local h = string.rep('x', 2^22 - 8) return {h}", "local h = string.rep('x', 2^22 - 8) error(h)",
 	} {
-		if !testenv.Heavy() && i%3 != 0 {
-			continue
-		}
-		most := watchGrowth()
-		reply := run(r, body)
-		if grown := most(); grown > o.MaxGrowthBytes {
-			t.Errorf("%s: grew by %d MiB: %.100q", body, grown>>20, reply)
-		}
-		if strings.HasPrefix(reply, "-") && !strings.Contains(reply, "not enough memory") && !strings.HasPrefix(reply, "-ERR user_script:1: x") {
-			t.Errorf("%s: %.200q", body, reply)
-		}
-		r.GiveBack()
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			if i%3 != 0 {
+				testenv.SkipUnlessAll(t)
+			}
+			most := watchGrowth()
+			reply := run(r, body)
+			if grown := most(); grown > o.MaxGrowthBytes {
+				t.Errorf("%s: grew by %d MiB: %.100q", body, grown>>20, reply)
+			}
+			if strings.HasPrefix(reply, "-") && !strings.Contains(reply, "not enough memory") && !strings.HasPrefix(reply, "-ERR user_script:1: x") {
+				t.Errorf("%s: %.200q", body, reply)
+			}
+			r.GiveBack()
+		})
 	}
 }
 

@@ -208,22 +208,26 @@ func TestGreed(t *testing.T) {
 		{"return select(2, pcall(function() return cjson.null.x end))", "attempt to index a userdata value"},
 		{"return select(2, pcall(function() return coroutine.create(function() end).x end))", "attempt to index a thread value"},
 	}
-	if testenv.Heavy() {
-		greedy = append(greedy, []script{
+	check := func(t *testing.T, scripts []script) {
+		for _, c := range scripts {
+			got := run(r, c.body)
+			if !strings.Contains(got, c.want) {
+				t.Errorf("%s: %.300q", c.body, got)
+			}
+			if got := run(r, "return 'fine'"); got != "$4\r\nfine\r\n" {
+				t.Fatalf("after %s: %q", c.body, got)
+			}
+		}
+	}
+	t.Run("quick", func(t *testing.T) { check(t, greedy) })
+	t.Run("slow", func(t *testing.T) {
+		testenv.SkipUnlessAll(t)
+		check(t, []script{
 			{"local t = {} for i = 1, 1e6 do t[i] = {} t[i][131000] = 1 end", "not enough memory"},
 			{"local t = {} while true do t[#t + 1] = coroutine.create(function() end) end", "not enough memory"},
 			{"local t = {} while true do pcall(function() while true do t[#t + 1] = {} end end) end", "not enough memory"},
-		}...)
-	}
-	for _, c := range greedy {
-		got := run(r, c.body)
-		if !strings.Contains(got, c.want) {
-			t.Errorf("%s: %.300q", c.body, got)
-		}
-		if got := run(r, "return 'fine'"); got != "$4\r\nfine\r\n" {
-			t.Fatalf("after %s: %q", c.body, got)
-		}
-	}
+		})
+	})
 }
 
 // TestDeepestJSON has the default bound on memory: the stack for this depth comes near that of

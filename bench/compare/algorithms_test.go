@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestAlgorithmsPlan(t *testing.T) {
@@ -107,12 +109,10 @@ func TestAlgorithmsReport(t *testing.T) {
 
 // Every load gets the replies that it expects from both servers. The runs mostly wait, so they overlap.
 func TestAlgorithmsMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	requireTools(t)
-	binary, err := commandBinary(t.Context(), cellserver, "", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testenv.Program(t, cellserver)
 	for arguments, want := range map[string]string{
 		"-parts cpu":                        "| incr | CPU per admitted call, ratio to redis |",
 		"-parts memory -loads permits,incr": "| permits | redis | 20 |",

@@ -8,6 +8,8 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestGatePlan(t *testing.T) {
@@ -105,6 +107,7 @@ func TestGateReport(t *testing.T) {
 
 // The loads with many rules are left out: they differ in their file, and are slow to start.
 func TestGateMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	requireTools(t)
 	arguments := strings.Fields("cellgate -loads three,flood -rounds 1 -seconds 0.05 -keys 100 -distinct 1000")

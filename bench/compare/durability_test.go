@@ -120,12 +120,10 @@ func TestMemoryField(t *testing.T) {
 
 // Each mode in miniature, against redis-lua, which takes no module.
 func TestModesMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	requireTools(t)
-	binary, err := commandBinary(t.Context(), cellserver, "", t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := testenv.Program(t, cellserver)
 	for _, test := range []struct {
 		arguments string
 		rows      int // of tables, with the two of each head
@@ -137,9 +135,6 @@ func TestModesMiniature(t *testing.T) {
 		{"size -rounds 1 -seconds 0.02 -depths 16", 2 + 2 + 2 + 1},
 		{"snapshot -rounds 1 -seconds 0.2 -rate 2000", 2 + 8 + 2 + 6 + 2 + 4 + 2 + 8},
 	} {
-		if !testenv.Heavy() && !strings.HasPrefix(test.arguments, "load") {
-			continue // the others wait for half a minute, until each of their servers is idle
-		}
 		t.Run(strings.Fields(test.arguments)[0], func(t *testing.T) {
 			t.Parallel()
 			var report strings.Builder

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -18,7 +19,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	m.Run()
+	testenv.Main(m)
 }
 
 func TestLibraryPlan(t *testing.T) {
@@ -156,6 +157,7 @@ func TestLibraryReport(t *testing.T) {
 
 // The load outage is left out: with its timeout of 5 ms it needs a machine that keeps up.
 func TestLibraryMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	requireTools(t)
 	profile := filepath.Join(t.TempDir(), "cpu")

@@ -69,6 +69,7 @@ func TestPlot(t *testing.T) {
 
 // Both parts of the mode, with measurements too short to overload anything for long.
 func TestLatencyMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	requireTools(t)
 	p, err := parsePlan(strings.Fields("latency -rounds 1 -seconds 0.002 -keys 1000 -rate 5000 -client-cores 0"), "")

@@ -123,6 +123,7 @@ func TestScriptRecovers(t *testing.T) {
 
 // A run in miniature: redis-lua against itself, so that the true ratio is 1.
 func TestCompareMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	compareTwins(t)
 }

@@ -88,7 +88,7 @@ func (s *server) launch() error {
 
 	// taskset replaces itself with the server, so the PID is the server's, and every thread inherits the cores.
 	argv := append([]string{"-c", s.cores}, s.argv...)
-	s.process = exec.Command("taskset", argv...)
+	s.process = testenv.Command("taskset", argv...)
 	if s.portVariable == "" {
 		s.process.Args = append(s.process.Args, "--port", strconv.Itoa(s.port))
 	} else {

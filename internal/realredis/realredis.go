@@ -34,7 +34,7 @@ func Tool(t testing.TB, name string) string {
 // CLI returns a command that runs redis-cli with these arguments.
 func CLI(t testing.TB, arguments ...string) *exec.Cmd {
 	t.Helper()
-	return exec.Command(Tool(t, "redis-cli"), arguments...)
+	return testenv.Command(Tool(t, "redis-cli"), arguments...)
 }
 
 // A Server is a redis-server installed on the machine. The tests are known to agree with Redis 7.0.15.
@@ -69,7 +69,7 @@ func StartSentinel(t testing.TB, lines ...string) *Server {
 // start starts redis-server and waits until it logs the words by which it says that it is ready.
 func start(t testing.TB, address, ready string, arguments []string) *Server {
 	t.Helper()
-	command := exec.Command(Tool(t, "redis-server"), arguments...)
+	command := testenv.Command(Tool(t, "redis-server"), arguments...)
 	stdout, err := command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
