@@ -2,7 +2,7 @@
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test heavy race fuzz bench compare latency durability bystander algorithms plot clients screenshot lint ci
+.PHONY: build dist licenses test test-all heavy stress race fuzz bench compare latency durability bystander algorithms plot clients screenshot lint ci
 
 # Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -19,14 +19,22 @@ licenses:
 test:
 	go test ./...
 
+# One package at a time, so that clusters of real processes have the machine to themselves.
+test-all:
+	CELLSERVER_ALL=1 go test -p 1 -timeout 20m ./...
+
 heavy:
-	CELLSERVER_HEAVY=1 go test -timeout 30m ./...
+	CELLSERVER_HEAVY=1 go test -p 1 -timeout 30m ./...
+
+# The default level, with its processes paused at random.
+stress:
+	.ci/stress
 
 race:
 	go test -race ./...
 
 fuzz:
-	FUZZTIME=$(FUZZTIME) .ci/run fuzz
+	FUZZTIME=$(FUZZTIME) .ci/run long_fuzz
 
 bench:
 	go test -run '^$$' -bench . ./...
@@ -58,11 +66,11 @@ plot:
 
 clients:
 	compat_test/clients/install
-	CELLSERVER_HEAVY=1 go test -count=1 -run TestClient ./compat_test
+	CELLSERVER_ALL=1 go test -count=1 -run TestClient ./compat_test
 
 # The picture of the console in docs/MONITORING.md; needs Debian's chromium.
 screenshot:
-	CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
+	CELLSERVER_ALL=1 CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
 
 lint:
 	.ci/run format vet staticcheck

@@ -1,0 +1,87 @@
+# shellcheck shell=bash disable=SC2154
+# How .ci/run runs tests and reports on them. It sets work, a temporary folder, and stage.
+# The events of go test -json are kept in one file for each stage, $work/events/STAGE.json.
+
+mkdir "$work/events"
+
+# build_programs builds cellserver and cellgate once, for all tests that start them.
+build_programs() {
+  [[ -d $work/programs ]] || go build -o "$work/programs/" ./cmd/cellserver ./cmd/cellgate
+  export CELLSERVER_PROGRAMS=$work/programs
+}
+
+# packages_with PATTERN lists the packages in which a line of a test file matches.
+packages_with() { git grep --untracked -lE "$1" -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|'; }
+
+# run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
+# tests that failed. It fails too if a test is skipped for any reason but the level.
+run_tests() {
+  local status=0 skipped output=$work/last.json
+  build_programs
+  go test -json -count=1 "$@" </dev/null | tee "$output" | jq -j --unbuffered '
+      select(.Action == "build-output" or (.Action == "output" and .Test == null)).Output
+      | select(test("^(PASS|FAIL|[?].*)\n$") | not)' || status=$?
+  cat "$output" >>"$work/events/$stage.json"
+  if ((status)); then
+    # A test that was running when its package timed out has no last event.
+    jq -js 'map(select(.Test != null)) | group_by([.Package, .Test])[]
+      | select(any(.Action == "pass" or .Action == "skip") | not)[]
+      | select(.Action == "output").Output | select(startswith("=== ") | not)' "$output"
+    return $status
+  fi
+  skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
+  [[ -z $skipped ]] || { printf 'skipped:\n%s\n' "$skipped"; return 1; }
+}
+
+# tests_that ACTION FILE... lists the tests and subtests that ended so, as PACKAGE TEST.
+tests_that() { jq -r --arg action "$1" 'select(.Action == $action and .Test != null) | "\(.Package) \(.Test)"' "${@:2}" | sort -u; }
+
+# left_for_all FILE lists the tests that testenv.SkipUnlessAll has skipped.
+left_for_all() {
+  jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n"))) | "\(.Package) \(.Test)"' "$1" | sort -u
+}
+
+# run_pattern turns the names of tests and subtests, one a line, into a -run pattern for just these.
+run_pattern() { sed -E 's/[][\\.+*?()|{}^$]/\\&/g; s|/|$/^|g; s/.*/^&$/' | paste -sd '|'; }
+
+# expect_passed fails unless each PACKAGE TEST on its input has passed in this stage.
+expect_passed() {
+  local missing
+  missing=$(sort -u | comm -23 - <(tests_that pass "$work/events/$stage.json"))
+  [[ -z $missing ]] || { printf 'did not run:\n%s\n' "$missing"; return 1; }
+}
+
+# note_cpu sets cpu to the CPU seconds of all processes that this shell has waited for.
+note_cpu() {
+  times >"$work/times" # a subshell would have its own count
+  cpu=$(awk -F '[ms ]+' 'NR == 2 { printf "%d", 60 * ($1 + $3) + $2 + $4 }' "$work/times")
+}
+
+# run_stage runs a stage, then prints its time, its CPU time and its ten slowest tests.
+run_stage() {
+  stage=$1
+  echo "== $stage"
+  note_cpu
+  local started=$SECONDS cpu_before=$cpu
+  : >"$work/events/$stage.json"
+  "stage_$stage"
+  note_cpu
+  echo "   $stage: $((SECONDS - started)) s, $((cpu - cpu_before)) CPU s"
+  jq -rn '[inputs | select(.Action == "pass" and .Test != null and .Elapsed >= 1)] | sort_by(-.Elapsed)[:10][]
+    | "     \(.Elapsed | round) s \(.Package | sub(".*/cellserver/"; "")) \(.Test)"' "$work/events/$stage.json"
+}
+
+# print_totals STATUS counts the tests of all stages, each subtest as one. A skipped test that has
+# passed in another stage counts as passed.
+print_totals() {
+  local passed failed skipped events=$work/events.json
+  find "$work/events" -name '*.json' -exec cat {} + >"$events"
+  passed=$(tests_that pass "$events" | tee "$work/passed" | wc -l)
+  failed=$(tests_that fail "$events" | wc -l)
+  skipped=$(tests_that skip "$events" | comm -23 - "$work/passed" | wc -l)
+  (($1 == 0 || failed)) || failed=1
+  [[ -z ${CELLSERVER_PASSED:-} ]] || cp "$work/passed" "$CELLSERVER_PASSED"
+  note_cpu
+  echo "in all: $SECONDS s, $cpu CPU s"
+  echo "$passed passed, $failed failed, $skipped skipped"
+}
