@@ -41,9 +41,10 @@ func (e *Engine) sweepTable(table sweptTable, s *sweep, clock int64, idle bool) 
 	if budget == 0 {
 		return false
 	}
+	before := table.Len()
 	next, looked, removed := table.Sweep(s.cursor, clock, budget)
 	s.cursor = next
 	s.pacer.Swept(looked, removed, next == 0)
-	e.stats.Expired += uint64(removed)
+	e.stats.Expired += uint64(before - table.Len()) // with those that a shrinking table has dropped
 	return behind
 }
