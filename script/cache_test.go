@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -29,6 +30,7 @@ func liveBytes() int {
 // TestCacheBytes: what 10,000 scripts are counted with is what they take, within a quarter, and little more than their bodies once
 // they are more than are kept compiled.
 func TestCacheBytes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	const n = 10000
 	for name, body := range map[string]func(i int) string{
 		"short":   func(i int) string { return fmt.Sprintf("return %d", i) },

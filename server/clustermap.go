@@ -196,7 +196,7 @@ func (s *Server) keepMap() {
 
 // dropShardChannels ends the subscriptions to shard channels whose slots have gone to other nodes, and tells the clients.
 func (l *loop) dropShardChannels() {
-	if l.server.pubsub.size(shardChannel) == 0 {
+	if l.server.pubsub.registered(shardChannel) == 0 {
 		return
 	}
 	for _, c := range l.conns {

@@ -45,7 +45,7 @@ func (s *Server) reportConnections() info.Connections {
 
 func (s *Server) reportChannels() info.Channels {
 	p := s.pubsub
-	return info.Channels{Plain: p.size(plainChannel), Patterns: p.size(channelPattern), Shard: p.size(shardChannel)}
+	return info.Channels{Plain: p.registered(plainChannel), Patterns: p.registered(channelPattern), Shard: p.registered(shardChannel)}
 }
 
 func (s *Server) reportMemory() info.Memory {

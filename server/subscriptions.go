@@ -185,6 +185,14 @@ func (p *pubsub) size(kind channelKind) (names int) {
 	return names
 }
 
+// registered is size in constant time. For a moment it still counts the names of a connection that
+// has just left very many.
+func (p *pubsub) registered(kind channelKind) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.subscribers[kind])
+}
+
 // any reports whether there are any subscriptions.
 func (p *pubsub) any() bool {
 	p.mu.Lock()

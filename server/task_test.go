@@ -238,6 +238,28 @@ func TestWatchTwice(t *testing.T) {
 	}
 }
 
+// TestInfoCountsChannelsWithoutWalkingThem: a walk would stall the loop, and frequent INFO would then
+// keep it from releasing the subscriptions of closed clients. Only a walk would leave out the names
+// that are still to be released.
+func TestInfoCountsChannelsWithoutWalkingThem(t *testing.T) {
+	const channels = 3 * pieceLength
+	s := newStage(t)
+	c, _ := s.join()
+	s.say(c, wideCommand("SUBSCRIBE", channels))
+	s.rest()
+	expect := func(want int) {
+		t.Helper()
+		if got := s.server.reportChannels().Plain; got != want {
+			t.Errorf("%d channels, want %d", got, want)
+		}
+	}
+	expect(channels)
+	s.leave(c)
+	expect(channels - pieceLength)
+	s.rest()
+	expect(0)
+}
+
 // TestSubscriptionsInSteps: a connection may subscribe to very many channels and go. Every name is confirmed in order with the
 // right count.
 func TestSubscriptionsInSteps(t *testing.T) {

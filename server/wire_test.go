@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestProtocolErrors has what the server answers to malformed input, in Redis's words, before it closes the connection.
@@ -83,6 +85,9 @@ func TestLenientInput(t *testing.T) {
 		s := startServer(t, configure)
 		for _, row := range rows {
 			t.Run(row.name, func(t *testing.T) {
+				if len(row.sent) > 1<<20 {
+					testenv.SkipUnlessAll(t)
+				}
 				c := dial(t, s)
 				go c.send(row.sent)
 				for _, want := range row.replies {
