@@ -19,16 +19,18 @@ var failureModes = map[string]limiter.FailureMode{
 
 // extension applies metadata.cellserver to a rule that has the limit of its rate_limit.
 func (r *reader) extension(n *yaml.Node, rule *Rule) {
-	first, s, onFailure := rule.Limits[0], shape{burst: -1}, "local"
-	var further, countBy *yaml.Node
+	first, s := rule.Limits[0], shape{burst: -1}
+	var further, countBy, onFailure *yaml.Node
 	faults := len(r.faults)
 	r.read(n, "metadata.cellserver", s.keysWith(schema{
 		"limits": &further, "on_failure": &onFailure, "lease": &first.Lease, "headroom": &first.Headroom,
 		"count_by": &countBy, "overdraw": &rule.Overdraw,
 	}))
-	var known bool
-	if first.OnFailure, known = failureModes[strings.ToLower(onFailure)]; !known {
-		r.fail(n, "on_failure must be local, open or closed, not %.60q", onFailure)
+	if onFailure != nil {
+		name := r.text(onFailure, "on_failure")
+		if first.OnFailure, rule.ownFailureMode = failureModes[strings.ToLower(name)]; !rule.ownFailureMode {
+			r.fail(n, "on_failure must be local, open or closed, not %.60q", name)
+		}
 	}
 	if len(r.faults) > faults {
 		return

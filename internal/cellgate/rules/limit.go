@@ -35,6 +35,7 @@ func (s *Set) Override(name string, count int64, unit string, multiplier uint32)
 		return Limit{}, errors.New("a descriptor's limit needs a unit, and a period of at most 100 years")
 	}
 	lim := window(name, count, times*length)
+	lim.OnFailure = s.failureMode
 	if s.calendarMonths && calendarPeriod(unit) == limiter.Month {
 		switch times { // the store has no period of any other number of calendar months
 		case 1:

@@ -35,6 +35,7 @@ type Rule struct {
 	levels         []*node
 	countBy        []string // keys of the entries that identify a counter; nil for all
 	detailedMetric bool
+	ownFailureMode bool // it has on_failure
 	monthly        bool // the first limit is a fixed window whose period comes from unit: month
 }
 

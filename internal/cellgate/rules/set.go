@@ -17,7 +17,8 @@ type Set struct {
 	domains map[string]*Domain
 	checked []*Domain // those with a check section
 
-	calendarMonths bool // see UseCalendarMonths
+	calendarMonths bool                // see UseCalendarMonths
+	failureMode    limiter.FailureMode // see UseFailureMode
 
 	// Warnings has a line "name:line: cause" for each part of a file that is accepted, as
 	// envoyproxy/ratelimit accepts it, but probably does not do what its author meant.
@@ -70,6 +71,20 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 		}
 	}
 	return s, nil
+}
+
+// UseFailureMode sets the failure mode of each rule that has no on_failure, and of the limits that
+// [Set.Override] returns. It changes the rules of the Set's files, so call it before the Set is in use.
+func (s *Set) UseFailureMode(mode limiter.FailureMode) {
+	s.failureMode = mode
+	for rule := range s.Rules() {
+		if rule.ownFailureMode {
+			continue
+		}
+		for i := range rule.Limits {
+			rule.Limits[i].OnFailure = mode
+		}
+	}
 }
 
 // Domain returns the domain with this name, or nil.
