@@ -169,16 +169,17 @@ func TestPausedInputIsBounded(t *testing.T) {
 func TestTimeout(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
+		t.Parallel()
 		s := startServer(t, func(c *Config) {
 			configure(c)
-			c.TimeoutSeconds = 1
+			c.TimeoutSeconds = 3 // a pause of the process must not make the busy client idle
 		})
 		idle, subscriber, monitor, busy := dial(t, s), dial(t, s), dial(t, s), dial(t, s)
 		idle.run("PING")
 		subscriber.run("SUBSCRIBE a")
 		monitor.run("MONITOR")
 		busy.run("PING") // from here on the server knows all four
-		for asked := time.Now(); time.Since(asked) < 2500*time.Millisecond && s.clients() == 4; time.Sleep(10 * time.Millisecond) {
+		for asked := time.Now(); time.Since(asked) < patience && s.clients() == 4; time.Sleep(10 * time.Millisecond) {
 			busy.run("PING")
 		}
 		idle.closed()

@@ -248,7 +248,10 @@ func TestSlotJobWaitsForFailover(t *testing.T) {
 // TestSlotJobTargetIsLost: the source goes on deciding on what it has not handed over, and the job says why it has failed.
 func TestSlotJobTargetIsLost(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 3, 0, func(c *Config) { c.ClusterRequireFullCoverage = false; quickFailover(c) })
+	nodes := startCluster(t, 3, 0, func(c *Config) {
+		c.ClusterRequireFullCoverage, c.ClusterLease = false, "loose" // a short lease may end in any pause
+		quickFailover(c)
+	})
 	ids := idsOf(nodes)
 	a := dial(t, nodes[0])
 	a.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]") // slot 5061

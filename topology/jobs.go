@@ -22,14 +22,22 @@ const (
 	cargoPatience = time.Second
 	// handPatience is how long a leader may take to hand over a batch before the source asks again: calls on its slots wait.
 	handPatience = time.Second
-	// hopeless is how many node-timeouts of failures end a job. The leader finds out much sooner if a node is gone.
+	// hopeless is how many node-timeouts of failures end a job. A leader finds out much sooner if a
+	// node is gone, but each new leader starts afresh, and so does this count.
 	hopeless = 4
 )
+
+// An attempt is a job as it goes to one target under one Raft leader.
+type attempt struct {
+	job, target string
+	term        uint64
+}
 
 // keepMoving works on this node's jobs until the group ends.
 func (m *Member) keepMoving(g *group) {
 	var failure error
 	var failing time.Duration // since when
+	var last attempt          // the one that has failed since then
 	slots := 1                // in the next batch
 	for g.ctx.Err() == nil {
 		if g.machine.await(g.ctx, func() bool { return g.machine.state.NextJob(g.self) != nil }) != nil {
@@ -48,8 +56,8 @@ func (m *Member) keepMoving(g *group) {
 			g.wait(bootTime() - began) // as long as it took: so callers notice half as much
 			continue
 		}
-		if failing == 0 {
-			failing = bootTime()
+		if now := (attempt{job.ID, job.To, g.raft.CurrentTerm()}); failing == 0 || now != last {
+			failing, last = bootTime(), now
 		}
 		if errors.Is(failure, ErrStringsRefused) || bootTime()-failing > hopeless*m.options.NodeTimeout() {
 			end := &cluster.Change{Action: cluster.End, Job: job.ID, State: cluster.Failed, Why: failure.Error()}

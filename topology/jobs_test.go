@@ -181,3 +181,24 @@ func TestInterruptedJobs(t *testing.T) {
 		})
 	}
 }
+
+// Each new leader waits a node-timeout for a silent target. The source must not give up meanwhile:
+// the target's replica may be about to take over.
+func TestJobOutlastsElections(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		members := n.startVoters("abc", 3)
+		a, c := members[0], members[2]
+		change(t, a, addSlots("a", 0, 99))
+		if leader, _ := leaderOf(t, members); leader == members[1] {
+			leader.StepDown(t.Context())
+		}
+		n.setCut("b", true)
+		beginJob(t, a, 0, 99)
+		for began := time.Now(); time.Since(began) < 2*hopeless*n.timeout; time.Sleep(n.timeout / 4) {
+			leader, _ := leaderOf(t, []*Member{a, c})
+			leader.StepDown(t.Context())
+		}
+		eventually(t, "failed The target has failed", stateOf(c))
+	})
+}
