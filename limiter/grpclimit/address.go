@@ -40,7 +40,8 @@ func (c ClientAddress) Addr(ctx context.Context) netip.Addr {
 }
 
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
-// "2001:db8::/64", or "unknown" for all calls without an address.
+// "2001:db8::/64", or "unknown" for all calls without an address. A client that comes through
+// NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
 func (c ClientAddress) Key(ctx context.Context, _ string) string {
 	return middleware.Addresses(c).Key(c.Addr(ctx))
 }

@@ -56,3 +56,34 @@ func Example() {
 	// OK
 	// ResourceExhausted
 }
+
+// Health checks are exempt. The server chooses the handler by the same name, so the exemption reaches
+// no other, provided that the health service is registered.
+func ExampleConfig_healthChecks() {
+	l, err := limiter.New(limiter.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer l.Close()
+	limit, err := grpclimit.New(l, grpclimit.Config{
+		LimitsFunc: func(_ context.Context, method string, _ any) []limiter.Limit {
+			if method == healthpb.Health_Check_FullMethodName {
+				return nil
+			}
+			return []limiter.Limit{{Name: "api", Count: 1, Period: time.Hour}}
+		},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	handler := func(context.Context, any) (any, error) { return nil, nil }
+	for _, method := range []string{"/shop.Orders/Get", "/shop.Orders/Get", "/grpc.health.v1.Health/Check"} {
+		_, err := limit.Unary(context.Background(), nil, &grpc.UnaryServerInfo{FullMethod: method}, handler)
+		fmt.Println(method, status.Code(err))
+	}
+	// Output:
+	// /shop.Orders/Get OK
+	// /shop.Orders/Get ResourceExhausted
+	// /grpc.health.v1.Health/Check OK
+}

@@ -20,7 +20,8 @@ type KeyFunc func(ctx context.Context, method string) string
 //
 // Of several values only the first counts, so adding values does not give a caller a new key. The
 // key holds a hash of the value, to keep credentials out of the store. It is the same key that
-// httplimit.Header makes of a header with that name and value.
+// httplimit.Header makes of a header with that name and value, so "host" stands for the call's
+// authority, in any case and without its port.
 //
 // A client that can invent values gets a new limit with each. Authenticate the first value before
 // this interceptor, or limit by address as well.
@@ -29,9 +30,13 @@ func Metadata(name string, fallback KeyFunc) KeyFunc {
 		fallback = ClientAddress{}.Key
 	}
 	name = strings.ToLower(name)
+	field := name
+	if name == "host" { // which gRPC takes out of the metadata
+		field = ":authority"
+	}
 	return func(ctx context.Context, method string) string {
 		value := ""
-		if values := metadata.ValueFromIncomingContext(ctx, name); len(values) > 0 {
+		if values := metadata.ValueFromIncomingContext(ctx, field); len(values) > 0 {
 			value = values[0]
 		}
 		return middleware.FieldKey(name, value, func() string { return fallback(ctx, method) })

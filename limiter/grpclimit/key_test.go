@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -42,6 +43,22 @@ func TestMetadataHasTheKeyOfHeader(t *testing.T) {
 	}
 }
 
+func TestSpellingsHaveOneKey(t *testing.T) {
+	conn := connect(t, newLimiter(t, limiter.Config{}), grpclimit.Config{
+		Limits: hourly("api", 1), Key: grpclimit.Metadata("authorization", nil),
+	})
+	check(t, conn, codes.OK, "authorization", "Bearer t")
+	check(t, conn, codes.ResourceExhausted, "authorization", "bearer  t ")
+	check(t, conn, codes.OK, "authorization", "Bearer T")
+}
+
+func TestHostIsTheAuthority(t *testing.T) {
+	l, config := newLimiter(t, limiter.Config{}), grpclimit.Config{Limits: hourly("api", 1), Key: grpclimit.Metadata("Host", nil)}
+	check(t, connect(t, l, config, grpc.WithAuthority("a.test")), codes.OK)
+	check(t, connect(t, l, config, grpc.WithAuthority("b.test")), codes.OK)
+	check(t, connect(t, l, config, grpc.WithAuthority("A.test:81")), codes.ResourceExhausted)
+}
+
 func TestClientAddress(t *testing.T) {
 	tcp := func(addr string) *peer.Peer {
 		return &peer.Peer{Addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
@@ -56,6 +73,7 @@ func TestClientAddress(t *testing.T) {
 		{grpclimit.ClientAddress{}, tcp("10.0.0.1:1"), "10.0.0.1"},
 		{grpclimit.ClientAddress{IPv6Bits: 48}, tcp("[2001:db8:1:2::3]:1"), "2001:db8:1::/48"},
 		{grpclimit.ClientAddress{TrustUnixSocket: true}, unix, "203.0.113.7"},
+		{grpclimit.ClientAddress{}, tcp("[64:ff9b::198.51.100.1]:1"), "198.51.100.1"},
 		{proxied, tcp("10.0.0.1:1"), "203.0.113.7"},
 		{proxied, tcp("192.0.2.1:1"), "192.0.2.1"},
 		{proxied, unix, "unknown"},

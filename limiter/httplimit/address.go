@@ -34,7 +34,8 @@ func (c ClientAddress) Addr(r *http.Request) netip.Addr {
 }
 
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
-// "2001:db8::/64", or "unknown" for all requests without an address.
+// "2001:db8::/64", or "unknown" for all requests without an address. A client that comes through
+// NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
 func (c ClientAddress) Key(r *http.Request) string {
 	return middleware.Addresses(c).Key(c.Addr(r))
 }

@@ -54,7 +54,8 @@ func ExampleConfig_limitsFunc() {
 	limit, err := httplimit.New(l, httplimit.Config{
 		Key: httplimit.Join(httplimit.Header("X-API-Key", nil), httplimit.Route(mux)),
 		LimitsFunc: func(r *http.Request) []limiter.Limit {
-			if r.URL.Path == "/healthz" {
+			// The route, since a request with this path and another method may reach another handler.
+			if _, route := mux.Handler(r); route == "GET /healthz" {
 				return nil
 			}
 			return []limiter.Limit{{Name: "route", Count: 1, Period: time.Hour}}
@@ -76,6 +77,45 @@ func ExampleConfig_limitsFunc() {
 	// /users/2 429
 	// /healthz 200
 	// /healthz 200
+}
+
+// CORS preflights cost nothing if they are answered before the limit. A client gains nothing by making
+// a request look like one, since it then never reaches the application. Refusals get the CORS header
+// too, without which a browser would hide them from the page.
+func Example_preflights() {
+	l, err := limiter.New(limiter.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer l.Close()
+	limit, err := httplimit.New(l, httplimit.Config{
+		Limits: []limiter.Limit{{Name: "api", Count: 1, Period: time.Hour}},
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	cors := func(next http.Handler) http.Handler { // or the middleware of a CORS package
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Access-Control-Allow-Origin", "https://shop.example")
+			if r.Method == http.MethodOptions {
+				w.WriteHeader(http.StatusNoContent)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+	}
+	handler := cors(limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+
+	for _, method := range []string{"OPTIONS", "POST", "OPTIONS", "POST"} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest(method, "/orders", nil))
+		fmt.Println(method, w.Code)
+	}
+	// Output:
+	// OPTIONS 204
+	// POST 200
+	// OPTIONS 204
+	// POST 429
 }
 
 func ExampleClientAddress() {

@@ -1,6 +1,7 @@
 package httplimit
 
 import (
+	"cmp"
 	"net/http"
 	"reflect"
 	"slices"
@@ -20,6 +21,9 @@ type KeyFunc func(*http.Request) string
 // not give a caller a new key. The key holds a hash of the value, to keep credentials out of the
 // store.
 //
+// In Authorization, the spaces after the scheme and the case of a common scheme make no difference.
+// Host stands for the request's host, in any case and without its port.
+//
 // A client that can invent values gets a new limit with each. Authenticate the header first, or
 // limit by address as well.
 func Header(name string, fallback KeyFunc) KeyFunc {
@@ -28,7 +32,11 @@ func Header(name string, fallback KeyFunc) KeyFunc {
 	}
 	canonical, lower := http.CanonicalHeaderKey(name), strings.ToLower(name)
 	return func(r *http.Request) string {
-		return middleware.FieldKey(lower, r.Header.Get(canonical), func() string { return fallback(r) })
+		value := r.Header.Get(canonical)
+		if lower == "host" { // which net/http takes out of the header
+			value = cmp.Or(r.Host, urlHost(r))
+		}
+		return middleware.FieldKey(lower, value, func() string { return fallback(r) })
 	}
 }
 

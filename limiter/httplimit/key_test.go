@@ -2,6 +2,7 @@ package httplimit_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net"
 	"net/http"
@@ -128,6 +129,9 @@ func TestDefaultKey(t *testing.T) {
 	expect(t, from("[2001:db8::1]:1"), 200)
 	expect(t, from("[2001:db8::2]:2"), 429)
 	expect(t, from("[2001:db8:0:1::1]:1"), 200)
+	expect(t, from("[64:ff9b::203.0.113.1]:1"), 200)
+	expect(t, from("[64:ff9b::203.0.113.2]:1"), 200)
+	expect(t, from("203.0.113.2:1"), 429)
 	expect(t, from("@"), 200)
 	expect(t, from(""), 429)
 }
@@ -140,4 +144,22 @@ func TestUnixSocket(t *testing.T) {
 			t.Errorf("TrustUnixSocket %v: got %q, want %q", trust, got, want)
 		}
 	}
+}
+
+func TestAuthorizationHasOneKey(t *testing.T) {
+	// The key is the hash of "Bearer t" itself, as releases have stored it.
+	sum := sha256.Sum256([]byte("Bearer t"))
+	key, want := httplimit.Header("Authorization", nil), fmt.Sprintf("authorization=%x", sum[:16])
+	for value, same := range map[string]bool{"Bearer t": true, "bearer  t": true, "BEARER\tt": true, "Bearer T": false} {
+		if got := key(request("Authorization", value)); (got == want) != same {
+			t.Errorf("%q has the key %s", value, got)
+		}
+	}
+}
+
+func TestHostHeader(t *testing.T) {
+	h := wrap(t, httplimit.Config{Limits: hourly("api", 1), Key: httplimit.Header("Host", nil)}, hello)
+	expect(t, serve(h, httptest.NewRequest("GET", "http://a.test/", nil)), 200)
+	expect(t, serve(h, httptest.NewRequest("GET", "http://b.test/", nil)), 200)
+	expect(t, serve(h, httptest.NewRequest("GET", "http://A.test.:81/", nil)), 429)
 }

@@ -21,7 +21,8 @@ type TransportConfig struct {
 	Limits     []limiter.Limit
 	LimitsFunc func(*http.Request) []limiter.Limit
 
-	// Key identifies what is called. The default is the Host of the request's URL, in lower case.
+	// Key identifies what is called. The default is the Host of the request's URL, in lower case and
+	// without a final dot or the default port of its scheme.
 	Key KeyFunc
 
 	// MaxWait is the longest that a request waits for its turn. If it is 0, only the deadline of the
@@ -58,11 +59,18 @@ func NewTransport(l *limiter.Limiter, config TransportConfig) (http.RoundTripper
 	return &transport{l, config}, nil
 }
 
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
 func urlHost(r *http.Request) string {
 	if r.URL == nil { // Base reports that
 		return ""
 	}
-	return strings.ToLower(r.URL.Host)
+	host := strings.TrimSuffix(strings.TrimSuffix(r.URL.Host, ":"+r.URL.Port()), ".")
+	port := strings.TrimLeft(r.URL.Port(), "0")
+	if port != "" && port != defaultPorts[r.URL.Scheme] {
+		host += ":" + port
+	}
+	return strings.ToLower(host)
 }
 
 type transport struct {

@@ -65,6 +65,24 @@ func TestTransportPacesEachHost(t *testing.T) {
 	})
 }
 
+func TestTransportKeyOfEachSpelling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, _ := pacedClient(t, httplimit.TransportConfig{Limits: everySecond, MaxWait: time.Millisecond})
+		for _, spellings := range [][]string{
+			{"https://a.test", "https://a.test:443", "HTTPS://A.test.:0443", "https://a.test:", "http://a.test:80"},
+			{"https://a.test:8443", "https://a.test.:8443"},
+			{"http://a.test:443"},
+			{"https://[2001:db8::1]", "https://[2001:DB8::1]:443"},
+		} {
+			for i, url := range spellings {
+				if _, err := client.Get(url); (err == nil) != (i == 0) {
+					t.Errorf("%s after %q: %v", url, spellings[:i], err)
+				}
+			}
+		}
+	})
+}
+
 type watchedBody struct {
 	io.Reader
 	closed int

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/caller"
 )
 
 // FieldKey returns the key of a caller that is identified by a header or metadata field. The name
@@ -14,9 +16,9 @@ import (
 //	x-api-key@203.0.113.7                         no value: the key from fallback
 //
 // The value is hashed because it is often a credential, and the store shows its keys to operators
-// and writes them to disk.
+// and writes them to disk. Spellings of one value have one key: see [caller.FieldValue].
 func FieldKey(name, value string, fallback func() string) string {
-	if value == "" {
+	if value = caller.FieldValue(name, value); value == "" {
 		return name + "@" + fallback()
 	}
 	sum := sha256.Sum256([]byte(value))

@@ -1,4 +1,4 @@
-package middleware
+package caller
 
 import (
 	"net"
@@ -41,6 +41,11 @@ func TestClient(t *testing.T) {
 		{"IPv6 in brackets", proxy, []string{"[2001:db8::1]"}, "2001:db8::/64"},
 		{"zones", "[fe80::1%eth0]:1", []string{"2001:db8::1%a, fe80::2%b"}, "2001:db8::/64"},
 		{"mapped entries", "[::ffff:10.0.0.1]:1", []string{"::ffff:203.0.113.7"}, "203.0.113.7"},
+		{"NAT64", proxy, []string{"64:ff9b::198.51.100.1"}, "198.51.100.1"},
+		{"NAT64 peer", "[64:ff9b::c633:6402]:1", nil, "198.51.100.2"},
+		{"NAT64 for local use", proxy, []string{"64:ff9b:1::198.51.100.1"}, "64:ff9b:1::c633:6401/128"},
+		{"NAT64 is no way to be trusted", "[64:ff9b::10.0.0.1]:1", []string{"203.0.113.7"}, "64:ff9b::a00:1/128"},
+		{"beside NAT64", proxy, []string{"64:ff9b:2::1"}, "64:ff9b:2::/64"},
 		{"mapped network", "172.16.0.1:1", []string{"203.0.113.7"}, "203.0.113.7"},
 	} {
 		if got := proxies.Key(proxies.Client(nil, test.remote, test.lines)); got != test.want {

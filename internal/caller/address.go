@@ -1,0 +1,127 @@
+package caller
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+const (
+	defaultIPv6Bits = 64 // the smallest network that a subscriber is normally given
+	ipv4Bits        = 32
+	ipv6Bits        = 128
+	mappedBits      = 96 // the length of ::ffff:0:0/96
+)
+
+// Addresses finds clients' addresses. httplimit.ClientAddress explains the fields.
+type Addresses struct {
+	TrustedProxies  []netip.Prefix
+	TrustUnixSocket bool
+	IPv6Bits        int
+}
+
+// Client returns the client's address, or the zero Addr, given the two ends of the connection and
+// the lines of X-Forwarded-For. local may be nil.
+//
+// Each proxy appends the address of its peer, so an entry is reliable only if all to its right are
+// trusted proxies. The walk never passes an entry that it cannot read: what lies to the left of
+// that one may come from the client.
+func (a Addresses) Client(local net.Addr, remote string, forwardedFor []string) netip.Addr {
+	var client netip.Addr
+	// The peer of a Unix socket chooses its own name, which may look like an IP address.
+	if _, unix := local.(*net.UnixAddr); unix {
+		if !a.TrustUnixSocket {
+			return client
+		}
+	} else if client = parseAddr(remote); !a.Trusts(client) {
+		return client
+	}
+	for _, line := range slices.Backward(forwardedFor) {
+		for end := len(line); end >= 0; {
+			comma := strings.LastIndexByte(line[:end], ',')
+			hop := parseAddr(line[comma+1 : end])
+			if !hop.IsValid() {
+				return client
+			}
+			if client = hop; !a.Trusts(client) {
+				return client
+			}
+			end = comma
+		}
+	}
+	return client
+}
+
+// Trusts reports whether an address is that of a trusted proxy.
+func (a Addresses) Trusts(addr netip.Addr) bool {
+	return slices.ContainsFunc(a.TrustedProxies, func(p netip.Prefix) bool {
+		if p.Addr().Is4In6() && p.Bits() >= mappedBits {
+			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedBits)
+		}
+		return p.Contains(addr)
+	})
+}
+
+// parseAddr reads an address with or without a port, and returns the zero Addr if it cannot. Each
+// host has one result: zones are dropped, and IPv4-mapped addresses become IPv4.
+func parseAddr(text string) netip.Addr {
+	text = strings.Trim(text, " \t")
+	if host, _, err := net.SplitHostPort(text); err == nil {
+		text = host
+	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		text = text[1 : len(text)-1]
+	}
+	addr, err := netip.ParseAddr(text)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return addr.WithZone("").Unmap()
+}
+
+// Key returns the key for a result of Client: "203.0.113.7", "2001:db8::/64" or "unknown".
+func (a Addresses) Key(client netip.Addr) string {
+	if !client.IsValid() {
+		return "unknown"
+	}
+	bits := a.IPv6Bits
+	if bits < 1 || bits > ipv6Bits {
+		bits = defaultIPv6Bits
+	}
+	network := Network(client, ipv4Bits, bits)
+	if network.Addr().Is4() {
+		return network.Addr().String()
+	}
+	return network.String()
+}
+
+var (
+	nat64WellKnown = netip.MustParsePrefix("64:ff9b::/96") // RFC 6052
+	nat64          = netip.MustParsePrefix("64:ff9b::/47") // with the range for local use of RFC 8215
+)
+
+// Untranslate returns the IPv4 address of a client that comes through NAT64's well-known prefix, and
+// any other address as it is. That prefix is for public addresses only, so it is no way to pass for a
+// private one.
+func Untranslate(addr netip.Addr) netip.Addr {
+	if nat64WellKnown.Contains(addr) {
+		bytes := addr.As16()
+		if ipv4 := netip.AddrFrom4([4]byte(bytes[12:])); ipv4.IsGlobalUnicast() && !ipv4.IsPrivate() {
+			return ipv4
+		}
+	}
+	return addr
+}
+
+// Network returns the addresses that count as one client with a valid address, given the length of
+// that prefix for IPv4 and for IPv6.
+func Network(client netip.Addr, bits4, bits6 int) netip.Prefix {
+	bits := bits6
+	switch client = Untranslate(client); {
+	case client.Is4():
+		bits = bits4
+	case nat64.Contains(client):
+		bits = ipv6Bits // an IPv4 address is in there, at a place that only the translator knows
+	}
+	return netip.PrefixFrom(client, bits).Masked()
+}
