@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
-	"net/url"
+	"net/textproto"
 	"strconv"
 	"strings"
 
@@ -62,7 +62,7 @@ func explain(args, environ []string, out io.Writer) error {
 		return err
 	}
 
-	var req gate.Request
+	var req gate.Check
 	isHTTP := e.url != "" || e.method != "" || e.address.IsValid() || len(e.header) > 0
 	switch {
 	case isHTTP && e.json == "" && len(descriptors) == 0:
@@ -70,16 +70,16 @@ func explain(args, environ []string, out io.Writer) error {
 			return nil
 		}
 	case !isHTTP && e.json != "" && len(descriptors) == 0 && e.domain == "":
-		req, err = envoy.ParseJSON([]byte(e.json))
+		req.Request, err = envoy.ParseJSON([]byte(e.json))
 	case !isHTTP && e.json == "" && len(descriptors) > 0:
-		req, err = e.request(set, descriptors)
+		req.Request, err = e.request(set, descriptors)
 	default:
 		err = errors.New("give descriptors, or --json with its own domain, or --url; see cellgate explain --help")
 	}
 	if err != nil {
 		return err
 	}
-	statuses, err := gate.Plan(set, config.Store.KeyPrefix, config.Answers.Quota, &req)
+	statuses, err := req.Plan(set, config.Store.KeyPrefix, config.Answers.Quota)
 	if err != nil {
 		return err
 	}
@@ -89,6 +89,9 @@ func explain(args, environ []string, out io.Writer) error {
 	}
 	for i := range statuses {
 		describe(out, &req.Descriptors[i], &statuses[i])
+		if i >= len(req.Descriptors)-req.Possible {
+			fmt.Fprintln(out, "  note   it applies because an application may read the request in this way")
+		}
 	}
 	return nil
 }
@@ -115,22 +118,22 @@ func (e *explainFlags) request(set *rules.Set, descriptors []string) (gate.Reque
 }
 
 // httpRequest returns the descriptors for /check. If there are none, it says why on out.
-func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Request, error) {
+func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Check, error) {
 	domain, err := set.CheckDomain(e.domain)
 	if err != nil {
-		return gate.Request{}, err
+		return gate.Check{}, err
 	}
-	target, err := url.Parse(e.url)
-	if err != nil || e.url != "" && e.url[0] != '/' && target.Host == "" {
-		return gate.Request{}, errors.New("--url must be a path such as /login, or a URL such as https://example.com/login")
-	}
-	if e.url != "" && e.url[0] == '/' {
-		target.Host = "" // of a path that begins with two slashes
+	withoutQuery, _, _ := strings.Cut(e.url, "?")
+	host, uri := check.SplitURL(withoutQuery)
+	if e.url != "" && e.url[0] != '/' && host == "" {
+		return gate.Check{}, errors.New("--url must be a path such as /login, or a URL such as https://example.com/login")
 	}
 	if e.method == "" {
 		e.method = http.MethodGet
 	}
-	forwarded := check.NewHTTPRequest(e.method, target.Host, e.url, e.address.Unmap().WithZone(""), e.header)
+	forwarded := rules.HTTPRequest{
+		Method: e.method, Host: host, URI: uri, Address: e.address.Unmap().WithZone(""), Header: textproto.MIMEHeader(e.header),
+	}
 	req := check.Request(domain, &forwarded)
 	if domain.Check.Exempts(forwarded.Address) {
 		fmt.Fprintln(out, "The address is exempt, so the request passes.")

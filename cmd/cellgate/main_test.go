@@ -88,6 +88,13 @@ staff=1
 `, ""},
 		{"explain --rules r.yaml --header x-staff:1", "", "staff=1\n  rule   api.staff at r.yaml:6\n  limit  none: the rule is unlimited\n", ""},
 		{"explain --rules r.yaml --url /login --address 10.0.0.1", "", "The address is exempt, so the request passes.\n", ""},
+		{"explain --rules r.yaml --url /LOGIN;%zz --address 64:ff9b::203.0.113.7", "", `ip=203.0.113.7
+  rule   api.ip at r.yaml:8
+  mode   shadow: it counts, and never refuses
+  limit  ip: 5 per 1h, window
+  key    gate:{api:ip=203.0.113.7}:w/1h
+  note   it applies because an application may read the request in this way
+`, ""},
 		{"explain --rules r.yaml --url /", "", "No descriptor of the check section applies, so the request passes.\n", ""},
 		{"explain --rules r.yaml --domain shop user=ada", "", "There is no domain shop, so the request passes.\n", ""},
 		{"explain --rules r.yaml user", "", "", `"user" is not KEY=VALUE`},

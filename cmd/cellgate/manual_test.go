@@ -9,7 +9,7 @@ import (
 
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
-		"CELLGATE-RULES.md": "ok: 6 rules in 3 domains\n", "CELLGATE-ALGORITHMS.md": "ok: 2 rules in 1 domain\n",
+		"CELLGATE-RULES.md": "ok: 7 rules in 4 domains\n", "CELLGATE-ALGORITHMS.md": "ok: 2 rules in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
 	}
@@ -32,6 +32,27 @@ func checkExamples(t *testing.T, name, validated string) {
 		var out strings.Builder
 		if err := run(strings.Fields(command), nil, &out); err != nil || out.String() != want {
 			t.Errorf("cellgate %s: got %v and\n%s", command, err, &out)
+		}
+	}
+}
+
+func TestPreflightExemptionInTheManual(t *testing.T) {
+	page, err := os.ReadFile("../../docs/CELLGATE-RULES.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("app.yaml", regexp.MustCompile("domain: app\n[^`]*").Find(page), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const headers = " --header Origin:https://a.test --header Access-Control-Request-Method:PUT"
+	for method, exempt := range map[string]bool{
+		"OPTIONS" + headers: true, "OPTIONS": false, "options" + headers: false, "PUT" + headers: false,
+	} {
+		var out strings.Builder
+		err := run(strings.Fields("explain --rules app.yaml --method "+method), nil, &out)
+		if err != nil || strings.Contains(out.String(), "the request passes") != exempt {
+			t.Errorf("%s: got %v and\n%s", method, err, &out)
 		}
 	}
 }

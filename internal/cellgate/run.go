@@ -48,7 +48,8 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		return err
 	}
 	s.gate = gate.New(gate.Config{
-		Limiter: l, Metrics: s.metrics, KeyPrefix: s.Store.KeyPrefix, Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
+		Limiter: l, Metrics: s.metrics, Log: log, KeyPrefix: s.Store.KeyPrefix,
+		Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
 	})
 
 	var background sync.WaitGroup

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
-	"github.com/cellserver/cellserver/internal/cellgate/gatetest"
 )
 
 func TestHeadersOfEachAlgorithm(t *testing.T) {
@@ -22,10 +21,11 @@ func TestHeadersOfEachAlgorithm(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(now))
-			f := fixture{Handler: &Handler{Gate: gatetest.New(t, gate.Config{}, `
+			f := newFixture(t, gate.Config{})
+			f.gate.Load(t, `
 domain: site
 descriptors: [{key: ip, rate_limit: {unit: minute, requests_per_unit: 1}, metadata: {cellserver: {`+c.extension+`}}}]
-check: {descriptors: [{entries: [{key: ip, from: address}]}]}`).Gate}}
+check: {descriptors: [{entries: [{key: ip, from: address}]}]}`)
 			f.want(t, 200, "/check")
 			h := f.want(t, 429, "/check")
 			retry, _ := strconv.ParseInt(h.Get("Retry-After"), 10, 64)

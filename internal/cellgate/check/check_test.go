@@ -4,13 +4,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
 	"github.com/cellserver/cellserver/internal/cellgate/gatetest"
+	"github.com/cellserver/cellserver/internal/cellgate/settings"
 )
 
 const site = `
@@ -28,16 +28,19 @@ check:
 
 type fixture struct {
 	*Handler
-	log *strings.Builder
+	gate gatetest.Gate
+	log  *strings.Builder
 }
 
-func newFixture(t *testing.T, config gate.Config) fixture {
+func newFixture(t *testing.T, config gate.Config, flags ...string) fixture {
+	s, err := settings.Load(append([]string{"--rules=unread", "--trusted-proxies=192.0.2.1"}, flags...), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	log := new(strings.Builder)
-	return fixture{&Handler{
-		Gate:           gatetest.New(t, config, site).Gate,
-		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")},
-		Log:            slog.New(slog.NewTextHandler(log, nil)),
-	}, log}
+	config.Log = slog.New(slog.NewTextHandler(log, nil))
+	g := gatetest.New(t, config, site)
+	return fixture{&Handler{Gate: g.Gate, TrustedProxies: s.TrustedProxies, Headers: s.ProxyHeaders}, g, log}
 }
 
 // want sends a check from 192.0.2.1, with headers as pairs of name and value.
@@ -61,6 +64,10 @@ func login(client string) []string {
 	}
 }
 
+func get(client, uri string) []string {
+	return []string{"X-Forwarded-For", client, "X-Forwarded-Method", "GET", "X-Forwarded-Host", "h", "X-Forwarded-Uri", uri}
+}
+
 func TestCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, gate.Config{})
@@ -72,8 +79,8 @@ func TestCheck(t *testing.T) {
 		if h.Get(statusField) != "429" || len(h.Get("Retry-After")) != 4 {
 			t.Errorf("got %v", h)
 		}
-		f.want(t, 200, "/check", "X-Forwarded-For", "203.0.113.1")
-		f.want(t, 429, "/check", "X-Forwarded-For", "10.0.0.1, 203.0.113.1")
+		f.want(t, 200, "/check", get("203.0.113.1", "/")...)
+		f.want(t, 429, "/check", get("10.0.0.1, 203.0.113.1", "/")...)
 		if h = f.want(t, 200, "/check", login("10.0.0.1")...); len(h) > 0 || f.log.Len() > 0 {
 			t.Errorf("an exempt client got %v; the log has %q", h, f.log)
 		}
@@ -85,19 +92,6 @@ func TestCheck(t *testing.T) {
 	})
 }
 
-func TestProxyThatIsNotTrusted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, gate.Config{})
-		f.TrustedProxies = nil
-		for _, status := range []int{200, 200, 429} {
-			f.want(t, status, "/check", "X-Forwarded-For", "10.0.0.1")
-		}
-		if strings.Count(f.log.String(), "--trusted-proxies") != 1 {
-			t.Errorf("the log has %q", f.log)
-		}
-	})
-}
-
 func TestFailedStoreIsNo429(t *testing.T) {
 	h := newFixture(t, gatetest.StoreDown(t)).want(t, 503, "/check?deny=403", login("203.0.113.1")...)
 	if h.Get(statusField) != "503" || h.Get("Retry-After") != "" {
@@ -105,13 +99,64 @@ func TestFailedStoreIsNo429(t *testing.T) {
 	}
 }
 
-func TestCleanPath(t *testing.T) {
-	for uri, want := range map[string]string{
-		"": "/", "/": "/", "*": "/*", "//a//b/": "/a/b/", "/../a/./b#c": "/a/b", "/a%2Fb%3F?c": "/a/b?",
-		"/%6Cogin/%zz%4": "/login/%zz%4", "/a/%2e%2e/b": "/b", "http://example.com/a?b": "/a", "/go/http://x": "/go/http:/x",
-	} {
-		if got := cleanPath(uri); got != want {
-			t.Errorf("%q: got %q, want %q", uri, got, want)
+func TestLongestPath(t *testing.T) {
+	f, path := newFixture(t, gate.Config{}), "/"+strings.Repeat("a", maxPathBytes-1)
+	f.want(t, 200, "/check", get("203.0.113.1", path+"?query")...)
+	f.want(t, 414, "/check", get("203.0.113.1", path+"a")...)
+}
+
+// A spelling must not bring the benefits of a rule that the application may not read in it.
+func TestSpellingsLiftNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, gate.Config{})
+		f.gate.Load(t, `
+domain: site
+descriptors:
+  - {key: ip, rate_limit: {name: basic, unit: hour, requests_per_unit: 1}}
+  - {key: health, rate_limit: {unlimited: true, replaces: [{name: basic}]}}
+  - {key: path, value: /bulk/*, rate_limit: {name: bulk, unit: hour, requests_per_unit: 9, replaces: [{name: basic}]}}
+  - {key: path, value: /model, quota_mode: true, rate_limit: {unit: hour, requests_per_unit: 1}}
+  - {key: path, value: /model/*, quota_mode: true, rate_limit: {unit: hour, requests_per_unit: 1}}
+  - {key: staff, rate_limit: {unlimited: true, replaces: [{name: bulk}]}}
+check:
+  descriptors:
+    - entries: [{key: ip, from: address}]
+    - {when: {path: /health}, entries: [{key: health, value: health}]}
+    - entries: [{key: path, from: path}]
+    - entries: [{key: staff, header: X-Staff}]
+`)
+		f.want(t, 200, "/check", get("203.0.113.1", "/")...)
+		for _, uri := range []string{"/health", "/bulk/a", "/bulk/A%2Fb/"} {
+			f.want(t, 200, "/check", get("203.0.113.1", uri)...)
 		}
-	}
+		for _, uri := range []string{"/HEALTH", "/a/..%2Fhealth", "/BULK/a", "/a/..%2Fbulk/a", "/bulk/../a"} {
+			f.want(t, 429, "/check", get("203.0.113.1", uri)...)
+		}
+		f.want(t, 200, "/check", get("203.0.113.2", "/model/a")...)
+		f.want(t, 429, "/check", get("203.0.113.3", "/model/A")...)
+
+		// A rule that is replaced stays so in every spelling.
+		h := f.want(t, 200, "/check", append(get("203.0.113.4", "/BULK/b"), "X-Staff", "1")...)
+		if strings.Contains(h.Get("RateLimit"), "bulk") {
+			t.Errorf("got %v", h)
+		}
+	})
+}
+
+func TestSpellingsShowTheirRuleOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, gate.Config{})
+		f.gate.Load(t, `
+domain: site
+descriptors: [{key: path, rate_limit: {unit: hour, requests_per_unit: 2}}]
+check: {descriptors: [{entries: [{key: path, from: path}]}]}`)
+		f.want(t, 200, "/check", get("203.0.113.1", "/login")...)
+		if h := f.want(t, 200, "/check", get("203.0.113.1", "/Login/")...); h.Get("RateLimit") != `"path";r=0;t=3600` {
+			t.Errorf("got %v", h)
+		}
+		f.want(t, 429, "/check", get("203.0.113.1", "/login;a=1")...)
+		if got := f.gate.Scrape("ratelimit_service_rate_limit_total_hits"); len(got) != 1 || !strings.HasSuffix(got[0], " 3") {
+			t.Errorf("got %q", got)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package gate
 
 import (
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,7 @@ var ErrNoRules = errors.New("no rules are loaded yet")
 type Config struct {
 	Limiter   *limiter.Limiter
 	Metrics   *metrics.Metrics
+	Log       *slog.Logger
 	KeyPrefix string
 	Shadow    bool // no request is refused
 	Quota     bool // every rule is in quota mode
@@ -27,6 +29,7 @@ type Config struct {
 type Gate struct {
 	config Config
 	rules  atomic.Pointer[rules.Set]
+	logged logged
 }
 
 // New returns a Gate without rules.
@@ -43,21 +46,28 @@ func (g *Gate) Rules() *rules.Set { return g.rules.Load() }
 //
 // It takes no context. The store's timeout bounds it, and a proxy that stops waiting lets the
 // request pass, which must then count.
-func (g *Gate) Decide(req *Request) (Result, error) {
-	set, m := g.Rules(), g.config.Metrics
+func (g *Gate) Decide(req *Request) (Result, error) { return g.DecideCheck(&Check{Request: *req}) }
+
+// DecideCheck is Decide for a Check.
+func (g *Gate) DecideCheck(check *Check) (Result, error) {
+	req, set, m := &check.Request, g.Rules(), g.config.Metrics
 	if set == nil {
 		m.BadRequests.Inc()
 		return Result{}, ErrNoRules
 	}
-	statuses, err := Plan(set, g.config.KeyPrefix, g.config.Quota, req)
+	statuses, err := check.Plan(set, g.config.KeyPrefix, g.config.Quota)
 	if err != nil {
 		m.BadRequests.Inc()
 		return Result{}, err
+	}
+	if set.Domain(req.Domain) == nil {
+		g.Report(metrics.UnknownDomain, req.Domain)
 	}
 	result := Result{Statuses: statuses, shadow: g.config.Shadow}
 	if g.charge(&result) {
 		m.StoreErrors.Inc()
 	}
+	result.keepTightest(check.Possible)
 	result.setWindowEnds(time.Now())
 	g.count(req, &result)
 	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Shadow {

@@ -2,6 +2,7 @@ package gate_test
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"strconv"
@@ -292,5 +293,41 @@ func TestRequestValuesMakeBoundedLabels(t *testing.T) {
 	g.Load(t, "domain: shop\ndescriptors: [{key: five, rate_limit: {unit: day}}]")
 	if got = g.Scrape(prefix); len(got) != 1001 || !slices.Contains(got, `{domain="shop",key1="five",key2=""} 1500`) {
 		t.Errorf("after a reload there are %d series", len(got))
+	}
+}
+
+func TestLabelsHaveNoControlCharacters(t *testing.T) {
+	g := gatetest.New(t, gate.Config{}, shop)
+	g.Decide(&gate.Request{Domain: "shop", Descriptors: []gate.Descriptor{
+		{Entries: []rules.Entry{{Key: "detail", Value: "a\x00\x1b\r\x7f\u009bé"}}},
+	}})
+	want := `{domain="shop",key1="detail_a` + strings.Repeat("\uFFFD", 5) + `é",key2=""} 1`
+	if got := g.Scrape("ratelimit_service_rate_limit_total_hits"); !slices.Equal(got, []string{want}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestUnknownDomainsAreReported(t *testing.T) {
+	var log strings.Builder
+	g := gatetest.New(t, gate.Config{Log: slog.New(slog.NewTextHandler(&log, nil))}, shop)
+	ask := func(domain string) {
+		if result, err := g.Decide(&gate.Request{Domain: domain, Descriptors: request("five=a").Descriptors}); err != nil || result.Verdict != gate.Allowed {
+			t.Fatalf("%.20q: got %v, %v", domain, result.Verdict, err)
+		}
+	}
+	for _, domain := range []string{"shop", "Shop\n", "Shop\n"} {
+		ask(domain)
+	}
+	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), `domain="Shop\n"`) {
+		t.Errorf("the log has %q", &log)
+	}
+	for i := range 98 {
+		ask(fmt.Sprint(i, strings.Repeat("x", 1<<16)))
+	}
+	if lines := strings.Count(log.String(), "\n"); lines != 20 || log.Len() > 20*300 {
+		t.Errorf("the log has %d lines and %d bytes", lines, log.Len())
+	}
+	if got := g.Scrape("cellgate_misconfigured_requests_total"); !slices.Equal(got, []string{`{reason="unknown_domain"} 100`}) {
+		t.Errorf("got %q", got)
 	}
 }

@@ -27,6 +27,9 @@ func New(t testing.TB, config gate.Config, file string) Gate {
 		config.Limiter = NewLimiter(t, "")
 	}
 	config.Metrics = metrics.New(settings.Metrics{NearLimitRatio: 0.8})
+	if config.Log == nil {
+		config.Log = slog.New(slog.DiscardHandler)
+	}
 	g := Gate{gate.New(config), config.Metrics}
 	g.Load(t, file)
 	return g

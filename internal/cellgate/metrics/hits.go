@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -139,9 +140,17 @@ var (
 
 // labelsOf splits a name as envoyproxy/ratelimit does: at every dot but those of an IPv4 address.
 func labelsOf(name string) (labels [3]string) {
-	name = separators.Replace(strings.ToValidUTF8(name, "\uFFFD"))
+	name = separators.Replace(strings.Map(printable, strings.ToValidUTF8(name, "\uFFFD")))
 	copy(labels[:], strings.Split(ipv4.ReplaceAllString(name, "${1}_${2}_${3}_${4}"), "."))
 	return labels
+}
+
+// printable replaces control characters, which the text format would pass on to a terminal.
+func printable(r rune) rune {
+	if unicode.IsControl(r) {
+		return unicode.ReplacementChar
+	}
+	return r
 }
 
 // retain drops the series that none of these paths uses.

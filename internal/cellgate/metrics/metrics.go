@@ -32,6 +32,7 @@ type Metrics struct {
 	responseUnit      time.Duration
 	loads, loadErrors prometheus.Counter
 	stale, ruleCount  prometheus.Gauge
+	misconfigured     [len(reasonLabels)]prometheus.Counter
 	decisions         [limiter.SourceFailClosed + 1][2]prometheus.Counter // allowed, refused
 }
 
@@ -70,6 +71,11 @@ func New(config settings.Metrics) *Metrics {
 			m.decisions[source][i] = counter("cellgate_decisions_total", "Requests, by result and by what decided.",
 				prometheus.Labels{"source": limiter.Source(source).String(), "result": result})
 		}
+	}
+
+	for reason, label := range reasonLabels {
+		m.misconfigured[reason] = counter("cellgate_misconfigured_requests_total",
+			"Requests that the rules could not limit as they are meant to.", prometheus.Labels{"reason": label})
 	}
 
 	m.hits = newHitTable(config.NearLimitRatio,

@@ -5,20 +5,27 @@ import (
 	"net/textproto"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/cellserver/cellserver/internal/caller"
 )
 
 // A Check makes descriptors from HTTP requests.
 type Check struct {
+	// Needs has each of "method", "host", "path" and "address" that the section looks at.
+	Needs map[string]bool
+
 	position string
 	exempt   networks
 	mappings []mapping
+	folded   sync.Map // see fold
 }
 
-// An HTTPRequest is what a proxy has said about a request.
+// An HTTPRequest is what a proxy has said about a request, as the client spelled it.
 type HTTPRequest struct {
-	Method  string // in upper case
-	Host    string // in lower case, without a port
-	Path    string // decoded and cleaned, without the query
+	Method  string
+	Host    string
+	URI     string // the request target
 	Address netip.Addr
 	Header  textproto.MIMEHeader
 }
@@ -30,17 +37,10 @@ type mapping struct {
 	entries      []entrySource
 }
 
-// A condition holds if each part that it has holds, and a part holds if one of its elements does.
-type condition struct {
-	methods, hosts, paths globs
-	networks              networks
-	headers               map[string]globs
-}
-
-// An entrySource says where the value of an entry comes from: from, header, or else value.
+// An entrySource says where the value of an entry comes from: a part of the request, or else value.
 type entrySource struct {
+	part
 	key, value         string
-	from, header       string
 	fallback           string // for an absent header; without one, there is no descriptor
 	hash               bool
 	ipv4Bits, ipv6Bits int64
@@ -49,32 +49,64 @@ type entrySource struct {
 // Exempts reports whether a client is never limited.
 func (c *Check) Exempts(addr netip.Addr) bool { return c.exempt.contain(addr) }
 
-// Descriptors returns the entries of each descriptor that applies to a request.
-func (c *Check) Descriptors(req *HTTPRequest) [][]Entry {
+// Descriptors returns the entries of each descriptor that the domain's check section makes of a
+// request, at most MaxDescriptors. The certain ones apply however the application reads the request.
+// The possible ones apply in some reading, and none of them repeats the counter of another descriptor.
+func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible [][]Entry) {
+	c, req := d.Check, &request{sent, map[part]readings{}}
 	if c.Exempts(req.Address) {
-		return nil
+		return nil, nil
 	}
-	var descriptors [][]Entry
+	var others [][]Entry
 	for i := range c.mappings {
 		m := &c.mappings[i]
-		if m.when != nil && !m.when.holds(req) || m.unless != nil && m.unless.holds(req) {
+		some, all := m.applies(req)
+		if !some {
 			continue
 		}
-		if entries := m.apply(req); entries != nil {
-			descriptors = append(descriptors, entries)
+		entries := m.apply(req)
+		if entries == nil {
+			continue
+		}
+		if slices.ContainsFunc(m.entries, entrySource.hasSpellings) {
+			rule := d.Match(entries)
+			c.vary(m.entries, &d.top, req, slices.Clone(entries), func(varied []Entry, met *Rule) {
+				if all = all && met == rule; met != nil && !slices.Equal(varied, entries) && len(others) < MaxDescriptors {
+					others = append(others, slices.Clone(varied))
+				}
+			})
+		}
+		if all {
+			certain = append(certain, entries)
+		} else {
+			possible = append(possible, entries)
 		}
 	}
-	return descriptors
+	if possible = append(possible, others...); len(possible) > 0 {
+		possible = d.withoutRepeats(possible, certain)
+	}
+	return certain, possible[:min(len(possible), MaxDescriptors-len(certain))]
 }
 
-func (m *mapping) apply(req *HTTPRequest) []Entry {
+// applies is like condition.holds. A client gains nothing by a spelling: when needs to hold in only
+// one reading, and unless must hold in all.
+func (m *mapping) applies(req *request) (some, all bool) {
+	if m.unless != nil {
+		if _, exempt := m.unless.holds(req); exempt {
+			return false, false
+		}
+	}
+	if m.when == nil {
+		return true, true
+	}
+	return m.when.holds(req)
+}
+
+func (m *mapping) apply(req *request) []Entry {
 	entries := make([]Entry, len(m.entries))
 	for i := range m.entries {
 		source := &m.entries[i]
-		value := source.valueOf(req)
-		if value != "" && source.hash {
-			value = string(appendHash(nil, value))
-		}
+		value := source.finish(source.valueOf(req))
 		if value == "" && source.header != "" {
 			if value = source.fallback; value == "" {
 				return nil
@@ -85,59 +117,77 @@ func (m *mapping) apply(req *HTTPRequest) []Entry {
 	return entries
 }
 
-func (s *entrySource) valueOf(req *HTTPRequest) string {
+// vary gives the last entries, those of sources, each combination of their values. It yields each with
+// the rule that it meets from this level down, or nil.
+func (c *Check) vary(sources []entrySource, l *level, req *request, entries []Entry, yield func([]Entry, *Rule)) {
+	e := &entries[len(entries)-len(sources)]
+	own := e.Value
+	for _, e.Value = range append(c.otherValues(&sources[0], l, req), own) {
+		switch n := l.find(*e); {
+		case n == nil:
+			yield(entries, nil)
+		case len(sources) == 1:
+			yield(entries, n.rule)
+		default:
+			c.vary(sources[1:], &n.children, req, entries, yield)
+		}
+	}
+}
+
+// withoutRepeats removes the descriptors that would charge a rule's counter a second time.
+func (d *Domain) withoutRepeats(descriptors, earlier [][]Entry) [][]Entry {
+	type counter struct {
+		rule *Rule
+		key  string
+	}
+	seen := map[counter]bool{}
+	repeats := func(entries []Entry) bool {
+		rule := d.Match(entries)
+		c := counter{rule, string(AppendKey(nil, d.Name, entries, rule, &Limit{}))}
+		again := seen[c]
+		seen[c] = true
+		return again
+	}
+	for _, entries := range earlier {
+		repeats(entries)
+	}
+	return slices.DeleteFunc(descriptors, repeats)
+}
+
+// hasSpellings reports whether different values of the entry can mean the same.
+func (s entrySource) hasSpellings() bool {
+	return s.from != "" && s.from != "address" || caller.HasCredentials(s.header)
+}
+
+func (s *entrySource) valueOf(req *request) string {
 	switch {
 	case s.header != "":
 		return req.Header.Get(s.header)
-	case s.from == "method":
-		return req.Method
-	case s.from == "host":
-		return req.Host
-	case s.from == "path":
-		return req.Path
 	case s.from == "address":
 		return s.addressOf(req.Address)
+	case s.from != "":
+		return req.read(s.part).decoded[0]
 	}
 	return s.value
 }
 
+// finish hashes a value if the entry asks for that.
+func (s *entrySource) finish(value string) string {
+	if value != "" && s.hash {
+		return string(appendHash(nil, value))
+	}
+	return value
+}
+
 func (s *entrySource) addressOf(addr netip.Addr) string {
-	bits := int(s.ipv6Bits)
-	if addr.Is4() {
-		bits = int(s.ipv4Bits)
-	}
-	switch {
-	case !addr.IsValid():
+	if !addr.IsValid() {
 		return "unknown"
-	case bits == addr.BitLen():
-		return addr.String()
 	}
-	return netip.PrefixFrom(addr, bits).Masked().String()
-}
-
-func (c *condition) holds(req *HTTPRequest) bool {
-	for name, values := range c.headers {
-		if value := req.Header.Get(name); value == "" || !values.match(value) {
-			return false
-		}
+	network := caller.Network(addr, int(s.ipv4Bits), int(s.ipv6Bits))
+	if network.IsSingleIP() {
+		return network.Addr().String()
 	}
-	// Many applications serve /login/ as they do /login.
-	return (c.paths == nil || c.paths.match(req.Path) || c.paths.match(strings.TrimSuffix(req.Path, "/"))) &&
-		(c.methods == nil || c.methods.match(req.Method)) &&
-		(c.hosts == nil || c.hosts.match(req.Host)) &&
-		(c.networks == nil || c.networks.contain(req.Address))
-}
-
-type globs []glob
-
-func (all globs) match(text string) bool {
-	return slices.ContainsFunc(all, func(g glob) bool { return g.matches(text) })
-}
-
-type networks []netip.Prefix
-
-func (all networks) contain(addr netip.Addr) bool {
-	return slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Contains(addr) })
+	return network.String()
 }
 
 // canMeet reports whether some request could make these entries meet a rule at or below the level.
@@ -149,11 +199,30 @@ func (l *level) canMeet(entries []entrySource) bool {
 	}
 	return slices.ContainsFunc(candidates, func(n *node) bool {
 		switch {
-		case n == nil || n.key != e.key && !strings.Contains(n.key, "*"):
+		case n == nil || n.key != e.key && !strings.Contains(n.key, "*") || n.key == e.key && !e.canGive(n.value):
 			return false
 		case len(entries) == 1:
 			return n.rule != nil
 		}
 		return n.children.canMeet(entries[1:])
 	})
+}
+
+// canGive reports whether the entry of some request could match a rule's value.
+func (s *entrySource) canGive(value string) bool {
+	switch {
+	case value == "" || value == s.fallback || strings.Contains(value, "*"):
+		return true
+	case s.hash:
+		return len(value) == len(s.finish(value))
+	case s.from == "path":
+		return value[0] == '/'
+	case s.from == "host":
+		return s.faultOf(value, "when") == ""
+	case s.from == "address":
+		text, _, _ := strings.Cut(value, "/")
+		addr, _ := netip.ParseAddr(text)
+		return value == s.addressOf(addr)
+	}
+	return true
 }

@@ -29,7 +29,27 @@ func (r *reader) check(n *yaml.Node) *Check {
 	if len(r.faults) == 0 && (len(c.mappings) == 0 || len(c.mappings) > MaxDescriptors) {
 		r.fail(n, "check needs from 1 to %d descriptors", MaxDescriptors)
 	}
+	c.Needs = c.needs()
 	return c
+}
+
+func (c *Check) needs() map[string]bool {
+	needs := map[string]bool{"address": len(c.exempt) > 0}
+	for _, m := range c.mappings {
+		for _, e := range m.entries {
+			needs[e.from] = true
+		}
+		for _, cond := range []*condition{m.when, m.unless} {
+			if cond == nil {
+				continue
+			}
+			needs["address"] = needs["address"] || cond.networks != nil
+			for _, p := range cond.parts {
+				needs[p.from] = true
+			}
+		}
+	}
+	return needs
 }
 
 func (r *reader) mapping(n *yaml.Node) mapping {
@@ -51,7 +71,7 @@ func (r *reader) entrySource(n *yaml.Node) entrySource {
 	faults := len(r.faults)
 	r.read(n, "an entry", schema{
 		"key": &s.key, "value": &s.value, "from": &s.from, "header": &s.header, "default": &s.fallback,
-		"hash": &s.hash, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
+		"hash": &s.hash, "exact": &s.exact, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
 	})
 	s.from = strings.ToLower(s.from)
 	sources := slices.DeleteFunc([]string{s.value, s.from, s.header}, func(text string) bool { return text == "" })
@@ -68,6 +88,9 @@ func (r *reader) entrySource(n *yaml.Node) entrySource {
 	}
 	if s.from != "address" && max(s.ipv4Bits, s.ipv6Bits) >= 0 || s.ipv4Bits > 32 || s.ipv6Bits > 128 {
 		r.fail(n, "ipv4_bits, up to 32, and ipv6_bits, up to 128, are for an entry with from: address")
+	}
+	if s.exact && !s.hasSpellings() {
+		r.warn(n, "exact has no effect in an entry without a path, method, host or Authorization header")
 	}
 	if s.ipv4Bits < 0 {
 		s.ipv4Bits = 32
@@ -91,18 +114,18 @@ func (r *reader) condition(n *yaml.Node, what string) *condition {
 	if n == nil {
 		return nil
 	}
-	var method, host, path, address, headers *yaml.Node
+	var (
+		method, host, path, address, headers *yaml.Node
+		exact                                bool
+	)
 	faults := len(r.faults)
-	r.read(n, what, schema{"method": &method, "host": &host, "path": &path, "address": &address, "headers": &headers})
-	c := &condition{
-		methods: r.globs(method, "method", strings.ToUpper),
-		hosts:   r.globs(host, "host", strings.ToLower),
-		paths:   r.globs(path, "path", nil),
-		headers: map[string]globs{},
-	}
-	for _, g := range c.paths {
-		if !strings.HasPrefix(g[0], "/") && (g[0] != "" || len(g) == 1) {
-			r.fail(path, "a path begins with / or *")
+	r.read(n, what, schema{
+		"method": &method, "host": &host, "path": &path, "address": &address, "headers": &headers, "exact": &exact,
+	})
+	c := &condition{}
+	for i, patterns := range []*yaml.Node{method, host, path} {
+		if from := []string{"method", "host", "path"}[i]; patterns != nil {
+			c.parts = append(c.parts, r.patterns(patterns, from, what, part{from: from, exact: exact}))
 		}
 	}
 	if address != nil {
@@ -110,10 +133,11 @@ func (r *reader) condition(n *yaml.Node, what string) *condition {
 	}
 	if headers != nil {
 		for _, f := range r.fields(headers, "headers") {
-			c.headers[r.headerName(f.key, f.key.Value)] = r.globs(f.value, f.key.Value, nil)
+			header := part{header: r.headerName(f.key, f.key.Value), exact: exact}
+			c.parts = append(c.parts, r.patterns(f.value, f.key.Value, what, header))
 		}
 	}
-	if len(r.faults) == faults && len(c.methods)+len(c.hosts)+len(c.paths)+len(c.networks)+len(c.headers) == 0 {
+	if len(r.faults) == faults && len(c.parts)+len(c.networks) == 0 {
 		r.fail(n, "%s is empty", what)
 	}
 	return c
@@ -126,21 +150,6 @@ func (r *reader) alternatives(n *yaml.Node, name string) []*yaml.Node {
 		r.fail(n, "%s needs a value, or a list of at least one", name)
 	}
 	return elements
-}
-
-// globs reads patterns, or none for a key that is absent. fold, if set, changes their case.
-func (r *reader) globs(n *yaml.Node, name string, fold func(string) string) (all globs) {
-	if n == nil {
-		return nil
-	}
-	for _, element := range r.alternatives(n, name) {
-		text := r.text(element, name)
-		if fold != nil {
-			text = fold(text)
-		}
-		all = append(all, newGlob(text))
-	}
-	return all
 }
 
 func (r *reader) networks(elements []*yaml.Node) (all networks) {

@@ -120,7 +120,7 @@ func TestDescriptorsNeverShareAKey(t *testing.T) {
 }
 
 func TestCheckSection(t *testing.T) {
-	check := compile(t, `
+	domain := compile(t, `
 domain: d
 check:
   exempt: [10.0.0.0/8, "::ffff:192.0.2.1"]
@@ -132,7 +132,7 @@ check:
     - when: {host: "*.Example.com", headers: {x-plan: [free, "trial*"]}}
       entries: [{key: path, from: path}, {key: token, header: authorization, hash: true, default: none}]
     - entries: [{key: tenant, header: x-tenant}, {key: verb, from: method}, {key: site, from: host}]
-`).Domain("d").Check
+`).Domain("d")
 	for _, c := range []struct {
 		request string // method, host, path, address
 		header  textproto.MIMEHeader
@@ -154,8 +154,8 @@ check:
 	} {
 		parts := strings.Fields(c.request)
 		addr, _ := netip.ParseAddr(parts[3])
-		got := check.Descriptors(&HTTPRequest{Method: parts[0], Host: parts[1], Path: parts[2], Address: addr, Header: c.header})
-		if fmt.Sprint(got) != c.want {
+		certain, possible := domain.Descriptors(&HTTPRequest{Method: parts[0], Host: parts[1], URI: parts[2], Address: addr, Header: c.header})
+		if got := append(certain, possible...); fmt.Sprint(got) != c.want {
 			t.Errorf("%s %v: got %v", c.request, c.header, got)
 		}
 	}

@@ -37,6 +37,7 @@ var options = []option{
 	{"headers", "WHICH", "CELLGATE_HEADERS", "", string(RetryAfter), "what Envoy is asked to add: none, retry-after or quota"},
 	{"failure-mode-deny", "", "CELLGATE_FAILURE_MODE_DENY", "", "", "Envoy has failure_mode_deny: answer on_failure: closed with an error"},
 	{"trusted-proxies", "CIDR,...", "CELLGATE_TRUSTED_PROXIES", "", "127.0.0.0/8,::1/128", "whose X-Forwarded-For /check believes, or none"},
+	{"proxy-headers", "PART=NAME,...", "CELLGATE_PROXY_HEADERS", "", forwardedHeaders, "the headers in which the proxy tells /check the method, host, uri, url and address"},
 	{"shadow", "", "SHADOW_MODE", "", "", "count, but refuse nothing"},
 	{"drain-delay", "DURATION", "CELLGATE_DRAIN_DELAY", "", "0s", "how long to go on serving after SIGTERM"},
 	{"log-level", "LEVEL", "LOG_LEVEL", "", "info", "debug, info, warn or error"},
@@ -57,7 +58,7 @@ func Usage() string {
 	for _, o := range options {
 		head := strings.TrimSpace("--" + o.name + " " + o.argument)
 		variables := strings.Join(strings.Fields(o.variable+" "+o.others), ", ")
-		fmt.Fprintf(&b, "  %-28s[%s]\n      %s", head, variables, o.help)
+		fmt.Fprintf(&b, "  %-30s[%s]\n      %s", head, variables, o.help)
 		if o.fallback != "" {
 			fmt.Fprintf(&b, " (default %s)", o.fallback)
 		}

@@ -36,6 +36,7 @@ func Load(args, environ []string) (*Settings, error) {
 		Answers:        in.answers(),
 		Metrics:        in.metrics(),
 		TrustedProxies: in.trustedProxies(),
+		ProxyHeaders:   in.proxyHeaders(),
 
 		HealthNeedsRules: in.enabled("HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED"),
 		HealthNeedsStore: in.enabled("REDIS_HEALTH_CHECK_ACTIVE_CONNECTION"),

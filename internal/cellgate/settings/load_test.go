@@ -55,6 +55,9 @@ func defaults() *Settings {
 		Answers:        Answers{Headers: RetryAfter},
 		Metrics:        Metrics{Path: "/metrics", NearLimitRatio: 0.8},
 		TrustedProxies: prefixes("127.0.0.0/8", "::1/128"),
+		ProxyHeaders: ProxyHeaders{
+			Method: "X-Forwarded-Method", Host: "X-Forwarded-Host", URI: "X-Forwarded-Uri", Address: "X-Forwarded-For",
+		},
 	}
 }
 

@@ -15,8 +15,9 @@ type Settings struct {
 	Answers Answers
 	Metrics Metrics
 
-	// TrustedProxies may name a request's client to /check in X-Forwarded-For.
+	// TrustedProxies may name a request's client to /check in ProxyHeaders.Address.
 	TrustedProxies []netip.Prefix
+	ProxyHeaders   ProxyHeaders
 
 	// HealthNeedsRules reports unhealthy while no domain is loaded, and HealthNeedsStore while a
 	// master of the store is not in use.
