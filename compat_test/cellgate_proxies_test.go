@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -32,6 +33,12 @@ type proxyKind struct {
 	timeout   string // towards cellgate, as the files spell it
 	grpc      bool
 
+	// behindBalancer are the edits that the files' comments ask for behind a load balancer at 127.0.0.9.
+	behindBalancer []string
+
+	// application is the port of an application, if it is not to be serveApplication.
+	application string
+
 	// quotaWhenAllowed says that the application's responses get the quota headers too.
 	quotaWhenAllowed bool
 }
@@ -39,15 +46,18 @@ type proxyKind struct {
 var (
 	nginxProxy = proxyKind{
 		program: "nginx", files: []string{"nginx.conf"}, timeout: "100ms", quotaWhenAllowed: true,
-		arguments: "-p DIR -e stderr -c DIR/nginx.conf",
+		arguments:      "-p DIR -e stderr -c DIR/nginx.conf",
+		behindBalancer: []string{"# set_real_ip_from 192.0.2.0/24", "set_real_ip_from 127.0.0.9", "# real_ip_header", "real_ip_header"},
 	}
 	caddyProxy = proxyKind{
 		program: "caddy", files: []string{"Caddyfile"}, timeout: "100ms", quotaWhenAllowed: true,
-		arguments: "run --config DIR/Caddyfile",
+		arguments:      "run --config DIR/Caddyfile",
+		behindBalancer: []string{"# trusted_proxies 192.0.2.0/24", "trusted_proxies 127.0.0.9"},
 	}
 	traefikProxy = proxyKind{
 		program: "traefik", files: []string{"traefik.yaml", "traefik-routes.yaml"}, timeout: "100ms",
-		arguments: "--configFile DIR/traefik.yaml",
+		arguments:      "--configFile DIR/traefik.yaml",
+		behindBalancer: []string{"trustedIPs: []", "trustedIPs: [127.0.0.9]"},
 	}
 )
 
@@ -96,7 +106,7 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 
 	local := strings.NewReplacer(append(edits,
 		"8000", fmt.Sprint(port), "8001", fmt.Sprint(testenv.FreePort(t)),
-		"3000", applicationPort, "8080", gatePort, "8081", gatePort,
+		"3000", cmp.Or(k.application, applicationPort), "8080", gatePort, "8081", gatePort,
 		"deploy/cellgate", dir,
 		// No worker outlives a killed nginx. Its default group, nobody, may not exist.
 		"daemon off;", "daemon off; master_process off; user daemon;",
@@ -145,6 +155,9 @@ func (p *frontProxy) serveApplication(w http.ResponseWriter, r *http.Request) {
 	}
 	body, _ := io.ReadAll(r.Body) // a short read shows in the echo
 	w.Header().Set("X-Cost", "70")
+	for _, name := range []string{"X-Api-Key", "Upgrade"} {
+		w.Header()["Got-"+name] = r.Header[name]
+	}
 	if status, err := strconv.Atoi(r.URL.Query().Get("status")); err == nil {
 		w.WriteHeader(status)
 	}
@@ -380,7 +393,7 @@ func TestCellgateProxyQuestions(t *testing.T) {
 				"For": "127.0.0.1", "Method": "PUT", "Uri": "/a?deny=418", "Host": "example.test",
 			} {
 				got := strings.Join(r.Header.Values("X-Forwarded-"+name), "|")
-				if strings.TrimSuffix(got, ", 127.0.0.1") != want { // Traefik adds itself
+				if got != want {
 					t.Errorf("X-Forwarded-%s is %q, want %q", name, got, want)
 				}
 			}

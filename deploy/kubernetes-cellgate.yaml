@@ -87,7 +87,8 @@ spec:
             - {name: CELLGATE_LOCAL_SHARE, value: "0.5"}
             # After SIGTERM, serve on until the pod has left the Service's endpoints.
             - {name: CELLGATE_DRAIN_DELAY, value: "5s"}
-            # The pods' address range. If it lacks a proxy, all its clients count as one in /check.
+            # The pods' address range, and a load balancer's. If it lacks a proxy, all its clients count
+            # as one in /check.
             - {name: CELLGATE_TRUSTED_PROXIES, value: "10.0.0.0/8"}
             # Envoy keeps one connection. Ending it now and then spreads Envoys over new pods.
             - {name: GRPC_MAX_CONNECTION_AGE, value: "5m"}

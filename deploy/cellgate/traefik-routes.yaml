@@ -7,7 +7,7 @@ http:
     application:
       entryPoints: [web]
       rule: PathPrefix(`/`)
-      middlewares: [cellgate]
+      middlewares: [own-headers, cellgate]
       service: application
 
     # forwardAuth waits 30 seconds for a stalled service and answers 500 when it fails. So it asks
@@ -19,11 +19,16 @@ http:
       service: cellgate
 
   middlewares:
+    # A load balancer passes these on from the client. Without them, forwardAuth writes its own.
+    own-headers:
+      headers:
+        customRequestHeaders: {X-Forwarded-Method: "", X-Forwarded-Host: "", X-Forwarded-Uri: ""}
+
     cellgate:
       forwardAuth:
         # To refuse requests while cellgate is down, name cellgate's own address here.
         address: http://127.0.0.1:8001/check
-        trustForwardHeader: false
+        trustForwardHeader: true # for a load balancer's X-Forwarded-For; only after own-headers
         maxResponseBodySize: 65536
 
     fail-open:

@@ -8,9 +8,12 @@ global:
   sendAnonymousUsage: false
 
 entryPoints:
-  # Traefik drops the X-Forwarded headers that clients send here.
   web:
     address: 127.0.0.1:8000
+    forwardedHeaders:
+      # Traefik drops the X-Forwarded headers of all peers but these. Behind a load balancer, name its
+      # addresses here and in cellgate's --trusted-proxies.
+      trustedIPs: []
     http:
       # Headers too large for cellgate could break the connection to it, and so pass unchecked.
       maxHeaderBytes: 32768
@@ -20,6 +23,7 @@ entryPoints:
     address: 127.0.0.1:8001
     forwardedHeaders:
       trustedIPs: [127.0.0.1]
+      notAppendXForwardedFor: true # or cellgate could take this hop for the client
 
 providers:
   file:
