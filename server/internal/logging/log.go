@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"sync"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/logqueue"
 )
 
 // A logLevel is the importance of a log line. loglevel names the lowest level that is written.
@@ -37,6 +39,8 @@ type Logger struct {
 	mu         sync.Mutex
 	openSystem func() (systemLog, error) // nil: syslog is not enabled
 	system     systemLog                 // nil: it is not open
+	stdout     *logqueue.Writer
+	stalled    bool // the reader of standard output has not caught up
 }
 
 // A systemLog writes a line to the system's log.
@@ -45,6 +49,10 @@ type systemLog func(level logLevel, text string)
 // New returns a logger, or an error if the log can't be written.
 func New(c *config.Config) (*Logger, error) {
 	l := &Logger{path: c.Path(c.LogFile), form: c.LogFormat}
+	l.stdout = logqueue.New(os.Stdout, func(dropped int) []byte {
+		text := fmt.Sprintf("Dropped %d lines of the log, since its reader was too slow", dropped)
+		return logLine(l.form, l.slave.Load(), time.Now(), logWarning, text)
+	})
 	l.SetLevel(c.LogLevel)
 	if l.path != "" {
 		file, err := l.open()
@@ -105,11 +113,24 @@ func (l *Logger) write(level logLevel, format string, args []any) {
 		l.system(level, text)
 	}
 	if l.path == "" {
-		_, _ = os.Stdout.Write(line)
+		l.writeStdout(line)
 		return
 	}
 	if file, err := l.open(); err == nil {
 		_, _ = file.Write(line)
 		file.Close()
 	}
+}
+
+// stdoutTimeout is how long a line waits for the reader of standard output.
+const stdoutTimeout = 100 * time.Millisecond
+
+// writeStdout waits until the line is written, so that an exit or a crash does not lose it. Once the
+// reader has stalled, no line waits until it has caught up.
+func (l *Logger) writeStdout(line []byte) {
+	l.stalled = l.stalled && !l.stdout.Idle()
+	_, _ = l.stdout.Write(line)
+	ctx, cancel := context.WithTimeout(context.Background(), stdoutTimeout)
+	defer cancel()
+	l.stalled = l.stalled || !l.stdout.Flush(ctx)
 }
