@@ -25,17 +25,20 @@ const maxPathBytes = 4096
 // descriptors reads a list of descriptors. path and above are those of their parent.
 func (r *reader) descriptors(list *yaml.Node, path string, above []*node) []*node {
 	var nodes []*node
-	for _, element := range r.list(list, "descriptors") {
+	for i, element := range r.list(list, "descriptors") {
 		if n := r.descriptor(element, path, above); n != nil {
 			nodes = append(nodes, n)
+		}
+		if !r.repeated[list] {
+			list.Content[i] = nil // its YAML takes more memory than its rules
 		}
 	}
 	return nodes
 }
 
 func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node {
-	n := &node{position: position(r.file, source.Line)}
-	rule := &Rule{Position: n.position, Overdraw: true}
+	n := &node{position: r.position(source)}
+	rule := &Rule{Position: n.position, Policy: &Policy{Overdraw: true}}
 	var rateLimit, children, metadata, extension *yaml.Node
 	faults := len(r.faults)
 	r.read(source, "a descriptor", schema{
@@ -79,11 +82,15 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 	for i := range rule.Limits {
 		rule.Limits[i].setSuffix()
 	}
+	r.keep(n, rateLimit, metadata)
 
 	for _, child := range r.descriptors(children, rule.Path, rule.levels) {
 		if err := n.children.add(child); err != nil && len(r.faults) < maxFaults {
 			r.faults = append(r.faults, err)
 		}
+	}
+	if rule.Shadow && n.rule == nil && !n.children.walk(func(below *Rule) bool { return below.Shadow }) {
+		r.warn(source, "shadow_mode does not reach the descriptors below; put it beside each rate_limit")
 	}
 	return n
 }
@@ -91,17 +98,13 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 // metadata returns what a rule passes on to Envoy, and the part that is meant for cellgate.
 func (r *reader) metadata(n *yaml.Node) (others map[string]any, extension *yaml.Node) {
 	others = map[string]any{}
-	for _, f := range r.fields(n, "metadata") {
-		switch name := f.key.Value; {
-		case name == "cellserver":
-			if !isNull(f.value) {
-				extension = f.value
-			}
-		case strings.EqualFold(name, "cellserver") || strings.EqualFold(name, "cellgate"):
-			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver would", name)
-			fallthrough
-		default:
+	fields := r.fields(n, "metadata")
+	r.warnOfMisplacedKeys(fields)
+	for _, f := range fields {
+		if name := f.key.Value; name != "cellserver" {
 			others[name] = r.value(f.value)
+		} else if !isNull(f.value) {
+			extension = f.value
 		}
 	}
 	return others, extension
@@ -109,7 +112,7 @@ func (r *reader) metadata(n *yaml.Node) (others map[string]any, extension *yaml.
 
 func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
 	var (
-		count          int64
+		count          = int64(-1)
 		unit, replaces *yaml.Node
 	)
 	r.read(n, "rate_limit", schema{
@@ -141,6 +144,11 @@ func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
 	case count > math.MaxUint32:
 		r.fail(n, "requests_per_unit is above %d", uint32(math.MaxUint32))
 	default:
+		if count < 0 {
+			r.warn(n, "without requests_per_unit the rule refuses every request; write 0 if it should")
+			count = 0
+		}
+		rule.unit = period
 		rule.monthly = calendarPeriod(unitName) == limiter.Month
 		rule.Limits = []Limit{{Label: rule.Name, Limit: limiter.Limit{
 			Name: cmp.Or(rule.Name, strings.Join(rule.keys(), ".")), Algorithm: limiter.Window,

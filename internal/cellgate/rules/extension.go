@@ -19,6 +19,7 @@ var failureModes = map[string]limiter.FailureMode{
 
 // extension applies metadata.cellserver to a rule that has the limit of its rate_limit.
 func (r *reader) extension(n *yaml.Node, rule *Rule) {
+	rule.extended = true
 	first, s := rule.Limits[0], shape{burst: -1}
 	var further, countBy, onFailure *yaml.Node
 	faults := len(r.faults)

@@ -34,6 +34,9 @@ type File struct {
 	nodes    []*node
 	check    *Check
 	warnings []string
+
+	// Estimates of the memory that the rules take, and that parsing them took besides.
+	keptBytes, parseBytes int64
 }
 
 // Parse reads a rule file. Its error has a line "name:line: cause" for each fault.
@@ -123,11 +126,12 @@ func toNode(value any) *yaml.Node {
 }
 
 func fromNode(name string, root *yaml.Node) (*File, error) {
-	r := &reader{file: name, zones: map[string]*time.Location{}}
+	r := &reader{file: name, zones: map[string]*time.Location{}, repeats: newRepeats()}
 	f := &File{name: name, position: position(name, root.Line)}
 	if budget := maxExpandedBytes; !r.fits(root, 0, &budget) {
 		return nil, r.faults[0]
 	}
+	f.parseBytes = r.survey(root, false)
 	var descriptors, check, metadata *yaml.Node
 	r.read(root, "the file", schema{
 		"domain": &f.domain, "descriptors": &descriptors, "check": &check,
@@ -148,7 +152,7 @@ func fromNode(name string, root *yaml.Node) (*File, error) {
 	if len(r.faults) > 0 {
 		return nil, errors.Join(r.faults...)
 	}
-	f.warnings = r.warnings
+	f.warnings, f.keptBytes = r.warnings, r.keptBytes
 	return f, nil
 }
 
@@ -158,7 +162,8 @@ func (r *reader) fits(n *yaml.Node, depth int, budget *int) bool {
 	target := resolve(n)
 	switch *budget -= bytesPerNode + len(target.Value); {
 	case *budget < 0:
-		r.fail(n, "with its aliases expanded, the file is larger than %d MiB", maxExpandedBytes>>20)
+		r.fail(n, "the file has too many keys and values: with any aliases expanded, and %d bytes counted "+
+			"for each besides its text, they exceed %d MiB", bytesPerNode, maxExpandedBytes>>20)
 		return false
 	case depth > maxNesting:
 		r.fail(n, "the YAML is nested more than %d deep", maxNesting)

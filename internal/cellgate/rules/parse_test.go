@@ -186,10 +186,10 @@ func TestAllFaultsOfAFileAreReported(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	for _, c := range [][2]string{
-		{withLimit("unit: day, shadow_mode: true"), "4: shadow_mode has no effect in rate_limit"},
+		{withLimit("unit: day, requests_per_unit: 1, shadow_mode: true"), "4: shadow_mode has no effect in rate_limit"},
 		{withLimit("unit: day, requests_per_unit: 010"), "4: requests_per_unit is 8, since a leading 0"},
 		{withLimit("unlimited: true, requests_per_unit: 5"), "4: requests_per_unit has no effect"},
-		{withLimit("unit: day, <<: {unit: hour}"), `4: "unit" beats this <<`},
+		{withLimit("unit: day, <<: {unit: hour, requests_per_unit: 1}"), `4: "unit" beats this <<`},
 		{inRule("key: other"), `4: "key" is there twice, so line 3 has no effect`},
 		{inRule("value: ada\u00a0"), "4: value has a no-break space"},
 		{inRule("metadata: {cellgate: {burst: 5}}"), "4: metadata.cellgate does not change the rule"},
@@ -212,7 +212,7 @@ func TestBounds(t *testing.T) {
 	}
 	largest := "domain: d\n" + strings.Repeat("\n", MaxFileBytes-10)
 	for _, c := range [][2]string{
-		{bomb, "with its aliases expanded, the file is larger than 64 MiB"},
+		{bomb, "with any aliases expanded, and 32 bytes counted for each besides its text, they exceed 64 MiB"},
 		{"domain: d\ndescriptors: &all [{key: k, descriptors: *all}]", "nested more than 200 deep"},
 		{"domain: d\nmetadata: &m {<<: *m}", "nested more than 200 deep"},
 		{nested(MaxEntries + 1), "descriptors are nested more than 64 deep"},

@@ -1,6 +1,9 @@
 package rules
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // MaxEntries is how many entries a descriptor can have.
 const MaxEntries = 64
@@ -15,7 +18,13 @@ type Rule struct {
 	// Path is the domain, then each level as key or key_value, joined by dots.
 	Path     string
 	Position string // file:line
+	*Policy
 
+	levels []*node
+}
+
+// A Policy is what a rule says, wherever it stands. Rules that aliases repeat share one.
+type Policy struct {
 	Name     string
 	Replaces []string // names of rules that do not apply to a request which meets this one
 
@@ -32,9 +41,10 @@ type Rule struct {
 	// Metadata is the rule's metadata, without the key cellserver.
 	Metadata map[string]any
 
-	levels         []*node
-	countBy        []string // keys of the entries that identify a counter; nil for all
+	unit           time.Duration // of rate_limit
+	countBy        []string      // keys of the entries that identify a counter; nil for all
 	detailedMetric bool
+	extended       bool // it has metadata.cellserver
 	ownFailureMode bool // it has on_failure
 	monthly        bool // the first limit is a fixed window whose period comes from unit: month
 }

@@ -17,6 +17,8 @@ type Set struct {
 	domains map[string]*Domain
 	checked []*Domain // those with a check section
 
+	keptBytes, parseBytes int64 // of all files, and of the largest
+
 	calendarMonths bool                // see UseCalendarMonths
 	failureMode    limiter.FailureMode // see UseFailureMode
 
@@ -59,9 +61,13 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 			d.Check, s.checked = f.check, append(s.checked, d)
 		}
 		s.Warnings = append(s.Warnings, f.warnings...)
+		s.keptBytes, s.parseBytes = s.keptBytes+f.keptBytes, max(s.parseBytes, f.parseBytes)
 	}
 	if len(faults) > 0 {
 		return nil, errors.Join(faults[:min(len(faults), maxFaults)]...)
+	}
+	for _, name := range s.Domains() {
+		s.Warnings = append(s.Warnings, s.domains[name].warnings()...)
 	}
 	for _, d := range s.checked {
 		for _, m := range d.Check.mappings {

@@ -25,6 +25,8 @@ type reader struct {
 	faults   []error
 	warnings []string
 	zones    map[string]*time.Location // those loaded so far, by name
+	repeats
+	keptBytes int64 // an estimate of the memory that the rules take
 }
 
 // position returns "file:line", or just the name for rules that are not from text.
@@ -42,9 +44,7 @@ func (r *reader) fail(n *yaml.Node, format string, args ...any) {
 }
 
 func (r *reader) warn(n *yaml.Node, format string, args ...any) {
-	if len(r.warnings) < maxFaults {
-		r.warnings = append(r.warnings, position(r.file, n.Line)+": "+fmt.Sprintf(format, args...))
-	}
+	r.warnings = addWarning(r.warnings, position(r.file, n.Line), format, args...)
 }
 
 func resolve(n *yaml.Node) *yaml.Node {
@@ -185,7 +185,23 @@ func (r *reader) list(n *yaml.Node, name string) []*yaml.Node {
 
 // value returns any YAML as nil, bool, float64, string, []any or map[string]any.
 func (r *reader) value(n *yaml.Node) any {
-	switch n = resolve(n); n.Kind {
+	n = resolve(n)
+	value, ok := r.values[n]
+	if !ok {
+		value = r.newValue(n)
+		r.keptBytes += valueBytes + int64(len(n.Value))
+		if n.Kind == yaml.MappingNode {
+			r.keptBytes += mapBytes
+		}
+		if r.repeated[n] {
+			r.values[n] = value
+		}
+	}
+	return value
+}
+
+func (r *reader) newValue(n *yaml.Node) any {
+	switch n.Kind {
 	case yaml.MappingNode:
 		m := map[string]any{}
 		for _, f := range r.fields(n, "metadata") {

@@ -1,0 +1,95 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// extensionKeys are those of metadata.cellserver.
+var extensionKeys = []string{
+	"algorithm", "burst", "period", "calendar", "zone", "limits", "on_failure", "lease", "count_by", "headroom", "overdraw",
+}
+
+// addWarning leaves out a warning that an alias repeats, and any beyond maxFaults.
+func addWarning(warnings []string, position, format string, args ...any) []string {
+	if len(warnings) >= maxFaults {
+		return warnings
+	}
+	if text := position + ": " + fmt.Sprintf(format, args...); !slices.Contains(warnings, text) {
+		return append(warnings, text)
+	}
+	return warnings
+}
+
+// warnOfMisplacedKeys looks among the fields of metadata for those meant for metadata.cellserver.
+func (r *reader) warnOfMisplacedKeys(fields []field) {
+	for _, f := range fields {
+		name := f.key.Value
+		switch program, _, _ := strings.Cut(strings.ToLower(name), "."); {
+		case name == "cellserver":
+		case program == "cellserver" || program == "cellgate":
+			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver would", name)
+		case f.value.Anchor != "" && len(f.value.Content) > 0: // it stands here to be used elsewhere
+		case name == "zone" && !slices.ContainsFunc(fields, func(f field) bool { return f.key.Value == "calendar" }):
+			// Alone it would not work in metadata.cellserver either, and it is a usual name for a label.
+		case slices.Contains(extensionKeys, name):
+			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver.%[1]s would", name)
+		}
+	}
+}
+
+// warnings returns those that only the rules of a domain together show.
+func (d *Domain) warnings() []string {
+	warnings := d.top.warnOfSiblings(nil)
+	names := map[string]bool{}
+	for rule := range d.top.all {
+		if rule.Name != "" {
+			names[rule.Name] = true
+		}
+	}
+	for rule := range d.top.all {
+		for _, name := range rule.Replaces {
+			if !names[name] {
+				warnings = addWarning(warnings, rule.Position, "replaces names %.60q, but no rule of the domain has this name", name)
+			}
+		}
+	}
+	return warnings
+}
+
+func (l *level) all(yield func(*Rule) bool) { l.walk(yield) }
+
+// warnOfSiblings looks for a rule for some values that seems meant to change only the count of the
+// rule for their key.
+func (l *level) warnOfSiblings(warnings []string) []string {
+	for _, n := range l.nodes {
+		if general := l.written(Entry{Key: n.key}); n.rule != nil && general != nil && general.rule != nil {
+			if lost := n.rule.losesFrom(general.rule.Policy); lost != "" {
+				warnings = addWarning(warnings, n.position, "the rule does not inherit %s from the rule for its key at %s; "+
+					"repeat it, or write metadata: {cellserver: {}} if that is meant", lost, general.position)
+			}
+		}
+		warnings = n.children.warnOfSiblings(warnings)
+	}
+	return warnings
+}
+
+// losesFrom names a setting of general that p lacks, although p says nothing against it. Only those
+// count whose loss lets more requests pass than p seems to allow.
+func (p *Policy) losesFrom(general *Policy) string {
+	if p.extended || p.Shadow || len(p.Limits) == 0 || p.Limits[0].Count == 0 || len(general.Limits) == 0 {
+		return ""
+	}
+	switch first := &general.Limits[0]; {
+	case first.Calendar != 0 && (p.unit == general.unit || p.unit == UnitLength(first.Calendar.String())):
+		return "calendar"
+	case first.Period > general.unit && p.unit == general.unit:
+		return "period"
+	case general.ownFailureMode && first.OnFailure == limiter.FailClosed:
+		return "on_failure"
+	}
+	return ""
+}
