@@ -18,6 +18,8 @@ import (
 	"strings"
 	"syscall"
 
+	"google.golang.org/grpc/grpclog"
+
 	"github.com/cellserver/cellserver/internal/cellgate"
 	"github.com/cellserver/cellserver/internal/cellgate/settings"
 	"github.com/cellserver/cellserver/internal/version"
@@ -34,15 +36,25 @@ Usage:
 
 `
 
-// ballastBytes of heap are never touched, so they take no memory. The collector counts them, and
-// so runs after about as much garbage, rather than after every few hundred calls.
-const ballastBytes = 32 << 20
+// serviceLog takes all that the service writes to standard error.
+var serviceLog = newStderr(os.Stderr)
 
 func main() {
-	if err := run(os.Args[1:], os.Environ(), os.Stdout); err != nil {
-		for line := range strings.SplitSeq(err.Error(), "\n") {
-			fmt.Fprintln(os.Stderr, "cellgate:", line)
+	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" { // gRPC then logs only errors
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, serviceLog))
+	}
+	err := run(os.Args[1:], os.Environ(), os.Stdout)
+	if err != nil {
+		var out io.Writer = os.Stderr // a command's errors wait for their reader, such as a pager
+		if serviceLog.inUse {
+			out = serviceLog
 		}
+		for line := range strings.SplitSeq(err.Error(), "\n") {
+			fmt.Fprintln(out, "cellgate:", line)
+		}
+	}
+	serviceLog.flush()
+	if err != nil {
 		os.Exit(1)
 	}
 }
@@ -77,11 +89,8 @@ func serve(args, environ []string) error {
 	if err != nil {
 		return err
 	}
-	options := &slog.HandlerOptions{Level: config.LogLevel}
-	log := slog.New(slog.NewTextHandler(os.Stderr, options))
-	if config.LogJSON {
-		log = slog.New(slog.NewJSONHandler(os.Stderr, options))
-	}
+	serviceLog.inUse, serviceLog.json = true, config.LogJSON
+	log := serviceLog.logger(serviceLog, config.LogLevel)
 	slog.SetDefault(log)
 
 	signal.Ignore(syscall.SIGPIPE) // a log collector that has gone is no reason to stop
@@ -92,7 +101,6 @@ func serve(args, environ []string) error {
 	// Once it drains, an interrupt ends it at once.
 	context.AfterFunc(ctx, func() { signal.Reset(syscall.SIGINT) })
 
-	ballast := make([]byte, ballastBytes)
-	defer runtime.KeepAlive(ballast)
+	defer runtime.KeepAlive(cellgate.TuneCollector(os.Getenv("GOMEMLIMIT") != ""))
 	return cellgate.Run(ctx, config, log, reload)
 }

@@ -15,10 +15,12 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/cellserver/cellserver/internal/cellgate/envoy"
+	"github.com/cellserver/cellserver/internal/inflight"
 )
 
 const (
@@ -29,23 +31,29 @@ const (
 	// beyond them get goroutines of their own.
 	streamWorkers = 128
 
-	// windowBytes fixes HTTP/2's flow control windows, whose estimation would cost a ping and its
+	// windowBytes fixes a connection's flow control window, whose estimation would cost a ping and its
 	// answer for every few calls.
 	windowBytes = 4 << 20
 )
 
 // servers are those that listen.
 type servers struct {
-	grpc   *grpc.Server
+	grpc   *inflight.GRPCServer
 	http   *http.Server
 	others []*http.Server // debug and metrics
 	failed chan error
+
+	stopTicks context.CancelFunc
 }
 
 // listen opens all listeners, or none, and starts to serve.
 func (s *service) listen() (*servers, error) {
 	protocol := &envoy.Service{Gate: s.gate, Metrics: s.metrics, Answers: s.Answers}
-	all := &servers{grpc: s.grpcServer(protocol), http: s.httpServer(s.routes(protocol))}
+	budget := newBudget()
+	serveHTTP := func(server *http.Server) func(net.Listener) error {
+		return func(listener net.Listener) error { return budget.ServeHTTP(server, listener) }
+	}
+	all := &servers{grpc: s.grpcServer(protocol, budget), http: s.httpServer(s.routes(protocol))}
 	all.others = []*http.Server{s.httpServer(s.debugRoutes())}
 
 	type endpoint struct {
@@ -53,15 +61,15 @@ func (s *service) listen() (*servers, error) {
 		serve                  func(net.Listener) error
 	}
 	endpoints := []endpoint{
-		{"http", "tcp", s.Listen.HTTP, all.http.Serve},
+		{"http", "tcp", s.Listen.HTTP, serveHTTP(all.http)},
 		{"grpc", s.Listen.GRPCNetwork, s.Listen.GRPC, all.grpc.Serve},
-		{"debug", "tcp", s.Listen.Debug, all.others[0].Serve},
+		{"debug", "tcp", s.Listen.Debug, serveHTTP(all.others[0])},
 	}
 	if s.Metrics.Addr != "" {
 		routes := http.NewServeMux()
 		routes.Handle(s.Metrics.Path, s.metrics.Handler())
 		all.others = append(all.others, s.httpServer(routes))
-		endpoints = append(endpoints, endpoint{"metrics", "tcp", s.Metrics.Addr, all.others[1].Serve})
+		endpoints = append(endpoints, endpoint{"metrics", "tcp", s.Metrics.Addr, serveHTTP(all.others[1])})
 	}
 
 	var listeners []net.Listener
@@ -80,6 +88,12 @@ func (s *service) listen() (*servers, error) {
 	all.failed = make(chan error, len(endpoints))
 	for i, e := range endpoints {
 		go func() { all.failed <- fmt.Errorf("%s: %w", e.name, e.serve(listeners[i])) }()
+	}
+	ticks, stopTicks := context.WithCancel(context.Background())
+	all.stopTicks = stopTicks
+	go s.tickBudget(ticks, budget)
+	if set := s.gate.Rules(); set != nil {
+		s.warnOfLargeRules(set)
 	}
 	s.log.Info("ready", addresses...)
 	return all, nil
@@ -101,6 +115,7 @@ func listen(network, address string) (net.Listener, error) {
 
 // shutdown stops listening and waits for the requests in flight, at most for shutdownTimeout.
 func (all *servers) shutdown() {
+	defer all.stopTicks()
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, all.grpc.Stop)
@@ -115,12 +130,10 @@ func (all *servers) shutdown() {
 	}
 }
 
-func (s *service) grpcServer(protocol *envoy.Service) *grpc.Server {
+func (s *service) grpcServer(protocol *envoy.Service, budget *inflight.Budget) *inflight.GRPCServer {
 	options := []grpc.ServerOption{
-		grpc.MaxRecvMsgSize(envoy.MaxMessageBytes),
 		grpc.ConnectionTimeout(shutdownTimeout), // even Stop waits for a peer that never says a word
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.StaticStreamWindowSize(windowBytes),
 		grpc.StaticConnWindowSize(windowBytes),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			MaxConnectionAge: s.Listen.MaxConnectionAge, MaxConnectionAgeGrace: s.Listen.MaxConnectionAgeGrace,
@@ -128,10 +141,11 @@ func (s *service) grpcServer(protocol *envoy.Service) *grpc.Server {
 		// By default, a proxy that pings more than every five minutes is disconnected.
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
 	}
+	creds := insecure.NewCredentials()
 	if s.Listen.GRPCTLS != nil {
-		options = append(options, grpc.Creds(credentials.NewTLS(s.Listen.GRPCTLS)))
+		creds = credentials.NewTLS(s.Listen.GRPCTLS)
 	}
-	server := grpc.NewServer(options...)
+	server := budget.NewGRPCServer(creds, envoy.MaxMessageBytes, options...)
 	protocol.Register(server)
 	healthpb.RegisterHealthServer(server, s.health.grpc)
 	return server

@@ -12,16 +12,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
+	"github.com/cellserver/cellserver/internal/inflight"
 	"github.com/cellserver/cellserver/limiter/httplimit"
 )
 
-// maxJSONBytes is the size of the largest body. All of it is parsed before its descriptors are counted.
+// maxJSONBytes is the size of the largest body.
 const maxJSONBytes = 1 << 20
 
 // ServeHTTP answers a RateLimitRequest in JSON with a RateLimitResponse. The status is 200, 429 or,
 // if a rule fails closed, 503. A faulty request gets 400, or 413 if it is too large, and the cause.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	req, err := readRequest(w, r)
+	claim := inflight.OfRequest(r)
+	defer claim.Unpin()
+	req, err := readRequest(w, r, claim)
 	if err != nil {
 		s.Metrics.BadRequests.Inc()
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
@@ -50,12 +53,16 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	responder.SetHeaders(w.Header(), decision)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(responder.StatusCode(decision))
+	claim.Unpin() // a client that does not read can make this wait
 	w.Write(append(body, '\n'))
 }
 
-func readRequest(w http.ResponseWriter, r *http.Request) (gate.Request, error) {
+func readRequest(w http.ResponseWriter, r *http.Request, claim *inflight.Claim) (gate.Request, error) {
 	if r.ContentLength > maxJSONBytes {
 		return gate.Request{}, &http.MaxBytesError{Limit: maxJSONBytes}
+	}
+	if err := claim.Need(r.Context(), inflight.Copies*int(r.ContentLength)); err != nil {
+		return gate.Request{}, err
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxJSONBytes))
 	if err != nil {
@@ -64,11 +71,20 @@ func readRequest(w http.ResponseWriter, r *http.Request) (gate.Request, error) {
 	if len(body) == 0 {
 		return gate.Request{}, errors.New(`POST a request such as {"domain":"api","descriptors":[{"entries":[{"key":"user","value":"ada"}]}]}`)
 	}
-	return ParseJSON(body)
+	return parseJSON(body, claim)
 }
 
 // ParseJSON reads a RateLimitRequest in JSON.
-func ParseJSON(text []byte) (gate.Request, error) {
+func ParseJSON(text []byte) (gate.Request, error) { return parseJSON(text, nil) }
+
+func parseJSON(text []byte, claim *inflight.Claim) (gate.Request, error) {
+	size, err := sizeOfJSON(text)
+	if err == nil {
+		err = size.reserve(claim)
+	}
+	if err != nil {
+		return gate.Request{}, err
+	}
 	var parsed rls.RateLimitRequest
 	if err := protojson.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &parsed); err != nil {
 		return gate.Request{}, err

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
 	"github.com/cellserver/cellserver/internal/cellgate/metrics"
 	"github.com/cellserver/cellserver/internal/cellgate/settings"
+	"github.com/cellserver/cellserver/internal/inflight"
 )
 
 // MaxMessageBytes is the size of the largest request over gRPC. It must not be small: a client can
@@ -30,8 +30,8 @@ type Service struct {
 	Answers settings.Answers
 }
 
-// Register adds the service to a gRPC server, whose interceptors it does not call.
-func (s *Service) Register(server *grpc.Server) {
+// Register adds the service to a gRPC server.
+func (s *Service) Register(server *inflight.GRPCServer) {
 	desc := rls.RateLimitService_ServiceDesc
 	desc.Methods = []grpc.MethodDesc{{MethodName: "ShouldRateLimit", Handler: s.shouldRateLimit}}
 	server.RegisterService(&desc, nil)
@@ -41,11 +41,14 @@ func (s *Service) shouldRateLimit(_ any, _ context.Context, receive func(any) er
 	start := time.Now()
 	defer func() { s.Metrics.Call(time.Since(start)) }()
 
-	var raw emptypb.Empty // which keeps all fields as they came
+	var raw inflight.Message
 	if err := receive(&raw); err != nil {
 		return nil, err
 	}
-	req, err := decodeRequest(raw.ProtoReflect().GetUnknown())
+	if err := sizeOfMessage(raw.Bytes).reserve(raw.Claim); err != nil {
+		return nil, status.Error(codes.ResourceExhausted, err.Error())
+	}
+	req, err := decodeRequest(raw.Bytes)
 	if err != nil {
 		s.Metrics.BadRequests.Inc()
 		return nil, status.Error(codes.InvalidArgument, err.Error())

@@ -20,6 +20,7 @@ import (
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
 	"github.com/cellserver/cellserver/internal/cellgate/gatetest"
 	"github.com/cellserver/cellserver/internal/cellgate/settings"
+	"github.com/cellserver/cellserver/internal/inflight"
 )
 
 const shop = `
@@ -45,7 +46,10 @@ func of(keys ...string) string {
 }
 
 func (s *Service) call(request []byte) (*rls.RateLimitResponse, error) {
-	response, err := s.shouldRateLimit(nil, context.Background(), func(m any) error { return proto.Unmarshal(request, m.(proto.Message)) }, nil)
+	response, err := s.shouldRateLimit(nil, context.Background(), func(m any) error {
+		m.(*inflight.Message).Bytes = request
+		return nil
+	}, nil)
 	typed, _ := response.(*rls.RateLimitResponse)
 	return typed, err
 }
