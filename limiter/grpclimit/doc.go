@@ -9,11 +9,11 @@
 //	Internal                     a limit from LimitsFunc is invalid
 //
 // ResourceExhausted comes with a google.rpc.RetryInfo, unless the call can never pass. Its delay is
-// the wait plus random jitter of up to a fifth of it, or a second if that is more, rounded up to
+// the wait plus random jitter, whose bound is a fifth of it but from 1 to 30 seconds, rounded up to
 // seconds. The trailer grpc-retry-pushback-ms tells clients with a retry policy the same.
 //
 // The metadata ratelimit-policy and ratelimit describe each limit, as the HTTP fields of those
-// names do. They are in the header of a stream that is allowed, and otherwise in the trailer,
-// because gRPC does not retry a call that has received a header. A response names limits, but never
-// holds a key or the text of an error.
+// names do. They are in the header of a stream that sends a message or a header, and otherwise in
+// the trailer, because gRPC does not retry a call that has received a header. A response names
+// limits, but never holds a key or the text of an error.
 package grpclimit

@@ -38,6 +38,9 @@ var echo = grpc.ServiceDesc{
 			}
 			return nil
 		},
+	}, {
+		StreamName: "Fail", ClientStreams: true, ServerStreams: true,
+		Handler: func(any, grpc.ServerStream) error { return status.Error(codes.Unavailable, "later") },
 	}},
 }
 

@@ -35,8 +35,8 @@ func TestUnary(t *testing.T) {
 			t.Fatalf("got %q with %v", st.Message(), st.Details())
 		}
 		wait := st.Details()[0].(*errdetails.RetryInfo).RetryDelay.AsDuration()
-		if wait < time.Hour || wait > 72*time.Minute {
-			t.Errorf("RetryDelay %v, want 1h to 1h12m", wait)
+		if wait < time.Hour || wait > time.Hour+30*time.Second {
+			t.Errorf("RetryDelay %v, want 1h to 1h0m30s", wait)
 		}
 		expectField(t, trailer, "ratelimit", `"api%0A";r=0;t=3600`)
 		expectField(t, trailer, "grpc-retry-pushback-ms", strconv.FormatInt(wait.Milliseconds(), 10))
@@ -153,6 +153,24 @@ func TestServerStreamIsChargedOnce(t *testing.T) {
 	})
 }
 
+func TestStreamThatFailsAtOnceIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := grpclimit.Config{Limits: hourly("api", 5)}
+		conn := connect(t, newLimiter(t, limiter.Config{}), config, grpc.WithDefaultServiceConfig(`{
+			"methodConfig": [{"name": [{}], "retryPolicy": {
+				"maxAttempts": 3, "initialBackoff": "0.1s", "maxBackoff": "0.1s", "backoffMultiplier": 1,
+				"retryableStatusCodes": ["UNAVAILABLE"]}}]}`))
+		stream, err := conn.NewStream(t.Context(), &echo.Streams[1], "/test.Echo/Fail")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := stream.RecvMsg(&healthpb.HealthCheckRequest{}); status.Code(err) != codes.Unavailable {
+			t.Errorf("got %v", err)
+		}
+		expectField(t, stream.Trailer(), "ratelimit", `"api";r=2;t=720`) // after three attempts
+	})
+}
+
 type counter struct{ plain, marked atomic.Int64 }
 
 func (c *counter) ObserveHealth(string, error) {}
@@ -202,8 +220,8 @@ func TestShadow(t *testing.T) {
 
 type idleStream struct{ grpc.ServerStream }
 
-func (idleStream) Context() context.Context    { return context.Background() }
-func (idleStream) SetHeader(metadata.MD) error { return nil }
+func (idleStream) Context() context.Context { return context.Background() }
+func (idleStream) SetTrailer(metadata.MD)   {}
 
 func TestFromContext(t *testing.T) {
 	in := newInterceptor(t, newLimiter(t, limiter.Config{}), grpclimit.Config{Limits: hourly("api", 5)})

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
@@ -23,12 +24,15 @@ func (in *Interceptor) Stream(
 			return newRefusal(s.ctx, d).end(ss)
 		}
 		if !in.config.Shadow {
-			_ = ss.SetHeader(quotaMetadata(d)) // fails if an earlier interceptor sent the header
+			quota := quotaMetadata(d)
+			s.quota.Store(&quota)
+			defer s.quotaToTrailer()
 		}
 		s.ctx = middleware.NewContext(s.ctx, d, permit)
 	}
 	err := handler(server, s)
 	if r := s.refusal.Load(); r != nil {
+		s.quota.Store(nil) // the refusal has later figures
 		return r.end(ss)
 	}
 	return err
@@ -40,10 +44,35 @@ type stream struct {
 	ctx         context.Context
 	interceptor *Interceptor
 	info        *grpc.StreamServerInfo
-	refusal     atomic.Pointer[refusal] // a handler may receive in another goroutine
+	refusal     atomic.Pointer[refusal]     // a handler may receive in another goroutine
+	quota       atomic.Pointer[metadata.MD] // until it is in the header or the trailer
 }
 
 func (s *stream) Context() context.Context { return s.ctx }
+
+func (s *stream) SendHeader(md metadata.MD) error {
+	s.quotaToHeader()
+	return s.ServerStream.SendHeader(md)
+}
+
+func (s *stream) SendMsg(message any) error {
+	s.quotaToHeader()
+	return s.ServerStream.SendMsg(message)
+}
+
+// quotaToHeader is called as late as it can be. A header that is set goes out before an error too,
+// and the client then cannot retry.
+func (s *stream) quotaToHeader() {
+	if quota := s.quota.Swap(nil); quota != nil && s.SetHeader(*quota) != nil {
+		s.SetTrailer(*quota) // the header has been sent by other means
+	}
+}
+
+func (s *stream) quotaToTrailer() {
+	if quota := s.quota.Swap(nil); quota != nil {
+		s.SetTrailer(*quota)
+	}
+}
 
 // RecvMsg charges after receiving, so that the end of the stream costs nothing. The one request of
 // a client that does not stream was paid for when the stream opened.

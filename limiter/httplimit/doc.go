@@ -4,7 +4,7 @@
 // calls the handler or refuses the request:
 //
 //	429  the request is over a limit; Retry-After says when to try again
-//	503  the store failed and a limit is FailClosed, the Limiter is closed, or the context ended
+//	503  the store failed and a limit is FailClosed, the Limiter is closed, or the deadline passed
 //	500  a limit from LimitsFunc is invalid
 //
 // Allowed and refused requests alike get the X-RateLimit and IETF RateLimit header fields. A

@@ -36,8 +36,8 @@ var (
 // before t. A Concurrency limit has qu="concurrent-requests" in place of w, and no reset.
 //
 // A limit without figures, such as one that failed open, appears in RateLimit-Policy only. Bytes of
-// a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter
-// of up to a fifth of the wait, or a second if that is more.
+// a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter,
+// whose bound is a fifth of the wait, but from 1 to 30 seconds.
 //
 // If h has the fields of an earlier decision, the two lists are extended, and the X-RateLimit
 // fields show the limit that is exceeded or else has the smaller share of its tokens left.

@@ -74,7 +74,15 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.next.ServeHTTP(w, r)
 		return
 	}
-	permit, d := middleware.Acquire(r.Context(), h.limiter, limits, h.config.Shadow)
+	// net/http cancels the context of a client that has only closed its half of the connection, and
+	// still waits for the response. So only a deadline ends the decision.
+	ctx := context.WithoutCancel(r.Context())
+	if deadline, ok := r.Context().Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	permit, d := middleware.Acquire(ctx, h.limiter, limits, h.config.Shadow)
 	defer permit.Release()
 	if !h.config.Shadow {
 		h.config.Responder.SetHeaders(w.Header(), d)

@@ -104,10 +104,16 @@ func TestCallThatCanNeverPass(t *testing.T) {
 }
 
 func TestEndedContext(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
+	h := wrap(t, httplimit.Config{Limits: hourly("api", 1)}, hello)
+	expired, cancel := context.WithTimeout(t.Context(), -time.Second)
+	defer cancel()
+	expect(t, serve(h, request().WithContext(expired)), 503, "Retry-After", "", "RateLimit", "", "Cache-Control", "no-store")
+
+	// This is all that a handler sees of a client that has closed its half of the connection.
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	w := serve(wrap(t, httplimit.Config{Limits: hourly("api", 1)}, hello), request().WithContext(ctx))
-	expect(t, w, 503, "Retry-After", "", "RateLimit", "", "Cache-Control", "no-store")
+	expect(t, serve(h, request().WithContext(cancelled)), 200)
+	expect(t, serve(h, request().WithContext(cancelled)), 429)
 }
 
 func TestStoreIsDown(t *testing.T) {

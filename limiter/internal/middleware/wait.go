@@ -11,18 +11,20 @@ import (
 // maxWait leaves room for jitter and rounding in a Duration.
 const maxWait = 200 * 365 * 24 * time.Hour
 
+const maxJitter = 30 * time.Second
+
 // RetryAfter returns the whole seconds that a refused client is told to wait, or 0 if the call is
 // not over a limit or can never pass.
 //
-// Jitter of up to a fifth of the wait, or a second if that is more, keeps clients that were refused
-// together from returning together. It only adds, so a client that obeys is never early. Nor is the
-// result less than the t of a limit that is exceeded.
+// Random jitter keeps clients that were refused together from returning together. Its bound is a
+// fifth of the wait, but from 1 to 30 seconds. It only adds, so a client that obeys is never early.
+// Nor is the result less than the t of a limit that is exceeded.
 func RetryAfter(d limiter.Decision) int64 {
 	if !d.OverLimit() || d.RetryAfter <= 0 {
 		return 0
 	}
 	wait := min(d.RetryAfter, maxWait)
-	wait += rand.N(max(time.Second, wait/5))
+	wait += rand.N(min(max(time.Second, wait/5), maxJitter))
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Exceeded {
 			wait = max(wait, min(untilMoreQuota(s), maxWait))

@@ -27,8 +27,9 @@ func TestRetryAfterRange(t *testing.T) {
 		{500 * time.Millisecond, 1, 2},
 		{2500 * time.Millisecond, 3, 4},
 		{49500 * time.Millisecond, 50, 60},
+		{30*24*time.Hour + 500*time.Millisecond, 2_592_001, 2_592_031},
 	} {
-		// The rarest value has a chance of 4%, so this many draws do not miss it.
+		// The rarest value has a chance of over 1%, so this many draws do not miss it.
 		least, most := int64(math.MaxInt64), int64(0)
 		for range 5000 {
 			got := RetryAfter(overLimit(test.wait))
