@@ -108,7 +108,7 @@ func (r *request) askPermits(ctx context.Context) (cancelled bool) {
 		calls[n] = r.remote.command("CL.ACQUIRE")
 		calls[n].Args = append(calls[n].Args, string(it.key), strconv.FormatInt(it.rule.capacity(), 10),
 			strconv.FormatInt(r.Limits[i].TTL.Milliseconds(), 10), r.permit.id)
-		calls[n].Start()
+		r.startCall(calls[n])
 	}
 	for n, i := range indexes {
 		switch err := r.receivePermit(ctx, i, calls[n]); {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 )
 
 // Settle corrects an estimate once the real cost is known. For the limits of d that have this name,
@@ -19,11 +20,13 @@ import (
 // would have, which is early by at most the time between d and the refund.
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
-// for a call that was refused or that failed open, and corrects a local decision locally.
+// for a call that was refused. If the failure mode allowed the call, the store is charged the whole
+// cost when it is back, and a local decision is also corrected locally.
 //
 // The correction is made even if ctx has ended, so a client cannot avoid it by disconnecting. It
-// waits at most [Config.Timeout]. After an error the store may or may not have applied it, and it
-// is not sent again; under FailLocal, a charge is then applied in process.
+// gives the store [Config.Timeout]. Do not repeat it after an error: a correction that has not reached
+// the store is kept, and sent when the store is back unless its window has ended. One whose reply is
+// lost is not sent again; see [ChargeObserver]. Under FailLocal, a charge is also applied in process.
 func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int64) error {
 	if cost < 0 {
 		return fmt.Errorf("limiter: the cost for %q is negative", name)
@@ -36,7 +39,7 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency {
 			found = true
-			if d.Allowed && s.Source.Counted() {
+			if d.Allowed && (s.Source.Counted() || s.Source == SourceFailOpen) {
 				errs = append(errs, l.settle(s, cost, deadline))
 			}
 		}
@@ -57,6 +60,16 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		// could not bring back.
 		cost = min(cost, limitstate.MaxLogCount)
 	}
+	c := charge{name: s.Name, rule: rule}
+	if l.remote != nil {
+		c.key = string(appendKey(nil, l.config.Prefix, &s.Limit, s.part))
+		if s.Source == SourceLocal || s.Source == SourceFailOpen {
+			l.owe(s, c, cost)
+		}
+	}
+	if s.Source == SourceFailOpen {
+		return nil
+	}
 	// A call that has paid nothing so far belongs to the window of this charge.
 	first, asked := s.charged == 0, l.now()
 	tokens := min(cost-s.charged, rule.maxDebit())
@@ -69,14 +82,35 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		}
 		return l.debitLocal(s, tokens)
 	}
-	answer, err := l.debit(appendKey(nil, l.config.Prefix, &s.Limit, s.part), rule, tokens, s.windowEnd, deadline)
-	if err == nil && first {
-		s.windowEnd = answer.windowEnd(rule, asked)
+	c.tokens = tokens
+	answer, err := l.correct(c, s.windowEnd, deadline)
+	if answer != (reply{}) {
+		l.remember(l.hash(appendKey(nil, l.config.Prefix, &s.Limit, whole)), &s.Limit, rule, answer, 0, asked)
+		if first {
+			s.windowEnd = answer.windowEnd(rule, asked)
+		}
 	}
 	if err != nil && tokens > 0 && s.OnFailure == FailLocal {
 		return errors.Join(err, l.debitLocal(s, tokens))
 	}
 	return err
+}
+
+// owe has the backlog settle a call that the store has not decided.
+func (l *Limiter) owe(s *Status, c charge, cost int64) {
+	if s.unanswered {
+		cost = max(cost-s.Cost, 0)
+	}
+	if c.tokens = cost - s.owed; c.tokens == 0 {
+		return
+	}
+	if s.owed == 0 && s.Source == SourceFailOpen {
+		s.windowEnd = l.localWindowEnd(s, l.now())
+	}
+	if s.owed = cost; c.tokens < 0 && c.rule.window {
+		c.sendBy = s.windowEnd
+	}
+	l.keep(c)
 }
 
 func (l *Limiter) debitLocal(s *Status, tokens int64) error {
@@ -86,19 +120,11 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 	}
 	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(l.config.LocalShare)
 	tokens = min(tokens, rule.maxDebit())
+	l.resume(key, &s.Limit)
 	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
 		return fmt.Errorf("limiter: %w", err)
 	}
 	return nil
-}
-
-// debit charges or refunds tokens in the store.
-func (l *Limiter) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) (reply, error) {
-	answer, err := l.remote.debit(key, rule, tokens, windowEnd, deadline)
-	if tokens < 0 {
-		l.refunded(l.hash(key), rule)
-	}
-	return answer, err
 }
 
 // refunded keeps the deny cache and the leases from refusing calls that a refund has made room for.
@@ -112,7 +138,7 @@ func (l *Limiter) refunded(hash uint64, rule rule) {
 // giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits
 // nobody; the breaker or the log reports the cause.
 func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.Duration) {
-	_, _ = l.debit(key, rule, -tokens, windowEnd, l.now()+l.longTimeout())
+	_, _ = l.correct(charge{key: string(key), rule: rule, tokens: -tokens}, windowEnd, l.now()+l.longTimeout())
 }
 
 // Reset forgets what the limits have counted, in the store and in this Limiter, so that they are
@@ -148,11 +174,15 @@ func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
 		return err
 	}
 	for _, key := range wholeKeys {
+		if l.answers != nil {
+			l.answers.Take(l.hash(key), func(lastanswer.Answer) {})
+		}
 		l.local.Delete(key)
 	}
 	if l.remote == nil {
 		return nil
 	}
+	l.backlog.forget(keys)
 	err := l.remote.delete(ctx, keys, l.now()+l.longTimeout())
 	for _, key := range keys {
 		l.forgetRefusal(l.hash(key))

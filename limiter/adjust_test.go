@@ -93,13 +93,17 @@ func TestSettleWhileTheStoreIsAway(t *testing.T) {
 		if l.Settle(t.Context(), byStore, "quota", 21) == nil {
 			t.Error("no error from a stopped store")
 		}
-		wantDecision(t, l.Allow(t.Context(), daily), "allowed by local, 69 left, error")
+		wantDecision(t, l.Allow(t.Context(), daily), "allowed by local, 68 left, error")
 
 		f.resume()
 		synctest.Wait()
 		settle(t, l, byStore, "quota", 21)
 		if got := f.used(daily); got != 22 { // 21, and the call that was sent before it timed out
 			t.Errorf("the store has charged %d, want 22", got)
+		}
+		time.Sleep(time.Second)
+		if got := f.used(daily); got != 31 { // and the rest of that call's cost
+			t.Errorf("the store has charged %d, want 31", got)
 		}
 	})
 }

@@ -29,8 +29,12 @@ type Config struct {
 	// turns TLS on, whatever the scheme of URL.
 	TLS *tls.Config
 
-	// Timeout is how long a call waits for the store before its failure mode applies. The default
-	// is 5 ms. It should be several times the network's round trip.
+	// Timeout is how long the store may take before a call's failure mode applies. It should be
+	// several times the network's round trip. The default is 5 ms, or 500 ms for a call with a limit
+	// that is FailClosed.
+	//
+	// The time that this process takes to send a command and to read its reply does not count, up to
+	// a second. So a process that is short of CPU keeps using the store.
 	Timeout time.Duration
 
 	// ConnectTimeout bounds an attempt to connect, and so how long New blocks. The default is 1 s.
@@ -49,7 +53,8 @@ type Config struct {
 	LocalShare float64
 
 	// MaxLocalBytes bounds the memory for decisions made in process. When it runs short, the keys
-	// that were used least are forgotten. The default is 64 MiB, and the minimum 8 MiB.
+	// that were used least are forgotten. A sixteenth of it is for the store's last answers, and a
+	// sixteenth for charges that wait for the store. The default is 64 MiB, and the minimum 8 MiB.
 	MaxLocalBytes int
 
 	// DisableDenyCache has the store asked even about a call that it refused a moment ago. Without
@@ -57,6 +62,7 @@ type Config struct {
 	DisableDenyCache bool
 
 	// Logger gets a record when a master fails and when it recovers. The default is slog.Default().
+	// It is called from a goroutine of its own, so a log that blocks delays no call.
 	Logger *slog.Logger
 
 	// Observer, if set, is told of every decision and of the store's health.
@@ -71,8 +77,9 @@ type Observer interface {
 	// only the last attempt, and no sleep.
 	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
 
-	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, and
-	// with nil when it uses that master again or no longer needs it.
+	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, or that
+	// master refuses a command which a limit needs. It is called with nil when that has ended or the
+	// Limiter no longer needs the master.
 	ObserveHealth(addr string, err error)
 }
 
@@ -88,7 +95,20 @@ type PermitObserver interface {
 	ObservePermitLost(name string)
 }
 
+// A ChargeObserver is an Observer that is also told about charges that the Limiter has given up.
+type ChargeObserver interface {
+	Observer
+
+	// ObserveChargeDropped is called for tokens of Debit, Credit or Settle that the store may never
+	// have received: it rejected them, their reply was lost, or they waited for it until their window
+	// had ended, their room had run out or the Limiter was closed. A refund's tokens are negative.
+	ObserveChargeDropped(name string, tokens int64)
+}
+
 const (
+	// defaultClosedTimeout is the default Timeout of a call that would otherwise be refused.
+	defaultClosedTimeout = 500 * time.Millisecond
+
 	defaultPrefix = "rl:"
 	minLocalShare = 0.0001
 	minLocalBytes = 8 << 20

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -16,7 +15,8 @@ import (
 //
 // The Decision is Allowed unless a limit is now overdrawn, is invalid or fails closed. Its
 // RetryAfter is the time until there is a token again. As with Settle, the charge is made even if
-// ctx has ended, it is never sent twice, and the Observer is not told.
+// ctx has ended, it is kept while the store is away and never applied twice, and ObserveDecision is
+// not called. A debt stops growing at the most that a key can record.
 func (l *Limiter) Debit(ctx context.Context, limits ...Limit) Decision {
 	return l.transfer(ctx, limits, 1)
 }
@@ -47,29 +47,24 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 }
 
 func (r *request) transferInStore(sign int64) {
-	calls := make([]*store.Call, len(r.items))
+	charges, calls := make([]charge, len(r.items)), make([]*store.Call, len(r.items))
 	for i := range r.items {
-		it := &r.items[i]
-		tokens := sign * min(r.Limits[i].Cost, it.rule.maxDebit())
-		it.group, calls[i] = i, r.remote.limitCommand("CL.PDEBIT", it.key, it.rule, tokens)
-		calls[i].Keep = true
-		calls[i].Start()
+		s, it := &r.Limits[i], &r.items[i]
+		charges[i] = charge{name: s.Name, key: string(it.key), rule: it.rule, tokens: sign * min(s.Cost, it.rule.maxDebit())}
+		it.group, calls[i] = i, r.startCharge(charges[i])
 	}
 	for i, call := range calls {
 		s, it := &r.Limits[i], &r.items[i]
-		if integers, err := r.remote.wait(context.Background(), call, r.deadline(), replyIntegers); err != nil {
+		answer, err := r.finishCharge(charges[i], call, r.start+r.config.Timeout)
+		if err != nil {
 			r.fail(i, err)
-		} else {
-			answer := parseReply(integers, time.Millisecond)
-			s.Source, s.Exceeded = SourceStore, answer.first != 0
-			s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
-			s.setRemaining(answer.remaining)
-			r.consider(i)
+			continue
 		}
-		call.Release()
-		if sign < 0 {
-			r.refunded(it.hash, it.rule)
-		}
+		s.Source, s.Exceeded = SourceStore, answer.first != 0
+		s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
+		s.setRemaining(answer.remaining)
+		r.remember(it.wholeHash, &s.Limit, it.rule, answer, 0, r.start)
+		r.consider(i)
 	}
 }
 
@@ -77,10 +72,11 @@ func (r *request) transferLocally(i int, sign int64) {
 	s := &r.Limits[i]
 	share := s.Limit
 	share.Cost = 0 // the share need not grow to fit a cost that may overdraw it
+	r.resume(r.items[i].wholeKey, &share)
 	rule := share.localRule(r.config.LocalShare)
 	tokens := sign * min(s.Cost, rule.maxDebit())
 	g, err := r.local.Debit(r.unixNanos(r.now()), r.items[i].wholeKey, rule.inMilliseconds(), tokens, math.MaxInt64)
-	if err != nil { // the debt is already as large as a key can record
+	if err != nil { // as in askLocal
 		r.Err, s.Source = fmt.Errorf("limiter: %w", err), SourceFailClosed
 	} else {
 		s.setLocal(&g)

@@ -65,6 +65,10 @@ type Status struct {
 	part      int           // of a Split limit, the one that was called
 	charged   int64         // tokens that the call has taken, including corrections
 	windowEnd time.Duration // on the Limiter's clock; the charged window lasts at least until then
+
+	// These are for a call that the store has not decided.
+	unanswered bool  // it may have charged Cost all the same
+	owed       int64 // tokens that Settle has given to the backlog
 }
 
 // A Source is what made a decision.

@@ -336,7 +336,7 @@ func TestRedisCell(t *testing.T) {
 				t.Errorf("got %v, want ErrUnsupported", err)
 			}
 		}
-		if r.wantHealth(t); r.logged("does not know CL.PTHROTTLE") != 1 {
+		if r.wantHealth(t, "a:1 false"); r.logged("rejects a command") != 1 {
 			t.Errorf("the log is:\n%s", &r.log)
 		}
 

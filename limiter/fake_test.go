@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
@@ -310,7 +311,7 @@ type recorder struct {
 	health    []string
 	decisions int
 
-	permitsHeld, permitsLost atomic.Int64
+	permitsHeld, permitsLost, tokensDropped atomic.Int64
 }
 
 func (r *recorder) Write(p []byte) (int, error) {
@@ -335,7 +336,10 @@ func (r *recorder) ObservePermits(_ string, change int) { r.permitsHeld.Add(int6
 
 func (r *recorder) ObservePermitLost(string) { r.permitsLost.Add(1) }
 
+func (r *recorder) ObserveChargeDropped(_ string, tokens int64) { r.tokensDropped.Add(tokens) }
+
 func (r *recorder) logged(text string) int {
+	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return strings.Count(r.log.String(), text)
@@ -343,6 +347,7 @@ func (r *recorder) logged(text string) int {
 
 func (r *recorder) wantHealth(t *testing.T, want ...string) {
 	t.Helper()
+	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Equal(r.health, want) {

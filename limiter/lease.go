@@ -25,7 +25,7 @@ func (r *request) askLeases(ctx context.Context) {
 		}
 		id := r.leaseID(it.hash, it.rule)
 		if it.lease = r.leases.Get(id); it.lease == nil {
-			if it.lease = r.leases.Add(id, r.bucket(bytes.Clone(it.key), it.rule)); it.lease == nil {
+			if it.lease = r.leases.Add(id, r.bucket(s.Limit, bytes.Clone(it.key), it.wholeHash, it.rule)); it.lease == nil {
 				continue
 			}
 		}
@@ -51,7 +51,7 @@ func (r *request) askLeases(ctx context.Context) {
 }
 
 // bucket returns a lease's way to a key in the store.
-func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
+func (l *Limiter) bucket(lim Limit, key []byte, wholeHash uint64, rule rule) lease.Bucket {
 	return lease.Bucket{
 		MaxTokens: rule.capacity() / leaseDivisor,
 		Interval:  rule.timeFor(1),
@@ -60,7 +60,11 @@ func (l *Limiter) bucket(key []byte, rule rule) lease.Bucket {
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
 			call := l.remote.limitCommand("CL.PTAKE", key, rule, tokens)
+			call.Optional = true
 			answer, err := l.remote.do(context.Background(), call, asked+l.longTimeout())
+			if err == nil {
+				l.remember(wholeHash, &lim, rule, answer, 1, asked)
+			}
 			if answer.first > 0 { // other calls may have been refused for want of these tokens
 				l.forgetRefusal(l.hash(key))
 			}

@@ -87,7 +87,7 @@ func TestLeasedTokensGoBack(t *testing.T) {
 func TestLeaseEndsWhileTheStoreIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
-		l, r := f.limiter(t, Config{})
+		l, r := f.limiter(t, Config{Timeout: 5 * time.Millisecond})
 		lim := failing(leased, FailClosed)
 		admitted(l, 3000, lim)
 		synctest.Wait()
@@ -120,7 +120,7 @@ func TestForbiddenLeaseIsLogged(t *testing.T) {
 		l, r := f.limiter(t, Config{})
 		d, _ := callFor(l, time.Second, leased)
 		wantDecision(t, d, "allowed by store, 7000 left")
-		if r.wantHealth(t); r.logged("cl.ptake") != 1 {
+		if r.wantHealth(t, "a:1 false"); r.logged("rejects a command") != 1 {
 			t.Errorf("the log is:\n%s", &r.log)
 		}
 	})

@@ -110,13 +110,15 @@ var algorithmNames = [...]string{
 type FailureMode uint8
 
 const (
-	// FailLocal applies the limit, times [Config.LocalShare], in this process.
+	// FailLocal applies the limit, times [Config.LocalShare], in this process. It goes on from the
+	// store's last answer to this Limiter for the key.
 	FailLocal FailureMode = iota
 
 	// FailOpen allows the call.
 	FailOpen
 
-	// FailClosed refuses the call.
+	// FailClosed refuses the call. By default such a call waits much longer for the store; see
+	// [Config.Timeout].
 	FailClosed
 )
 

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/denycache"
+	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/local"
 	"github.com/cellserver/cellserver/limiter/internal/store"
@@ -32,26 +34,30 @@ const sweepInterval = time.Second
 // A Limiter decides whether calls may go ahead. It is safe for concurrent use, and a program needs
 // only one: the more calls share it, the deeper its pipelines.
 type Limiter struct {
-	config   Config
+	config        Config
+	closedTimeout time.Duration // replaces Timeout for calls that fail closed
+
 	epoch    time.Time // instants are durations since then, by the monotonic clock
 	seed     maphash.Seed
 	requests sync.Pool // of *request
 	local    *local.Table
 	log      *logger
 
+	backlog        backlog
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
 
 	// These are nil without a URL.
-	remote *remote
-	denied *denycache.Cache // also if disabled
-	leases *lease.Table
-	turns  *[1024]atomic.Uint32 // of split limits, by the hash of their key
+	remote  *remote
+	denied  *denycache.Cache // also if disabled
+	leases  *lease.Table
+	answers *lastanswer.Table
+	turns   *[1024]atomic.Uint32 // of split limits, by the hash of their key
 
-	closeOnce sync.Once
-	closed    atomic.Bool
-	stop      chan struct{}
-	sweeping  sync.WaitGroup
+	closeOnce  sync.Once
+	closed     atomic.Bool
+	stop       chan struct{}
+	background sync.WaitGroup
 }
 
 // New returns a Limiter, which must be closed after use. It blocks until it has connected, for at
@@ -61,27 +67,30 @@ func New(config Config) (*Limiter, error) { return newLimiter(config, nil) }
 
 // newLimiter is New with a replacement for the network, for tests.
 func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limiter, error) {
+	closedTimeout := cmp.Or(config.Timeout, defaultClosedTimeout)
 	config.setDefaults()
-	if err := config.validate(); err != nil {
+	err := config.validate()
+	if err != nil {
 		return nil, err
 	}
+	var target store.Target
 	if config.URL == "" {
 		config.LocalShare = 1 // nobody else has a share
+	} else if target, err = store.ParseURL(config.URL); err != nil {
+		return nil, fmt.Errorf("limiter: URL: %w", err)
 	}
 	l := &Limiter{
-		config: config,
-		epoch:  time.Now(),
-		seed:   maphash.MakeSeed(),
-		local:  local.New(config.MaxLocalBytes),
-		log:    &logger{Logger: config.Logger},
-		stop:   make(chan struct{}),
+		config:        config,
+		closedTimeout: closedTimeout,
+		epoch:         time.Now(),
+		seed:          maphash.MakeSeed(),
+		local:         local.New(config.MaxLocalBytes),
+		log:           newLogger(config.Logger),
+		stop:          make(chan struct{}),
 	}
 	l.permitObserver, _ = config.Observer.(PermitObserver)
 	if config.URL != "" {
-		target, err := store.ParseURL(config.URL)
-		if err != nil {
-			return nil, fmt.Errorf("limiter: URL: %w", err)
-		}
+		l.answers = lastanswer.New(config.MaxLocalBytes / 16)
 		if !config.DisableDenyCache {
 			l.denied = new(denycache.Cache)
 		}
@@ -91,31 +100,38 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 			Target:         target,
 			TLSConfig:      config.TLS,
 			Timeout:        config.Timeout,
+			LongTimeout:    closedTimeout,
 			ConnectTimeout: config.ConnectTimeout,
 			DeadTimeout:    3 * l.longTimeout(),
 			MaxPending:     config.MaxPending,
 			OnHealth:       l.healthChanged,
 			Dial:           dial,
 		})}
+		l.background.Go(func() { l.every(flushInterval, l.flush) })
 	}
-	l.sweeping.Go(l.sweep)
+	l.background.Go(func() { l.every(sweepInterval, func() { l.local.Sweep(l.unixNanos(l.now())) }) })
 	return l, nil
 }
 
-// Close gives leased tokens and the places of permits back, and closes the connections. Permits that
-// are still held are lost, so let their calls end first. Later calls are refused with ErrClosed. Close
-// may be called more than once, and always returns nil.
+// Close gives leased tokens and the places of permits back, tries once more to send the charges that
+// it has kept, and closes the connections. Permits that are still held are lost, so let their calls
+// end first. Later calls are refused with ErrClosed. Close may be called more than once, and always
+// returns nil.
 func (l *Limiter) Close() error {
 	l.closeOnce.Do(func() {
 		l.closed.Store(true)
 		close(l.stop)
 		l.permits.close()
+		l.background.Wait()
 		if l.remote != nil {
+			var closing sync.WaitGroup
+			closing.Go(l.closeBacklog)
 			l.leases.Close()
+			closing.Wait()
 			l.remote.client.Close()
 		}
-		l.sweeping.Wait()
 		l.local.Clear()
+		l.log.close()
 	})
 	return nil
 }
@@ -123,7 +139,7 @@ func (l *Limiter) Close() error {
 // Allow takes each limit's Cost from all of the limits, or from none if one refuses. There may be
 // up to 64, each with a name or key of its own.
 //
-// It waits at most [Config.Timeout] for the store, and then decides by each limit's failure mode.
+// It gives the store [Config.Timeout] to answer, and then decides by each limit's failure mode.
 // The store may still charge a call that timed out, once. A call with an invalid limit, or whose
 // context ends before the store has answered, is refused.
 //
@@ -168,13 +184,14 @@ func (l *Limiter) unixNanos(instant time.Duration) int64 { return l.epoch.UnixNa
 // longTimeout is for commands that no request is waiting for.
 func (l *Limiter) longTimeout() time.Duration { return max(l.config.Timeout, l.config.ConnectTimeout) }
 
-func (l *Limiter) sweep() {
-	ticker := time.NewTicker(sweepInterval)
+// every calls work at an interval, until the Limiter is closed.
+func (l *Limiter) every(interval time.Duration, work func()) {
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ticker.C:
-			l.local.Sweep(l.unixNanos(l.now()))
+			work()
 		case <-l.stop:
 			return
 		}

@@ -1,37 +1,100 @@
 package limiter
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"time"
 )
 
-// repeatInterval is how often a fault that recurs with every call is logged.
-const repeatInterval = time.Minute
+const (
+	// repeatInterval is how often a fault that recurs with every call is logged.
+	repeatInterval = time.Minute
 
-// A logger writes the few records that a Limiter has.
+	// maxQueuedRecords wait for a handler that is stalled. Further ones are dropped.
+	maxQueuedRecords = 64
+
+	// logCloseTimeout is how long Close waits for such a handler.
+	logCloseTimeout = time.Second
+)
+
+// A logger writes the few records that a Limiter has. It does so from a goroutine of its own, so
+// that a log which nobody reads holds up no decision.
 type logger struct {
-	*slog.Logger
-	nextInvalid, nextRejected atomic.Int64 // instants before which these are not logged again
+	handler       slog.Handler
+	queue         chan slog.Record
+	stop, stopped chan struct{}
+
+	nextInvalid, nextRejected, nextDropped atomic.Int64 // instants before which these are not logged again
+}
+
+func newLogger(to *slog.Logger) *logger {
+	l := &logger{
+		handler: to.Handler(), queue: make(chan slog.Record, maxQueuedRecords),
+		stop: make(chan struct{}), stopped: make(chan struct{}),
+	}
+	go l.write()
+	return l
+}
+
+func (l *logger) write() {
+	defer close(l.stopped)
+	for {
+		select {
+		case record := <-l.queue:
+			_ = l.handler.Handle(context.Background(), record) // as slog.Logger does
+		case <-l.stop:
+			if len(l.queue) == 0 {
+				return
+			}
+		}
+	}
+}
+
+// close returns when the queue is written.
+func (l *logger) close() {
+	close(l.stop)
+	select {
+	case <-l.stopped:
+	case <-time.After(logCloseTimeout):
+	}
+}
+
+func (l *logger) log(level slog.Level, message string, args ...any) {
+	if !l.handler.Enabled(context.Background(), level) {
+		return
+	}
+	record := slog.NewRecord(time.Now(), level, message, 0)
+	record.Add(args...)
+	select {
+	case l.queue <- record:
+	default:
+	}
 }
 
 func (l *logger) health(addr string, cause error) {
 	if cause != nil {
-		l.Warn("limiter: entering degraded mode", "store", addr, "error", cause)
+		l.log(slog.LevelWarn, "limiter: entering degraded mode", "store", addr, "error", cause)
 	} else {
-		l.Info("limiter: leaving degraded mode", "store", addr)
+		l.log(slog.LevelInfo, "limiter: leaving degraded mode", "store", addr)
 	}
 }
 
 func (l *logger) invalid(now time.Duration, err error) {
 	if due(&l.nextInvalid, now) {
-		l.Error("limiter: refusing calls with an invalid limit", "error", err)
+		l.log(slog.LevelError, "limiter: refusing calls with an invalid limit", "error", err)
 	}
 }
 
 func (l *logger) rejected(now time.Duration, err error) {
 	if due(&l.nextRejected, now) {
-		l.Error("limiter: the store rejects a command", "error", err)
+		l.log(slog.LevelError, "limiter: the store rejects a command", "error", err)
+	}
+}
+
+func (l *logger) dropped(now time.Duration, name string, tokens int64, cause error) {
+	if due(&l.nextDropped, now) {
+		l.log(slog.LevelWarn, "limiter: dropping a charge", "limit", name, "tokens", tokens, "error", cause)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -105,29 +104,17 @@ func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64)
 // wait returns the reply to a call that was started, which must have so many integers.
 func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {
 	integers, err := call.Wait(ctx, r.epoch.Add(deadline))
-	if err != nil {
-		err = explainUnknownWord(err)
-	}
 	switch {
 	case err == nil && len(integers) != want:
 		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
 		r.log.rejected(r.now(), err)
 	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
+	case call.Args[0] == "CL.PDEBIT" && isSaturated(err):
 	case err != nil && store.Rejected(err):
 		r.log.rejected(r.now(), err)
 	}
 	return integers, err
-}
-
-// explainUnknownWord turns the complaint of an older store about a word such as SLIDING or MONTH
-// into an ErrUnsupported. It returns other errors as they are.
-func explainUnknownWord(err error) error {
-	reply, _ := errors.AsType[store.ReplyError](err)
-	if _, word, found := strings.Cut(string(reply), "Couldn't parse as integer: "); found {
-		return fmt.Errorf("%w: it does not know %s and needs an upgrade (%w)", ErrUnsupported, word, err)
-	}
-	return err
 }
 
 // limitCommand returns a call of one of the commands that take a limit in milliseconds.
@@ -146,45 +133,6 @@ func (r *remote) do(ctx context.Context, call *store.Call, deadline time.Duratio
 		return reply{}, err
 	}
 	return parseReply(integers, time.Millisecond), nil
-}
-
-// debit charges tokens, or refunds them if they are negative. windowEnd is that of the call which
-// is corrected. A refund to a window has no reply.
-func (r *remote) debit(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) (reply, error) {
-	if tokens < 0 && rule.window {
-		return reply{}, r.refundToWindow(key, rule, tokens, windowEnd, deadline)
-	}
-	call := r.limitCommand("CL.PDEBIT", key, rule, tokens)
-	call.Keep = true
-	return r.do(context.Background(), call, deadline)
-}
-
-// refundMargin is the time that a refund is allowed for reaching the store before its window ends.
-const refundMargin = 5 * time.Millisecond
-
-// refundToWindow drops the refund if its window has ended, since it would credit the next one.
-func (r *remote) refundToWindow(key []byte, rule rule, tokens int64, windowEnd, deadline time.Duration) error {
-	if asked := r.now(); asked+refundMargin >= windowEnd {
-		// windowEnd may be up to a second early, so ask when the current window ends. The next one
-		// would end a whole period after windowEnd, or later.
-		nextEnd := windowEnd + rule.period()
-		if asked >= nextEnd || rule.kind == gcra.Log { // a log's windowEnd is not rounded
-			return nil
-		}
-		current, err := r.do(context.Background(), r.limitCommand("CL.PPROBE", key, rule, 0), deadline)
-		now := r.now()
-		windowEnd = current.windowEnd(rule, asked)
-		if err != nil || now+current.windowLeft(rule) >= nextEnd || now+refundMargin >= windowEnd {
-			return err
-		}
-	}
-	// A refund that is still queued when the window ends is not sent. That is no failure.
-	ctx, cancel := context.WithDeadline(context.Background(), r.epoch.Add(windowEnd))
-	defer cancel()
-	if _, err := r.do(ctx, r.limitCommand("CL.PDEBIT", key, rule, tokens), deadline); err != ctx.Err() {
-		return err
-	}
-	return nil
 }
 
 // delete removes keys, one command each, since they may be in different slots.

@@ -9,7 +9,8 @@ import (
 )
 
 // This file keeps a Permit's places in the store. Unlike a charge, CL.RENEW and CL.RELEASE may be
-// repeated, and a renewal that arrives after the release does nothing.
+// repeated, and a renewal that arrives after the release does nothing. They ignore the breaker: a store
+// that is full, or too slow for decisions, still serves them.
 
 const (
 	// renewalsPerTTL leaves two thirds of the TTL for trying again.
@@ -59,8 +60,9 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 		if asked = l.now(); asked >= expires {
 			return true
 		}
-		deadline := min(asked+l.longTimeout(), expires)
-		held, err := l.remote.onPermit(p.holding, deadline, "CL.RENEW", key, strconv.FormatInt(ttl.Milliseconds(), 10), p.id)
+		ctx, cancel := context.WithDeadline(p.holding, l.epoch.Add(expires))
+		held, err := l.remote.onPermit(ctx, asked+l.longTimeout(), "CL.RENEW", key, strconv.FormatInt(ttl.Milliseconds(), 10), p.id)
+		cancel()
 		switch {
 		case err != nil:
 			next = min(l.now()+ttl/triesPerTTL, expires)
@@ -77,7 +79,7 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 func (p *Permit) releaseInStore(key string) (done bool) {
 	l := p.limiter
 	_, err := l.remote.onPermit(context.Background(), l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
-	return err == nil || store.Rejected(err)
+	return err == nil || store.Rejected(err) && !store.Redirected(err)
 }
 
 // retryRelease tries until the place has expired by itself, or the Limiter is closed.
@@ -94,7 +96,7 @@ func (p *Permit) retryRelease(key string, ttl time.Duration) {
 func (r *remote) onPermit(ctx context.Context, deadline time.Duration, name string, args ...string) (held bool, err error) {
 	call := r.command(name)
 	defer call.Release()
-	call.Args = append(call.Args, args...)
+	call.Args, call.Admission = append(call.Args, args...), store.Always
 	call.Start()
 	integers, err := r.wait(ctx, call, deadline, 1)
 	return err == nil && integers[0] != 0, err

@@ -11,15 +11,17 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
+	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
 // A request is the work on one call. Its slices are reused from call to call.
 type request struct {
 	*Limiter
 	Decision
-	start time.Duration
-	items []item // one for each of Limits
-	keys  []byte // holds the items' keys
+	start   time.Duration
+	timeout time.Duration
+	items   []item // one for each of Limits
+	keys    []byte // holds the items' keys
 
 	acquiring bool    // the call may have Concurrency limits
 	permit    *Permit // has the places taken of those
@@ -32,11 +34,12 @@ type request struct {
 
 // An item is what a request knows about a limit besides its Status.
 type item struct {
-	wholeKey []byte // in the local table, where limits are not split
-	key      []byte // in the store
-	hash     uint64 // of key
-	rule     rule
-	group    int // index in groups, or -1 if the store is not asked
+	wholeKey  []byte // in the local table, where limits are not split
+	key       []byte // in the store
+	hash      uint64 // of key
+	wholeHash uint64
+	rule      rule
+	group     int // index in groups, or -1 if the store is not asked
 
 	lease *lease.Lease
 	spent lease.Answer
@@ -48,7 +51,7 @@ func (l *Limiter) newRequest(start time.Duration, limits int) *request {
 	if !ok {
 		r = &request{Limiter: l}
 	}
-	r.start = start
+	r.start, r.timeout = start, l.config.Timeout
 	r.Decision = Decision{Limits: make([]Status, limits), Decisive: -1}
 	return r
 }
@@ -99,6 +102,9 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 	for i := range limits {
 		r.Limits[i].Limit = limits[i]
 		r.Limits[i].setDefaults()
+		if limits[i].OnFailure == FailClosed {
+			r.timeout = r.closedTimeout
+		}
 	}
 	for i := range r.Limits {
 		s := &r.Limits[i]
@@ -142,6 +148,7 @@ func (r *request) addItem(s *Status) error {
 	}
 	it := &r.items[len(r.items)-1]
 	it.hash = r.hash(key)
+	it.wholeHash = it.hash
 	if s.Split > 1 {
 		// The hash differs between processes, so they do not all begin with the same part.
 		turn := r.turns[it.hash%uint64(len(r.turns))].Add(1)
@@ -177,6 +184,7 @@ func (r *request) askLocal() {
 	r.locals = r.locals[:0]
 	for _, i := range r.inLocal {
 		s := &r.Limits[i]
+		r.resume(r.items[i].wholeKey, &s.Limit)
 		r.locals = append(r.locals, engine.Request{
 			Key:      r.local.Key(r.items[i].wholeKey),
 			Limit:    s.localRule(r.config.LocalShare).inMilliseconds(),
@@ -255,8 +263,16 @@ func (r *request) refund() {
 	go func(refunds *sync.WaitGroup) { refunds.Wait(); close(done) }(refunds)
 	select {
 	case <-done:
-	case <-time.After(r.deadline() - r.now()):
+	case <-time.After(min(r.deadline()-r.now(), r.config.Timeout)):
 	}
 }
 
-func (r *request) deadline() time.Duration { return r.start + r.config.Timeout }
+func (r *request) deadline() time.Duration { return r.start + r.timeout }
+
+// startCall queues a call on which the decision depends.
+func (r *request) startCall(call *store.Call) {
+	if r.timeout > r.config.Timeout {
+		call.Admission = store.UnlessSilent
+	}
+	call.Start()
+}

@@ -80,6 +80,7 @@ func (r *request) send(index int) {
 		}
 	default:
 		g.call, g.unit = r.remote.command("CL.PTHROTTLE"), time.Millisecond
+		g.call.Optional = r.fitsBasic()
 	}
 	inUnit := rule.inMilliseconds
 	if g.unit == time.Second {
@@ -90,7 +91,7 @@ func (r *request) send(index int) {
 			appendLimit(g.call, it.key, inUnit(it.rule), r.Limits[i].Cost)
 		}
 	}
-	g.call.Start()
+	r.startCall(g.call)
 }
 
 // tryBasic asks again with CL.THROTTLE, if it can, after the store has not known CL.PTHROTTLE.
@@ -114,6 +115,11 @@ func (r *request) receive(ctx context.Context, index int) error {
 	}
 	integers, err := r.remote.wait(ctx, g.call, r.deadline(), header+g.size*replyIntegers)
 	if err != nil {
+		for i := range r.items {
+			if r.items[i].group == index {
+				r.Limits[i].unanswered = g.call.Unanswered()
+			}
+		}
 		return err
 	}
 	refused, decisive := integers[0] != 0, 0
@@ -140,6 +146,7 @@ func (r *request) receive(ctx context.Context, index int) error {
 			s.RetryAfter = answer.retryAfter
 			r.rememberRefusal(i, answer)
 		}
+		r.remember(r.items[i].wholeHash, &s.Limit, r.items[i].rule, answer, s.Cost, r.start)
 		if n == decisive {
 			r.consider(i)
 		}

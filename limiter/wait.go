@@ -135,18 +135,25 @@ func (r *request) scheduleInStore(ctx context.Context) (turn time.Duration, err 
 	call := r.remote.limitCommand("CL.PSCHEDULE", it.key, it.rule, s.Cost)
 	defer call.Release()
 	call.Args = append(call.Args, strconv.FormatInt(longestWait(ctx).Milliseconds(), 10))
-	call.Start()
+	call.Optional = true
+	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
 	if err != nil {
+		s.unanswered = call.Unanswered()
 		return 0, err
 	}
 	wait := time.Duration(min(max(integers[1], 0), 2*maxRefill.Milliseconds())) * time.Millisecond
+	if wait > 0 { // the bucket is empty until then
+		debt := wait + it.rule.timeFor(it.rule.capacity()-s.Cost*min(integers[0], 1))
+		r.remember(it.wholeHash, &s.Limit, it.rule, reply{resetAfter: debt}, s.Cost, r.start)
+	}
 	// Counting from the reply makes the call late by the reply's way, and never early.
 	return s.setTurn(SourceStore, integers[0] != 0, r.now(), wait), nil
 }
 
 func (r *request) scheduleLocally(ctx context.Context) (turn time.Duration) {
 	s := &r.Limits[0]
+	r.resume(r.items[0].wholeKey, &s.Limit)
 	limit := s.localRule(r.config.LocalShare).inMilliseconds()
 	g, at, err := r.local.Schedule(r.unixNanos(r.now()), r.items[0].wholeKey, limit, s.Cost, longestWait(ctx).Milliseconds())
 	if err != nil { // as in askLocal

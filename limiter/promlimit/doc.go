@@ -6,6 +6,7 @@
 //	cellserver_limiter_degraded{address}                        gauge
 //	cellserver_limiter_permits_held{limit}                      gauge
 //	cellserver_limiter_permits_lost_total{limit}                counter
+//	cellserver_limiter_charges_dropped_total{limit}             counter
 //
 // An allowed call counts once for each of its limits, with the result "allowed". A refused call
 // counts for the limits that refused it: as "limited" if it was over them, and as "failed" if the
@@ -17,7 +18,8 @@
 // master, and 0 afterwards.
 //
 // The permit metrics are the places of Concurrency limits that this process holds, and those that
-// expired or that the store forgot while they were held.
+// expired or that the store forgot while they were held. A dropped charge is one of Debit, Credit or
+// Settle that the Limiter has given up; see [limiter.ChargeObserver].
 //
 // A key is never a label, and the numbers of limit names and of addresses are bounded.
 package promlimit

@@ -34,8 +34,9 @@ type Config struct {
 	MaxNames int
 }
 
-// An Observer is a [limiter.PermitObserver] and a [prometheus.Collector]. Set it in [limiter.Config] and
-// register it. Once it has seen a combination of labels, it counts that without allocating.
+// An Observer is a [limiter.PermitObserver], a [limiter.ChargeObserver] and a [prometheus.Collector].
+// Set it in [limiter.Config] and register it. Once it has seen a combination of labels, it counts that
+// without allocating.
 //
 // Give each Limiter its own. To register several, or to add labels, use
 // [prometheus.WrapRegistererWith].
@@ -46,6 +47,8 @@ type Observer struct {
 	storeErrors prometheus.Counter
 	degraded    *prometheus.Desc
 	permits     permitMetrics
+
+	droppedCharges *prometheus.CounterVec
 
 	mu      sync.Mutex
 	masters map[string]float64 // the gauge's values, by address
@@ -69,8 +72,9 @@ func New(config Config) *Observer {
 		}),
 		degraded: prometheus.NewDesc(prefix+"degraded",
 			"1 while the limiter does without the master at this address.", []string{"address"}, nil),
-		permits: newPermitMetrics(),
-		masters: map[string]float64{},
+		permits:        newPermitMetrics(),
+		droppedCharges: newDroppedCharges(),
+		masters:        map[string]float64{},
 	}
 	for source := range o.bySource {
 		o.bySource[source] = sync.OnceValue(func() prometheus.Observer {
@@ -129,6 +133,7 @@ func (o *Observer) Describe(ch chan<- *prometheus.Desc) {
 	o.storeErrors.Describe(ch)
 	o.permits.held.Describe(ch)
 	o.permits.lost.Describe(ch)
+	o.droppedCharges.Describe(ch)
 	ch <- o.degraded
 }
 
@@ -139,6 +144,7 @@ func (o *Observer) Collect(ch chan<- prometheus.Metric) {
 	o.storeErrors.Collect(ch)
 	o.permits.held.Collect(ch)
 	o.permits.lost.Collect(ch)
+	o.droppedCharges.Collect(ch)
 
 	o.mu.Lock()
 	masters := maps.Clone(o.masters) // a slow scrape must not hold up the Limiter

@@ -2,9 +2,11 @@ package promlimit_test
 
 import (
 	"context"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/promlimit"
 )
@@ -26,6 +28,16 @@ func TestPermits(t *testing.T) {
 	expect(t, o, "permits_held", map[string]float64{"a": 0, "_other": 0})
 	o.ObservePermitLost("a")
 	expect(t, o, "permits_lost_total", map[string]float64{"a": 1})
+}
+
+func TestDroppedCharges(t *testing.T) {
+	o := promlimit.New(promlimit.Config{})
+	l, _ := limiter.New(limiter.Config{
+		URL: "redis://" + testenv.Address(testenv.FreePort(t)), Observer: o, Logger: slog.New(slog.DiscardHandler),
+	})
+	l.Debit(t.Context(), limiter.Limit{Name: "a", Count: 5, Period: time.Hour})
+	l.Close()
+	expect(t, o, "charges_dropped_total", map[string]float64{"a": 1})
 }
 
 func TestWaitThatGivesUpIsNoStoreError(t *testing.T) {

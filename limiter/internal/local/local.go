@@ -67,6 +67,9 @@ func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundB
 		return decision, nil
 	}
 	err = t.engine.Debit(&k, &limit, quantity, &decision)
+	if err == gcra.ErrQuantity || err == gcra.ErrWindowQuantity { // the key can record no more debt
+		err = t.engine.Debit(&k, &limit, 0, &decision)
+	}
 	t.grew(key, &limit)
 	return decision, err
 }

@@ -16,16 +16,16 @@ type batch struct {
 }
 
 // send writes the commands and stores each reply in its call. It blocks until the server has
-// answered or the connection has failed.
-func (b *batch) send(conn rueidis.Client) {
+// answered or the connection has failed, and reports whether any command got a reply.
+func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 	if conn == nil {
 		for _, call := range b.calls {
-			call.err = errNotConnected
+			call.err, call.unwritten = errNotConnected, true
 		}
-		return
+		return false
 	}
 	if len(b.calls) == 0 {
-		return
+		return false
 	}
 	builder := conn.B()
 	for _, call := range b.calls {
@@ -34,14 +34,18 @@ func (b *batch) send(conn rueidis.Client) {
 		}
 		b.commands = append(b.commands, builder.Arbitrary(call.Args...).Build())
 	}
+	writes := sockets.writes.Load()
 	results := conn.DoMulti(context.Background(), b.commands...)
+	unwritten := sockets.writes.Load() == writes
 	for _, call := range b.calls {
 		if call.asking { // if ASKING was refused, the command was redirected back
 			results = results[1:]
 		}
 		call.reply, call.err = readReply(call.reply[:0], &results[0])
+		call.unwritten, replied = unwritten, replied || results[0].NonRedisError() == nil
 		results = results[1:]
 	}
+	return replied && !unwritten
 }
 
 // finish wakes the callers and empties the batch.

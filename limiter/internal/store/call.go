@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -19,6 +18,25 @@ const (
 	tryAgainPause = time.Millisecond
 )
 
+// An Admission is a way in which a call passes a circuit breaker.
+type Admission uint8
+
+const (
+	// AsProbe passes an open breaker only as its occasional probe.
+	AsProbe Admission = iota
+
+	// IfClosed is never a probe. It is for a command that had better not be sent than go unanswered.
+	IfClosed
+
+	// UnlessSilent is for a call that waits for Options.LongTimeout. It passes a breaker that shorter
+	// calls have opened, unless the master has answered nothing for that long.
+	UnlessSilent
+
+	// Always ignores the breaker and tells it nothing. It is for commands that a master serves even
+	// when it fails others, as it does when it is full.
+	Always
+)
+
 // A Call is one command and its reply. Get one from NewCall, fill in Args, then call Start, Wait
 // and Release, each once.
 type Call struct {
@@ -28,12 +46,19 @@ type Call struct {
 	// Keep has the command sent even if Wait gives up first.
 	Keep bool
 
+	// Admission says what the call does while its master's breaker is open.
+	Admission Admission
+
+	// Optional says that the caller can do without the command if the server does not know it.
+	Optional bool
+
 	client     *Client
 	node       *node
 	report     func(error) // to the node's breaker
 	asking     bool
 	abandoned  bool // a sender may still use the call, so it cannot be reused
 	unanswered bool
+	inFlight   bool // Wait has given up, and a sender will still finish the call
 	timer      *time.Timer
 	refusal    error // why the call was not queued
 
@@ -41,6 +66,9 @@ type Call struct {
 	done  chan struct{} // gets a value once reply and err are set
 	reply []int64
 	err   error
+
+	sendDelay time.Duration // for which the process kept it queued; guarded by the node's lock
+	unwritten bool          // err is a failure of the connection that came before any write
 }
 
 // NewCall returns a Call without arguments.
@@ -55,7 +83,8 @@ func (c *Client) NewCall() *Call {
 func (c *Call) Release() {
 	if !c.abandoned {
 		clear(c.Args)
-		c.Args, c.Keep, c.asking, c.unanswered, c.node = c.Args[:0], false, false, false, nil
+		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
+		c.asking, c.unanswered, c.node = false, false, nil
 		c.client.calls.Put(c)
 	}
 }
@@ -71,8 +100,8 @@ func (c *Call) Start() {
 }
 
 func (c *Call) startAt(n *node) {
-	c.node = n
-	if c.report, c.refusal = n.breaker.admit(); c.refusal != nil {
+	c.node, c.unanswered = n, false
+	if c.report, c.refusal = n.admit(c.Admission); c.refusal != nil {
 		return
 	}
 	c.taken.Store(false)
@@ -81,35 +110,59 @@ func (c *Call) startAt(n *node) {
 	}
 }
 
+// admit returns the function to which a call's outcome must be reported, or why it may not be sent.
+func (n *node) admit(admission Admission) (report func(error), err error) {
+	switch {
+	case admission == Always:
+		return noReport, nil
+	case admission == IfClosed && n.breaker.open.Load():
+		return nil, *n.breaker.cause.Load()
+	}
+	if report, err = n.breaker.admit(); err != nil && admission == UnlessSilent && !n.isSilent() {
+		return noReport, nil
+	}
+	return report, err
+}
+
+func noReport(error) {}
+
 // Wait returns the integers of the reply, with nested arrays flattened. It follows redirections.
-// If ctx ends first, the error is ctx.Err() itself.
+// If ctx ends first, the error is ctx.Err() itself. The deadline is the store's: it moves by up to
+// a second if the process is late. Wait may be called again if the call is still InFlight.
 func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
-	for redirects := 0; ; {
+	c.inFlight = false
+	for redirects, latest := 0, deadline.Add(maxExtension); ; {
 		if c.refusal != nil {
 			return nil, c.refusal
 		}
-		if err := c.await(ctx, deadline); err != nil {
+		if err := c.await(ctx, deadline, latest); err != nil {
 			return nil, err
 		}
 		if c.err == nil {
-			c.report(nil)
+			c.succeed()
 			return c.reply, nil
 		}
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
-		c.unanswered = !isReply && c.err != errNotConnected
+		c.unanswered = !isReply && !c.unwritten
 		if !isReply || reply.isFailure() {
 			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
 				c.node.demoted.Store(true)
+			} else if Forbidden(err) {
+				c.node.refusals.add(c.Args[0], err)
 			}
 			c.report(err)
 			return nil, err
 		}
 		c.report(nil)
+		if unsupported := c.unsupported(reply); unsupported != nil {
+			return nil, unsupported
+		}
+		if now := time.Now(); now.After(deadline) { // a redirection that the process was late to read
+			deadline = now.Add(min(c.client.options.Timeout, latest.Sub(now)))
+		}
 
 		switch fields := strings.Fields(string(reply)); {
-		case strings.HasPrefix(string(reply), "ERR unknown command"):
-			return nil, fmt.Errorf("%w: %s does not know %s", ErrUnsupported, c.node.addr, c.Args[0])
 		case fields[0] == "TRYAGAIN" && time.Until(deadline) > 2*tryAgainPause && ctx.Err() == nil:
 			time.Sleep(tryAgainPause)
 			c.asking, redirects = false, 0
@@ -134,38 +187,32 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 // Unanswered reports whether the server may execute a command for which Wait has returned an error.
 func (c *Call) Unanswered() bool { return c.unanswered }
 
-// await waits for the sender. If it returns an error, it has reported to the breaker.
-func (c *Call) await(ctx context.Context, deadline time.Time) error {
-	if c.timer == nil {
-		c.timer = time.NewTimer(time.Until(deadline))
-	} else {
-		c.timer.Reset(time.Until(deadline))
-	}
-	defer c.timer.Stop()
+// InFlight reports whether Wait has given up on a command that was written, or will be.
+func (c *Call) InFlight() bool { return c.inFlight }
 
-	var err, verdict error
-	select {
-	case <-c.done:
-		return nil
-	case <-c.timer.C:
-		err, verdict = c.node.errTimeout, c.node.errTimeout
-	case <-ctx.Done():
-		err, verdict = ctx.Err(), errNoVerdict
+func (c *Call) succeed() {
+	c.node.refusals.remove(c.Args[0])
+	var verdict error
+	if c.Admission == UnlessSilent {
+		// While shorter calls time out, the success of a long one does not show that they would not.
+		if at := c.node.lastTimeout.Load(); at != nil && time.Since(*at) < c.client.options.LongTimeout {
+			verdict = errNoVerdict
+		}
 	}
-	select {
-	case <-c.done: // a caller that was not scheduled in time finds both ready
-		return nil
-	default:
-	}
-	c.unanswered = c.Keep || c.taken.Swap(true)
-	c.abandoned = true
 	c.report(verdict)
-	return err
 }
 
-// Rejected reports whether the server answered with an error that may concern this command alone.
-// While other commands succeed the breaker stays closed, so nothing else reports it.
-func Rejected(err error) bool {
-	reply, ok := errors.AsType[ReplyError](err)
-	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
+// unsupported returns an ErrUnsupported if the reply says that the server does not know the command,
+// or a word in it such as SLIDING or MONTH.
+func (c *Call) unsupported(reply ReplyError) (err error) {
+	if _, word, found := strings.Cut(string(reply), "Couldn't parse as integer: "); found {
+		err = fmt.Errorf("%w: it does not know %s and needs an upgrade (%w)", ErrUnsupported, word, errorAt(c.node.addr, reply))
+		c.node.refusals.add("algorithm", err) // the same command succeeds with other words
+	} else if strings.HasPrefix(string(reply), "ERR unknown command") {
+		err = fmt.Errorf("%w: %s does not know %s", ErrUnsupported, c.node.addr, c.Args[0])
+		if !c.Optional {
+			c.node.refusals.add(c.Args[0], err)
+		}
+	}
+	return err
 }

@@ -1,5 +1,5 @@
 // Package store sends commands to cellserver for package limiter: in batches, at most once, and
-// without making a caller wait past its deadline.
+// without making a caller wait for the server past its deadline.
 //
 // Each master has one connection, one bounded queue and one circuit breaker, so a master that
 // stalls holds up no other. A caller adds its Call to the queue and waits. Senders take all that

@@ -42,3 +42,23 @@ func translate(err error) error { return errors.New(err.Error()) }
 
 // errorAt names the master in an error.
 func errorAt(addr string, err error) error { return fmt.Errorf("limiter: store %s: %w", addr, err) }
+
+// Rejected reports whether the server answered with an error that may concern this command alone.
+// While other commands succeed the breaker stays closed, so nothing else reports it.
+func Rejected(err error) bool {
+	reply, ok := errors.AsType[ReplyError](err)
+	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
+}
+
+// Redirected reports whether a cluster has passed the command on for longer than the call could
+// follow. It may succeed later.
+func Redirected(err error) bool {
+	reply, _ := errors.AsType[ReplyError](err)
+	return reply.code() == "MOVED" || reply.code() == "ASK" || reply.code() == "TRYAGAIN"
+}
+
+// Forbidden reports whether the user may not run the command, on any key.
+func Forbidden(err error) bool {
+	reply, _ := errors.AsType[ReplyError](err)
+	return reply.code() == "NOPERM" && strings.Contains(string(reply), "permissions to run")
+}

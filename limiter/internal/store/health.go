@@ -1,24 +1,30 @@
 package store
 
-import "sync"
+import (
+	"cmp"
+	"sync"
+)
 
 // health tells the Client's owner when an address begins and ceases to fail, once for each change.
 type health struct {
 	changed func(addr string, cause error)
 
 	mu      sync.Mutex
-	nodes   map[*node]bool // those in use; a closed node's last calls must not report
+	nodes   map[*node]*causes // those in use; a closed node's last calls must not report
 	failing map[string]bool
 }
 
+// causes are why a node fails: calls do not get through, or it refuses a command.
+type causes struct{ outage, refusal error }
+
 func newHealth(changed func(addr string, cause error)) *health {
-	return &health{changed: changed, nodes: map[*node]bool{}, failing: map[string]bool{}}
+	return &health{changed: changed, nodes: map[*node]*causes{}, failing: map[string]bool{}}
 }
 
 func (h *health) add(n *node) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.nodes[n] = true
+	h.nodes[n] = new(causes)
 }
 
 // remove forgets a node that is no longer a master. If it was failing, that ends here.
@@ -42,8 +48,18 @@ func (h *health) close() {
 func (h *health) set(n *node, cause error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.nodes[n] {
-		h.setLocked(n.addr, cause)
+	if c := h.nodes[n]; c != nil {
+		c.outage = cause
+		h.setLocked(n.addr, cmp.Or(c.outage, c.refusal))
+	}
+}
+
+func (h *health) setRefusal(n *node, cause error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if c := h.nodes[n]; c != nil {
+		c.refusal = cause
+		h.setLocked(n.addr, cmp.Or(c.outage, c.refusal))
 	}
 }
 

@@ -31,6 +31,10 @@ type node struct {
 	demoted    atomic.Bool // the server has answered as a replica does
 	lastNeeded time.Time   // when it last had slots or was redirected to; guarded by the Client's lock
 
+	sockets     socketSet
+	refusals    refusals
+	lastTimeout atomic.Pointer[time.Time] // of a call that is not UnlessSilent
+
 	mu         sync.Mutex
 	conn       rueidis.Client // nil until the first connection is made
 	down       error          // why no call is accepted: not connected yet, or closed
@@ -39,6 +43,9 @@ type node struct {
 	pending    int  // calls that are queued or in flight
 	inFlight   int  // batches
 	collecting bool // a sender was woken and has not taken the queue yet
+
+	queuedSince time.Time // from when a sender could have taken the queue
+	silentSince time.Time // of the first batch since the last reply, or zero
 }
 
 func (c *Client) startNode(addr string) *node {
@@ -52,6 +59,7 @@ func (c *Client) startNode(addr string) *node {
 		stop:       make(chan struct{}),
 	}
 	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) })
+	n.refusals.changed = func(cause error) { c.health.setRefusal(n, cause) }
 	c.health.add(n)
 	c.running.Go(n.run)
 	return n
@@ -94,6 +102,7 @@ func (n *node) keepConnected() {
 		if n.demoted.Swap(false) {
 			n.connect()
 		}
+		n.refusals.remove("")
 		conn := n.connection()
 		conn.Do(context.Background(), conn.B().Ping().Build())
 	}
@@ -111,7 +120,7 @@ func (n *node) sleep(d time.Duration) bool {
 
 // connect makes a connection, which replaces the present one if there is one.
 func (n *node) connect() {
-	conn, err := n.client.connect(n.addr)
+	conn, err := n.client.connect(n.addr, &n.sockets)
 	if err != nil {
 		err = errorAt(n.addr, translate(err))
 	}

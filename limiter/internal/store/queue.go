@@ -27,7 +27,7 @@ func (n *node) enqueue(call *Call) error {
 	n.pending++
 	n.queue = append(n.queue, call)
 	if !n.collecting {
-		n.collecting = true
+		n.collecting, n.queuedSince = true, time.Now()
 		n.wake <- struct{}{}
 	}
 	return nil
@@ -59,8 +59,7 @@ func (n *node) send() {
 		// the queue. Yielding lets them go first, and costs a lone caller next to nothing.
 		runtime.Gosched()
 		conn, taken := n.collect(&b)
-		b.send(conn)
-		n.answered(taken)
+		n.answered(taken, b.send(conn, &n.sockets))
 		b.finish()
 	}
 }
@@ -76,9 +75,15 @@ func (n *node) busy() bool {
 	return n.inFlight > 0 && len(n.queue) < maxBatch
 }
 
-func (n *node) answered(taken int) {
+func (n *node) answered(taken int, replied bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if replied {
+		n.silentSince = time.Time{}
+	}
+	if n.inFlight == senders { // until now, the queue has waited for the master
+		n.queuedSince = time.Now()
+	}
 	n.pending -= taken
 	if n.inFlight--; n.inFlight == 0 {
 		select {
@@ -93,10 +98,18 @@ func (n *node) answered(taken int) {
 func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	now := time.Now()
+	delay := now.Sub(n.queuedSince) - n.client.options.Timeout/senders
+	if delay <= timerSlack {
+		delay = 0
+	}
 	for ; taken < len(n.queue) && len(b.calls) < maxBatch; taken++ {
 		if call := n.queue[taken]; call.taken.CompareAndSwap(false, true) {
-			b.calls = append(b.calls, call)
+			call.sendDelay, b.calls = delay, append(b.calls, call)
 		}
+	}
+	if len(b.calls) > 0 && n.silentSince.IsZero() {
+		n.silentSince = now
 	}
 	n.inFlight++
 	left := copy(n.queue, n.queue[taken:])
@@ -106,4 +119,11 @@ func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 		n.wake <- struct{}{}
 	}
 	return n.conn, taken
+}
+
+// isSilent reports whether the master has answered no call for LongTimeout.
+func (n *node) isSilent() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= n.client.options.LongTimeout
 }

@@ -149,7 +149,7 @@ func (c *Client) askAny(known topology) (topology, error) {
 // ask asks one server for the topology.
 func (c *Client) ask(addr string, conn rueidis.Client) (t topology, err error) {
 	if conn == nil {
-		if conn, err = c.connect(addr); err != nil {
+		if conn, err = c.connect(addr, new(socketSet)); err != nil {
 			return t, err
 		}
 		defer conn.Close()

@@ -1,0 +1,73 @@
+package store
+
+import (
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+)
+
+// A socketSet is the connections that rueidis has open to one master. It tells what rueidis does
+// not: whether a command that failed was written, and whether a reply waits for this process.
+type socketSet struct {
+	writes atomic.Int64 // that were begun after a handshake
+
+	mu   sync.Mutex
+	open map[*socket]struct{}
+}
+
+type socket struct {
+	net.Conn
+	set     *socketSet
+	greeted atomic.Bool // the server has answered the handshake, which precedes all commands
+}
+
+// add returns conn as a member of the set, until it is closed.
+func (set *socketSet) add(conn net.Conn) net.Conn {
+	s := &socket{Conn: conn, set: set}
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if set.open == nil {
+		set.open = map[*socket]struct{}{}
+	}
+	set.open[s] = struct{}{}
+	return s
+}
+
+// hasUnread reports whether the master has sent something that this process has yet to read.
+func (set *socketSet) hasUnread() bool {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	for s := range set.open {
+		conn := s.Conn
+		if secure, ok := conn.(*tls.Conn); ok {
+			conn = secure.NetConn()
+		}
+		if hasUnread(conn) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *socket) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	if n > 0 {
+		s.greeted.Store(true)
+	}
+	return n, err
+}
+
+func (s *socket) Write(b []byte) (int, error) {
+	if s.greeted.Load() {
+		s.set.writes.Add(1)
+	}
+	return s.Conn.Write(b)
+}
+
+func (s *socket) Close() error {
+	s.set.mu.Lock()
+	delete(s.set.open, s)
+	s.set.mu.Unlock()
+	return s.Conn.Close()
+}

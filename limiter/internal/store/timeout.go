@@ -1,0 +1,102 @@
+package store
+
+import (
+	"context"
+	"runtime"
+	"time"
+)
+
+// This file tells a late store from a late process. A process that is short of CPU takes tens of
+// milliseconds to write a command and to read its reply, and must not give up on a store that
+// answers at once. So a deadline moves while there is evidence against the process: the command was
+// sent late or waits for a free sender, the socket has bytes to read, or the timer itself was late.
+
+const (
+	// timerSlack is how late a timer may be in a process that has CPU to spare.
+	timerSlack = 2 * time.Millisecond
+
+	// recheckInterval is how soon a call that is overdue looks again.
+	recheckInterval = time.Millisecond
+
+	// maxExtension bounds how far a deadline moves.
+	maxExtension = time.Second
+)
+
+// await waits for the sender, until the deadline or, if the process is late, at most until latest. If it
+// returns an error, it has reported to the breaker.
+func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
+	for due, wasLate := deadline, false; ; {
+		now := time.Now()
+		if due.Before(now) {
+			due = now
+		}
+		if c.timer == nil {
+			c.timer = time.NewTimer(due.Sub(now))
+		} else {
+			c.timer.Reset(due.Sub(now))
+		}
+		select {
+		case <-c.done:
+			c.timer.Stop()
+			return nil
+		case <-ctx.Done():
+			c.timer.Stop()
+			return c.giveUp(ctx.Err(), errNoVerdict)
+		case <-c.timer.C:
+		}
+
+		now = time.Now()
+		unsent, sendDelay := c.node.progressOf(c)
+		switch {
+		case !now.Before(latest):
+			return c.timeOut()
+		case now.Before(deadline.Add(sendDelay)):
+			due = deadline.Add(sendDelay)
+		case unsent || c.node.sockets.hasUnread():
+			due = now.Add(recheckInterval)
+		case now.Sub(due) > timerSlack && !wasLate:
+			// Whatever held up the process may have held up a store on the same host.
+			due, wasLate = now.Add(timerSlack), true
+		default:
+			runtime.Gosched() // for a reply that was read and is on its way here
+			return c.timeOut()
+		}
+		if due.After(latest) {
+			due = latest
+		}
+	}
+}
+
+func (c *Call) timeOut() error {
+	err := c.giveUp(c.node.errTimeout, c.node.errTimeout)
+	if err != nil && c.Admission != UnlessSilent {
+		now := time.Now()
+		c.node.lastTimeout.Store(&now)
+	}
+	return err
+}
+
+// giveUp ends the wait with err, unless the reply has just arrived.
+func (c *Call) giveUp(err, verdict error) error {
+	select {
+	case <-c.done:
+		return nil
+	default:
+	}
+	c.unanswered = c.Keep || c.taken.Swap(true)
+	c.abandoned, c.inFlight = true, c.unanswered
+	c.report(verdict)
+	c.report = noReport
+	return err
+}
+
+// progressOf reports whether a call is queued although a sender could take it, or else by how much
+// the process was late in sending it.
+func (n *node) progressOf(call *Call) (unsent bool, sendDelay time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if call.taken.Load() {
+		return false, call.sendDelay
+	}
+	return n.inFlight < senders && n.conn != nil, 0
+}
