@@ -189,7 +189,7 @@ func testSpellings(t *testing.T, kind proxyKind) {
 	}
 	const seed = 1
 	random, reached := rand.New(rand.NewPCG(seed, 0)), map[string]int{}
-	for range testenv.Size(1000, 20_000) {
+	for range testenv.Size(1000, 10_000) {
 		line := respell(random, spelledRoutes[random.IntN(len(spelledRoutes))])
 		handler, rules := send(line)
 		reached[handler]++

@@ -40,15 +40,10 @@ func (c *condition) holds(req *request) (some, all bool) {
 func (p *partPatterns) match(r readings) (some, all bool) {
 	all = true
 	for _, text := range r.all {
-		if text == "" && p.header != "" { // absent, which not even * matches
-			all = false
-			continue
-		}
-		matches := p.globs.match(text)
-		all = all && matches
-		some = some || matches || !p.exact && slices.ContainsFunc(p.variants(strings.ToLower(p.fold(text))), p.lower.match)
+		matches := (text != "" || p.header == "") && p.globs.match(text) // not even * matches an absent header
+		some, all = some || matches, all && matches
 	}
-	return some, all
+	return some || slices.ContainsFunc(r.lower, p.lower.match), all
 }
 
 // add adds a pattern in the forms that the readings of a usual request have.

@@ -24,6 +24,9 @@ type readings struct {
 
 	// all has those, and the text as it was sent if that is none of them.
 	all []string
+
+	// lower has the variants of all of them in lower case, unless the part is exact.
+	lower []string
 }
 
 func newReadings(sent string, decoded ...string) readings {
@@ -33,14 +36,15 @@ func newReadings(sent string, decoded ...string) readings {
 			all = append(all, text)
 		}
 	}
-	r := readings{all, all}
+	r := readings{decoded: all, all: all}
 	if !slices.Contains(all, sent) {
 		r.all = append(all, sent)
 	}
 	return r
 }
 
-// A request remembers the readings of an HTTPRequest, which many descriptors may ask for.
+// A request remembers the readings of an HTTPRequest, which many descriptors may ask for. A client
+// that could make a check slow would pass, since proxies stop waiting.
 type request struct {
 	*HTTPRequest
 	known map[part]readings
@@ -50,6 +54,11 @@ func (r *request) read(p part) readings {
 	found, ok := r.known[p]
 	if !ok {
 		found = p.read(r.HTTPRequest)
+		for _, text := range found.all {
+			if !p.exact && (text != "" || p.header == "") {
+				found.lower = append(found.lower, p.variants(strings.ToLower(p.fold(text)))...)
+			}
+		}
 		r.known[p] = found
 	}
 	return found

@@ -151,6 +151,18 @@ check:
 	}
 }
 
+func TestConditionsShareTheReadings(t *testing.T) {
+	allocations := func(conditions int) float64 {
+		domain := compile(t, "domain: d\ncheck:\n  descriptors:"+
+			strings.Repeat("\n    - {when: {path: /a}, entries: [{key: k, value: v}]}", conditions)).Domain("d")
+		req := httpRequest(`GET h /B%2F..;\c#`)
+		return testing.AllocsPerRun(10, func() { domain.Descriptors(req) })
+	}
+	if one, many := allocations(1), allocations(100); many > one {
+		t.Errorf("%v allocations for one condition, and %v for many", one, many)
+	}
+}
+
 func TestValueOfAPath(t *testing.T) {
 	for uri, want := range map[string]string{
 		"": "/", "/": "/", "*": "/*", "//a//b/": "/a/b/", "/../a/./b#c": "/a/b", "/a%2Fb%3F?c": "/a/b?",
