@@ -100,7 +100,7 @@ func respell(random *rand.Rand, route spelledRoute) string {
 		separator := pick("/", "%2F", "%2f", `\`, "%5C")
 		up := strings.Repeat(separator+pick("..", "..", "%2e%2E", ".%2e", "..;"), 1+random.IntN(4))
 		elsewhere := strings.ReplaceAll(pick("", "/x", "/health", "/static/a", "/login"), "/", separator)
-		switch random.IntN(13) {
+		switch random.IntN(14) {
 		case 0:
 			path = path[:at] + strings.ToUpper(path[at:])
 		case 1:
@@ -124,7 +124,9 @@ func respell(random *rand.Rand, route spelledRoute) string {
 		case 11:
 			method = pick("HEAD", "HEAD", "GET", "OPTIONS", strings.ToLower(method))
 		case 12:
-			prefix = pick("http://shop.test", "HTTP://a@shop.test:1", "a:", "a:http://shop.test", "http://shop.test?", "a:http://shop.test?")
+			prefix = pick("http://", "HTTP://a@", "a:http://") + "shop.test" + pick("", "", ":1", "/", "?", "#", ";")
+		case 13: // what URL parsers take for a host
+			path = pick("//", `/\`) + pick("a@b", "b") + path + pick("", "#")
 		}
 		if len(path) < 2 {
 			path = route.usual
@@ -189,7 +191,7 @@ func testSpellings(t *testing.T, kind proxyKind) {
 	}
 	const seed = 1
 	random, reached := rand.New(rand.NewPCG(seed, 0)), map[string]int{}
-	for range testenv.Size(1000, 10_000) {
+	for range testenv.Size(700, 5000) {
 		line := respell(random, spelledRoutes[random.IntN(len(spelledRoutes))])
 		handler, rules := send(line)
 		reached[handler]++

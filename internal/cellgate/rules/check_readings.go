@@ -1,7 +1,7 @@
 package rules
 
 import (
-	"net/url"
+	"encoding/hex"
 	"path"
 	"slices"
 	"strings"
@@ -69,6 +69,10 @@ func (p part) read(req *HTTPRequest) readings {
 	case "path":
 		return readPath(req.URI, p.exact)
 	case "host":
+		// Caddy and Traefik can be made to pass on a target with another host, which then beats Host.
+		if host, _ := splitTarget(req.URI); host != "" {
+			return newReadings(caller.WithoutPort(req.Host), caller.Host(req.Host), caller.Host(host))
+		}
 		return newReadings(caller.WithoutPort(req.Host), caller.Host(req.Host))
 	case "method":
 		method := strings.ToUpper(req.Method)
@@ -107,15 +111,22 @@ func (p part) variants(text string) []string {
 	return []string{text, text + "/"}
 }
 
-// readPath returns the readings of the path in a request target.
-func readPath(uri string, exact bool) readings {
+// splitTarget returns the host that a request target may have, and its path without the query.
+func splitTarget(uri string) (host, rest string) {
 	uri, _, _ = strings.Cut(uri, "?")
 	if _, rest, absolute := strings.Cut(uri, "://"); absolute && uri[0] != '/' {
-		_, uri, _ = strings.Cut(rest, "/")
+		end := strings.IndexAny(rest+"/", `/\#;`)
+		host, uri = rest[strings.LastIndexByte(rest[:end], '@')+1:end], rest[end:]
 	}
 	if !strings.HasPrefix(uri, "/") {
 		uri = "/" + uri
 	}
+	return host, uri
+}
+
+// readPath returns the readings of the path in a request target.
+func readPath(uri string, exact bool) readings {
+	_, uri = splitTarget(uri)
 	if !strings.ContainsAny(uri, `%#;\`) && clean(uri) == uri {
 		return newReadings(uri, uri)
 	}
@@ -135,7 +146,9 @@ func readPath(uri string, exact bool) readings {
 			decode(withoutParameters(sent)),
 			clean(decode(withoutParameters(sent))),
 			decode(withSlashes(sent)),
+			decode(withoutHost(withSlashes(sent))),
 			decode(withoutDots(withSlashes(dots))), // as in the WHATWG's URL standard
+			decode(withoutDots(withoutHost(withSlashes(dots)))),
 			clean(withoutParameters(withSlashes(decode(sent)))),
 		)
 	}
@@ -157,7 +170,8 @@ func unescape(text string, which func(byte) bool) string {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if c == '%' && i+3 <= len(text) {
-			if one, err := url.PathUnescape(text[i : i+3]); err == nil && which(one[0]) {
+			var one [1]byte
+			if _, err := hex.Decode(one[:], []byte(text[i+1:i+3])); err == nil && which(one[0]) {
 				c, i = one[0], i+2
 			}
 		}
@@ -197,6 +211,15 @@ func withoutParameters(text string) string {
 		b.WriteString(segment)
 	}
 	return b.String()
+}
+
+// withoutHost removes what URL parsers take for a host: the first segment after two or more slashes.
+func withoutHost(text string) string {
+	if !strings.HasPrefix(text, "//") {
+		return text
+	}
+	_, rest, _ := strings.Cut(strings.TrimLeft(text, "/"), "/")
+	return "/" + rest
 }
 
 func withSlashes(text string) string { return strings.ReplaceAll(text, `\`, "/") }

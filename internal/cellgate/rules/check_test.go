@@ -37,7 +37,8 @@ func TestConditionsInEachSpelling(t *testing.T) {
 		counted, passes []string
 	}{
 		{"when: {path: /login}", gets(`/login /LOGIN /login/ //login /%6Cogin /a/../login /a/%2e%2E/login /a%2Fb/../login
-			/login;a=1 /login;a/b /;a/login /a/..;/login /login%3Ba /login#a /login?/a /a\..\login /a%5C..%5Clogin http://h/login`),
+			/login;a=1 /login;a/b /;a/login /a/..;/login /login%3Ba /login#a /login?/a /a\..\login /a%5C..%5Clogin http://h/login
+			//a@b/login# /\b/login`),
 			gets("/ /logins /login/a /a/login /a?/login http://h?/login /%256Cogin")},
 		{"when: {path: /api/*}", gets(`/api/a /api /API/a /api/a%2F..%2F..%2Fb /api/../b /api\a#`), gets("/apis /a/api/b")},
 		{"when: {path: /a/*/edit}", gets("/a/#/edit /a/1/edit/"), gets("/a/1")},
@@ -46,7 +47,7 @@ func TestConditionsInEachSpelling(t *testing.T) {
 		{"when: {path: [/my%20files/*, /café, /a%2Ab]}", gets("/my%20files/a /caf%C3%A9 /CAF%c3%89 /a*b"), gets("/axb")},
 		{"when: {path: /Login, exact: true}", gets("/Login /%4Cogin //Login"), gets("/login /Login/ /Login;a")},
 		{"unless: {path: /health}", gets("/HEALTH /health/ /health;a /%68ealth //health /a/..%2Fhealth /health#a"), gets("/health /health?a")},
-		{"unless: {path: [/static/*, '*.js']}", gets(`/static/../a /a/../static/b /static/..;/a /static/..\a /a;.js /a#.js`),
+		{"unless: {path: [/static/*, '*.js']}", gets(`/static/../a /a/../static/b http://h//static/a http://h#/static/a /static/..;/a /static/..\a /a;.js /a#.js`),
 			gets("/static/ /static/A%2Fb;c /a.js")},
 		{"unless: {path: [/my%20files/*, /café, /docs/]}", nil, gets("/my%20files/a /caf%C3%A9 /docs/")},
 		{"when: {method: GET}", []string{"HEAD h /", "get h /"}, []string{"POST h /"}},
@@ -54,7 +55,7 @@ func TestConditionsInEachSpelling(t *testing.T) {
 		{"when: {method: 'put, POST'}", []string{"PUT h /", "POST h /"}, []string{"GET h /"}},
 		{"unless: {method: [GET, options]}", []string{"HEAD h /", "options h /"}, []string{"GET h /", "OPTIONS h /"}},
 		{"unless: {method: HEAD, exact: true}", []string{"GET h /"}, []string{"HEAD h /"}},
-		{"when: {host: 'A.test., [::1]'}", []string{"GET a.test /", "GET A.TEST.:1:2 /", "GET [::1]:80 /", "GET ::1 /"}, []string{"GET b.test /"}},
+		{"when: {host: 'A.test., [::1]'}", []string{"GET a.test /", "GET A.TEST.:1:2 /", "GET [::1]:80 /", "GET ::1 /", "GET b.test http://u@a.test/"}, []string{"GET b.test /"}},
 		{"unless: {host: a.test}", []string{"GET A.test /", "GET a.test. /", "GET a.test,b /"}, []string{"GET a.test:8443 /"}},
 		{"when: {headers: {authorization: Bearer t}}", []string{"GET h /\nAuthorization: bearer  t"}, []string{"GET h /"}},
 		{"when: {headers: {a: b}}", []string{"GET h /\nA: B", "GET h /\nA: c\nA: b"}, []string{"GET h /\nA: c"}},
@@ -82,7 +83,7 @@ func TestValuesInEachSpelling(t *testing.T) {
 		want          map[string]string // by request: the certain values, "|", and the possible ones
 	}{
 		{"''", "from: path", map[string]string{
-			"GET h /login": "/login |", "GET h /": "/ |", "GET h //%6Cogin": "/login |", "GET h /a%40b": "/a@b |",
+			"GET h /login": "/login |", "GET h /": "/ |", "GET h /./%6Cogin": "/login |", "GET h /a%40b": "/a@b |",
 			"GET h /Login/": "/Login/ | /login", "GET h /login;a": "/login;a | /login",
 		}},
 		{"''", "from: path, exact: true", map[string]string{"GET h /Login/": "/Login/ |", "GET h //a;b": "/a;b |"}},
