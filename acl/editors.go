@@ -96,6 +96,43 @@ func shownRule(rule string) string {
 	return rule
 }
 
+// strayWord describes a rule with a syntax error, which begins at words[i]. It shows the rule unless
+// that may be a password without its >, or the rest of one that has a space in it.
+func (s *Store) strayWord(words []string, i int, rule string) string {
+	shown := shownRule(rule)
+	if s.isMisspelledRule(rule) {
+		shown = rule
+	}
+	if strings.HasPrefix(rule, "(") { // any word in it may be the stray one
+		return fmt.Sprintf("a word that is no rule in the selector that begins at word %d after the name", i+1)
+	}
+	if shown == redacted || i > 0 && isPassword(words[i-1]) {
+		return fmt.Sprintf("no rule in word %d after the name, which is not shown because it may be a password", i+1)
+	}
+	return fmt.Sprintf("'%s' in word %d after the name, which is no rule", shown, i+1)
+}
+
+// keywords are the rules that are plain words, and the word that begins a line.
+var keywords = strings.Fields("user on off nopass resetpass reset clearselectors sanitize-payload skip-sanitize-payload " +
+	"allcommands nocommands allkeys resetkeys allchannels resetchannels")
+
+// isMisspelledRule says whether a word is a command or category without its +, a * without its ~,
+// or a keyword with one letter added, missing or changed.
+func (s *Store) isMisspelledRule(word string) bool {
+	_, isCommand := s.catalogue.ID(word)
+	_, isCategory := categoryOf(strings.TrimPrefix(word, "@"))
+	return isCommand || isCategory || word == "*" || word == "@all" || slices.ContainsFunc(keywords, func(keyword string) bool {
+		a, b := strings.ToLower(word), keyword
+		for a != "" && b != "" && a[0] == b[0] {
+			a, b = a[1:], b[1:]
+		}
+		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+			a, b = a[:len(a)-1], b[:len(b)-1]
+		}
+		return len(a) <= 1 && len(b) <= 1
+	})
+}
+
 // withoutPasswords returns the error of a line of redis.conf as the log may show it.
 func withoutPasswords(err error, words []string) error {
 	if unmatched, is := errors.AsType[*UnmatchedError](err); is {

@@ -105,6 +105,30 @@ func TestErrorsNameTheCause(t *testing.T) {
 	}
 }
 
+func TestStrayWordIsNamedOnce(t *testing.T) {
+	for line, want := range map[string]string{
+		"user app on >hunter2 ~* get set":       "'get' in word 4 after the name",
+		"user app on >hunter2 ~* @read":         "'@read' in word 4",
+		"user app on >hunter2 +get *":           "'*' in word 4",
+		"user app on (+get ~a) allkey":          "'allkey' in word 4",
+		"user app onn >hunter2":                 "'onn' in word 1",
+		"user app on user bob on >hunter2":      "'user' in word 2",
+		"user app on %X~a":                      "'%X~a' in word 2",
+		"user app on ~* hunter2":                "no rule in word 3",
+		"user app on >x ~* hunter2 hunter2":     "no rule in word 4",
+		"user app on >my %hunter2":              "no rule in word 3",
+		"user app on >my get hunter2":           "no rule in word 3",
+		"user app on (+get hunter2)":            "word 2",
+		"user app on (+get >hunter2) +set oops": "word 2",
+	} {
+		_, _, err := loadText(t, line)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") ||
+			strings.Count(err.Error(), "Syntax error") != 1 {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
 func TestSaveKeepsComments(t *testing.T) {
 	const before = "# ours\nuser\tzoe on\n\n# gone\nuser bob on\n  # the admin\nuser default off\n# end"
 	const after = "# ours\nuser zoe on resetchannels -@all\n\n# gone\n  # the admin\nuser default off resetchannels -@all\n# end\n" +

@@ -111,6 +111,7 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 	if err != nil {
 		fmt.Fprintf(faults, "%s: Unmatched parenthesis in selector definition. ", place)
 	}
+	wordsBefore, hasStray := 0, false
 	for _, rule := range rules {
 		if looksLikeComment(rule) {
 			fmt.Fprintf(faults, "%s: %v. ", place, errComment)
@@ -120,9 +121,15 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 		case nil:
 		case errUnknownName, errDatabases:
 			fmt.Fprintf(faults, "%s: Error in applying operation '%s': %v. ", place, shownRule(rule), err)
+		case errSyntax:
+			if !hasStray { // the next ones are most often the rest of the same mistake
+				fmt.Fprintf(faults, "%s: %v. %s has %s. ", place, err, place, s.strayWord(words, wordsBefore, rule))
+			}
+			hasStray = true
 		default:
 			fmt.Fprintf(faults, "%s: %v. ", place, err)
 		}
+		wordsBefore += 1 + strings.Count(rule, " ")
 	}
 	return p
 }

@@ -90,7 +90,7 @@ func TestLoadReplaces(t *testing.T) {
 }
 
 // The text is redis-server 7.0.15's, except where that crashes: on a line without a name, and on an open parenthesis.
-// Comments are allowed, and an invalid name is not shown.
+// Comments are allowed, an invalid name is not shown, and a syntax error is followed by its place.
 func TestLoadFaults(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	s := newStore()
@@ -111,15 +111,15 @@ user
 # a comment
 `)
 	want := strings.ReplaceAll("F:1: Error in applying operation '+foo': Unknown command or category name in ACL. "+
-		"F:1: Syntax error. "+
+		"F:1: Syntax error. F:1 has no rule in word 3 after the name, which is not shown because it may be a password. "+
 		"F:2 should start with user keyword followed by the username. "+
-		"F:3: Syntax error. "+
+		"F:3: Syntax error. F:3 has no rule in word 1 after the name, which is not shown because it may be a password. "+
 		"F:3: Error in applying operation '+foo': Unknown command or category name in ACL. "+
 		"WARNING: Duplicate user 'y' found on line 4. "+
 		"F:5: The password you are trying to remove from the user does not exist. "+
 		"F:5: Error in applying operation '+foo': Unknown command or category name in ACL. "+
 		"F:6: Error in applying operation '(+foo)': Unknown command or category name in ACL. "+
-		"F:6: Syntax error. "+
+		"F:6: Syntax error. F:6 has no rule in word 2 after the name, which is not shown because it may be a password. "+
 		"F:8: username contains invalid characters. F:8 has an invisible character (U+000B) in column 7. "+
 		"F:9: Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. Try 'resetkeys' to start with an empty list of patterns. "+
 		"F:10: Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. Try 'resetchannels' to start with an empty list of channels. "+

@@ -18,11 +18,19 @@ import (
 // tabAfterPassword matches where package acl may take a tab for part of a password.
 var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
 
+// openDefault matches the line of ACL LIST for a default user that may run all commands, or all but some.
+var openDefault = regexp.MustCompile(`^user default .* \+@all( |$)`)
+
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
 func (u *Users) warnOfUsers(c *config.Config) {
-	if c.RequirePass != "" && u.Store.Default().NeedsNoPassword() {
+	switch user := u.Store.Default(); {
+	case !user.NeedsNoPassword():
+	case c.RequirePass != "":
 		u.Log.Warning("requirepass has no effect and the default user needs no password: " +
 			"an ACL file or a 'user default' line overrides it, so give the password there")
+	case (c.ACLFile != "" || len(c.Users) > 0) && slices.ContainsFunc(u.Store.List(), openDefault.MatchString):
+		u.Log.Warning("The default user needs no password and has +@all, so a client need not log in as any other user: " +
+			"add the line 'user default off', or give that user a password")
 	}
 	if c.ACLFile == "" {
 		return

@@ -10,16 +10,22 @@ import (
 )
 
 func TestLoadUsers(t *testing.T) {
-	const inFile = "aclfile users.acl"
+	const inFile, open = "aclfile users.acl", "The default user needs no password"
 	for _, row := range []struct{ lines, file, want, warning string }{ // want is part of the users or the error
-		{"user alice on", "", "user alice on resetchannels -@all", ""},
-		{"user alice on\nacl-pubsub-default allchannels", "", "user alice on &* -@all", ""},
+		{"user alice on", "", "user alice on resetchannels -@all", open},
+		{"user alice on\nacl-pubsub-default allchannels", "", "user alice on &* -@all", open},
 		{"requirepass p", "", "user default on #148de9c5", ""},
 		{"requirepass p\nuser default on nopass", "", "user default on nopass", "requirepass has no effect"},
 		{"user alice bogus", "", "line 1: ", ""},
 		{inFile + "\nuser alice on", "", "have them in one place", ""},
 		{inFile, "user alice bogus\n", "cannot start because of ACL errors: ", ""},
-		{inFile, "# \u200b >p\t\nuser alice on\n", "user alice on ", ""},
+		{inFile, "# \u200b >p\t\nuser alice on\nuser default off\n", "user alice on ", ""},
+		{inFile, "", "user default on nopass", open},
+		{inFile, "user alice on >p\n", "user default on nopass", open},
+		{inFile, "user default on nopass ~* +@all -debug\n", "user default on nopass", open},
+		{inFile, "user default on nopass +ping\n", "user default on nopass", ""},
+		{inFile, "user default on >p ~* +@all\n", "user default on #", ""},
+		{"", "", "user default on nopass", ""},
 		{inFile, "\nuser alice on >p\t~*\n", "user alice on ", "users.acl:2 has a tab after a password"},
 		{inFile, "user alice on >p\u200b\n", "user alice on ", "which may have become part of a name, password or pattern"},
 	} {
