@@ -18,5 +18,7 @@
 // What is ready and not taken, at most 2.25 MiB, is resident but not counted by [InUse]. If only some
 // slabs of a huge page are freed, Linux may not reuse their memory until it runs short.
 //
+// In a program that has locked its memory, freed slabs stay resident and are kept for the next Take.
+//
 // On systems other than Linux, slabs come from Go's heap, and freed slabs are kept for the next Take.
 package slab

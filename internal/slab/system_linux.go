@@ -59,11 +59,9 @@ func makeHuge(extent unsafe.Pointer) {
 	_ = advise(extent, extentBytes, unix.MADV_NOHUGEPAGE)
 }
 
-func discard(memory unsafe.Pointer) {
-	if err := advise(memory, Bytes, unix.MADV_DONTNEED); err != nil {
-		panic("slab: " + err.Error())
-	}
-}
+// discard returns a slab's memory to the system. That fails if the program has locked its memory, or
+// a sandbox forbids the call. The slab then stays resident until it is taken again.
+func discard(memory unsafe.Pointer) { _ = advise(memory, Bytes, unix.MADV_DONTNEED) }
 
 func advise(memory unsafe.Pointer, bytes, advice int) error {
 	return unix.Madvise(unsafe.Slice((*byte)(memory), bytes), advice)
