@@ -164,6 +164,25 @@ func halfway(t *testing.T, a, b *Server, count int) {
 	})
 }
 
+// awaitJob waits for the success of the only job as long as that makes progress. On a busy machine
+// it moves one slot at a time.
+func awaitJob(t *testing.T, s *Server) {
+	t.Helper()
+	var job cluster.Job
+	for left := slot.Count; job.State == cluster.Running; {
+		eventually(t, "the job goes on", func() bool {
+			current, _ := s.member.Map()
+			job = current.Jobs()[0]
+			before := left
+			left = len(cluster.SlotsOf(current.NextBatch(&job, slot.Count)))
+			return left < before || job.State != cluster.Running
+		})
+	}
+	if job.State != cluster.Done {
+		t.Fatalf("the job has ended: %+v", job)
+	}
+}
+
 // TestSlotJobCancelled: what has moved stays moved, the rest stays where it is, and nobody has keys of the other.
 func TestSlotJobCancelled(t *testing.T) {
 	parallel(t)
@@ -214,10 +233,7 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 			heir := nodes[2+end]
-			eventually(t, "all slots have moved", func() bool {
-				current, _ := heir.member.Map()
-				return current.Jobs()[0].State == cluster.Done
-			})
+			awaitJob(t, heir)
 			if heir.isReplica() {
 				t.Error("the replica has not taken over")
 			}
@@ -241,7 +257,7 @@ func TestSlotJobWaitsForFailover(t *testing.T) {
 	}
 	eventually(t, "the job says why it waits", func() bool { return job().Why == errYields.Error() })
 	nodes[1].resume()
-	eventually(t, "all slots have moved", func() bool { return job().State == cluster.Done })
+	awaitJob(t, nodes[0])
 	expect(nodes[0])
 }
 
