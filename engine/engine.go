@@ -41,6 +41,8 @@ type Engine struct {
 	decisions []gcra.Decision // of the last call of several limits
 	recorder  Effects         // the sink that Record attached
 
+	packedTable int // where Pack continues: twice the database, and 1 more for its strings
+
 	stringSinks   []StringEffects // all sinks, as they are told of strings
 	stringPreload keyspace.Preload
 	preloads      bool              // stringPreload has keys

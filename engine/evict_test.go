@@ -143,3 +143,30 @@ func TestEvictionOfRefusedKeysEnds(t *testing.T) {
 		t.Errorf("%d bytes are in use", f.UsedBytes())
 	}
 }
+
+// TestEvictionEndsAtPermits: permits stay, also copies such as a replica gets, and all else goes.
+func TestEvictionEndsAtPermits(t *testing.T) {
+	for order := keyspace.SmallestFirst; order <= keyspace.StaleOnly; order++ {
+		f := newFlood(t)
+		const permits = 1000
+		for i := range permits / 2 {
+			key := f.key(0, fmt.Sprint("held:", i))
+			if _, err := f.Acquire(&key, 1, 1000, key.Bytes); err != nil {
+				t.Fatal(err)
+			}
+			v, _ := f.Value(key)
+			f.StoreValue(f.key(0, fmt.Sprint("copied:", i)), v)
+			f.StoreString(f.key(0, fmt.Sprint("persisted:", i)), v.Bytes, NoExpiry) // nothing else would ever free it
+			f.StoreString(f.key(0, fmt.Sprint("damaged:", i)), v.Bytes[:6], v.ExpiryMillis)
+		}
+		f.add(1000, 1)
+		for steps, more := 0, true; more; steps++ {
+			if _, more = f.Evict(order); steps > 1000 {
+				t.Fatalf("order %d: eviction does not end", order)
+			}
+		}
+		if spared, _ := f.SparedBytes(); f.Len(0) != permits || spared != f.UsedBytes() {
+			t.Errorf("order %d: %d keys are left; %d of %d bytes are spared", order, f.Len(0), spared, f.UsedBytes())
+		}
+	}
+}

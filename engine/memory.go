@@ -31,16 +31,42 @@ func (e *Engine) UsedBytes() int {
 	return total
 }
 
-// LastingBytes estimates how much of UsedBytes belongs to keys without an expiry, which
-// EvictExpiring spares. It is less than UsedBytes as long as any key has an expiry.
-func (e *Engine) LastingBytes() int {
-	total := 0
-	for db, strings := range e.strings {
-		if entries, lasting := e.Strings(db); lasting > 0 {
-			total += int(float64(strings.UsedBytes()) * (float64(lasting) / float64(entries)))
+// SparedBytes estimates how much of UsedBytes belongs to the keys that Evict spares, which hold
+// permits, and to those that EvictExpiring spares, which also are the keys without an expiry. Each
+// is less than UsedBytes as long as that method has a key to remove.
+func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
+	for _, strings := range e.strings {
+		if strings != nil {
+			byEvict += strings.SparedBytes(false)
+			byEvictExpiring += strings.SparedBytes(true)
 		}
 	}
-	return total
+	return byEvict, byEvictExpiring
+}
+
+// LastingBytes estimates how much of UsedBytes belongs to keys without an expiry.
+func (e *Engine) LastingBytes() int {
+	byEvict, byEvictExpiring := e.SparedBytes()
+	return byEvictExpiring - byEvict
+}
+
+// Pack lowers UsedBytes by the space that deleted and swept keys have left, and loses no key. It is
+// for a caller who is short of memory: otherwise new keys reuse that space. It does one step, which
+// takes as long as one of Evict at most. It returns false, at once, if there was nothing to do.
+func (e *Engine) Pack() (worked bool) {
+	for range 2 * Databases {
+		db, isStrings := e.packedTable/2, e.packedTable%2 == 1
+		e.packedTable = (e.packedTable + 1) % (2 * Databases) // or removals in one could starve the others
+		switch table, strings := e.databases[db], e.strings[db]; {
+		case !isStrings && table.CanPack():
+			table.Pack()
+			return true
+		case isStrings && strings != nil && strings.CanPack():
+			strings.Pack()
+			return true
+		}
+	}
+	return false
 }
 
 // eviction is where the next step of Evict continues.
@@ -73,6 +99,8 @@ const evictedSegments = 64
 // keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
 // does that among the keys that were used once or not lately; a step that finds none only ages
 // keys and frees nothing. keyspace.Shuffled removes any keys.
+//
+// Keys that hold permits are never removed, and do not count as left.
 func (e *Engine) Evict(order keyspace.Order) (freedBytes int, more bool) {
 	return e.evict(order, false)
 }
@@ -86,7 +114,7 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 	at := &e.eviction
 	for range evictedSegments {
 		tats, strings := e.evictable(at.db, expiringOnly)
-		cursor, ages := at.cursor, order == keyspace.StaleOnly
+		cursor, ages, looked := at.cursor, order == keyspace.StaleOnly, true
 		at.cursor = 0
 		switch {
 		case !at.strings && tats:
@@ -94,18 +122,19 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 			if at.cursor, freedBytes = table.Evict(cursor, e.now, order, e.evicted); ages {
 				table.Age(cursor, &at.aging)
 			}
+			looked = ages // otherwise it frees nothing only in an empty segment
 		case at.strings && strings:
 			table := e.strings[at.db]
 			if at.cursor, freedBytes = table.Evict(cursor, e.stringClock(), order, expiringOnly, e.evicted); ages {
 				table.Age(cursor, expiringOnly, &at.aging)
 			}
 		default:
-			ages = false
+			looked = false
 		}
 		if at.cursor == 0 {
 			at.nextTable(strings)
 		}
-		if freedBytes > 0 || ages {
+		if freedBytes > 0 || looked {
 			break
 		}
 	}
@@ -119,8 +148,8 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 
 // evictable reports which tables of a database have entries that may be evicted.
 func (e *Engine) evictable(db int, expiringOnly bool) (tats, strings bool) {
-	entries, lasting := e.Strings(db)
-	return e.databases[db].Len() > 0, entries > lasting || entries > 0 && !expiringOnly
+	s := e.strings[db]
+	return e.databases[db].Len() > 0, s != nil && s.SparedBytes(expiringOnly) < s.UsedBytes()
 }
 
 // nextTable goes on to the database's strings, if it has any to evict, or to the next database.

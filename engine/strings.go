@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/cellserver/cellserver/keyspace"
+import (
+	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/keyspace"
+)
 
 // This file keeps the second table of each database, which has all values that are not TATs.
 //
@@ -47,7 +50,11 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 			e.TellReclaimed(e.reclaimed)
 		}
 	}
-	e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
+	if limitstate.IsPermits(value) { // an evicted permit would admit a second holder
+		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
+	} else {
+		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
+	}
 	e.stats.Changes++
 	e.hasAdded = !wasLive
 	for _, sink := range e.stringSinks {

@@ -167,6 +167,8 @@ func TestEffectsCoverBothTables(t *testing.T) {
 		case r < 9900:
 			e.Advance(e.Now() + random.Int64N(3*nanosPerMilli))
 			tats.Advance(e.Now())
+		case r < 9930:
+			e.Pack()
 		case r < 9990:
 			e.Sweep(true)
 		case r < 9996:
@@ -213,6 +215,7 @@ func TestEvictExpiringSparesKeysWithoutExpiry(t *testing.T) {
 			key := e.keyNamed(i%2, strconv.Itoa(i))
 			if i%5 < len(kindsOfCall) && i%3 == 0 {
 				_ = kindsOfCall[i%5](e, &key)
+				_, _ = e.Release(&key, key.Bytes) // permits have a test of their own
 			} else {
 				e.StoreString(key, key.Bytes, NoExpiry)
 				want[string(key.Bytes)] = true

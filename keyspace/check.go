@@ -25,6 +25,7 @@ func (t *Table) check() error {
 		return fmt.Errorf("keyspace: directory of %d segments, depth %d", len(t.directory), t.depth)
 	}
 	segments, deepest, entries, groupBlocks, arenaBlocks := 0, 0, 0, 0, 0
+	var classBytes [classes]int
 	for at := uint64(0); at < 1<<positionBits; {
 		s := t.directory[t.index(at)]
 		if s.start != at {
@@ -39,6 +40,11 @@ func (t *Table) check() error {
 		if err := t.checkSegment(s); err != nil {
 			return err
 		}
+		if s.hasData {
+			for _, e := range t.gather(s) {
+				classBytes[s.classOf(e.record, e.value)] += slotBytes + s.recordBytes(e.record)
+			}
+		}
 		segments++
 		if s.depth == t.depth {
 			deepest++
@@ -51,6 +57,9 @@ func (t *Table) check() error {
 	want := [...]int{segments, deepest, entries, groupBlocks, arenaBlocks}
 	if got != want {
 		return fmt.Errorf("keyspace: segments, deepest, entries, blocks of groups, of arenas = %d, counted %d", got, want)
+	}
+	if classBytes != t.classBytes {
+		return fmt.Errorf("keyspace: bytes by class = %d, counted %d", t.classBytes, classBytes)
 	}
 	return errors.Join(t.groupPool.check(), t.arenaPool.check())
 }

@@ -8,7 +8,12 @@ import (
 // In a Strings table each record goes on behind its key:
 //
 //	length uint16 | key | room uint16 | used uint16 | data, in room bytes
-const dataHeaderBytes = 4
+//
+// The highest bit of used says that the entry is pinned.
+const (
+	dataHeaderBytes = 4
+	pinnedBit       = 1 << 15
+)
 
 // MaxDataBytes is the length of the longest data in a Strings table.
 const MaxDataBytes = 16 << 10
@@ -57,7 +62,7 @@ func (a *arena) uint16At(at uint32) int { return int(a.byte(at)) | int(a.byte(at
 // blocks. It is never nil.
 func (a *arena) data(record uint32, scratch *[]byte) []byte {
 	header := a.dataHeader(record)
-	at, n := header+dataHeaderBytes, a.uint16At(header+2)
+	at, n := header+dataHeaderBytes, a.uint16At(header+2)&^pinnedBit
 	if begin := int(at % arenaBlockBytes); begin+n <= arenaBlockBytes {
 		return a.blocks[at/arenaBlockBytes].bytes()[begin : begin+n : begin+n]
 	}
@@ -79,10 +84,17 @@ func (a *arena) appendRoom(room int, pool *pool[arenaBlock]) {
 }
 
 // writeData replaces the data of a record, which has room for it.
-func (a *arena) writeData(record uint32, data []byte) {
-	header := a.dataHeader(record)
-	a.writeUint16(header+2, len(data))
+func (a *arena) writeData(record uint32, data []byte, pin bool) {
+	header, used := a.dataHeader(record), len(data)
+	if pin {
+		used |= pinnedBit
+	}
+	a.writeUint16(header+2, used)
 	a.write(header+dataHeaderBytes, data)
+}
+
+func (a *arena) isPinned(record uint32) bool {
+	return a.uint16At(a.dataHeader(record)+2)&pinnedBit != 0
 }
 
 func (a *arena) writeUint16(at uint32, n int) {

@@ -49,6 +49,9 @@
 // has become sparse is rebuilt smaller, blocks in the last slabs are moved to free places in the first ones, and the last are given
 // back once they are empty. The comment of pool proves that this ends.
 //
+// A removed entry leaves its slot and record for the next key, and the sweep shrinks a segment only when a third of it is
+// unused. A caller that is short of memory has Pack rebuild those in which as little as a 64th of the records is waste.
+//
 // # No pause
 //
 // An insertion that finds no room rebuilds its segment, or splits it: at most 1,008 entries and 512 KiB of records move,
@@ -76,7 +79,8 @@
 //
 // A Strings is such a table whose records also hold data, behind the key. So a counter is read from
 // the cache line of its key, and nothing else has to be allocated, swept or compacted. Data that
-// outgrows its room gets a new record, and the old one is dropped like that of a deleted key.
+// outgrows its room gets a new record, and the old one is dropped like that of a deleted key. An
+// entry can be pinned, so that Evict spares it.
 //
 // # Rejected
 //
@@ -97,7 +101,8 @@
 //	rebuild.go directory.go      moving a segment's entries; splitting it, and joining two
 //	operations.go                Find, Insert, Delete
 //	sweep.go scan.go random.go   going through all entries, or picking one
-//	evict.go use.go              making room where memory is short; which entries to spare
+//	pack.go evict.go             making room where memory is short
+//	use.go spared.go             which entries to evict last, and which not at all
 //	preload.go                   fetching the memory of many lookups at once
 //	strings.go data.go           the table with data; its records
 //	scanboth.go                  going through both kinds of table at once

@@ -47,27 +47,27 @@ func (t *Table) evict(
 	case len(s.groups) == 1:
 		victims = (int(s.live) + 1) / 2
 	}
-	if order == StaleOnly && victims > 0 {
-		if victims = min(victims, s.stale()); victims == 0 {
-			return next, 0
-		}
+	isCandidate := func(e entry) bool {
+		return (order != StaleOnly || e.use == Stale) && t.mayEvict(s, e.record, e.value, expiringOnly)
+	}
+	if victims > 0 && !s.hasAny(isCandidate) {
+		return next, 0
 	}
 	entries := t.gather(s)
 	candidates := entries
-	if expiringOnly {
-		candidates = candidates[:partition(candidates, func(e entry) bool { return e.value != Never })]
-	}
-	if order == StaleOnly {
-		candidates = candidates[:partition(candidates, func(e entry) bool { return e.use == Stale })]
-	}
-	if victims > 0 && len(candidates) == 0 {
-		return next, 0
+	if order == StaleOnly || s.hasData {
+		candidates = entries[:partition(entries, isCandidate)]
 	}
 	victims = min(victims, len(candidates))
 	if order == Shuffled {
 		rotate(candidates, scatter(t.rebuilds))
 	} else {
 		selectSmallest(candidates, victims)
+	}
+	if s.hasData {
+		for _, e := range entries[:victims] {
+			t.countBytes(s, e.record, e.value, -1)
+		}
 	}
 	old := t.detachArena(s)
 	t.refill(s, min(len(s.groups), blocksFor(len(entries)-victims)), entries[victims:], &old)
@@ -78,6 +78,21 @@ func (t *Table) evict(
 	t.releaseArena(old)
 	t.checkAfter(s)
 	return next, before - t.UsedBytes()
+}
+
+// hasAny reports whether the condition holds for an entry of the segment, given without its hash.
+func (s *segment) hasAny(condition func(entry) bool) bool {
+	for _, block := range s.groups {
+		for i := range block {
+			g := &block[i]
+			for m := g.full(); m != 0; m = m.rest() {
+				if slot := m.first(); condition(entry{value: g.values[slot], record: g.record(slot), use: g.use(slot)}) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // entriesIn returns the largest number of entries for which blocksFor returns the given number of blocks.

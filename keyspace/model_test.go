@@ -119,6 +119,8 @@ func (m *model) sweepSome(budget int) {
 	m.table.GiveBack()
 }
 
+func isStale(e entry) bool { return e.use == Stale }
+
 // evict checks that what goes was alive, and that of its segment nothing smaller stays.
 func (m *model) evict(at uint64, order Order) {
 	s := m.table.segmentOf(at << 4)
@@ -134,7 +136,7 @@ func (m *model) evict(at uint64, order Order) {
 	})
 	m.dropDeadOf(m.table.Len())
 	if freed != used-m.table.UsedBytes() || freed < 0 ||
-		before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before && (order != StaleOnly || s.stale() > 0) {
+		before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before && (order != StaleOnly || s.hasAny(isStale)) {
 		m.t.Fatalf("Evict frees %d, %d are gone, %d entries of %d left", freed, used-m.table.UsedBytes(), m.table.Len(), before)
 	}
 	if order == Shuffled {
@@ -217,8 +219,10 @@ func (m *model) step(op byte, id, keys uint32, arg uint16) {
 		m.set(key, m.now+int64(arg%2000))
 	case op < 150:
 		m.find(key)
-	case op < 197:
+	case op < 195:
 		m.delete(key)
+	case op < 197:
+		m.table.Pack()
 	case op < 199:
 		m.evict(uint64(id)<<12, Order(arg%3))
 		m.age(uint64(id) << 12)

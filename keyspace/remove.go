@@ -5,7 +5,10 @@ func (t *Table) remove(s *segment, g *group, slot int) {
 	if g.displaced(slot) {
 		s.unpass(g, slot, t.hash(s.arena.key(g.record(slot), &t.keyScratch)))
 	}
-	s.vacate(g, slot)
+	if s.hasData {
+		t.countBytes(s, g.record(slot), g.values[slot], -1)
+	}
+	t.packing.owed += int64(s.vacate(g, slot))
 }
 
 // reclaim removes a dead entry.

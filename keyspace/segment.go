@@ -219,10 +219,12 @@ func (s *segment) occupy(g *group, slot int, e entry) {
 }
 
 // vacate takes the entry out of its slot and leaves its record there as a spare. It does not unpass a displaced one.
-func (s *segment) vacate(g *group, slot int) {
-	s.arena.dead += uint32(s.recordBytes(g.record(slot)))
+func (s *segment) vacate(g *group, slot int) (spareBytes int) {
+	spareBytes = s.recordBytes(g.record(slot))
+	s.arena.dead += uint32(spareBytes)
 	s.live--
 	g.setTag(slot, tagFree)
+	return spareBytes
 }
 
 // unpass takes back what occupy counted for a displaced entry in the groups that its probe has passed.

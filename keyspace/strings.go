@@ -46,6 +46,16 @@ func (s *Strings) Data(e StringEntry) []byte {
 // Put gives a key that data and deadline. old is what Find returned for the key. It panics on a key
 // longer than MaxKeyBytes and on data longer than MaxDataBytes.
 func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
+	s.put(old, hash, key, data, deadline, now, false)
+}
+
+// PutPinned is Put for an entry that Evict must leave alone, until the next Put. An entry whose
+// deadline is Never cannot be pinned, since nothing would ever free it.
+func (s *Strings) PutPinned(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
+	s.put(old, hash, key, data, deadline, now, true)
+}
+
+func (s *Strings) put(old StringEntry, hash uint64, key, data []byte, deadline, now int64, pin bool) {
 	if len(key) > MaxKeyBytes || len(data) > MaxDataBytes {
 		panic("keyspace: Put of a key or of data that is too long")
 	}
@@ -56,18 +66,24 @@ func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, 
 		a, record := &old.segment.arena, old.group.record(old.slot)
 		oldRoom := a.uint16At(a.dataHeader(record))
 		if fits(len(data), oldRoom) {
-			a.writeData(record, data)
-			*old.Value() = deadline
+			mayChangeClass := pin || s.table.classBytes[pinned] > 0 || (deadline == Never) != (*old.Value() == Never)
+			if mayChangeClass {
+				s.table.countBytes(old.segment, record, *old.Value(), -1)
+			}
+			a.writeData(record, data, pin)
+			if *old.Value() = deadline; mayChangeClass {
+				s.table.countBytes(old.segment, record, deadline, +1)
+			}
 			return
 		}
 		use, room = old.group.use(old.slot), roomAfter(len(data), oldRoom)
 		s.table.remove(old.segment, old.group, old.slot)
 		s.table.entries--
 	}
-	s.insert(entry{hash: hash, value: deadline, use: use}, key, data, room, now)
+	s.insert(entry{hash: hash, value: deadline, use: use}, key, data, room, now, pin)
 }
 
-func (s *Strings) insert(e entry, key, data []byte, room int, now int64) {
+func (s *Strings) insert(e entry, key, data []byte, room int, now int64, pin bool) {
 	t := &s.table
 	n := recordBytes(len(key)) + dataHeaderBytes + room
 	segment, to := t.vacancyFor(t.segmentOf(e.hash), e.hash, len(key), n, now)
@@ -79,7 +95,8 @@ func (s *Strings) insert(e entry, key, data []byte, room int, now int64) {
 	if !to.spare {
 		segment.arena.appendRoom(room, &t.arenaPool)
 	}
-	segment.arena.writeData(e.record, data)
+	segment.arena.writeData(e.record, data, pin)
+	t.countBytes(segment, e.record, e.value, +1)
 	segment.occupy(to.group, to.slot, e)
 	t.entries += int(segment.live - before)
 	t.checkAfter(segment)
@@ -134,6 +151,12 @@ func (s *Strings) Sweep(cursor uint64, now int64, budget int) (next uint64, look
 // GiveBack is Table.GiveBack.
 func (s *Strings) GiveBack() (more bool) { return s.table.GiveBack() }
 
+// CanPack is Table.CanPack.
+func (s *Strings) CanPack() bool { return s.table.CanPack() }
+
+// Pack is Table.Pack.
+func (s *Strings) Pack() { s.table.Pack() }
+
 // Random is Table.Random.
 func (s *Strings) Random(r uint64) (key []byte, deadline int64, ok bool) { return s.table.Random(r) }
 
@@ -142,8 +165,8 @@ func (s *Strings) Age(cursor uint64, expiringOnly bool, aging *Aging) {
 	s.table.age(cursor, expiringOnly, aging)
 }
 
-// Evict is Table.Evict. If expiringOnly is set, it removes no entry whose deadline is Never, and
-// leaves a segment alone that has no others.
+// Evict is Table.Evict, but it removes no pinned entry, nor one whose deadline is Never if
+// expiringOnly is set. It leaves a segment alone that has no others.
 func (s *Strings) Evict(
 	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(hash uint64, key []byte),
 ) (next uint64, freedBytes int) {

@@ -37,9 +37,16 @@ func newStringsModel(t *testing.T) *stringsModel {
 
 func (m *stringsModel) put(key string, data []byte, deadline int64) {
 	k := []byte(key)
-	m.table.Put(m.table.Find(goodHash(k), k), goodHash(k), k, data, deadline, m.now)
+	put := m.table.Put
+	if pins(string(data)) {
+		put = m.table.PutPinned
+	}
+	put(m.table.Find(goodHash(k), k), goodHash(k), k, data, deadline, m.now)
 	m.want[key] = stringValue{string(data), deadline}
 }
+
+// pins reports whether the model pins an entry with that data.
+func pins(data string) bool { return len(data) > 0 && data[0] >= 0xc0 }
 
 func (m *stringsModel) check() {
 	m.t.Helper()
@@ -89,14 +96,16 @@ func TestStringsMatchModel(t *testing.T) {
 				if delete(m.want, key); m.table.Delete(goodHash([]byte(key)), []byte(key)) != want {
 					t.Fatalf("Delete of %.20q did not return %t", key, want)
 				}
-			case r < 999:
+			case r < 985:
+				m.table.Pack()
+			case r < 997:
 				cursor, _, _ = m.table.Sweep(cursor, m.now, 200)
 				m.table.GiveBack()
 			default:
 				expiringOnly := random.IntN(2) == 0
 				m.table.Evict(random.Uint64(), m.now, Order(random.IntN(2)), expiringOnly, func(_ uint64, key []byte) {
-					if expiringOnly && m.want[string(key)].deadline == Never {
-						t.Fatalf("%.20q has no deadline and was evicted", key)
+					if v := m.want[string(key)]; v.deadline == Never && expiringOnly || v.deadline != Never && pins(v.data) {
+						t.Fatalf("%.20q must be spared and was evicted", key)
 					}
 					delete(m.want, string(key))
 				})

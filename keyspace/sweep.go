@@ -58,10 +58,7 @@ func (t *Table) shrink(s *segment, now int64) {
 		t.release(s)
 	} else if s.sparse() {
 		t.dropDead(s, now)
-		entries := t.gather(s)
-		old := t.detachArena(s)
-		t.refill(s, blocksFor(len(entries)), entries, &old)
-		t.releaseArena(old)
+		t.rebuildSmaller(s)
 	}
 	t.compact(s)
 	t.checkAfter(s)

@@ -26,6 +26,8 @@ type Table struct {
 	rebuilds     uint64 // of segments, since the table was made
 	reclaimed    func(key []byte)
 	hasData      bool // the table is that of a Strings
+	packing      packing
+	classBytes   [classes]int // of slots and records; counted only with data
 
 	entryScratch []entry
 	keyScratch   []byte
@@ -79,9 +81,9 @@ func (t *Table) index(position uint64) uint64 { return position >> (positionBits
 
 // EntryBytes returns how much of a full table's memory an entry with a key of that length takes. What a table has to
 // spare for growth comes on top; Bytes includes it.
-func EntryBytes(keyBytes int) int {
-	return int(unsafe.Sizeof(group{}))/slotsPerGroup + recordBytes(keyBytes)
-}
+func EntryBytes(keyBytes int) int { return slotBytes + recordBytes(keyBytes) }
+
+const slotBytes = int(unsafe.Sizeof(group{})) / slotsPerGroup
 
 // Len returns the number of entries, including dead ones that have not been removed yet.
 func (t *Table) Len() int { return t.entries }

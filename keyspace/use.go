@@ -62,11 +62,12 @@ func (a *Aging) NextRound() {
 func (t *Table) Age(cursor uint64, aging *Aging) { t.age(cursor, false, aging) }
 
 func (t *Table) age(cursor uint64, expiringOnly bool, aging *Aging) {
-	for _, block := range t.segmentAt(cursor).groups {
+	s := t.segmentAt(cursor)
+	for _, block := range s.groups {
 		for i := range block {
 			g := &block[i]
 			for m := g.full(); m != 0; m = m.rest() {
-				if expiringOnly && g.values[m.first()] == Never {
+				if s.hasData && !t.mayEvict(s, g.record(m.first()), g.values[m.first()], expiringOnly) {
 					continue
 				}
 				use := g.use(m.first())
@@ -78,19 +79,4 @@ func (t *Table) age(cursor uint64, expiringOnly bool, aging *Aging) {
 			}
 		}
 	}
-}
-
-// stale returns how many of the segment's entries are Stale.
-func (s *segment) stale() (n int) {
-	for _, block := range s.groups {
-		for i := range block {
-			g := &block[i]
-			for m := g.full(); m != 0; m = m.rest() {
-				if g.use(m.first()) == Stale {
-					n++
-				}
-			}
-		}
-	}
-	return n
 }

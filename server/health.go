@@ -1,10 +1,6 @@
 package server
 
-import (
-	"fmt"
-
-	"github.com/cellserver/cellserver/config"
-)
+import "fmt"
 
 // obstacles returns why a load balancer should send no clients now, or nothing if CL.THROTTLE is answered as configured. They follow
 // from the same state as the gates (gates.go), except that this also holds for a server that has no data yet and one that is about to
@@ -39,22 +35,13 @@ func (s *Server) obstacles() (found []string) {
 	return found
 }
 
-// isOutOfMemory reports whether a master is over maxmemory and eviction cannot help. One that is
-// still evicting must stay ready, even if it refuses calls until it has caught up: a Service may have
-// no other server. A replica takes no calls that need memory.
+// isOutOfMemory reports whether a client that connects to a master now would find it over maxmemory,
+// where eviction cannot help. One that is still evicting must stay ready, even if it refuses calls
+// until it has caught up: a Service may have no other server. A replica takes no calls that need
+// memory.
 func (s *Server) isOutOfMemory() bool {
 	c := s.config()
-	if s.isReplica() || !s.isOverLimit(c) {
-		return false
-	}
-	// Not usedMemory minus entryMemory, which would read the entries twice while they are evicted.
-	remaining := s.clientMemory() + s.maxmemory.otherBytes.Load()
-	if evictsExpiringOnly(c) {
-		for _, l := range s.loops {
-			remaining += l.published.LastingBytes()
-		}
-	}
-	return c.MaxMemoryPolicy == config.NoEviction || remaining > c.MaxMemoryBytes
+	return c.MaxMemoryBytes > 0 && !s.isReplica() && s.unevictableMemory(c)+idleConnBytes > c.MaxMemoryBytes
 }
 
 // isToFollow reports whether the cluster has made this node a replica, which it may learn only after a start. The loops hear it a moment later.

@@ -23,7 +23,9 @@ import (
 //
 // A loop makes room in a shard before it adds keys to it, in steps of some microseconds and for no longer than evictTime, so
 // that clients hardly wait. The server keeps executing calls meanwhile, as Redis does. It refuses commands that could use more
-// memory only if there is nothing left to evict, or if it exceeds maxmemory by more than evictionSlackBytes.
+// memory only if what it cannot evict exceeds maxmemory, or if it exceeds maxmemory by more than evictionSlackBytes.
+//
+// Before it evicts or refuses, it packs the tables, which frees the space of the keys that are gone.
 
 const (
 	// leastBoundedBytes is the smallest value from which the bounds for scripts and clients are derived, however small
@@ -34,6 +36,9 @@ const (
 	// evictionSlackBytes is by how much the server may exceed maxmemory while it evicts keys. It is enough for a few batches of
 	// the longest keys, or for the buffers of some clients that send and read a lot at once.
 	evictionSlackBytes = 16 << 20
+	// packAhead says when packing begins: one byte in so many of maxmemory is left. That is room for
+	// the calls that arrive while it goes on, and for those on shards that have nothing to pack.
+	packAhead = 128
 	// weighScriptBytes is how much memory the commands of scripts may add before the loop looks at what is in use: that of some
 	// hundred commands.
 	weighScriptBytes = 64 << 10
@@ -91,29 +96,44 @@ func (s *Server) weighOthers(startupBytes uint64) {
 	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()))
 }
 
-// makeRoom evicts keys from a loop's shard while the server exceeds maxmemory, and reports whether the server must refuse
-// commands that could use more memory. The caller must hold the shard.
-func (s *Server) makeRoom(of *loop, now int64) (isShort bool) {
+// makeRoom packs a loop's shard while the server is near maxmemory, and evicts keys from it while the server exceeds that. It
+// reports whether the server must refuse commands that could use more memory, and whether it has left work for lack of time. The
+// caller must hold the shard.
+func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	c := s.config()
-	isOver := s.isOverLimit(c)
-	s.maxmemory.exceeded.Set(now, isOver)
-	if !isOver {
-		return false
+	if !s.isNearLimit(c) {
+		s.maxmemory.exceeded.Set(now, false)
+		return false, false
 	}
-	if c.MaxMemoryPolicy == config.NoEviction {
-		return true
-	}
+	s.maxmemory.exceeded.Set(now, s.isOverLimit(c))
 	began := s.clock.Uptime()
-	spent := time.Duration(0)
+	spent, evicted := time.Duration(0), false
 	of.shard.Engine().Advance(now)
-	for s.evictsFrom(of, c) && spent < evictTime {
-		of.evict(c)
-		spent = s.clock.Uptime() - began
+	for more = true; more && spent < evictTime; spent = s.clock.Uptime() - began {
+		switch {
+		case s.isNearLimit(c) && of.pack():
+		case s.evictsFrom(of, c):
+			of.evict(c)
+			evicted = true
+		default:
+			more = false
+		}
 	}
-	s.noteEvent(observe.EventEvictionCycle, spent)
+	if evicted {
+		s.noteEvent(observe.EventEvictionCycle, spent)
+	}
 	excess := s.usedMemory() - c.MaxMemoryBytes
 	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
-	return excess > evictionSlackBytes || excess > 0 && s.evictableMemory(c) == 0
+	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes, more
+}
+
+// pack frees some space that removed keys have left in the loop's shard, and returns false if there is none to look for. The
+// caller must hold the shard.
+func (l *loop) pack() (worked bool) {
+	if worked = l.shard.Engine().Pack(); worked {
+		l.weighShard()
+	}
+	return worked
 }
 
 // evict removes some keys from the loop's shard, in the order that the policy asks for. The caller must hold the shard.
@@ -130,16 +150,26 @@ func evictsExpiringOnly(c *Config) bool { return strings.HasPrefix(c.MaxMemoryPo
 
 // evictableBytes returns how many bytes the entries of the loop's shard use that the policy may remove.
 func (l *loop) evictableBytes(c *Config) int64 {
-	if evictsExpiringOnly(c) {
-		return max(0, l.published.TableBytes()-l.published.LastingBytes())
-	}
-	return l.published.TableBytes()
+	return max(0, l.published.TableBytes()-l.published.SparedBytes(evictsExpiringOnly(c)))
 }
 
 // evictableMemory is evictableBytes for all shards.
 func (s *Server) evictableMemory(c *Config) (bytes int64) {
 	for _, l := range s.loops {
 		bytes += l.evictableBytes(c)
+	}
+	return bytes
+}
+
+// unevictableMemory returns how much of usedMemory would remain after the policy has evicted all that it may.
+func (s *Server) unevictableMemory(c *Config) int64 {
+	if c.MaxMemoryPolicy == config.NoEviction {
+		return s.usedMemory()
+	}
+	// Not usedMemory minus evictableMemory, which would read the entries twice while they are evicted.
+	bytes := s.clientMemory() + s.maxmemory.otherBytes.Load()
+	for _, l := range s.loops {
+		bytes += l.published.SparedBytes(evictsExpiringOnly(c))
 	}
 	return bytes
 }
@@ -173,6 +203,9 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	}
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, min(before, s.usedMemory()-int64(l.unweighedBytes)))
 	for s.usedMemory() > goal {
+		if slices.ContainsFunc(s.loops, (*loop).pack) {
+			continue
+		}
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
 			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
 		})
@@ -186,8 +219,13 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 }
 
 // isOverLimit reports whether the server uses more than maxmemory. A replica leaves that to its master, unless it is told otherwise.
-func (s *Server) isOverLimit(c *Config) bool {
-	return c.MaxMemoryBytes > 0 && s.usedMemory() > c.MaxMemoryBytes && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
+func (s *Server) isOverLimit(c *Config) bool { return s.lacksRoom(c, 0) }
+
+// isNearLimit is isOverLimit for the use at which packing begins.
+func (s *Server) isNearLimit(c *Config) bool { return s.lacksRoom(c, c.MaxMemoryBytes/packAhead) }
+
+func (s *Server) lacksRoom(c *Config, bytes int64) bool {
+	return c.MaxMemoryBytes > 0 && s.usedMemory()+bytes > c.MaxMemoryBytes && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
 }
 
 // evictsFrom reports whether to evict keys from a loop's shard now. Shards with less than the average share of the entries are

@@ -31,7 +31,7 @@ func (l *loop) beginBatch() *batch {
 	if l.misconfigured == errBehindReplica {
 		l.lookAtDisk() // a remedy applies to the very next command
 	}
-	l.outOfMemory = l.server.makeRoom(l, l.now)
+	l.outOfMemory, _ = l.server.makeRoom(l, l.now)
 	l.quietNs = l.now
 	b := l.takeBatch()
 	b.view = l.view

@@ -70,7 +70,8 @@ func (s *Server) tend(l *loop) (hasKeys bool) {
 	return hasKeys
 }
 
-// sweepResting reclaims dead entries of a shard that the caller has borrowed, and reports whether there is more to do at once.
+// sweepResting reclaims dead entries of a shard that the caller has borrowed, and makes room in it. It reports whether there is
+// more to do at once.
 func (s *Server) sweepResting(l *loop, now int64) (more bool) {
 	if s.keepsDead() {
 		return false
@@ -81,7 +82,8 @@ func (s *Server) sweepResting(l *loop, now int64) (more bool) {
 	spent := s.clock.Uptime() - started
 	l.published.Use(func(r *observe.Record) { r.Sweep(spent, more) })
 	s.noteEvent(observe.EventExpireCycle, spent)
-	return more
+	_, freesMore := s.makeRoom(l, now)
+	return more || freesMore
 }
 
 // hasEntries reports whether any database has entries, including dead ones.

@@ -68,8 +68,9 @@ func (l *loop) sweep() (more bool) {
 	l.shard.Engine().Advance(l.now)
 	more = l.shard.Engine().Sweep(l.idle())
 	l.bookSweep(l.server.clock.Uptime()-started, more)
-	l.outOfMemory = l.server.makeRoom(l, l.now)
-	return more || l.server.evictsFrom(l, l.server.config())
+	isShort, freesMore := l.server.makeRoom(l, l.now)
+	l.outOfMemory = isShort
+	return more || freesMore
 }
 
 // idle reports whether the loop's connections have been quiet lately.

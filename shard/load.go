@@ -46,20 +46,30 @@ func (l *Load) UsedBytes() (bytes int64) {
 	return bytes
 }
 
-// EvictTo evicts loaded keys until the rest use at most that many bytes, or none are left.
+// EvictTo evicts loaded keys until the rest use at most that many bytes, or only permits are left.
 func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
-	for more := true; more && l.UsedBytes() > bytes; {
-		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return a.engine.UsedBytes() - b.engine.UsedBytes() })
-		_, more = fullest.engine.Evict(order)
-	}
+	l.evictTo(bytes, order, (*engine.Engine).Evict, func(e *engine.Engine) int {
+		spared, _ := e.SparedBytes()
+		return e.UsedBytes() - spared
+	})
 }
 
 // EvictExpiringTo is EvictTo among the keys that have an expiry.
 func (l *Load) EvictExpiringTo(bytes int64, order keyspace.Order) {
-	evictable := func(s *Shard) int { return s.engine.UsedBytes() - s.engine.LastingBytes() }
-	for more := true; more && l.UsedBytes() > bytes; {
-		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a) - evictable(b) })
-		_, more = fullest.engine.EvictExpiring(order)
+	l.evictTo(bytes, order, (*engine.Engine).EvictExpiring, func(e *engine.Engine) int {
+		_, spared := e.SparedBytes()
+		return e.UsedBytes() - spared
+	})
+}
+
+func (l *Load) evictTo(
+	bytes int64, order keyspace.Order, evict func(*engine.Engine, keyspace.Order) (int, bool), evictable func(*engine.Engine) int,
+) {
+	for l.UsedBytes() > bytes {
+		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a.engine) - evictable(b.engine) })
+		if freed, more := evict(fullest.engine, order); freed == 0 && !more {
+			return
+		}
 	}
 }
 

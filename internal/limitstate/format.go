@@ -65,6 +65,11 @@ func KindOf(value []byte) Kind {
 	return kind
 }
 
+// IsPermits reports whether KindOf returns Permits. For any other kind it reads only the header.
+func IsPermits(value []byte) bool {
+	return len(value) >= headerBytes && Kind(value[len(tag)]) == Permits && KindOf(value) == Permits
+}
+
 // PutBack returns a state as it would be if everything had happened that much earlier. The windows
 // of a sliding counter stay aligned, so it moves by whole periods. Any other value is returned as
 // it is.

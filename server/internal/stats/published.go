@@ -20,8 +20,9 @@ type Published struct {
 	shard   shardFigures
 	clients observe.Clients
 
-	tableBytes   atomic.Int64 // used by the shard's tables; maxmemory needs it without waiting for mu
-	lastingBytes atomic.Int64 // of those, by keys without an expiry
+	tableBytes  atomic.Int64 // used by the shard's tables; maxmemory needs it without waiting for mu
+	permitBytes atomic.Int64 // of those, by keys that no policy evicts
+	sparedBytes atomic.Int64 // by those, and by keys without an expiry
 }
 
 // Init prepares for a command table of that length.
@@ -50,16 +51,22 @@ func (p *Published) UpdateShard(e *engine.Engine, now int64) {
 // Weigh updates how much memory the shard's entries use. The caller must hold the shard.
 func (p *Published) Weigh(e *engine.Engine) {
 	p.tableBytes.Store(int64(e.UsedBytes()))
-	if lasting := int64(e.LastingBytes()); lasting != p.lastingBytes.Load() {
-		p.lastingBytes.Store(lasting)
+	if permits, spared := e.SparedBytes(); int64(permits) != p.permitBytes.Load() || int64(spared) != p.sparedBytes.Load() {
+		p.permitBytes.Store(int64(permits))
+		p.sparedBytes.Store(int64(spared))
 	}
 }
 
 // TableBytes returns that figure, without taking the lock.
 func (p *Published) TableBytes() int64 { return p.tableBytes.Load() }
 
-// LastingBytes returns how much of TableBytes belongs to keys without an expiry.
-func (p *Published) LastingBytes() int64 { return p.lastingBytes.Load() }
+// SparedBytes returns how much of TableBytes belongs to keys that eviction must spare.
+func (p *Published) SparedBytes(expiringOnly bool) int64 {
+	if expiringOnly {
+		return p.sparedBytes.Load()
+	}
+	return p.permitBytes.Load()
+}
 
 // SetClients publishes the result of a survey of the loop's connections.
 func (p *Published) SetClients(sum observe.Clients) {
