@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -84,7 +83,8 @@ type flood struct {
 	grpc        bool
 	connections int
 	input       []byte
-	unread      bool // the answers are not read
+	unread      bool   // the answers are not read
+	answer      string // if set, each connection must get an answer that begins so
 }
 
 func floods() map[string]flood {
@@ -104,8 +104,8 @@ func floods() map[string]flood {
 	}
 	large := message(1, 4<<20-100)
 	return map[string]flood{
-		"too many descriptors":     {connections: 8, input: post(request(list(349_000, "{}")), 0)},
-		"the most entries":         {connections: testenv.Size(8, 50), input: post(request(list(1000, `{"entries":[`+list(64, `{"key":"abcde"}`)+"]}")), 0)},
+		"too many descriptors":     {answer: "HTTP/1.1 400", connections: 8, input: post(request(list(349_000, "{}")), 0)},
+		"the most entries":         {answer: "HTTP/1.1 200", connections: testenv.Size(4, 16), input: post(request(list(1000, `{"entries":[`+list(64, `{"key":"abcde"}`)+"]}")), 0)},
 		"unfinished bodies":        {connections: 250, input: post(strings.Repeat(" ", 1<<20-1), 1)},
 		"unfinished chunks":        {connections: 250, input: []byte("POST /json HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nfffff\r\n" + strings.Repeat(" ", 1e6))},
 		"a long header":            {connections: 250, input: []byte(get + "X: " + strings.Repeat("x", 1e6))},
@@ -172,6 +172,15 @@ func (f flood) send(t *testing.T, g *gateProcess) {
 			return
 		}
 		t.Cleanup(func() { conn.Close() })
+		if f.answer != "" {
+			sending.Go(func() {
+				conn.Write(f.input)
+				if got, err := io.ReadAll(conn); !bytes.HasPrefix(got, []byte(f.answer)) {
+					t.Errorf("got %.100q, %v; want %s", got, err, f.answer)
+				}
+			})
+			continue
+		}
 		if !f.unread {
 			go io.Copy(io.Discard, conn)
 		}
@@ -262,7 +271,7 @@ func TestCellgateFitsItsPod(t *testing.T) {
 	})
 	t.Run("all at once", func(t *testing.T) {
 		if !testenv.Heavy() {
-			t.Skip("it takes minutes to fill the counts")
+			t.Skip("filling the counts takes long")
 		}
 		g := startInPod(t, plainRules(10_000))
 		client := g.client()
@@ -272,7 +281,7 @@ func TestCellgateFitsItsPod(t *testing.T) {
 		g.wantServedDuring(func() {
 			var all sync.WaitGroup
 			for _, f := range floods() {
-				f.connections = min(f.connections, 3000)
+				f.connections, f.answer = min(f.connections, 3000), ""
 				all.Go(func() { f.send(t, g) })
 			}
 			all.Go(func() {
@@ -289,13 +298,13 @@ func TestCellgateReloadsLargeRulesInItsPod(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	aliased := podRules + formatEach(testenv.Size(200, 1600), "  - {key: tenant, value: t%d, descriptors: *list}\n")
 	aliased = "metadata:\n  list: &list\n" + formatEach(100, "    - {key: path, value: p%d, rate_limit: {unit: minute, requests_per_unit: 9}}\n") + aliased
-	warning := regexp.MustCompile(`reloading these rules may exceed.*`)
+	const warning = "reloading these rules may exceed the memory limit"
 	for name, c := range map[string]struct {
 		rules string
 		warns bool
 	}{
 		"10,000 rules": {plainRules(10_000), false},
-		"many rules":   {plainRules(testenv.Size(25_000, 80_000)), true},
+		"many rules":   {plainRules(testenv.Size(24_000, 60_000)), true},
 		"aliases":      {aliased, testenv.Heavy()},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -304,9 +313,10 @@ func TestCellgateReloadsLargeRulesInItsPod(t *testing.T) {
 			for range testenv.Size(1, 3) {
 				g.reloadAndWait()
 			}
-			got := warning.FindString(g.log())
-			if t.Log(got); (got != "") != c.warns {
-				t.Errorf("want a warning: %t", c.warns)
+			if c.warns {
+				g.logs(warning)
+			} else if strings.Contains(g.log(), warning) {
+				t.Error("there is a warning")
 			}
 		})
 	}

@@ -49,13 +49,19 @@ func newBudget() *inflight.Budget {
 	return inflight.New(inflight.Limits{ConnectionBytes: heap / 4, SmallBytes: heap / 6, LargeBytes: heap / 12})
 }
 
-// tickBudget ends stalled requests until ctx ends, and logs what was ended for lack of room.
-func (s *service) tickBudget(ctx context.Context, budget *inflight.Budget) {
+// watchMemory ends stalled requests until ctx ends. It logs what was ended for lack of room, and
+// rules that are too large.
+func (s *service) watchMemory(ctx context.Context, budget *inflight.Budget) {
 	ticker := time.NewTicker(budgetTick)
 	defer ticker.Stop()
 	var connections, requests int
 	var logged time.Time
+	var checked *rules.Set
 	for {
+		if set := s.gate.Rules(); set != checked {
+			s.warnOfLargeRules(set)
+			checked = set
+		}
 		select {
 		case <-ctx.Done():
 			return

@@ -91,10 +91,7 @@ func (s *service) listen() (*servers, error) {
 	}
 	ticks, stopTicks := context.WithCancel(context.Background())
 	all.stopTicks = stopTicks
-	go s.tickBudget(ticks, budget)
-	if set := s.gate.Rules(); set != nil {
-		s.warnOfLargeRules(set)
-	}
+	go s.watchMemory(ticks, budget)
 	s.log.Info("ready", addresses...)
 	return all, nil
 }

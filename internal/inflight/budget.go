@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,8 @@ type Budget struct {
 	mu                    sync.Mutex
 	connections, requests pool
 	pinnedBytes           int // of requests.used
+	pinnedRequests        int
+	notBusy               sync.Cond // see awaitWorkers
 
 	largeLimit, largeUsed int
 	exempt                *Claim   // the one whose large bytes are not in largeUsed
@@ -74,10 +77,12 @@ type Claim struct {
 
 // New returns an unused Budget.
 func New(limits Limits) *Budget {
-	return &Budget{
+	b := &Budget{
 		connections: pool{limit: limits.ConnectionBytes}, requests: pool{limit: limits.SmallBytes},
 		largeLimit: limits.LargeBytes,
 	}
+	b.notBusy.L = &b.mu
+	return b
 }
 
 // open begins a claim. It does not wait, but may close any owner, also this one.
@@ -217,11 +222,28 @@ func (c *Claim) setPinned(pinned bool) bool {
 func (b *Budget) setPinnedLocked(c *Claim, pinned bool) {
 	switch {
 	case pinned && !c.pinned:
-		b.pinnedBytes += c.bytes
+		b.pinnedBytes, b.pinnedRequests = b.pinnedBytes+c.bytes, b.pinnedRequests+1
 	case !pinned && c.pinned:
-		b.pinnedBytes -= c.bytes
+		b.pinnedBytes, b.pinnedRequests = b.pinnedBytes-c.bytes, b.pinnedRequests-1
+		if b.pinnedRequests == b.busyRequests()-1 {
+			b.notBusy.Broadcast()
+		}
 	}
 	c.pinned = pinned
+}
+
+// busyRequests is how many ordinary calls fill a third of the room for small requests.
+func (b *Budget) busyRequests() int { return max(b.requests.limit/callBytes/3, 1) }
+
+// awaitWorkers lets the calls that have been read begin, and waits while very many are being worked
+// on. Calls that come faster than they are answered thus queue at their sender, and are not ended.
+func (b *Budget) awaitWorkers() {
+	runtime.Gosched()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.pinnedRequests >= b.busyRequests() {
+		b.notBusy.Wait()
+	}
 }
 
 // release gives everything back. Any goroutine may call it, any number of times.

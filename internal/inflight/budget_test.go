@@ -138,6 +138,29 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 	})
 }
 
+func TestBacklogWaitsForWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(testLimits)
+		var last *owner
+		for range b.busyRequests() {
+			b.awaitWorkers()
+			last = b.begin(&b.requests, callBytes)
+			last.Pin()
+		}
+		var reading sync.WaitGroup
+		var read atomic.Bool
+		reading.Go(func() {
+			b.awaitWorkers()
+			read.Store(true)
+		})
+		if synctest.Wait(); read.Load() {
+			t.Error("more is read")
+		}
+		last.release()
+		reading.Wait()
+	})
+}
+
 func TestPeerThatDoesNotReadIsClosed(t *testing.T) {
 	b := New(testLimits)
 	reads, doesNot := b.begin(&b.connections, 1), b.begin(&b.connections, 1)

@@ -202,6 +202,7 @@ type grpcConn struct {
 	net.Conn
 	claim      Claim
 	unanswered atomic.Int64
+	backlog    bool // the last read has filled its buffer
 }
 
 // A localAddr leads from a call to its connection.
@@ -213,7 +214,11 @@ type localAddr struct {
 func (c *grpcConn) LocalAddr() net.Addr { return localAddr{c.Conn.LocalAddr(), c} }
 
 func (c *grpcConn) Read(p []byte) (int, error) {
+	if c.backlog {
+		c.claim.budget.awaitWorkers()
+	}
 	n, err := c.Conn.Read(p)
+	c.backlog = n == len(p)
 	c.claim.touch()
 	if unanswered := c.unanswered.Add(int64(n)); unanswered > readBufferBytes {
 		c.claim.resize(grpcConnBytes + int(min(unanswered, 2*maxMetadataBytes)))
