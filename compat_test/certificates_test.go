@@ -21,6 +21,11 @@ type certificates struct{ authority, certificate, key string }
 // makeCertificates creates certificates that are valid for an hour.
 func makeCertificates(t testing.TB) certificates {
 	t.Helper()
+	return makeCertificatesFor(t, "localhost", net.IPv4(127, 0, 0, 1))
+}
+
+func makeCertificatesFor(t testing.TB, name string, address net.IP) certificates {
+	t.Helper()
 	folder := t.TempDir()
 	write := func(name, kind string, content []byte) string {
 		path := filepath.Join(folder, name)
@@ -38,7 +43,7 @@ func makeCertificates(t testing.TB) certificates {
 	authority, server := template("authority"), template("server")
 	authority.IsCA, authority.KeyUsage = true, x509.KeyUsageCertSign
 	server.KeyUsage, server.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
-	server.DNSNames, server.IPAddresses = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}
+	server.DNSNames, server.IPAddresses = []string{name}, []net.IP{address}
 	authorityKey, serverKey := newKey(t), newKey(t)
 	sign := func(certificate *x509.Certificate, key *ecdsa.PrivateKey) []byte {
 		content, err := x509.CreateCertificate(rand.Reader, certificate, authority, &key.PublicKey, authorityKey)

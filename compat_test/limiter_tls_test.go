@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,6 +68,47 @@ func TestLimiterSentinelOverTLS(t *testing.T) {
 		"?master_set=" + monitored + "&sentinel_username=watcher&sentinel_password=" + sentinelPassword
 	useEveryFeature(t, limiter.Config{URL: url, TLS: &tls.Config{RootCAs: rootsOf(t, files)}})
 	wantNoAccess(t, limiter.Config{URL: url}, "certificate")
+}
+
+// TestTLSToAnAnnouncedAddress: a Sentinel that the URL calls localhost announces 127.0.0.1, and the
+// certificate of the master may be for either.
+func TestTLSToAnAnnouncedAddress(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	loopback, other := net.IPv4(127, 0, 0, 1), net.IPv4(192, 0, 2, 1)
+	for name, test := range map[string]struct {
+		name    string
+		address net.IP
+	}{"by name": {"localhost", other}, "by address": {"master.test", loopback}, "by neither": {"master.test", other}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			seed, files := makeCertificatesFor(t, "localhost", other), makeCertificatesFor(t, test.name, test.address)
+			_, master := startTLSStore(t, 1, []string{
+				"--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-auth-clients", "no",
+			})
+			authorities := filepath.Join(t.TempDir(), "authorities.pem")
+			first, _ := os.ReadFile(seed.authority)
+			second, _ := os.ReadFile(files.authority)
+			if err := os.WriteFile(authorities, append(first, second...), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			port := testenv.FreePort(t)
+			realredis.StartSentinel(t, fmt.Sprint("tls-port ", port), "tls-replication yes", "tls-auth-clients no",
+				"tls-cert-file "+seed.certificate, "tls-key-file "+seed.key, "tls-ca-cert-file "+authorities,
+				fmt.Sprintf("sentinel monitor %s %s 1", monitored, strings.Replace(master, ":", " ", 1)))
+			url := fmt.Sprintf("rediss://localhost:%d?master_set=%s", port, monitored)
+			config := limiter.Config{URL: url, TLS: &tls.Config{RootCAs: rootsOf(t, certificates{authority: authorities})}}
+			g := startCellgateWithEnv(t, []string{"REDIS_TLS_CACERT=" + authorities},
+				"--store", url, "--rules", writeGateRules(t, failureModeRules), longStoreTimeout)
+			if name == "by neither" {
+				wantNoAccess(t, config, "certificate is valid for")
+				g.client().wantVerdicts("---", "closed=a")
+				return
+			}
+			openLimiter(t, config).awaitStore(t)
+			g.client().awaitStore()
+		})
+	}
 }
 
 func rootsOf(t *testing.T, files certificates) *x509.CertPool {

@@ -141,31 +141,48 @@ func (b *backlog) forget(keys [][]byte) {
 
 // flush sends the backlog, until it is empty or a batch of it gets nowhere.
 func (l *Limiter) flush() {
-	for progress := true; progress; {
-		progress = false
+	for more := true; more; {
+		batch := l.backlog.take(flushBatch)
 		var charges []charge
-		var calls []*store.Call
-		for _, k := range l.backlog.take(flushBatch) {
+		for _, k := range batch {
 			if c, ok := l.due(k); ok {
-				charges, calls = append(charges, c), append(calls, l.startCharge(c))
-			} else {
-				progress = true
+				charges = append(charges, c)
 			}
 		}
-		deadline, failed := l.now()+l.longTimeout(), -1
+		more = len(charges) < len(batch)
+
+		charges = l.reachable(charges)
+		calls := make([]*store.Call, len(charges))
 		for i, c := range charges {
-			if _, err := l.finishCharge(c, calls[i], deadline); err == nil {
-				progress = true
-			} else {
-				failed = i
-			}
+			calls[i] = l.startCharge(c)
 		}
-		if failed >= 0 && !progress { // charges do not probe an open breaker, and there may be no other calls
-			c := charges[failed]
-			probe := l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, 0)
-			_, _ = l.remote.do(context.Background(), probe, l.now()+l.config.Timeout)
+		deadline := l.now() + l.longTimeout()
+		for i, c := range charges {
+			_, err := l.finishCharge(c, calls[i], deadline)
+			more = more || err == nil
 		}
 	}
+}
+
+// reachable returns the charges for whose key the store has just accepted a charge of 0, and keeps
+// the others. A real charge must not try the store, since it cannot be repeated if it gets no reply.
+func (l *Limiter) reachable(charges []charge) (ready []charge) {
+	probes := make([]*store.Call, len(charges))
+	for i, c := range charges {
+		probes[i] = l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, 0)
+		probes[i].Admission = store.UnlessSilent
+		probes[i].Start()
+	}
+	deadline := l.now() + l.longTimeout()
+	for i, c := range charges {
+		if _, err := l.remote.wait(context.Background(), probes[i], deadline, replyIntegers); err == nil {
+			ready = append(ready, c)
+		} else {
+			l.keepUnlessRejected(c, err)
+		}
+		probes[i].Release()
+	}
+	return ready
 }
 
 // due returns what is left to send of a kept charge.

@@ -57,6 +57,20 @@ func TestCostsOutlastAnOutage(t *testing.T) {
 	})
 }
 
+func TestCostsReachASlowStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, r := f.limiter(t, Config{})
+		f.set(func() { f.latency = 20 * time.Millisecond })
+		callFor(l, time.Second, ample)
+		l.Debit(t.Context(), costing(daily, 30))
+		callFor(l, time.Second, ample)
+		if r.wantHealth(t, "a:1 false"); f.used(daily) != 30 {
+			t.Errorf("the store has %d tokens, want 30", f.used(daily))
+		}
+	})
+}
+
 func TestCallDecidedInAnOutageIsSettledInFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()

@@ -37,7 +37,9 @@ var errNoReply = errors.New("its reply was lost, so the store may or may not hav
 func (l *Limiter) startCharge(c charge) *store.Call {
 	call := l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, min(c.tokens, c.rule.maxDebit()))
 	call.Keep = c.sendBy == 0 // else it is not sent if it is still queued when its window ends
-	if c.name != "" {
+	if c.kept != nil {
+		call.Admission = store.Always
+	} else if c.name != "" {
 		call.Admission = store.IfClosed
 	}
 	call.Start()
@@ -84,9 +86,15 @@ func (l *Limiter) accountFor(c charge, call *store.Call, err error) {
 	case err == nil || c.name == "" || isSaturated(err):
 	case call.Unanswered():
 		l.dropped(c, errNoReply)
-	case store.Rejected(err) && !store.Redirected(err):
-		l.dropped(c, err)
 	default:
+		l.keepUnlessRejected(c, err)
+	}
+}
+
+func (l *Limiter) keepUnlessRejected(c charge, err error) {
+	if store.Rejected(err) && !store.Redirected(err) {
+		l.dropped(c, err)
+	} else {
 		l.keep(c)
 	}
 }

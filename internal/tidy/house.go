@@ -89,16 +89,16 @@ var cellserver = house{
 		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
 		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar"}},
 		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
-		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace"}},
+		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 
-		"limiter/internal/middleware": {row: 5, only: []string{"limiter", "limiter/internal/shadow", "gcra"}},
+		"limiter/internal/middleware": {row: 5, only: []string{"limiter", "limiter/internal/shadow", "gcra", "internal/caller"}},
 
 		"cmd/cellgate":               {row: 11},
 		"internal/cellgate":          {row: 10},
 		"internal/cellgate/*":        {row: 9},
 		"internal/cellgate/gate":     {row: 8},
 		"internal/cellgate/metrics":  {row: 7},
-		"internal/cellgate/rules":    {row: 6, only: []string{"limiter", "gcra", "internal/calendar", "internal/limitstate", "internal/textfile"}},
+		"internal/cellgate/rules":    {row: 6, only: []string{"limiter", "gcra", "internal/calendar", "internal/limitstate", "internal/textfile", "internal/caller"}},
 		"internal/cellgate/settings": {row: 6},
 
 		"internal/chromium":   {row: testSupport},

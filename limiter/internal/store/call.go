@@ -16,6 +16,9 @@ const (
 	// tryAgainPause is the wait before a command is repeated whose keys are on both sides of a
 	// slot migration.
 	tryAgainPause = time.Millisecond
+
+	// timeoutMemory spans several probes of an open breaker.
+	timeoutMemory = time.Second
 )
 
 // An Admission is a way in which a call passes a circuit breaker.
@@ -28,8 +31,8 @@ const (
 	// IfClosed is never a probe. It is for a command that had better not be sent than go unanswered.
 	IfClosed
 
-	// UnlessSilent is for a call that waits for Options.LongTimeout. It passes a breaker that shorter
-	// calls have opened, unless the master has answered nothing for that long.
+	// UnlessSilent is for a call that waits long. It passes a breaker that shorter calls have opened,
+	// unless the master has answered nothing for Options.LongTimeout.
 	UnlessSilent
 
 	// Always ignores the breaker and tells it nothing. It is for commands that a master serves even
@@ -195,7 +198,7 @@ func (c *Call) succeed() {
 	var verdict error
 	if c.Admission == UnlessSilent {
 		// While shorter calls time out, the success of a long one does not show that they would not.
-		if at := c.node.lastTimeout.Load(); at != nil && time.Since(*at) < c.client.options.LongTimeout {
+		if at := c.node.lastTimeout.Load(); at != nil && time.Since(*at) < timeoutMemory {
 			verdict = errNoVerdict
 		}
 	}

@@ -16,7 +16,7 @@ type Options struct {
 	Target
 	TLSConfig      *tls.Config
 	Timeout        time.Duration // that calls usually have
-	LongTimeout    time.Duration // of calls that are UnlessSilent
+	LongTimeout    time.Duration // see UnlessSilent
 	ConnectTimeout time.Duration
 	DeadTimeout    time.Duration // a connection that answers nothing for so long is replaced
 	MaxPending     int           // for each master
