@@ -102,5 +102,8 @@ func (f *ruleFlags) load(environ []string) (*settings.Settings, *rules.Set, erro
 	if err == nil && config.Rules.CalendarMonths {
 		err = set.UseCalendarMonths()
 	}
+	if err == nil {
+		set.UseFailureMode(config.Store.OnFailure)
+	}
 	return config, set, err
 }

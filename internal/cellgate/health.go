@@ -51,6 +51,8 @@ func (h *health) ObserveHealth(addr string, err error) {
 	})
 }
 
+func (h *health) ObserveChargeDropped(string, int64) { h.metrics.DroppedCharges.Inc() }
+
 func (h *health) isDegraded() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -126,6 +126,7 @@ func (s *service) load(files []*rules.File, err error) error {
 	if err != nil {
 		return err
 	}
+	set.UseFailureMode(s.Store.OnFailure)
 	for _, warning := range set.Warnings {
 		s.log.Warn("check the rules", "warning", warning)
 	}

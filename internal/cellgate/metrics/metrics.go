@@ -22,6 +22,9 @@ type Metrics struct {
 	// place of a decision, and Shadowed those that only the global shadow mode let pass.
 	StoreErrors, BadRequests, Shadowed prometheus.Counter
 
+	// DroppedCharges counts costs known afterwards, and refunds, that the Limiter has given up.
+	DroppedCharges prometheus.Counter
+
 	// DegradedMasters is the number of masters of the store that are not in use.
 	DegradedMasters prometheus.Gauge
 
@@ -63,9 +66,10 @@ func New(config settings.Metrics) *Metrics {
 	m.loads = counter(standard+"config_load_success", "Times that rules were loaded.", nil)
 	m.loadErrors = counter(standard+"config_load_error", "Times that faulty rules were rejected.", nil)
 
+	m.DroppedCharges = counter("cellgate_charges_dropped_total", "Costs and refunds that may never have reached the store.", nil)
 	m.stale = gauge("cellgate_rules_stale", "1 if the latest rules were rejected, so that older ones apply.")
 	m.ruleCount = gauge("cellgate_rules", "Rules that apply.")
-	m.DegradedMasters = gauge("cellgate_store_degraded", "Masters of the store that have failed and are not in use.")
+	m.DegradedMasters = gauge("cellgate_store_degraded", "Masters of the store that have failed, or that refuse a command.")
 	for source := range m.decisions {
 		for i, result := range []string{"allowed", "refused"} {
 			m.decisions[source][i] = counter("cellgate_decisions_total", "Requests, by result and by what decided.",

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net/netip"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter"
 )
 
 // Settings is all that the flags and the environment say. Load fills in the defaults.
@@ -89,6 +91,7 @@ type Store struct {
 	URL        string // as limiter.Config has it; empty for counting in process
 	TLS        *tls.Config
 	Timeout    time.Duration
+	OnFailure  limiter.FailureMode // of the rules that have none
 	LocalShare float64
 	DenyCache  bool
 	KeyPrefix  string

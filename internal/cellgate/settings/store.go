@@ -21,6 +21,7 @@ func (in *input) store() Store {
 		LocalShare: in.number(in.option("local-share"), 0.0001, 1),
 		KeyPrefix:  in.option("key-prefix").text,
 	}
+	_ = s.OnFailure.UnmarshalText([]byte(in.choice(in.option("on-failure"), "local", "open", "closed"))) // choice reports a fault
 	if strings.ContainsAny(s.KeyPrefix, "{}") || len(s.KeyPrefix) > maxPrefixBytes {
 		in.reject(in.option("key-prefix"), "at most 256 bytes, without braces")
 	}
