@@ -33,9 +33,6 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 	theirs := dialTo(t, "tcp", realredis.Start(t).Address)
 	s := startServer(t, nil)
 	ours := dial(t, s)
-	for _, c := range []*client{theirs, ours} {
-		_ = c.SetDeadline(time.Now().Add(5 * patience))
-	}
 	commands := slices.DeleteFunc(keyCommands(s), func(words []string) bool { return words[0] == "increx" }) // Redis 7 lacks it
 	for _, name := range []string{"eval", "evalsha_ro", "watch", "ssubscribe", "object encoding", "memory usage", "copy"} {
 		if !slices.ContainsFunc(commands, func(words []string) bool { return strings.Join(words, " ") == name }) {
@@ -50,6 +47,9 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 		rounds = 2000
 	}
 	for range rounds {
+		for _, c := range []*client{theirs, ours} {
+			_ = c.SetDeadline(time.Now().Add(patience))
+		}
 		rules := []string{"ACL", "SETUSER", "u", "reset", "on", "nopass", "+@all"}
 		for random.IntN(4) > 0 {
 			rules = append(rules, pick("~a*", "%R~b*", "%W~c*", "%RW~d*", "~1", "%R~GET", "allkeys", "-get", "-eval", "(+@read ~c*)", "(+eval +set %W~b*)", "(+@all %R~*)", "&a*"))
