@@ -55,6 +55,14 @@ func TestStoreForExpress(t *testing.T) {
 	runRecipe(t, append(program, fmt.Sprint(2*half)), start(t).address)
 }
 
+// TestRateLimitRedisAfterAFailedStart runs the recipe of docs/LIMITER-LIBRARIES.md.
+func TestRateLimitRedisAfterAFailedStart(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store := codeBlocks(t, "LIMITER-LIBRARIES.md", "rate-limit-redis with a timeout", 1)[0]
+	runRecipe(t, recipeProgram(t, "rate-limit-redis.cjs", "@STORE@", store), start(t).address)
+}
+
 // A libraryStep is a call by a row of the table, with n for its quantity.
 type libraryStep struct{ row, n int }
 
