@@ -90,7 +90,8 @@ func New(config settings.Metrics) *Metrics {
 
 // Handler serves the metrics.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
+	// Scrapes that overlap share one copy of the series, which is large if there are many rules.
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{CoalesceGather: true})
 }
 
 // Call counts a call over gRPC.
