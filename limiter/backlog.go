@@ -96,7 +96,7 @@ func (l *Limiter) add(k *keptCharge) {
 		k.drain(now)
 		sum.tokens = min(max(sum.tokens+k.tokens, -most), most)
 		sum.until, sum.sendBy = max(sum.until, k.until), max(sum.sendBy, k.sendBy)
-	case b.bytes+size > l.config.MaxLocalBytes/16:
+	case b.bytes+size > l.config.backlogBytes():
 		fault = errBacklogFull
 	default:
 		if b.charges == nil {

@@ -79,18 +79,22 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	} else if target, err = store.ParseURL(config.URL); err != nil {
 		return nil, fmt.Errorf("limiter: URL: %w", err)
 	}
+	tableBytes := config.MaxLocalBytes
+	if config.URL != "" {
+		tableBytes -= config.answerBytes() + config.backlogBytes()
+	}
 	l := &Limiter{
 		config:        config,
 		closedTimeout: closedTimeout,
 		epoch:         time.Now(),
 		seed:          maphash.MakeSeed(),
-		local:         local.New(config.MaxLocalBytes),
+		local:         local.New(tableBytes),
 		log:           newLogger(config.Logger),
 		stop:          make(chan struct{}),
 	}
 	l.permitObserver, _ = config.Observer.(PermitObserver)
 	if config.URL != "" {
-		l.answers = lastanswer.New(config.MaxLocalBytes / 16)
+		l.answers = lastanswer.New(config.answerBytes())
 		if !config.DisableDenyCache {
 			l.denied = new(denycache.Cache)
 		}

@@ -18,6 +18,10 @@ const (
 	// recheckInterval is how soon a call that is overdue looks again.
 	recheckInterval = time.Millisecond
 
+	// maxLateTimers is how often a late timer alone moves a deadline. A command and its reply pass
+	// through that many goroutines, each of which may wait for a turn.
+	maxLateTimers = 4
+
 	// maxExtension bounds how far a deadline moves.
 	maxExtension = time.Second
 )
@@ -25,7 +29,7 @@ const (
 // await waits for the sender, until the deadline or, if the process is late, at most until latest. If it
 // returns an error, it has reported to the breaker.
 func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
-	for due, wasLate := deadline, false; ; {
+	for due, lateTimers := deadline, 0; ; {
 		now := time.Now()
 		if due.Before(now) {
 			due = now
@@ -54,9 +58,10 @@ func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
 			due = deadline.Add(sendDelay)
 		case unsent || c.node.sockets.hasUnread():
 			due = now.Add(recheckInterval)
-		case now.Sub(due) > timerSlack && !wasLate:
-			// Whatever held up the process may have held up a store on the same host.
-			due, wasLate = now.Add(timerSlack), true
+		case now.Sub(due) > timerSlack && lateTimers < maxLateTimers:
+			// Whatever held up the timer may hold up the goroutines that write and read, or a store on
+			// the same host.
+			due, lateTimers = now.Add(timerSlack), lateTimers+1
 		default:
 			runtime.Gosched() // for a reply that was read and is on its way here
 			return c.timeOut()
