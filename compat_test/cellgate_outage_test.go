@@ -45,9 +45,7 @@ func TestCellgateChargesCostsOfAnOutage(t *testing.T) {
 
 	store.do(t, "SET", "gate:{api:user=bob}:w/18250d", "no limit")
 	chargeBudget(g, 1)
-	if dropped := g.metric("cellgate_charges_dropped_total"); dropped != 1 {
-		t.Errorf("%v charges are dropped, want the one that the store has rejected", dropped)
-	}
+	waitFor(t, "the rejected charge is counted", func() bool { return g.metric("cellgate_charges_dropped_total") == 1 })
 }
 
 func TestCellgateNeedsItsCommands(t *testing.T) {
