@@ -270,18 +270,15 @@ func TestCellgateFitsItsPod(t *testing.T) {
 		g.wantServedDuring(func() { sendLargeCalls(t, g) })
 	})
 	t.Run("all at once", func(t *testing.T) {
-		if !testenv.Heavy() {
-			t.Skip("filling the counts takes long")
-		}
-		g := startInPod(t, plainRules(10_000))
+		g := startInPod(t, plainRules(testenv.Size(1000, 10_000)))
 		client := g.client()
-		for round := range 2000 { // two million keys
+		for round := range testenv.Size(20, 2000) { // two million keys fill the counts
 			client.ask(strings.Fields(formatEach(1000, fmt.Sprint("user=", round, "-%d ")))...)
 		}
 		g.wantServedDuring(func() {
 			var all sync.WaitGroup
 			for _, f := range floods() {
-				f.connections, f.answer = min(f.connections, 3000), ""
+				f.connections, f.answer = min(f.connections, testenv.Size(300, 3000)), ""
 				all.Go(func() { f.send(t, g) })
 			}
 			all.Go(func() {
