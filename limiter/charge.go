@@ -33,9 +33,9 @@ const (
 
 var errNoReply = errors.New("its reply was lost, so the store may or may not have it")
 
-// startCharge queues a charge, for finishCharge.
+// startCharge queues a charge of at most rule.maxDebit tokens, for finishCharge.
 func (l *Limiter) startCharge(c charge) *store.Call {
-	call := l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, min(c.tokens, c.rule.maxDebit()))
+	call := l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, c.tokens)
 	call.Keep = c.sendBy == 0 // else it is not sent if it is still queued when its window ends
 	if c.kept != nil {
 		call.Admission = store.Always
@@ -92,7 +92,7 @@ func (l *Limiter) accountFor(c charge, call *store.Call, err error) {
 }
 
 func (l *Limiter) keepUnlessRejected(c charge, err error) {
-	if store.Rejected(err) && !store.Redirected(err) {
+	if store.Permanent(err) {
 		l.dropped(c, err)
 	} else {
 		l.keep(c)

@@ -79,7 +79,7 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 func (p *Permit) releaseInStore(key string) (done bool) {
 	l := p.limiter
 	_, err := l.remote.onPermit(context.Background(), l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
-	return err == nil || store.Rejected(err) && !store.Redirected(err)
+	return err == nil || store.Permanent(err)
 }
 
 // retryRelease tries until the place has expired by itself, or the Limiter is closed.

@@ -151,7 +151,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		if !isReply || reply.isFailure() {
 			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
 				c.node.demoted.Store(true)
-			} else if Forbidden(err) {
+			} else if forbidden(err) {
 				c.node.refusals.add(c.Args[0], err)
 			}
 			c.report(err)

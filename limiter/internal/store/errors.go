@@ -50,15 +50,16 @@ func Rejected(err error) bool {
 	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
 }
 
-// Redirected reports whether a cluster has passed the command on for longer than the call could
-// follow. It may succeed later.
-func Redirected(err error) bool {
+// Permanent reports whether the server would reject the command again. A command that a cluster has
+// passed on for longer than the call could follow may succeed later.
+func Permanent(err error) bool {
 	reply, _ := errors.AsType[ReplyError](err)
-	return reply.code() == "MOVED" || reply.code() == "ASK" || reply.code() == "TRYAGAIN"
+	code := reply.code()
+	return Rejected(err) && code != "MOVED" && code != "ASK" && code != "TRYAGAIN"
 }
 
-// Forbidden reports whether the user may not run the command, on any key.
-func Forbidden(err error) bool {
+// forbidden reports whether the user may not run the command, on any key.
+func forbidden(err error) bool {
 	reply, _ := errors.AsType[ReplyError](err)
 	return reply.code() == "NOPERM" && strings.Contains(string(reply), "permissions to run")
 }

@@ -45,20 +45,15 @@ func (h *health) close() {
 	h.changed = func(string, error) {}
 }
 
-func (h *health) set(n *node, cause error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if c := h.nodes[n]; c != nil {
-		c.outage = cause
-		h.setLocked(n.addr, cmp.Or(c.outage, c.refusal))
-	}
-}
+func (h *health) set(n *node, cause error) { h.update(n, func(c *causes) { c.outage = cause }) }
 
-func (h *health) setRefusal(n *node, cause error) {
+func (h *health) setRefusal(n *node, cause error) { h.update(n, func(c *causes) { c.refusal = cause }) }
+
+func (h *health) update(n *node, change func(*causes)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.nodes[n]; c != nil {
-		c.refusal = cause
+		change(c)
 		h.setLocked(n.addr, cmp.Or(c.outage, c.refusal))
 	}
 }
