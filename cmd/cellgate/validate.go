@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/cellserver/cellserver/internal/cellgate"
 	"github.com/cellserver/cellserver/internal/cellgate/rules"
 	"github.com/cellserver/cellserver/internal/cellgate/settings"
 	"github.com/cellserver/cellserver/internal/cellgate/watch"
@@ -98,12 +99,6 @@ func (f *ruleFlags) load(environ []string) (*settings.Settings, *rules.Set, erro
 	if len(files) == 0 {
 		return nil, nil, fmt.Errorf("there are no files in %s", config.Rules.Paths[0])
 	}
-	set, err := rules.Compile(files, config.Rules.MergeDomains)
-	if err == nil && config.Rules.CalendarMonths {
-		err = set.UseCalendarMonths()
-	}
-	if err == nil {
-		set.UseFailureMode(config.Store.OnFailure)
-	}
+	set, err := cellgate.Compile(files, config)
 	return config, set, err
 }

@@ -114,19 +114,28 @@ func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, r
 	return nil
 }
 
+// Compile joins rule files, and applies the settings that change rules.
+func Compile(files []*rules.File, config *settings.Settings) (*rules.Set, error) {
+	set, err := rules.Compile(files, config.Rules.MergeDomains)
+	if err == nil && config.Rules.CalendarMonths {
+		err = set.UseCalendarMonths()
+	}
+	if err != nil {
+		return nil, err
+	}
+	set.UseFailureMode(config.Store.OnFailure)
+	return set, nil
+}
+
 // load applies the result of reading rules, unless it is an error or they do not compile.
 func (s *service) load(files []*rules.File, err error) error {
 	if err != nil {
 		return err
 	}
-	set, err := rules.Compile(files, s.Rules.MergeDomains)
-	if err == nil && s.Rules.CalendarMonths {
-		err = set.UseCalendarMonths()
-	}
+	set, err := Compile(files, s.Settings)
 	if err != nil {
 		return err
 	}
-	set.UseFailureMode(s.Store.OnFailure)
 	for _, warning := range set.Warnings {
 		s.log.Warn("check the rules", "warning", warning)
 	}
