@@ -31,9 +31,9 @@ type View struct {
 	Census Census
 	served Served
 
-	silent       []string              // IDs of nodes that seem to have failed, while there is no leader to say so
-	withoutLease *View                 // nil: this is it
-	handedOver   map[int]time.Duration // slots that this node has just given to another, and when: see Succeed
+	silent       []string         // IDs of nodes that seem to have failed, while there is no leader to say so
+	withoutLease *View            // nil: this is it
+	handedOver   map[int]handover // slots that this node has just given to another, and when: see Succeed
 }
 
 // Served are the slots that a node decides on without looking at anything else: it owns them, and they are not on their way
@@ -87,26 +87,43 @@ func NewView(t *Topology, self string, rules Rules) *View {
 // sending the slot on by then and tell clients to ASK a third node, which Predis and ioredis do not follow.
 const askingLasts = 250 * time.Millisecond
 
+// A handover is when a node learned that it had given a slot away, and the index of that map.
+type handover struct {
+	at    time.Duration
+	index uint64
+}
+
 // Succeed says which view this one replaces, and at what time. If this node gave slots away in between, it returns when another view is due;
 // otherwise 0. The first view replaces nil.
 func (v *View) Succeed(before *View, now time.Duration) (again time.Duration) {
 	if before == nil {
 		return 0
 	}
-	v.handedOver = make(map[int]time.Duration)
-	for slot, since := range before.handedOver {
-		if now-since < askingLasts && v.Owner(slot) != v.Self {
-			v.handedOver[slot] = since
+	v.handedOver = make(map[int]handover)
+	for slot, h := range before.handedOver {
+		if now-h.at < askingLasts && v.Owner(slot) != v.Self {
+			v.handedOver[slot] = h
 		}
 	}
 	for slot, move := range before.moves {
 		if move.Migrating && before.Owner(slot) == before.Self && v.Owner(slot) == v.Node(move.To) {
-			v.handedOver[slot] = now
+			v.handedOver[slot] = handover{now, v.Index}
 			again = askingLasts
 		}
 	}
 	v.withoutLease.handedOver = v.handedOver
 	return again
+}
+
+// KeepAsking follows Succeed. It makes ASK last for as long as a slot's new owner lags behind the map
+// that gave it the slot, as it does while its disk stalls.
+func (v *View) KeepAsking(before *View, lags func(id string, index uint64) bool) {
+	for slot, h := range before.handedOver {
+		owner := v.Owner(slot)
+		if _, kept := v.handedOver[slot]; !kept && owner != nil && owner != v.Self && !owner.Failed && lags(owner.ID, h.index) {
+			v.handedOver[slot] = h
+		}
+	}
 }
 
 // TakesIn returns an error unless this node is taking in a batch of a job's slots, which was opened by that entry.

@@ -136,6 +136,7 @@ func (s *Server) replaceView() (strays []int) {
 	if again := view.Succeed(before, s.clock.Uptime()); again > 0 {
 		time.AfterFunc(again, s.learn)
 	}
+	view.KeepAsking(before, s.member.MayLag)
 	s.shards.ExclusivelyAll(waitForShard, func() {
 		s.view.Store(view)
 		s.playInCluster(before, view)

@@ -299,6 +299,27 @@ func TestIdleNodesRest(t *testing.T) {
 	})
 }
 
+// TestAskUntilNewOwnerKnows: a new owner that lags behind the map sends clients back to the old one,
+// which must not answer MOVED in turn.
+func TestAskUntilNewOwnerKnows(t *testing.T) {
+	parallel(t)
+	nodes := startCluster(t, 2, 0, nil)
+	source, target, ids := dial(t, nodes[1]), dial(t, nodes[0]), idsOf(nodes)
+	target.expect("CLUSTER SETSLOT 12182 IMPORTING "+ids[1], "OK")
+	source.expect("CLUSTER SETSLOT 12182 MIGRATING "+ids[0], "OK")
+	func() {
+		nodes[0].viewing.Lock()
+		defer nodes[0].viewing.Unlock()
+		source.expect("CLUSTER SETSLOT 12182 NODE "+ids[0], "OK")
+		time.Sleep(300 * time.Millisecond) // longer than ASK lasts in any case
+		nodes[1].showMap()
+		target.expect("GET foo", "-MOVED 12182 "+clientAddressOf(nodes[1]))
+		source.expect("GET foo", "-ASK 12182 "+clientAddressOf(nodes[0]))
+	}()
+	eventually(t, "the source answers MOVED", func() bool { return strings.HasPrefix(source.run("GET foo"), "-MOVED 12182") })
+	target.expect("EXISTS foo", "0")
+}
+
 // TestMigrateToWrongNode: keys stay if the address leads to a server that would accept them, but is not
 // the slot's target.
 func TestMigrateToWrongNode(t *testing.T) {

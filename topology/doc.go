@@ -19,7 +19,7 @@
 //	handshake.go dial.go addressbook.go discover.go
 //	                                 finding a node, and checking which one was reached
 //	member.go                        what a node knows
-//	publish.go change.go give.go jobs.go lease.go meet.go leave.go
+//	publish.go change.go give.go progress.go jobs.go lease.go meet.go leave.go
 //	                                 changes; slots move; the right to decide; coming together and parting
 //	recover.go generation.go         going on after a majority is lost
 //	serve.go open.go announce.go     answering others; the beginning and the end

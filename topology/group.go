@@ -38,6 +38,8 @@ type group struct {
 	lease func() time.Duration // how long leases last
 	terms reign
 
+	progress progress
+
 	steppingDown atomic.Int32 // calls of StepDown that are under way
 
 	generation uint64
