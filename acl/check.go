@@ -56,13 +56,32 @@ func (s *Store) Check(u *User, r *Request) *Denial {
 	return denial
 }
 
+// MayUpdate reports whether one selector lets the user run a command, whatever its first argument, and
+// read and write all these keys. If so, Check allows every request of that command on these keys and
+// no channels. If not, only Check can tell. MayUpdate takes a fraction of Check's time.
+func (u *User) MayUpdate(command CommandID, keys ...[]byte) bool {
+selectors:
+	for _, each := range u.current.Load().selectors {
+		if !each.allows(command) {
+			continue
+		}
+		for _, key := range keys {
+			if !each.allowsKey(key, Read|Write) {
+				continue selectors
+			}
+		}
+		return true
+	}
+	return false
+}
+
 // check returns 0 if the selector allows the request, or else why not and the key or channel concerned.
 func (s *selector) check(c *Catalogue, r *Request) (reason Reason, index int) {
 	if !s.allowsCommand(c, r) {
 		return DeniedCommand, 0
 	}
 	for i := range r.Keys {
-		if !s.allowsKey(&r.Keys[i]) {
+		if !s.allowsKey(r.Keys[i].Name, r.Keys[i].Access) {
 			return DeniedKey, i
 		}
 	}
@@ -89,12 +108,18 @@ func (s *selector) allowsCommand(c *Catalogue, r *Request) bool {
 	return false
 }
 
-func (s *selector) allowsKey(key *Key) bool {
+func (s *selector) allowsKey(key []byte, access Access) bool {
 	if s.allKeys {
 		return true
 	}
 	for i := range s.keys {
-		if s.keys[i].access&key.Access == key.Access && glob.Match([]byte(s.keys[i].pattern), key.Name) {
+		p := &s.keys[i]
+		n := len(p.literal)
+		// Most patterns that don't fit differ in the first byte, which takes no call to compare.
+		if p.access&access != access || len(key) < n || n > 0 && key[0] != p.literal[0] || string(key[:n]) != p.literal {
+			continue
+		}
+		if p.isPrefix || glob.Match([]byte(p.pattern[n:]), key[n:]) {
 			return true
 		}
 	}

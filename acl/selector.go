@@ -19,6 +19,17 @@ const (
 type keyPattern struct {
 	pattern string
 	access  Access
+
+	literal  string // the pattern up to its first special character
+	isPrefix bool   // the rest is one *
+}
+
+func newKeyPattern(pattern string, access Access) keyPattern {
+	literal := pattern
+	if i := strings.IndexAny(pattern, `*?[\`); i >= 0 {
+		literal = pattern[:i]
+	}
+	return keyPattern{pattern, access, literal, pattern[len(literal):] == "*"}
 }
 
 // A selector is one set of permissions. A user has at least one, its own.
@@ -67,7 +78,7 @@ func (s *selector) unrestricted(c *Catalogue) bool {
 	return s.allKeys && s.allChannels
 }
 
-func (s *selector) allows(id CommandID) bool { return s.commands[id/64]>>(id%64)&1 != 0 }
+func (s *selector) allows(id CommandID) bool { return s.commands[uint(id)/64]>>(uint(id)%64)&1 != 0 }
 
 // setAll carries out +@all and -@all.
 func (s *selector) setAll(allow bool) {
@@ -127,7 +138,7 @@ func (s *selector) addKeys(pattern string, access Access) {
 			return
 		}
 	}
-	s.keys = append(s.keys, keyPattern{pattern, access})
+	s.keys = append(s.keys, newKeyPattern(pattern, access))
 }
 
 func (s *selector) setAllKeys(all bool)     { s.allKeys, s.keys = all, nil }

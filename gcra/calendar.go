@@ -33,6 +33,9 @@ func (p CalendarPeriod) String() string {
 type Calendar struct {
 	Period CalendarPeriod
 	Zone   *time.Location // nil means UTC
+
+	// Cache, if set, answers in End's place. It must return what End does without it.
+	Cache interface{ End(now int64) int64 }
 }
 
 // String returns the calendar as commands have it: MONTH, or MONTH@Europe/Berlin.
@@ -47,6 +50,9 @@ func (c *Calendar) String() string {
 // show the next period's first day, also where they skip or repeat midnight. Both times are Unix
 // nanoseconds, and an end past the year 2262 is math.MaxInt64.
 func (c *Calendar) End(now int64) int64 {
+	if c.Cache != nil {
+		return c.Cache.End(now)
+	}
 	t := time.Unix(0, now).UTC()
 	if c.Zone != nil {
 		t = t.In(c.Zone)

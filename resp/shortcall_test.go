@@ -33,6 +33,7 @@ func takeShort(input []byte, limit *ShortLimit) (words []string, n int) {
 		for _, integer := range limit.Integers[1:] {
 			words = append(words, fmt.Sprint(integer))
 		}
+		words[len(words)-2] = string(limit.PeriodName) + words[len(words)-2]
 	}
 	return words, n
 }
@@ -58,6 +59,8 @@ func checkShort(t *testing.T, input []byte, limit *ShortLimit) {
 			want = append(want, fmt.Sprint(integer))
 		case i%LimitArguments == 2:
 			want = append(want, strings.ToUpper(string(word))+"0")
+		case i%LimitArguments == 4 && limit.TakesPeriodName:
+			want = append(want, string(word)+"0")
 		default:
 			want = append(want, "no integer")
 		}
@@ -98,7 +101,10 @@ var unusualCalls = []string{
 	"CL.THROTTLE k + 1 1",
 	"CL.THROTTLE k +-1 1 1",
 	"CL.THROTTLE k 1 WINDOW 1",
-	"CL.THROTTLE k WINDOW 1 DAY",
+	"CL.THROTTLE k 1 1 DAY",
+	"CL.THROTTLE k WINDOW DAY 1",
+	"CL.THROTTLE k WINDOW 1 1 DAY",
+	"CL.THROTTLE k WINDOW 1 " + strings.Repeat("D", maxPeriodName+1),
 	"CL.THROTTLE k WINDOWS 1 1",
 	"CL.THROTTLE k SLIDINGS 1 1",
 	"CL.THROTTLE k LO 1 1",
@@ -109,8 +115,21 @@ var unusualCalls = []string{
 	"CL.PROBE k 1 1 1",
 }
 
+// calendarCalls are usual only with TakesPeriodName.
+var calendarCalls = []string{
+	"CL.THROTTLE k WINDOW 1 DAY",
+	"CL.PTHROTTLE k window 100 month@Europe/Berlin 2",
+	"CL.THROTTLE k SLIDING 1234567812345678 " + strings.Repeat("D", maxPeriodName) + " 1234567812345678",
+	"CL.MTHROTTLE a WINDOW 2 YEAR 4 b 1 2 3 4 c WINDOW 6 WEEK@UTC 8",
+}
+
 func TestShortCallForms(t *testing.T) {
-	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+	for _, call := range slices.Concat(usualCalls, calendarCalls, unusualCalls) {
+		if _, n := takeShort([]byte(multibulk(call)), &ShortLimit{TakesPeriodName: true}); (n > 0) == slices.Contains(unusualCalls, call) {
+			t.Errorf("%s, with names of periods: %d bytes taken", call, n)
+		}
+	}
+	for _, call := range slices.Concat(usualCalls, calendarCalls, unusualCalls) {
 		if _, n := takeShort([]byte(multibulk(call)), new(ShortLimit)); (n > 0) != slices.Contains(usualCalls, call) {
 			t.Errorf("%s: %d bytes taken", call, n)
 		}
@@ -120,8 +139,8 @@ func TestShortCallForms(t *testing.T) {
 // A call is taken as Next does, or left, whatever byte of it is changed and wherever it is cut. That
 // holds for a new ShortLimit and for one that has just parsed nearly the same call.
 func TestShortCallsAgreeWithNext(t *testing.T) {
-	var used ShortLimit
-	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+	used := ShortLimit{TakesPeriodName: true}
+	for _, call := range slices.Concat(usualCalls, calendarCalls, unusualCalls) {
 		input := []byte(multibulk(call))
 		check := func(variant []byte) {
 			checkShort(t, variant, new(ShortLimit))
@@ -170,11 +189,11 @@ func TestShortCallAtTheEndOfTheBuffer(t *testing.T) {
 }
 
 func FuzzShortCall(f *testing.F) {
-	for _, call := range slices.Concat(usualCalls, unusualCalls) {
+	for _, call := range slices.Concat(usualCalls, calendarCalls, unusualCalls) {
 		f.Add([]byte(multibulk(call)), []byte(multibulk(usualCalls[0])))
 	}
 	f.Fuzz(func(t *testing.T, first, second []byte) {
-		var limit ShortLimit
+		limit := ShortLimit{TakesPeriodName: true}
 		for _, input := range [][]byte{first, second, first} {
 			checkShort(t, input, &limit)
 		}

@@ -11,6 +11,8 @@ const (
 	// wordDigits is how many digits can be read at once, and maxShortDigits how many in two words.
 	wordDigits     = 8
 	maxShortDigits = 2 * wordDigits
+	// maxPeriodName is room for MONTH@ and the longest name of a time zone.
+	maxPeriodName = 48
 )
 
 // A ShortWindow is a word that can take the place of max_burst.
@@ -33,10 +35,17 @@ type ShortLimit struct {
 	Integers [4]int64 // max_burst, count, period and quantity; max_burst is 0 if Window is set
 	Window   ShortWindow
 
+	// TakesPeriodName, if set before the first Parse, lets a word that begins with a letter take the
+	// place of a window's period. PeriodName is that word, or nil, and is valid until the next Parse.
+	// With a PeriodName, the period in Integers is 0.
+	TakesPeriodName bool
+	PeriodName      []byte
+
 	extended  bool // an argument has more than unsigned digits, or more than wordDigits of them
 	arguments int  // 0: the fields are not those of text
 	textBytes int
-	text      [4 * len("$16\r\n1234567812345678\r\n")]byte // the arguments after the key
+	text      [4*len("$16\r\n\r\n") + 3*maxShortDigits + maxPeriodName]byte // the arguments after the key
+	name      [maxPeriodName]byte                                           // the memory of PeriodName
 }
 
 // Parse parses the limit at the start of buf, which has 4 or 5 arguments. With 4 the quantity is 1.
@@ -74,7 +83,7 @@ func (l *ShortLimit) Parse(buf []byte, arguments int) (n int) {
 
 // parseIntegers parses the arguments after the key, which begin at n, and returns where they end, or 0.
 func (l *ShortLimit) parseIntegers(room []byte, n int, integers []int64) (end int) {
-	l.Window, l.extended, l.Integers[3] = 0, false, 1
+	l.Window, l.PeriodName, l.extended, l.Integers[3] = 0, nil, false, 1
 	for i := range integers {
 		if len(room)-n < len(shortInteger{}) {
 			return 0
@@ -104,11 +113,15 @@ const oneDigitHeader = '$' | '1'<<8 | '\r'<<16 | '\n'<<24
 type shortInteger [len("$8\r\n12345678\r\n")]byte
 
 // parseExtended parses the i-th argument after the key if it has a sign, has 9 to 16 characters or
-// names a window. room is at least as long as a shortInteger. It returns the number of bytes, or 0.
+// names a window or a period. room is at least as long as a shortInteger. It returns the number of bytes, or 0.
 func (l *ShortLimit) parseExtended(room []byte, i int) (n int) {
 	l.extended = true
 	length, body := shortHeader(binary.LittleEndian.Uint32(room))
 	n = body + length + len("\r\n")
+	if i == 2 && l.Window != 0 && l.TakesPeriodName && uint(length-1) < maxPeriodName && n <= len(room) && room[body]|('a'-'A')-'a' < 26 {
+		l.PeriodName, l.Integers[i] = l.name[:copy(l.name[:], room[body:body+length])], 0
+		return n
+	}
 	if uint(length-1) >= maxShortDigits || n > len(room) {
 		return 0
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/shard"
@@ -74,14 +75,19 @@ type batch struct {
 	parkedNs    int64            // when the batch began to wait for replicas
 
 	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
+	calendars   calendar.Recent                  // of the short calls
 }
 
 func newBatch(shards int) *batch {
-	return &batch{
+	b := &batch{
 		calls:   make([]call, 0, batchCalls),
 		input:   make([]byte, inputBytes),
 		parcels: make([]*parcel, shards),
 	}
+	for i := range b.shortLimits {
+		b.shortLimits[i].TakesPeriodName = true
+	}
+	return b
 }
 
 // full reports whether the batch should be executed before more is read.

@@ -43,7 +43,8 @@ type gate struct {
 	// judge returns the refusal, errWait or nil.
 	judge func(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 	// isOpen reports whether the gate lets every CL.THROTTLE of the connection pass until the batch ends or a command outside
-	// it runs; nil means always. While all gates are open, calls are not judged one by one: see takesShortCalls.
+	// it runs; nil means always. While all gates are open, calls are not judged one by one: see takesShortCalls. What
+	// depends on a call's keys, the user's permissions and the slot, is left to addShortCalls.
 	isOpen func(l *loop, c *conn) bool
 }
 
@@ -52,7 +53,7 @@ type gate struct {
 var gates = []gate{
 	{"maxclients", byConnection, checkBusReserve, func(_ *loop, c *conn) bool { return !c.inReserve }},
 	{"debug", byConnection, judgeDebug, nil},
-	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated && c.user.Unrestricted() }},
+	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated }},
 	{"cluster", byConnection | byScripts, judgeSlot, func(l *loop, c *conn) bool { return l.view == nil || !l.view.IsDown && !c.asking }},
 	{"read-only script", 1 << byReadOnlyScript, judgeReadOnlyScript, nil},
 	{"memory", byConnection | byScripts, judgeMemory, func(l *loop, _ *conn) bool { return !l.outOfMemory }},

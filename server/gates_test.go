@@ -154,7 +154,11 @@ func TestGates(t *testing.T) {
 		}
 		// The short way must not pass by a gate that has something to say.
 		if got := judge("CL.THROTTLE k 1 1 1", asGiven); got != "" && l.takesShortCalls(c) {
-			t.Errorf("%s answers calls with %q, and those on the short way pass", row.gate, got)
+			b := newBatch(1)
+			l.addShortCalls(b, c, append(b.input[:0], encode("CL.THROTTLE", "k", "1", "1", "1")...))
+			if len(b.calls) > 0 {
+				t.Errorf("%s answers calls with %q, and those on the short way pass", row.gate, got)
+			}
 		}
 	}
 	for name := range left {

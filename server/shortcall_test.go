@@ -28,6 +28,7 @@ func TestShortCalls(t *testing.T) {
 		"CLIENT LIST", "DBSIZE", "GET nothing", call,
 		"ACL SETUSER guest on nopass ~allowed* +@all -config", "AUTH guest x", call, "CL.THROTTLE allowed 15 30 600",
 		"AUTH default x", call, "RESET", call,
+		"CL.THROTTLE k WINDOW 30 DAYS", "CL.THROTTLE k WINDOW 30 DAY@Nowhere", "CL.MTHROTTLE {user}1 15 30 600 1 {user}2 WINDOW 30 DAYS 1",
 		several, "ACL SETUSER guest -cl.throttle -cl.mthrottle", "AUTH guest x", "CL.THROTTLE allowed 15 30 600", several, "AUTH default x", call,
 		"CONFIG SET requirepass secret", call, "ACL LOG RESET", call, "QUIT", call,
 	}
@@ -60,6 +61,10 @@ var usualForms = []string{
 	"CL.THROTTLE a -1 30 600",
 	"CL.THROTTLE a -2 30 600",
 	"CL.THROTTLE c 15 30 600",
+	"CL.THROTTLE g WINDOW 30 month@Europe/Berlin 2",
+	"CL.PTHROTTLE h WINDOW 30 WEEK",
+	"CL.THROTTLE i SLIDING 30 DAY",
+	"CL.MTHROTTLE {u}5 WINDOW 30 YEAR@Asia/Tokyo 1 {u}6 WINDOW 30 DAY 1",
 	"CL.MTHROTTLE {u}1 WINDOW 30 600 1 {u}2 15 30 600 +2 {u}3 LOG 30 60 1",
 	"CL.MTHROTTLE {u}2 15 30 600 1 {u}1 WINDOW 30 600 -1 {u}4 SLIDING 30 6000000000 31",
 }
@@ -86,6 +91,59 @@ func TestUsualFormsAreShort(t *testing.T) {
 				if got, want := short.run(call), general.run(long); got != want {
 					t.Errorf("%s: %s, want %s", call, got, want)
 				}
+			}
+		}
+	})
+}
+
+// A restricted user's calls take the short path, and no change of its rules comes too late for the next
+// call of a pipeline.
+func TestShortCallsOfRestrictedUsers(t *testing.T) {
+	parallel(t)
+	const rules = "on nopass ~{u}a* %R~{u}r* %W~{u}r* ~{u}g?[0-9] +cl.throttle +cl.mthrottle +acl (~{u}b* +cl.mthrottle +cl.pthrottle)"
+	one := func(key string) string { return "CL.THROTTLE {u}" + key + " 99 1 600" }
+	two := func(a, b string) string { return "CL.MTHROTTLE {u}" + a + " 99 1 600 1 {u}" + b + " 99 1 600 1" }
+	s := newStage(t)
+	c, _ := s.join()
+	if err := s.server.acl.SetUser("app", strings.Fields(rules)); err != nil {
+		t.Fatal(err)
+	}
+	c.user = s.server.acl.User("app")
+	for _, call := range []string{one("a"), one("gx1"), two("a1", "a2"), two("b1", "b2")} {
+		b := newBatch(1)
+		if rest := s.addShortCalls(b, c, append(b.input[:0], encode(strings.Fields(call)...)...)); len(rest) > 0 || !s.takesShortCalls(c) {
+			t.Errorf("%s takes the general path", call)
+		}
+	}
+
+	const passes, denied = "[0 ", "-NOPERM"
+	steps := [][2]string{
+		{"ACL SETUSER app " + rules, "OK"}, {one("x"), passes}, {"AUTH app x", "OK"},
+		{one("a"), passes}, {one("x"), denied}, {one("b"), denied}, {one("gx1"), passes}, {one("gxx"), denied},
+		{one("r"), passes}, {"CL.THROTTLE {u}x 99 00000000000000000001 600", denied},
+		{"CL.PTHROTTLE {u}a 99 1 600000", denied}, {"CL.PTHROTTLE {u}b 99 1 600000", passes},
+		{two("a1", "a2"), passes}, {two("b1", "b2"), passes}, {two("a1", "b2"), denied}, {two("a1", "x"), denied},
+		{"ACL SETUSER app resetkeys %R~{u}a* %W~{u}w* ~{u}x*", "OK"}, {one("a"), denied}, {one("w"), denied}, {one("x"), passes},
+		{"ACL SETUSER app -cl.throttle +cl.throttle|{u}x1", "OK"}, {one("x"), denied}, {one("x1"), passes},
+		{"RESET", "RESET"}, {one("x"), passes}, {"HELLO 2 AUTH app x", "["}, {one("x"), denied},
+	}
+	everySetting(t, func(t *testing.T, configure func(*Config)) {
+		server := startServer(t, configure)
+		client, other := dial(t, server), dial(t, server)
+		pipeline := ""
+		for _, step := range steps {
+			pipeline += encode(strings.Fields(step[0])...)
+		}
+		client.send(pipeline)
+		for _, step := range steps {
+			if got := client.reply(); !strings.HasPrefix(got, step[1]) {
+				t.Errorf("%s: %s, want %s", step[0], got, step[1])
+			}
+		}
+		for _, change := range [][2]string{{"+cl.throttle", passes}, {"resetkeys", denied}} {
+			other.expect("ACL SETUSER app "+change[0], "OK")
+			if got := client.run(one("x")); !strings.HasPrefix(got, change[1]) {
+				t.Errorf("after %s from another connection: %s", change[0], got)
 			}
 		}
 	})

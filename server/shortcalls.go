@@ -24,8 +24,8 @@ func findShortCommands(commands *operations) (found shortCommands) {
 	return found
 }
 
-// takesShortCalls reports whether admit would add any CL.THROTTLE to the batch without further checks, which is true of nearly
-// all connections nearly all the time.
+// takesShortCalls reports whether admit would add to the batch any CL.THROTTLE that the user may run on
+// a key of this node, which is true of nearly all connections nearly all the time.
 func (l *loop) takesShortCalls(c *conn) bool {
 	if c.held != nil || c.multi != nil || c.reply != replyOn || c.tracking.caching || l.monitored {
 		return false
@@ -39,7 +39,8 @@ func (l *loop) takesShortCalls(c *conn) bool {
 }
 
 // addShortCalls adds the calls at the start of data, as far as package resp recognizes them, and
-// returns what follows.
+// returns what follows. It stops at a call that may have to be refused: admit decides on that. The
+// user's permissions are read for each call, since another loop may change them at any time.
 func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 	shards, commands, parsed := l.server.shards, &l.server.short, &b.shortLimits[0]
 	for len(b.calls) < cap(b.calls) {
@@ -57,7 +58,11 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 			continue
 		}
 		n := parsed.Parse(data[head:], arguments)
-		if n == 0 {
+		if n == 0 || !c.user.Unrestricted() && !c.user.MayUpdate(cmd.aclID, parsed.Key) {
+			break
+		}
+		period, ok := b.calendarOf(parsed)
+		if !ok {
 			break
 		}
 		hash := shards.Hash(parsed.Key)
@@ -70,16 +75,25 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 		call.conn, call.command, call.mute, call.err = c, cmd, false, nil
 		call.key.DB, call.key.Hash, call.key.Bytes = c.db, hash, parsed.Key
 		call.shard = shards.OfHash(hash)
-		call.quantity = setLimit(&call.limit, parsed, cmd.unit)
+		call.quantity = setLimit(&call.limit, parsed, period, cmd.unit)
 	}
 	return data
 }
 
+// calendarOf returns the limit's calendar period, or nil if it has none. ok is false for an unknown one.
+func (b *batch) calendarOf(parsed *resp.ShortLimit) (period *gcra.Calendar, ok bool) {
+	if parsed.PeriodName == nil {
+		return nil, true
+	}
+	period = b.calendars.Find(parsed.PeriodName)
+	return period, period != nil
+}
+
 // setLimit sets all fields of a limit, and returns the quantity.
-func setLimit(limit *gcra.Limit, parsed *resp.ShortLimit, unit gcra.Unit) (quantity int64) {
+func setLimit(limit *gcra.Limit, parsed *resp.ShortLimit, period *gcra.Calendar, unit gcra.Unit) (quantity int64) {
 	limit.MaxBurst, limit.Count, limit.Period, limit.Unit = parsed.Integers[0], parsed.Integers[1], parsed.Integers[2], unit
 	if limit.Window = parsed.Window != 0; limit.Window {
-		limit.Kind, limit.Calendar = windowKinds[parsed.Window], nil
+		limit.Kind, limit.Calendar = windowKinds[parsed.Window], period
 	}
 	return parsed.Integers[3]
 }
@@ -87,8 +101,8 @@ func setLimit(limit *gcra.Limit, parsed *resp.ShortLimit, unit gcra.Unit) (quant
 var windowKinds = [...]gcra.WindowKind{resp.ShortFixed: gcra.Fixed, resp.ShortSliding: gcra.Sliding, resp.ShortLog: gcra.Log}
 
 // addShortSeveral adds the call of CL.MTHROTTLE whose limits are at the start of data, and returns
-// their length. It returns 0 for limits that package resp does not recognize, for very many and for
-// keys of several shards: admit handles those.
+// their length. It returns 0 for limits that package resp does not recognize, for very many, for
+// keys of several shards and for a call that may have to be refused: admit handles those.
 func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, count int) (n int) {
 	if count > usualLimits {
 		return 0
@@ -96,16 +110,28 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 	shards, before := l.server.shards, len(b.requests)
 	requests := slices.Grow(b.requests, count)[:before+count] // with the fields of their previous use
 	several := requests[before:]
+	var keys [usualLimits][]byte
 	for i := range several {
 		parsed := &b.shortLimits[1+i]
 		size := parsed.Parse(data[n:], resp.LimitArguments)
 		if size == 0 {
 			return 0
 		}
+		keys[i] = parsed.Key
 		n += size
+	}
+	if !c.user.Unrestricted() && !c.user.MayUpdate(cmd.aclID, keys[:count]...) {
+		return 0
+	}
+	for i := range several {
+		parsed := &b.shortLimits[1+i]
+		period, ok := b.calendarOf(parsed)
+		if !ok {
+			return 0
+		}
 		r := &several[i]
 		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(parsed.Key), parsed.Key
-		r.Quantity = setLimit(&r.Limit, parsed, cmd.unit)
+		r.Quantity = setLimit(&r.Limit, parsed, period, cmd.unit)
 		if first := several[0].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(r.Key.Hash, first) {
 			return 0
 		}

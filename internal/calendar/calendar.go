@@ -30,6 +30,7 @@ func calendarsOf(zone *time.Location) *calendars {
 	var all calendars
 	for period := gcra.Day; period <= gcra.Year; period++ {
 		all[period] = gcra.Calendar{Period: period, Zone: zone}
+		all[period].Cache = &endCache{calendar: all[period]}
 	}
 	return &all
 }
