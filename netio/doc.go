@@ -16,16 +16,17 @@
 // connections their turn. The loop also detects the end of a connection by reading.
 //
 // A loop learns of readiness in two ways. Wait returns the handles of sockets that the poller watches. A transport that is
-// served by goroutines calls the handle's Announce, which must notify the loop's goroutine and wake it.
+// served by goroutines, or holds decrypted input, calls the handle's Announce, which must notify the loop's
+// goroutine and wake it.
 //
-// Wait, Read and Write allocate nothing.
+// Wait, Read and Write allocate nothing, except with TLS.
 //
 // # Two front ends
 //
 // On Linux a loop polls its connections' sockets itself, with epoll and raw system calls. No other goroutine is involved.
 // Elsewhere two goroutines serve each connection: one reads ahead, by one buffer, and one writes the loop's output. That costs
-// a hand-over per read and write, but is portable: it needs only package net. Loops can't tell the two front ends apart. TLS is
-// served by goroutines on every system, because Go's implementation can't be driven by readiness.
+// a hand-over per read and write, but is portable: it needs only package net. Loops can't tell the two front ends apart. Both
+// serve TLS too, once a goroutine has performed the handshake.
 //
 // # Raw system calls
 //
@@ -52,10 +53,11 @@
 //
 //	netio.go                       the interface for loops: transports, pollers, front ends
 //	stream.go socket_linux.go      the two transports
+//	tls_linux.go                   TLS on a socket that a loop polls
 //	release.go                     connections that leave their loop
 //	accept.go                      accepting by goroutines
 //	goroutines.go epoll_linux.go   the two front ends
-//	handshake.go                   TLS connections
+//	handshake.go                   TLS handshakes
 //	backlog_unix.go backlog_other.go   how many connections may wait to be accepted
 //	listen.go                      listening on ports and paths
 package netio

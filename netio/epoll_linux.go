@@ -2,6 +2,7 @@ package netio
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"syscall"
 	"time"
@@ -68,11 +69,11 @@ func unwatch(epoll, fd int) {
 }
 
 func (p *epoll) Add(t Transport, handle Handle) error {
-	if secure, isStream := t.(*stream); isStream {
-		secure.start(handle)
+	s := socketOf(t)
+	if s == nil {
+		t.(*stream).start(handle)
 		return nil
 	}
-	s := t.(*socket)
 	if err := p.watch(s.fd, unix.EPOLLIN); err != nil {
 		return err
 	}
@@ -81,11 +82,26 @@ func (p *epoll) Add(t Transport, handle Handle) error {
 	}
 	p.handles[s.fd] = handle
 	s.epoll = p.fd
+	if secure, isTLS := t.(*tlsSocket); isTLS {
+		secure.handle = handle
+		handle.Announce() // the handshake may have read input too
+	}
+	return nil
+}
+
+// socketOf returns the socket of a transport, or nil if goroutines serve it.
+func socketOf(t Transport) *socket {
+	switch t := t.(type) {
+	case *socket:
+		return t
+	case *tlsSocket:
+		return t.socket
+	}
 	return nil
 }
 
 func (p *epoll) Remove(t Transport) {
-	if s, isSocket := t.(*socket); isSocket {
+	if s := socketOf(t); s != nil {
 		p.handles[s.fd] = nil
 		unwatch(p.fd, s.fd)
 	}
@@ -164,7 +180,7 @@ func (p *epoll) Close() {
 
 // Accept takes over the listeners: it closes them and polls duplicates of their descriptors.
 func (p *epoll) Accept(listeners []net.Listener, by *Acceptor) error {
-	p.acceptor = by
+	p.acceptor, by.secure = by, newTLSSocket
 	for _, listener := range listeners {
 		fd, err := duplicate(listener)
 		if err != nil {
@@ -175,14 +191,15 @@ func (p *epoll) Accept(listeners []net.Listener, by *Acceptor) error {
 	return p.watchListeners()
 }
 
-// duplicate takes over a listener's descriptor from the Go runtime, whose own poller would wake up for every connection.
-func duplicate(listener net.Listener) (fd int, err error) {
-	raw, err := listener.(syscall.Conn).SyscallConn()
+// duplicate takes over the descriptor of a listener or a connection from the Go runtime, whose own
+// poller would wake up for every event.
+func duplicate(original io.Closer) (fd int, err error) {
+	raw, err := original.(syscall.Conn).SyscallConn()
 	if err != nil {
 		return 0, err
 	}
-	controlErr := raw.Control(func(original uintptr) {
-		fd, err = unix.FcntlInt(original, unix.F_DUPFD_CLOEXEC, 0)
+	controlErr := raw.Control(func(descriptor uintptr) {
+		fd, err = unix.FcntlInt(descriptor, unix.F_DUPFD_CLOEXEC, 0)
 	})
 	if controlErr != nil {
 		return 0, controlErr
@@ -190,7 +207,7 @@ func duplicate(listener net.Listener) (fd int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_ = listener.Close() // a shutdown may have closed it already; fd must not be lost over that
+	_ = original.Close() // a shutdown may have closed it already; fd must not be lost over that
 	return fd, nil
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Handshakes performs the handshakes of TLS connections. Go's TLS connection can't be driven by readiness, so on every system
-// two goroutines serve each one and feed its loop, as in the portable front end.
+// Handshakes performs the handshakes of TLS connections. Go's handshake can't be driven by readiness, so each has a
+// goroutine. The connection is then served by the front end whose poller has the same Acceptor.
 type Handshakes struct {
 	// Config returns the configuration for a new connection. It is called at each client hello.
 	Config func() *tls.Config
@@ -29,7 +29,7 @@ func (h *Handshakes) Accept(listeners []net.Listener, by *Acceptor) {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return h.Config(), nil },
 	}
 	for _, listener := range listeners {
-		go by.acceptOn(listener, func(nc net.Conn) { go h.shakeHands(tls.Server(nc, perConnection), by) })
+		go by.acceptOn(listener, func(nc net.Conn) { go h.shakeHands(tls.Server(&carrier{nc}, perConnection), by) })
 	}
 }
 
@@ -49,5 +49,14 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
 		tc.NetConn().Close()
 		return
 	}
+	if by.secure != nil {
+		if t := by.secure(tc, by.KeepAliveSeconds()); t != nil {
+			by.Take(t)
+			return
+		}
+	}
 	by.takeStream(tc)
 }
+
+// A carrier is the connection below a tls.Conn. Its Conn can be replaced while nobody reads or writes.
+type carrier struct{ net.Conn }

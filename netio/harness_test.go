@@ -24,6 +24,7 @@ type loop struct {
 	listeners []net.Listener
 	address   string
 	path      string
+	accepting *Acceptor // the poller's
 	taken     chan Transport
 	rested    chan error
 	ready     []Handle
@@ -42,7 +43,8 @@ func newLoop(t *testing.T, frontEnd string) *loop {
 	}
 	l.listeners = []net.Listener{listen(t), onUnix}
 	l.address = l.listeners[0].Addr().String()
-	if err := p.Accept(l.listeners, l.acceptor()); err != nil {
+	l.accepting = l.acceptor()
+	if err := p.Accept(l.listeners, l.accepting); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

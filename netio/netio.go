@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"time"
@@ -11,6 +12,7 @@ type Transport interface {
 	// Read returns ErrWouldBlock if nothing has arrived, and io.EOF if nothing more will arrive.
 	Read(p []byte) (int, error)
 	// Write accepts as much as it can. If n < len(p), the error is ErrWouldBlock or the connection's failure.
+	// After ErrWouldBlock, later calls must go on with p[n:], in pieces of any size.
 	Write(p []byte) (n int, err error)
 	// Await sets what makes the connection ready from now on. Initially that is input.
 	Await(what Interest)
@@ -81,6 +83,9 @@ type Acceptor struct {
 	Take func(t Transport)
 	// Rests is called with each error that makes accepting pause for AcceptPause.
 	Rests func(err error)
+
+	// secure is set by a poller that serves TLS connections itself. It returns nil if it can't take one.
+	secure func(tc *tls.Conn, keepAliveSeconds int) Transport
 }
 
 // Names of front ends.

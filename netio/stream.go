@@ -49,6 +49,9 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 	if secure, isTLS := nc.(*tls.Conn); isTLS {
 		below = secure.NetConn()
 	}
+	if c, isCarrier := below.(*carrier); isCarrier {
+		below = c.Conn
+	}
 	if tcp, isTCP := below.(*net.TCPConn); isTCP {
 		// The connection works without these options too.
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
