@@ -42,14 +42,16 @@ bench:
 # The figures and the plot of docs/PERFORMANCE.md, which says what they need.
 compare:
 	go run ./bench/compare
-	go run ./bench/compare forms
-	go run ./bench/compare size
+	go run ./bench/compare deployed
+	go run ./bench/compare deployed -rows noise,pthrottle,window,numbers,signs,tag,three -rounds 41 -seconds 0.25
+	go run ./bench/compare deployed -rows size,cluster
 
 latency:
-	go run ./bench/compare latency -plot docs/latency.svg
+	go run ./bench/compare latency -points docs/latency.csv
+	go run ./bench/plot -latency docs/latency.csv -out docs/latency.svg
 
 durability:
-	go run ./bench/compare persistence -rounds 3
+	go run ./bench/compare deployed -rows aof-no,aof,aof-always -depth 16 -redis -rounds 5
 	go run ./bench/compare load -keys 2000000
 	go run ./bench/compare snapshot -rounds 3
 

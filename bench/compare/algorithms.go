@@ -105,8 +105,8 @@ func (b bench) algorithmContenders(part string, a algorithm) []contender {
 	}
 	if part == fullPart {
 		for i, c := range all {
-			c = c.withPolicy(everySecond)
-			c.name, c.replicated = all[i].name, true
+			c = c.withAOF(everySecond)
+			c.replicated = true
 			c.argv = append(c.argv, "--auto-aof-rewrite-percentage", "0") // so that its size tells what was written
 			all[i] = c
 		}

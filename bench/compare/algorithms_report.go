@@ -109,15 +109,16 @@ func (r algorithmResults) writeFull(text *strings.Builder, chosen []algorithm, r
 // targets returns the targets of what was measured.
 func (r algorithmResults) targets() (all []target) {
 	for _, a := range algorithms {
-		ours := r[algorithmRow{cpuPart, a.name, cellserver}]
-		ratioTo := func(server string, bound float64) {
-			if theirs := r[algorithmRow{cpuPart, a.name, server}]; len(theirs) > 0 && bound > 0 {
+		ratioTo := func(part, calls, server string, bound float64) {
+			ours := r[algorithmRow{part, a.name, cellserver}]
+			if theirs := r[algorithmRow{part, a.name, server}]; len(theirs) > 0 && bound > 0 {
 				ratio := ratioOf(ours, theirs, algorithmSample.admittedMicros)
-				all = append(all, target{a.name, "CPU per admitted call, ratio to " + server, ratio, atMost, bound})
+				all = append(all, target{a.name, "CPU per " + calls + ", ratio to " + server, ratio, atMost, bound})
 			}
 		}
-		ratioTo(earlierBuild, unchangedBar)
-		ratioTo(plainRedis, a.cpuTarget)
+		ratioTo(cpuPart, "admitted call", earlierBuild, unchangedBar)
+		ratioTo(cpuPart, "admitted call", plainRedis, a.cpuTarget)
+		ratioTo(fullPart, "admitted call on a full key", plainRedis, 1)
 		if samples := r[algorithmRow{memoryPart, a.name, cellserver}]; len(samples) > 0 && a.bytesTarget > 0 {
 			bytes := spreadOver(samples, func(s algorithmSample) float64 { return math.Round(s.bytesPerKey) })
 			all = append(all, target{a.name, "whole bytes a key", bytes, atMost, a.bytesTarget})

@@ -92,6 +92,7 @@ func TestAlgorithmsReport(t *testing.T) {
 		{memoryPart, "log", cellserver}:   {{keys: 7, bytesPerKey: 110.2}},
 		{memoryPart, "incr", cellserver}:  {{keys: 7, bytesPerKey: 57}},
 		{fullPart, "permits", cellserver}: {{keys: 2, admitted: cost{20, 10, 16000, 16001}}},
+		{fullPart, "permits", plainRedis}: {{keys: 2, admitted: cost{cpuMicros: 10}}},
 	})
 	for _, want := range []string{
 		"| log | redis | 50 of 60 | 10.00 [10.00..10.00] | 0.300 [0.300..0.300] | 10.00 [10.00..10.00] | 0.100 [0.100..0.100] |\n",
@@ -99,7 +100,8 @@ func TestAlgorithmsReport(t *testing.T) {
 		"| gcra | CPU per admitted call, ratio to baseline | 1.10 [1.10..1.10] | at most 1.05 | MISSED |\n",
 		"| log | CPU per admitted call, ratio to redis | 0.300 [0.300..0.300] | at most 0.2 | MISSED |\n",
 		"| log | whole bytes a key | 110.00 [110.00..110.00] | at most 110 | met |\n",
-		"\nTargets: 1 of 4 met.\n",
+		"| permits | CPU per admitted call on a full key, ratio to redis | 2.00 [2.00..2.00] | at most 1 | MISSED |\n",
+		"\nTargets: 1 of 5 met.\n",
 	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("want %q in\n%s", want, report)

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -54,6 +52,9 @@ func (b bench) attackOne(ctx context.Context, c contender, a attack) (latencies,
 	if err := s.fill(ctx, b.keys); err != nil {
 		return latencies{}, err
 	}
+	if err := s.callOnFill(b.keys); err != nil {
+		return latencies{}, err
+	}
 	return b.callBeside(ctx, s, a)
 }
 
@@ -76,7 +77,7 @@ func (b bench) callBeside(ctx context.Context, s *server, a attack) (latencies, 
 	if err := setClass("--fifo", 1); err != nil {
 		return latencies{}, err
 	}
-	measured, err := b.callAsBystanders(ctx, s, max(a.lasts, time.Duration(b.seconds*float64(time.Second))))
+	measured, err := b.callWhile(ctx, s, bystanders, b.rate, func() error { return sleep(ctx, max(a.lasts, b.length())) })
 	stop()
 	_ = attackers.Wait() // the error says that it was killed
 	return measured, errors.Join(err, setClass("--other", 0))
@@ -124,60 +125,8 @@ func startAttack(ctx context.Context, a attack, s *server) (*exec.Cmd, error) {
 	return nil, fmt.Errorf("the attack %s could not be prepared", a.name)
 }
 
-// callAsBystanders makes calls at the plan's rate on several connections for some time, one call at a time on each.
-func (b bench) callAsBystanders(ctx context.Context, s *server, duration time.Duration) (latencies, error) {
-	interval := time.Second * bystanders / time.Duration(b.rate)
-	ends := time.Now().Add(duration)
-	var waiting sync.WaitGroup
-	var took [bystanders][]time.Duration
-	var failed [bystanders]error
-	for i := range bystanders {
-		waiting.Go(func() {
-			took[i], failed[i] = b.callSteadily(ctx, s, interval, ends)
-		})
-	}
-	began := time.Now()
-	waiting.Wait()
-	all := steadyCalls{took: time.Since(began)}
-	for i := range bystanders {
-		if failed[i] != nil {
-			return latencies{}, failed[i]
-		}
-		all.latencies = append(all.latencies, took[i]...)
-	}
-	return all.summary(), nil
-}
-
 // bystanders is how many connections make calls alongside the attackers.
 const bystanders = 50
-
-// callSteadily makes calls on one connection, each at least an interval after the one before. A call that becomes due before
-// the previous one is answered is timed from when it was due, since the server causes that wait. A delay caused by the client
-// does not count.
-func (b bench) callSteadily(ctx context.Context, s *server, interval time.Duration, ends time.Time) (took []time.Duration, err error) {
-	c, err := dial(ctx, s.port)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	due := time.Now().Add(time.Duration(rand.Int64N(int64(interval))))
-	for due.Before(ends) {
-		from := due
-		if wait := time.Until(due); wait > 0 {
-			if err := sleep(ctx, wait); err != nil {
-				return nil, err
-			}
-			from = time.Now()
-		}
-		if _, err := c.do(s.request(s.scriptSHA, keyName(rand.IntN(b.keys)), lastingLimit)...); err != nil {
-			return nil, err
-		}
-		took = append(took, time.Since(from))
-		due = due.Add(interval)
-	}
-	return took, nil
-}
 
 // judge returns the attack's bar and whether the median of the rounds meets it; both are empty if there is no bar.
 func (a attack) judge(rounds []latencies) (limit, verdict string) {

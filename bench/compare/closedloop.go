@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -69,9 +70,21 @@ func (c client) run(s *server, calls func() (loadgen.Result, error)) (r loadgen.
 	return r, err
 }
 
+func (s *server) newGenerator() error {
+	access, port, err := s.access()
+	if err != nil {
+		return err
+	}
+	if s.calls, err = loadgen.New(testenv.Address(port), s.workload()); err != nil {
+		return err
+	}
+	s.calls.Access = access
+	return nil
+}
+
 // fill gives the server its generator, and makes one call on each key.
-func (c client) fill(ctx context.Context, s *server) (err error) {
-	if s.calls, err = loadgen.New(testenv.Address(s.port), s.workload()); err != nil {
+func (c client) fill(ctx context.Context, s *server) error {
+	if err := s.newGenerator(); err != nil {
 		return err
 	}
 	if _, err := c.run(s, func() (loadgen.Result, error) { return s.calls.Fill(ctx) }); err != nil {
@@ -82,12 +95,12 @@ func (c client) fill(ctx context.Context, s *server) (err error) {
 
 // measure puts the load on the server once and waits until all work caused by it is done.
 func (c client) measure(ctx context.Context, s *server, l load, length time.Duration) (sample, error) {
-	before, err := s.cpu()
-	if err != nil {
-		return sample{}, err
-	}
+	var before cpuTimes
+	var beforeErr error
+	s.calls.Connected = func() { before, beforeErr = s.cpu() } // handshakes do not count
+	defer func() { s.calls.Connected = nil }()
 	r, err := c.run(s, func() (loadgen.Result, error) { return s.calls.Closed(ctx, l.clients, l.depth, length) })
-	if err != nil {
+	if err := errors.Join(err, beforeErr); err != nil {
 		return sample{}, err
 	}
 	if err := s.settle(ctx); err != nil {

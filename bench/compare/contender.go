@@ -11,7 +11,6 @@ import (
 
 // Policies of the append-only file, as the report names them.
 const (
-	logOff      = "off"
 	whenever    = "no" // appendfsync no: the kernel decides
 	everySecond = "everysec"
 	always      = "always"
@@ -37,6 +36,12 @@ type contender struct {
 	replicated bool // it has a replica
 	clustered  bool // it is a node of a cluster, and gets all slots
 	constant   bool // it gives the same reply to all calls
+
+	user bool // calls come from appUser
+	tls  bool // calls and the replica use TLS
+
+	replicaArgv []string // nil: its replica is started like itself
+	idleReplica bool     // its replica runs only while the clients' core has nothing else to do
 
 	work loadgen.Workload // in the modes that use package loadgen
 

@@ -3,16 +3,11 @@
 //
 //	go run ./bench/compare                                     # CPU time of a call, about 3 minutes
 //	REDIS_CELL_SO=/path/libredis_cell.so go run ./bench/compare -out result.md
-//	go run ./bench/compare forms                               # the usual forms of a call, about 3 minutes
-//	go run ./bench/compare size                                # ten times the keys, about 5 minutes
-//	go run ./bench/compare latency -plot latency.svg           # latency against offered load, about 8 minutes
-//	go run ./bench/compare persistence                         # what each policy of the log costs, about 4 minutes
-//	go run ./bench/compare write-through                       # what writing the AOF before replies costs, about 2 minutes
+//	go run ./bench/compare deployed                            # the cost of a user, the AOF, a replica and TLS, about 4 minutes
+//	go run ./bench/compare latency -points latency.csv         # latency in sustained rounds, about 10 minutes
 //	go run ./bench/compare load -keys 10000000 -rounds 1       # what files cost that keep the keys, about 2 minutes
 //	go run ./bench/compare snapshot                            # latency while the keys are saved, about 4 minutes
 //	go run ./bench/compare bystander                           # latency while others attack, about 30 minutes
-//	go run ./bench/compare replica                             # what a replica costs its master, and its lag, about 2 minutes
-//	go run ./bench/compare cluster                             # what it costs to be a node of a cluster, about 2 minutes
 //	go run ./bench/compare scripts                             # limits by EVALSHA, about 3 minutes; needs REDIS_CELL_SO
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
@@ -20,7 +15,8 @@
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset and
 // redis-server, of which it takes the first in PATH. Each server has its own folder below a temporary
-// one in -dir, which should be on a real disk; the report names the file system.
+// one in -dir, which should be on a real disk; the report names the file system. No server has save
+// points, so none takes a snapshot unasked; a server with the default ones would.
 //
 // # What is measured
 //
@@ -64,44 +60,54 @@
 // background saves.
 //
 // Before the first round each server gets one call on each key, so that its tables and its allocator have
-// grown. Each measurement has new connections.
+// grown. Each measurement has new connections, whose handshakes do not count.
 //
-// # Mode forms
+// # Mode deployed
 //
-// Each of loadgen.Forms with long-lived keys, on a cellserver of its own, at depth 128. The bars: 1.1 of
-// the plain call's CPU time, or 2.5 for three limits. All servers have equally many keys. One more
-// server gets the plain call too, so its ratio shows the noise.
+// The CPU time of a call with long-lived keys, as a ratio to the plain call on a bare server. Each row
+// has a server of its own. -rows selects from these, by default the first seven:
 //
-// # Mode size
+//	row          depth   target   what differs
+//	noise        128              nothing
+//	user         128     1.15     a user with ~api:* ~login:* ~key:* +cl.throttle +ping
+//	calendar     128     1.15     WINDOW 10000 DAY@Europe/Berlin; a run across midnight there fails
+//	aof          128     1.6      the AOF, with everysec and default rewrites
+//	replica      128     1.35     a replica without an AOF, on the clients' core
+//	tls          128              TLS, without client certificates
+//	all          16      0.2      user, aof, replica and tls, as a ratio to redis-cell set up alike.
+//	                              The replica's link has TLS too.
+//	aof-no       128              the AOF, with the other policies
+//	aof-always   128
+//	cluster      16      1.05     a node of a cluster that has all slots
+//	size         128     1.4      ten times the keys
+//	pthrottle    128     1.1      as loadgen.Forms has it, like window, numbers, signs and tag
+//	three        128     2.5      CL.MTHROTTLE with three limits
 //
-// Two cellservers, with -keys long-lived keys and with ten times as many, at depths 16 and 128. Then each
-// saves a snapshot and is restarted with it up to five times, as in mode load. The bars: the larger
-// may take 1.4 times the CPU time of a call, and 11 times as long to start.
+// Only some rounds have a rewrite, so a row with an AOF is judged by the ratio of the means. -depth
+// gives all rows another depth, -redis adds their ratios to Redis set up alike, and -baseline adds the
+// same rows on an earlier binary.
+//
+// For the row replica, the lag is measured as well. Under 100,000 changes a second, one change every
+// few milliseconds is looked for at the replica, from the moment of its reply until it is there.
 //
 // # Mode latency
 //
-// An open loop of package loadgen on long-lived keys, from -clients connections. Each round offers each
-// server a ladder of rates from 25,000 a second up, for -seconds each, until the median latency is above
-// 20 ms twice in a row. A point is the median over the rounds of each round's percentile. A server's
-// highest rate is the last one before the first p99 of 1 ms or more. The bar: cellserver's is 5 times
-// redis-cell's. -plot draws the curves.
+// An open loop on long-lived keys, from -clients connections, in rounds of 8 seconds. A figure is the
+// median over the rounds of each round's percentile. A deployed server is that of the row all above,
+// less what -without names. -part selects one of:
 //
-// Then cellserver alone is offered -rate for 16 times as long: without an AOF, with one that is synced
-// every second and never rewritten, and with one that is rewritten by default. Syncs and rewrites share
-// the server's cores.
+//	ladder   cellserver and the reference as deployed, and a bare cellserver, at each of -rates
+//	         until the median latency is above 20 ms. -points writes what bench/plot draws.
+//	steady   cellserver at -rate: without an AOF; with appendfsync no and no rewrites, which is the
+//	         floor; with everysec, without and with rewrites; and as deployed. The target: the p99 of
+//	         everysec with rewrites is at most 2 times the floor's in the same round.
 //
-// # Mode persistence
+// Syncs and rewrites share the server's cores. After its turn, a server finishes its rewrite, its
+// replica catches up and its files are synced. Then it is stopped by SIGSTOP until its next turn.
 //
-// The loads of 50 clients at depths 1 and 16, as above, on each server with each policy of its log: off (appendonly no), no,
-// everysec and always. The log is rewritten according to the server's defaults. All servers are measured in each round. There
-// are two tables of ratios: each policy relative to no log on the same server, and ours relative to the reference with the same
-// policy. A reference that does not log its calls, such as redis-cell before 0.3.0, is refused, since it would be fast with any
-// policy.
-//
-// # Mode write-through
-//
-// The load of 50 clients at depth 16 under everysec, on two builds of cellserver and no reference. One writes its AOF before it
-// replies, and the other, write-behind, once a second. The bar: writing first may take 10 % more CPU time.
+// A replica runs on the clients' core in the scheduling class SCHED_IDLE. So that it gets any time,
+// the generator sleeps between calls to such a server, and waking up counts as latency. The report
+// says how far the replica was behind when a round ended.
 //
 // # Mode load
 //
@@ -113,12 +119,10 @@
 // # Mode snapshot
 //
 // Servers filled as above, with a log that is synced every second, receive -rate calls per second on random keys, each of which
-// changes its key. The calls come on one connection, each when it is due and not when the previous one is answered: if a server
-// stalls, all calls of that time count, with their full waiting time. The client spins on its core. When something else takes
-// that core, the client's clock stands still; the report says for what share of the time it did. Percentiles are exact.
+// changes its key. The calls come in an open loop on one connection.
 //
 // In each round each server is measured while it saves nothing, during BGSAVE, during BGREWRITEAOF, and while a new replica, which runs on
-// the clients' core, gets all keys. The bar: meanwhile, our p99 must stay within twice the p99 when nothing is saved. Saving shares the server's one core, and that applies to Redis's child
+// the clients' core in SCHED_IDLE, gets all keys. The bar: meanwhile, our p99 must stay within twice the p99 when nothing is saved. Saving shares the server's one core, and that applies to Redis's child
 // too, which would otherwise have a core to itself.
 //
 // A separate pass measures how memory grows: the resident memory of the process at the beginning, and the largest increase,
@@ -129,8 +133,7 @@
 // 50 connections together make -rate calls per second on random keys, while other clients do things that may slow a server
 // down. The report lists these attacks, and -attacks selects some of them. Each attack runs against a new server, filled as
 // above. The attackers run in a separate process on the clients' core. The bystanders run there in the scheduling class
-// SCHED_FIFO, which needs root, so that they read a reply as soon as it arrives. A call that becomes due while its connection
-// still waits for the previous one is timed from when it was due.
+// SCHED_FIFO, which needs root, so that they read a reply as soon as it arrives. They are an open loop that sleeps between calls.
 //
 // The bars, for the attacks marked in the report: a bystander's p99 with cellserver must be below 10 ms, or its p99.9 below 3 ms
 // while very many keys come or go at once. The first row, nobody, shows what the machine itself costs. If its p99.9 is in the
@@ -142,17 +145,6 @@
 // times on three keys. The reference is redis-cell, called by the same scripts. A second cellserver has two shards, all
 // of which a script takes. The bars, on CPU per EVALSHA, are 0.75 of redis-cell's and, for two shards, 1.3 of that for one. If
 // all servers have the same core, as they do by default, the loops of two shards take turns on it.
-//
-// # Mode replica
-//
-// The loads of 50 clients at depths 16 and 128, on servers with and without a replica of the same kind, which runs on the clients' core. The
-// bar: a replica may cost its master a third of the CPU time of a call. Then clients make 100,000 changes a second, and every few
-// milliseconds one change is looked for at the replica, again and again from the moment of its reply: the time until it is there is the lag.
-//
-// # Mode cluster
-//
-// The loads of 50 clients at depths 1 and 16, on a cellserver that is a node of a cluster and has all slots, and on one without a cluster. The
-// bar: at depth 16, a call may take 5 % more CPU time on a node.
 //
 // # Mode library
 //
@@ -253,7 +245,8 @@
 //	         It runs once, whatever -rounds says.
 //	full     log and permits on 800 keys under a limit of 1,000, with the AOF (everysec, never
 //	         rewritten) and a replica on the clients' core. Calls 991 to 1,000 on each key are
-//	         admitted, and 40 more are refused. It has at most 3 rounds.
+//	         admitted, and 40 more are refused. It has at most 3 rounds. The target: an admitted
+//	         call takes no more CPU time than on Redis.
 //
 // # The bars
 //
@@ -264,15 +257,16 @@
 //
 //	contender.go conn.go cpu.go                    what is compared, and how it is talked to and measured
 //	server.go follower.go memory.go fill.go        one of them running, and full of keys
-//	latency_linux.go latency_other.go latency.go   calls at a steady pace
+//	deployment.go                                  its AOF, user, TLS and replica
+//	pin_linux.go pin_other.go                      the clients' core
 //	attacks_keyspace.go attacks.go                 other clients that are a burden
 //	plan.go                                        one run of the tool
 //	setting.go bars.go results.go                  what its report consists of
-//	closedloop.go report.go                        calls by package loadgen, and a report of them
-//	openloop.go openloop_plot.go                   mode latency, and its plot
-//	throughput.go forms.go size.go persistence.go keeping.go snapshot.go bystander.go scripts.go
-//	replica.go cluster.go writethrough.go
-//	                                               the modes
+//	closedloop.go openloop.go report.go            calls by package loadgen, and a report of them
+//	deployed.go lag.go                             mode deployed
+//	latency.go latency_report.go                   mode latency
+//	throughput.go keeping.go snapshot.go bystander.go scripts.go
+//	                                               the modes of one file; keeping.go is mode load
 //	library.go library_plan.go                     mode library, and its loads and flags
 //	library_targets.go library_report.go           its report
 //	library_linux.go library_other.go              stopping its store

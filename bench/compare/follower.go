@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +15,13 @@ const followLimit = 10 * time.Minute
 func (s *server) follow(ctx context.Context, cores, parent string) (*server, error) {
 	c := s.contender
 	c.replicated = false
-	c.argv = append(slices.Clone(c.argv), "--replicaof", fmt.Sprint("127.0.0.1 ", s.port))
+	if c.replicaArgv != nil {
+		c.argv, c.log = c.replicaArgv, ""
+	}
+	if c.idleReplica {
+		c.argv = slices.Concat([]string{"chrt", "--idle", "0"}, c.argv)
+	}
+	c.argv = append(slices.Clone(c.argv), "--replicaof", fmt.Sprint("127.0.0.1 ", cmp.Or(s.tlsPort, s.port)))
 	replica, err := newServer(c, cores, parent)
 	if err != nil {
 		return nil, err
@@ -34,4 +41,30 @@ func (s *server) follow(ctx context.Context, cores, parent string) (*server, err
 			return nil, err
 		}
 	}
+}
+
+// replicaBehind returns how many bytes of the stream the replica has yet to apply, or 0 if there is none.
+func (s *server) replicaBehind(ctx context.Context) (int64, error) {
+	if s.replica == nil {
+		return 0, nil
+	}
+	sent, err := s.infoNumber(ctx, "replication", "master_repl_offset")
+	if err != nil {
+		return 0, err
+	}
+	applied, err := s.replica.infoNumber(ctx, "replication", "slave_repl_offset")
+	return max(0, sent-applied), err
+}
+
+// waitReplica returns when the replica has applied all changes.
+func (s *server) waitReplica(ctx context.Context) error {
+	for deadline := time.Now().Add(followLimit); time.Now().Before(deadline); {
+		if behind, err := s.replicaBehind(ctx); behind == 0 || err != nil {
+			return err
+		}
+		if err := sleep(ctx, askEvery); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: the replica has not caught up within %v", s.name, followLimit)
 }

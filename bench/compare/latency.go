@@ -1,123 +1,221 @@
 package main
 
 import (
-	"bytes"
 	"context"
+	"errors"
+	"flag"
 	"fmt"
-	"math"
-	"math/rand/v2"
-	"net"
-	"slices"
-	"sync/atomic"
+	"os"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/bench/internal/loadgen"
 )
-
-// lastingLimit lets every call on a key of a fill pass, and so change its TAT: it allows a million at once, and one per second.
-var lastingLimit = limit{maxBurst: 1_000_000, count: 1, periodSeconds: 1, quantity: 1}
-
-// throttleReplyLines is how many lines a throttle reply has: its head and five integers.
-const throttleReplyLines = 6
 
 const (
-	// awayLimit is how long the client may take between two looks at its connection before it counts as away, because something
-	// else had its core.
-	awayLimit = 50 * time.Microsecond
-	// fewInFlight is a number of calls that fits into the connection's buffers, so that no write waits for the server.
-	fewInFlight = 500
+	// p99Goal is the latency that users plan by.
+	p99Goal = time.Millisecond
+	// floorTarget is the most that syncing and rewriting may multiply the p99 of the floor by.
+	floorTarget = 2.0
+	// overloaded is a median latency that shows a growing queue. A server is not offered higher rates.
+	overloaded = 20 * time.Millisecond
 )
 
-// steadyCalls are calls at a fixed rate on one connection, each made when it is due, whether or not earlier ones are answered.
-// So calls that wait while the server stalls count with their full waiting time. While the client itself is away, its clock
-// stands still.
-type steadyCalls struct {
-	server *server
-	keys   int
-	rate   int // per second
-	cores  string
-	stop   atomic.Bool // no more are due
+// The servers at a steady rate that the target is about.
+const (
+	floor     = "appendfsync no, no rewrites"
+	rewritten = "everysec, default rewrites"
+)
 
-	latencies []time.Duration // by call; from when it was due, not from when it was sent
-	away      time.Duration   // how long the client was away during the calls
-	took      time.Duration
+// latencyPlan holds the flags of mode latency.
+type latencyPlan struct {
+	clients        int
+	ladder, steady bool // the parts
+	rates          []int
+	deployment     deployment
+	points         string // file
 }
 
-// run sends calls on random keys until it is told to stop, and returns when all are answered. It spins on its own core, since a
-// timer would be late by more than most calls take.
-func (s *steadyCalls) run(ctx context.Context) error {
-	if err := pinThread(s.cores); err != nil {
+func (p *latencyPlan) define(flags *flag.FlagSet) {
+	p.ladder, p.steady, p.deployment = true, true, advised
+	p.rates = []int{25_000, 50_000, 100_000, 200_000, 300_000, 400_000, 600_000}
+	flags.IntVar(&p.clients, "clients", 4, "connections, each of which batches as package limiter does")
+	flags.StringVar(&p.points, "points", "", "file for the ladder's points, from which bench/plot draws")
+	flags.Func("part", "ladder or steady (default: both)", func(part string) error {
+		if p.ladder, p.steady = part == "ladder", part == "steady"; p.ladder == p.steady {
+			return errors.New("neither ladder nor steady")
+		}
+		return nil
+	})
+	flags.Func("rates", fmt.Sprint("the ladder, rising, with commas (default ", p.rates, ")"), func(list string) error {
+		p.rates = nil
+		last := 0
+		for field := range strings.SplitSeq(list, ",") {
+			rate, err := strconv.Atoi(field)
+			if err != nil || rate <= last {
+				return fmt.Errorf("%q is not a number above %d", field, last)
+			}
+			p.rates, last = append(p.rates, rate), rate
+		}
+		return nil
+	})
+	flags.Func("without", "what to leave out of the deployed servers: any of aof,user,tls,replica", func(list string) error {
+		for part := range strings.SplitSeq(list, ",") {
+			switch part {
+			case "aof":
+				p.deployment.aof = ""
+			case "user":
+				p.deployment.user = false
+			case "tls":
+				p.deployment.tls = false
+			case "replica":
+				p.deployment.replica = false
+			default:
+				return fmt.Errorf("%q is none of aof, user, tls, replica", part)
+			}
+		}
+		return nil
+	})
+}
+
+// A curve is one server's latency against offered load.
+type curve struct {
+	server string
+	points []point
+}
+
+// A point is what the rounds at one rate have measured.
+type point struct {
+	rate        int
+	rounds      []latencies
+	rewrites    int64 // begun in all rounds
+	behindBytes int64 // the most that the replica lacked at the end of a round
+}
+
+// median returns that of one of latencyMetrics, in microseconds.
+func (p point) median(metric int) float64 { return medianOf(p.rounds, latencyMetrics[metric]) }
+
+// highestRate returns the highest rate up to which the median p99 is always under p99Goal, or 0.
+func (c curve) highestRate() (rate int) {
+	for _, p := range c.points {
+		if p.median(1) >= micros(p99Goal) {
+			break
+		}
+		rate = p.rate
+	}
+	return rate
+}
+
+// measureLatency measures latency in an open loop: against offered load, and at -rate with each way
+// to write the AOF.
+func measureLatency(ctx context.Context, b bench) (string, error) {
+	all := contenders(b.plan, b.binary, b.cellModule)
+	as := func(c contender, name string, d deployment) contender {
+		c = c.deployed(d)
+		c.name, c.idleReplica = name, true
+		return c
+	}
+	var text strings.Builder
+	writeHead(&text, append(b.setting, fact{"deployed", b.latency.deployment.String()}), "Latency in an open loop")
+	if b.latency.ladder {
+		var servers []contender
+		for _, c := range all {
+			servers = append(servers, as(c, c.name+" deployed", b.latency.deployment))
+		}
+		curves, err := b.climb(ctx, append(servers, as(all[0], cellserver+" bare", deployment{})), b.latency.rates)
+		if err != nil {
+			return "", err
+		}
+		writeLadder(&text, curves)
+		if b.latency.points != "" { // before the second part, which may fail
+			if err := os.WriteFile(b.latency.points, []byte(b.formatPoints(curves)), 0o644); err != nil {
+				return "", err
+			}
+		}
+	}
+	if b.latency.steady {
+		curves, err := b.climb(ctx, []contender{
+			as(all[0], "AOF off", deployment{}),
+			as(all[0], floor, deployment{aof: whenever, noRewrites: true}),
+			as(all[0], "everysec, no rewrites", deployment{aof: everySecond, noRewrites: true}),
+			as(all[0], rewritten, deployment{aof: everySecond}),
+			as(all[0], "deployed", b.latency.deployment),
+		}, []int{b.rate})
+		if err != nil {
+			return "", err
+		}
+		writeSteady(&text, curves, curves[1])
+	}
+	return text.String(), nil
+}
+
+// climb measures all rounds of one rate after the other. A server's curve ends with the first rate
+// that overloads it. Servers are paused between their turns, since even an idle one looks for
+// expired keys for long enough to show in another's p99.
+func (b bench) climb(ctx context.Context, all []contender, rates []int) ([]curve, error) {
+	servers, err := b.startAll(ctx, all, b.folder, b.progress)
+	defer stopAll(servers)
+	if err != nil {
+		return nil, err
+	}
+	curves := make([]curve, len(servers))
+	var keepingUp []int
+	for i, s := range servers {
+		curves[i].server, keepingUp = s.name, append(keepingUp, i)
+		s.setPaused(true)
+		defer s.setPaused(false)
+	}
+	for _, rate := range rates {
+		points := make([]point, len(servers))
+		for round := range b.rounds {
+			for j := range keepingUp {
+				i := keepingUp[(round+j)%len(keepingUp)]
+				points[i].rate = rate
+				if err := b.offer(ctx, servers[i], &points[i]); err != nil {
+					return nil, err
+				}
+				fmt.Fprintf(b.progress, "%d a second, round %d of %d: %s, p99 %.0f µs\n", rate, round+1, b.rounds, servers[i].name, points[i].rounds[round].p99)
+			}
+		}
+		var still []int
+		for _, i := range keepingUp {
+			if curves[i].points = append(curves[i].points, points[i]); points[i].median(0) < micros(overloaded) {
+				still = append(still, i)
+			}
+		}
+		keepingUp = still
+	}
+	return curves, nil
+}
+
+// offer adds a round to the point, on a paused server, which it leaves at rest and paused again.
+func (b bench) offer(ctx context.Context, s *server, p *point) error {
+	s.setPaused(false)
+	defer s.setPaused(true)
+	if err := s.waitQuiet(ctx); err != nil {
 		return err
 	}
-	c, err := dial(ctx, s.server.port)
+	before, err := s.infoNumber(ctx, "persistence", "aof_rewrites")
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-	return s.exchange(c.Conn.Conn.(*net.TCPConn))
-}
-
-func (s *steadyCalls) exchange(c *net.TCPConn) error {
-	interval := time.Second / time.Duration(s.rate)
-	var out []byte
-	in := make([]byte, 64<<10)
-	sent, lines := 0, 0
-	began, before := time.Now(), time.Duration(0)
-	for stopped := false; !stopped || len(s.latencies) < sent; stopped = stopped || s.stop.Load() {
-		now := time.Since(began) - s.away
-		if gap := now - before; gap > awayLimit && sent-len(s.latencies) < fewInFlight {
-			s.away += gap
-			now = before
-		}
-		before = now
-		if !stopped && now >= time.Duration(sent)*interval {
-			key := keyName(rand.IntN(s.keys))
-			out = respclient.Append(out[:0], s.server.request(s.server.scriptSHA, key, lastingLimit)...)
-			if _, err := c.Write(out); err != nil {
-				return err
-			}
-			sent++
-		}
-		n, err := readNow(c, in)
-		if err != nil {
-			return err
-		}
-		if n > 0 && lines == 0 && in[0] != '*' {
-			return fmt.Errorf("%s: not a throttle reply: %q", s.server.name, in[:n])
-		}
-		for lines += bytes.Count(in[:n], []byte("\n")); lines >= throttleReplyLines; lines -= throttleReplyLines {
-			s.latencies = append(s.latencies, time.Since(began)-s.away-time.Duration(len(s.latencies))*interval)
-		}
+	s.calls.Sleeps = s.replica != nil
+	r, err := client{b.clientCores}.run(s, func() (loadgen.Result, error) {
+		return s.calls.Open(ctx, b.latency.clients, float64(p.rate), b.length())
+	})
+	if err != nil {
+		return err
 	}
-	s.took = time.Since(began)
-	return nil
+	behind, behindErr := s.replicaBehind(ctx)
+	after, err := s.infoNumber(ctx, "persistence", "aof_rewrites")
+	p.rounds, p.rewrites, p.behindBytes = append(p.rounds, latenciesOf(r)), p.rewrites+after-before, max(p.behindBytes, behind)
+	return errors.Join(err, behindErr, s.settle(ctx))
 }
 
-// latencies is how long calls took in one measurement.
-type latencies struct {
-	p50, p99, p999, max float64 // microseconds
-	seconds             float64
-	away                float64 // share of the time in which the client was away
-}
-
-// summary returns the percentiles, of at least one call.
-func (s *steadyCalls) summary() latencies {
-	slices.Sort(s.latencies)
-	at := func(share float64) float64 { return micros(percentile(s.latencies, share)) }
-	return latencies{at(0.5), at(0.99), at(0.999), at(1), s.took.Seconds(), s.away.Seconds() / s.took.Seconds()}
-}
-
-func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
-
-// percentile returns the smallest of the sorted values that is not exceeded by the given share of them.
-func percentile(sorted []time.Duration, share float64) time.Duration {
-	return sorted[max(0, int(math.Ceil(share*float64(len(sorted))))-1)]
-}
-
-var latencyMetrics = []func(latencies) float64{
-	func(l latencies) float64 { return l.p50 },
-	func(l latencies) float64 { return l.p99 },
-	func(l latencies) float64 { return l.p999 },
-	func(l latencies) float64 { return l.max },
+// setPaused stops or continues the server and its replica.
+func (s *server) setPaused(paused bool) {
+	for ; s != nil; s = s.replica {
+		_ = setStopped(s.process.Process, paused) // if the process is gone, the next call on it says so
+	}
 }

@@ -95,6 +95,8 @@ func checkTools() error {
 	return nil
 }
 
+const module = "github.com/cellserver/cellserver"
+
 // commandBinary returns the absolute path of the given binary, or of ./cmd/name built into folder.
 func commandBinary(ctx context.Context, name, given, folder string) (string, error) {
 	if given != "" {

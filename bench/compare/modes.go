@@ -14,16 +14,11 @@ import (
 func modes() []mode {
 	return []mode{
 		{name: "throughput", rounds: 11, seconds: 0.5, depths: "1,16,128", alone: true, keys: 2_000_000, workloads: longLived + ",short-lived", measure: measureThroughput},
-		{name: "forms", rounds: 41, seconds: 0.25, depths: "128", keys: 2_000_000, workloads: longLived, measure: measureForms},
-		{name: "size", rounds: 21, seconds: 0.5, depths: "16,128", keys: 2_000_000, workloads: longLived, measure: measureSize},
-		{name: "latency", rounds: 9, seconds: 0.5, keys: 2_000_000, rate: 200_000, workloads: longLived, measure: measureLatency},
-		{name: "persistence", rounds: 5, seconds: 1, depths: "1,16", keys: 2_000_000, workloads: longLived, measure: measurePersistence},
-		{name: "write-through", rounds: 11, seconds: 1, depths: "16", keys: 2_000_000, workloads: longLived, measure: measureWriteThrough},
+		{name: "deployed", rounds: 15, seconds: 0.5, keys: 2_000_000, workloads: longLived, measure: measureDeployed},
+		{name: "latency", rounds: 3, seconds: 8, keys: 2_000_000, rate: 200_000, workloads: longLived, measure: measureLatency},
 		{name: "load", rounds: 3, keys: 1_000_000, measure: measureLoad},
 		{name: "snapshot", rounds: 5, seconds: 3, keys: 10_000_000, rate: 20_000, measure: measureSnapshot},
 		{name: "scripts", rounds: 5, seconds: 0.5, depths: "1,16", keys: 200_000, workloads: longLived, measure: measureScripts},
-		{name: "replica", rounds: 5, seconds: 1, depths: "16,128", keys: 2_000_000, workloads: longLived, measure: measureReplica},
-		{name: "cluster", rounds: 11, seconds: 0.5, depths: "1,16", keys: 2_000_000, workloads: longLived, measure: measureCluster},
 		{name: "bystander", rounds: 3, seconds: 3, keys: 1_000_000, rate: 1000, measure: measureBystander},
 		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
 		{name: "cellgate", rounds: 7, seconds: 2.5, keys: 10_000, rate: 5000, measure: measureGate},
@@ -51,7 +46,6 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 		p.gate.define(flags)
 	case "algorithms":
 		p.algorithms.define(flags)
-	case "forms", "size": // they compare cellserver with itself
 	default:
 		flags.StringVar(&names, "references", names, "what to compare with; redis-cell needs REDIS_CELL_SO")
 	}
@@ -59,14 +53,15 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 		p.workload = longLived
 	}
 	switch p.name {
-	case "throughput":
-		flags.StringVar(&p.baseline, "baseline", "", "an earlier cellserver binary, to compare with as well")
-		fallthrough
-	case "persistence", "write-through", "scripts", "replica", "cluster":
+	case "throughput", "scripts":
 		flags.StringVar(&p.workloads, "workloads", p.workloads, "any of "+strings.Join(workloadNames, ",")+"; each has a report")
+	case "deployed":
+		p.deployed.define(flags)
 	case "latency":
-		flags.IntVar(&p.connections, "clients", 4, "connections, each of which batches as package limiter does")
-		flags.StringVar(&p.plot, "plot", "", "file for a plot, in SVG")
+		p.latency.define(flags)
+	}
+	if p.name == "throughput" || p.name == "deployed" {
+		flags.StringVar(&p.baseline, "baseline", "", "an earlier cellserver binary, to compare with as well")
 	}
 	attackNames := ""
 	if p.name == "bystander" {

@@ -41,11 +41,11 @@ type plan struct {
 	loads       []load
 	workload    string // the one that byWorkload has chosen; empty if the mode has none
 	work        loadgen.Workload
-	connections int    // of mode latency
-	plot        string // its file
 	baseline    string // path of an earlier cellserver binary, or empty
 	shards      int
 	attacks     []attack // of mode bystander
+	deployed    deployedPlan
+	latency     latencyPlan
 	library     libraryPlan
 	gate        gatePlan
 	algorithms  algorithmsPlan
@@ -109,8 +109,6 @@ func (m mode) defaultReferences(cellModule string) []string {
 		return []string{redisCell, null}
 	case m.name == "throughput":
 		return []string{redisLua, null}
-	case m.name == "forms" || m.name == "size":
-		return nil
 	case cellModule != "" || m.name == "scripts":
 		return []string{redisCell}
 	}
@@ -163,8 +161,14 @@ func (p plan) validate(cellModule string) error {
 	if p.shards < 1 {
 		errs = append(errs, errors.New("-shards must be at least 1"))
 	}
-	if len(p.loads) > 0 && p.loads[0].clients < 1 || p.name == "latency" && p.connections < 1 {
+	if len(p.loads) > 0 && p.loads[0].clients < 1 || p.name == "latency" && p.latency.clients < 1 || p.name == "deployed" && p.deployed.clients < 1 {
 		errs = append(errs, errors.New("-clients must be at least 1"))
+	}
+	if p.deployed.depth < 0 {
+		errs = append(errs, errors.New("-depth must be at least 1"))
+	}
+	if p.latency.points != "" && !p.latency.ladder {
+		errs = append(errs, errors.New("-points needs the part ladder"))
 	}
 	if p.workload != "" {
 		for name := range strings.SplitSeq(p.workloads, ",") {

@@ -48,8 +48,14 @@ func TestPlanRefuses(t *testing.T) {
 		{"-references redis-cell", "REDIS_CELL_SO"},
 		{"stray", `"stray"`},
 		{"-keys 0", "-keys"},
-		{"persistence -depths ,", `""`},
-		{"persistence -seconds 0", "-seconds"},
+		{"-depths ,", `""`},
+		{"deployed -rows user,other", `"other"`},
+		{"deployed -depth -1", "-depth"},
+		{"deployed -clients 0", "-clients"},
+		{"latency -part both", "-part"},
+		{"latency -rates 5,5", `"5"`},
+		{"latency -without disk", `"disk"`},
+		{"latency -part steady -points x", "-points"},
 		{"load -depths 1", "-depths"},
 		{"load -seconds 1", "-seconds"},
 		{"snapshot -rate 0", "-rate"},
@@ -59,8 +65,7 @@ func TestPlanRefuses(t *testing.T) {
 		{"scripts", "REDIS_CELL_SO"},
 		{"-workloads long-lived,other", `"other"`},
 		{"-workloads=", `""`},
-		{"forms -workloads hot", "-workloads"},
-		{"size -references null", "-references"},
+		{"deployed -workloads hot", "-workloads"},
 		{"latency -rate 0", "-rate"},
 		{"latency -clients 0", "-clients"},
 		{"scripts -references=", "-references"},
@@ -99,19 +104,6 @@ func TestAttacksOfPlan(t *testing.T) {
 	}
 }
 
-func TestWithPolicy(t *testing.T) {
-	c := contender{name: cellserver, argv: []string{"x"}}
-	for policy, want := range map[string]string{
-		logOff: "x --appendonly no",
-		always: "x --appendonly yes --appendfsync always",
-	} {
-		got := c.withPolicy(policy)
-		if argv := strings.Join(got.argv, " "); argv != want || got.log != policy || got.name != cellserver+" "+policy {
-			t.Errorf("%s: %+v, want %s", policy, got, want)
-		}
-	}
-}
-
 func TestWorkloadsOfPlan(t *testing.T) {
 	p, err := parsePlan(strings.Fields("-workloads short-lived,zipf,mixed -keys 900 -baseline /old"), "")
 	if err != nil {
@@ -145,23 +137,6 @@ func TestWorkloadOfScript(t *testing.T) {
 	const want = "EVALSHA SHA 3 key:############ ke1:############ ke2:############ 9999 1 3600 1, 300 keys, uniform"
 	if got := s.workload().String(); err != nil || got != want {
 		t.Errorf("got %s, %v, want %s", got, err, want)
-	}
-}
-
-func TestClusterContenders(t *testing.T) {
-	p, err := parsePlan([]string{"cluster"}, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := clusterContenders(bench{plan: p, binary: "cellserver"})
-	for i, want := range []string{cellserver, noCluster, redisLua} {
-		inCluster := strings.Contains(strings.Join(all[i].argv, " "), "--cluster-enabled yes")
-		if all[i].name != want || all[i].clustered != (i == 0) || inCluster != (i == 0) {
-			t.Errorf("contender %d, which should be %s: %+v", i, want, all[i])
-		}
-	}
-	if b := clusterBars[0]; b.reference != noCluster || !slices.Contains(p.loads, b.load) {
-		t.Errorf("nothing is measured for the bar %+v", b)
 	}
 }
 

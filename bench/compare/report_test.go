@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -104,15 +105,32 @@ func TestBarsFor(t *testing.T) {
 	}
 }
 
-func TestBesideFirst(t *testing.T) {
+func TestComparisons(t *testing.T) {
+	p, err := parsePlan(strings.Fields("deployed -rows aof,all -baseline /old"), "cell.so")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines, needed := bench{plan: p, binary: "/new"}.comparisons()
+	deep, shallow := load{128, 50}, load{16, 50}
+	want := []comparison{
+		{deep, "cellserver aof", "cellserver bare", 1.6, true},
+		{deep, "baseline aof", "baseline bare", 1.6, true},
+		{deep, "cellserver aof", "baseline aof", 0, true},
+		{shallow, "cellserver all", "redis-cell all", 0.2, true},
+		{shallow, "baseline all", "redis-cell all", 0.2, true},
+		{shallow, "cellserver all", "baseline all", 0, true},
+	}
+	if !slices.Equal(lines, want) || len(needed) != 7 {
+		t.Errorf("%d servers for %v, want 7 for %v", len(needed), lines, want)
+	}
+	r := newResults([]load{deep}, nil, 3)
+	for _, micros := range []float64{1, 1, 4} { // one round has a rewrite
+		r.add(deep, "cellserver aof", sample{cpuMicrosPerRequest: micros})
+		r.add(deep, "cellserver bare", sample{cpuMicrosPerRequest: 1})
+	}
 	var text strings.Builder
-	writeBesideFirst(&text, fixedResults(), func(_ load, i int) float64 { return []float64{0, 8, 0.65}[i] })
-	const want = `| 16 | cellserver | 1.100 | 45% | | | |
-| 16 | redis-lua | 9.000 | 90% | 8.33 [6.67..10.00] | 8.00 | FAIL |
-| 16 | null | 0.700 | 35% | 0.650 [0.500..0.800] | 0.650 | pass |
-`
-	if !strings.HasSuffix(text.String(), want) {
-		t.Errorf("got\n%s\nwant at the end\n%s", &text, want)
+	if writeComparisons(&text, r, lines[:1]); !strings.HasSuffix(text.String(), "| 1.00 [1.00..4.00] | 2.00 | 1.6 | FAIL |\n") {
+		t.Errorf("got\n%s", &text)
 	}
 }
 

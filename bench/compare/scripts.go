@@ -80,3 +80,8 @@ func writeScript(text *strings.Builder, name string, r results) {
 		}
 	}
 }
+
+// writeJudged ends a row with a ratio, the most that it may be, and the verdict.
+func writeJudged(text *strings.Builder, ratio spread, bar float64) {
+	fmt.Fprintf(text, " %v | %s |\n", ratio, verdict(ratio.median, bar))
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,6 +40,7 @@ type server struct {
 	cores     string // as taskset -c takes them
 	folder    string // its own: the files it keeps, and its log
 	port      int
+	tlsPort   int
 	scriptSHA string
 	process   *exec.Cmd
 	exited    chan struct{} // closed once the process is gone
@@ -49,7 +51,7 @@ type server struct {
 
 // newServer starts c on a free port of 127.0.0.1, pinned to cores, with its own folder below parent.
 func newServer(c contender, cores, parent string) (*server, error) {
-	folder, err := os.MkdirTemp(parent, c.name+"-")
+	folder, err := os.MkdirTemp(parent, "server-")
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +90,18 @@ func (s *server) launch() error {
 
 	// taskset replaces itself with the server, so the PID is the server's, and every thread inherits the cores.
 	argv := append([]string{"-c", s.cores}, s.argv...)
+	releaseTLS := func() {}
+	if s.tls {
+		options, err := s.tlsOptions()
+		if err == nil {
+			s.tlsPort, releaseTLS, err = testenv.ReservePort()
+		}
+		if err != nil {
+			release()
+			return err
+		}
+		argv = append(append(argv, options...), "--tls-port", strconv.Itoa(s.tlsPort))
+	}
 	s.process = testenv.Command("taskset", argv...)
 	if s.portVariable == "" {
 		s.process.Args = append(s.process.Args, "--port", strconv.Itoa(s.port))
@@ -97,6 +111,7 @@ func (s *server) launch() error {
 	s.process.Dir, s.process.Stdout, s.process.Stderr = s.folder, log, log
 	if err := s.process.Start(); err != nil {
 		release()
+		releaseTLS()
 		return err
 	}
 	process, exited := s.process, make(chan struct{})
@@ -105,6 +120,7 @@ func (s *server) launch() error {
 		// The server's log says how it ended; here it matters only that it did.
 		_ = process.Wait()
 		release()
+		releaseTLS()
 		close(exited)
 	}()
 	return nil
@@ -141,6 +157,11 @@ func (s *server) prepare(ctx context.Context) error {
 	}
 	if s.clustered {
 		if _, err := s.call(ctx, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil {
+			return err
+		}
+	}
+	if s.user {
+		if err := s.addUser(ctx); err != nil {
 			return err
 		}
 	}
@@ -209,14 +230,32 @@ func parseThrottleReply(reply string) ([5]int64, error) {
 	return integers, nil
 }
 
-// settle returns when the server has completed all the work that its load has caused.
+// settle returns when the server and its replica have completed all the work that a load has caused,
+// and the kernel has nothing left to write for them.
 func (s *server) settle(ctx context.Context) error {
 	if s.log == everySecond || s.log == whenever {
 		if err := sleep(ctx, logLag); err != nil {
 			return err
 		}
 	}
-	return s.waitQuiet(ctx)
+	if err := s.waitReplica(ctx); err != nil {
+		return err
+	}
+	if err := s.waitQuiet(ctx); err != nil || s.log == "" {
+		return err
+	}
+	return filepath.WalkDir(s.folder, func(path string, _ fs.DirEntry, err error) error {
+		if err == nil {
+			var file *os.File
+			if file, err = os.Open(path); err == nil {
+				err = errors.Join(file.Sync(), file.Close())
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a rewrite has replaced it
+			return nil
+		}
+		return err
+	})
 }
 
 // waitQuiet returns when the server has come to rest.
@@ -286,6 +325,19 @@ func (s *server) saving(ctx context.Context) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// infoNumber returns a field of a section of INFO.
+func (s *server) infoNumber(ctx context.Context, section, name string) (int64, error) {
+	info, err := s.call(ctx, "INFO", section)
+	if err != nil {
+		return 0, err
+	}
+	n, err := strconv.ParseInt(infoField(info, name), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %s: %w", s.name, name, err)
+	}
+	return n, nil
 }
 
 // infoField returns a field of INFO, or "" if there is none with that name.

@@ -78,7 +78,7 @@ func measureSnapshot(ctx context.Context, b bench) (string, error) {
 // startFilled starts a server with all keys and a log that is synced every second.
 func (b bench) startFilled(ctx context.Context, c contender) (*server, error) {
 	c.argv = append(c.argv[:len(c.argv):len(c.argv)], "--auto-aof-rewrite-percentage", "0")
-	c.log = everySecond
+	c.log, c.idleReplica = everySecond, true
 	s, err := startServer(ctx, c, b.serverCores, b.folder)
 	if err != nil {
 		return nil, err
@@ -92,6 +92,9 @@ func (b bench) startFilled(ctx context.Context, c contender) (*server, error) {
 
 func (b bench) fillAndLog(ctx context.Context, s *server) error {
 	if err := s.fill(ctx, b.keys); err != nil {
+		return err
+	}
+	if err := s.callOnFill(b.keys); err != nil {
 		return err
 	}
 	if err := s.waitKeys(ctx, b.keys); err != nil {
@@ -108,18 +111,7 @@ func (b bench) fillAndLog(ctx context.Context, s *server) error {
 
 // callDuring makes calls for as long as the phase takes.
 func (b bench) callDuring(ctx context.Context, s *server, phase string) (latencies, error) {
-	calls := &steadyCalls{server: s, keys: b.keys, rate: b.rate, cores: b.clientCores}
-	ended := make(chan error, 1)
-	go func() { ended <- calls.run(ctx) }()
-	err := b.pass(ctx, s, phase)
-	calls.stop.Store(true)
-	if callErr := <-ended; err == nil {
-		err = callErr
-	}
-	if err != nil {
-		return latencies{}, err
-	}
-	return calls.summary(), nil
+	return b.callWhile(ctx, s, 1, b.rate, func() error { return b.pass(ctx, s, phase) })
 }
 
 // pass returns when the phase is over. In a phase without a snapshot, the server is asked just as often whether it is saving.
@@ -178,8 +170,8 @@ func formatSnapshot(b bench, r snapshotResults) string {
 	var text strings.Builder
 	writeHead(&text, b.setting, "Latency while the keys are saved")
 	fmt.Fprintf(&text, "\n## Latency of calls, %d a second on %d keys, log synced every second; median of %d rounds\n\n", b.rate, b.keys, b.rounds)
-	text.WriteString("| server | meanwhile | p50 µs | p99 µs | p99.9 µs | longest µs | seconds | client away |\n")
-	text.WriteString("| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: |\n")
+	text.WriteString("| server | meanwhile | p50 µs | p99 µs | p99.9 µs | longest µs | seconds |\n")
+	text.WriteString("| --- | --- | ---: | ---: | ---: | ---: | ---: |\n")
 	for _, server := range r.servers {
 		for _, phase := range phases {
 			samples := r.samples[server][phase]
@@ -187,8 +179,7 @@ func formatSnapshot(b bench, r snapshotResults) string {
 			for _, metric := range latencyMetrics {
 				fmt.Fprintf(&text, " %.0f |", medianOf(samples, metric))
 			}
-			fmt.Fprintf(&text, " %.1f | %.1f%% |\n", medianOf(samples, func(l latencies) float64 { return l.seconds }),
-				100*medianOf(samples, func(l latencies) float64 { return l.away }))
+			fmt.Fprintf(&text, " %.1f |\n", medianOf(samples, func(l latencies) float64 { return l.seconds }))
 		}
 	}
 

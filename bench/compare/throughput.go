@@ -28,7 +28,7 @@ func compare(ctx context.Context, p plan, all []contender, folder string, progre
 	if err != nil {
 		return results{}, err
 	}
-	return p.measureRounds(ctx, servers, progress)
+	return p.measureRounds(ctx, servers, progress, func(load, *server) bool { return true })
 }
 
 // startAll starts the contenders and gives them their keys. The caller stops the servers that it
@@ -61,14 +61,17 @@ func namesOf(servers []*server) (names []string) {
 	return names
 }
 
-// measureRounds measures every load on every server in each round.
-func (p plan) measureRounds(ctx context.Context, servers []*server, progress io.Writer) (results, error) {
+// measureRounds measures every load on every server that is wanted for it, in each round.
+func (p plan) measureRounds(ctx context.Context, servers []*server, progress io.Writer, wanted func(load, *server) bool) (results, error) {
 	r := newResults(p.loads, namesOf(servers), p.rounds)
 	for round := range p.rounds {
 		fmt.Fprintf(progress, "round %d of %d\n", round+1, p.rounds)
 		for _, l := range p.loads {
 			for i := range servers {
 				s := servers[(round+i)%len(servers)]
+				if !wanted(l, s) {
+					continue
+				}
 				measured, err := client{p.clientCores}.measure(ctx, s, l, p.length())
 				if err != nil {
 					return results{}, err

@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
 	"time"
 
@@ -26,6 +29,7 @@ func main() {
 // options are the flags.
 type options struct {
 	address              string
+	access               loadgen.Access
 	workload             loadgen.Workload
 	clients, depth, rate int
 	duration             time.Duration
@@ -34,7 +38,10 @@ type options struct {
 func parseOptions(arguments []string) (o options, err error) {
 	flags := flag.NewFlagSet("load", flag.ContinueOnError)
 	flags.StringVar(&o.address, "address", "127.0.0.1:6379", "host and port of the server")
-	form := flags.String("form", "plain", "plain, pthrottle, window, numbers, signs, tag, three or short-lived")
+	flags.StringVar(&o.access.User, "user", "", "user to log in as; the password is taken from "+passwordVariable)
+	useTLS := flags.Bool("tls", false, "connect with TLS")
+	authority := flags.String("cacert", "", "with -tls, a PEM file of authorities to trust (default: the system's)")
+	form := flags.String("form", "plain", "plain, pthrottle, window, calendar, numbers, signs, tag, three or short-lived")
 	flags.IntVar(&o.workload.Keys, "keys", 2_000_000, "number of keys")
 	flags.StringVar((*string)(&o.workload.Distribution), "distribution", "uniform", "of calls over keys: uniform, zipf or hot")
 	flags.Float64Var(&o.workload.Refused, "refused", 0, "share of calls that ask for more than their limit, 0 to 1")
@@ -60,9 +67,36 @@ func parseOptions(arguments []string) (o options, err error) {
 		return o, errors.New("-depth does not go with -rate: an open loop sends the calls that are due")
 	case o.duration <= 0 || o.duration > 30*time.Minute: // long-lived keys gain a token after an hour
 		return o, errors.New("-duration must be above 0 and at most 30m")
+	case *authority != "" && !*useTLS:
+		return o, errors.New("-cacert needs -tls")
+	}
+	o.access.Password = os.Getenv(passwordVariable)
+	if *useTLS {
+		if o.access.TLS, err = clientTLS(o.address, *authority); err != nil {
+			return o, err
+		}
 	}
 	o.workload.Form, err = loadgen.FormNamed(*form)
 	return o, err
+}
+
+// passwordVariable is the one that redis-cli reads.
+const passwordVariable = "REDISCLI_AUTH"
+
+func clientTLS(address, authority string) (*tls.Config, error) {
+	host, _, err := net.SplitHostPort(address)
+	config := &tls.Config{ServerName: host}
+	if err != nil || authority == "" {
+		return config, err
+	}
+	text, err := os.ReadFile(authority)
+	if err != nil {
+		return nil, fmt.Errorf("-cacert: %w", err)
+	}
+	if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("-cacert: %s has no certificate", authority)
+	}
+	return config, nil
 }
 
 func run(ctx context.Context, arguments []string, out io.Writer) error {
@@ -74,6 +108,7 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	g.Access = o.access
 	fmt.Fprintln(out, o.workload)
 	if _, err := g.Fill(ctx); err != nil {
 		return err

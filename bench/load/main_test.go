@@ -42,7 +42,8 @@ func TestBadFlags(t *testing.T) {
 		"-form other": `"other"`, "-distribution other": `"other"`, "-keys 0": "keys", "-keys 2 -form three": "keys",
 		"-keys 100000001": "keys", "-refused 1.5": "refused", "-refused NaN": "refused", "-namespace 10000": "namespace",
 		"-clients 0": "-clients", "-depth 0": "-depth", "-rate -1": "-rate", "-rate 5 -depth 5": "-depth",
-		"-duration 0s": "-duration", "-duration 1h": "-duration", "stray": `"stray"`,
+		"-duration 0s": "-duration", "-duration 1h": "-duration", "stray": `"stray"`, "-cacert x": "-tls",
+		"-address host:1 -tls -cacert main.go -keys 0": "no certificate",
 	} {
 		// The address is none, so that nothing is sent if a flag is accepted.
 		err := run(t.Context(), strings.Fields("-address - "+arguments), io.Discard)

@@ -58,8 +58,14 @@ func xOf(at time.Duration) int { return plotLeft + int(at*binWidth/bin) }
 // A picture is an SVG document in the making.
 type picture struct{ strings.Builder }
 
+func (p *picture) begin(height int, title, style string) {
+	fmt.Fprintf(p, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" viewBox=\"0 0 %[1]d %[2]d\" role=\"img\">\n",
+		width, height)
+	fmt.Fprintf(p, "<title>%s</title>\n<style>\n%s\n</style>\n", title, style)
+}
+
 func (p *picture) text(x, y int, class, text string) {
-	fmt.Fprintf(p, "<text x=\"%d\" y=\"%d\" class=%q>%s</text>\n", x, y, class, text)
+	fmt.Fprintf(p, "<text x=\"%d\" y=\"%d\" class=%q>%s</text>\n", x, y, class, strings.NewReplacer("&", "&amp;", "<", "&lt;").Replace(text))
 }
 
 func (p *picture) path(class, format string, args ...any) {
@@ -79,9 +85,7 @@ func draw() (string, error) {
 	calls, all := traffic(), panels()
 	bottom := headHeight + len(all)*panelHeight
 	var p picture
-	fmt.Fprintf(&p, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" viewBox=\"0 0 %[1]d %[2]d\" role=\"img\">\n",
-		width, bottom+footHeight)
-	fmt.Fprintf(&p, "<title>What each algorithm admits from the same traffic</title>\n<style>\n%s\n</style>\n", style)
+	p.begin(bottom+footHeight, "What each algorithm admits from the same traffic", style)
 	p.head(len(calls))
 	for at := time.Duration(0); at <= length; at += period {
 		p.path("line minute", "M%d.5 %dV%d", xOf(at), headHeight, bottom)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/xml"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -114,6 +115,30 @@ func TestWorstBurstOfCalendar(t *testing.T) {
 		}
 		if got, _ := peak(mustAdmit(t, throttle(limit), calls), test.span); got != test.want {
 			t.Errorf("%s from %s: %d in %v, want %d", test.calendar, test.begins, got, test.span, test.want)
+		}
+	}
+}
+
+func TestLatencyPlot(t *testing.T) {
+	const head = "# A & B\nserver,calls_per_second,p50_us,p99_us,p999_us\n"
+	svg, err := drawLatency(head + "\"a, <b>\",25000,1,999,2000\n\"a, <b>\",50000,9e6,9e6,9e6\nc,25000,5,1000,5000\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var picture struct {
+		Texts []string `xml:"text"`
+	}
+	if err := xml.Unmarshal([]byte(svg), &picture); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"A & B", "a, <b>", "p99 under 1 ms up to 25k", "c", "p99 of 1.0 ms at 25k", "1 ms"} {
+		if !slices.Contains(picture.Texts, want) {
+			t.Errorf("want %q in %q", want, picture.Texts)
+		}
+	}
+	for _, bad := range []string{"", head, head + "a,1,2\n", head + "a,x,1,1,1\n", head + "a,0,1,1,1\n", head + "a,1,NaN,1,1\n", "a,b\n1,2\n"} {
+		if _, err := drawLatency(bad); err == nil {
+			t.Errorf("%q was drawn", bad)
 		}
 	}
 }

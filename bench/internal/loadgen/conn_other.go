@@ -5,6 +5,7 @@ package loadgen
 import (
 	"errors"
 	"net"
+	"time"
 )
 
 var errNotUnix = errors.New("the load generator needs Linux, macOS or another Unix")
@@ -15,6 +16,7 @@ func writeNow(int, []byte) (int, error) { return 0, errNotUnix }
 
 type poller struct{}
 
-func (*poller) add(int)       {}
-func (poller) poll() error    { return errNotUnix }
-func (poller) ready(int) bool { return false }
+func (*poller) add(int)                 {}
+func (poller) poll() error              { return errNotUnix }
+func (poller) ready(int) bool           { return false }
+func (poller) wait(time.Duration) error { return errNotUnix }

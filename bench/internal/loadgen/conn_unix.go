@@ -3,9 +3,12 @@
 package loadgen
 
 import (
+	"errors"
 	"io"
 	"net"
 	"syscall"
+	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,3 +55,19 @@ func (p poller) poll() error {
 }
 
 func (p poller) ready(i int) bool { return p[i].Revents != 0 }
+
+// wait sleeps until a connection has input, for at most d. Poll cannot wait for less than a
+// millisecond, and ppoll is not on every Unix.
+func (p poller) wait(d time.Duration) error {
+	var set unix.FdSet
+	highest := 0
+	for _, one := range p {
+		if highest = max(highest, int(one.Fd)); highest >= 8*int(unsafe.Sizeof(set)) {
+			return errors.New("too many connections for a generator that sleeps")
+		}
+		set.Set(int(one.Fd))
+	}
+	timeout := unix.NsecToTimeval(int64(d))
+	_, err := unix.Select(highest+1, &set, nil, nil, &timeout)
+	return unlessBusy(err)
+}

@@ -1,7 +1,7 @@
 // Package loadgen sends rate limit calls to a server as fast as one core can, and checks the replies.
 //
-// A [Generator] serves all its connections from the calling goroutine and never sleeps, so give it
-// a core of its own.
+// A [Generator] serves all its connections from the calling goroutine and by default never sleeps,
+// so give it a core of its own.
 //
 // # Closed and open loop
 //
@@ -26,5 +26,6 @@
 //	workload.go               forms of calls, and how keys are chosen
 //	calls.go replies.go       writing calls; reading and checking replies
 //	generator.go              the closed and the open loop
+//	access.go                 TLS and logging in
 //	conn.go conn_*.go         connections that never block
 package loadgen

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -17,6 +18,9 @@ const (
 	maxCollect  = 5 * time.Millisecond / maxInFlight
 )
 
+// maxSleep is how long a generator that sleeps may take to notice the end of a run.
+const maxSleep = 10 * time.Millisecond
+
 // replyTimeout is how long a server may send nothing while it owes replies.
 const replyTimeout = 30 * time.Second
 
@@ -24,6 +28,13 @@ const replyTimeout = 30 * time.Second
 // each key, so use the same one for all runs on the server, within an hour. After an error it is of
 // no more use.
 type Generator struct {
+	Access Access
+	// Sleeps makes an open loop sleep while it has nothing to do, so that a process of lower priority
+	// can use its core. The time that it takes to wake up counts as latency.
+	Sleeps bool
+	// Connected, if set, is called in each run when all connections are ready, before the first call.
+	Connected func()
+
 	address string
 	calls   *source
 	replies checker
@@ -36,7 +47,8 @@ func New(address string, w Workload) (*Generator, error) {
 		return nil, err
 	}
 	began := time.Now()
-	return &Generator{address, newSource(w), checker{form: w.Form}, func() time.Duration { return time.Since(began) }}, nil
+	return &Generator{address: address, calls: newSource(w), replies: checker{form: w.Form},
+		clock: func() time.Duration { return time.Since(began) }}, nil
 }
 
 // A Result is what a run has measured.
@@ -58,7 +70,7 @@ func (r Result) Latency(percentile float64) time.Duration {
 func (g *Generator) Fill(ctx context.Context) (Result, error) {
 	const connections, depth = 8, 256
 	g.calls.unfilled = g.calls.keys
-	return g.run(ctx, connections, func(c *conn, now time.Duration) (more bool) {
+	return g.run(ctx, connections, false, func(c *conn, now time.Duration) (more bool) {
 		if len(c.batches) == 0 {
 			c.addDue(now, min(depth, int(g.calls.unfilled)))
 		}
@@ -68,7 +80,7 @@ func (g *Generator) Fill(ctx context.Context) (Result, error) {
 
 // Closed runs a closed loop with pipelines of depth calls. Each connection sends at least one.
 func (g *Generator) Closed(ctx context.Context, connections, depth int, length time.Duration) (Result, error) {
-	return g.run(ctx, connections, func(c *conn, now time.Duration) (more bool) {
+	return g.run(ctx, connections, false, func(c *conn, now time.Duration) (more bool) {
 		if len(c.batches) == 0 && (now < length || !c.started) {
 			c.addDue(now, depth)
 		}
@@ -80,7 +92,20 @@ func (g *Generator) Closed(ctx context.Context, connections, depth int, length t
 // Open runs an open loop at rate calls per second, over all connections. It returns when all calls
 // that became due within length are answered, which takes longer if the server is overloaded.
 func (g *Generator) Open(ctx context.Context, connections int, rate float64, length time.Duration) (Result, error) {
-	return g.run(ctx, connections, g.openSchedule(connections, rate, length))
+	return g.run(ctx, connections, g.Sleeps, g.openSchedule(connections, rate, length))
+}
+
+// OpenUntil is Open for a length that is not known beforehand: it ends when stop is set and
+// the calls that were due until then are answered.
+func (g *Generator) OpenUntil(ctx context.Context, connections int, rate float64, stop *atomic.Bool) (Result, error) {
+	open := g.openSchedule(connections, rate, time.Hour)
+	end := time.Hour
+	return g.run(ctx, connections, g.Sleeps, func(c *conn, now time.Duration) (more bool) {
+		if stop.Load() {
+			end = min(end, now)
+		}
+		return c.nextDue <= end && open(c, now)
+	})
 }
 
 // openSchedule sends what is due if nothing is in flight, if it has waited for maxCollect, or if it is
@@ -111,7 +136,7 @@ func (g *Generator) openSchedule(connections int, rate float64, length time.Dura
 type schedule func(c *conn, now time.Duration) (more bool)
 
 // run connects, and sends calls on schedule until all are answered.
-func (g *Generator) run(ctx context.Context, connections int, next schedule) (Result, error) {
+func (g *Generator) run(ctx context.Context, connections int, sleeps bool, next schedule) (Result, error) {
 	var conns []*conn
 	var sockets poller
 	for range connections {
@@ -120,14 +145,17 @@ func (g *Generator) run(ctx context.Context, connections int, next schedule) (Re
 			return Result{}, err
 		}
 		defer nc.Close()
-		fd, err := descriptor(nc)
+		c, err := g.Access.open(ctx, nc)
 		if err != nil {
 			return Result{}, err
 		}
-		conns = append(conns, &conn{fd: fd})
-		sockets.add(fd)
+		conns = append(conns, c)
+		sockets.add(c.fd)
 	}
-	r := run{Generator: g, buffer: make([]byte, 64<<10)}
+	if g.Connected != nil {
+		g.Connected()
+	}
+	r := run{Generator: g, buffers: new(buffers)}
 	r.latencies = hdrhistogram.New(1, int64(time.Hour), 3)
 	allowed := g.replies.seen.allowed
 	r.began = g.clock()
@@ -141,7 +169,12 @@ func (g *Generator) run(ctx context.Context, connections int, next schedule) (Re
 			if err != nil {
 				return Result{}, err
 			}
-			active = active || more
+			active, c.finished = active || more, !more
+		}
+		if sleeps && active {
+			if err := r.sleep(conns, sockets); err != nil {
+				return Result{}, err
+			}
 		}
 	}
 	r.Refused = r.Calls - (g.replies.seen.allowed - allowed)
@@ -152,8 +185,22 @@ func (g *Generator) run(ctx context.Context, connections int, next schedule) (Re
 type run struct {
 	*Generator
 	Result
-	began  time.Duration
-	buffer []byte
+	began   time.Duration
+	buffers *buffers
+}
+
+// sleep returns when a reply has arrived or a call is to be sent.
+func (r *run) sleep(conns []*conn, sockets poller) error {
+	now, idle := r.clock()-r.began, maxSleep
+	for _, c := range conns {
+		if !c.finished {
+			idle = min(idle, c.idleFor(now))
+		}
+	}
+	if idle <= 0 {
+		return nil
+	}
+	return sockets.wait(idle)
 }
 
 // serve reads a connection's replies and sends its calls. It reports whether there is more to do.
@@ -178,7 +225,7 @@ func (r *run) serve(c *conn, readable bool, next schedule) (more bool, err error
 }
 
 func (r *run) receive(c *conn) error {
-	in, err := c.read(r.buffer)
+	in, err := c.read(r.buffers)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ func Forms() []Form {
 		long("plain", "CL.THROTTLE "+key+" 9999 1 3600 1"),
 		long("pthrottle", "CL.PTHROTTLE "+key+" 9999 1 3600000 1"),
 		long("window", "CL.THROTTLE "+key+" WINDOW 10000 31536000 1"),
+		long("calendar", "CL.THROTTLE "+key+" WINDOW 10000 DAY@Europe/Berlin 1"), // fails its checks across midnight
 		large,
 		long("signs", "CL.THROTTLE "+key+" +9999 +1 +3600 +1"),
 		long("tag", "CL.THROTTLE "+tag+":a 9999 1 3600 1"),

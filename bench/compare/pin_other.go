@@ -2,13 +2,8 @@
 
 package main
 
-import (
-	"errors"
-	"net"
-)
+import "errors"
 
 var errNotLinux = errors.New("latencies are measured on Linux only")
 
 func pinThread(string) error { return errNotLinux }
-
-func readNow(*net.TCPConn, []byte) (int, error) { return 0, errNotLinux }
