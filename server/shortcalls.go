@@ -39,10 +39,10 @@ func (l *loop) takesShortCalls(c *conn) bool {
 }
 
 // addShortCalls adds the calls at the start of data, as far as package resp recognizes them, and
-// returns what follows. It stops at a call that may have to be refused: admit decides on that. The
-// user's permissions are read for each call, since another loop may change them at any time.
+// returns what follows. It stops at a call that may have to be refused: admit decides on that.
 func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 	shards, commands, parsed := l.server.shards, &l.server.short, &b.shortLimits[0]
+	restricted := !c.user.Unrestricted()
 	for len(b.calls) < cap(b.calls) {
 		short, arguments, head := c.parser.NextShortCall(data)
 		cmd := commands[short]
@@ -58,12 +58,14 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 			continue
 		}
 		n := parsed.Parse(data[head:], arguments)
-		if n == 0 || !c.user.Unrestricted() && !c.user.MayUpdate(cmd.aclID, parsed.Key) {
+		if n == 0 || restricted && !c.user.MayUpdate(cmd.aclID, parsed.Key) {
 			break
 		}
-		period, ok := b.calendarOf(parsed)
-		if !ok {
-			break
+		var period *gcra.Calendar
+		if parsed.PeriodName != nil {
+			if period = b.calendars.Find(parsed.PeriodName); period == nil {
+				break
+			}
 		}
 		hash := shards.Hash(parsed.Key)
 		if !l.serves(hash) {
@@ -78,15 +80,6 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 		call.quantity = setLimit(&call.limit, parsed, period, cmd.unit)
 	}
 	return data
-}
-
-// calendarOf returns the limit's calendar period, or nil if it has none. ok is false for an unknown one.
-func (b *batch) calendarOf(parsed *resp.ShortLimit) (period *gcra.Calendar, ok bool) {
-	if parsed.PeriodName == nil {
-		return nil, true
-	}
-	period = b.calendars.Find(parsed.PeriodName)
-	return period, period != nil
 }
 
 // setLimit sets all fields of a limit, and returns the quantity.
@@ -125,9 +118,11 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 	}
 	for i := range several {
 		parsed := &b.shortLimits[1+i]
-		period, ok := b.calendarOf(parsed)
-		if !ok {
-			return 0
+		var period *gcra.Calendar
+		if parsed.PeriodName != nil {
+			if period = b.calendars.Find(parsed.PeriodName); period == nil {
+				return 0
+			}
 		}
 		r := &several[i]
 		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(parsed.Key), parsed.Key
