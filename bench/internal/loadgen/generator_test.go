@@ -182,3 +182,20 @@ func TestCancel(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+// A generator that sleeps goes on until it is stopped, and leaves no call unanswered.
+func TestOpenUntil(t *testing.T) {
+	var stop atomic.Bool
+	m := mock{tamper: func(n int, _ *gcra.Decision) { stop.Store(n >= 100) }}
+	g, err := New(m.start(t), plain(1000))
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Sleeps = true
+	r, err := g.OpenUntil(t.Context(), 3, 10_000, &stop)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil || r.Calls < 100 || r.Calls != int64(m.total) {
+		t.Errorf("%d replies to %d calls, %v", r.Calls, m.total, err)
+	}
+}
