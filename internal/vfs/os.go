@@ -17,7 +17,26 @@ const (
 	dirPermissions  = 0o700
 )
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	writeback *writeback
+}
+
+// Write appends to the file.
+func (f osFile) Write(p []byte) (int, error) {
+	n, err := f.File.Write(p)
+	f.writeback.wrote(f.File, n)
+	return n, err
+}
+
+// Seek sets where the next Write goes.
+func (f osFile) Seek(offset int64, whence int) (int64, error) {
+	position, err := f.File.Seek(offset, whence)
+	if err == nil {
+		f.writeback.moveTo(position)
+	}
+	return position, err
+}
 
 // Size returns the file's length in bytes.
 func (f osFile) Size() (int64, error) {
@@ -38,6 +57,9 @@ func (f osFile) Chmod(mode fs.FileMode) error {
 
 // Status returns the file's length in bytes and whether it has a name.
 func (f osFile) Status() (size int64, named bool, err error) {
+	if size, named, ok := quickStatus(f.File); ok {
+		return size, named, nil
+	}
 	info, err := f.Stat()
 	if err != nil {
 		return 0, false, err
@@ -60,7 +82,7 @@ func open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osFile{file}, nil
+	return osFile{file, &writeback{}}, nil
 }
 
 // Create opens a file for writing, and creates or empties it.
