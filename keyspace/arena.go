@@ -1,6 +1,10 @@
 package keyspace
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/cellserver/cellserver/internal/prefetch"
+)
 
 const (
 	arenaBlockBytes = 1024
@@ -33,6 +37,17 @@ type arena struct {
 }
 
 func recordBytes(keyBytes int) int { return recordHeaderBytes + keyBytes }
+
+// preload loads all records into the cache, for a walk that visits them in no order.
+func (a *arena) preload() {
+	var lines [arenaBlockBytes / 64]unsafe.Pointer
+	for _, block := range a.blocks {
+		for i := range lines {
+			lines[i] = unsafe.Add(unsafe.Pointer(block), 64*i)
+		}
+		prefetch.All(lines[:])
+	}
+}
 
 // live returns the bytes of records that are not deleted.
 func (a *arena) live() int { return int(a.used - a.dead) }

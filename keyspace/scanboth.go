@@ -49,6 +49,9 @@ func (t *Table) scanRange(from, to uint64, visit Visitor) {
 	for at := from; at < to; {
 		s := t.segmentAt(at)
 		whole := from <= s.start && s.end() <= to
+		if whole && !s.hasData { // values would push the keys out of the cache again
+			s.arena.preload()
+		}
 		for _, block := range s.groups {
 			for i := range block {
 				g := &block[i]

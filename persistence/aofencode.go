@@ -43,9 +43,11 @@ func (h *blockHeader) appendFields(dst []byte) []byte {
 	return append(dst, " crc="...)
 }
 
-func (h *blockHeader) appendLine(dst []byte) []byte {
+func (h *blockHeader) appendLine(dst []byte) []byte { return h.appendCRC(h.appendFields(dst)) }
+
+// appendCRC appends the rest of the line.
+func (h *blockHeader) appendCRC(dst []byte) []byte {
 	const digits = "0123456789abcdef"
-	dst = h.appendFields(dst)
 	for shift := 28; shift >= 0; shift -= 4 {
 		dst = append(dst, digits[h.crc>>shift&15])
 	}
@@ -55,7 +57,11 @@ func (h *blockHeader) appendLine(dst []byte) []byte {
 // checksum computes crc.
 func (h *blockHeader) checksum(commands []byte) uint32 {
 	var line [annotationBytes]byte
-	return crc32.Update(crc32.Checksum(h.appendFields(line[:0]), castagnoli), castagnoli, commands)
+	return checksum(h.appendFields(line[:0]), commands)
+}
+
+func checksum(fields, commands []byte) uint32 {
+	return crc32.Update(crc32.Checksum(fields, castagnoli), castagnoli, commands)
 }
 
 // parseBlockHeader reads a whole line. It accepts only what appendLine writes.
@@ -144,8 +150,9 @@ func (e *encoder) end() {
 		e.lastSecond = second
 	}
 	e.header.bytes, e.header.records = int64(len(commands)), int64(e.commands.Count)
-	e.header.crc = e.header.checksum(commands)
-	e.buf = append(e.header.appendLine(e.buf), commands...)
+	fields := e.header.appendFields(e.buf)
+	e.header.crc = checksum(fields[len(e.buf):], commands)
+	e.buf = append(e.header.appendCRC(fields), commands...)
 	e.commands.Reset() // each block begins with a SELECT, so that it can be read on its own
 }
 

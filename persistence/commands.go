@@ -1,6 +1,9 @@
 package persistence
 
-import "strconv"
+import (
+	"encoding/binary"
+	"strconv"
+)
 
 // Commands encodes effects as commands, by which any Redis repeats them. A log consists of such commands, and so does what a
 // master sends to its replicas. Reset makes an empty one.
@@ -43,10 +46,8 @@ const (
 func appendUsualTAT(dst []byte, tatNanos int64) []byte {
 	dst = append(dst, usualTAT...)
 	words := dst[len(dst)-len(usualTAT):]
-	tat, nanos := uint64(tatNanos), uint64(tatNanos)%1e6
-	putDigits(words[tatAt:tatAt+7], tat/1e12) // in three parts, which the processor works on at the same time
-	putDigits(words[tatAt+7:tatAt+millisDigits], tat/1e6%1e6)
-	putDigits(words[tatAt+millisDigits:tatAt+millisDigits+6], nanos)
+	putTAT(words[tatAt:], tatNanos)
+	nanos := uint64(tatNanos) % 1e6
 	expiry := words[pxatAt : pxatAt+millisDigits]
 	copy(expiry, words[tatAt:])
 	for i := len(expiry) - 1; nanos > 0; i-- { // rounded up, as ExpiryMillis does
@@ -59,18 +60,22 @@ func appendUsualTAT(dst []byte, tatNanos int64) []byte {
 	return dst
 }
 
-// putDigits fills dst with the last digits of n.
-func putDigits(dst []byte, n uint64) {
-	const pairs = "00010203040506070809101112131415161718192021222324252627282930313233343536373839404142434445464748495051525354555657585960616263646566676869707172737475767778798081828384858687888990919293949596979899"
-	i := len(dst)
-	for ; i > 1; i -= 2 {
-		pair := n % 100 * 2
-		n /= 100
-		dst[i-2], dst[i-1] = pairs[pair], pairs[pair+1]
-	}
-	if i == 1 {
-		dst[0] = byte('0' + n%10)
-	}
+// putTAT puts the 19 digits of a TAT at the start of dst.
+func putTAT(dst []byte, tatNanos int64) {
+	high, low := uint64(tatNanos)/1e8, uint64(tatNanos)%1e8
+	binary.LittleEndian.PutUint64(dst, eightDigits(high/1e8)>>40)
+	binary.LittleEndian.PutUint64(dst[3:], eightDigits(high%1e8))
+	binary.LittleEndian.PutUint64(dst[11:], eightDigits(low))
+}
+
+// eightDigits returns the digits of n < 1e8, the first in the lowest byte. It halves all groups of
+// digits at once: into two of four, four of two, and eight of one.
+func eightDigits(n uint64) uint64 {
+	fours := n/1e4 | n%1e4<<32
+	hundreds := fours * 10486 >> 20 & 0x0000007f_0000007f
+	twos := hundreds | (fours-100*hundreds)<<16
+	tens := twos * 103 >> 10 & 0x000f_000f_000f_000f
+	return tens | (twos-10*tens)<<8 | 0x30303030_30303030
 }
 
 // SetString encodes that the key has this value, and an expiry in Unix milliseconds or NoExpiry.
@@ -147,9 +152,12 @@ func (c *Commands) number(n int64) {
 
 // appendBulk appends an argument of a command.
 func appendBulk[Word string | []byte](dst []byte, argument Word) []byte {
-	dst = strconv.AppendInt(append(dst, '$'), int64(len(argument)), 10)
-	dst = append(append(dst, '\r', '\n'), argument...)
-	return append(dst, '\r', '\n')
+	if n := len(argument); 10 <= n && n < 100 { // as most keys are
+		dst = append(dst, '$', byte('0'+n/10), byte('0'+n%10), '\r', '\n')
+	} else {
+		dst = append(strconv.AppendInt(append(dst, '$'), int64(n), 10), '\r', '\n')
+	}
+	return append(append(dst, argument...), '\r', '\n')
 }
 
 // AppendCommand appends a command in the form that logs and streams have.

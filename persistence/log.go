@@ -38,6 +38,7 @@ type Log struct {
 	unlisted      []string    // see Unlisted
 	writesThrough func() bool // see WriteThroughWhen
 	syncing       sync.Mutex  // held during a background sync; taken before mu
+	listing       sync.Mutex  // held while a rewrite changes the files or the manifest; taken before syncing
 
 	mu       sync.Mutex
 	free     sync.Cond // signals that busy has become false
@@ -55,6 +56,8 @@ type Log struct {
 	outdated bool   // by StartOver; the disk does not know yet
 	spare    []*Batch
 	stats    Stats
+
+	beginning bool // Rewrite is running
 
 	offset        int64 // see RecordOffset
 	writtenOffset int64 // its value at the last write
@@ -310,9 +313,10 @@ func (l *Log) Tick(nowNanos int64) {
 		l.epochNanos = nowNanos
 		l.epoch.Add(1)
 	}
-	if nowNanos-l.lookNanos >= lookEvery && !l.closed && !l.busy {
+	if nowNanos-l.lookNanos >= lookEvery && !l.closed && !l.busy && l.listing.TryLock() {
 		l.lookNanos = nowNanos
 		l.look()
+		l.listing.Unlock()
 	}
 	idle := len(l.queue) == 0 && l.offset <= l.writtenOffset && !l.owesSync(l.settings)
 	if l.closed || idle || l.err != nil && nowNanos < l.retryNanos {
@@ -355,6 +359,16 @@ func (l *Log) release() {
 	l.free.Broadcast()
 }
 
+// aside runs work that does not use the increment, and lets writes continue meanwhile. The caller holds
+// mu and has acquired the disk.
+func (l *Log) aside(work func()) {
+	l.release()
+	l.mu.Unlock()
+	work()
+	l.mu.Lock()
+	l.acquire()
+}
+
 // Err returns why appended effects do not reach the disk, or nil while they do. Under Always, changes must be refused while it
 // returns an error.
 func (l *Log) Err() error {
@@ -391,11 +405,14 @@ func (l *Log) Stats() Stats {
 	stats := l.stats
 	stats.QueuedItems, stats.QueuedBytes = len(l.queue), bytesOf(l.queue)+bytesOf(l.writing)
 	stats.WaitingForBase = stats.WaitingForBase || l.outdated
+	stats.Rewriting = stats.Rewriting || l.beginning
 	return stats
 }
 
 // Close writes and syncs the queued items, whatever the policy, and closes the files. Batches that were not appended are lost.
 func (l *Log) Close() error {
+	l.listing.Lock()
+	defer l.listing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {

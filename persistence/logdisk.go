@@ -17,7 +17,8 @@ const (
 // errNoIncrement says why nothing is written between a failed sync and the rewrite that makes up for it.
 var errNoIncrement = errors.New("the increment was given up, a rewrite is to come")
 
-// disk is the part of a log that is on disk. Only the goroutine that has acquired the log uses it.
+// disk is the part of a log that is on disk. Only the goroutine that has acquired the log uses it, except that
+// manifest, unlisted and the sequence numbers belong to the rewrite, which holds Log.listing to change them.
 type disk struct {
 	place    *Place
 	lock     io.Closer // on the folder; nil: the log does not have it
@@ -198,33 +199,59 @@ func (d *disk) lose(path string) error {
 	return fmt.Errorf("%s: %w", path, errLost)
 }
 
-// startIncrement creates the next increment and makes it the one being written. Its name and a first, empty block are then on
-// disk: a file that begins with a block is recognizably ours, whatever a crash does to the rest. It is not in the manifest yet.
-func (d *disk) startIncrement(clockNanos int64) error {
+// A newIncrement is an increment whose name and first, empty block are on disk: a file that begins with a block is recognizably
+// ours, whatever a crash does to the rest. It is not in the manifest yet.
+type newIncrement struct {
+	listed
+	file vfs.File
+	size int64
+}
+
+// createIncrement creates the next increment. Of the disk, it uses only incrSeq.
+func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
 	d.incrSeq++
-	next := listed{name: d.place.incrName(d.incrSeq), seq: d.incrSeq, kind: typeIncremental}
-	file, err := d.place.FS.Create(d.place.path(next.name))
-	if err != nil {
-		return err
+	next := &newIncrement{listed: listed{name: d.place.incrName(d.incrSeq), seq: d.incrSeq, kind: typeIncremental}}
+	var err error
+	if next.file, err = d.place.FS.Create(d.place.path(next.name)); err != nil {
+		return nil, err
 	}
-	var written int
 	header := blockHeader{clockNanos: clockNanos}
 	header.crc = header.checksum(nil)
-	if written, err = file.Write(header.appendLine(nil)); err == nil {
-		err = file.Sync()
+	line := header.appendLine(nil)
+	if _, err = next.file.Write(line); err == nil {
+		err = next.file.Sync()
 	}
 	if err == nil {
 		err = d.place.FS.SyncDir(d.place.folder())
 	}
 	if err != nil {
-		_ = file.Close()
-		_ = d.place.FS.Remove(d.place.path(next.name))
-		return err
+		d.discard(next)
+		return nil, err
 	}
-	d.file, d.current, d.size, d.synced = file, next, int64(written), int64(written)
+	next.size = int64(len(line))
+	return next, nil
+}
+
+// discard removes an increment that was never used.
+func (d *disk) discard(unused *newIncrement) {
+	_ = unused.file.Close()
+	_ = d.place.FS.Remove(d.place.path(unused.name))
+}
+
+// use makes an increment the one being written.
+func (d *disk) use(next *newIncrement) {
+	d.file, d.current, d.size, d.synced = next.file, next.listed, next.size, next.size
 	d.encoder.lastSecond = 0
 	d.unlisted = next.name
-	return nil
+}
+
+// startIncrement creates the next increment and makes it the one being written.
+func (d *disk) startIncrement(clockNanos int64) error {
+	next, err := d.createIncrement(clockNanos)
+	if err == nil {
+		d.use(next)
+	}
+	return err
 }
 
 func (d *disk) close() error {
@@ -249,14 +276,22 @@ func (d *disk) listIncrement(nowNanos int64) error {
 	return writeManifest(d.place.FS, d.place.manifestPath(), &d.manifest)
 }
 
-// removeHistory removes files that are no longer needed. Those that can't be removed stay in the manifest for a later attempt.
+// removeHistory removes files that are no longer needed.
 func (d *disk) removeHistory() {
-	if len(d.manifest.history) == 0 {
-		return
+	if len(d.manifest.history) > 0 {
+		d.removeFiles(d.manifest.history)
+		d.unlistHistory()
 	}
-	for _, file := range d.manifest.history {
+}
+
+func (d *disk) removeFiles(files []listed) {
+	for _, file := range files {
 		_ = d.place.FS.Remove(d.place.path(file.name))
 	}
+}
+
+// unlistHistory takes the removed files out of the manifest. Of the disk, it uses only that.
+func (d *disk) unlistHistory() {
 	left := d.manifest
 	left.history = nil
 	if writeManifest(d.place.FS, d.place.manifestPath(), &left) == nil {

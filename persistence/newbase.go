@@ -6,13 +6,17 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
-// beginRewrite starts a base and the increment that belongs to it.
-func (d *disk) beginRewrite(header RDBHeader) (*newBase, error) {
+// beginRewrite starts a base and the increment that belongs to it. That has been created ahead, unless the disk was
+// waiting.
+func (d *disk) beginRewrite(header RDBHeader, next *newIncrement) (*newBase, error) {
 	if d.waiting {
+		if next != nil {
+			d.discard(next)
+		}
 		if err := d.replaceIncrement(header.ClockNanos); err != nil {
 			return nil, err
 		}
-	} else if err := d.nextIncrement(header.ClockNanos); err != nil {
+	} else if err := d.nextIncrement(next); err != nil {
 		return nil, err
 	}
 	header.AOFBase = true
@@ -39,14 +43,15 @@ func (d *disk) replaceIncrement(clockNanos int64) error {
 
 // nextIncrement closes the increment and lists another. The old one must be completely safe, since it won't be the last any
 // more.
-func (d *disk) nextIncrement(clockNanos int64) error {
-	if err := d.sync(); err != nil {
-		return err
+func (d *disk) nextIncrement(next *newIncrement) error {
+	if d.synced < d.size || d.background != nil {
+		if err := d.sync(); err != nil {
+			d.discard(next)
+			return err
+		}
 	}
 	ended, current, size := d.file, d.current, d.size
-	if err := d.startIncrement(clockNanos); err != nil {
-		return err
-	}
+	d.use(next)
 	listing := d.manifest
 	listing.incrs = append(slices.Clone(d.manifest.incrs), d.current)
 	d.unlisted = ""
@@ -61,19 +66,18 @@ func (d *disk) nextIncrement(clockNanos int64) error {
 	return nil
 }
 
-// finishRewrite makes a completed base the log's, and turns everything before it into history.
-func (d *disk) finishRewrite(written *newBase, clockNanos int64) error {
-	if written.doomed != nil {
-		return written.doomed
+// carryOffset writes the replication offset of a completed base into the increment, since its record may be in one that the base
+// replaces.
+func (d *disk) carryOffset(written *newBase, clockNanos int64) (err error) {
+	if written.doomed == nil && written.offset > 0 {
+		_, err = d.append(nil, written.offset, Settings{}, clockNanos)
 	}
-	if written.offset > 0 { // its record may be in an increment that the base replaces
-		if _, err := d.append(nil, written.offset, Settings{}, clockNanos); err != nil {
-			return err
-		}
-	}
-	if err := d.sync(); err != nil {
-		return err
-	}
+	return err
+}
+
+// listBase makes a completed base the log's, and turns everything before it into history. Of the disk, it uses only what belongs to
+// the rewrite.
+func (d *disk) listBase(written *newBase) error {
 	d.baseSeq++
 	base := listed{name: d.place.baseName(d.baseSeq), seq: d.baseSeq, kind: typeBase}
 	if err := d.place.FS.Rename(d.baseTemp(), d.place.path(base.name)); err != nil {
@@ -96,8 +100,5 @@ func (d *disk) finishRewrite(written *newBase, clockNanos int64) error {
 		return err
 	}
 	d.manifest = next
-	d.waiting = false
-	d.baseBytes, d.earlierBytes = written.writer.Written(), 0
-	d.rewriteBytes = d.total()
 	return nil
 }

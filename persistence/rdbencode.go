@@ -81,7 +81,12 @@ func appendInteger(dst []byte, n int32) []byte {
 // appendTAT appends a TAT as a string of decimal digits, which is what redis-cell stores.
 func appendTAT(dst []byte, tatNanos int64) []byte {
 	var digits [20]byte
-	return appendString(dst, strconv.AppendInt(digits[:0], tatNanos, 10))
+	if tatNanos < firstUsualTAT {
+		return appendString(dst, strconv.AppendInt(digits[:0], tatNanos, 10))
+	}
+	digits[0] = 19 // the length
+	putTAT(digits[1:], tatNanos)
+	return append(dst, digits[:]...)
 }
 
 // ExpiryMillis returns the time at which Redis should drop a key, in Unix milliseconds: the key's TAT, rounded up, so that

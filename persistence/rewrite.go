@@ -29,7 +29,7 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.closed || l.busy || l.disk.rewrite != nil || nowNanos < l.rewriteNext:
+	case l.closed || l.busy || l.beginning || l.disk.rewrite != nil || nowNanos < l.rewriteNext:
 		return false
 	case l.disk.waiting || l.outdated:
 		return true
@@ -43,29 +43,45 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 
 // Rewrite begins a rewrite. The walk through the keyspace must not begin before it has returned.
 func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
+	if l.Stats().Rewriting { // without waiting for that rewrite's syncs
+		return nil, ErrRewriting
+	}
+	l.listing.Lock()
+	defer l.listing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	l.acquire()
+	defer l.release()
+	switch {
+	case l.closed:
 		return nil, ErrClosed
+	case l.disk.rewrite != nil:
+		return nil, ErrRewriting
 	}
+	l.beginning = true
+	defer func() { l.beginning = false }()
+	var next *newIncrement
+	var err error
+	if !l.disk.waiting {
+		l.aside(func() { next, err = l.disk.createIncrement(header.ClockNanos) })
+	}
+	l.release()
 	l.syncAhead()
 	l.flushQueue()
 	l.acquire()
-	defer l.release()
-	if l.closed {
-		return nil, ErrClosed
-	}
-	if l.disk.rewrite != nil {
-		return nil, ErrRewriting
-	}
 	if l.err != nil && !l.disk.waiting {
+		if next != nil {
+			l.aside(func() { l.disk.discard(next) })
+		}
 		return nil, l.err
 	}
 	swaps := l.swaps
-	l.stats.Rewriting = true
-	l.mu.Unlock()
-	base, err := l.disk.beginRewrite(header)
-	l.mu.Lock()
+	var base *newBase
+	if err == nil || l.disk.waiting {
+		l.mu.Unlock()
+		base, err = l.disk.beginRewrite(header, next)
+		l.mu.Lock()
+	}
 	if err != nil {
 		l.rewriteFailed(err)
 		return nil, err
@@ -134,21 +150,17 @@ func (r *Rewrite) Finish() error {
 		r.Abort(err)
 		return err
 	}
+	l.listing.Lock()
+	defer l.listing.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.syncAhead()
 	l.acquire()
 	defer l.release()
-	l.settle()
-	l.mu.Unlock()
-	err = l.disk.finishRewrite(r.base, l.clock.Load())
-	l.mu.Lock()
-	if err != nil {
+	if err := l.switchBase(r.base); err != nil {
 		l.disk.rewrite = nil
 		l.rewriteFailed(err)
 		return err
 	}
-	l.err = nil
 	l.removeHistory()
 	l.disk.rewrite = nil
 	l.rewriteNext, l.rewriteWait = 0, retryEvery
@@ -158,20 +170,54 @@ func (r *Rewrite) Finish() error {
 	return nil
 }
 
-// removeHistory removes the files that a rewrite has replaced. Writes continue meanwhile, since
-// removing a large file is slow. The caller holds mu and has acquired the disk.
+// switchBase syncs the increment and lists a completed base. Writes wait for none of these syncs, unless
+// the disk is waiting for the base. The caller holds listing and mu, and has acquired the disk.
+func (l *Log) switchBase(base *newBase) (err error) {
+	d := &l.disk
+	l.settle()
+	l.mu.Unlock()
+	err = d.carryOffset(base, l.clock.Load())
+	l.mu.Lock()
+	if err != nil {
+		return err
+	}
+	l.release()
+	l.syncInBackground()
+	l.acquire()
+	if l.settle(); base.doomed != nil {
+		return base.doomed
+	}
+	if d.waiting {
+		l.mu.Unlock()
+		err = d.listBase(base)
+		l.mu.Lock()
+		if err == nil {
+			d.waiting, l.err = false, nil
+		}
+	} else {
+		// If the increment is abandoned meanwhile, what was synced of it still completes the base.
+		l.aside(func() { err = d.listBase(base) })
+	}
+	if err == nil {
+		d.baseBytes, d.earlierBytes = base.writer.Written(), 0
+		d.rewriteBytes = d.total()
+	}
+	return err
+}
+
+// removeHistory removes the files that a rewrite has replaced, while writes continue. That is slow for a
+// large file, so Close need not wait either. The caller holds listing and mu, and has acquired the disk.
 func (l *Log) removeHistory() {
 	history := l.disk.manifest.history
-	l.release()
-	l.mu.Unlock()
-	for _, file := range history {
-		_ = l.place.FS.Remove(l.place.path(file.name))
+	if len(history) == 0 {
+		return
 	}
-	l.mu.Lock()
-	l.acquire()
+	l.aside(func() {
+		l.listing.Unlock()
+		defer l.listing.Lock()
+		l.disk.removeFiles(history)
+	})
 	if !l.closed && !l.disk.lost {
-		l.mu.Unlock()
-		l.disk.removeHistory() // from the manifest too
-		l.mu.Lock()
+		l.aside(l.disk.unlistHistory)
 	}
 }

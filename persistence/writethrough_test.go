@@ -77,11 +77,12 @@ func TestWriteThroughOnFullDisk(t *testing.T) {
 func TestOffsetAfterPowerCut(t *testing.T) {
 	for seed := range uint64(testenv.Size(50, 2000)) {
 		s := openWriteThrough(t, vfs.NewDisk(seed), EverySecond)
+		before := s.log.Stats().Syncs
 		for offset := range int64(29) {
 			s.reply(offset + 1)
 			s.wait(second / 10)
 		}
-		if syncs := s.log.Stats().Syncs; syncs != 3 {
+		if syncs := s.log.Stats().Syncs - before; syncs != 3 {
 			t.Fatalf("%d syncs in three seconds", syncs)
 		}
 		s.disk.Crash()
@@ -145,5 +146,95 @@ func TestWriteThroughDuringSync(t *testing.T) {
 		s.reply(3)
 		must(t, s.rewrite())
 		s.survivesKill(3)
+	}
+}
+
+// A watchedFS calls a function before each sync of a file or a folder.
+type watchedFS struct {
+	vfs.FS
+	syncs func()
+}
+
+type watchedFile struct {
+	vfs.File
+	fs *watchedFS
+}
+
+func (fs *watchedFS) Create(name string) (vfs.File, error) {
+	file, err := fs.FS.Create(name)
+	return watchedFile{file, fs}, err
+}
+
+func (fs *watchedFS) Names(name string, file vfs.File) (bool, error) {
+	return fs.FS.Names(name, file.(watchedFile).File)
+}
+
+func (fs *watchedFS) SyncDir(dir string) error {
+	fs.syncs()
+	return fs.FS.SyncDir(dir)
+}
+
+func (f watchedFile) Sync() error {
+	f.fs.syncs()
+	return f.File.Sync()
+}
+
+// Of a rewrite's syncs, replies wait only for those that switch to the next increment. What is answered
+// during the others survives, and the log does not take its own changes for another program's.
+func TestRepliesDuringRewrite(t *testing.T) {
+	disk := &watchedFS{FS: vfs.NewDisk(1), syncs: func() {}}
+	s := openWriteThrough(t, disk, EverySecond)
+	offset, waits := int64(0), 0
+	disk.syncs = func() {
+		if s.log.busy {
+			waits++
+			return
+		}
+		offset++
+		s.reply(offset)
+		s.survivesKill(offset)
+		s.log.lookNanos, s.log.syncNanos = 0, s.now // a look is due, and no sync
+		s.log.Tick(s.now)
+	}
+	rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+	must(t, err)
+	if waits != 3 {
+		t.Errorf("replies wait for %d syncs at the start, want those of the increment, the manifest and the folder", waits)
+	}
+	for key := range offset {
+		must(t, rewrite.Write(0, AppendEntry(nil, fmt.Append(nil, key+1), later)))
+	}
+	waits = 0
+	must(t, rewrite.Finish())
+	if waits != 0 || s.log.Err() != nil {
+		t.Errorf("replies wait for %d syncs at the end; error %v", waits, s.log.Err())
+	}
+	s.survivesKill(offset)
+}
+
+// An increment that fails while the base is being listed still calls for another rewrite.
+func TestIncrementFailsAtTheEndOfRewrite(t *testing.T) {
+	for at := range 7 {
+		memory := vfs.NewDisk(1)
+		disk := &watchedFS{FS: memory, syncs: func() {}}
+		s := openWriteThrough(t, disk, EverySecond)
+		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+		must(t, err)
+		s.reply(1)
+		syncs := 0
+		disk.syncs = func() {
+			if syncs++; syncs == at+1 {
+				memory.FailWith(func(vfs.Operation) error { return syscall.EIO }) // it can't be cut back either
+				s.reply(2)
+				memory.FailWith(nil)
+			}
+		}
+		_ = rewrite.Finish() // it fails unless the base was being listed already
+		if s.log.Err() == nil || !s.log.RewriteDue(s.now+maxRewriteDelay) {
+			t.Fatalf("sync %d of %d: error %v, and no rewrite is due", at+1, syncs, s.log.Err())
+		}
+		s.reload() // the files still load
+		must(t, s.rewrite())
+		s.survivesKill(2)
 	}
 }
