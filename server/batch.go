@@ -72,6 +72,7 @@ type batch struct {
 	looks       bool             // some are on slots that move: see judgeAgain
 	asking      map[*call]bool   // those that came after ASKING
 	position    shard.Position   // the log must be safe up to here before the replies leave, and perhaps replicas must have the stream
+	isFollowed  bool             // by another in the same pass, with which it may share a write to the AOF
 	parkedNs    int64            // when the batch began to wait for replicas
 
 	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
@@ -132,7 +133,7 @@ func (b *batch) reset() {
 	b.calls, b.entries, b.words = b.calls[:0], b.entries[:0], b.words[:0]
 	b.used, b.furtherKeys, b.spent, b.position = 0, 0, 0, shard.Position{}
 	b.staged, b.looks, b.asking = false, false, nil
-	b.ownWords = false
+	b.ownWords, b.isFollowed = false, false
 }
 
 // callsAtOnce returns how many calls are announced together: as many as fit into a Preload with their keys. The batch must not

@@ -14,8 +14,8 @@ func (l *loop) check() {
 			panic(fmt.Sprintf("server: connection %d: %s", c.id, rule))
 		}
 	}
-	if l.holds != nil || l.refusing {
-		panic("server: a step or a busy pass outlives its pass")
+	if l.holds != nil || l.refusing || len(l.uncommitted) > 0 {
+		panic("server: a step, a busy pass or an uncommitted batch outlives its pass")
 	}
 	queued := make(map[*conn]int)
 	for _, q := range []*connQueue{&l.turns, &l.heavy} {

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -47,6 +49,22 @@ func (s *Server) logPosition() uint64 {
 		return aof.Position()
 	}
 	return 0
+}
+
+// batchesPerWrite is how many batches of one pass share a write to the AOF. The kernel takes about
+// half as long for one write of their 50 KB as for four. A loop that keeps up has one batch a pass.
+const batchesPerWrite = 4
+
+// commitBatches commits the batches that have been executed, and sends their replies.
+func (l *loop) commitBatches() {
+	for len(l.uncommitted) > 0 {
+		b := l.uncommitted[0]
+		l.uncommitted = slices.Delete(l.uncommitted, 0, 1)
+		l.commit(b) // the first writes for all
+		if !l.mustConfirm(b) {
+			l.release(b)
+		}
+	}
 }
 
 // commit makes the batch's changes as safe as the log's policy says. If that fails, the clients must not be told otherwise, so

@@ -49,6 +49,8 @@ func (l *loop) execute(b *batch) {
 	b.spent += l.server.clock.Uptime() - started
 	if b.outstanding == 0 {
 		l.finish(b)
+	} else {
+		b.isFollowed = false // it ends when its calls are back, which may be after the pass
 	}
 }
 
@@ -220,9 +222,9 @@ func (l *loop) finish(b *batch) {
 			}
 		}
 	}
-	l.commit(b)
-	if !l.mustConfirm(b) {
-		l.release(b)
+	l.uncommitted = append(l.uncommitted, b)
+	if !b.isFollowed || b.position.Log == 0 || len(l.uncommitted) == batchesPerWrite {
+		l.commitBatches()
 	}
 }
 

@@ -34,6 +34,7 @@ type loop struct {
 
 	chores      []chore
 	batches     []*batch   // free ones
+	uncommitted []*batch   // executed in this pass; their replies wait for one write to the AOF
 	inputs      bufferPool // for input that has to wait
 	outputs     bufferPool
 	lastName    []byte // the last command word looked up; the next one is nearly always the same

@@ -10,8 +10,10 @@ func (l *loop) pass() {
 		for ; left > 0 && l.turns.len() > 0 && !b.full(); left-- {
 			l.serve(b, l.turns.pop())
 		}
+		b.isFollowed = left > 0
 		l.endBatch(b)
 	}
+	l.commitBatches()
 	if heavy == 0 {
 		return
 	}

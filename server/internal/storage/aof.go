@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/shard"
 )
 
 // This file keeps the append-only file: Redis's AOF. Every engine reports its changes to its loop's batch. The loop that has
@@ -42,14 +43,10 @@ func LogSettings(c *config.Config) persistence.Settings {
 	}
 }
 
-// writeThroughByDefault says whether the AOF is written before replies even without sync-replicas.
-// docs/performance/persistence.md has the cost.
-const writeThroughByDefault = true
-
 // WritesThrough reports whether the AOF is to be flushed before replies. Under appendfsync always, it
 // is committed before replies in any case.
 func WritesThrough(c *config.Config) bool {
-	return c.SyncReplicas > 0 || writeThroughByDefault && c.AppendFsync != persistence.Always.String()
+	return c.SyncReplicas > 0 || c.AppendFsync != persistence.Always.String()
 }
 
 // openAOF opens the AOF that was loaded, or a new one if found is nil.
@@ -130,7 +127,11 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 	s.rewriting.begin(s.Clock.Uptime())
 	s.rewrites.Go(func() {
 		defer func() { s.rewriting.end(s.Clock.Uptime()) }()
-		if err := s.writeBase(rewrite, s.BetweenPasses); err != nil {
+		var out shard.PieceWriter = rewrite
+		if !aof.Stats().WaitingForBase { // or else no change is safe until the rewrite is done
+			out = s.paced(rewrite)
+		}
+		if err := s.writeBase(rewrite, out, s.BetweenPasses); err != nil {
 			s.Log.Warning("Background AOF rewrite terminated with error: %v", err)
 			return
 		}
@@ -140,8 +141,8 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 }
 
 // writeBase writes a new base while the loops keep working. Then it puts the base in place, or discards it after an error.
-func (s *Store) writeBase(rewrite *persistence.Rewrite, use UsePiece) error {
-	if err := s.Shards.WritePieces(rewrite, use); err != nil {
+func (s *Store) writeBase(rewrite *persistence.Rewrite, out shard.PieceWriter, use UsePiece) error {
+	if err := s.Shards.WritePieces(out, use); err != nil {
 		rewrite.Abort(err)
 		return err
 	}
@@ -216,7 +217,7 @@ func (s *Store) CloseLog() error {
 	}
 	if aof.Stats().WaitingForBase { // a replica has got other keys a moment ago
 		if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
-			_ = s.writeBase(rewrite, s.askingForTime(directly)) // Close returns the error
+			_ = s.writeBase(rewrite, rewrite, s.askingForTime(directly)) // Close returns the error
 		}
 	}
 	return aof.Close()

@@ -166,7 +166,7 @@ func (p *Snapshots) write(use UsePiece) error {
 	if err != nil {
 		return err
 	}
-	if err := p.store.Shards.WritePiecesSince(swaps, file, use); err != nil {
+	if err := p.store.Shards.WritePiecesSince(swaps, p.store.paced(file), use); err != nil {
 		file.Abort()
 		return err
 	}
