@@ -1,5 +1,7 @@
 package persistence
 
+import "slices"
+
 // A span is the place of a record's string in Batch.values.
 type span struct{ start, length, room uint32 }
 
@@ -16,7 +18,7 @@ func (b *Batch) SetString(db int, hash uint64, key, value []byte, expiryMillis i
 	s := &b.spans[i]
 	if s.length = uint32(len(value)); s.length > s.room {
 		s.start, s.room = uint32(len(b.values)), max(s.length, 2*s.room)
-		b.values = append(b.values, make([]byte, s.room)...)
+		b.values = slices.Grow(b.values, int(s.room))[:s.start+s.room]
 	}
 	copy(b.values[s.start:], value)
 }

@@ -3,12 +3,15 @@ package replication
 // chunkBytes is how much memory the backlog takes at a time. It never moves what it holds, so readers need no copies.
 const chunkBytes = 64 << 10
 
+// spareChunks is how many empty chunks are kept: as many as a replica is sent in a turn, and as many again.
+const spareChunks = 8
+
 // A backlog holds the end of the stream. Its chunks are full except for the last; bytes that are in a chunk never change.
 type backlog struct {
 	chunks [][]byte
-	begin  int64  // offset of the first byte
-	end    int64  // offset after the last one
-	spare  []byte // an empty chunk; nil: there is none
+	begin  int64    // offset of the first byte
+	end    int64    // offset after the last one
+	spare  [][]byte // empty chunks
 }
 
 // restart drops everything. The next byte will have the given offset.
@@ -19,10 +22,12 @@ func (b *backlog) append(data []byte) {
 	for len(data) > 0 {
 		last := len(b.chunks) - 1
 		if last < 0 || len(b.chunks[last]) == chunkBytes {
-			if b.spare == nil {
-				b.spare = make([]byte, 0, chunkBytes)
+			if len(b.spare) == 0 {
+				b.spare = append(b.spare, make([]byte, 0, chunkBytes))
 			}
-			b.chunks, b.spare = append(b.chunks, b.spare), nil
+			n := len(b.spare) - 1
+			b.chunks, b.spare[n] = append(b.chunks, b.spare[n]), nil
+			b.spare = b.spare[:n]
 			last++
 		}
 		n := min(len(data), chunkBytes-len(b.chunks[last]))
@@ -40,7 +45,7 @@ func (b *backlog) from(offset int64) []byte {
 	return b.chunks[at/chunkBytes][at%chunkBytes:]
 }
 
-// trim drops chunks while at least size bytes remain and nothing from needed on is lost. It keeps one of them for what comes next: a busy
+// trim drops chunks while at least size bytes remain and nothing from needed on is lost. It keeps a few of them for what comes next: a busy
 // master would make so much garbage otherwise that collecting it took a tenth of its time.
 func (b *backlog) trim(size, needed int64) {
 	n := int64(0)
@@ -48,7 +53,9 @@ func (b *backlog) trim(size, needed int64) {
 		n++
 	}
 	if n > 0 {
-		b.spare = b.chunks[0][:0]
+		for _, chunk := range b.chunks[:min(int(n), spareChunks-len(b.spare))] {
+			b.spare = append(b.spare, chunk[:0])
+		}
 		clear(b.chunks[:n])
 		b.chunks = b.chunks[n:]
 		b.begin += n * chunkBytes

@@ -48,3 +48,21 @@ func TestBatchesShareAWrite(t *testing.T) {
 		t.Errorf("the AOF has %v batches at the replies, want %v", written, want)
 	}
 }
+
+// TestReplicasAreFedWithinAPass: with one turn for each pass, a replica would fall ever further behind
+// a loop that has many busy connections.
+func TestReplicasAreFedWithinAPass(t *testing.T) {
+	l, conns := newScriptedLoop(t, 3, batchCalls, 1_000_000)
+	link := &scripted{}
+	follower := l.server.newConn(link)
+	follower.introduces()
+	l.attach(follower)
+	follower.replica.streams = true
+	reader, _ := l.server.stream.Follow()
+	follower.replica.reader = &streamReader{reader, l.server}
+	l.shard.TellReplicas(l.server.stream)
+	runPass(l, conns)
+	if link.written == 0 {
+		t.Error("the replica was sent nothing")
+	}
+}
