@@ -54,12 +54,22 @@ func readCurves(text string) (captions []string, curves []curve, err error) {
 	return captions, curves, nil
 }
 
-// summary says how far the p99 stays under the goal.
+// plannedRate is the number of calls a second by which users plan.
+const plannedRate = 200_000
+
+// summary says how far the p99 stays under the goal. If it never does, it gives the p99 at plannedRate,
+// or at the last rate before that at which the median is under the goal.
 func (c curve) summary() string {
 	within := slices.IndexFunc(c.points, func(p point) bool { return p.p99 >= goalMicros })
 	switch within {
 	case 0:
-		return fmt.Sprintf("p99 of %.1f ms at %gk", c.points[0].p99/1000, c.points[0].rate/1000)
+		p := c.points[0]
+		for _, later := range c.points {
+			if later.p50 < goalMicros && later.rate <= plannedRate {
+				p = later
+			}
+		}
+		return fmt.Sprintf("p99 of %.1f ms at %gk", p.p99/1000, p.rate/1000)
 	case -1:
 		within = len(c.points)
 	}
