@@ -12,7 +12,6 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
-	"github.com/cellserver/cellserver/shard"
 )
 
 // This file keeps the append-only file: Redis's AOF. Every engine reports its changes to its loop's batch. The loop that has
@@ -127,11 +126,7 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 	s.rewriting.begin(s.Clock.Uptime())
 	s.rewrites.Go(func() {
 		defer func() { s.rewriting.end(s.Clock.Uptime()) }()
-		var out shard.PieceWriter = rewrite
-		if !aof.Stats().WaitingForBase { // or else no change is safe until the rewrite is done
-			out = s.paced(rewrite)
-		}
-		if err := s.writeBase(rewrite, out, s.BetweenPasses); err != nil {
+		if err := s.writeBase(aof, rewrite, s.BetweenPasses); err != nil {
 			s.Log.Warning("Background AOF rewrite terminated with error: %v", err)
 			return
 		}
@@ -141,7 +136,9 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 }
 
 // writeBase writes a new base while the loops keep working. Then it puts the base in place, or discards it after an error.
-func (s *Store) writeBase(rewrite *persistence.Rewrite, out shard.PieceWriter, use UsePiece) error {
+func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, use UsePiece) error {
+	out := s.paced(rewrite)
+	out.isUrgent = func() bool { return aof.Stats().WaitingForBase } // no change is safe until there is a base
 	if err := s.Shards.WritePieces(out, use); err != nil {
 		rewrite.Abort(err)
 		return err
@@ -217,7 +214,7 @@ func (s *Store) CloseLog() error {
 	}
 	if aof.Stats().WaitingForBase { // a replica has got other keys a moment ago
 		if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
-			_ = s.writeBase(rewrite, rewrite, s.askingForTime(directly)) // Close returns the error
+			_ = s.writeBase(aof, rewrite, s.askingForTime(directly)) // Close returns the error
 		}
 	}
 	return aof.Close()

@@ -25,7 +25,7 @@ func (s *Store) firstBase(aof *persistence.Log) error {
 	}
 	rewrite, err := aof.Rewrite(s.logHeader())
 	if err == nil {
-		err = s.writeBase(rewrite, rewrite, s.askingForTime(s.BetweenPasses))
+		err = s.writeBase(aof, rewrite, s.askingForTime(s.BetweenPasses))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the append only file: %w", err)

@@ -18,7 +18,8 @@ const (
 // a tenth of a core, in short turns. On a quiet server it does nothing.
 type pacer struct {
 	shard.PieceWriter
-	changes func() uint64 // of the keyspace, ever
+	changes  func() uint64 // of the keyspace, ever
+	isUrgent func() bool   // there are no pauses while it returns true; nil: never
 
 	seen    uint64    // the last result of changes
 	changed time.Time // when that was new
@@ -38,7 +39,7 @@ func (p *pacer) Write(db int, entries []byte) error {
 	if changes := p.changes(); changes != p.seen {
 		p.seen, p.changed = changes, time.Now()
 	}
-	if time.Since(p.changed) < quietAfter {
+	if time.Since(p.changed) < quietAfter && (p.isUrgent == nil || !p.isUrgent()) {
 		time.Sleep(pause)
 	}
 	return err

@@ -44,7 +44,11 @@ func TestPacer(t *testing.T) {
 		if took := write(100, pacedBytes, 0); took != quietAfter {
 			t.Errorf("the pauses go on for %v after the last change, want %v", took, quietAfter)
 		}
-		if out.bytes != 225*pacedBytes {
+		p.isUrgent = func() bool { return true }
+		if took := write(100, pacedBytes, 1); took != 0 {
+			t.Errorf("urgent work pauses for %v", took)
+		}
+		if out.bytes != 325*pacedBytes {
 			t.Errorf("%d bytes were written", out.bytes)
 		}
 		out.err = errors.New("disk full")
