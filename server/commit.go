@@ -51,8 +51,8 @@ func (s *Server) logPosition() uint64 {
 	return 0
 }
 
-// batchesPerWrite is how many batches of one pass share a write to the AOF. The kernel takes about
-// half as long for one write of their 50 KB as for four. A loop that keeps up has one batch a pass.
+// batchesPerWrite is how many batches of one pass share a write to the AOF. One write of their 50 KB
+// takes the kernel about a third less than four. A loop that keeps up has one batch a pass.
 const batchesPerWrite = 4
 
 // commitBatches commits the batches that have been executed, and sends their replies.
