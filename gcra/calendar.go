@@ -2,6 +2,7 @@ package gcra
 
 import (
 	"math"
+	"strconv"
 	"time"
 )
 
@@ -34,16 +35,24 @@ type Calendar struct {
 	Period CalendarPeriod
 	Zone   *time.Location // nil means UTC
 
+	// FirstDay, from 1 to 31, is the day on which a Month begins, such as a billing day. A month that is
+	// too short for it begins on its last day. 0 means 1.
+	FirstDay int
+
 	// Cache, if set, answers in End's place. It must return what End does without it.
 	Cache interface{ End(now int64) int64 }
 }
 
-// String returns the calendar as commands have it: MONTH, or MONTH@Europe/Berlin.
+// String returns the calendar as commands have it: MONTH, MONTH:15 or MONTH@Europe/Berlin.
 func (c *Calendar) String() string {
-	if c.Zone == nil || c.Zone == time.UTC {
-		return c.Period.String()
+	name := c.Period.String()
+	if c.Period == Month && c.FirstDay > 1 {
+		name += ":" + strconv.Itoa(c.FirstDay)
 	}
-	return c.Period.String() + "@" + c.Zone.String()
+	if c.Zone == nil || c.Zone == time.UTC {
+		return name
+	}
+	return name + "@" + c.Zone.String()
 }
 
 // End returns the end of the period that contains now: the first instant at which the zone's clocks
@@ -72,13 +81,24 @@ func (c *Calendar) nextMidnight(t time.Time) int64 {
 	case Week:
 		day += 7 - (int(t.Weekday())+6)%7
 	case Month:
-		month, day = month+1, 1
+		if day >= c.firstDayIn(year, month) {
+			month++
+		}
+		day = c.firstDayIn(year, month)
 	case Year:
 		year, month, day = year+1, time.January, 1
 	default:
 		day++
 	}
 	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()
+}
+
+// firstDayIn returns the day of that month on which a Month begins.
+func (c *Calendar) firstDayIn(year int, month time.Month) int {
+	if c.FirstDay <= 1 {
+		return 1
+	}
+	return min(c.FirstDay, time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day())
 }
 
 // firstShowing returns the first Unix second from t on at which the clocks of t's zone show that

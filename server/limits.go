@@ -75,7 +75,7 @@ func parseCalendar(word []byte) (*gcra.Calendar, error) {
 	switch err {
 	case calendar.ErrPeriod:
 		return nil, errNotInteger(word)
-	case calendar.ErrZone:
+	case calendar.ErrZone, calendar.ErrDay:
 		return nil, argv.ReplyError("ERR " + err.Error())
 	}
 	return c, nil

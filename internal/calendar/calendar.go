@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"regexp"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 // The errors of Parse and Zone.
 var (
 	ErrPeriod = errors.New("not a calendar period: DAY, WEEK, MONTH or YEAR")
+	ErrDay    = errors.New("the first day of a month must be from 1 to 31, as in MONTH:15")
 	ErrZone   = errors.New("unknown time zone, want an IANA name such as Europe/Berlin")
 )
 
@@ -23,16 +25,46 @@ var (
 // that ignores case accepts more names.
 const maxZones = 1024
 
-// calendars are the periods of one zone, by gcra.CalendarPeriod.
-type calendars [gcra.Year + 1]gcra.Calendar
+// calendars are the periods of one zone: by gcra.CalendarPeriod, and then the months that begin on
+// the 2nd to the 31st.
+type calendars [gcra.Year + lastDay]gcra.Calendar
+
+const lastDay = 31
 
 func calendarsOf(zone *time.Location) *calendars {
 	var all calendars
-	for period := gcra.Day; period <= gcra.Year; period++ {
-		all[period] = gcra.Calendar{Period: period, Zone: zone}
-		all[period].Cache = &endCache{calendar: all[period]}
+	for i := int(gcra.Day); i < len(all); i++ {
+		all[i] = gcra.Calendar{Period: gcra.CalendarPeriod(i), Zone: zone}
+		if i > int(gcra.Year) {
+			all[i].Period, all[i].FirstDay = gcra.Month, i-int(gcra.Year)+1
+		}
+		all[i].Cache = &endCache{calendar: all[i]}
 	}
 	return &all
+}
+
+// indexOf returns the place in calendars of PERIOD or MONTH:DAY.
+func indexOf(word []byte) (int, error) {
+	name, digits, hasDay := bytes.Cut(word, []byte(":"))
+	period := gcra.Day
+	for len(name) != len(period.String()) || !bytes.EqualFold(name, []byte(period.String())) {
+		if period++; period > gcra.Year {
+			return 0, ErrPeriod
+		}
+	}
+	if !hasDay {
+		return int(period), nil
+	}
+	day, err := strconv.ParseUint(string(digits), 10, 8)
+	switch {
+	case period != gcra.Month:
+		return 0, ErrPeriod
+	case err != nil || len(digits) > 2 || day < 1 || day > lastDay:
+		return 0, ErrDay
+	case day == 1:
+		return int(gcra.Month), nil
+	}
+	return int(gcra.Year) + int(day) - 1, nil
 }
 
 var (
@@ -42,15 +74,14 @@ var (
 	loaded atomic.Pointer[map[string]*calendars] // by the zone's name; a published map never changes
 )
 
-// Parse reads PERIOD or PERIOD@Zone. The period may be in any case. The caller must not change the
-// Calendar. Parse takes no lock and allocates nothing, except at the first use of a zone.
+// Parse reads PERIOD or PERIOD@Zone, where MONTH:15 is a month that begins on the 15th. The period may
+// be in any case. The caller must not change the Calendar. Parse takes no lock and allocates nothing,
+// except at the first use of a zone.
 func Parse(word []byte) (*gcra.Calendar, error) {
 	name, zoneName, hasZone := bytes.Cut(word, []byte("@"))
-	period := gcra.Day
-	for len(name) != len(period.String()) || !bytes.EqualFold(name, []byte(period.String())) {
-		if period++; period > gcra.Year {
-			return nil, ErrPeriod
-		}
+	period, err := indexOf(name)
+	if err != nil {
+		return nil, err
 	}
 	if !hasZone {
 		return &inUTC[period], nil

@@ -1,4 +1,4 @@
-// Package calendar reads the names of calendar periods, such as MONTH and DAY@Europe/Berlin.
+// Package calendar reads the names of calendar periods, such as MONTH, MONTH:15 and DAY@Europe/Berlin.
 //
 // It links the time zone database into the program, so every zone is known on a machine without
 // one. The machine's own database comes first, because it can be updated without a release.

@@ -83,11 +83,12 @@ var cellserver = house{
 
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
+		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
-		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar"}},
+		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar", "internal/notation"}},
 		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 
