@@ -1,0 +1,59 @@
+package limiter
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// The Python and Node packages pass the same cases, so services in all three languages share limits.
+func TestSharedKeys(t *testing.T) {
+	var file struct {
+		Keys struct {
+			Stored []struct {
+				Key, Name, Rule, Stored, Milliseconds, Seconds string
+				Repeat                                         int
+			}
+		}
+	}
+	data, err := os.ReadFile("../clients/testdata/cases.json")
+	if err == nil {
+		err = json.Unmarshal(data, &file)
+	}
+	if err != nil || len(file.Keys.Stored) == 0 {
+		t.Fatalf("no cases: %v", err)
+	}
+	for _, c := range file.Keys.Stored {
+		r, err := notation.Parse(c.Rule)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lim := Limit{Name: c.Name, Key: strings.Repeat(c.Key, max(c.Repeat, 1)), Count: r.Count, Burst: r.Burst, Period: r.Period}
+		if r.Window {
+			lim.Algorithm = map[gcra.WindowKind]Algorithm{gcra.Fixed: Window, gcra.Sliding: Sliding, gcra.Log: Log}[r.Kind]
+		}
+		if r.Calendar != nil {
+			lim.Calendar, lim.Zone = CalendarPeriod(r.Calendar.Period), r.Calendar.Zone
+		}
+		key := appendKey(nil, defaultPrefix, &lim, whole)
+		if string(key) != c.Stored {
+			t.Errorf("%s: got the key %q, want %q", c.Rule, key, c.Stored)
+		}
+		rule := lim.storeRule(whole)
+		for _, unit := range []struct {
+			limit gcra.Limit
+			want  string
+		}{{rule.inMilliseconds(), c.Milliseconds}, {rule.inSeconds(), c.Seconds}} {
+			var call store.Call
+			appendLimit(&call, key, unit.limit, 1)
+			if got := strings.Join(call.Args[1:4], " "); !strings.EqualFold(got, unit.want) {
+				t.Errorf("%s: got the arguments %q, want %q", c.Rule, got, unit.want)
+			}
+		}
+	}
+}
