@@ -147,14 +147,16 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 	return p
 }
 
-// serveApplication echoes the request. The query may ask for a status, or for a broken connection.
+// serveApplication echoes the request. The query may ask for a status, a cost, or a broken connection.
 func (p *frontProxy) serveApplication(w http.ResponseWriter, r *http.Request) {
 	p.served.Add(1)
 	if r.URL.Query().Has("abort") {
 		panic(http.ErrAbortHandler)
 	}
 	body, _ := io.ReadAll(r.Body) // a short read shows in the echo
-	w.Header().Set("X-Cost", "70")
+	if cost := cmp.Or(r.URL.Query().Get("cost"), "70"); cost != "none" {
+		w.Header().Set("X-Cost", cost)
+	}
 	for _, name := range []string{"X-Api-Key", "Upgrade"} {
 		w.Header()["Got-"+name] = r.Header[name]
 	}
@@ -380,7 +382,7 @@ func TestCellgateProxyQuestions(t *testing.T) {
 
 		forged := []string{
 			"Host: example.test", "X-Forwarded-For: 192.0.2.1", "X-Forwarded-Method: GET",
-			"X-Forwarded-Uri: /forged", "X-Forwarded-Host: forged.test",
+			"X-Forwarded-Uri: /forged", "X-Forwarded-Host: forged.test", "X-Cellgate-Cost: 0",
 		}
 		hopByHop := "Connection: X-Forwarded-For, X-Forwarded-Method, X-Forwarded-Uri, X-Forwarded-Host"
 		for _, headers := range [][]string{forged, append(forged, hopByHop)} {
@@ -388,6 +390,9 @@ func TestCellgateProxyQuestions(t *testing.T) {
 			r := <-questions
 			if r.URL.Path != "/check" || strings.Contains(r.URL.RawQuery, "418") || r.ContentLength != 0 {
 				t.Errorf("asked for %s with a body of %d bytes", r.URL, r.ContentLength)
+			}
+			if cost := r.Header.Values("X-Cellgate-Cost"); cost != nil {
+				t.Errorf("the client's cost %q reaches cellgate", cost)
 			}
 			for name, want := range map[string]string{
 				"For": "127.0.0.1", "Method": "PUT", "Uri": "/a?deny=418", "Host": "example.test",

@@ -134,7 +134,13 @@ func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Check, e
 	forwarded := rules.HTTPRequest{
 		Method: e.method, Host: host, URI: uri, Address: e.address.Unmap().WithZone(""), Header: textproto.MIMEHeader(e.header),
 	}
-	req := check.Request(domain, &forwarded)
+	req := check.Request(domain, &forwarded, func() uint64 {
+		hits, ok := check.Cost(e.header)
+		if !ok {
+			fmt.Fprintf(out, "There is no whole number in %s, so cost: header charges 1.\n", rules.CostHeader)
+		}
+		return hits
+	})
 	if domain.Check.Exempts(forwarded.Address) {
 		fmt.Fprintln(out, "The address is exempt, so the request passes.")
 	} else if len(req.Descriptors) == 0 {
@@ -173,7 +179,11 @@ func describe(out io.Writer, d *gate.Descriptor, s *gate.Status) {
 		line("limit", quoted(u.Limit.Name)+": "+u.Limit.String())
 		line("key", u.Key)
 	}
-	if len(s.Uses) > 0 && (s.Uses[0].Hits != 1 || s.Charge != gate.Take) {
+	switch {
+	case len(s.Uses) == 0:
+	case d.Known == gate.Afterwards:
+		line("hits", "the response's cost, charged afterwards")
+	case s.Uses[0].Hits != 1 || s.Charge != gate.Take:
 		how := map[gate.Charge]string{gate.Debit: ", charged even if they do not fit", gate.Credit: ", given back"}
 		line("hits", strconv.FormatInt(s.Uses[0].Hits, 10)+how[s.Charge])
 	}

@@ -20,9 +20,14 @@ http:
 
   middlewares:
     # A load balancer passes these on from the client. Without them, forwardAuth writes its own.
+    # Nor must a client name its own cost.
     own-headers:
       headers:
-        customRequestHeaders: {X-Forwarded-Method: "", X-Forwarded-Host: "", X-Forwarded-Uri: ""}
+        customRequestHeaders:
+          X-Forwarded-Method: ""
+          X-Forwarded-Host: ""
+          X-Forwarded-Uri: ""
+          X-Cellgate-Cost: ""
 
     cellgate:
       forwardAuth:

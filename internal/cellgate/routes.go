@@ -16,6 +16,8 @@ func (s *service) routes(protocol *envoy.Service) http.Handler {
 	routes.Handle("/healthcheck", s.health)
 	routes.Handle("/check", checks)
 	routes.Handle("/check/{domain...}", checks)
+	routes.HandleFunc("POST /charge", checks.Charge)
+	routes.HandleFunc("POST /charge/{domain...}", checks.Charge)
 	return routes
 }
 

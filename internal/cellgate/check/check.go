@@ -20,7 +20,7 @@ const maxPathBytes = 32 << 10
 // statusField has the status of a refusal as it is without the parameter deny.
 const statusField = "X-Cellgate-Status"
 
-// A Handler serves /check and /check/{domain}.
+// A Handler serves /check and /check/{domain}, and with its method Charge the same for /charge.
 type Handler struct {
 	Gate           *gate.Gate
 	TrustedProxies []netip.Prefix
@@ -37,24 +37,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	set := h.Gate.Rules()
-	if set == nil {
-		http.Error(w, gate.ErrNoRules.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	domain, err := set.CheckDomain(r.PathValue("domain"))
-	if err != nil {
-		h.Gate.Report(metrics.UnknownDomain, r.PathValue("domain"))
-		http.Error(w, err.Error(), http.StatusNotFound)
-		return
-	}
-	forwarded := h.read(r, domain.Check.Needs)
-	if path, _, _ := strings.Cut(forwarded.URI, "?"); len(path) > maxPathBytes && domain.Check.Needs["path"] {
-		http.Error(w, "the path is too long", http.StatusRequestURITooLong)
-		return
-	}
-	req := Request(domain, &forwarded)
-	if len(req.Descriptors) == 0 {
+	req, ok := h.request(w, r, func() uint64 {
+		hits, _ := h.cost(r)
+		return hits
+	})
+	if !ok || len(req.Descriptors) == 0 {
 		return
 	}
 	result, err := h.Gate.DecideCheck(&req)
@@ -70,12 +57,48 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Request returns the descriptors that a domain's check section makes of an HTTP request.
-func Request(domain *rules.Domain, forwarded *rules.HTTPRequest) gate.Check {
+// request returns the descriptors for what a proxy has said, or else answers with an error.
+func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() uint64) (req gate.Check, ok bool) {
+	set := h.Gate.Rules()
+	if set == nil {
+		http.Error(w, gate.ErrNoRules.Error(), http.StatusServiceUnavailable)
+		return req, false
+	}
+	domain, err := set.CheckDomain(r.PathValue("domain"))
+	if err != nil {
+		h.Gate.Report(metrics.UnknownDomain, r.PathValue("domain"))
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return req, false
+	}
+	forwarded := h.read(r, domain.Check.Needs)
+	if path, _, _ := strings.Cut(forwarded.URI, "?"); len(path) > maxPathBytes && domain.Check.Needs["path"] {
+		http.Error(w, "the path is too long", http.StatusRequestURITooLong)
+		return req, false
+	}
+	return Request(domain, &forwarded, cost), true
+}
+
+// Request returns the descriptors that a domain's check section makes of an HTTP request. It calls
+// cost once if any has "cost: header", and otherwise not at all.
+func Request(domain *rules.Domain, forwarded *rules.HTTPRequest, cost func() uint64) gate.Check {
 	certain, possible := domain.Descriptors(forwarded)
 	req := gate.Check{Request: gate.Request{Domain: domain.Name}, Possible: len(possible)}
-	for _, entries := range append(certain, possible...) {
-		req.Descriptors = append(req.Descriptors, gate.Descriptor{Entries: entries})
+	var (
+		sent  uint64
+		asked bool
+	)
+	for _, made := range append(certain, possible...) {
+		d := gate.Descriptor{Entries: made.Entries, OwnHits: true, Hits: made.Cost.Hits, Known: gate.Beforehand}
+		switch made.Cost.From {
+		case rules.CostOfHeader:
+			if !asked {
+				sent, asked = cost(), true
+			}
+			d.Hits = sent
+		case rules.CostOfResponse:
+			d.Known = gate.Afterwards
+		}
+		req.Descriptors = append(req.Descriptors, d)
 	}
 	return req
 }

@@ -45,6 +45,31 @@ func (c *Check) Plan(set *rules.Set, prefix string, allQuota bool) (statuses []S
 	return statuses, nil
 }
 
+// ChargesResponse reports whether a descriptor has a cost that is known only afterwards.
+func (c *Check) ChargesResponse() bool {
+	return slices.ContainsFunc(c.Descriptors, func(d Descriptor) bool { return d.Known == Afterwards })
+}
+
+// ChargeResponse charges hits to the descriptors whose cost is known only afterwards. The others are
+// there for the rules that they replace. It is no decision, so only the metrics of hits count it. Its
+// errors are those of Decide.
+func (g *Gate) ChargeResponse(check *Check, hits uint64) error {
+	for i := range check.Descriptors {
+		check.Descriptors[i].Hits = hits
+	}
+	result, err := g.plan(check)
+	if err != nil || hits == 0 {
+		return err
+	}
+	for i := range result.Statuses {
+		if check.Descriptors[i].Known != Afterwards {
+			result.Statuses[i].Uses = nil
+		}
+	}
+	g.apply(check, &result)
+	return nil
+}
+
 // keepTightest has headers and metrics show a rule once, although the possible descriptors of a Check
 // have met it again.
 func (r *Result) keepTightest(possible int) {

@@ -50,7 +50,23 @@ func (g *Gate) Decide(req *Request) (Result, error) { return g.DecideCheck(&Chec
 
 // DecideCheck is Decide for a Check.
 func (g *Gate) DecideCheck(check *Check) (Result, error) {
-	req, set, m := &check.Request, g.Rules(), g.config.Metrics
+	result, err := g.plan(check)
+	if err != nil {
+		return Result{}, err
+	}
+	g.apply(check, &result)
+	m := g.config.Metrics
+	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Shadow {
+		result.Verdict = Allowed
+		m.Shadowed.Inc()
+	}
+	m.Decision(result.source(), result.Verdict != Allowed)
+	return result, nil
+}
+
+// plan returns a Result in which nothing is counted yet.
+func (g *Gate) plan(check *Check) (Result, error) {
+	set, m := g.Rules(), g.config.Metrics
 	if set == nil {
 		m.BadRequests.Inc()
 		return Result{}, ErrNoRules
@@ -60,22 +76,20 @@ func (g *Gate) DecideCheck(check *Check) (Result, error) {
 		m.BadRequests.Inc()
 		return Result{}, err
 	}
-	if set.Domain(req.Domain) == nil {
-		g.Report(metrics.UnknownDomain, req.Domain)
+	if set.Domain(check.Domain) == nil {
+		g.Report(metrics.UnknownDomain, check.Domain)
 	}
-	result := Result{Statuses: statuses, shadow: g.config.Shadow}
-	if g.charge(&result) {
-		m.StoreErrors.Inc()
+	return Result{Statuses: statuses, shadow: g.config.Shadow}, nil
+}
+
+// apply charges what was planned, and counts the hits in the metrics.
+func (g *Gate) apply(check *Check, r *Result) {
+	if g.charge(r) {
+		g.config.Metrics.StoreErrors.Inc()
 	}
-	result.keepTightest(check.Possible)
-	result.setWindowEnds(time.Now())
-	g.count(req, &result)
-	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Shadow {
-		result.Verdict = Allowed
-		m.Shadowed.Inc()
-	}
-	m.Decision(result.source(), result.Verdict != Allowed)
-	return result, nil
+	r.keepTightest(check.Possible)
+	r.setWindowEnds(time.Now())
+	g.count(&check.Request, r)
 }
 
 // charge takes the steps that the package's documentation lists. It reports whether the store failed.

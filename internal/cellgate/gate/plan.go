@@ -27,7 +27,18 @@ type Descriptor struct {
 	OwnHits  bool
 	Hits     uint64
 	Negative bool // the hits are given back
+	Known    Known
 }
+
+// Known says when a descriptor's own hits are known, and so whether they may overdraw a limit.
+type Known uint8
+
+// The values of Known.
+const (
+	ByRule     Known = iota // the rule's Overdraw says
+	Beforehand              // they are charged only if they fit
+	Afterwards              // they are charged in any case
+)
 
 // An Override is a limit that replaces those of the descriptor's rule: Count in Multiplier times Unit.
 type Override struct {
@@ -138,7 +149,9 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 		switch {
 		case hits > 0 && d.Negative:
 			s.Charge = Credit
-		case hits > 0 && d.OwnHits && (s.Rule == nil || s.Rule.Overdraw):
+		case hits > 0 && d.Known == Afterwards:
+			s.Charge = Debit
+		case hits > 0 && d.Known == ByRule && d.OwnHits && (s.Rule == nil || s.Rule.Overdraw):
 			s.Charge = Debit
 		}
 		for j := range limits {

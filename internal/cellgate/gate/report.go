@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/internal/cellgate/metrics"
+	"github.com/cellserver/cellserver/internal/cellgate/rules"
 )
 
 // Subjects come from requests, so the log gets only so many for a reason, and only their beginning.
@@ -22,6 +23,7 @@ var reports = [...]struct {
 	metrics.MissingHeader:  {"a check lacks a header that the rules need; see --proxy-headers", "header", maxSubjects},
 	metrics.UntrustedProxy: {"ignoring the client's address from a peer outside --trusted-proxies: its clients count as one", "peer", 1},
 	metrics.ClientIsProxy:  {"a check's client is on loopback or in --trusted-proxies; if it is a proxy, its clients count as one", "client", 1},
+	metrics.BadCost:        {"the proxy has sent no whole number in " + rules.CostHeader + ", so /check charges 1 and /charge nothing", "cost", maxSubjects},
 }
 
 // logged has the subjects that are in the log, by reason.
@@ -31,7 +33,7 @@ type logged struct {
 }
 
 // Report counts a request that the rules cannot limit as they are meant to, and logs the first one with
-// this reason and subject. The subject is the domain, header or address in question.
+// this reason and subject. The subject is the domain, header, address or cost in question.
 func (g *Gate) Report(reason metrics.Reason, subject string) {
 	g.config.Metrics.Misconfigured(reason)
 	if subject = subject[:min(len(subject), maxSubjectBytes)]; g.logged.add(reason, subject) {

@@ -9,11 +9,12 @@ const (
 	MissingHeader         // a check lacks a header that its rules need
 	UntrustedProxy        // a check names a client, and its peer is not trusted to
 	ClientIsProxy         // the client of a check has a proxy's address
+	BadCost               // a cost that the rules need is missing or malformed
 )
 
 var reasonLabels = [...]string{
 	UnknownDomain: "unknown_domain", MissingHeader: "missing_header",
-	UntrustedProxy: "untrusted_proxy", ClientIsProxy: "client_is_proxy",
+	UntrustedProxy: "untrusted_proxy", ClientIsProxy: "client_is_proxy", BadCost: "bad_cost",
 }
 
 // String returns the reason as its label has it.

@@ -35,6 +35,13 @@ type mapping struct {
 	position     string
 	when, unless *condition // nil if absent
 	entries      []entrySource
+	cost         Cost
+}
+
+// A Descriptor is what a mapping makes of a request.
+type Descriptor struct {
+	Entries []Entry
+	Cost    Cost
 }
 
 // An entrySource says where the value of an entry comes from: a part of the request, or else value.
@@ -49,15 +56,15 @@ type entrySource struct {
 // Exempts reports whether a client is never limited.
 func (c *Check) Exempts(addr netip.Addr) bool { return c.exempt.contain(addr) }
 
-// Descriptors returns the entries of each descriptor that the domain's check section makes of a
-// request, at most MaxDescriptors. The certain ones apply however the application reads the request.
-// The possible ones apply in some reading, and none of them repeats the counter of another descriptor.
-func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible [][]Entry) {
+// Descriptors returns the descriptors that the domain's check section makes of a request, at most
+// MaxDescriptors. The certain ones apply however the application reads the request. The possible ones
+// apply in some reading, and none of them repeats the counter and cost of another descriptor.
+func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible []Descriptor) {
 	c, req := d.Check, &request{sent, map[part]readings{}}
 	if c.Exempts(req.Address) {
 		return nil, nil
 	}
-	var others [][]Entry
+	var others []Descriptor
 	for i := range c.mappings {
 		m := &c.mappings[i]
 		some, all := m.applies(req)
@@ -72,14 +79,14 @@ func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible [][]Entry) {
 			rule := d.Match(entries)
 			c.vary(m.entries, &d.top, req, slices.Clone(entries), func(varied []Entry, met *Rule) {
 				if all = all && met == rule; met != nil && !slices.Equal(varied, entries) && len(others) < MaxDescriptors {
-					others = append(others, slices.Clone(varied))
+					others = append(others, Descriptor{slices.Clone(varied), m.cost})
 				}
 			})
 		}
 		if all {
-			certain = append(certain, entries)
+			certain = append(certain, Descriptor{entries, m.cost})
 		} else {
-			possible = append(possible, entries)
+			possible = append(possible, Descriptor{entries, m.cost})
 		}
 	}
 	if possible = append(possible, others...); len(possible) > 0 {
@@ -134,22 +141,24 @@ func (c *Check) vary(sources []entrySource, l *level, req *request, entries []En
 	}
 }
 
-// withoutRepeats removes the descriptors that would charge a rule's counter a second time.
-func (d *Domain) withoutRepeats(descriptors, earlier [][]Entry) [][]Entry {
+// withoutRepeats removes the descriptors that would charge a rule's counter the same cost a second
+// time. One with another cost stays, or a spelling would avoid the higher one.
+func (d *Domain) withoutRepeats(descriptors, earlier []Descriptor) []Descriptor {
 	type counter struct {
 		rule *Rule
 		key  string
+		cost Cost
 	}
 	seen := map[counter]bool{}
-	repeats := func(entries []Entry) bool {
-		rule := d.Match(entries)
-		c := counter{rule, string(AppendKey(nil, d.Name, entries, rule, &Limit{}))}
+	repeats := func(descriptor Descriptor) bool {
+		rule := d.Match(descriptor.Entries)
+		c := counter{rule, string(AppendKey(nil, d.Name, descriptor.Entries, rule, &Limit{})), descriptor.Cost}
 		again := seen[c]
 		seen[c] = true
 		return again
 	}
-	for _, entries := range earlier {
-		repeats(entries)
+	for _, descriptor := range earlier {
+		repeats(descriptor)
 	}
 	return slices.DeleteFunc(descriptors, repeats)
 }

@@ -53,10 +53,11 @@ func (c *Check) needs() map[string]bool {
 }
 
 func (r *reader) mapping(n *yaml.Node) mapping {
-	var when, unless, entries *yaml.Node
+	var when, unless, entries, cost *yaml.Node
 	faults := len(r.faults)
-	r.read(n, "a descriptor of check", schema{"when": &when, "unless": &unless, "entries": &entries})
+	r.read(n, "a descriptor of check", schema{"when": &when, "unless": &unless, "entries": &entries, "cost": &cost})
 	m := mapping{position: position(r.file, n.Line), when: r.condition(when, "when"), unless: r.condition(unless, "unless")}
+	m.cost = r.cost(cost)
 	for _, element := range r.list(entries, "entries") {
 		m.entries = append(m.entries, r.entrySource(element))
 	}

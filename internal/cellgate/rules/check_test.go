@@ -77,6 +77,22 @@ func TestConditionsInEachSpelling(t *testing.T) {
 	}
 }
 
+func entriesOfAll(descriptors []Descriptor) (all [][]Entry) {
+	for _, d := range descriptors {
+		all = append(all, d.Entries)
+	}
+	return all
+}
+
+func TestFaultyCosts(t *testing.T) {
+	for _, cost := range []string{"-1", "1.5", "X-Cost", "{header: X-Cost}", "[1]", `""`} {
+		_, err := tryCompile("domain: d\ncheck: {descriptors: [{entries: [{key: k, value: v}], cost: " + cost + "}]}")
+		if err == nil || !strings.Contains(err.Error(), "a.yaml:2: cost must be a whole number from 0, header or response") {
+			t.Errorf("cost: %s: got %v", cost, err)
+		}
+	}
+}
+
 func TestValuesInEachSpelling(t *testing.T) {
 	for _, c := range []struct {
 		values, entry string            // of the rules, "" being the key alone; where the entry's value is from
@@ -122,7 +138,7 @@ func TestValuesInEachSpelling(t *testing.T) {
 		for request, want := range c.want {
 			certain, possible := domain.Descriptors(httpRequest(request))
 			var got []string
-			for _, entries := range slices.Concat(certain, [][]Entry{{{Value: "|"}}}, possible) {
+			for _, entries := range slices.Concat(entriesOfAll(certain), [][]Entry{{{Value: "|"}}}, entriesOfAll(possible)) {
 				got = append(got, entries[0].Value)
 			}
 			if strings.Join(got, " ") != want {
@@ -147,7 +163,8 @@ check:
     - entries: [{key: method, from: method}, {key: path, from: path}]
 `).Domain("d")
 	const want = "[[{method HEAD} {path /a/B/}]] [[{read v}] [{method GET} {path /a/b}]]"
-	if got := fmt.Sprint(domain.Descriptors(httpRequest("HEAD h /a/B/"))); got != want {
+	certain, possible := domain.Descriptors(httpRequest("HEAD h /a/B/"))
+	if got := fmt.Sprint(entriesOfAll(certain), entriesOfAll(possible)); got != want {
 		t.Errorf("got %s", got)
 	}
 }
@@ -230,11 +247,11 @@ check:
 	f.Fuzz(func(t *testing.T, uri string) {
 		met := map[string]bool{}
 		certain, possible := domain.Descriptors(&HTTPRequest{URI: uri})
-		for _, entries := range append(certain, possible...) {
+		for _, entries := range entriesOfAll(append(certain, possible...)) {
 			met[entries[0].Key] = met[entries[0].Key] || domain.Match(entries) != nil
 		}
 		if met["when"] && !met["path"] {
-			t.Errorf("%q gave %q and %q", uri, certain, possible)
+			t.Errorf("%q gave %v and %v", uri, certain, possible)
 		}
 	})
 }

@@ -155,7 +155,7 @@ check:
 		parts := strings.Fields(c.request)
 		addr, _ := netip.ParseAddr(parts[3])
 		certain, possible := domain.Descriptors(&HTTPRequest{Method: parts[0], Host: parts[1], URI: parts[2], Address: addr, Header: c.header})
-		if got := append(certain, possible...); fmt.Sprint(got) != c.want {
+		if got := entriesOfAll(append(certain, possible...)); fmt.Sprint(got) != c.want {
 			t.Errorf("%s %v: got %v", c.request, c.header, got)
 		}
 	}

@@ -28,7 +28,7 @@ var options = []option{
 	{"key-prefix", "TEXT", "CACHE_KEY_PREFIX", "", "gate:", "the beginning of every stored key"},
 	{"deny-cache", "", "", "LOCAL_CACHE_SIZE_IN_BYTES", "", "repeat a refusal for up to a second without asking the store"},
 	{"host", "HOST", "HOST", "GRPC_HOST", loopback, "the address for HTTP and gRPC"},
-	{"port", "PORT", "PORT", "", "8080", "the port for /json, /check and /healthcheck"},
+	{"port", "PORT", "PORT", "", "8080", "the port for /json, /check, /charge and /healthcheck"},
 	{"grpc-port", "PORT", "GRPC_PORT", "GRPC_UDS", "8081", "the port for gRPC"},
 	{"debug-host", "HOST", "DEBUG_HOST", "", loopback, "the address of the debug port"},
 	{"debug-port", "PORT", "DEBUG_PORT", "", "6070", "the port for /rlconfig, /metrics and /debug/pprof/"},

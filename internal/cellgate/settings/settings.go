@@ -44,7 +44,7 @@ type Ignored struct {
 
 // Listen says where requests arrive. Addresses are host:port, and port 0 picks a free one.
 type Listen struct {
-	HTTP  string // /json, /check and /healthcheck
+	HTTP  string // /json, /check, /charge and /healthcheck
 	Debug string // /rlconfig, /metrics and profiles
 
 	GRPCNetwork string // "tcp" or "unix"

@@ -1,0 +1,111 @@
+package compat_test
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const (
+	exampleBudget = "--rules=../deploy/cellgate/budget.yaml"
+	demoKey       = "X-Api-Key: demo"
+)
+
+var nginxBudget = proxyKind{
+	program: "nginx", files: []string{"nginx-budget.conf"}, timeout: "100ms",
+	arguments: "-p DIR -e stderr -c DIR/nginx-budget.conf",
+}
+
+// longChargeTimeouts is the edit that lets a charge outlast a pause of the machine.
+var longChargeTimeouts = []string{"timeout 1s", "timeout 60s"}
+
+// charged waits until so many tokens are charged in all. nginx sends a cost after the response.
+func (g *gateProcess) charged(tokens float64) {
+	g.t.Helper()
+	waitFor(g.t, fmt.Sprint(tokens, " tokens are charged"), func() bool {
+		return g.metric("ratelimit_service_rate_limit_total_hits") == tokens
+	})
+}
+
+func (p *frontProxy) wantTokens(reply proxyReply, name string, tokens int) {
+	p.t.Helper()
+	if got := reply.header.Get("RateLimit"); !strings.HasPrefix(got+";", fmt.Sprintf("%q;r=%d;", name, tokens)) {
+		p.t.Errorf("RateLimit is %q, want %d tokens of %s", got, tokens, name)
+	}
+}
+
+func TestCellgateNginxBudget(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	p, g := nginxBudget.startWithCellgate(t, []string{exampleBudget}, longChargeTimeouts...)
+
+	// A client chooses neither its cost nor its name, and reaches none of cellgate's routes.
+	claims := []string{demoKey, "X-Cellgate-Cost: 1", "X-Cost: 1", "X-Customer: other"}
+	p.refuses(401, "GET /", claims[1:]...)
+	p.refuses(404, "POST /_cellgate_charge", claims...)
+	p.passes(200, "POST /charge?cost=0", claims...)
+
+	// A success without a proper cost is reported, and an error without one is not.
+	p.passes(500, "GET /?cost=none&status=500", claims...)
+	p.passes(200, "GET /?cost=none", claims...)
+	p.passes(200, "GET /?cost=many", claims...)
+	g.logs("cost=none")
+	g.logs("cost=many")
+	if n := g.metric(`cellgate_misconfigured_requests_total{reason="bad_cost"`); n != 2 {
+		t.Errorf("%v bad costs, want 2", n)
+	}
+
+	p.wantTokens(p.passes(200, "POST /?cost=600 a prompt", claims...), "tokens", 1000)
+	g.charged(600)
+	p.wantTokens(p.passes(500, "GET /?cost=600&status=500", claims...), "tokens", 400)
+	g.charged(1200)
+	third := p.refuses(429, "POST /?cost=600 a prompt", claims...)
+	if p.wantTokens(third, "tokens", 0); third.header.Get("Retry-After") == "" {
+		t.Error("there is no Retry-After")
+	}
+
+	g.kill()
+	p.passes(200, "POST /?cost=600 a prompt", demoKey)
+}
+
+func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	arrived, gone := make(chan struct{}), make(chan struct{})
+	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		close(arrived)
+		select {
+		case <-gone:
+		case <-t.Context().Done():
+		}
+		w.Header().Set("X-Cost", "600")
+		w.Write(make([]byte, 1<<20))
+	}))
+	t.Cleanup(application.Close)
+	kind := nginxBudget
+	_, kind.application, _ = net.SplitHostPort(application.Listener.Addr().String())
+	p, g := kind.startWithCellgate(t, []string{exampleBudget}, longChargeTimeouts...)
+
+	conn, err := net.Dial("tcp", strings.TrimPrefix(p.url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: a\r\n"+demoKey+"\r\n\r\n")
+	waitFor(t, "the request reaches the application", func() bool {
+		select {
+		case <-arrived:
+			return true
+		default:
+			return false
+		}
+	})
+	conn.Close()
+	p.refuses(401, "GET /") // nginx has seen the first connection end by now
+	close(gone)
+	g.charged(600)
+}
