@@ -27,7 +27,7 @@ const (
 
 // argumentTypes has the types of the words that are not plain strings, by name. A name means the same in all commands.
 var argumentTypes = map[string]string{
-	"key": TypeKey, "newkey": TypeKey, "source": TypeKey, "destination": TypeKey, "pattern": "pattern",
+	"key": TypeKey, "identity": TypeKey, "newkey": TypeKey, "source": TypeKey, "destination": TypeKey, "pattern": "pattern",
 	"unix-time-seconds": "unix-time", "unix-time-milliseconds": "unix-time",
 	"max_burst": "integer", "count": "integer", "period": "integer", "period_ms": "integer", "quantity": "integer",
 	"limit": "integer", "ttl_ms": "integer", "max_wait_ms": "integer",

@@ -6,7 +6,7 @@ import (
 )
 
 // rows are the commands in the order in which COMMAND lists them; all also has their subcommands, by Index.
-var rows, all = complete(slices.Concat(throttleRows, stringRows, keyRows, keyspaceRows, transactionRows, scriptRows, connectionRows,
+var rows, all = complete(slices.Concat(throttleRows, policyRows, stringRows, keyRows, keyspaceRows, transactionRows, scriptRows, connectionRows,
 	replicationRows, clusterRows, aclRows, serverRows, measuringRows, pubsubRows, processRows))
 
 // complete fills in what follows from other rows and from a row's position.

@@ -64,6 +64,7 @@ type Network struct {
 // Access says what users may do.
 type Access struct {
 	RequirePass            string
+	PolicyFile             string
 	ACLFile                string
 	ACLLogMaxLen           int64
 	ACLPubSubDefault       string // allchannels or resetchannels

@@ -68,6 +68,8 @@ var working = []directive{
 	{name: "tls-session-caching", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.TLS.SessionCaching }},
 
 	{name: "requirepass", secret: true, kind: anyText, help: "password of the default user", field: func(c *Config) any { return &c.RequirePass }},
+	{name: "policy-file", kind: anyText, when: atStart, help: "the file of limits that CL.CHECK knows by name",
+		field: func(c *Config) any { return &c.PolicyFile }},
 	{name: "aclfile", kind: anyText, when: atStart, field: func(c *Config) any { return &c.ACLFile }},
 	{name: "acllog-max-len", kind: long, value: "128", field: func(c *Config) any { return &c.ACLLogMaxLen }},
 	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, value: "resetchannels", field: func(c *Config) any { return &c.ACLPubSubDefault }},

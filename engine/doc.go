@@ -35,7 +35,7 @@
 //
 // A caller with a limit compares UsedBytes with it between operations and calls Pack, and then Evict, while it is above: a few steps in
 // a pass, since each takes some 50 µs. Sweep then gives the system what is free. Between two passes UsedBytes can grow only by what
-// their new keys need, and by the rebuild of the segments that those fill. Evict spares permits, so a caller that has any must refuse
+// their new keys need, and by the rebuild of the segments that those fill. Evict spares permits and assignments, so a caller that has any must refuse
 // new keys once SparedBytes is above the limit.
 //
 // # Files

@@ -112,8 +112,7 @@ func (e *Engine) Announce(key *Key) {
 	}
 	key.place = e.preload.Add(e.databases[key.DB], key.Hash, key.Bytes)
 	if e.hasStrings(key.DB) {
-		e.stringPreload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
-		e.preloads = true
+		e.AnnounceString(key)
 	}
 }
 

@@ -37,6 +37,24 @@ func (e *Engine) findString(key *Key) (entry keyspace.StringEntry, data []byte) 
 	return entry, data
 }
 
+// PeekString returns the value of a live key that is not a TAT, or nil. It counts neither as a hit nor
+// as a miss. The bytes belong to the engine, and are valid until it changes.
+func (e *Engine) PeekString(key *Key) []byte {
+	_, data := e.findString(key)
+	return data
+}
+
+// AnnounceString is Announce for a key that only PeekString will look up.
+func (e *Engine) AnnounceString(key *Key) {
+	if e.hasStrings(key.DB) {
+		if e.stringPreload.Full() {
+			e.Preload()
+		}
+		e.stringPreload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
+		e.preloads = true
+	}
+}
+
 // storeString stores a value that is not a TAT. The entry is what stringEntry returns for the key.
 func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64) {
 	wasLive := e.lives(entry)
@@ -50,7 +68,8 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 			e.TellReclaimed(e.reclaimed)
 		}
 	}
-	if limitstate.IsPermits(value) { // an evicted permit would admit a second holder
+	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
+	if limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
 		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
 	} else {
 		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())

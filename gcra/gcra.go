@@ -71,6 +71,10 @@ type Limit struct {
 	Unit     Unit
 	Window   bool // count in windows of one Period, instead of refilling all the time
 
+	// SolePeriod says that the key has never been used with another period. A fixed window then takes
+	// any number for its usage, so that usage survives however far Count is lowered.
+	SolePeriod bool
+
 	// These two mean nothing unless Window is set.
 	Kind     WindowKind
 	Calendar *Calendar // if set, it takes the place of Period; only for Fixed windows

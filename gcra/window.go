@@ -104,7 +104,7 @@ func (l *Limit) windowAt(now int64) window {
 		w.most = length.nanos
 	}
 	w.plausible = w.most
-	if overdraft := (span{nanos: uint64(l.Count)}).times(maxOverdraftRatio); overdraft.shorterThan(w.most) {
+	if overdraft := (span{nanos: uint64(l.Count)}).times(maxOverdraftRatio); !l.SolePeriod && overdraft.shorterThan(w.most) {
 		w.plausible = min(w.most, max(maxSmallCount, overdraft.nanos))
 	}
 	return w

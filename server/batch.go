@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -35,7 +36,8 @@ type call struct {
 	command *operation       // nil if the command is refused, with err as the reply
 	key     engine.Key       // the first key
 	args    [][]byte         // all words; nil for a usual CL.MTHROTTLE; not kept if the command has a decide function
-	several []engine.Request // of CL.MTHROTTLE and CL.MPROBE; otherwise nil
+	several []engine.Request // of CL.MTHROTTLE, CL.MPROBE, and CL.CHECK and CL.CHARGE in a batch; otherwise nil
+	check   *policycmd.Check // of the last two, if several is set
 	shard   int
 	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
 
@@ -66,6 +68,7 @@ type batch struct {
 	outstanding int              // parcels sent but not yet returned
 	furtherKeys int              // beyond the first, over all calls
 	requests    []engine.Request // of the calls that have several limits
+	checks      policycmd.Batch  // of the calls on policies
 	ownWords    bool             // a call has words that are not in input, and may be large
 	spent       time.Duration    // on executing the calls
 	view        *cluster.View    // by which the gate has judged the calls

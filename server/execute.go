@@ -68,14 +68,14 @@ func (l *loop) executeOwn(b *batch, calls []call) {
 	again := b.mustJudgeAgain(l.server)
 	for i := range calls {
 		if again && calls[i].shard == l.index {
-			b.judgeAgain(l.server, &calls[i], e)
+			b.judgeAgain(l.server, &calls[i])
 		}
 		switch c := &calls[i]; {
 		case c.shard != l.index:
 		case c.several == nil:
 			e.Announce(&c.key)
 		default:
-			announceAll(e, c.several)
+			c.announceAll(e)
 		}
 	}
 	e.Preload()
@@ -169,12 +169,12 @@ func (l *loop) executeParcel(p *parcel, of *loop) {
 	for calls := range slices.Chunk(p.calls, p.batch.callsAtOnce()) {
 		for _, c := range calls {
 			if again {
-				p.batch.judgeAgain(l.server, c, e)
+				p.batch.judgeAgain(l.server, c)
 			}
 			if c.several == nil {
 				e.Announce(&c.key)
 			} else {
-				announceAll(e, c.several)
+				c.announceAll(e)
 			}
 		}
 		e.Preload()

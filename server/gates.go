@@ -161,10 +161,10 @@ func judgeSlot(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
 	verdict := l.view.Judge(&r)
 	switch {
 	case byScripts && verdict.Looks:
-		verdict.Refusal = l.missing(&r, appendKeys(nil, cmd, words))
+		verdict.Refusal = l.missing(&r, appendStoredKeys(nil, cmd, words))
 	case verdict.Looks:
 		l.looks = &r
-		moves, long := l.server.migrator.InTransit(l.keysOfRequest(c, cmd, words), l.now)
+		moves, long := l.server.migrator.InTransit(keysOfRequest(c, cmd, words, appendStoredKeys), l.now)
 		switch {
 		case long:
 			verdict.Refusal = cluster.ErrTryAgain

@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
@@ -41,6 +42,16 @@ var ownHandlers = map[string]handler{
 	"cl.release":   {keyed: releasePermit, arguments: "<key> <id>"},
 	"cl.inspect":   {keyed: inspect, arguments: limitArguments},
 	"cl.top":       {local: top},
+
+	"cl.check":    onIdentity((*policycmd.Service).Check, "<id> <policy> <quantity> [<policy> <quantity> ...]").prepared(false),
+	"cl.charge":   onIdentity((*policycmd.Service).Charge, "<id> <policy> <quantity>").prepared(true),
+	"cl.usage":    onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]"),
+	"cl.reset":    onIdentity((*policycmd.Service).Reset, "<id> [<policy>]"),
+	"cl.unassign": onIdentity((*policycmd.Service).Unassign, "<id> PLAN | LIMIT <policy> <limit> | BLOCK | EXEMPT"),
+	"cl.assign": onIdentity((*policycmd.Service).Assign,
+		"<id> PLAN <name> | LIMIT <policy> <limit> <rule> | BLOCK | EXEMPT [EX <seconds> | EXAT <unix-time>]"),
+	"cl.policy|list": {local: policyList},
+	"cl.policy|load": {local: policyLoad},
 
 	"keys":         {local: keys},
 	"scan":         {local: scan},

@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/peer"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
@@ -58,6 +59,11 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	if err := s.users().LoadUsers(&config); err != nil {
 		return nil, err
 	}
+	policies, err := policycmd.New(config.Path(config.PolicyFile), s.shards, log)
+	if err != nil {
+		return nil, err
+	}
+	s.policies = policies
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {
 		return nil, err
 	}

@@ -24,6 +24,8 @@ type handler struct {
 	// own is like local, for a command that acts on the connection itself or that scripts may not call for another reason.
 	own func(l *loop, c *conn, args [][]byte, w *resp.Writer)
 
+	isOnIdentity bool // the key is an identity, which stands for the keys that package policy derives
+
 	unit      gcra.Unit // of the periods and waits of a command on a limit
 	arguments string    // of a CL. command, for the error that shows its usage; "": those of a limit and a quantity
 }

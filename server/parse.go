@@ -130,7 +130,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		l.addDecision(b, c, cmd, words)
 		l.markLooking(b)
 	case cmd.keyed != nil:
-		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
+		key := l.server.shards.Key(c.db, cmd.firstKey(words))
 		if l.oneShard(cmd, words, key) {
 			l.addKeyed(b, c, cmd, words, key)
 			l.markLooking(b)
@@ -259,10 +259,10 @@ func (l *loop) runLocal(c *conn, cmd *operation, words [][]byte) {
 
 // runLooking is runLocal for a command on keys of a slot that moves.
 func (l *loop) runLooking(c *conn, cmd *operation, words [][]byte) {
-	r, keys := l.looks, l.keysOfRequest(c, cmd, words)
+	r := l.looks
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.server.shards.All(), func() {
-			if refusal := l.missing(r, keys); refusal != "" {
+			if refusal := l.missing(r, keysOfRequest(c, cmd, words, l.server.appendKeysToFind)); refusal != "" {
 				if cmd.Name == "exec" {
 					c.endTransaction()
 					l.unwatch(c)
@@ -279,7 +279,7 @@ func (l *loop) runLooking(c *conn, cmd *operation, words [][]byte) {
 // node if one of its commands is redirected, but not if only EXEC is. EXEC looks again, at all keys.
 func (l *loop) judgeQueued(c *conn, cmd *operation, words [][]byte) (err error) {
 	l.exclusively(l.server.shards.All(), func() {
-		if refusal := l.missing(l.looks, l.keysOfRequest(c, cmd, words)); refusal != "" {
+		if refusal := l.missing(l.looks, keysOfRequest(c, cmd, words, l.server.appendKeysToFind)); refusal != "" {
 			err = redirection(refusal)
 		}
 	})

@@ -21,15 +21,22 @@ func (s *Server) ReloadTLS(options TLSOptions) error {
 	return err
 }
 
-// Reload reloads the certificates, on SIGHUP. It tells systemd when that is done, for units with Type=notify-reload.
+// Reload reloads the certificates and the policy file, on SIGHUP. It tells systemd when that is done, for units with Type=notify-reload.
 func (s *Server) Reload() {
 	if s.store.IsLoading() { // READY would also mean that loading is done
-		s.reloadCertificates()
+		s.reloadFiles()
 		return
 	}
 	process.TellSupervisor(s.config(), s.log, fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d\n", process.MonotonicMicros()))
-	s.reloadCertificates()
+	s.reloadFiles()
 	process.TellSupervisor(s.config(), s.log, process.IsReady)
+}
+
+func (s *Server) reloadFiles() {
+	s.reloadCertificates()
+	if s.policies.HasFile() {
+		_ = s.policies.Reload() // it logs a fault
+	}
 }
 
 // reloadCertificates reads the files of the tls- directives again, for new connections. If that fails, it logs a warning and

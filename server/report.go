@@ -23,6 +23,7 @@ func (s *Server) report() *info.Source {
 		RunID:       s.runID,
 		Stats:       &s.stats,
 		MemoryWatch: &s.memory,
+		Policies:    s.policies,
 		Connections: s.reportConnections,
 		Channels:    s.reportChannels,
 		Memory:      s.reportMemory,

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -23,7 +24,7 @@ func (r redirection) Error() string { return string(r) }
 
 // requestOf describes a command by its keys, or EXEC by those of all that it is to carry out.
 func (l *loop) requestOf(c *conn, cmd *operation, words [][]byte) (r cluster.Request, hasKeys bool) {
-	keys := l.keysOfRequest(c, cmd, words)
+	keys := keysOfRequest(c, cmd, words, appendKeys)
 	if len(keys) == 0 {
 		return r, false
 	}
@@ -36,8 +37,9 @@ func (l *loop) requestOf(c *conn, cmd *operation, words [][]byte) (r cluster.Req
 	return r, true
 }
 
-// keysOfRequest returns the keys of a command, or for EXEC those of all that it is to carry out.
-func (l *loop) keysOfRequest(c *conn, cmd *operation, words [][]byte) (keys [][]byte) {
+// keysOfRequest returns the keys of a command, or for EXEC those of all that it is to carry out, as
+// appendKeys finds them.
+func keysOfRequest(c *conn, cmd *operation, words [][]byte, appendKeys func([][]byte, *operation, [][]byte) [][]byte) (keys [][]byte) {
 	if cmd.Name != "exec" || c.multi == nil {
 		return appendKeys(nil, cmd, words)
 	}
@@ -59,6 +61,27 @@ func appendKeys(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
 	return keys
 }
 
+// appendStoredKeys is appendKeys, except that an identity is replaced by the prefix of its keys.
+func appendStoredKeys(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
+	if cmd.isOnIdentity {
+		return append(keys, policy.AppendPrefix(nil, words[cmd.Keys.First]))
+	}
+	return appendKeys(keys, cmd, words)
+}
+
+// appendKeysToFind is appendStoredKeys for a caller who has the keys' shard. A script's key may be an
+// identity, so a script stays on this node while an identity of that name does.
+func (s *Server) appendKeysToFind(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
+	first := len(keys)
+	keys = appendStoredKeys(keys, cmd, words)
+	for i := first; i < len(keys) && cmd.Keys.CountedAt > 0 && s.policies.HasFile(); i++ {
+		if prefix := policy.AppendPrefix(nil, keys[i]); s.migrator.IsHere(s.shards.Key(0, prefix)) {
+			keys[i] = prefix
+		}
+	}
+	return keys
+}
+
 // isTLS reports whether a client has come to the port for TLS, and so has to be sent to such ports.
 func (s *Server) isTLS(c *conn) bool {
 	port := s.config().TLSPort
@@ -76,7 +99,7 @@ func (l *loop) missing(r *cluster.Request, keys [][]byte) (refusal string) {
 	}
 	missing := 0
 	for _, each := range keys {
-		if key := l.server.shards.Key(0, each); !l.server.shards.EngineOf(key).Live(key) {
+		if !l.server.migrator.IsHere(l.server.shards.Key(0, each)) {
 			missing++
 		}
 	}
@@ -97,7 +120,7 @@ func (l *loop) servesWith(hash, first uint64) bool {
 func (b *batch) mustJudgeAgain(s *Server) bool { return b.looks || b.view != s.view.Load() }
 
 // judgeAgain refuses a call that is not for this node, or not any more. The caller has the call's shard.
-func (b *batch) judgeAgain(s *Server, c *call, e *engine.Engine) {
+func (b *batch) judgeAgain(s *Server, c *call) {
 	view := s.view.Load()
 	if c.err != nil || c.command == nil || view == nil {
 		return
@@ -109,7 +132,7 @@ func (b *batch) judgeAgain(s *Server, c *call, e *engine.Engine) {
 		missing, keys, moves := 0, 0, false
 		c.eachKey(s, func(key engine.Key) {
 			keys++
-			if !e.Live(key) {
+			if !s.migrator.IsHere(key) {
 				missing++
 			}
 			if isMoving, _ := s.migrator.InTransit([][]byte{key.Bytes}, 0); isMoving { // since the gate has looked
@@ -130,6 +153,10 @@ func (b *batch) judgeAgain(s *Server, c *call, e *engine.Engine) {
 
 // eachKey calls visit for all keys of the call.
 func (c *call) eachKey(s *Server, visit func(key engine.Key)) {
+	if c.command.isOnIdentity {
+		visit(s.shards.Key(c.key.DB, policy.AppendPrefix(nil, c.args[1])))
+		return
+	}
 	if c.several != nil {
 		for i := range c.several {
 			visit(c.several[i].Key)

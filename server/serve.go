@@ -22,6 +22,9 @@ func (s *Server) Serve() error {
 		port := s.openWeb()
 		defer port.Close()
 	}
+	if s.policies.HasFile() {
+		s.keepers.Go(s.watchPolicies)
+	}
 	var failed error
 	s.keepers.Go(func() {
 		if failed = s.bringUp(); failed != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -40,6 +41,7 @@ type Server struct {
 	commands *operations
 	short    shortCommands
 	scripts  *script.Runtime
+	policies *policycmd.Service
 
 	store       *storage.Store
 	keys        keycmd.Env

@@ -21,10 +21,14 @@ const (
 	keptRequests = usualLimits * batchCalls
 )
 
-// announceAll makes the engine preload the memory that looking up the keys needs.
-func announceAll(e *engine.Engine, requests []engine.Request) {
-	for i := range requests {
-		e.Announce(&requests[i].Key)
+// announceAll makes the engine preload the memory that looking up the call's keys needs.
+func (c *call) announceAll(e *engine.Engine) {
+	if c.command.isOnIdentity {
+		c.check.Announce(e)
+		return
+	}
+	for i := range c.several {
+		e.Announce(&c.several[i].Key)
 	}
 }
 
@@ -53,9 +57,10 @@ func appendLimit(words [][]byte, limit *gcra.Limit, quantity int64) [][]byte {
 
 // forgetRequests makes the memory ready for other calls.
 func (b *batch) forgetRequests() {
-	if len(b.requests) == 0 {
+	if len(b.requests) == 0 && b.checks.IsEmpty() {
 		return
 	}
+	b.checks.Reset()
 	for i := range b.calls {
 		b.calls[i].several = nil
 	}

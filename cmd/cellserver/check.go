@@ -3,11 +3,15 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
@@ -17,7 +21,8 @@ const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..."
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
-// it can't read. With --limits-only it counts plain strings as left out, as that directive does.
+// it can't read. With --limits-only it counts plain strings as left out, as that directive does. It also
+// validates policy files.
 func check(args []string) error {
 	var paths []string
 	fix := false
@@ -40,6 +45,12 @@ func check(args []string) error {
 	bad := 0
 	var unread []error
 	for _, path := range paths {
+		if content, isPolicies := readPolicyFile(path); isPolicies {
+			if !checkPolicies(path, content) {
+				bad++
+			}
+			continue
+		}
 		checked, err := persistence.CheckInto(vfs.OS{}, path, fix, options, persistence.DiscardLike(server.KeepsString))
 		if err != nil {
 			unread = append(unread, err)
@@ -56,4 +67,34 @@ func check(args []string) error {
 		unread = append(unread, fmt.Errorf("%d of the files can't be loaded", bad))
 	}
 	return errors.Join(unread...)
+}
+
+// dataFile matches the name of an RDB file, an AOF or a manifest, and dataStart its first bytes.
+var (
+	dataFile  = regexp.MustCompile(`\.(rdb|aof|manifest)\b`)
+	dataStart = regexp.MustCompile(`^(REDIS\d|VALKEY\d|\*|#TS:|file \S+ seq )`)
+)
+
+// readPolicyFile returns the content of a file that is none of those that a server writes.
+func readPolicyFile(path string) (content string, isPolicies bool) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", false
+	}
+	defer file.Close()
+	start, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
+	return string(start), err == nil && !dataFile.MatchString(filepath.Base(path)) && !dataStart.Match(start)
+}
+
+func checkPolicies(path, content string) (ok bool) {
+	set, err := policy.Parse(path, content)
+	if err != nil {
+		fmt.Println(err)
+		return false
+	}
+	for _, warning := range set.Warnings {
+		fmt.Println("warning:", warning)
+	}
+	fmt.Printf("%s: %d policies, %d plans, digest %s\n", path, len(set.Policies), len(set.Plans), set.Digest)
+	return true
 }

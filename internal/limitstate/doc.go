@@ -11,6 +11,8 @@
 //	SLIDING   kind 'S' | period in ns | end of the window | previous uvarint | current uvarint
 //	LOG       kind 'L' | 1 to 2,000 times, oldest first: one for each token taken
 //	permits   kind 'P' | 1 to 1,000 of (deadline | XXH64 of the holder's id), soonest first
+//	assigned  kind 'A' | 1 to 64 of (end in ms, uvarint, 0 for none | subject | value), by subject;
+//	          subject and value each follow a byte with their length
 //
 // The first two bytes are not UTF-8, so no text is mistaken for a state. Clients can store any
 // bytes, so every call checks the whole value, and answers ErrWrongType unless it is a sound state
@@ -42,5 +44,6 @@
 //	limit.go           Throttle, Take and Debit, on either kind of counter
 //	sliding.go log.go  the two counters
 //	permits.go         Acquire, Renew and Release
+//	assignments.go     what package policy keeps for an identity
 //	expiry.go          when the copy of a state may expire
 package limitstate

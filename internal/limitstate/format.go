@@ -21,6 +21,8 @@ const (
 	Sliding Kind = 'S'
 	Log     Kind = 'L'
 	Permits Kind = 'P'
+
+	Assignments Kind = 'A'
 )
 
 const (
@@ -58,6 +60,8 @@ func KindOf(value []byte) Kind {
 		_, err = decodeLog(value)
 	case Permits:
 		_, err = decodePermits(value)
+	case Assignments:
+		_, err = DecodeAssignments(nil, value, Lasting)
 	}
 	if err != nil {
 		return None
@@ -71,11 +75,11 @@ func IsPermits(value []byte) bool {
 }
 
 // PutBack returns a state as it would be if everything had happened that much earlier. The windows
-// of a sliding counter stay aligned, so it moves by whole periods. Any other value is returned as
-// it is.
+// of a sliding counter stay aligned, so it moves by whole periods. Assignments, whose ends
+// are dates that someone has chosen, and any other value are returned as they are.
 func PutBack(value []byte, nanos int64) []byte {
 	kind := KindOf(value)
-	if kind == None || nanos <= 0 {
+	if kind == None || kind == Assignments || nanos <= 0 {
 		return value
 	}
 	var c Change

@@ -30,4 +30,6 @@ var Handlers = map[string]Handler{
 	"latency|help": help,
 	"memory|help":  help,
 	"pubsub|help":  help,
+
+	"cl.policy|help": help,
 }

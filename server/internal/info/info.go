@@ -30,6 +30,7 @@ var infoSections = []infoSection{
 	{"Errorstats", false, infoErrorStats},
 	{"Latencystats", true, infoLatencyStats},
 	{"Cluster", false, infoCluster},
+	{"Policies", false, infoPolicies},
 	{"Keyspace", false, infoKeyspace},
 }
 
@@ -48,7 +49,7 @@ func (s *Source) Info(args [][]byte, w *resp.Writer) {
 	t := s.Stats.Collect()
 	var b strings.Builder
 	for _, section := range infoSections {
-		if !section.wantedIn(args[1:]) {
+		if !section.wantedIn(args[1:]) || section.title == "Policies" && !s.HasPolicies() {
 			continue
 		}
 		if b.Len() > 0 {
@@ -58,4 +59,16 @@ func (s *Source) Info(args [][]byte, w *resp.Writer) {
 		section.write(s, t, &b)
 	}
 	w.Verbatim("txt", b.String())
+}
+
+// HasPolicies reports whether the server has a policy file.
+func (s *Source) HasPolicies() bool { return s.Policies != nil && s.Policies.HasFile() }
+
+func infoPolicies(s *Source, _ *stats.Totals, b *strings.Builder) {
+	status, lastLoad := s.Policies.Status(), "ok"
+	if status.LoadFailed {
+		lastLoad = "err"
+	}
+	fmt.Fprintf(b, "policy_digest:%s\r\npolicies:%d\r\npolicy_last_load_status:%s\r\n", status.Digest, status.Policies, lastLoad)
+	fmt.Fprintf(b, "policy_blocked_calls:%d\r\npolicy_unknown_plans:%d\r\n", status.Blocked, status.Unknown)
 }

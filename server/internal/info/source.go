@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -20,6 +21,7 @@ type Source struct {
 	RunID       string
 	Stats       *stats.Registry
 	MemoryWatch *process.MemoryWatch
+	Policies    *policycmd.Service // may be nil
 
 	Connections func() Connections
 	Channels    func() Channels

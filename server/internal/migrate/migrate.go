@@ -38,7 +38,7 @@ func (g *Migrator) depart(of *shard.Shard, now int64, m *Migration, names [][]by
 		m.peer = owner.ID
 	}
 	of.Engine().Advance(now)
-	bytes := 0
+	bytes, identities := 0, g.keysOfIdentities(names)
 	for i, each := range names {
 		if bytes >= batchBytes {
 			return moving, names[i:]
@@ -46,10 +46,16 @@ func (g *Migrator) depart(of *shard.Shard, now int64, m *Migration, names [][]by
 		if isMoving, _ := g.transit.has([][]byte{each}, now); isMoving {
 			continue
 		}
-		if v, live := of.Engine().Value(g.Shards.Key(0, each)); live {
-			g.transit.begin(each, now)
-			moving = append(moving, &movingKey{name: string(each), value: v.Clone()})
-			bytes += len(v.Bytes)
+		together := names[i : i+1]
+		if keys := identities[string(unitOf(each))]; keys != nil {
+			together = keys
+		}
+		for _, key := range together {
+			if v, live := of.Engine().Value(g.Shards.Key(0, key)); live {
+				g.transit.begin(key, now)
+				moving = append(moving, &movingKey{name: string(key), value: v.Clone()})
+				bytes += len(v.Bytes)
+			}
 		}
 	}
 	return moving, nil
@@ -62,13 +68,16 @@ func (g *Migrator) settle(of *shard.Shard, now int64, m *Migration, moving []*mo
 	e := of.Engine()
 	move, leaves := g.View().Leaves(slot.Of(m.keys[0]))
 	goesOn, stay := leaves && move == m.move, false
+	kept := make(map[string]bool) // by unit: an identity keeps all its keys if it keeps one
 	for _, each := range moving {
-		key := g.Shards.Key(0, []byte(each.name))
-		v, live := e.Value(key)
-		switch hasChanged := live && !isSame(v, each.value); {
-		case !goesOn || hasChanged:
-			stay = true
-		case each.arrived && !m.copies:
+		v, live := e.Value(g.Shards.Key(0, []byte(each.name)))
+		stays := !goesOn || live && !isSame(v, each.value)
+		if stay = stay || stays; stays || !each.arrived || m.copies {
+			kept[string(unitOf([]byte(each.name)))] = true
+		}
+	}
+	for _, each := range moving {
+		if key := g.Shards.Key(0, []byte(each.name)); !kept[string(unitOf(key.Bytes))] {
 			e.Delete(key)
 		}
 		g.transit.end(each.name)

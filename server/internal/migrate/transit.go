@@ -13,6 +13,7 @@ import (
 const transitPatience = 500 * time.Millisecond
 
 // transit has the keys that are on their way, with the time when each was sent, by the store's clock.
+// The keys of an identity count as one.
 type transit struct {
 	mu   sync.Mutex
 	keys map[string]int64
@@ -24,13 +25,13 @@ func (t *transit) begin(key []byte, now int64) {
 	if t.keys == nil {
 		t.keys = make(map[string]int64)
 	}
-	t.keys[string(key)] = now
+	t.keys[string(unitOf(key))] = now
 }
 
 func (t *transit) end(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.keys, key)
+	delete(t.keys, string(unitOf([]byte(key))))
 }
 
 // has reports whether one of the keys is on its way, and whether it takes long.
@@ -38,7 +39,7 @@ func (t *transit) has(keys [][]byte, now int64) (moves, long bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, key := range keys {
-		if since, found := t.keys[string(key)]; found {
+		if since, found := t.keys[string(unitOf(key))]; found {
 			moves, long = true, long || now-since > int64(transitPatience)
 		}
 	}

@@ -1,0 +1,24 @@
+// Package policy has what the server knows of policies before it decides: the policy file, the names
+// of an identity's keys, and which limits apply to an identity. It does no I/O.
+//
+// # Terms
+//
+// A policy is a named list of limits. A plan replaces some of them, by name. An identity is whoever is
+// limited, and is any bytes. An assignment gives an identity a plan, an override of one limit, a block
+// or an exemption, for good or until a time. A ban is a block in one policy that a refusal has caused.
+//
+// # Stored keys
+//
+// These names are a stored format, and must not change:
+//
+//	cl:{acme}                        the assignments, in the format of package limitstate
+//	cl:{acme}:api:minute:100/1m      a bucket, by its rate
+//	cl:{acme}:api:month:w/month      a window, by its period; s/ is a sliding counter, and l/ a log
+//	cl:{acme}:login:ban              a ban: a TAT, which is its end
+//
+// No name has the plan, and only a bucket's has the count, so usage survives a change of either.
+//
+// An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
+// has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,
+// cl:{tag}(hex). No such prefix begins with another, so no identity reaches another's keys.
+package policy

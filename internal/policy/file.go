@@ -1,0 +1,219 @@
+package policy
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/textfile"
+)
+
+const (
+	// MaxFileBytes and maxLines bound the time and memory of a load, and the number of metrics.
+	MaxFileBytes = 4 << 20
+	maxLines     = 20_000
+	// maxLimits is how many names the limits of one policy may have. Four such policies fit one call.
+	maxLimits = 16
+	// maxPlans is per policy. CL.RESET looks for the counters of each.
+	maxPlans     = 256
+	maxNameBytes = 64
+)
+
+// Parse reads a policy file. An error, like a warning, begins with the file's name and the line.
+func Parse(name, content string) (*Set, error) {
+	if len(content) > MaxFileBytes {
+		return nil, fmt.Errorf("%s: the file is larger than 4 MiB", name)
+	}
+	if err := textfile.CheckEncoding(content); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	f := file{name: name, numbers: map[*Limit]int{}, set: &Set{policies: map[string]*Policy{}, plans: map[string]bool{}}}
+	for _, line := range textfile.Lines(content, func([]string) bool { return true }) {
+		text, _, _ := strings.Cut(line.Text, "#")
+		words := notation.Words(text)
+		if len(words) == 0 {
+			continue
+		}
+		l, err := parseLine(words)
+		if err == nil {
+			err = f.add(l, line.Number)
+		} else if invisible := textfile.Invisible(text); invisible != "" {
+			err = fmt.Errorf("%w (%s)", err, invisible)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", name, line.Number, err)
+		}
+	}
+	if len(f.set.Policies) == 0 {
+		return nil, fmt.Errorf("%s: the file has no policy", name)
+	}
+	for _, p := range f.set.Policies {
+		if err := f.complete(p); err != nil {
+			return nil, err
+		}
+	}
+	sum := sha256.Sum256([]byte(strings.Join(f.set.Lines, "\n")))
+	f.set.Digest = fmt.Sprintf("%x", sum[:8])
+	return f.set, nil
+}
+
+// parseLine reads policy[:plan] limit rule [option ...]. It leaves Fail empty unless the line has it.
+func parseLine(words []string) (l *Limit, err error) {
+	if len(words) < 3 || strings.Contains(words[1], "/") {
+		return nil, errors.New("a line needs a policy, a limit's name and a rule, as in: api minute 100/1m")
+	}
+	l = &Limit{Name: notation.Lower(words[1])}
+	var hasPlan bool
+	l.Policy, l.Plan, hasPlan = strings.Cut(notation.Lower(words[0]), ":")
+	err = cmp.Or(checkName("policy", l.Policy), checkName("limit", l.Name))
+	if hasPlan {
+		err = cmp.Or(err, checkName("plan", l.Plan))
+	}
+	if err != nil {
+		return nil, err
+	}
+	end := 3
+	for end < len(words) && !slices.Contains([]string{"ban", "shadow", "fail"}, notation.Lower(words[end])) {
+		end++
+	}
+	if l.Rule, err = notation.Parse(strings.Join(words[2:end], " ")); err != nil {
+		return nil, err
+	}
+	return l, l.setOptions(words[end:])
+}
+
+func checkName(what, name string) error {
+	if name == "" || len(name) > maxNameBytes || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_.-") != "" {
+		return fmt.Errorf("the name of a %s is 1 to 64 of a-z, 0-9, '_', '.' and '-', not %.70q", what, name)
+	}
+	return nil
+}
+
+func (l *Limit) setOptions(words []string) (err error) {
+	for len(words) > 0 {
+		option, value, used := notation.Lower(words[0]), "", 2
+		if len(words) > 1 {
+			value = words[1]
+		}
+		switch {
+		case option == "shadow" && !l.Shadow:
+			l.Shadow, used = true, 1
+		case option == "ban" && l.Ban == 0:
+			if l.Ban, err = notation.ParseDuration(value); err != nil {
+				return fmt.Errorf("the length of a ban %w", err)
+			}
+		case option == "fail" && l.Fail == "":
+			if l.Fail = notation.Lower(value); l.Fail != "local" && l.Fail != "open" && l.Fail != "closed" {
+				return fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
+			}
+		default:
+			return fmt.Errorf("unexpected %.40q: after the rule come ban, shadow and fail, once each", words[0])
+		}
+		words = words[used:]
+	}
+	if l.Shadow && l.Ban > 0 {
+		return errors.New("a shadow limit refuses nobody, so it cannot have a ban")
+	}
+	return nil
+}
+
+// A file is a Set while it is being read.
+type file struct {
+	name    string
+	set     *Set
+	numbers map[*Limit]int // of the lines
+}
+
+func (f *file) add(l *Limit, number int) error {
+	s := f.set
+	p := s.policies[l.Policy]
+	if p == nil {
+		p = &Policy{Name: l.Policy, plans: map[string][]*Limit{}}
+		s.policies[p.Name], s.Policies = p, append(s.Policies, p)
+	}
+	siblings := p.Limits
+	if l.Plan != "" {
+		siblings = p.plans[l.Plan]
+	}
+	if twin, _ := Named(siblings, []byte(l.Name)); twin != nil {
+		return fmt.Errorf("the limit %s is in line %d already", l.Name, f.numbers[twin])
+	}
+	if siblings = append(siblings, l); l.Plan == "" {
+		p.Limits = siblings
+	} else if p.plans[l.Plan] = siblings; !s.plans[l.Plan] {
+		s.plans[l.Plan], s.Plans = true, append(s.Plans, l.Plan)
+	}
+	if namesake, _ := Named(p.lines, []byte(l.Name)); namesake != nil {
+		l.Index = namesake.Index
+	} else {
+		l.Index, s.Names = len(s.Names), append(s.Names, Name{l.Policy, l.Name})
+		p.names++
+	}
+	p.lines, f.numbers[l] = append(p.lines, l), number
+	switch {
+	case len(f.numbers) > maxLines:
+		return errors.New("the file has more than 20,000 limits")
+	case p.names > maxLimits:
+		return fmt.Errorf("the policy %s has more than 16 limits", p.Name)
+	case len(p.plans) > maxPlans:
+		return fmt.Errorf("the policy %s has more than 256 plans", p.Name)
+	}
+	return nil
+}
+
+// complete gives the plans of a policy what they inherit, once all its lines are known.
+func (f *file) complete(p *Policy) error {
+	if len(p.Limits) == 0 {
+		return fmt.Errorf("%s:%d: the policy %s needs a line without a plan, for callers who have none",
+			f.name, f.numbers[p.lines[0]], p.Name)
+	}
+	for _, l := range p.lines {
+		replaced, _ := Named(p.Limits, []byte(l.Name))
+		if replaced != nil {
+			l.Fail = cmp.Or(l.Fail, replaced.Fail)
+		}
+		l.Fail = cmp.Or(l.Fail, "local")
+		if l.Ban > 0 {
+			p.BanSuffix = ":" + p.Name + ":ban"
+		}
+		if warning := l.doubt(replaced); warning != "" {
+			f.set.Warnings = append(f.set.Warnings, fmt.Sprintf("%s:%d: %s", f.name, f.numbers[l], warning))
+		}
+		l.complete()
+		f.set.Lines = append(f.set.Lines, l.String())
+	}
+	for name, own := range p.plans {
+		limits := slices.Clone(p.Limits)
+		for _, l := range own {
+			limits = replace(limits, l)
+		}
+		p.plans[name] = limits
+	}
+	return nil
+}
+
+// replace puts a limit in the place of its namesake, or else at the end.
+func replace(limits []*Limit, l *Limit) []*Limit {
+	if i := slices.IndexFunc(limits, func(old *Limit) bool { return old.Name == l.Name }); i >= 0 {
+		limits[i] = l
+		return limits
+	}
+	return append(limits, l)
+}
+
+// doubt returns why a plan's limit may be a mistake, given the policy's limit of that name, or "".
+func (l *Limit) doubt(replaced *Limit) string {
+	switch {
+	case replaced == nil:
+		return fmt.Sprintf("the policy %s has no limit %s to replace, so the plan %s adds one", l.Policy, l.Name, l.Plan)
+	case replaced.Rule.Window && shapeOf(l.Rule) != shapeOf(replaced.Rule):
+		return fmt.Sprintf("%s differs from %s in more than the count, so a change of plan starts a new count", l.Rule, replaced.Rule)
+	case replaced.Ban > 0 && l.Ban == 0:
+		return fmt.Sprintf("the plan %s has no ban, unlike the limit that it replaces", l.Plan)
+	}
+	return ""
+}

@@ -1,0 +1,71 @@
+package server
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
+)
+
+// This file connects package policycmd to loops and batches.
+
+// onIdentity makes the handler of a command whose key is an identity.
+func onIdentity(answer func(*policycmd.Service, policycmd.Call, *resp.Writer) error, arguments string) handler {
+	return handler{isOnIdentity: true, arguments: arguments, keyed: func(s *Server, c *call, w *resp.Writer) {
+		call, start := policycmd.Call{Key: c.key, Args: c.args}, len(w.Buf)
+		if c.several != nil {
+			call.Prepared = c.check
+		}
+		if err := answer(s.policies, call, w); err != nil {
+			w.Buf = w.Buf[:start]
+			w.Error(err.Error())
+		}
+	}}
+}
+
+// prepared lets a batch preload the keys of CL.CHECK or CL.CHARGE.
+func (h handler) prepared(mayRefund bool) handler {
+	h.parse = func(s *Server, b *batch, c *call) error {
+		c.check = b.checks.Add()
+		if err := s.policies.Prepare(c.check, c.key.DB, c.args, mayRefund); err != nil {
+			return err
+		}
+		c.several = c.check.Requests
+		b.furtherKeys += len(c.several)
+		return nil
+	}
+	return h
+}
+
+// firstKey returns a name that has the shard and the slot of a command's first key. The keys of an
+// identity have the shard of their hash tag, which for some identities is not their own.
+func (c *operation) firstKey(words [][]byte) []byte {
+	if c.isOnIdentity {
+		return policy.Tag(words[c.Keys.First])
+	}
+	return words[c.Keys.First]
+}
+
+func policyList(l *loop, _ *session, _ [][]byte, w *resp.Writer) { l.server.policies.List(w) }
+
+// policyLoad reads the file away from the loop, which a large file or a slow disk would hold up.
+func policyLoad(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+	if l.refusesInStep(w) {
+		return
+	}
+	policies := l.server.policies
+	l.inBackground(args, w, func() func(w *resp.Writer) {
+		if err := policies.Reload(); err != nil {
+			return func(w *resp.Writer) { w.Error(err.Error()) }
+		}
+		return (*resp.Writer).OK
+	})
+}
+
+// watchPolicies reloads the policy file within about a second of a change, until the loops end.
+func (s *Server) watchPolicies() {
+	ticker := time.NewTicker(500 * time.Millisecond)
+	defer ticker.Stop()
+	s.policies.Watch(ticker.C, s.stopped)
+}

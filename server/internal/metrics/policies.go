@@ -1,0 +1,42 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
+)
+
+// policyMetrics exports what a server with a policy file has. The file bounds the labels: an identity
+// never becomes one.
+type policyMetrics struct{ policies *policycmd.Service }
+
+var (
+	policyInfo = prometheus.NewDesc("cellserver_policy_info",
+		"1, with the digest of the policies in use. Nodes with the same policies have the same digest.", []string{"digest"}, nil)
+	policyLoadOK = prometheus.NewDesc("cellserver_policy_last_load_ok",
+		"0 if the policy file was faulty when it was last read, so that older policies are in use.", nil, nil)
+	policyDecisions = prometheus.NewDesc("cellserver_policy_decisions_total",
+		"Calls of CL.CHECK, by limit: allowed, refused, shadow (it would have refused) or banned.", []string{"policy", "limit", "result"}, nil)
+	policyBlocked = prometheus.NewDesc("cellserver_policy_blocked_total",
+		"Calls of CL.CHECK that were refused because the identity is blocked.", nil, nil)
+	policyUnknown = prometheus.NewDesc("cellserver_policy_unknown_plans_total",
+		"Calls whose plan or override is not in the policy file, so that the policy's own limits applied.", nil, nil)
+)
+
+func (p policyMetrics) Describe(to chan<- *prometheus.Desc) {
+	for _, desc := range []*prometheus.Desc{policyInfo, policyLoadOK, policyDecisions, policyBlocked, policyUnknown} {
+		to <- desc
+	}
+}
+
+func (p policyMetrics) Collect(to chan<- prometheus.Metric) {
+	status := p.policies.Status()
+	to <- prometheus.MustNewConstMetric(policyInfo, gauge, 1, status.Digest)
+	to <- prometheus.MustNewConstMetric(policyLoadOK, gauge, flag(!status.LoadFailed))
+	to <- prometheus.MustNewConstMetric(policyBlocked, counter, float64(status.Blocked))
+	to <- prometheus.MustNewConstMetric(policyUnknown, counter, float64(status.Unknown))
+	p.policies.EachCount(func(name policy.Name, result string, count uint64) {
+		to <- prometheus.MustNewConstMetric(policyDecisions, counter, float64(count), name.Policy, name.Limit, result)
+	})
+}

@@ -1,0 +1,89 @@
+package policycmd
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/shard"
+)
+
+// A Service has the policies of one server. A method that takes a key needs that key's shard. Any
+// goroutine may call the others.
+type Service struct {
+	shards  *shard.Set
+	log     *logging.Logger
+	path    string // "": the server has no policy file
+	current atomic.Pointer[loaded]
+	workers []worker // by shard
+
+	loading    sync.Mutex
+	seen       fileState // of the last load; guarded by loading
+	loadFailed atomic.Bool
+}
+
+// A worker is the memory that commands use on one shard. Only the shard's holder may use it, except
+// that anyone may read the counters.
+type worker struct {
+	index       int
+	resolver    policy.Resolver
+	assignments policy.Assignments
+	decisions   []gcra.Decision
+	enforced    []gcra.Decision
+	check       Check // of a call outside a batch
+
+	blocked, unknown atomic.Uint64
+	_                [cacheLineBytes]byte
+}
+
+const cacheLineBytes = 64
+
+// New reads the policy file, unless path is empty.
+func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) {
+	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
+	for i := range s.workers {
+		s.workers[i].index = i
+	}
+	s.current.Store(&loaded{Set: new(policy.Set)})
+	if path == "" {
+		return s, nil
+	}
+	return s, s.load()
+}
+
+// on returns the engine and the worker of a key's shard.
+func (s *Service) on(key *engine.Key) (*engine.Engine, *worker) {
+	index := s.shards.OfHash(key.Hash)
+	return s.shards.At(index).Engine(), &s.workers[index]
+}
+
+const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else")
+
+// readAssignments returns those at the key that have not ended. They are valid until the engine
+// stores a string, and until the next call.
+func (w *worker) readAssignments(e *engine.Engine, key *engine.Key) (policy.Assignments, error) {
+	as, err := limitstate.DecodeAssignments(w.assignments[:0], e.PeekString(key), nowMillis(e))
+	if err != nil {
+		return nil, errAssignments
+	}
+	w.assignments = as
+	return as, nil
+}
+
+const nanosPerMilli = 1_000_000
+
+func nowMillis(e *engine.Engine) int64 { return e.Now() / nanosPerMilli }
+
+// errUnknown names a policy, plan or limit that the file lacks.
+func (s *Service) errUnknown(what string, name []byte) error {
+	text := "ERR unknown " + what + " '" + argv.Printed(name[:min(len(name), 128)]) + "'"
+	if s.path == "" {
+		text += ": the server has no policy-file"
+	}
+	return argv.ReplyError(text)
+}
