@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
@@ -18,6 +19,10 @@ import (
 //
 // A Log gives back its latest tokens. If those are of calls made since d, these stop counting when d
 // would have, which is early by at most the time between d and the refund.
+//
+// For a Decision of Check, name is that of a policy, and all of its limits are corrected alike. The one
+// whose tokens count longest says whether a refund is too late, so a shorter window that has ended
+// since the call gets the refund in its present period.
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
 // for a call that was refused. If the failure mode allowed the call, the store is charged the whole
@@ -36,8 +41,16 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 	}
 	var errs []error
 	found, deadline := false, l.now()+l.config.Timeout
+	for i := range d.policies {
+		if p := &d.policies[i]; strings.EqualFold(p.Name, name) {
+			if !d.Allowed {
+				return nil
+			}
+			return l.settlePolicy(d, p, cost, deadline)
+		}
+	}
 	for i := range d.Limits {
-		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency {
+		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency && s.Policy == "" {
 			found = true
 			if d.Allowed && (s.Source.Counted() || s.Source == SourceFailOpen) {
 				errs = append(errs, l.settle(s, cost, deadline))
@@ -45,7 +58,7 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 		}
 	}
 	if !found {
-		return fmt.Errorf("limiter: the decision has no rate limit named %q", name)
+		return fmt.Errorf("limiter: the decision has no rate limit or policy named %q", name)
 	}
 	return errors.Join(errs...)
 }
@@ -118,7 +131,7 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 	if s.Algorithm != GCRA {
 		refundBy = l.unixNanos(s.windowEnd)
 	}
-	key, rule := appendKey(nil, l.config.Prefix, &s.Limit, whole), s.localRule(l.config.LocalShare)
+	key, rule := appendKey(nil, l.prefixOf(s), &s.Limit, whole), s.localRule(l.config.LocalShare)
 	tokens = min(tokens, rule.maxDebit())
 	l.resume(key, &s.Limit)
 	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {

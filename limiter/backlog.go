@@ -37,8 +37,11 @@ type backlog struct {
 
 type chargeID struct {
 	key    string
+	policy string
 	window int64 // the end of its period in Unix nanoseconds, or 0 for a bucket
 }
+
+func (id chargeID) bytes() int { return keptChargeBytes + len(id.key) + len(id.policy) }
 
 type keptCharge struct {
 	charge
@@ -69,8 +72,8 @@ func (l *Limiter) keep(c charge) {
 		return
 	}
 	now := l.now()
-	k := &keptCharge{charge: c, id: chargeID{key: c.key}, since: now, until: now + c.rule.period()}
-	k.tokens = min(max(c.tokens, -c.rule.maxDebit()), c.rule.maxDebit())
+	k := &keptCharge{charge: c, id: chargeID{key: c.key, policy: c.policy}, since: now, until: now + c.rule.period()}
+	k.tokens = min(max(c.tokens, -c.maxTokens()), c.maxTokens())
 	if c.rule.window {
 		aligned := c.rule
 		aligned.kind = gcra.Fixed
@@ -84,14 +87,14 @@ func (l *Limiter) keep(c charge) {
 }
 
 func (l *Limiter) add(k *keptCharge) {
-	b, size := &l.backlog, keptChargeBytes+len(k.key)
+	b, size := &l.backlog, k.id.bytes()
 	var fault error
 	b.mu.Lock()
 	switch sum := b.charges[k.id]; {
 	case b.closed:
 		fault = ErrClosed
 	case sum != nil:
-		now, most := l.now(), k.rule.maxDebit()
+		now, most := l.now(), k.maxTokens()
 		sum.drain(now)
 		k.drain(now)
 		sum.tokens = min(max(sum.tokens+k.tokens, -most), most)
@@ -119,7 +122,7 @@ func (b *backlog) take(n int) (taken []*keptCharge) {
 			break
 		}
 		delete(b.charges, id)
-		taken, b.bytes = append(taken, k), b.bytes-keptChargeBytes-len(k.key)
+		taken, b.bytes = append(taken, k), b.bytes-id.bytes()
 	}
 	if len(b.charges) == 0 {
 		b.charges = nil // a map keeps its size
@@ -132,9 +135,9 @@ func (b *backlog) forget(keys [][]byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for id := range b.charges {
-		if slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == id.key }) {
+		if id.policy == "" && slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == id.key }) {
 			delete(b.charges, id)
-			b.bytes -= keptChargeBytes + len(id.key)
+			b.bytes -= id.bytes()
 		}
 	}
 }
@@ -158,7 +161,7 @@ func (l *Limiter) flush() {
 		}
 		deadline := l.now() + l.longTimeout()
 		for i, c := range charges {
-			_, err := l.finishCharge(c, calls[i], deadline)
+			err := l.awaitCharge(c, calls[i], deadline, func(*store.Call, []int64) {})
 			more = more || err == nil
 		}
 	}
@@ -169,13 +172,13 @@ func (l *Limiter) flush() {
 func (l *Limiter) reachable(charges []charge) (ready []charge) {
 	probes := make([]*store.Call, len(charges))
 	for i, c := range charges {
-		probes[i] = l.remote.limitCommand("CL.PDEBIT", []byte(c.key), c.rule, 0)
+		probes[i] = c.command(l.remote, 0)
 		probes[i].Admission = store.UnlessSilent
 		probes[i].Start()
 	}
 	deadline := l.now() + l.longTimeout()
 	for i, c := range charges {
-		if _, err := l.remote.wait(context.Background(), probes[i], deadline, replyIntegers); err == nil {
+		if _, err := l.remote.waitForCharge(context.Background(), probes[i], deadline); err == nil {
 			ready = append(ready, c)
 		} else {
 			l.keepUnlessRejected(c, err)

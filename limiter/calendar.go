@@ -48,9 +48,12 @@ func (lim *Limit) shortestPeriod() time.Duration {
 	return lim.Period
 }
 
-// appendCalendar appends a period's name and, unless it is UTC, its zone.
-func appendCalendar(b []byte, period string, zone *time.Location) []byte {
-	b = append(b, period...)
+// appendCalendar appends a period's name, its first day unless that is the 1st, and its zone unless
+// that is UTC.
+func appendCalendar(b []byte, period string, firstDay int, zone *time.Location) []byte {
+	if b = append(b, period...); firstDay > 1 {
+		b = strconv.AppendInt(append(b, ':'), int64(firstDay), 10)
+	}
 	if name := zone.String(); name != "UTC" { // a nil zone has that name too
 		b = append(append(b, '@'), name...)
 	}
@@ -64,7 +67,7 @@ func (lim *Limit) calendar() *gcra.Calendar {
 		return nil
 	}
 	var word [64]byte
-	c, _ := calendar.Parse(appendCalendar(word[:0], lim.Calendar.String(), lim.Zone))
+	c, _ := calendar.Parse(appendCalendar(word[:0], lim.Calendar.String(), lim.FirstDay, lim.Zone))
 	return c
 }
 
@@ -96,9 +99,13 @@ func (lim *Limit) hasIANAZone() bool {
 	return true
 }
 
-// calendarFault returns what is wrong with Calendar and Zone, or "".
+// calendarFault returns what is wrong with Calendar, FirstDay and Zone, or "".
 func (lim *Limit) calendarFault() string {
 	switch {
+	case lim.FirstDay != 0 && lim.Calendar != Month:
+		return "a FirstDay needs the Calendar Month"
+	case lim.FirstDay < 0 || lim.FirstDay > 31:
+		return "FirstDay must be from 1 to 31"
 	case lim.Calendar == 0 && lim.Zone != nil:
 		return "a Zone needs a Calendar"
 	case lim.Calendar == 0:

@@ -13,7 +13,7 @@ import (
 // Config configures a Limiter. The zero Config decides in process.
 type Config struct {
 	// URL locates the store. If it is empty, limits hold for this Limiter alone, and exactly: Lease,
-	// Split and the failure modes then have nothing to do.
+	// Split and the failure modes then have nothing to do, and a Policy is its Fallback.
 	//
 	//	redis://user:password@host:6379/0          a single server, or any node of a cluster
 	//	rediss://host:6379                         the same with TLS
@@ -53,8 +53,9 @@ type Config struct {
 	LocalShare float64
 
 	// MaxLocalBytes bounds the memory for decisions made in process. When it runs short, the keys
-	// that were used least are forgotten. A sixteenth of it is for the store's last answers, and a
-	// sixteenth for charges that wait for the store. The default is 64 MiB, and the minimum 8 MiB.
+	// that were used least are forgotten. A sixteenth of it is for the store's last answers, a
+	// sixteenth for charges that wait for the store, and half as much for how identities stood in
+	// policies. The default is 64 MiB, and the minimum 8 MiB.
 	MaxLocalBytes int
 
 	// DisableDenyCache has the store asked even about a call that it refused a moment ago. Without
@@ -73,7 +74,7 @@ type Config struct {
 //
 // Its methods are called concurrently. They must return quickly and must not call the Limiter.
 type Observer interface {
-	// ObserveDecision is called before Allow, Acquire or Wait returns d. For Wait, elapsed covers
+	// ObserveDecision is called before Allow, Check, Acquire or Wait returns d. For Wait, elapsed covers
 	// only the last attempt, and no sleep.
 	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
 
@@ -99,9 +100,10 @@ type PermitObserver interface {
 type ChargeObserver interface {
 	Observer
 
-	// ObserveChargeDropped is called for tokens of Debit, Credit or Settle that the store may never
-	// have received: it rejected them, their reply was lost, or they waited for it until their window
-	// had ended, their room had run out or the Limiter was closed. A refund's tokens are negative.
+	// ObserveChargeDropped is called for tokens of Debit, Credit, Charge or Settle that the store may
+	// never have received: it rejected them, their reply was lost, or they waited for it until their
+	// window had ended, their room had run out or the Limiter was closed. A refund's tokens are
+	// negative. The name is that of the limit or policy.
 	ObserveChargeDropped(name string, tokens int64)
 }
 
@@ -127,6 +129,7 @@ func (c *Config) setDefaults() {
 
 func (c *Config) answerBytes() int  { return c.MaxLocalBytes / 16 }
 func (c *Config) backlogBytes() int { return c.MaxLocalBytes / 16 }
+func (c *Config) policyBytes() int  { return c.MaxLocalBytes / 32 }
 
 // validate returns all faults of a Config whose defaults are set.
 func (c *Config) validate() error {

@@ -10,8 +10,14 @@ type Decision struct {
 	// Allowed reports whether the call may go ahead.
 	Allowed bool
 
+	// Blocked reports whether a policy refused the call because its identity is blocked or banned.
+	// Such a call is also OverLimit. Its only Status is named after the policy, and has no rule and no
+	// figures but RetryAfter.
+	Blocked bool
+
 	// RetryAfter is how long a call that is over a limit must wait before it can pass. It is 0 for
-	// all other decisions, and for a call that can never pass because it costs too much.
+	// all other decisions, for a call that can never pass because it costs too much, and for a block
+	// without an end.
 	RetryAfter time.Duration
 
 	// Limits has the status of each limit, in the order of the call.
@@ -29,10 +35,12 @@ type Decision struct {
 	// Err is nil unless something went wrong: the store failed, a limit is invalid, the context
 	// ended or the Limiter is closed. Allowed is valid either way.
 	Err error
+
+	policies []policyCall // of Check
 }
 
-// OverLimit reports whether the call was refused for exceeding a limit. A call that is neither
-// Allowed nor OverLimit was refused because of Err, which is not its caller's fault.
+// OverLimit reports whether the call was refused for exceeding a limit, or is Blocked. A call that is
+// neither Allowed nor OverLimit was refused because of Err, which is not its caller's fault.
 func (d Decision) OverLimit() bool {
 	return !d.Allowed && d.Decisive >= 0 && d.Decisive < len(d.Limits) && d.Limits[d.Decisive].Exceeded
 }
@@ -41,6 +49,11 @@ func (d Decision) OverLimit() bool {
 type Status struct {
 	// Limit is the limit as it was passed, with Burst, Cost and TTL set to their defaults.
 	Limit
+
+	// Policy is the name of the policy that the limit belongs to, in lower case, and Rule the text of
+	// its rule on the server, such as "100/1m burst 20". Both are empty for a call without policies. A
+	// Fallback limit has no Rule. A Status that stands for a whole policy has no Count either.
+	Policy, Rule string
 
 	// Source says what decided on this limit. The fields below are zero unless Source.Counted.
 	Source Source

@@ -19,6 +19,9 @@
 // [Limiter.Acquire] also limits the calls in flight, and [Limiter.Wait] queues calls instead of
 // refusing them.
 //
+// [Limiter.Check] names a policy in place of numbers, so that the server's plans, overrides and bans
+// apply.
+//
 // Concurrent calls share pipelines on one connection to each master. A charge is never sent
 // twice. A refusal is repeated locally for up to a second, and
 // [Limit.Lease] and [Limit.Split] take load off a single busy key.

@@ -13,6 +13,7 @@ import (
 //	rl:{alice}:login:5/1h          GCRA: count/period
 //	rl:{alice}:quota:w/24h         Window: w/period
 //	rl:{alice}:quota:w/month       with a Calendar; in a Zone, w/month@Europe/Berlin
+//	rl:{alice}:quota:w/month:15    with a FirstDay; in a Zone, w/month:15@Europe/Berlin
 //	rl:{alice}:search:s/1m         Sliding: s/period
 //	rl:{alice}:login:l/15m         Log: l/period
 //	rl:{alice}:export:c            Concurrency
@@ -51,7 +52,7 @@ func appendKey(b []byte, prefix string, lim *Limit, part int) []byte {
 		b = append(b, algorithmLetters[lim.Algorithm])
 	}
 	if b = append(b, '/'); lim.Calendar != 0 {
-		b = appendCalendar(b, lim.Calendar.String(), lim.Zone)
+		b = appendCalendar(b, lim.Calendar.String(), lim.FirstDay, lim.Zone)
 	} else {
 		b = appendPeriod(b, lim.Period)
 	}
@@ -92,8 +93,21 @@ func appendText(b []byte, text string, plain *[256]bool) []byte {
 			return b
 		}
 	}
+	return appendHashed(b[:start], text)
+}
+
+func appendHashed(b []byte, text string) []byte {
 	sum := sha256.Sum256([]byte(text))
-	return base64.RawURLEncoding.AppendEncode(append(b[:start], "%h"...), sum[:24])
+	return base64.RawURLEncoding.AppendEncode(append(b, "%h"...), sum[:24])
+}
+
+// prefixOf returns the prefix of a limit's key. A policy's limits have keys only in this process,
+// under a prefix that no Config can have.
+func (l *Limiter) prefixOf(s *Status) string {
+	if s.Policy != "" {
+		return "{}"
+	}
+	return l.config.Prefix
 }
 
 func appendPeriod(b []byte, period time.Duration) []byte {

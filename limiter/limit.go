@@ -12,8 +12,8 @@ import (
 // A Limit is one rule applied to one caller. Name and Count are required, and except for
 // Concurrency a Period or Calendar.
 //
-// The store keeps no definitions: every call carries its limits, so they can differ by caller and
-// change at any time.
+// Every call carries its limits, so they can differ by caller and change at any time. For limits
+// that the server keeps, see [Policy].
 type Limit struct {
 	// Name identifies the rule in stored keys, headers and metrics, so it should be one of a few
 	// fixed strings. Limits with different names never share state.
@@ -33,6 +33,10 @@ type Limit struct {
 	// [time.LoadLocation] with an IANA name. [time.Local] and a [time.FixedZone] are invalid.
 	Calendar CalendarPeriod
 	Zone     *time.Location
+
+	// FirstDay, from 1 to 31, is the day on which a Month begins, such as a billing day. A month that
+	// is too short for it begins on its last day. It defaults to 1.
+	FirstDay int
 
 	// TTL is for Concurrency alone: a permit's place is freed that long after its last renewal, as
 	// when its process has died. It is from 100 ms to 24 hours, and defaults to 10 s.

@@ -24,7 +24,8 @@ var (
 
 	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command or an
 	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
-	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency.
+	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency, and 0.3.0
+	// lacks policies and FirstDay.
 	ErrUnsupported = store.ErrUnsupported
 )
 
@@ -51,8 +52,10 @@ type Limiter struct {
 	remote  *remote
 	denied  *denycache.Cache // also if disabled
 	leases  *lease.Table
-	answers *lastanswer.Table
+	answers *lastanswer.Table[lastanswer.Answer]
 	turns   *[1024]atomic.Uint32 // of split limits, by the hash of their key
+
+	policyMemory func() *policyMemory // made at its first use
 
 	closeOnce  sync.Once
 	closed     atomic.Bool
@@ -81,7 +84,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	}
 	tableBytes := config.MaxLocalBytes
 	if config.URL != "" {
-		tableBytes -= config.answerBytes() + config.backlogBytes()
+		tableBytes -= config.answerBytes() + config.backlogBytes() + config.policyBytes()
 	}
 	l := &Limiter{
 		config:        config,
@@ -94,7 +97,8 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	}
 	l.permitObserver, _ = config.Observer.(PermitObserver)
 	if config.URL != "" {
-		l.answers = lastanswer.New(config.answerBytes())
+		l.answers = lastanswer.New[lastanswer.Answer](config.answerBytes())
+		l.policyMemory = sync.OnceValue(func() *policyMemory { return newPolicyMemory(config.policyBytes()) })
 		if !config.DisableDenyCache {
 			l.denied = new(denycache.Cache)
 		}

@@ -38,13 +38,17 @@ type reply struct {
 const replyIntegers = 5
 
 func parseReply(integers []int64, unit time.Duration) reply {
-	r := reply{first: integers[0], remaining: max(0, integers[2]), unit: unit}
-	longest := int64(2 * maxRefill / unit)
-	if integers[3] >= 0 { // a wait of 0 must not read as "never"
-		r.retryAfter = time.Duration(min(max(integers[3], 1), longest)) * unit
-	}
-	r.resetAfter = time.Duration(min(max(integers[4], 0), longest)) * unit
+	r := reply{first: integers[0], remaining: max(0, integers[2]), retryAfter: waitOf(integers[3], unit), unit: unit}
+	r.resetAfter = time.Duration(min(max(integers[4], 0), int64(2*maxRefill/unit))) * unit
 	return r
+}
+
+// waitOf converts the wait in a reply. The store's -1, for none, becomes 0, so its 0 must not.
+func waitOf(n int64, unit time.Duration) time.Duration {
+	if n < 0 {
+		return 0
+	}
+	return time.Duration(min(max(n, 1), int64(2*maxRefill/unit))) * unit
 }
 
 // windowEnd returns an instant before which the window of a call made at asked does not end.
@@ -88,7 +92,7 @@ func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64)
 		case i == 0 && limit.Window:
 			b = append(b, limit.Kind.String()...)
 		case i == 2 && limit.Calendar != nil:
-			b = appendCalendar(b, limit.Calendar.Period.String(), limit.Calendar.Zone)
+			b = appendCalendar(b, limit.Calendar.Period.String(), limit.Calendar.FirstDay, limit.Calendar.Zone)
 		default:
 			b = strconv.AppendInt(b, n, 10)
 		}

@@ -162,7 +162,7 @@ func (r *request) addItem(s *Status) error {
 
 func (r *request) addKey(s *Status) []byte {
 	from := len(r.keys)
-	r.keys = appendKey(r.keys, r.config.Prefix, &s.Limit, s.part)
+	r.keys = appendKey(r.keys, r.prefixOf(s), &s.Limit, s.part)
 	return r.keys[from:]
 }
 
@@ -196,7 +196,12 @@ func (r *request) askLocal() {
 		now = r.now()
 	}
 	var err error
-	if r.decisions, err = r.local.Throttle(r.unixNanos(now), r.locals, r.decisions[:0]); err != nil {
+	if len(r.policies) > 0 {
+		r.decisions, err = r.local.Check(r.unixNanos(now), r.locals, r.decisions[:0])
+	} else {
+		r.decisions, err = r.local.Throttle(r.unixNanos(now), r.locals, r.decisions[:0])
+	}
+	if err != nil {
 		// Valid limits fail only if their state would reach past the year 2262, or if a Verbatim key
 		// holds that of another algorithm.
 		r.Err = fmt.Errorf("limiter: %w", err)

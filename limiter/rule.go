@@ -95,6 +95,14 @@ func (r rule) uneven() bool { return r.kind != gcra.Fixed }
 
 func (r rule) period() time.Duration { return time.Duration(r.periodMs) * time.Millisecond }
 
+// span is about how long a token can count.
+func (r rule) span() time.Duration {
+	if r.window {
+		return r.period()
+	}
+	return r.timeFor(r.burst)
+}
+
 // windowEndAt returns the end of the window that a charge at now goes to, both in Unix nanoseconds.
 // A later refund would give back the tokens of other calls. In a log each charge has a window of
 // its own, and a bucket's never ends.

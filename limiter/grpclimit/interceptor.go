@@ -11,7 +11,8 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
 
-// Config configures an Interceptor. Either Limits or LimitsFunc is required.
+// Config configures an Interceptor. Exactly one of Limits, LimitsFunc, Policies and PoliciesFunc is
+// required.
 type Config struct {
 	// Limits apply to every call, health checks included, all or nothing. A limit with an empty Key
 	// gets the call's key. One with a Key keeps it, and so is shared by all callers. A call or stream
@@ -23,7 +24,15 @@ type Config struct {
 	// filled in as for Limits, in a copy of the slice. A call without limits is exempt.
 	LimitsFunc func(ctx context.Context, method string, request any) []limiter.Limit
 
-	// Key identifies the caller. The default is ClientAddress{}.Key.
+	// Policies are policies of the server that apply to every call, all or nothing.
+	Policies []limiter.Policy
+
+	// PoliciesFunc returns the policies of one call, and gets what LimitsFunc does. A call without
+	// policies is exempt.
+	PoliciesFunc func(ctx context.Context, method string, request any) []limiter.Policy
+
+	// Key identifies the caller. The default is ClientAddress{}.Key. For policies it is the identity
+	// that plans and overrides are assigned to, so let it return the customer's ID.
 	Key KeyFunc
 
 	// PerMessage also charges each message that is received from a streaming client. The first one
@@ -44,14 +53,19 @@ type Interceptor struct {
 }
 
 // New returns an Interceptor that limits calls with l. It returns an error if config, or one of its
-// Limits, is invalid.
+// Limits or Policies, is invalid.
 func New(l *limiter.Limiter, config Config) (*Interceptor, error) {
-	if err := middleware.Validate(l, config.Limits, config.LimitsFunc != nil); err != nil {
+	err := middleware.ValidateWithPolicies(l, config.Limits, config.LimitsFunc != nil, config.Policies, config.PoliciesFunc != nil)
+	if err != nil {
 		return nil, fmt.Errorf("grpclimit: %w", err)
 	}
 	if config.LimitsFunc == nil {
 		fixed := slices.Clone(config.Limits)
 		config.LimitsFunc = func(context.Context, string, any) []limiter.Limit { return fixed }
+	}
+	if config.PoliciesFunc == nil {
+		fixed := slices.Clone(config.Policies)
+		config.PoliciesFunc = func(context.Context, string, any) []limiter.Policy { return fixed }
 	}
 	if config.Key == nil {
 		config.Key = ClientAddress{}.Key
@@ -63,11 +77,11 @@ func New(l *limiter.Limiter, config Config) (*Interceptor, error) {
 func (in *Interceptor) Unary(
 	ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
 ) (any, error) {
-	limits := in.limits(ctx, info.FullMethod, request)
-	if len(limits) == 0 {
+	call := in.call(ctx, info.FullMethod, request)
+	if call.Exempt() {
 		return handler(ctx, request)
 	}
-	permit, d := middleware.Acquire(ctx, in.limiter, limits, in.config.Shadow)
+	permit, d := call.Decide(ctx, in.limiter, in.config.Shadow)
 	defer permit.Release()
 	// SetTrailer fails only if there is no client to tell, so its error is ignored.
 	if in.refuses(d) {
@@ -78,18 +92,18 @@ func (in *Interceptor) Unary(
 	if !in.config.Shadow {
 		_ = grpc.SetTrailer(ctx, quotaMetadata(d))
 	}
-	return handler(middleware.NewContext(ctx, d, permit), request)
+	return handler(call.NewContext(ctx, d, permit), request)
 }
 
-// limits returns the limits of a call or message, in a slice of their own.
-func (in *Interceptor) limits(ctx context.Context, method string, request any) []limiter.Limit {
+// call returns the policies of a call or message, or its limits in a slice of their own.
+func (in *Interceptor) call(ctx context.Context, method string, request any) middleware.Call {
 	key := func() string { return in.config.Key(ctx, method) }
-	return middleware.WithKey(in.config.LimitsFunc(ctx, method, request), key)
+	return middleware.NewCall(in.config.LimitsFunc(ctx, method, request), in.config.PoliciesFunc(ctx, method, request), key)
 }
 
 func (in *Interceptor) refuses(d limiter.Decision) bool { return !d.Allowed && !in.config.Shadow }
 
-// FromContext returns the decision that applied the limit called name to a call, given the
+// FromContext returns the decision that applied the limit or policy called name to a call, given the
 // handler's context. For a stream it is the decision that opened it. FromContext reports false if
 // there is none, as for an exempt call. In shadow mode the decision may be a refusal.
 //

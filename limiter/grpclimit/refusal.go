@@ -34,6 +34,9 @@ func newRefusal(ctx context.Context, d limiter.Decision) *refusal {
 			kind = "concurrency"
 		}
 		st := status.Newf(codes.ResourceExhausted, "%s limit %q exceeded", kind, middleware.PolicyName(lim.Name))
+		if d.Blocked {
+			st = status.Newf(codes.ResourceExhausted, "blocked in policy %q", middleware.PolicyName(lim.Name))
+		}
 		pushbackMs := int64(-1)
 		if seconds := middleware.RetryAfter(d); seconds > 0 {
 			pushbackMs = seconds * 1000

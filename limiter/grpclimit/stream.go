@@ -17,8 +17,8 @@ func (in *Interceptor) Stream(
 	server any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
 ) error {
 	s := &stream{ServerStream: ss, ctx: ss.Context(), interceptor: in, info: info}
-	if limits := in.limits(s.ctx, info.FullMethod, nil); len(limits) > 0 {
-		permit, d := middleware.Acquire(s.ctx, in.limiter, limits, in.config.Shadow)
+	if call := in.call(s.ctx, info.FullMethod, nil); !call.Exempt() {
+		permit, d := call.Decide(s.ctx, in.limiter, in.config.Shadow)
 		defer permit.Release()
 		if in.refuses(d) {
 			return newRefusal(s.ctx, d).end(ss)
@@ -28,7 +28,7 @@ func (in *Interceptor) Stream(
 			s.quota.Store(&quota)
 			defer s.quotaToTrailer()
 		}
-		s.ctx = middleware.NewContext(s.ctx, d, permit)
+		s.ctx = call.NewContext(s.ctx, d, permit)
 	}
 	err := handler(server, s)
 	if r := s.refusal.Load(); r != nil {
@@ -85,11 +85,11 @@ func (s *stream) RecvMsg(message any) error {
 	if err != nil || !in.config.PerMessage || !s.info.IsClientStream {
 		return err
 	}
-	limits := slices.DeleteFunc(in.limits(s.ctx, s.info.FullMethod, message), middleware.IsConcurrency)
-	if len(limits) == 0 {
+	call := in.call(s.ctx, s.info.FullMethod, message)
+	if call.Limits = slices.DeleteFunc(call.Limits, middleware.IsConcurrency); call.Exempt() {
 		return nil
 	}
-	if _, d := middleware.Acquire(s.ctx, in.limiter, limits, in.config.Shadow); in.refuses(d) {
+	if _, d := call.Decide(s.ctx, in.limiter, in.config.Shadow); in.refuses(d) {
 		r := newRefusal(s.ctx, d)
 		s.refusal.Store(r)
 		return r.err

@@ -39,6 +39,9 @@ var (
 // a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter,
 // whose bound is a fifth of the wait, but from 1 to 30 seconds.
 //
+// A policy's limits are named "policy/limit". A Blocked call gets only Retry-After, if the block or
+// ban has an end, and Cache-Control.
+//
 // If h has the fields of an earlier decision, the two lists are extended, and the X-RateLimit
 // fields show the limit that is exceeded or else has the smaller share of its tokens left.
 func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
@@ -53,7 +56,7 @@ func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
 	extendList(h, policyField, middleware.Policy(d))
 	extendList(h, quotaField, middleware.Quota(d))
 
-	if d.Decisive < 0 || d.Decisive >= len(d.Limits) {
+	if d.Blocked || d.Decisive < 0 || d.Decisive >= len(d.Limits) {
 		return
 	}
 	if s := &d.Limits[d.Decisive]; s.Source.Counted() && (s.Exceeded || isTighter(s, h)) {

@@ -11,7 +11,8 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
 
-// Config configures the middleware. Either Limits or LimitsFunc is required.
+// Config configures the middleware. Exactly one of Limits, LimitsFunc, Policies and PoliciesFunc is
+// required.
 type Config struct {
 	// Limits apply to every request, all or nothing. A limit with an empty Key gets the request's
 	// key. One with a Key keeps it, and so is shared by all callers. A request holds its
@@ -22,7 +23,15 @@ type Config struct {
 	// filled in as for Limits, in a copy of the slice. A request without limits is exempt.
 	LimitsFunc func(*http.Request) []limiter.Limit
 
-	// Key identifies the caller. The default is ClientAddress{}.Key.
+	// Policies are policies of the server that apply to every request, all or nothing.
+	Policies []limiter.Policy
+
+	// PoliciesFunc returns the policies of one request, for plans and costs that vary. A request
+	// without policies is exempt.
+	PoliciesFunc func(*http.Request) []limiter.Policy
+
+	// Key identifies the caller. The default is ClientAddress{}.Key. For policies it is the identity
+	// that plans and overrides are assigned to, so let it return the customer's ID.
 	Key KeyFunc
 
 	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
@@ -39,18 +48,22 @@ type Config struct {
 }
 
 // New returns middleware that limits requests with l. It returns an error if config, or one of its
-// Limits, is invalid.
+// Limits or Policies, is invalid.
 //
 // Handlers that are wrapped with the same limits share them, unless the key includes [Route].
 // Middleware may be nested; a request that the inner one refuses still counts for the outer one.
 func New(l *limiter.Limiter, config Config) (func(http.Handler) http.Handler, error) {
-	err := middleware.Validate(l, config.Limits, config.LimitsFunc != nil)
+	err := middleware.ValidateWithPolicies(l, config.Limits, config.LimitsFunc != nil, config.Policies, config.PoliciesFunc != nil)
 	if err = errors.Join(err, config.Responder.validate()); err != nil {
 		return nil, fmt.Errorf("httplimit: %w", err)
 	}
 	if config.LimitsFunc == nil {
 		fixed := slices.Clone(config.Limits)
 		config.LimitsFunc = func(*http.Request) []limiter.Limit { return fixed }
+	}
+	if config.PoliciesFunc == nil {
+		fixed := slices.Clone(config.Policies)
+		config.PoliciesFunc = func(*http.Request) []limiter.Policy { return fixed }
 	}
 	if config.Key == nil {
 		config.Key = ClientAddress{}.Key
@@ -69,8 +82,8 @@ type handler struct {
 
 // ServeHTTP passes w on unwrapped, so that flushing and hijacking keep working.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	limits := middleware.WithKey(h.config.LimitsFunc(r), func() string { return h.config.Key(r) })
-	if len(limits) == 0 {
+	call := middleware.NewCall(h.config.LimitsFunc(r), h.config.PoliciesFunc(r), func() string { return h.config.Key(r) })
+	if call.Exempt() {
 		h.next.ServeHTTP(w, r)
 		return
 	}
@@ -82,7 +95,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	permit, d := middleware.Acquire(ctx, h.limiter, limits, h.config.Shadow)
+	permit, d := call.Decide(ctx, h.limiter, h.config.Shadow)
 	defer permit.Release()
 	if !h.config.Shadow {
 		h.config.Responder.SetHeaders(w.Header(), d)
@@ -91,11 +104,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	h.next.ServeHTTP(w, r.WithContext(middleware.NewContext(r.Context(), d, permit)))
+	h.next.ServeHTTP(w, r.WithContext(call.NewContext(r.Context(), d, permit)))
 }
 
-// FromContext returns the decision that applied the limit called name to a request, given the
-// request's context. It reports false if there is none, as for an exempt request. In shadow mode
+// FromContext returns the decision that applied the limit or policy called name to a request, given
+// the request's context. It reports false if there is none, as for an exempt request. In shadow mode
 // the decision may be a refusal.
 //
 // Pass the decision to [limiter.Limiter.Settle] once the real cost of the request is known.

@@ -27,8 +27,8 @@ func (p Responder) validate() error {
 
 func isErrorStatus(code int) bool { return code >= 400 && code <= 599 }
 
-// StatusCode returns 200 if d is allowed, 429 or OverLimitStatus if it is over a limit, 500 if a
-// limit is invalid, and 503 for any other refusal.
+// StatusCode returns 200 if d is allowed, 429 or OverLimitStatus if it is over a limit or Blocked,
+// 500 if a limit is invalid, and 503 for any other refusal.
 func (p Responder) StatusCode(d limiter.Decision) int {
 	switch {
 	case d.Allowed:

@@ -20,9 +20,10 @@ const (
 	allowed result = iota
 	limited
 	failed
+	blocked
 )
 
-var resultNames = [...]string{"allowed", "limited", "failed"}
+var resultNames = [...]string{"allowed", "limited", "failed", "blocked"}
 
 // labels identifies one series of decisions_total.
 type labels struct {
@@ -64,6 +65,8 @@ func (c *decisionCounters) count(d limiter.Decision, shadow bool) {
 		switch {
 		case d.Allowed:
 			l.result = allowed
+		case d.Blocked:
+			l.result = blocked
 		case s.Exceeded:
 			l.result = limited
 		case !over && (i == d.Decisive || s.Source == limiter.SourceFailClosed):

@@ -103,6 +103,9 @@ func storeFailed(d limiter.Decision) bool {
 	case nil, context.Canceled, context.DeadlineExceeded, limiter.ErrClosed:
 		return false
 	}
+	if d.Source == limiter.SourceLocal { // an identity that is exempt from its policies has no limits
+		return true
+	}
 	for i := range d.Limits {
 		switch d.Limits[i].Source {
 		case limiter.SourceLocal, limiter.SourceFailOpen, limiter.SourceFailClosed:

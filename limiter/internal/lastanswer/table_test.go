@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-func take(table *Table, hash uint64) (used int64) {
+func take(table *Table[Answer], hash uint64) (used int64) {
 	table.Take(hash, func(a Answer) { used = a.Used })
 	return used
 }
 
 func TestFloodSparesCallersAtTheirLimit(t *testing.T) {
-	table := New(0) // one set
+	table := New[Answer](0) // one set
 	table.Put(1, Answer{Used: 100, ResetAt: time.Hour}, 1)
 	table.Put(2, Answer{Used: 100, ResetAt: time.Second}, 1)
 	for hash := range uint64(100) {
@@ -23,7 +23,7 @@ func TestFloodSparesCallersAtTheirLimit(t *testing.T) {
 }
 
 func TestLatestAnswerIsTakenOnce(t *testing.T) {
-	table := New(1 << 10)
+	table := New[Answer](1 << 10)
 	table.Put(1, Answer{Asked: 2, Used: 5, ResetAt: time.Hour}, 0.5)
 	table.Put(1, Answer{Asked: 1, Used: 4, ResetAt: time.Hour}, 0.4)
 	if first, second := take(table, 1), take(table, 1); first != 5 || second != 0 {

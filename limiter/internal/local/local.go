@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/cellserver/cellserver/engine"
@@ -48,6 +49,29 @@ func (t *Table) Throttle(now int64, requests []engine.Request, out []gcra.Decisi
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.engine.Advance(now)
+	return t.throttleLocked(requests, out)
+}
+
+// Check is Throttle as a policy has it: a quantity of 0 takes nothing, but is refused whenever one of
+// 1 would be.
+func (t *Table) Check(now int64, requests []engine.Request, out []gcra.Decision) ([]gcra.Decision, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.engine.Advance(now)
+	if slices.ContainsFunc(requests, func(r engine.Request) bool { return r.Quantity == 0 }) {
+		probes := slices.Clone(requests)
+		for i := range probes {
+			probes[i].Quantity = max(probes[i].Quantity, 1)
+		}
+		decisions, err := t.engine.ProbeAll(probes)
+		if err != nil || slices.ContainsFunc(decisions, func(d gcra.Decision) bool { return d.Limited }) {
+			return append(out, decisions...), err
+		}
+	}
+	return t.throttleLocked(requests, out)
+}
+
+func (t *Table) throttleLocked(requests []engine.Request, out []gcra.Decision) ([]gcra.Decision, error) {
 	decisions, err := t.engine.ThrottleAll(requests)
 	out = append(out, decisions...)
 	for i := range decisions {

@@ -29,7 +29,7 @@ func Policy(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
+		if d.Blocked || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
 			continue
 		}
 		if s.Algorithm == limiter.Concurrency {
@@ -40,6 +40,10 @@ func Policy(d limiter.Decision) string {
 		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
 		// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
 		ms := currentPeriod(&s.Limit).Milliseconds()
+		if ms == 0 { // a policy's rule that only a later version can read
+			b = appendParameter(appendItem(b, s.Name), "q", s.Count)
+			continue
+		}
 		factor := 1000 / gcd(ms, 1000)
 		b = appendItem(b, s.Name)
 		b = appendParameter(b, "q", s.Count*factor)
@@ -54,7 +58,7 @@ func currentPeriod(lim *limiter.Limit) time.Duration {
 	if lim.Calendar == 0 {
 		return lim.Period
 	}
-	calendar := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), Zone: lim.Zone}
+	calendar := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), FirstDay: lim.FirstDay, Zone: lim.Zone}
 	now := time.Now().UnixNano()
 	start := now - int64(longestPeriods[lim.Calendar]) // in an earlier period
 	end := calendar.End(start)
@@ -76,7 +80,7 @@ func Quota(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if !s.Source.Counted() {
+		if d.Blocked || !s.Source.Counted() {
 			continue
 		}
 		b = appendItem(b, s.Name)

@@ -41,7 +41,7 @@ func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 		if call.asking { // if ASKING was refused, the command was redirected back
 			results = results[1:]
 		}
-		call.reply, call.err = readReply(call.reply[:0], &results[0])
+		call.err = call.readReply(&results[0])
 		call.unwritten, replied = unwritten, replied || results[0].NonRedisError() == nil
 		results = results[1:]
 	}
@@ -58,16 +58,21 @@ func (b *batch) finish() {
 	b.calls, b.commands = b.calls[:0], b.commands[:0]
 }
 
-func readReply(to []int64, result *rueidis.RedisResult) ([]int64, error) {
+func (c *Call) readReply(result *rueidis.RedisResult) error {
+	c.reply, c.limits = c.reply[:0], c.limits[:0]
 	if err := result.NonRedisError(); err != nil {
-		return to, translate(err)
+		return translate(err)
 	}
 	message, err := result.ToMessage()
 	if err != nil && !message.IsNil() {
 		text, _ := message.ToString() // unlike err, with its code
-		return to, ReplyError(text)
+		return ReplyError(text)
 	}
-	return appendIntegers(to, &message)
+	if c.Policy {
+		return c.readPolicyReply(&message)
+	}
+	c.reply, err = appendIntegers(c.reply, &message)
+	return err
 }
 
 func appendIntegers(to []int64, message *rueidis.RedisMessage) ([]int64, error) {

@@ -55,6 +55,9 @@ type Call struct {
 	// Optional says that the caller can do without the command if the server does not know it.
 	Optional bool
 
+	// Policy says that the reply is that of CL.CHECK or CL.CHARGE, which has Limits.
+	Policy bool
+
 	client     *Client
 	node       *node
 	report     func(error) // to the node's breaker
@@ -65,10 +68,11 @@ type Call struct {
 	timer      *time.Timer
 	refusal    error // why the call was not queued
 
-	taken atomic.Bool   // by a sender to write it, or by Wait to drop it
-	done  chan struct{} // gets a value once reply and err are set
-	reply []int64
-	err   error
+	taken  atomic.Bool   // by a sender to write it, or by Wait to drop it
+	done   chan struct{} // gets a value once reply and err are set
+	reply  []int64
+	limits []PolicyLimit
+	err    error
 
 	sendDelay time.Duration // for which the process kept it queued; guarded by the node's lock
 	unwritten bool          // err is a failure of the connection that came before any write
@@ -87,7 +91,7 @@ func (c *Call) Release() {
 	if !c.abandoned {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
-		c.asking, c.unanswered, c.node = false, false, nil
+		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
 		c.client.calls.Put(c)
 	}
 }

@@ -50,6 +50,12 @@ func Rejected(err error) bool {
 	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
 }
 
+// Replied reports whether err is an error reply that begins with prefix.
+func Replied(err error, prefix string) bool {
+	reply, _ := errors.AsType[ReplyError](err)
+	return strings.HasPrefix(string(reply), prefix)
+}
+
 // Permanent reports whether the server would reject the command again. A command that a cluster has
 // passed on for longer than the call could follow may succeed later.
 func Permanent(err error) bool {

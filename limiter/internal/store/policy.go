@@ -1,0 +1,82 @@
+package store
+
+import "github.com/redis/rueidis"
+
+// PolicyIntegers is the number of integers that Wait returns for a Call with Policy: the status, the
+// index of the decisive limit, and the wait in milliseconds.
+const PolicyIntegers = 3
+
+// A PolicyLimit is one limit in the reply to CL.CHECK or CL.CHARGE.
+type PolicyLimit struct {
+	Policy, Name, Rule, Fail string
+	Shadow                   bool
+	Figures                  [5]int64 // as from CL.PTHROTTLE
+	Assigned                 bool     // it comes from the identity's own plan or override
+}
+
+// Limits returns the limits in the reply to a Call with Policy, once Wait has succeeded.
+func (c *Call) Limits() []PolicyLimit { return c.limits }
+
+// readPolicyReply ignores elements that a later server adds to the reply or to a limit.
+func (c *Call) readPolicyReply(message *rueidis.RedisMessage) error {
+	reply := elementsOf(message)
+	for range PolicyIntegers {
+		c.reply = append(c.reply, reply.integer())
+	}
+	limits := elementsOf(reply.next())
+	for len(limits.rest) > 0 {
+		e := elementsOf(limits.next())
+		limit := PolicyLimit{Policy: e.text(), Name: e.text(), Rule: e.text(), Fail: e.text(), Shadow: e.integer() != 0}
+		for i := range limit.Figures {
+			limit.Figures[i] = e.integer()
+		}
+		if limit.Assigned = e.integer() != 0; e.faulty {
+			return errReply
+		}
+		c.limits = append(c.limits, limit)
+	}
+	if reply.faulty || limits.faulty {
+		return errReply
+	}
+	return nil
+}
+
+// elements reads an array from its start. An element that is missing, or of another type, reads as
+// zero and makes it faulty.
+type elements struct {
+	rest   []rueidis.RedisMessage
+	faulty bool
+}
+
+func elementsOf(message *rueidis.RedisMessage) elements {
+	if message == nil {
+		return elements{faulty: true}
+	}
+	rest, err := message.ToArray()
+	return elements{rest, err != nil}
+}
+
+func (e *elements) next() (message *rueidis.RedisMessage) {
+	if len(e.rest) > 0 {
+		message, e.rest = &e.rest[0], e.rest[1:]
+	}
+	return message
+}
+
+func (e *elements) integer() (n int64) {
+	if message := e.next(); message != nil && message.IsInt64() {
+		n, _ = message.ToInt64()
+	} else {
+		e.faulty = true
+	}
+	return n
+}
+
+func (e *elements) text() (text string) {
+	if message := e.next(); message != nil && message.IsString() {
+		text, _ = message.ToString()
+	} else {
+		e.faulty = true
+	}
+	return text
+}

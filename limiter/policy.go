@@ -1,0 +1,225 @@
+package limiter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/engine"
+)
+
+// A Policy names a set of limits that the server keeps in its policy file, and says what a call costs
+// in it. Only Name is required.
+type Policy struct {
+	// Name is the policy's name, in any case, without a plan.
+	Name string
+
+	// Plan is the caller's plan, if the program knows it. It may hold any bytes. A plan that is
+	// assigned on the server comes first, and one that the policy lacks means the policy itself.
+	Plan string
+
+	// Cost is the number of tokens that this call takes from each limit. It defaults to 1.
+	Cost int64
+
+	// Free makes the call take no tokens, so that it is refused only while a limit has none left. Use
+	// it before a cost that [Limiter.Settle] or [Limiter.Charge] charges afterwards. Cost must be 0.
+	Free bool
+
+	// Fallback stands in for the policy's limits if the store fails before it has told this Limiter of
+	// them, and always in a Limiter without a URL. Their Key, Cost and Free are those of the call, an
+	// empty Name is "fallback", and each one's OnFailure applies. None may be Concurrency or Verbatim.
+	Fallback []Limit
+
+	// OnFailure decides if there is no Fallback either. FailOpen allows the call. FailLocal, the
+	// default, has nothing to count by, and so refuses it as FailClosed does.
+	OnFailure FailureMode
+}
+
+// ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks. Such a
+// call is decided as if the store were down.
+var ErrUnknownPolicy = errors.New("limiter: unknown policy")
+
+const (
+	// maxPolicyWord is longer than the name of any policy or plan, in bytes.
+	maxPolicyWord = 256
+
+	// maxPlainID is the longest identity that is sent as it is, in bytes. Clients in all languages
+	// must agree on it.
+	maxPlainID = 1024
+)
+
+// A policyCall is what a request, and then its Decision, knows about one of its policies.
+type policyCall struct {
+	Policy        // with its defaults, and Name in lower case
+	id     string // as the store gets it
+	last   policyAnswer
+
+	// These are for Settle.
+	exempt     bool
+	paid       int64         // tokens that the store has, or will get from the backlog
+	unanswered bool          // the store has not decided, but may have charged Cost
+	windowEnd  time.Duration // as in Status, of the limit whose tokens count longest
+}
+
+// argument returns the policy and plan as a command has them.
+func (p *Policy) argument() string {
+	if p.Plan == "" {
+		return p.Name
+	}
+	return p.Name + ":" + p.Plan
+}
+
+// Check is [Limiter.Allow] for policies: it takes each one's Cost from all of its limits for the
+// identity id, or takes nothing if one limit refuses. The identity may hold any bytes. It is sent
+// without [Config.Prefix], so that the server's plans, overrides and blocks for it apply, and as a
+// hash if it is longer than 1,024 bytes.
+//
+// The Decision has a Status for each limit, named "policy/limit". Shadow limits are left out, and an
+// exempt identity has none. No refusal is cached, so a change on the server applies at once.
+//
+// If the store fails, Check goes on from its last reply to this Limiter for the identity and policy:
+// with the same block or exemption, or the same limits, each under the failure mode that the policy
+// file gives it. For an identity that it does not remember, it uses the limits that the store last
+// applied for this Plan to one without assignments. Failing that, [Policy.Fallback] decides.
+func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Decision {
+	start := l.now()
+	r := l.newRequest(start, 0)
+	defer r.release()
+	if r.Err = r.preparePolicies(ctx, id, policies); r.Err == nil {
+		r.check(ctx)
+	}
+	l.observe(ctx, r.Decision, l.since(start))
+	return r.Decision
+}
+
+func (r *request) check(ctx context.Context) {
+	if len(r.policies) == 0 {
+		r.conclude()
+		return
+	}
+	if r.remote != nil {
+		if r.Err = r.checkInStore(ctx); r.Err == nil {
+			return
+		}
+		if r.Err == ctx.Err() {
+			r.reportOnly(&r.policies[0])
+			return
+		}
+	}
+	if r.repeatBlock() || !r.addStandIns() {
+		return
+	}
+	if !r.refused() {
+		r.askLocal()
+	}
+	r.concludeWithoutStore()
+}
+
+// ValidatePolicies is [Validate] for the policies of one call. It cannot tell whether the store has
+// them.
+func ValidatePolicies(policies ...Policy) error {
+	r := request{Limiter: new(Limiter)}
+	return r.addPolicies("", policies)
+}
+
+// preparePolicies checks the call, and looks up what is known of its policies. After an error, the
+// only Status names the policy at fault, or else the first.
+func (r *request) preparePolicies(ctx context.Context, id string, policies []Policy) error {
+	if err := r.addPolicies(id, policies); err != nil {
+		r.reportOnly(&r.policies[len(r.policies)-1])
+		r.log.invalid(r.start, err)
+		return err
+	}
+	err := ctx.Err()
+	if r.closed.Load() {
+		err = ErrClosed
+	}
+	if err != nil && len(policies) > 0 {
+		r.reportOnly(&r.policies[0])
+	}
+	for i := 0; i < len(r.policies) && r.remote != nil; i++ {
+		p := &r.policies[i]
+		if p.last = r.policyMemory().recall(p); p.failsClosed() {
+			r.timeout = r.closedTimeout
+		}
+	}
+	return err
+}
+
+// addPolicies stops after the first policy that is invalid.
+func (r *request) addPolicies(id string, policies []Policy) error {
+	if len(id) > maxPlainID {
+		id = string(appendHashed(nil, id))
+	}
+	r.policies = make([]policyCall, 0, min(len(policies), engine.MaxLimits))
+	defer func() { r.items, r.keys = r.items[:0], r.keys[:0] }()
+	for _, policy := range policies {
+		fault := policy.fault()
+		policy.Name = strings.ToLower(policy.Name)
+		policy.Plan = policy.Plan[:min(len(policy.Plan), maxPolicyWord)] // it stays unknown
+		if policy.Cost == 0 && !policy.Free {
+			policy.Cost = 1
+		}
+		if len(r.policies) == engine.MaxLimits {
+			fault = fmt.Sprintf("a call can have only %d policies", engine.MaxLimits)
+		} else if slices.ContainsFunc(r.policies, func(p policyCall) bool { return p.Name == policy.Name }) {
+			fault = cmp.Or(fault, "the call has the policy twice")
+		}
+		if r.policies = append(r.policies, policyCall{Policy: policy, id: id}); fault != "" {
+			return fmt.Errorf("%w: policy %.80q: %s", ErrInvalidLimit, policy.Name, fault)
+		}
+		for _, lim := range policy.Fallback { // a fault must show before an outage does
+			s := r.policies[len(r.policies)-1].fallbackStatus(lim)
+			if err := r.addItem(&s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// fault returns what is wrong with a policy, or "". It leaves the rules of Fallback to addItem.
+func (p *Policy) fault() string {
+	switch {
+	case p.Name == "":
+		return "Name is empty"
+	case strings.Contains(p.Name, ":"):
+		return "Name contains a colon; a plan goes in Plan"
+	case len(p.Name) > maxPolicyWord || strings.ContainsFunc(p.Name, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return "Name must be at most 256 printable ASCII characters, without spaces"
+	case p.Cost < 0:
+		return "Cost is negative; Charge gives tokens back"
+	case p.Free && p.Cost != 0:
+		return "a Free call has no Cost"
+	case p.OnFailure > FailClosed:
+		return "unknown OnFailure"
+	case slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm == Concurrency || lim.Verbatim }):
+		return "a Fallback limit cannot be Concurrency or Verbatim"
+	}
+	return ""
+}
+
+// status returns the Status, as yet without figures, of one of the policy's limits in this call.
+func (p *policyCall) status(lim Limit, rule string) Status {
+	lim.Key, lim.Cost, lim.Free = p.id, p.Cost, p.Free
+	lim.setDefaults()
+	return Status{Limit: lim, Policy: p.Name, Rule: rule}
+}
+
+// reportOnly gives the Decision a single Status, which stands for a whole policy and has no rule.
+func (r *request) reportOnly(p *policyCall) *Status {
+	r.Limits, r.Decisive = []Status{p.status(Limit{Name: p.Name}, "")}, 0
+	return &r.Limits[0]
+}
+
+// block refuses the call for a block or ban that ends after wait, or never if that is 0.
+func (r *request) block(p *policyCall, source Source, wait time.Duration) {
+	s := r.reportOnly(p)
+	s.Source, s.Exceeded, s.RetryAfter = source, true, wait
+	r.Blocked = true
+	r.conclude()
+}

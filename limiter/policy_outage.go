@@ -1,0 +1,93 @@
+package limiter
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file decides on policies without the store. It turns them into ordinary limits, whose failure
+// modes do the rest.
+
+// failsClosed reports whether a failure of the store would refuse the call whatever it has used.
+func (p *policyCall) failsClosed() bool {
+	switch {
+	case p.last.rules != nil:
+		return slices.ContainsFunc(p.last.rules.limits, func(lim policyLimit) bool { return lim.OnFailure == FailClosed })
+	case len(p.Fallback) > 0:
+		return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.OnFailure == FailClosed })
+	}
+	return p.OnFailure != FailOpen
+}
+
+// repeatBlock refuses the call for the remembered block or ban that ends last, if there is one.
+func (r *request) repeatBlock() (blocked bool) {
+	longest := &r.policies[0]
+	for i := range r.policies {
+		if p := &r.policies[i]; p.last.blockedUntil > longest.last.blockedUntil {
+			longest = p
+		}
+	}
+	switch until, now := longest.last.blockedUntil, r.now(); {
+	case until == forever:
+		r.block(longest, SourceLocal, 0)
+	case until > now:
+		r.block(longest, SourceLocal, roundUp(until-now))
+	}
+	return r.Blocked
+}
+
+func (p *policyCall) fallbackStatus(lim Limit) Status {
+	lim.Name = p.Name + "/" + cmp.Or(lim.Name, "fallback")
+	return p.status(lim, "")
+}
+
+// addStandIns gives the request the limits that stand in for its policies, and applies their failure
+// modes. It reports false, and refuses the call, if they are more than a call can have.
+func (r *request) addStandIns() (ok bool) {
+	for i := range r.policies {
+		p := &r.policies[i]
+		switch p.windowEnd = r.chargeWindowEnd(p); {
+		case p.last.rules != nil:
+			for _, lim := range p.last.rules.limits {
+				r.Limits = append(r.Limits, p.status(lim.Limit, lim.text))
+			}
+		case len(p.Fallback) > 0:
+			for _, lim := range p.Fallback {
+				r.Limits = append(r.Limits, p.fallbackStatus(lim))
+			}
+		default:
+			r.Limits = append(r.Limits, p.status(Limit{Name: p.Name, OnFailure: FailClosed}, ""))
+			if p.OnFailure == FailOpen {
+				r.Limits[len(r.Limits)-1].OnFailure = FailOpen
+			}
+			if r.remote == nil {
+				r.Err = fmt.Errorf("%w %q: a Limiter without a URL needs its Fallback", ErrUnknownPolicy, p.Name)
+				r.log.invalid(r.start, r.Err)
+			}
+		}
+	}
+	for i := range r.Limits {
+		s := &r.Limits[i]
+		if s.Count == 0 {
+			r.items = append(r.items, item{})
+		} else if err := r.addItem(s); err != nil {
+			r.Err = err
+			r.reportOnly(&r.policies[0])
+			r.log.invalid(r.start, err)
+			return false
+		}
+		if r.remote != nil || s.Count == 0 {
+			r.items[i].group = 0
+		} else {
+			r.inLocal = append(r.inLocal, i)
+		}
+	}
+	r.fail(0, r.Err)
+	return true
+}
+
+func (r *request) concludeWithoutStore() {
+	r.Source = SourceLocal // also without limits, as for an exempt identity
+	r.conclude()
+}
