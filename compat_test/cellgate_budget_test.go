@@ -42,7 +42,7 @@ func (p *frontProxy) wantTokens(reply proxyReply, name string, tokens int) {
 func TestCellgateNginxBudget(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	p, g := nginxBudget.startWithCellgate(t, []string{exampleBudget}, longChargeTimeouts...)
+	p, g := nginxBudget.startWithCellgate(t, []string{exampleBudget, "--log-refusals=values"}, longChargeTimeouts...)
 
 	// A client chooses neither its cost nor its name, and reaches none of cellgate's routes.
 	claims := []string{demoKey, "X-Cellgate-Cost: 1", "X-Cost: 1", "X-Customer: other"}
@@ -68,6 +68,7 @@ func TestCellgateNginxBudget(t *testing.T) {
 	if p.wantTokens(third, "tokens", 0); third.header.Get("Retry-After") == "" {
 		t.Error("there is no Retry-After")
 	}
+	g.logs(`rule=llm.customer descriptor="customer=acme" reason=over_limit limit=tokens`)
 
 	g.kill()
 	p.passes(200, "POST /?cost=600 a prompt", demoKey)

@@ -47,8 +47,13 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 	if err := s.checkStore(l); err != nil {
 		return err
 	}
+	var refusals *gate.RefusalLog
+	if s.LogRefusals != settings.NoRefusals {
+		refusals = &gate.RefusalLog{Handler: log.Handler(), Values: s.LogRefusals == settings.RefusalValues}
+		defer refusals.Flush()
+	}
 	s.gate = gate.New(gate.Config{
-		Limiter: l, Metrics: s.metrics, Log: log, KeyPrefix: s.Store.KeyPrefix,
+		Limiter: l, Metrics: s.metrics, Log: log, Refusals: refusals, KeyPrefix: s.Store.KeyPrefix,
 		Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
 	})
 

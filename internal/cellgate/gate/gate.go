@@ -20,6 +20,7 @@ type Config struct {
 	Limiter   *limiter.Limiter
 	Metrics   *metrics.Metrics
 	Log       *slog.Logger
+	Refusals  *RefusalLog // optional
 	KeyPrefix string
 	Shadow    bool // no request is refused
 	Quota     bool // every rule is in quota mode
@@ -56,7 +57,10 @@ func (g *Gate) DecideCheck(check *Check) (Result, error) {
 	}
 	g.apply(check, &result)
 	m := g.config.Metrics
-	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Shadow {
+	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Refusals != nil {
+		g.config.Refusals.add(&check.Request, &result)
+	}
+	if result.Verdict != Allowed && g.config.Shadow {
 		result.Verdict = Allowed
 		m.Shadowed.Inc()
 	}

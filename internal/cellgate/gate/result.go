@@ -82,6 +82,19 @@ func (r *Result) verdict() (verdict Verdict) {
 	return verdict
 }
 
+// Refusal returns the tightest limit that refuses the request, with the index of its descriptor, or nil
+// if none does. The global shadow mode plays no part.
+func (r *Result) Refusal() (descriptor int, tightest *Use) {
+	quota := r.loosestQuota()
+	for i := range r.Statuses {
+		s := &r.Statuses[i]
+		if s.Verdict() != Allowed && (!s.Quota || s == quota) && (tightest == nil || s.Decisive().tighter(tightest)) {
+			descriptor, tightest = i, s.Decisive()
+		}
+	}
+	return descriptor, tightest
+}
+
 // loosestQuota returns the descriptor in quota mode that is furthest from refusing, or nil.
 func (r *Result) loosestQuota() (loosest *Status) {
 	for i := range r.Statuses {

@@ -43,6 +43,7 @@ var options = []option{
 	{"drain-delay", "DURATION", "CELLGATE_DRAIN_DELAY", "", "0s", "how long to go on serving after SIGTERM"},
 	{"log-level", "LEVEL", "LOG_LEVEL", "", "info", "debug, info, warn or error"},
 	{"log-format", "FORMAT", "LOG_FORMAT", "", "text", "text or json"},
+	{"log-refusals", "WHAT", "CELLGATE_LOG_REFUSALS", "", string(NoRefusals), "log up to 10 refusals a second: none, rules, or values to show who was refused"},
 }
 
 func findOption(name string) (option, bool) {

@@ -44,6 +44,8 @@ func Load(args, environ []string) (*Settings, error) {
 
 		LogLevel: in.logLevel(),
 		LogJSON:  in.choice(in.option("log-format"), "text", "json") == "json",
+
+		LogRefusals: Refusals(in.choice(in.option("log-refusals"), string(NoRefusals), string(RefusalRules), string(RefusalValues))),
 	}
 	if s.HealthNeedsStore && s.Store.URL == "" {
 		s.HealthNeedsStore = false

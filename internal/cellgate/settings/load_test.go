@@ -53,6 +53,7 @@ func defaults() *Settings {
 		},
 		Store:          Store{Timeout: 10 * time.Millisecond, LocalShare: 1, KeyPrefix: "gate:"},
 		Answers:        Answers{Headers: RetryAfter},
+		LogRefusals:    NoRefusals,
 		Metrics:        Metrics{Path: "/metrics", NearLimitRatio: 0.8},
 		TrustedProxies: prefixes("127.0.0.0/8", "::1/128"),
 		ProxyHeaders: ProxyHeaders{

@@ -29,13 +29,24 @@ type Settings struct {
 	// DrainDelay is how long requests are still accepted after SIGTERM has failed the health checks.
 	DrainDelay time.Duration
 
-	LogLevel slog.Level
-	LogJSON  bool
+	LogLevel    slog.Level
+	LogJSON     bool
+	LogRefusals Refusals
 
 	// Ignored has the variables that are set and have no effect here: those of envoyproxy/ratelimit,
 	// and misspelt ones of cellgate.
 	Ignored []Ignored
 }
+
+// Refusals is a choice of what the log says about refused requests.
+type Refusals string
+
+// The choices of Refusals.
+const (
+	NoRefusals    Refusals = "none"
+	RefusalRules  Refusals = "rules"
+	RefusalValues Refusals = "values" // the descriptor too, which may be personal data
+)
 
 // Ignored is a variable that has no effect, and why.
 type Ignored struct {
