@@ -79,14 +79,20 @@ func TestCellgateStoreAccess(t *testing.T) {
 	})
 	store[0].do(t, "ACL", "SETUSER", appUser, "on", ">"+appPassword, "~gate:*", "+@all")
 	for auth, want := range map[string]string{password: "++-", appUser + ":" + appPassword: "++-", "wrong-secret": "---"} {
-		g := startCellgateWithEnv(t, []string{
+		environment := []string{
 			"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + address, "REDIS_AUTH=" + auth,
 			"REDIS_TLS=true", "REDIS_TLS_CACERT=" + files.authority,
 			"REDIS_TLS_CLIENT_CERT=" + identity.certificateFile, "REDIS_TLS_CLIENT_KEY=" + identity.keyFile,
 			"LOG_LEVEL=debug",
-		}, "--rules", writeGateRules(t, failureModeRules), longStoreTimeout)
-		g.client().wantVerdicts(want, "closed="+newIdentity())
-		if strings.Contains(g.log(), secretWord) {
+		}
+		rules, descriptor := "--rules="+writeGateRules(t, failureModeRules), "closed="+newIdentity()
+		g := startCellgateWithEnv(t, environment, rules, longStoreTimeout)
+		g.client().wantVerdicts(want, descriptor)
+		explained, _ := explain(t, environment, rules, "--usage", descriptor)
+		if strings.Contains(explained, "2 of 2 used") != (want == "++-") {
+			t.Errorf("explain says %s", explained)
+		}
+		if strings.Contains(g.log()+explained, secretWord) {
 			t.Error("the log has the password")
 		}
 	}

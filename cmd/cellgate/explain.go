@@ -14,12 +14,15 @@ import (
 	"github.com/cellserver/cellserver/internal/cellgate/envoy"
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
 	"github.com/cellserver/cellserver/internal/cellgate/rules"
+	"github.com/cellserver/cellserver/internal/cellgate/usage"
 )
 
-const explainUsage = `Usage: cellgate explain --rules PATH [--domain NAME] [--key-prefix TEXT] [--merge-domains] REQUEST
+const explainUsage = `Usage: cellgate explain --rules PATH [--store URL | --usage] [--domain NAME] [--key-prefix TEXT]
+                        [--merge-domains] REQUEST
 
-Shows the rules, limits and stored keys that a request would meet. It charges nothing, and needs no
-store. REQUEST is one of:
+Shows the rules, limits and stored keys that a request would meet. With --store, it also shows how
+much is used and whether the request would pass; --usage does so for the store that the environment
+names. It changes nothing. REQUEST is one of:
 
   KEY=VALUE[,KEY=VALUE...] ...   descriptors, as Envoy sends them
   --json TEXT                    a body for /json
@@ -28,6 +31,7 @@ store. REQUEST is one of:
 
 Examples:
   cellgate explain --rules rules.yaml user=ada plan=pro,team=red
+  cellgate explain --rules rules.yaml --store redis://127.0.0.1:6379 user=ada
   cellgate explain --rules rules.yaml --url /login --method POST --address 203.0.113.7
 `
 
@@ -41,6 +45,11 @@ type explainFlags struct {
 func explain(args, environ []string, out io.Writer) error {
 	flags, e := newRuleFlags(), explainFlags{header: http.Header{}}
 	flags.Func("key-prefix", "", flags.pass("key-prefix"))
+	withUsage := flags.Bool("usage", false, "")
+	flags.Func("store", "", func(url string) error {
+		*withUsage = true
+		return flags.pass("store")(url)
+	})
 	flags.StringVar(&e.domain, "domain", "", "")
 	flags.StringVar(&e.json, "json", "", "")
 	flags.StringVar(&e.url, "url", "", "")
@@ -60,6 +69,19 @@ func explain(args, environ []string, out io.Writer) error {
 	config, set, err := flags.load(environ)
 	if err != nil {
 		return err
+	}
+
+	var reader *usageReader
+	if *withUsage {
+		if config.Store.URL == "" {
+			return errors.New("--usage needs CELLGATE_STORE or REDIS_URL; or give --store URL")
+		}
+		store, err := usage.Open(config.Store)
+		if err != nil {
+			return err
+		}
+		defer store.Close()
+		reader = &usageReader{store, map[string]int64{}}
 	}
 
 	var req gate.Check
@@ -88,10 +110,15 @@ func explain(args, environ []string, out io.Writer) error {
 		return nil
 	}
 	for i := range statuses {
-		describe(out, &req.Descriptors[i], &statuses[i])
+		if err := describe(out, &req.Descriptors[i], &statuses[i], reader); err != nil {
+			return err
+		}
 		if i >= len(req.Descriptors)-req.Possible {
 			fmt.Fprintln(out, "  note   it applies because an application may read the request in this way")
 		}
+	}
+	if reader != nil {
+		conclude(out, statuses, config.Answers.Shadow)
 	}
 	return nil
 }
@@ -149,7 +176,8 @@ func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Check, e
 	return req, nil
 }
 
-func describe(out io.Writer, d *gate.Descriptor, s *gate.Status) {
+// describe writes what applies to a descriptor and, unless reader is nil, its usage.
+func describe(out io.Writer, d *gate.Descriptor, s *gate.Status, reader *usageReader) error {
 	entries := make([]string, len(d.Entries))
 	for i, e := range d.Entries {
 		entries[i] = quoted(e.Key) + "=" + quoted(e.Value)
@@ -175,9 +203,17 @@ func describe(out io.Writer, d *gate.Descriptor, s *gate.Status) {
 	case s.Quota:
 		line("mode", "quota: it refuses only if all such rules are over")
 	}
-	for _, u := range s.Uses {
+	for i := range s.Uses {
+		u := &s.Uses[i]
 		line("limit", quoted(u.Limit.Name)+": "+u.Limit.String())
 		line("key", u.Key)
+		if reader != nil {
+			text, err := reader.limit(u, s.Charge)
+			if err != nil {
+				return err
+			}
+			line("usage", text)
+		}
 	}
 	switch {
 	case len(s.Uses) == 0:
@@ -187,6 +223,7 @@ func describe(out io.Writer, d *gate.Descriptor, s *gate.Status) {
 		how := map[gate.Charge]string{gate.Debit: ", charged even if they do not fit", gate.Credit: ", given back"}
 		line("hits", strconv.FormatInt(s.Uses[0].Hits, 10)+how[s.Charge])
 	}
+	return nil
 }
 
 // quoted returns text as it is if that is plain to see, and in quotes otherwise.

@@ -30,7 +30,7 @@ const synopsis = `A rate limit service for Envoy, nginx, Traefik and Caddy.
 Usage:
   cellgate --rules PATH [--store URL] [flags]   serve
   cellgate validate PATH...                     check rule files
-  cellgate explain --rules PATH REQUEST         show the rules and keys that a request would meet
+  cellgate explain --rules PATH REQUEST         show the rules that a request meets and, with --store, their usage
   cellgate ping [flags]                         exit with 0 if the cellgate of these flags is healthy
   cellgate --version
 

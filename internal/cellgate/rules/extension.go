@@ -52,7 +52,7 @@ func (r *reader) extension(n *yaml.Node, rule *Rule) {
 			r.fail(element, "a rule can have only %d limits", maxLimits)
 		default:
 			lim = r.shaped(element, lim, s, rule.Limits[0].Zone)
-			lim.Name = cmp.Or(lim.Label, first.Name+"/"+lim.periodName())
+			lim.Name = cmp.Or(lim.Label, first.Name+"/"+lim.PeriodName())
 			if len(r.faults) == faults && slices.ContainsFunc(rule.Limits, lim.sharesKeys) {
 				r.fail(element, "the rule has another limit with this algorithm and period")
 			}

@@ -85,14 +85,14 @@ func (lim *Limit) setSuffix() {
 	if lim.Algorithm == limiter.GCRA {
 		rate = strconv.FormatInt(lim.Count, 10)
 	}
-	lim.suffix = unique.Make(":" + rate + "/" + lim.periodName()).Value()
+	lim.suffix = unique.Make(":" + rate + "/" + lim.PeriodName()).Value()
 }
 
 // sharesKeys reports whether the two limits would count a descriptor under the same stored key.
 func (lim *Limit) sharesKeys(other Limit) bool { return lim.suffix == other.suffix }
 
-// periodName returns "15m", or for a calendar period "month" or "month@Europe/Berlin".
-func (lim *Limit) periodName() string {
+// PeriodName returns "15m", or for a calendar period "month" or "month@Europe/Berlin".
+func (lim *Limit) PeriodName() string {
 	if lim.Calendar == 0 {
 		return FormatPeriod(lim.Period)
 	}
@@ -109,7 +109,7 @@ func (lim *Limit) String() string {
 	if lim.Calendar != 0 {
 		text += "calendar "
 	}
-	text += lim.periodName() + ", " + algorithmNames[lim.Algorithm]
+	text += lim.PeriodName() + ", " + algorithmNames[lim.Algorithm]
 	if lim.Algorithm == limiter.GCRA {
 		text += ", burst " + strconv.FormatInt(lim.Burst, 10)
 	}
