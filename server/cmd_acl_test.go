@@ -335,7 +335,7 @@ func TestACLFile(t *testing.T) {
 func TestACLCommands(t *testing.T) {
 	parallel(t)
 	dialogue{
-		{"ACL CAT write", `["append" "cl.acquire" "cl.debit" * "cl.throttle" *]`},
+		{"ACL CAT write", `["append" "cl.acquire" "cl.assign" "cl.charge" "cl.check" "cl.debit" * "cl.throttle" *]`},
 		{"ACL CAT READ", `["cl.inspect" "cl.mprobe" "cl.pprobe" "cl.probe" *]`},
 		{"ACL CAT hash", "[]"},
 		{"ACL HELP", "[ACL <subcommand> *]"},

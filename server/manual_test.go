@@ -1,7 +1,9 @@
 package server
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,19 +11,22 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// manualTime is the instant at which the examples of docs/COMMANDS.md run.
+// manualTime is the instant at which the examples of the manual run.
 var manualTime = time.Date(2026, time.January, 1, 12, 0, 0, 0, time.UTC)
 
 // manualExample matches an example. In it, a line that begins with "> " is a command, and the lines
 // up to the next command are its reply.
 var manualExample = regexp.MustCompile("(?s)```redis(\n> .*?)```")
 
-// manualSections returns the text of each section of docs/COMMANDS.md, by heading.
-func manualSections(t *testing.T) map[string]string {
+// manualSections returns the text of each section of a page, by heading.
+func manualSections(t *testing.T, name string) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../docs/COMMANDS.md")
+	page, err := os.ReadFile("../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,25 +38,79 @@ func manualSections(t *testing.T) map[string]string {
 	return sections
 }
 
-// TestManualExamples runs each example of docs/COMMANDS.md on a new server and compares the replies.
+// manualWord matches a word of an example's command, which may be in double quotes.
+var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
+
+// TestManualExamples runs each example on a new server and compares the replies.
 func TestManualExamples(t *testing.T) {
-	for heading, text := range manualSections(t) {
-		examples := manualExample.FindAllStringSubmatch(text, -1)
-		if strings.Count(text, "```") != 2*len(examples) {
-			t.Errorf("%s: a fenced block is not an example that can be run", heading)
+	for _, page := range []string{"COMMANDS.md", "PLANS.md"} {
+		for heading, text := range manualSections(t, page) {
+			examples := manualExample.FindAllStringSubmatch(text, -1)
+			others := strings.Count(text, "```conf") + strings.Count(text, "```sh") // TestPlansPage has these
+			if strings.Count(text, "```") != 2*(len(examples)+others) {
+				t.Errorf("%s: a fenced block is not an example that can be run", heading)
+			}
+			for _, example := range examples {
+				t.Run(heading, func(t *testing.T) { runExample(t, example[1]) })
+			}
 		}
-		for _, example := range examples {
-			t.Run(heading, func(t *testing.T) {
-				c := dial(t, startFrozenServer(t, manualTime, nil))
-				for _, step := range strings.Split(example[1], "\n> ")[1:] {
-					call, reply, _ := strings.Cut(step, "\n")
-					want := strings.Join(strings.Fields(reply), " ")
-					want = strings.Replace(want, "(error) ", "-", 1)
-					if got := c.run(call); got != want {
-						t.Errorf("%s\nserver: %s\nmanual: %s", call, got, want)
-					}
-				}
-			})
+	}
+}
+
+func runExample(t *testing.T, example string) {
+	c := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t)))
+	for _, step := range strings.Split(example, "\n> ")[1:] {
+		call, reply, _ := strings.Cut(step, "\n")
+		want := strings.Join(strings.Fields(reply), " ")
+		want = strings.Replace(want, "(error) ", "-", 1)
+		words := manualWord.FindAllString(call, -1)
+		for i := range words {
+			words[i] = strings.Trim(words[i], `"`)
+		}
+		if got := c.do(words...); got != want {
+			t.Errorf("%s\nserver: %s\nmanual: %s", call, got, want)
+		}
+	}
+}
+
+func withShippedPolicies(t testing.TB) func(*Config) {
+	path, err := filepath.Abs("../deploy/policies.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(c *Config) { c.PolicyFile = path }
+}
+
+// TestPlansPage checks that the page shows the shipped file, and runs its script that syncs plans.
+func TestPlansPage(t *testing.T) {
+	sections := manualSections(t, "PLANS.md")
+	block := func(heading, language string) string {
+		_, rest, _ := strings.Cut(sections[heading], "```"+language+"\n")
+		text, _, _ := strings.Cut(rest, "```")
+		return text
+	}
+	s := startServer(t, withShippedPolicies(t))
+	shown, err := policy.Parse("the page", block("The policy file", "conf"))
+	if err != nil || shown.Digest != s.policies.Status().Digest || len(shown.Warnings) > 0 {
+		t.Fatalf("the page has other policies than deploy/policies.conf, or doubtful ones: %v, %v", shown, err)
+	}
+
+	c, folder := dial(t, s), t.TempDir()
+	c.run("CL.ASSIGN left PLAN pro")
+	c.run("CL.ASSIGN acme LIMIT tokens month 7/month EX 60")
+	if err := os.WriteFile(filepath.Join(folder, "customers.csv"), []byte("pro,acme\n,left\npro,Smith, \"Jones\" & $Co\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	script := strings.ReplaceAll(block("Keep assignments in step with your database", "sh"),
+		"redis-cli", fmt.Sprintf("%s -p %d", realredis.Tool(t, "redis-cli"), s.config().Port))
+	sync := testenv.Command("sh", "-c", script)
+	sync.Dir = folder
+	if out, err := sync.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for id, rule := range map[string]string{"acme": "7/month", "left": "1000000/month", `Smith, "Jones" & $Co`: "50000000/month"} {
+		if got := c.do("CL.CHECK", id, "tokens", "0"); !strings.Contains(got, `"`+rule+`"`) {
+			t.Errorf("after the sync, %s gets %s, want %s", id, got, rule)
 		}
 	}
 }
@@ -59,7 +118,7 @@ func TestManualExamples(t *testing.T) {
 // TestManualHasEveryCommand checks that each CL. command has a section with its syntax and an example.
 func TestManualHasEveryCommand(t *testing.T) {
 	var documented, served []string
-	for heading, text := range manualSections(t) {
+	for heading, text := range manualSections(t, "COMMANDS.md") {
 		if !strings.HasPrefix(heading, "CL.") {
 			continue
 		}

@@ -18,7 +18,7 @@ type command struct {
 
 func commands() []command {
 	return []command{
-		{[]string{"check"}, "[--fix] [--limits-only] FILE...", "say what snapshots and logs hold; --fix cuts off a torn tail", check},
+		{[]string{"check"}, "[--fix] [--limits-only] FILE...", "say what snapshots, logs and policy files hold; --fix cuts off a torn tail", check},
 		{[]string{"ping"}, "[FILE] [--directive value]...", "ask the server that these arguments start whether it is well: 0 if so", ping},
 		{[]string{"completion"}, "bash|zsh|fish", "print what makes a shell complete these words", completion},
 		{[]string{"man"}, "", "print this as a manual page", manual},

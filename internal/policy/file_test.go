@@ -1,0 +1,139 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const example = `api minute 100/1m burst 20
+api month 10000/month fail closed
+api:pro month 50000/month
+login tries 5/15m log ban 1h fail open
+search minute 60/1m sliding shadow`
+
+func mustParse(t testing.TB, content string) *Set {
+	t.Helper()
+	set, err := Parse("f", content)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
+}
+
+func TestPlanInherits(t *testing.T) {
+	set := mustParse(t, "api:pro month 50000/month\napi minute 100/1m shadow\napi month 10000/month fail closed\napi:pro minute 9/1m\napi:free day 5/day")
+	for plan, want := range map[string]string{
+		"PRO":  "[api:pro minute 9/1m api:pro month 50000/month fail closed]",
+		"free": "[api minute 100/1m shadow api month 10000/month fail closed api:free day 5/day]",
+		"gold": "[]",
+	} {
+		if got := fmt.Sprint(set.Policy([]byte("Api")).Plan([]byte(plan))); got != want {
+			t.Errorf("%s has %s, want %s", plan, got, want)
+		}
+	}
+}
+
+func TestFileAsEditorsWriteIt(t *testing.T) {
+	want := mustParse(t, example)
+	for name, content := range map[string]string{
+		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(example, "\n", "\r\n") + "\r\n",
+		"CR":           strings.ReplaceAll(example, "\n", "\r"),
+		"tabs":         strings.ReplaceAll(example, " ", "\t \t"),
+		"upper case":   strings.ToUpper(example),
+		"comments":     "# one\n\n  " + strings.ReplaceAll(example, "\n", "#two\n\t\n"),
+	} {
+		if got := mustParse(t, content); got.Digest != want.Digest {
+			t.Errorf("%s: %q, want %q", name, got.Lines, want.Lines)
+		}
+	}
+	if mustParse(t, strings.Replace(example, "1h", "2h", 1)).Digest == want.Digest {
+		t.Error("another ban has the same digest")
+	}
+}
+
+func lines(n int, format string) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format+"\n", i)
+	}
+	return b.String()
+}
+
+func TestFaultyFiles(t *testing.T) {
+	for content, want := range map[string]string{
+		"":                                        "f: the file has no policy",
+		"# api minute 1/1m":                       "f: the file has no policy",
+		"\xff\xfea\x00p\x00":                      "f: the text is in UTF-16",
+		"\n\napi 100/1m":                          "f:3: a line needs a policy, a limit's name and a rule",
+		"api 100/1m burst 20":                     "f:1: a line needs",
+		"api minute 100":                          "f:1: a rule begins with a count and a period",
+		"api minute 100/60":                       `f:1: the period must be a whole number of ms, s, m, h or d, such as 15m, not "60"`,
+		"api minute 10,000/month":                 `f:1: the count must be a whole number from 1 to 10^15, not "10,000"`,
+		"api minute 1/month@Berlin":               "f:1: unknown time zone",
+		"api minute 1/1m shadwo":                  `f:1: unknown word "shadwo"`,
+		"api minute 1/1m shadow burst 2":          `f:1: unexpected "burst"`,
+		"api minute 1/1m ban":                     "f:1: the length of a ban must be",
+		"api minute 1/1m ban 1h ban 2h":           `f:1: unexpected "ban"`,
+		"api minute 1/1m fail":                    "f:1: fail must be followed by local, open or closed",
+		"api minute 1/1m ban 1h shadow":           "f:1: a shadow limit refuses nobody",
+		"api: minute 1/1m":                        "f:1: the name of a plan is",
+		"a{i minute 1/1m":                         "f:1: the name of a policy is",
+		"api a:b 1/1m":                            "f:1: the name of a limit is",
+		"api minute 1/1m\u00a0window":             "U+00A0",
+		"api minute 1/1m\nAPI Minute 2/1m":        "f:2: the limit minute is in line 1 already",
+		"api minute 1/1m\nshop:pro minute 2/1m":   "f:2: the policy shop needs a line without a plan",
+		lines(17, "api l%d 1/1m"):                 "f:17: the policy api has more than 16 limits",
+		"a l 1/1m\n" + lines(257, "a:p%d l 2/1m"): "f:258: the policy a has more than 256 plans",
+		lines(maxLines+1, "p%d l 1/s"):            "f:20001: the file has more than 20,000 limits",
+		strings.Repeat("#", MaxFileBytes+1):       "f: the file is larger than 4 MiB",
+	} {
+		if _, err := Parse("f", content); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q: %v, want %s", content, err, want)
+		}
+	}
+	mustParse(t, lines(16, "a l%d 1/1m")+lines(256, "a:p%d l0 2/1m"))
+}
+
+func TestWarnings(t *testing.T) {
+	set := mustParse(t, example+"\napi:team minuet 5/1m\napi:team month 9/30d window\nlogin:team tries 9/15m log\napi:max minute 9/1s")
+	want := []string{
+		"f:6: the policy api has no limit minuet to replace, so the plan team adds one",
+		"f:7: 9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
+		"f:8: the plan team has no ban, unlike the limit that it replaces",
+	}
+	if !slices.Equal(set.Warnings, want) {
+		t.Errorf("%q", set.Warnings)
+	}
+}
+
+// A file that is accepted limits everybody, on keys that differ, and reads back from its canonical lines.
+func FuzzParse(f *testing.F) {
+	f.Add(example)
+	f.Add("\ufeffa:b c 1/month:31@Asia/Tokyo\r\nA C 2/s BAN 1ms #")
+	f.Fuzz(func(t *testing.T, content string) {
+		set, err := Parse("f", content)
+		if err != nil {
+			if !strings.HasPrefix(err.Error(), "f:") || strings.ContainsAny(err.Error(), "\r\n") {
+				t.Fatalf("the error is %q", err)
+			}
+			return
+		}
+		if again := mustParse(t, strings.Join(set.Lines, "\n")); len(again.Lines) != len(set.Lines) || len(again.Names) != len(set.Names) {
+			t.Fatalf("%q reads back as %q", set.Lines, again.Lines)
+		}
+		for _, p := range set.Policies {
+			for _, plan := range append([]string{""}, set.Plans...) {
+				suffixes := map[string]bool{p.BanSuffix: true}
+				limits := new(Resolver).Choose(set, p, []byte(plan), nil).Limits
+				for _, l := range limits {
+					suffixes[l.KeySuffix] = true
+				}
+				if len(limits) < len(p.Limits) || len(limits) == 0 || len(suffixes) != len(limits)+1 {
+					t.Fatalf("%s:%s has %v", p.Name, plan, limits)
+				}
+			}
+		}
+	})
+}
