@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -166,6 +167,28 @@ func TestEvictionEndsAtPermits(t *testing.T) {
 			}
 		}
 		if spared, _ := f.SparedBytes(); f.Len(0) != permits || spared != f.UsedBytes() {
+			t.Errorf("order %d: %d keys are left; %d of %d bytes are spared", order, f.Len(0), spared, f.UsedBytes())
+		}
+	}
+}
+
+// TestEvictionEndsAtAssignments: they stay whether they have an end or not.
+func TestEvictionEndsAtAssignments(t *testing.T) {
+	for order := keyspace.SmallestFirst; order <= keyspace.StaleOnly; order++ {
+		f := newFlood(t)
+		const identities = 1000
+		for i := range identities {
+			ends := []int64{limitstate.Lasting, start/1e6 + 60_000}
+			value, end := limitstate.EncodeAssignments([]limitstate.Assignment{{Subject: []byte("b"), EndMillis: ends[i%2]}})
+			f.StoreVerbatim(f.key(0, fmt.Sprint("assigned:", i)), value, end)
+		}
+		f.add(1000, 1)
+		for steps, more := 0, true; more; steps++ {
+			if _, more = f.Evict(order); steps > 1000 {
+				t.Fatalf("order %d: eviction does not end", order)
+			}
+		}
+		if spared, _ := f.SparedBytes(); f.Len(0) != identities || spared != f.UsedBytes() {
 			t.Errorf("order %d: %d keys are left; %d of %d bytes are spared", order, f.Len(0), spared, f.UsedBytes())
 		}
 	}

@@ -69,7 +69,8 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 		}
 	}
 	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
-	if limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
+	// Permits without an expiry are not pinned, since nothing else would ever free them.
+	if expiryMillis != NoExpiry && limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
 		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
 	} else {
 		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())

@@ -26,10 +26,10 @@ func (s *segment) classOf(record uint32, value int64) class {
 	switch {
 	case !s.hasData:
 		return expiring
-	case value == Never:
-		return lasting
 	case s.arena.isPinned(record):
 		return pinned
+	case value == Never:
+		return lasting
 	}
 	return expiring
 }

@@ -49,8 +49,7 @@ func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, 
 	s.put(old, hash, key, data, deadline, now, false)
 }
 
-// PutPinned is Put for an entry that Evict must leave alone, until the next Put. An entry whose
-// deadline is Never cannot be pinned, since nothing would ever free it.
+// PutPinned is Put for an entry that Evict must leave alone, until the next Put.
 func (s *Strings) PutPinned(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
 	s.put(old, hash, key, data, deadline, now, true)
 }

@@ -104,7 +104,7 @@ func TestStringsMatchModel(t *testing.T) {
 			default:
 				expiringOnly := random.IntN(2) == 0
 				m.table.Evict(random.Uint64(), m.now, Order(random.IntN(2)), expiringOnly, func(_ uint64, key []byte) {
-					if v := m.want[string(key)]; v.deadline == Never && expiringOnly || v.deadline != Never && pins(v.data) {
+					if v := m.want[string(key)]; v.deadline == Never && expiringOnly || pins(v.data) {
 						t.Fatalf("%.20q must be spared and was evicted", key)
 					}
 					delete(m.want, string(key))

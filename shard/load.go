@@ -46,7 +46,7 @@ func (l *Load) UsedBytes() (bytes int64) {
 	return bytes
 }
 
-// EvictTo evicts loaded keys until the rest use at most that many bytes, or only permits are left.
+// EvictTo evicts loaded keys until the rest use at most that many bytes, or only spared ones are left.
 func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
 	l.evictTo(bytes, order, (*engine.Engine).Evict, func(e *engine.Engine) int {
 		spared, _ := e.SparedBytes()
