@@ -38,6 +38,7 @@ descriptors:
   - {key: sliding, rate_limit: *three, metadata: {cellserver: {algorithm: sliding}}}
   - {key: log, rate_limit: *three, metadata: {cellserver: {algorithm: log}}}
   - {key: calendar, rate_limit: *three, metadata: {cellserver: {calendar: year, zone: Europe/Berlin}}}
+  - {key: billing, rate_limit: *three, metadata: {cellserver: {calendar: month:15}}}
   - {key: low, rate_limit: *three, metadata: {cellserver: {headroom: 0.3}}}
   - {key: trial, shadow_mode: true, rate_limit: {unit: year, requests_per_unit: 0}}
   - {key: never, rate_limit: {unit: year, requests_per_unit: 0}}
@@ -56,7 +57,7 @@ func TestCellgateExplainsUsage(t *testing.T) {
 		return append([]string{flags[0], "--store=" + storeURL("redis", appUser, appPassword, store[0].address)}, descriptors...)
 	}
 	const passes = "The next such request passes.\n"
-	for _, key := range []string{"bucket", "window", "sliding", "log", "calendar"} {
+	for _, key := range []string{"bucket", "window", "sliding", "log", "calendar", "billing"} {
 		g.client().wantVerdicts("++", key+"=ada")
 		wantExplained(t, about(key+"=ada"), "  usage  2 of 3 used, 1 remaining, reset in WAIT\n"+passes)
 		status, body := askGate(http.MethodPost, "http://"+g.http+"/json", fmt.Sprintf(

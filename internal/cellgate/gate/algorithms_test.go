@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/cellgate/gate"
 	"github.com/cellserver/cellserver/internal/cellgate/gatetest"
+	"github.com/cellserver/cellserver/internal/cellgate/rules"
 )
 
 const algorithms = `
@@ -180,6 +181,26 @@ func TestReloadThatChangesALimit(t *testing.T) {
 		for _, shape := range shapes {
 			g.Load(t, oneRule("unit: day, requests_per_unit: 5", shape))
 			play(t, g, "k=a -> ok: 2")
+		}
+	})
+}
+
+func TestMonthFromABillingDay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it is 1 January
+		g := gatetest.New(t, gate.Config{}, `
+domain: d
+descriptors:
+  - {key: k, rate_limit: {unit: month, requests_per_unit: 1}, metadata: {cellserver: {calendar: month:15}}}`)
+		const day = 24 * time.Hour
+		for _, step := range []struct {
+			sleep, reset time.Duration
+			verdict      gate.Verdict
+		}{{0, 14 * day, gate.Allowed}, {13 * day, day, gate.OverLimit}, {day, 31 * day, gate.Allowed}} {
+			time.Sleep(step.sleep)
+			r, err := g.Decide(&gate.Request{Domain: "d", Descriptors: []gate.Descriptor{{Entries: []rules.Entry{{Key: "k"}}}}})
+			if err != nil || r.Verdict != step.verdict || r.Statuses[0].Uses[0].ResetAfter != step.reset {
+				t.Errorf("at %v: got %+v, %v", time.Now().UTC(), r, err)
+			}
 		}
 	})
 }

@@ -44,7 +44,7 @@ func (lim *Limit) UntilWindowEnds(now time.Time) time.Duration {
 	if lim.Calendar == 0 {
 		return lim.Period - time.Duration(nanos)%lim.Period
 	}
-	c := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), Zone: lim.Zone}
+	c := gcra.Calendar{Period: gcra.CalendarPeriod(lim.Calendar), FirstDay: lim.FirstDay, Zone: lim.Zone}
 	return time.Duration(c.End(nanos) - nanos)
 }
 

@@ -15,6 +15,7 @@ import (
 //	gate:{shop:user=bob}:s/1m               a sliding counter of a minute
 //	gate:{shop:user=bob}:l/1m               a log of a minute
 //	gate:{shop:user=bob}:w/month            a calendar month in UTC
+//	gate:{shop:user=bob}:w/month:15         one that begins on the 15th
 //	gate:{shop:user=bob}:w/day@Asia/Tokyo   a calendar day in a zone
 //
 // Each algorithm, period and zone has its own ending, so a rule that changes one of them never meets

@@ -91,12 +91,15 @@ func (lim *Limit) setSuffix() {
 // sharesKeys reports whether the two limits would count a descriptor under the same stored key.
 func (lim *Limit) sharesKeys(other Limit) bool { return lim.suffix == other.suffix }
 
-// PeriodName returns "15m", or for a calendar period "month" or "month@Europe/Berlin".
+// PeriodName returns "15m", or for a calendar period "month", "month:15" or "month@Europe/Berlin".
 func (lim *Limit) PeriodName() string {
 	if lim.Calendar == 0 {
 		return FormatPeriod(lim.Period)
 	}
 	name := lim.Calendar.String()
+	if lim.FirstDay > 1 {
+		name += ":" + strconv.Itoa(lim.FirstDay)
+	}
 	if lim.Zone != nil {
 		name += "@" + lim.Zone.String()
 	}

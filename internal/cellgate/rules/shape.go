@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -96,10 +97,11 @@ func (r *reader) setPeriod(lim *Limit, s shape, defaultZone *time.Location) (err
 	case lim.Algorithm != limiter.Window:
 		return fmt.Errorf("calendar is for a window; give %s a period, such as 1d or 30d", algorithmNames[lim.Algorithm])
 	}
-	lim.Period, lim.Calendar, lim.Zone = 0, calendarPeriod(s.calendar), defaultZone
-	if lim.Calendar == 0 {
-		return fmt.Errorf("calendar must be day, week, month or year, not %.60q; zone sets its time zone", s.calendar)
+	c, err := calendar.Parse([]byte(s.calendar))
+	if err != nil || strings.Contains(s.calendar, "@") {
+		return fmt.Errorf("calendar must be day, week, month, year or month:1 to month:31, not %.60q; zone sets its time zone", s.calendar)
 	}
+	lim.Period, lim.Calendar, lim.FirstDay, lim.Zone = 0, limiter.CalendarPeriod(c.Period), c.FirstDay, defaultZone
 	if s.zone != "" {
 		if lim.Zone, err = r.zone(s.zone); err != nil {
 			return fmt.Errorf("zone must be an IANA name such as Europe/Berlin, not %.60q", s.zone)
