@@ -215,13 +215,27 @@ func describe(out io.Writer, d *gate.Descriptor, s *gate.Status, reader *usageRe
 			line("usage", text)
 		}
 	}
+	var hits int64
 	switch {
-	case len(s.Uses) == 0:
+	case s.Policy != nil:
+		hits = s.Policy.Hits
+		describePolicy(line, s)
+		if reader != nil {
+			if err := reader.policy(line, s); err != nil {
+				return err
+			}
+		}
+	case len(s.Uses) > 0:
+		hits = s.Uses[0].Hits
+	default:
+		return nil
+	}
+	switch {
 	case d.Known == gate.Afterwards:
 		line("hits", "the response's cost, charged afterwards")
-	case s.Uses[0].Hits != 1 || s.Charge != gate.Take:
+	case hits != 1 || s.Charge != gate.Take:
 		how := map[gate.Charge]string{gate.Debit: ", charged even if they do not fit", gate.Credit: ", given back"}
-		line("hits", strconv.FormatInt(s.Uses[0].Hits, 10)+how[s.Charge])
+		line("hits", strconv.FormatInt(hits, 10)+how[s.Charge])
 	}
 	return nil
 }

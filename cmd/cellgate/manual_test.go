@@ -10,6 +10,7 @@ import (
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
 		"CELLGATE-RULES.md": "ok: 7 rules in 4 domains\n", "CELLGATE-ALGORITHMS.md": "ok: 2 rules in 1 domain\n",
+		"CELLGATE-POLICIES.md": "ok: 2 rules in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
 	}

@@ -39,15 +39,22 @@ func usageText(l usage.Limit) string {
 // conclude says whether the request would pass, once all its limits are read.
 func conclude(out io.Writer, statuses []gate.Status, shadow bool) {
 	result := gate.Result{Statuses: statuses}
-	switch _, u := result.Refusal(); {
-	case u == nil:
+	i, u := result.Refusal()
+	if u == nil {
 		fmt.Fprintln(out, "The next such request passes.")
+		return
+	}
+	by := u.Limit.Name
+	if statuses[i].Policy == nil { // a policy's names are plain
+		by = quoted(by)
+	}
+	switch {
 	case shadow:
-		fmt.Fprintf(out, "The next such request passes only because of SHADOW_MODE: %s would refuse it.\n", quoted(u.Limit.Name))
+		fmt.Fprintf(out, "The next such request passes only because of SHADOW_MODE: %s would refuse it.\n", by)
 	case u.RetryAfter > 0:
-		fmt.Fprintf(out, "The next such request is refused by %s, for another %s.\n", quoted(u.Limit.Name), waitText(u.RetryAfter))
+		fmt.Fprintf(out, "The next such request is refused by %s, for another %s.\n", by, waitText(u.RetryAfter))
 	default:
-		fmt.Fprintf(out, "The next such request is refused by %s, and waiting does not help.\n", quoted(u.Limit.Name))
+		fmt.Fprintf(out, "The next such request is refused by %s, and waiting does not help.\n", by)
 	}
 }
 

@@ -2,6 +2,7 @@ package cellgate
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -140,6 +141,11 @@ func (s *service) load(files []*rules.File, err error) error {
 	set, err := Compile(files, s.Settings)
 	if err != nil {
 		return err
+	}
+	for rule := range set.Rules() {
+		if rule.Named != nil && s.Store.URL == "" {
+			return fmt.Errorf("%s: the rule names a policy, which only a store has; give --store", rule.Position)
+		}
 	}
 	for _, warning := range set.Warnings {
 		s.log.Warn("check the rules", "warning", warning)

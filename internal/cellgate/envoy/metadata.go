@@ -17,7 +17,7 @@ func dynamicMetadata(req *gate.Request, result *gate.Result) *structpb.Struct {
 	for i := range req.Descriptors {
 		d, s := &req.Descriptors[i], &result.Statuses[i]
 		descriptors[i] = describe(d)
-		if len(s.Uses) > 0 && d.Override == nil && s.Verdict() == gate.Allowed {
+		if (len(s.Uses) > 0 || s.Policy != nil) && d.Override == nil && s.Verdict() == gate.Allowed {
 			passed = merged(passed, s.Rule.Metadata)
 		}
 	}

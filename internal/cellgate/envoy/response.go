@@ -59,7 +59,7 @@ func (d *descriptorStatus) fill(s *gate.Status, override *gate.Override) {
 		d.status.LimitRemaining = math.MaxUint32
 	}
 	u := s.Decisive()
-	if u == nil || !u.Source.Counted() {
+	if u == nil || !u.Source.Counted() || u.Blocked {
 		return
 	}
 	count, unit, multiplier := u.Limit.InUnits()

@@ -37,8 +37,8 @@ func (c *Check) Plan(set *rules.Set, prefix string, allQuota bool) (statuses []S
 		}
 		s := alone[0]
 		replaces := func(other Status) bool { return other.Rule != nil && slices.Contains(other.Rule.Replaces, s.Rule.Name) }
-		if s.Quota = false; len(s.Uses) > 0 && slices.ContainsFunc(statuses[:certain], replaces) {
-			s.Replaced, s.Uses = true, nil
+		if s.Quota = false; (len(s.Uses) > 0 || s.Policy != nil) && slices.ContainsFunc(statuses[:certain], replaces) {
+			s.Replaced, s.Uses, s.Policy = true, nil, nil
 		}
 		statuses = append(statuses, s)
 	}
@@ -63,7 +63,7 @@ func (g *Gate) ChargeResponse(check *Check, hits uint64) error {
 	}
 	for i := range result.Statuses {
 		if check.Descriptors[i].Known != Afterwards {
-			result.Statuses[i].Uses = nil
+			result.Statuses[i].Uses, result.Statuses[i].Policy = nil, nil
 		}
 	}
 	g.apply(check, &result)
@@ -80,7 +80,7 @@ func (r *Result) keepTightest(possible int) {
 				if s.Decisive().tighter(earlier.Decisive()) {
 					earlier.Uses = s.Uses
 				}
-				s.Uses = nil
+				s.Uses, s.Policy = nil, nil
 			}
 		}
 	}

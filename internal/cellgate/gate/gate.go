@@ -3,6 +3,7 @@ package gate
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,17 +114,29 @@ func (g *Gate) charge(r *Result) (failed bool) {
 		}
 	}
 	l, ordinary := g.config.Limiter, &byCharge[Take]
-	byCharge[Credit].transfer(l, Credit)
-	byCharge[Debit].transfer(l, Debit)
+	for _, charge := range [...]Charge{Credit, Debit} {
+		byCharge[charge].transfer(l, charge)
+		_, policyFailed := g.askPolicies(r.Statuses, charge)
+		failed = failed || policyFailed
+	}
 	ordinary.take(l, r.verdict() != Allowed)
 
+	var policies []*policyCall
+	if slices.ContainsFunc(r.Statuses, func(s Status) bool { return s.Policy != nil }) && r.verdict() == Allowed {
+		var policyFailed bool
+		policies, policyFailed = g.askPolicies(r.Statuses, Take)
+		failed = failed || policyFailed
+	}
 	if len(apart) > 0 {
 		takeEach(l, apart, r.verdict() != Allowed)
-		if r.verdict() != Allowed {
-			ordinary.giveBack(l)
-			for i := range apart {
-				apart[i].giveBack(l)
-			}
+	}
+	if len(apart)+len(policies) > 0 && r.verdict() != Allowed {
+		ordinary.giveBack(l)
+		for i := range apart {
+			apart[i].giveBack(l)
+		}
+		for _, call := range policies {
+			failed = call.giveBack(l) || failed
 		}
 	}
 	for i := range apart {
@@ -156,6 +169,9 @@ func (g *Gate) count(req *Request, r *Result) {
 	for i := range r.Statuses {
 		s, d := &r.Statuses[i], &req.Descriptors[i]
 		u := s.Decisive()
+		if u == nil && s.Policy != nil && s.Policy.allowed { // the caller is exempt, or all limits are in shadow
+			u = &Use{Limit: new(rules.Limit), Hits: s.Policy.Hits}
+		}
 		if u == nil || s.Charge == Credit {
 			continue
 		}

@@ -66,6 +66,8 @@ type Status struct {
 	Uses                []Use
 	Unlimited, Replaced bool
 
+	Policy *PolicyUse // if the rule names one, and applies
+
 	Shadow, Quota bool
 	Charge        Charge
 }
@@ -89,6 +91,7 @@ type Use struct {
 	// Source says what decided. The fields below are zero unless it is Counted.
 	Source     limiter.Source
 	Over       bool
+	Blocked    bool  // a policy blocks or bans the caller; then Limit has only a Name, and Over is set
 	Room       int64 // tokens that there were for this use, after earlier ones on the same key
 	Remaining  int64
 	RetryAfter time.Duration // 0 if it is not over, or can never pass
@@ -138,6 +141,9 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 			s.Unlimited, s.Quota = true, false
 		case slices.Contains(replaced, rule.Name):
 			s.Replaced = true
+		case rule.Named != nil:
+			s.Policy, s.Quota = new(PolicyUse), false
+			s.Policy.ID, s.Policy.Policy = rule.Call(d.Entries)
 		default:
 			limits, s.Shadow, s.Quota = rule.Limits, rule.Shadow, allQuota || rule.Quota
 		}
@@ -159,7 +165,11 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 			key := rules.AppendKey(append(buffer[:0], prefix...), req.Domain, d.Entries, rule, &limits[j])
 			uses = append(uses, Use{Limit: &limits[j], Key: string(key), Hits: hits})
 		}
-		s.Uses = uses[len(uses)-len(limits):]
+		if s.Policy != nil {
+			s.Policy.Hits = hits
+		} else {
+			s.Uses = uses[len(uses)-len(limits):]
+		}
 	}
 	return statuses, nil
 }
@@ -173,7 +183,10 @@ func overrideOf(set *rules.Set, domain string, d *Descriptor, rule *rules.Rule) 
 	if err != nil {
 		return lim, err
 	}
-	if rule != nil && !rule.Unlimited {
+	if rule != nil && rule.Named != nil {
+		_, policy := rule.Call(d.Entries)
+		lim.Name, lim.OnFailure = policy.Name, policy.OnFailure
+	} else if rule != nil && !rule.Unlimited {
 		lim.Name, lim.OnFailure = rule.Limits[0].Name, rule.Limits[0].OnFailure
 	} else if lim.Name == "" {
 		lim.Name = domain

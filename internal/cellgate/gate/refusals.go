@@ -39,7 +39,9 @@ func (l *RefusalLog) add(req *Request, r *Result) {
 		attributes = append(attributes, "descriptor", descriptorText(&req.Descriptors[i]))
 	}
 	reason := "over_limit"
-	if !u.Over {
+	if u.Blocked {
+		reason = "blocked"
+	} else if !u.Over {
 		reason = "failed_closed"
 	}
 	// The name of a descriptor's own limit may come from the request.

@@ -24,6 +24,7 @@ var reports = [...]struct {
 	metrics.UntrustedProxy: {"ignoring the client's address from a peer outside --trusted-proxies: its clients count as one", "peer", 1},
 	metrics.ClientIsProxy:  {"a check's client is on loopback or in --trusted-proxies; if it is a proxy, its clients count as one", "client", 1},
 	metrics.BadCost:        {"the proxy has sent no whole number in " + rules.CostHeader + ", so /check charges 1 and /charge nothing", "cost", maxSubjects},
+	metrics.UnknownPolicy:  {"a rule names a policy that the store lacks, so it decides as in an outage", "policy", maxSubjects},
 }
 
 // logged has the subjects that are in the log, by reason.
@@ -33,7 +34,7 @@ type logged struct {
 }
 
 // Report counts a request that the rules cannot limit as they are meant to, and logs the first one with
-// this reason and subject. The subject is the domain, header, address or cost in question.
+// this reason and subject. The subject is the domain, header, address, cost or policy in question.
 func (g *Gate) Report(reason metrics.Reason, subject string) {
 	g.config.Metrics.Misconfigured(reason)
 	if subject = subject[:min(len(subject), maxSubjectBytes)]; g.logged.add(reason, subject) {

@@ -113,7 +113,7 @@ func (r *Result) loosestQuota() (loosest *Status) {
 func (r *Result) source() (source limiter.Source) {
 	for i := range r.Statuses {
 		for j := range r.Statuses[i].Uses {
-			if u := &r.Statuses[i].Uses[j]; u.Limit.Count > 0 {
+			if u := &r.Statuses[i].Uses[j]; u.Limit.Count > 0 || r.Statuses[i].Policy != nil {
 				source = max(source, u.Source)
 			}
 		}
@@ -135,6 +135,10 @@ func (r *Result) setWindowEnds(now time.Time) {
 // Decision returns the result in the form from which package httplimit makes a response. It has the
 // limits that bind the client: none in shadow mode, and of those in quota mode the loosest rule's.
 func (r *Result) Decision() limiter.Decision {
+	if _, u := r.Refusal(); u != nil && u.Blocked && !r.shadow {
+		blocked := limiter.Status{Limit: u.Limit.Limit, Source: u.Source, Exceeded: true, RetryAfter: u.RetryAfter}
+		return limiter.Decision{Blocked: true, RetryAfter: u.RetryAfter, Limits: []limiter.Status{blocked}}
+	}
 	d := limiter.Decision{Allowed: r.Verdict == Allowed, Decisive: -1}
 	var decisive *Use
 	quota := r.loosestQuota()
@@ -145,6 +149,9 @@ func (r *Result) Decision() limiter.Decision {
 		}
 		for j := range s.Uses {
 			u := &s.Uses[j]
+			if u.Blocked { // another limit refuses for longer
+				continue
+			}
 			if decisive == nil || u.tighter(decisive) {
 				decisive, d.Decisive, d.RetryAfter = u, len(d.Limits), u.RetryAfter
 			}

@@ -10,11 +10,12 @@ const (
 	UntrustedProxy        // a check names a client, and its peer is not trusted to
 	ClientIsProxy         // the client of a check has a proxy's address
 	BadCost               // a cost that the rules need is missing or malformed
+	UnknownPolicy         // a rule names a policy that the store lacks
 )
 
 var reasonLabels = [...]string{
 	UnknownDomain: "unknown_domain", MissingHeader: "missing_header",
-	UntrustedProxy: "untrusted_proxy", ClientIsProxy: "client_is_proxy", BadCost: "bad_cost",
+	UntrustedProxy: "untrusted_proxy", ClientIsProxy: "client_is_proxy", BadCost: "bad_cost", UnknownPolicy: "unknown_policy",
 }
 
 // String returns the reason as its label has it.

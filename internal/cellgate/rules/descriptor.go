@@ -66,18 +66,21 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 	rule.Path, rule.levels = path+"."+n.label(), append(slices.Clip(above), n)
 
 	if metadata != nil {
-		rule.Metadata, extension = r.metadata(metadata)
+		rule.Metadata, extension = r.metadata(metadata, rateLimit != nil)
+	}
+	hasPolicy := r.namesPolicy(extension)
+	if rateLimit != nil || hasPolicy {
+		n.rule = rule
 	}
 	if rateLimit != nil {
-		n.rule = rule
-		r.rateLimit(rateLimit, rule)
+		r.rateLimit(rateLimit, rule, hasPolicy)
 	}
 	switch {
 	case extension == nil || len(r.faults) > faults:
-	case len(rule.Limits) == 0:
-		r.fail(extension, "metadata.cellserver needs a rate_limit with a unit in the same descriptor")
+	case len(rule.Limits) == 0 && !hasPolicy:
+		r.fail(extension, "metadata.cellserver needs a rate_limit with a unit in the same descriptor, or a policy")
 	default:
-		r.extension(extension, rule)
+		r.extension(extension, rule, hasPolicy)
 	}
 	for i := range rule.Limits {
 		rule.Limits[i].setSuffix()
@@ -96,10 +99,10 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 }
 
 // metadata returns what a rule passes on to Envoy, and the part that is meant for cellgate.
-func (r *reader) metadata(n *yaml.Node) (others map[string]any, extension *yaml.Node) {
+func (r *reader) metadata(n *yaml.Node, hasLimit bool) (others map[string]any, extension *yaml.Node) {
 	others = map[string]any{}
 	fields := r.fields(n, "metadata")
-	r.warnOfMisplacedKeys(fields)
+	r.warnOfMisplacedKeys(fields, hasLimit)
 	for _, f := range fields {
 		if name := f.key.Value; name != "cellserver" {
 			others[name] = r.value(f.value)
@@ -110,7 +113,7 @@ func (r *reader) metadata(n *yaml.Node) (others map[string]any, extension *yaml.
 	return others, extension
 }
 
-func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
+func (r *reader) rateLimit(n *yaml.Node, rule *Rule, hasPolicy bool) {
 	var (
 		count          = int64(-1)
 		unit, replaces *yaml.Node
@@ -139,6 +142,7 @@ func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
 	case rule.Unlimited && count > 0:
 		r.warn(n, "requests_per_unit has no effect, since the rate_limit is unlimited")
 	case rule.Unlimited:
+	case hasPolicy && unit == nil && count < 0: // it is there for name or replaces
 	case period == 0:
 		r.fail(cmp.Or(unit, n), "unit must be second, minute, hour, day, week, month or year, not %.60q", unitName)
 	case count > math.MaxUint32:
@@ -148,7 +152,7 @@ func (r *reader) rateLimit(n *yaml.Node, rule *Rule) {
 			r.warn(n, "without requests_per_unit the rule refuses every request; write 0 if it should")
 			count = 0
 		}
-		rule.unit = period
+		rule.unit, rule.byUnit = period, true
 		rule.monthly = calendarPeriod(unitName) == limiter.Month
 		rule.Limits = []Limit{{Label: rule.Name, Limit: limiter.Limit{
 			Name: cmp.Or(rule.Name, strings.Join(rule.keys(), ".")), Algorithm: limiter.Window,

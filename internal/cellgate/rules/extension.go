@@ -17,15 +17,24 @@ var failureModes = map[string]limiter.FailureMode{
 	"local": limiter.FailLocal, "open": limiter.FailOpen, "closed": limiter.FailClosed,
 }
 
-// extension applies metadata.cellserver to a rule that has the limit of its rate_limit.
-func (r *reader) extension(n *yaml.Node, rule *Rule) {
-	rule.extended = true
-	first, s := rule.Limits[0], shape{burst: -1}
-	var further, countBy, onFailure *yaml.Node
-	faults := len(r.faults)
+// extension applies metadata.cellserver to a rule that has the limit of its rate_limit, or names a policy.
+func (r *reader) extension(n *yaml.Node, rule *Rule, hasPolicy bool) {
+	rule.extended, rule.bare = true, len(n.Content) == 0
+	var (
+		first                       Limit
+		further, countBy, onFailure *yaml.Node
+		policy, planFrom            string
+	)
+	if len(rule.Limits) > 0 {
+		first = rule.Limits[0]
+	}
+	if hasPolicy {
+		first.Name = "fallback"
+	}
+	s, faults := shape{burst: -1}, len(r.faults)
 	r.read(n, "metadata.cellserver", s.keysWith(schema{
 		"limits": &further, "on_failure": &onFailure, "lease": &first.Lease, "headroom": &first.Headroom,
-		"count_by": &countBy, "overdraw": &rule.Overdraw,
+		"count_by": &countBy, "overdraw": &rule.Overdraw, "policy": &policy, "plan_from": &planFrom,
 	}))
 	if onFailure != nil {
 		name := r.text(onFailure, "on_failure")
@@ -33,16 +42,37 @@ func (r *reader) extension(n *yaml.Node, rule *Rule) {
 			r.fail(n, "on_failure must be local, open or closed, not %.60q", name)
 		}
 	}
-	if len(r.faults) > faults {
+	switch {
+	case len(r.faults) > faults:
 		return
+	case len(rule.Limits) > 0:
+		r.limits(n, rule, first, s, further)
+	case s != shape{burst: -1} || further != nil:
+		r.fail(n, "a policy's numbers are in the store's policy file; algorithm, burst, period, calendar, zone and limits "+
+			"are for its fallback, which needs a rate_limit with a unit")
 	}
+	if countBy != nil {
+		r.countBy(countBy, rule)
+	}
+	switch {
+	case len(r.faults) > faults:
+	case hasPolicy:
+		r.namedPolicy(n, rule, policy, planFrom, first)
+	case planFrom != "":
+		r.fail(n, "plan_from needs a policy")
+	}
+}
+
+// limits gives a rule its first limit in the shape s, and the further ones.
+func (r *reader) limits(n *yaml.Node, rule *Rule, first Limit, s shape, further *yaml.Node) {
 	rule.Limits[0] = r.shaped(n, first, s, nil)
-	rule.monthly = rule.monthly && rule.Limits[0].Algorithm == limiter.Window && s.period == "" && s.calendar == ""
+	rule.byUnit = rule.Limits[0].Algorithm == limiter.Window && s.period == "" && s.calendar == ""
+	rule.monthly = rule.monthly && rule.byUnit
 
 	for _, element := range r.list(further, "limits") {
 		lim, s := first, shape{burst: -1}
 		lim.Label, lim.Count = "", -1
-		faults = len(r.faults)
+		faults := len(r.faults)
 		r.read(element, "an element of limits", s.keysWith(schema{"name": &lim.Label, "count": &lim.Count}))
 		switch {
 		case len(r.faults) > faults:
@@ -58,9 +88,6 @@ func (r *reader) extension(n *yaml.Node, rule *Rule) {
 			}
 			rule.Limits = append(rule.Limits, lim)
 		}
-	}
-	if countBy != nil {
-		r.countBy(countBy, rule)
 	}
 }
 

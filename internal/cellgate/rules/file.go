@@ -141,7 +141,7 @@ func fromNode(name string, root *yaml.Node) (*File, error) {
 		r.fail(root, "the file has no domain")
 	}
 	if metadata != nil && metadata.Kind == yaml.MappingNode {
-		if _, extension := r.metadata(metadata); extension != nil {
+		if _, extension := r.metadata(metadata, false); extension != nil {
 			r.fail(extension, "metadata.cellserver belongs to a descriptor, beside its rate_limit")
 		}
 	}

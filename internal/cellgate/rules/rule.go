@@ -13,7 +13,7 @@ type Entry struct {
 	Key, Value string
 }
 
-// A Rule is a descriptor of a file that has a rate_limit.
+// A Rule is a descriptor of a file that has a rate_limit, or names a policy of the store.
 type Rule struct {
 	// Path is the domain, then each level as key or key_value, joined by dots.
 	Path     string
@@ -32,6 +32,9 @@ type Policy struct {
 	Limits    []Limit
 	Unlimited bool
 
+	// Named, if set, applies in place of Limits, which may then be empty.
+	Named *NamedPolicy
+
 	Shadow bool // it counts, and never refuses
 	Quota  bool // it refuses only together with all other such rules of the request
 
@@ -45,8 +48,10 @@ type Policy struct {
 	countBy        []string      // keys of the entries that identify a counter; nil for all
 	detailedMetric bool
 	extended       bool // it has metadata.cellserver
+	bare           bool // which is empty
 	ownFailureMode bool // it has on_failure
-	monthly        bool // the first limit is a fixed window whose period comes from unit: month
+	byUnit         bool // the first limit is a fixed window whose period comes from its unit
+	monthly        bool // and that is month
 }
 
 func (r *Rule) keys() []string {

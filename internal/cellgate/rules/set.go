@@ -87,6 +87,9 @@ func (s *Set) UseFailureMode(mode limiter.FailureMode) {
 		if rule.ownFailureMode {
 			continue
 		}
+		if rule.Named != nil {
+			rule.Named.onFailure = mode
+		}
 		for i := range rule.Limits {
 			rule.Limits[i].OnFailure = mode
 		}
@@ -141,11 +144,11 @@ func (s *Set) Rules() iter.Seq[*Rule] {
 }
 
 // Dump writes a line for each rule, as /rlconfig of envoyproxy/ratelimit does. A rule that is more
-// than one such window ends with all its limits.
+// than one such window ends with all its limits, and with its policy.
 func (s *Set) Dump(w io.Writer) {
 	for rule := range s.Rules() {
 		count, unit, multiplier, more := int64(0), "UNKNOWN", int64(1), ""
-		if !rule.Unlimited {
+		if len(rule.Limits) > 0 {
 			first := &rule.Limits[0]
 			count, unit, multiplier = first.InUnits()
 			if len(rule.Limits) > 1 || multiplier > 1 || first.Algorithm != limiter.Window || first.Calendar != 0 ||
@@ -156,6 +159,9 @@ func (s *Set) Dump(w io.Writer) {
 				}
 				more = ", cellserver: " + strings.Join(limits, "; ")
 			}
+		}
+		if p := rule.Named; p != nil {
+			more += ", policy: " + strings.TrimSuffix(p.name+":"+p.plan, ":")
 		}
 		fmt.Fprintf(w, "%s: unit=%s requests_per_unit=%d, shadow_mode: %t, quota_mode: %t%s\n",
 			rule.Path, unit, count, rule.Shadow, rule.Quota, more)

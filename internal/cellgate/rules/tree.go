@@ -10,7 +10,7 @@ import (
 type node struct {
 	key, value    string
 	position      string
-	rule          *Rule // nil without a rate_limit
+	rule          *Rule // nil without a rate_limit or policy
 	shared        bool  // all values that match have one counter
 	valueToMetric bool
 	children      level

@@ -11,6 +11,7 @@ import (
 // extensionKeys are those of metadata.cellserver.
 var extensionKeys = []string{
 	"algorithm", "burst", "period", "calendar", "zone", "limits", "on_failure", "lease", "count_by", "headroom", "overdraw",
+	"policy", "plan_from",
 }
 
 // addWarning leaves out a warning that an alias repeats, and any beyond maxFaults.
@@ -25,7 +26,7 @@ func addWarning(warnings []string, position, format string, args ...any) []strin
 }
 
 // warnOfMisplacedKeys looks among the fields of metadata for those meant for metadata.cellserver.
-func (r *reader) warnOfMisplacedKeys(fields []field) {
+func (r *reader) warnOfMisplacedKeys(fields []field, hasLimit bool) {
 	for _, f := range fields {
 		name := f.key.Value
 		switch program, _, _ := strings.Cut(strings.ToLower(name), "."); {
@@ -35,6 +36,8 @@ func (r *reader) warnOfMisplacedKeys(fields []field) {
 		case f.value.Anchor != "" && len(f.value.Content) > 0: // it stands here to be used elsewhere
 		case name == "zone" && !slices.ContainsFunc(fields, func(f field) bool { return f.key.Value == "calendar" }):
 			// Alone it would not work in metadata.cellserver either, and it is a usual name for a label.
+		case name == "policy" && hasLimit:
+			// Beside numbers it is a usual name for a label too.
 		case slices.Contains(extensionKeys, name):
 			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver.%[1]s would", name)
 		}
@@ -68,8 +71,12 @@ func (l *level) warnOfSiblings(warnings []string) []string {
 	for _, n := range l.nodes {
 		if general := l.written(Entry{Key: n.key}); n.rule != nil && general != nil && general.rule != nil {
 			if lost := n.rule.losesFrom(general.rule.Policy); lost != "" {
+				otherwise := "metadata: {cellserver: {}}"
+				if n.rule.extended {
+					otherwise = "period: " + FormatPeriod(n.rule.unit)
+				}
 				warnings = addWarning(warnings, n.position, "the rule does not inherit %s from the rule for its key at %s; "+
-					"repeat it, or write metadata: {cellserver: {}} if that is meant", lost, general.position)
+					"repeat it, or write %s if that is meant", lost, general.position, otherwise)
 			}
 		}
 		warnings = n.children.warnOfSiblings(warnings)
@@ -80,16 +87,26 @@ func (l *level) warnOfSiblings(warnings []string) []string {
 // losesFrom names a setting of general that p lacks, although p says nothing against it. Only those
 // count whose loss lets more requests pass than p seems to allow.
 func (p *Policy) losesFrom(general *Policy) string {
-	if p.extended || p.Shadow || len(p.Limits) == 0 || p.Limits[0].Count == 0 || len(general.Limits) == 0 {
+	switch {
+	case p.bare || p.Named != nil || p.Shadow || len(p.Limits) == 0 || p.Limits[0].Count == 0:
+		return ""
+	case general.Named != nil && !p.extended:
+		return "policy" // so a block by support would not apply
+	case general.Named != nil || len(general.Limits) == 0:
 		return ""
 	}
 	switch first := &general.Limits[0]; {
-	case first.Calendar != 0 && (p.unit == general.unit || p.unit == UnitLength(first.Calendar.String())):
+	case first.Calendar != 0 && p.byUnit && (p.unit == general.unit || p.unit == UnitLength(first.Calendar.String())):
 		return "calendar"
+	case p.extended:
 	case first.Period > general.unit && p.unit == general.unit:
 		return "period"
 	case general.ownFailureMode && first.OnFailure == limiter.FailClosed:
 		return "on_failure"
+	case len(general.Limits) > 1:
+		return "limits"
+	case general.countBy != nil:
+		return "count_by"
 	}
 	return ""
 }

@@ -18,6 +18,8 @@ func TestWarningsAboutRulesThatMislead(t *testing.T) {
 		"{key: k, rate_limit: &l {unit: day}}, {key: j, rate_limit: *l}":      "2: without requests_per_unit",
 		"{key: k, rate_limit: {unit: day, requests_per_unit: 0}}":             "",
 		"{key: k, rate_limit: {unlimited: true}}":                             "",
+		"{key: k, metadata: {policy: api}}":                                   "2: metadata.policy does not change",
+		"{key: k, " + limit + ", metadata: {policy: api}}":                    "",
 		"{key: k, metadata: {cellserver.burst: 1}}":                           "2: metadata.cellserver.burst does not change",
 		"{key: k, metadata: {zone: eu-west, owner: {burst: 1}}}":              "",
 		"{key: k, metadata: {limits: &l [{count: 1, period: 1d}]}}":           "",
@@ -30,15 +32,21 @@ func TestWarningsAboutRulesThatMislead(t *testing.T) {
 		beside("calendar: month", limit):    "3: the rule does not inherit calendar from the rule for its key at a.yaml:2",
 		beside("period: 90d", limit):        "3: the rule does not inherit period",
 		beside("on_failure: closed", limit): "3: the rule does not inherit on_failure",
+		beside("policy: api", limit):        "3: the rule does not inherit policy",
+		beside("count_by: []", limit):       "3: the rule does not inherit count_by",
 		beside("burst: 2", limit):           "",
 
+		beside("limits: [{count: 1, period: 1m}]", limit):                             "3: the rule does not inherit limits",
+		beside("calendar: month", limit+", metadata: {cellserver: {lease: true}}"):    "3: the rule does not inherit calendar",
+		beside("calendar: month", limit+", metadata: {cellserver: {period: 30d}}"):    "",
+		beside("calendar: month", "metadata: {cellserver: {policy: api}}"):            "",
 		beside("calendar: month", limit+", metadata: {cellserver: {}}"):               "",
 		beside("calendar: month", "rate_limit: {unit: hour, requests_per_unit: 5}"):   "",
 		beside("on_failure: closed", "rate_limit: {unit: day, requests_per_unit: 0}"): "",
 		beside("on_failure: closed", "rate_limit: {unlimited: true}"):                 "",
 	}
 	for _, key := range extensionKeys {
-		if key != "zone" {
+		if key != "zone" && key != "policy" {
 			cases["{key: k, "+limit+", metadata: {"+key+": 1}}"] = "2: metadata." + key + " does not change the rule; metadata.cellserver." + key
 		}
 	}

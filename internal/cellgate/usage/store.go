@@ -94,3 +94,15 @@ func (f fields) text(name string) string {
 	}
 	return ""
 }
+
+// list returns the maps in a field that is an array.
+func (f fields) list(name string) (maps []fields) {
+	if value := f[name]; value.IsArray() {
+		elements, _ := value.ToArray()
+		for _, element := range elements {
+			m, _ := element.AsMap()
+			maps = append(maps, m)
+		}
+	}
+	return maps
+}

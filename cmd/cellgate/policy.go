@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/cellgate/gate"
+	"github.com/cellserver/cellserver/internal/cellgate/rules"
+	"github.com/cellserver/cellserver/internal/cellgate/usage"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// describePolicy gives line what applies to a descriptor whose rule names a policy.
+func describePolicy(line func(label, text string), s *gate.Status) {
+	policy := s.Policy.Policy
+	name := policy.Name
+	if policy.Plan != "" {
+		name += ":" + policy.Plan
+	}
+	line("policy", quoted(name)+" for the identity "+quoted(s.Policy.ID))
+	const unknown = "until the store has answered once, "
+	for i := range s.Rule.Limits {
+		line("outage", unknown+s.Rule.Limits[i].String())
+	}
+	switch {
+	case len(policy.Fallback) > 0:
+	case policy.OnFailure == limiter.FailOpen:
+		line("outage", unknown+"requests pass")
+	default:
+		line("outage", unknown+"requests are refused")
+	}
+}
+
+// policy gives line the store's answer on a descriptor's policy. If that would refuse the request, the
+// descriptor gets Uses that say so.
+func (r *usageReader) policy(line func(label, text string), s *gate.Status) error {
+	p, err := r.store.Policy(s.Policy.ID, s.Policy.Policy)
+	if err != nil {
+		return err
+	}
+	if p.ID != s.Policy.ID {
+		line("id", p.ID+" in the store")
+	}
+	if p.Plan != "" {
+		line("plan", quoted(p.Plan)+", from the "+p.PlanFrom)
+	}
+	for _, a := range p.Assignments {
+		line("assign", assignmentText(a))
+	}
+	name := s.Policy.Policy.Name
+	refuse := func(by string, wait time.Duration) {
+		s.Uses = append(s.Uses, gate.Use{Limit: &rules.Limit{Limit: limiter.Limit{Name: by}}, Over: true, RetryAfter: wait})
+	}
+	switch p.RefusedBy {
+	case "":
+	case "limit":
+		refuse(name+"/"+p.Decisive, p.RetryAfter)
+	default:
+		refuse("a "+p.RefusedBy, p.RetryAfter)
+	}
+	key := name + ":" + p.ID
+	if s.Charge != gate.Credit {
+		r.hits[key] += s.Policy.Hits
+	}
+	for _, l := range p.Limits {
+		text := fmt.Sprintf("%s/%s: %s, from the %s", name, l.Name, l.Rule, l.RuleFrom)
+		l.Over = !l.Shadow && !p.Exempt && l.Remaining < max(r.hits[key], 1)
+		if l.Shadow {
+			text += ", shadow"
+		}
+		if l.Over && r.hits[key] > 1 && p.RefusedBy != "ban" && p.RefusedBy != "block" {
+			// CL.USAGE has the wait for a cost of 1. A larger one fits at the latest after a reset.
+			wait := l.ResetAfter
+			if r.hits[key] > l.Size {
+				wait = 0
+			}
+			refuse(name+"/"+l.Name, wait)
+		}
+		line("limit", text)
+		line("usage", usageText(l.Limit))
+	}
+	return nil
+}
+
+// assignmentText describes an assignment, as in "limit month 5000/month, ends in 23h0m0s".
+func assignmentText(a usage.Assignment) string {
+	text := strings.Join(strings.Fields(a.Kind+" "+a.Limit+" "+a.Value), " ")
+	if a.EndsIn > 0 {
+		text += ", ends in " + waitText(a.EndsIn)
+	}
+	if a.State != "active" {
+		text += ", " + a.State
+	}
+	return text
+}

@@ -1,0 +1,180 @@
+package compat_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// No token of these comes back during a test.
+const gatePolicies = `
+api      calls  2/18250d window
+api:pro  calls  4/18250d window
+api      trial  1/18250d window  shadow
+login    tries  1/1000d log      ban 2000d  fail closed
+`
+
+const gatePolicyRules = `domain: api
+descriptors:
+  - {key: user, metadata: {cellserver: {policy: api, overdraw: false}}}
+  - key: plan
+    descriptors: [{key: user, metadata: {cellserver: {policy: api, plan_from: plan}}}]
+  - {key: login, metadata: {cellserver: {policy: login}}}
+  - {key: typo, metadata: {cellserver: {policy: nope}}}
+  - {key: own, rate_limit: {unit: year, requests_per_unit: 1}}
+check:
+  descriptors:
+    - {entries: [{key: user, header: X-User}], cost: header}
+    - entries: [{key: login, header: X-Login}]
+`
+
+// startPolicyGate returns a store, a cellgate whose user has only the documented rights, and the flags
+// with which explain reads both.
+func startPolicyGate(t *testing.T) (*storeNode, *gateProcess, []string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "policies.conf")
+	if err := os.WriteFile(path, []byte(gatePolicies), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	store, rules := startSingleStore(t, "--policy-file", path), "--rules="+writeGateRules(t, gatePolicyRules)
+	store.addUser(t, cellgateUser+" ~* +cl.check +cl.charge")
+	g := startCellgate(t, rules, "--store="+storeURL("redis", appUser, appPassword, store[0].address),
+		longStoreTimeout, "--log-refusals=values", "--headers=quota")
+	return store[0], g, []string{rules, "--store=" + store[0].url()}
+}
+
+// check requires a status from /check, for headers given as "Name: value".
+func (g *gateProcess) check(t *testing.T, status int, headers ...string) http.Header {
+	t.Helper()
+	direct := frontProxy{t: t, url: "http://" + g.http, client: gateHTTP}
+	reply := direct.send("GET /check", append(headers, "X-Forwarded-For: 192.0.2.1")...)
+	if reply.status != status {
+		t.Fatalf("%q: got %d %s, want %d", headers, reply.status, reply.body, status)
+	}
+	return reply.header
+}
+
+func TestCellgateFollowsSupport(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, g, flags := startPolicyGate(t)
+	client, about := g.client(), func(descriptor string) []string { return append(flags[:2:2], descriptor) }
+
+	// The identity is the value as it is. The shadow limit refuses nothing and is not shown.
+	const id = "Ada {Müller}"
+	if limit := client.ask("user=" + id).GetStatuses()[0].GetCurrentLimit(); limit.GetName() != "api/calls" || limit.GetRequestsPerUnit() != 2 {
+		t.Errorf("got %v", limit)
+	}
+	client.wantVerdicts("+-", "user="+id)
+	wantExplained(t, about("user="+id), "  limit  api/calls: 2/18250d window, from the policy\n  usage  2 of 2 used, 0 remaining",
+		", shadow\n", "is refused by api/calls, for another WAIT.")
+	store.do(t, "CL.ASSIGN", id, "LIMIT", "api", "calls", "3/18250d window", "EX", 86400)
+	wantExplained(t, about("user="+id), "  assign limit calls 3/18250d window, ends in WAIT\n", "from the override", "request passes.")
+	client.wantVerdicts("+-", "user="+id)
+
+	// A plan in the request keeps the usage, and an unknown one is no way around the limit.
+	client.wantVerdicts("++-", "plan=gold,user=bob")
+	client.wantVerdicts("++-", "plan=Pro,user=bob")
+	wantExplained(t, about("plan=Pro,user=bob"), "  plan   pro, from the call\n", "4 of 4 used")
+	store.do(t, "CL.ASSIGN", "bob", "EXEMPT")
+	before := g.metric("ratelimit_service_rate_limit_within_limit")
+	if h := g.check(t, 200, "X-User: bob", "X-Cellgate-Cost: 9"); h.Get("RateLimit") != "" {
+		t.Errorf("an exempt caller got %v", h)
+	}
+	if hits := g.metric("ratelimit_service_rate_limit_within_limit") - before; hits != 9 {
+		t.Errorf("%v hits of an exempt caller are counted, want 9", hits)
+	}
+
+	store.do(t, "CL.ASSIGN", "eve", "BLOCK")
+	if h := g.check(t, 429, "X-User: eve", "X-Cellgate-Cost: 0"); h.Get("RateLimit")+h.Get("X-RateLimit-Limit")+h.Get("Retry-After") != "" {
+		t.Errorf("a blocked caller got %v", h)
+	}
+	if s := client.ask("user=eve").GetStatuses()[0]; s.GetCode() != rlsv3.RateLimitResponse_OVER_LIMIT || s.GetCurrentLimit() != nil {
+		t.Errorf("a blocked caller got %v", s)
+	}
+	g.logs(`descriptor="user=eve" reason=blocked limit=api hits=1 source=store`)
+	wantExplained(t, about("user=eve"), "is refused by a block, and waiting does not help.")
+
+	// From the call that starts a ban on, the wait is the ban's.
+	g.check(t, 200, "X-Login: mallory")
+	for range 2 {
+		if wait, _ := strconv.Atoi(g.check(t, 429, "X-Login: mallory").Get("Retry-After")); wait < 1999*86400 {
+			t.Errorf("Retry-After is %d", wait)
+		}
+	}
+	wantExplained(t, about("login=mallory"), "is refused by a ban, for another WAIT.")
+
+	long := "user=" + strings.Repeat("x", 1025)
+	client.wantVerdicts("+", long)
+	wantExplained(t, about(long), "  id     %h", "1 of 2 used")
+
+	// An outage goes on from the last answers, under the policy file's failure modes.
+	store.kill()
+	client.wantVerdicts("-", "user="+id)
+	client.wantVerdicts("-", "user=eve")
+	client.wantVerdicts("++-", "user=new")
+	g.check(t, 503, "X-Login: new")
+}
+
+func TestCellgateChargesPoliciesAllOrNothing(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, g, flags := startPolicyGate(t)
+	client := g.client()
+	store.do(t, "CL.ASSIGN", "eve", "BLOCK")
+	client.wantVerdicts("---", "own=a", "user=ada", "user=eve")
+	client.wantVerdicts("+---", "own=a", "user=ada")
+	client.wantVerdicts("-", "user=ada", "user=ada")
+	wantExplained(t, append(flags[:2:2], "user=ada", "user=ada"), "1 of 2 used", "is refused by api/calls")
+	g.check(t, 429, "X-User: ada", "X-Cellgate-Cost: "+strings.Repeat("9", 30))
+	if h := g.check(t, 200, "X-User: ada", "X-Cellgate-Cost: 1"); !strings.HasPrefix(h.Get("RateLimit"), `"api/calls";r=0;`) {
+		t.Errorf("got %v", h)
+	}
+	if n := g.metric(`ratelimit_service_should_rate_limit_error{err_type="redis_error"`); n != 0 {
+		t.Errorf("the store has failed %v times", n)
+	}
+
+	client.wantVerdicts("-", "typo=a")
+	g.logs("reason=unknown_policy policy=nope")
+	client.wantVerdicts("+", "user=bob")
+	if got, code := explain(t, nil, append(flags[:2:2], "typo=a")...); code != 1 || !strings.Contains(got, "unknown policy") {
+		t.Errorf("exit code %d and %s", code, got)
+	}
+
+	alone := launchGate(t, cellgateBinary(t), nil, flags[0])
+	if alone.logs("rules.yaml:3: the rule names a policy, which only a store has"); alone.exitCode() != 1 {
+		t.Errorf("without a store: exit code %d", alone.exitCode())
+	}
+}
+
+// TestCellgateNginxBudgetOfAPolicy follows the comments in budget-policy.yaml.
+func TestCellgateNginxBudgetOfAPolicy(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	policies, err := filepath.Abs("../deploy/policies.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store := startSingleStore(t, "--policy-file", policies)[0]
+	p, g := nginxBudget.startWithCellgate(t,
+		[]string{"--rules=../deploy/cellgate/budget-policy.yaml", "--store=" + store.url()}, longChargeTimeouts...)
+	p.wantTokens(p.passes(200, "GET /?cost=600", demoKey), "tokens/month", 1_000_000)
+	g.charged(600)
+	store.do(t, "CL.ASSIGN", "acme", "LIMIT", "tokens", "month", "1000/month", "EX", 86400)
+	p.wantTokens(p.passes(200, "GET /?cost=600", demoKey), "tokens/month", 400)
+	g.charged(1200)
+	p.wantTokens(p.refuses(429, "GET /?cost=600", demoKey), "tokens/month", 0)
+
+	store.do(t, "CL.UNASSIGN", "acme", "LIMIT", "tokens", "month")
+	store.do(t, "CL.ASSIGN", "acme", "PLAN", "pro")
+	p.wantTokens(p.passes(200, "GET /?cost=0", demoKey), "tokens/month", 50_000_000-1200)
+	store.do(t, "CL.ASSIGN", "acme", "BLOCK")
+	p.refuses(429, "GET /", demoKey)
+}
