@@ -44,7 +44,7 @@ var (
 	searchPolicy = limiter.Policy{Name: "search"}
 )
 
-func limiterPolicyArguments(t testing.TB, more ...string) []string {
+func limiterPolicyArguments(t *testing.T, more ...string) []string {
 	path := filepath.Join(t.TempDir(), "policies.conf")
 	writeText(t, path, limiterPolicies)
 	return append(more, "--policy-file", path)
@@ -240,6 +240,7 @@ func testPolicyOverHTTP(t *testing.T, l *watchedLimiter, support *storeNode, id 
 	bare := map[string]string{"RateLimit-Policy": "", "RateLimit": "", "X-RateLimit-Limit": "", "Retry-After": ""}
 	support.do(t, "CL.ASSIGN", id, "EXEMPT")
 	want(200, bare)
+	support.do(t, "CL.RESET", id)
 	support.do(t, "CL.ASSIGN", id, "BLOCK", "EX", 5500)
 	bare["Retry-After"] = "5"
 	want(429, bare)
@@ -279,6 +280,8 @@ func TestLimiterPoliciesInAnOutage(t *testing.T) {
 	l.mustSettle(t, before, "tokens", 700)
 	l.Check(t.Context(), "banned", limiter.Policy{Name: "login", Cost: 2})
 	l.wantCheck(t, "over by store login/tries=0", "banned", loginPolicy)
+	l.Check(t.Context(), "twice", limiter.Policy{Name: "login", Cost: 2})
+	l.wantCheck(t, "over by store api/burst=3 api/quota=100 login/tries=0", "twice", apiPolicy, loginPolicy)
 	for _, id := range []string{"blocked", "freed"} {
 		n.do(t, "CL.ASSIGN", id, "BLOCK")
 		l.wantCheck(t, "blocked by store api", id, apiPolicy)
@@ -303,6 +306,8 @@ func TestLimiterPoliciesInAnOutage(t *testing.T) {
 	if d := l.wantCheck(t, "blocked by local login", "banned", loginPolicy); d.RetryAfter.Round(time.Hour) != 100*time.Hour {
 		t.Errorf("the ban ends in %v", d.RetryAfter)
 	}
+	l.wantCheck(t, "blocked by local login", "twice", apiPolicy, loginPolicy)
+	l.wantCheck(t, "allowed by local api/burst=2 api/quota=99", "twice", apiPolicy) // a ban is for one policy
 	l.wantCheck(t, "allowed by fail_open search/all", "plain", searchPolicy)
 	l.wantCheck(t, "failed by fail_closed login/tries", "plain", loginPolicy)
 
@@ -347,7 +352,7 @@ func TestLimiterPolicyRepliesLost(t *testing.T) {
 	openLimiter(t, limiter.Config{URL: s.url()}).wantCheck(t, "allowed by store tokens/quota=885", "alice", tokensPolicy)
 }
 
-// TestLimiterPolicyInAMovingSlot moves an identity's keys one by one, so calls get TRYAGAIN and ASK.
+// TestLimiterPolicyInAMovingSlot leaves a slot between two masters, so that calls get ASK.
 func TestLimiterPolicyInAMovingSlot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -359,16 +364,10 @@ func TestLimiterPolicyInAMovingSlot(t *testing.T) {
 	l.wantCheck(t, "allowed by store api/burst=7 api/quota=99", id, apiPolicy)
 	target.do(t, "CLUSTER", "SETSLOT", at, "IMPORTING", source.id(t))
 	source.do(t, "CLUSTER", "SETSLOT", at, "MIGRATING", target.id(t))
-	keys := source.client.ClusterGetKeysInSlot(t.Context(), at, 100).Val()
-	decided := make(chan limiter.Decision, 1)
-	for i, key := range keys {
-		source.do(t, "MIGRATE", "127.0.0.1", target.port, key, 0, patience.Milliseconds())
-		if i == 0 {
-			go func() { decided <- l.Check(t.Context(), id, apiPolicy) }()
-			source.await(t, "errorstat_TRYAGAIN", "INFO", "errorstats")
-		}
-	}
-	wantPolicyOutcome(t, <-decided, "allowed by store api/burst=6 api/quota=98")
+	l.wantCheck(t, "allowed by store api/burst=7 api/quota=99", id, limiter.Policy{Name: "api", Free: true})
+	key := source.client.ClusterGetKeysInSlot(t.Context(), at, 1).Val()[0] // takes the identity's others along
+	source.do(t, "MIGRATE", "127.0.0.1", target.port, key, 0, patience.Milliseconds())
+	l.wantCheck(t, "allowed by store api/burst=6 api/quota=98", id, apiPolicy)
 	wantPolicyOutcome(t, l.Charge(t.Context(), id, apiPolicy, 2), "allowed by store api/burst=4 api/quota=96")
 	source.await(t, "errorstat_ASK", "INFO", "errorstats")
 	for _, n := range []*storeNode{target, source} {

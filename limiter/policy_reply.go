@@ -3,6 +3,7 @@ package limiter
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -66,21 +67,24 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	}
 
 	blocked := status != statusAllowed && (status != statusOver || r.Decisive < 0)
-	// The reply does not say that a ban begins, but no limit accounts for its wait.
+	// The reply does not say that a ban begins, but no limit accounts for its wait. Any policy that has
+	// refused may be the one that bans.
 	banned := status == statusOver && checking && !blocked && wait > r.Limits[r.Decisive].RetryAfter
-	culprit := &r.policies[0]
+	until, reported := forever, &r.policies[0]
+	if wait > 0 {
+		until = r.now() + wait
+	}
 	for i := range r.policies {
 		p := &r.policies[i]
 		named := decisive != nil && strings.EqualFold(decisive.Policy, p.Name)
 		if named {
-			culprit = p
+			reported = p
 		}
 		switch {
-		case blocked && wait == 0:
-			p.last.blockedUntil = forever
-		case (blocked || banned) && (named || decisive == nil):
-			p.last.blockedUntil = r.now() + wait
-		case !blocked && checking:
+		case blocked && (named || decisive == nil),
+			banned && slices.ContainsFunc(r.Limits, func(s Status) bool { return s.Exceeded && s.Policy == p.Name }):
+			p.last.blockedUntil = until
+		case !blocked:
 			p.last.blockedUntil = 0
 		}
 		p.last.asked = r.start
@@ -90,7 +94,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	r.Source = SourceStore
 	switch {
 	case blocked:
-		r.block(culprit, SourceStore, wait)
+		r.block(reported, SourceStore, wait)
 	case status == statusOver:
 		r.Limits[r.Decisive].Exceeded, r.RetryAfter = true, wait
 	default:

@@ -177,6 +177,16 @@ func TestRepliesOfALaterServer(t *testing.T) {
 	})
 }
 
+func TestCheckTriesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, _ := f.limiter(t, Config{})
+		f.answerAll("-TRYAGAIN\r\n")
+		time.AfterFunc(10*time.Millisecond, func() { f.answerAll(respOf(0, 0, -1, []any{limitReply("a", "10/1h", "local")})) })
+		wantDecision(t, l.Check(t.Context(), "alice", apiPolicy), "allowed by store, 4 left")
+	})
+}
+
 func TestBanEndsInAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
@@ -208,8 +218,11 @@ func TestPolicyThatFailsClosedWaitsLonger(t *testing.T) {
 }
 
 func TestLongestLimitOfAPolicyKeepsItsCharges(t *testing.T) {
-	reply := respOf(0, 0, -1, []any{limitReply("short", "10/1s", "local"), limitReply("long", "10/1h window", "local")})
-	for outage, sent := range map[time.Duration]bool{59 * time.Minute: true, 61 * time.Minute: false} {
+	reply := respOf(0, 0, -1, []any{
+		[]any{"api", "short", "10/1s", "local", 0, 0, 10, 7, -1, 300, 0},
+		[]any{"api", "long", "10/5s window", "local", 0, 0, 10, 7, -1, 5000, 0},
+	})
+	for outage, sent := range map[time.Duration]bool{3 * time.Second: true, 6 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()
 			l, r := f.limiter(t, Config{})
