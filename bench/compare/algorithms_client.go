@@ -22,6 +22,8 @@ type stepper struct {
 	conns  []*conn
 	keys   []int32
 	random *rand.Rand
+
+	policies int32 // over how many the keys are spread, where a step has anyPolicy
 }
 
 // newStepper connects to the server. The connections close when the context ends.
@@ -55,7 +57,7 @@ func (st *stepper) run(steps ...step) error {
 
 func (st *stepper) take(s step) error {
 	request := respclient.Append(nil, s.words...)
-	keyEnd := bytes.Index(request, []byte(anyKey)) + len(anyKey)
+	keyEnds, policyEnds := endsOf(request, anyKey), endsOf(request, anyPolicy)
 	due := make([]int, len(st.conns)) // replies, by connection
 	var out []byte
 	for unsent, unread := st.keys, len(st.keys); unread > 0; {
@@ -71,9 +73,13 @@ func (st *stepper) take(s step) error {
 			}
 			out = out[:0]
 			for _, key := range unsent[:due[i]] {
-				at := len(out) + keyEnd - 1
-				for out = append(out, request...); key > 0; key, at = key/10, at-1 {
-					out[at] = '0' + byte(key%10)
+				start := len(out)
+				out = append(out, request...)
+				for _, end := range keyEnds {
+					putDigits(out[:start+end], key)
+				}
+				for _, end := range policyEnds {
+					putDigits(out[:start+end], key%st.policies)
 				}
 			}
 			unsent = unsent[due[i]:]
@@ -86,6 +92,23 @@ func (st *stepper) take(s step) error {
 		}
 	}
 	return nil
+}
+
+// endsOf returns where each occurrence of a word in a request ends.
+func endsOf(request []byte, word string) (ends []int) {
+	for at := range request {
+		if bytes.HasPrefix(request[at:], []byte(word)) {
+			ends = append(ends, at+len(word))
+		}
+	}
+	return ends
+}
+
+// putDigits writes a number over the zeros at the end of text.
+func putDigits(text []byte, n int32) {
+	for at := len(text) - 1; n > 0; n, at = n/10, at-1 {
+		text[at] = '0' + byte(n%10)
+	}
 }
 
 // expect reads a reply that must begin with those bytes. It allocates only if it doesn't.

@@ -12,6 +12,7 @@
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
 //	go run ./bench/compare algorithms                          # CPU and memory of each algorithm, about 7 minutes
+//	go run ./bench/compare policies                            # CL.CHECK beside CL.MTHROTTLE and a script, about 2 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset and
 // redis-server, of which it takes the first in PATH. Each server has its own folder below a temporary
@@ -248,6 +249,16 @@
 //	         admitted, and 40 more are refused. It has at most 3 rounds. The target: an admitted
 //	         call takes no more CPU time than on Redis.
 //
+// # Mode policies
+//
+// The CPU time of CL.CHECK by a policy with a bucket and a calendar month, on -keys identities of which
+// a tenth have a plan, from 50 clients at depth 16. All calls are allowed, and the counters exist before
+// the first round. A round makes one call for each identity, in random order, on each of four servers:
+// the calls are spread over 10 policies, or over 1,000, or are the equal CL.MTHROTTLE, or run policy.lua
+// on Redis, which gets a tenth of the identities. The target: CL.CHECK takes at most 1.5 times
+// CL.MTHROTTLE's time. A fifth server only gets a plan for each identity, which may grow its resident
+// memory by 80 bytes each.
+//
 // # The bars
 //
 // For throughput, the median CPU ratio must be at or below the bar. The bars apply to one shard, long-lived keys and
@@ -279,5 +290,6 @@
 //	algorithms.go algorithms_loads.go              mode algorithms, and its loads and flags
 //	algorithms_client.go algorithms_cost.go        its calls, and what they cost
 //	algorithms_report.go                           its report
+//	policies.go                                    mode policies
 //	modes.go main.go                               choosing one
 package main

@@ -23,6 +23,7 @@ func modes() []mode {
 		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
 		{name: "cellgate", rounds: 7, seconds: 2.5, keys: 10_000, rate: 5000, measure: measureGate},
 		{name: "algorithms", rounds: 5, keys: 64_000, measure: measureAlgorithms},
+		{name: "policies", rounds: 7, keys: 2_000_000, measure: measurePolicies},
 	}
 }
 
@@ -46,6 +47,8 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 		p.gate.define(flags)
 	case "algorithms":
 		p.algorithms.define(flags)
+	case "policies":
+		names = redisLua
 	default:
 		flags.StringVar(&names, "references", names, "what to compare with; redis-cell needs REDIS_CELL_SO")
 	}

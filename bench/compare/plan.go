@@ -140,7 +140,7 @@ func (p plan) validate(cellModule string) error {
 	if p.rounds < 1 {
 		errs = append(errs, errors.New("-rounds must be at least 1"))
 	}
-	if p.name != "load" && p.name != "algorithms" && !(p.seconds > 0) {
+	if !slices.Contains([]string{"load", "algorithms", "policies"}, p.name) && !(p.seconds > 0) {
 		errs = append(errs, errors.New("-seconds must be above 0"))
 	}
 	if slices.Contains([]string{"latency", "snapshot", "bystander", "library", "cellgate"}, p.name) && p.rate < 1 {

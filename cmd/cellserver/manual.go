@@ -23,7 +23,7 @@ func manual([]string) error {
 	for _, o := range config.Options() {
 		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", roff(o.Name), roff(o.Help))
 	}
-	b.WriteString(".SH SIGNALS\nSIGTERM and SIGINT end the server after a last snapshot, SIGHUP makes it read its certificates again.\n")
+	b.WriteString(".SH SIGNALS\nSIGTERM and SIGINT end the server after a last snapshot, SIGHUP makes it read its certificates and its policy file again.\n")
 	fmt.Print(b.String())
 	return nil
 }

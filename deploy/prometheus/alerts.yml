@@ -160,3 +160,21 @@ groups:
           summary: "{{ $labels.instance }}: {{ $value }} slots have been on their way to another node for 20 minutes"
           why: A slot takes less than a second. If a move was interrupted, calls on its keys take a detour, and those on several keys get TRYAGAIN.
           todo: If nobody is moving slots now, redis-cli --cluster fix ends the move.
+
+      - alert: CellserverPolicyFileFaulty
+        expr: cellserver_policy_last_load_ok == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't load its policy file"
+          why: The server goes on with the policies that it had before, and would not start again with this file.
+          todo: The log names the line and the cause, and so does cellserver check FILE.
+
+      - alert: CellserverUnknownPlans
+        expr: rate(cellserver_policy_unknown_plans_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets calls for plans or overrides that its policy file lacks"
+          why: Those customers get the policy's own limits instead of the ones that they were sold.
+          todo: Check that all nodes have the same digest in cellserver_policy_info, and that callers spell their plans as the file does.
