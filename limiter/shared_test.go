@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -29,17 +28,12 @@ func TestSharedKeys(t *testing.T) {
 		t.Fatalf("no cases: %v", err)
 	}
 	for _, c := range file.Keys.Stored {
-		r, err := notation.Parse(c.Rule)
+		lim, err := ParseRule(c.Rule)
 		if err != nil {
 			t.Fatal(err)
 		}
-		lim := Limit{Name: c.Name, Key: strings.Repeat(c.Key, max(c.Repeat, 1)), Count: r.Count, Burst: r.Burst, Period: r.Period}
-		if r.Window {
-			lim.Algorithm = map[gcra.WindowKind]Algorithm{gcra.Fixed: Window, gcra.Sliding: Sliding, gcra.Log: Log}[r.Kind]
-		}
-		if r.Calendar != nil {
-			lim.Calendar, lim.Zone = CalendarPeriod(r.Calendar.Period), r.Calendar.Zone
-		}
+		lim.Name, lim.Key = c.Name, strings.Repeat(c.Key, max(c.Repeat, 1))
+		lim.setDefaults()
 		key := appendKey(nil, defaultPrefix, &lim, whole)
 		if string(key) != c.Stored {
 			t.Errorf("%s: got the key %q, want %q", c.Rule, key, c.Stored)

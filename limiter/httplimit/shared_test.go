@@ -1,6 +1,7 @@
 package httplimit_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -15,8 +16,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/httplimit"
 )
@@ -36,8 +35,8 @@ type sharedCases struct {
 		}
 	}
 	Headers struct {
-		Responses []sharedResponse
-		Accept    []struct {
+		Responses, Policies []sharedResponse
+		Accept              []struct {
 			Accept []string
 			JSON   bool
 		}
@@ -47,6 +46,8 @@ type sharedCases struct {
 type sharedResponse struct {
 	About, Body string
 	NowMs       int64 `json:"now_ms"`
+	Blocked     bool
+	BanMs       int64 `json:"ban_ms"`
 	Decisive    int
 	Limits      []struct {
 		Name, Rule, Source string
@@ -95,19 +96,13 @@ func TestSharedAddresses(t *testing.T) {
 }
 
 func (c *sharedResponse) decision(t *testing.T) limiter.Decision {
-	d := limiter.Decision{Allowed: c.Status == http.StatusOK, Decisive: c.Decisive}
+	d := limiter.Decision{Allowed: c.Status == http.StatusOK, Decisive: c.Decisive, Blocked: c.Blocked}
 	for _, l := range c.Limits {
-		r, err := notation.Parse(l.Rule)
-		if err != nil {
+		lim, err := limiter.ParseRule(l.Rule)
+		if err != nil && l.Rule != "" {
 			t.Fatal(err)
 		}
-		lim := limiter.Limit{Name: l.Name, Count: r.Count, Burst: r.Burst, Period: r.Period, Cost: l.Cost, Free: l.Cost == 0}
-		if r.Window {
-			lim.Algorithm = map[gcra.WindowKind]limiter.Algorithm{gcra.Fixed: limiter.Window, gcra.Sliding: limiter.Sliding, gcra.Log: limiter.Log}[r.Kind]
-		}
-		if r.Calendar != nil {
-			lim.Calendar, lim.Zone = limiter.CalendarPeriod(r.Calendar.Period), r.Calendar.Zone
-		}
+		lim.Name, lim.Burst, lim.Cost, lim.Free = l.Name, cmp.Or(lim.Burst, lim.Count), l.Cost, l.Cost == 0
 		s := limiter.Status{
 			Limit: lim, Exceeded: l.Exceeded, Remaining: l.Remaining,
 			RetryAfter: time.Duration(max(l.RetryAfterMs, 0)) * time.Millisecond,
@@ -120,12 +115,15 @@ func (c *sharedResponse) decision(t *testing.T) limiter.Decision {
 		}
 		d.Limits = append(d.Limits, s)
 	}
-	d.RetryAfter = d.Limits[c.Decisive].RetryAfter
+	if c.Decisive >= 0 {
+		d.RetryAfter = cmp.Or(time.Duration(c.BanMs)*time.Millisecond, d.Limits[c.Decisive].RetryAfter)
+	}
 	return d
 }
 
 func TestSharedResponses(t *testing.T) {
-	for _, c := range readSharedCases(t).Headers.Responses {
+	cases := readSharedCases(t).Headers
+	for _, c := range append(cases.Responses, cases.Policies...) {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(time.UnixMilli(c.NowMs)))
 			d, w := c.decision(t), httptest.NewRecorder()
