@@ -1,0 +1,138 @@
+"""What a call asks for, and what it is told."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import KW_ONLY, dataclass
+from typing import Literal
+
+from ._connect import StoreError
+from ._rule import MAX_TOKENS, Rule
+
+FailureMode = Literal["local", "open", "closed"]
+Source = Literal["store", "local", "fail_open", "fail_closed"]
+
+_MAX_LIMITS = 64  # in one command
+
+
+@dataclass(frozen=True, slots=True)
+class Limit:
+    """A rule, such as `100/1m burst 20`, under a name that keys and headers show.
+
+    A call takes `cost` tokens. With a cost of 0 it is refused only while the limit is overdrawn.
+    `fail` decides when the store does not: count in this process, allow, or refuse.
+    """
+
+    name: str
+    rule: str
+    _: KW_ONLY
+    cost: int = 1
+    fail: FailureMode = "local"
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.name, str) or not self.name:
+            raise ValueError("a limit needs a name")
+        if self.fail not in ("local", "open", "closed"):
+            raise ValueError(f"fail must be 'local', 'open' or 'closed', not {self.fail!r}")
+        Rule.parse(self.rule)
+        validate_cost(self.cost)
+
+
+@dataclass(frozen=True, slots=True)
+class Policy:
+    """One of the server's policies, such as `api`, or `api:pro` with a plan.
+
+    A call takes `cost` tokens. With a cost of 0 it is refused only when a limit has nothing left.
+    `fallback` decides if the store fails before it has told this process the policy's limits.
+    It is `closed`, `open`, or a rule to count by in this process.
+    """
+
+    name: str
+    _: KW_ONLY
+    cost: int = 1
+    fallback: str = "closed"
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.name, str) or not self.base_name or "/" in self.base_name:
+            raise ValueError(f"{self.name!r} is no policy's name; a rule goes in Limit(name, rule)")
+        if self.fallback not in ("open", "closed"):
+            Rule.parse(self.fallback)
+        validate_cost(self.cost)
+
+    @property
+    def base_name(self) -> str:
+        """The name as the server reports it: in lower case, and without a plan."""
+        return self.name.partition(":")[0].lower()
+
+
+def validate_cost(cost: int, least: int = 0) -> None:
+    if not isinstance(cost, int) or isinstance(cost, bool):
+        raise TypeError(f"a cost must be an int, not {type(cost).__name__}")
+    if not least <= cost <= MAX_TOKENS:
+        raise ValueError(f"a cost must be from {least} to {MAX_TOKENS}")
+
+
+def validate_limits(given: Sequence[Limit | Policy | str]) -> tuple[list[Limit], list[Policy]]:
+    """Return the limits and the policies of one call, of which one list is empty."""
+    limits = [each for each in given if isinstance(each, Limit)]
+    policies = [
+        each if isinstance(each, Policy) else Policy(each)
+        for each in given
+        if not isinstance(each, Limit)
+    ]
+    if limits and policies:
+        raise ValueError("one call can have limits or policies, but not both")
+    if not 1 <= len(given) <= _MAX_LIMITS:
+        raise ValueError(f"a call needs from 1 to {_MAX_LIMITS} limits or policies")
+    if len({each.name for each in limits} | {each.base_name for each in policies}) < len(given):
+        raise ValueError("each limit or policy of a call needs a name of its own")
+    return limits, policies
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """One limit after a call. A policy's limits are named like `api/minute`.
+
+    `rule` is None for a policy that is blocked, or unknown in an outage. Times are in seconds.
+    """
+
+    name: str
+    rule: Rule | None
+    cost: int
+    fail: FailureMode
+    source: Source = "store"
+    exceeded: bool = False
+    remaining: int = 0
+    retry_after: float | None = None  # None unless the limit is exceeded and waiting helps
+    reset_after: float = 0.0
+
+    @property
+    def counted(self) -> bool:
+        """Whether `remaining` and `reset_after` have figures."""
+        return self.rule is not None and self.source in ("store", "local")
+
+    @property
+    def share_left(self) -> float:
+        """The share of the limit's tokens that is left; infinite without figures."""
+        return self.remaining / self.rule.burst if self.rule and self.counted else math.inf
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """The answer to one call. It is true if the call is allowed."""
+
+    allowed: bool
+    limits: tuple[Status, ...] = ()
+    decisive: Status | None = None  # the longest refusal, or else the smallest share left
+    retry_after: float | None = None  # seconds; None unless the call is refused and waiting helps
+    blocked: bool = False  # or banned
+    error: StoreError | None = None  # why the store did not decide
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+    @property
+    def status_code(self) -> int:
+        """200 if allowed, 429 if over a limit or blocked, and 503 if a limit failed closed."""
+        if self.allowed:
+            return 200
+        return 429 if self.decisive and self.decisive.exceeded else 503

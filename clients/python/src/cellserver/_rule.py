@@ -1,0 +1,179 @@
+"""The notation of rules, such as `100/1m burst 20`, as the server's policy file has it."""
+
+import calendar
+import re
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta, timezone, tzinfo
+from functools import cached_property, lru_cache
+from zoneinfo import ZoneInfo
+
+MAX_TOKENS = 10**15
+_MAX_LOG_COUNT = 1000
+_HOUR_MS = 3_600_000
+_MAX_PERIOD_MS = 100 * 365 * 24 * _HOUR_MS
+
+_UNITS_MS = {"d": 24 * _HOUR_MS, "h": _HOUR_MS, "m": 60_000, "s": 1000, "ms": 1}
+# The least that a calendar period lasts in any zone. The server bounds a count by these.
+_SHORTEST_HOURS = {"day": 12, "week": 6 * 24, "month": 27 * 24, "year": 364 * 24}
+
+_RULE = re.compile(
+    r"""[ \t]* (?P<count>\d+) /
+    (?: (?P<units>\d+)? (?P<unit>ms|s|m|h|d) | (?P<word>second|minute|hour)
+      | (?: (?P<calendar>day|week|month|year) | month:(?P<day>\d\d?) ) (?: @(?P<zone>[\w+/-]+) )? )
+    (?: [ \t]+ (?: burst [ \t]+ (?P<burst>\d+) | (?P<algorithm>window|sliding|log) ) )? [ \t]*""",
+    re.ASCII | re.IGNORECASE | re.VERBOSE,
+)
+_ZONE = re.compile(r"[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}")
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A limit's numbers. `str()` gives the canonical text."""
+
+    count: int
+    burst: int
+    algorithm: str  # bucket, window, sliding or log
+    period_ms: int  # with a calendar, the least that a period lasts
+    calendar: str = ""  # day, week, month or year
+    first_day: int = 1
+    zone: str = "UTC"
+
+    @staticmethod
+    def parse(text: str) -> "Rule":
+        """Read a rule, or raise ValueError."""
+        rule = read_rule(text)
+        if _load_zone(rule.zone) is None:
+            raise ValueError(
+                f"rule {text!r}: unknown time zone; use an IANA name such as Europe/Berlin,"
+                " and install tzdata if the system has no zones"
+            )
+        return rule
+
+    def __str__(self) -> str:
+        text = f"{self.count}/{self._period_text('d')}"
+        if self.algorithm != "bucket" and not self.calendar:
+            return f"{text} {self.algorithm}"
+        return text if self.burst == self.count else f"{text} burst {self.burst}"
+
+    def _period_text(self, largest_unit: str) -> str:
+        if self.calendar:
+            day = f":{self.first_day}" if self.first_day > 1 else ""
+            return self.calendar + day + (f"@{self.zone}" if self.zone != "UTC" else "")
+        return next(
+            f"{self.period_ms // ms}{unit}"
+            for unit, ms in _UNITS_MS.items()
+            if ms <= _UNITS_MS[largest_unit] and self.period_ms % ms == 0
+        )
+
+    @cached_property
+    def key_suffix(self) -> str:
+        """The end of a stored key. Rules that differ in it must not share a count."""
+        first = self.count if self.algorithm == "bucket" else self.algorithm[0]
+        return f"{first}/{self._period_text('h')}"
+
+    @property
+    def rate(self) -> float:
+        """Tokens a second."""
+        return self.count * 1000 / self.period_ms
+
+    @property
+    def max_charge(self) -> int:
+        """The largest charge that a key can record. The server would reject a larger one."""
+        if self.algorithm == "bucket":
+            return _MAX_PERIOD_MS * self.count // self.period_ms
+        if self.algorithm == "window":
+            return self.period_ms * 500_000
+        return 2 * _MAX_LOG_COUNT if self.algorithm == "log" else MAX_TOKENS
+
+    def arguments(self, unit_ms: int) -> tuple[int | str, int, int | str]:
+        """Return max_burst, count and period for a command that has its period in this unit."""
+        first = self.burst - 1 if self.algorithm == "bucket" else self.algorithm.upper()
+        if self.calendar:
+            return first, self.count, self._period_text("d")
+        if self.period_ms % unit_ms:  # the same rate, in a period that the unit divides
+            return first, self.count * unit_ms, self.period_ms
+        return first, self.count, self.period_ms // unit_ms
+
+    def window(self, now: float) -> tuple[float, float]:
+        """Return the start and end of the period that contains `now`, all in Unix seconds."""
+        if not self.calendar:
+            start = now - now % (self.period_ms / 1000)
+            return start, start + self.period_ms / 1000
+        # A policy may name a zone that only the server knows. Its decisions must still stand.
+        zone = _load_zone(self.zone) or timezone.utc
+        days = self._days(datetime.fromtimestamp(now, zone).date())
+        start, end = (datetime(d.year, d.month, d.day, tzinfo=zone).timestamp() for d in days)
+        return start, end
+
+    def _days(self, today: date) -> tuple[date, date]:
+        if self.calendar == "day":
+            return today, today + timedelta(1)
+        if self.calendar == "week":
+            monday = today - timedelta(today.weekday())
+            return monday, monday + timedelta(7)
+        if self.calendar == "year":
+            return date(today.year, 1, 1), date(today.year + 1, 1, 1)
+
+        def start(months_ahead: int) -> date:
+            year, month = divmod(today.year * 12 + today.month - 1 + months_ahead, 12)
+            last_day = calendar.monthrange(year, month + 1)[1]
+            return date(year, month + 1, min(self.first_day, last_day))
+
+        return (start(0), start(1)) if start(0) <= today else (start(-1), start(0))
+
+
+@lru_cache(maxsize=1024)
+def read_rule(text: str) -> Rule:
+    """Rule.parse, except that the zone need not be known here."""
+
+    def require(condition: object, fault: str) -> None:
+        if not condition:
+            raise ValueError(f"rule {text!r}: {fault}")
+
+    match = _RULE.fullmatch(text)
+    if not match:
+        raise ValueError(
+            f"rule {text!r}: want COUNT/PERIOD and perhaps one of burst N, window, sliding and log,"
+            " as in '100/1m burst 20' or '10000/month@Europe/Berlin'"
+        )
+    count, burst = int(match["count"]), int(match["burst"] or match["count"])
+    algorithm = (match["algorithm"] or "bucket").lower()
+    if match["calendar"] or match["day"]:
+        name, day = (match["calendar"] or "month").lower(), int(match["day"] or 1)
+        require(1 <= day <= 31, "a month begins on a day from 1 to 31")
+        require(
+            not match["burst"] and algorithm in ("bucket", "window"),
+            "a calendar period is a window; the other algorithms need a period such as 1d",
+        )
+        zone = _spell_zone(match["zone"] or "UTC")
+        rule = Rule(count, burst, "window", _SHORTEST_HOURS[name] * _HOUR_MS, name, day, zone)
+    else:
+        unit = (match["unit"] or match["word"][0]).lower()
+        rule = Rule(count, burst, algorithm, int(match["units"] or 1) * _UNITS_MS[unit])
+    require(1 <= count <= MAX_TOKENS, "the count must be from 1 to 10^15")
+    require(1 <= burst <= MAX_TOKENS, "the burst must be from 1 to 10^15")
+    require(1 <= rule.period_ms <= _MAX_PERIOD_MS, "the period must be from 1 ms to 100 years")
+    require(algorithm == "bucket" or rule.period_ms % 1000 == 0, "the period must be whole seconds")
+    require(algorithm != "log" or count <= _MAX_LOG_COUNT, "a log takes at most 1000; use sliding")
+    require(count <= rule.period_ms * 10**6, "the rate is above one token a nanosecond")
+    require(burst * rule.period_ms <= _MAX_PERIOD_MS * count, "a refill would take over 100 years")
+    return rule
+
+
+def _spell_zone(name: str) -> str:
+    """Guess the spelling of a zone that was typed in one case."""
+    if name not in (name.lower(), name.upper()):
+        return name
+    if "/" not in name:
+        return name.upper()
+    return re.sub(r"(^|[/_-])[a-z]", lambda start: start[0].upper(), name.lower())
+
+
+@lru_cache(maxsize=1024)
+def _load_zone(name: str) -> tzinfo | None:
+    if name == "UTC":
+        return timezone.utc
+    try:
+        return ZoneInfo(name) if _ZONE.fullmatch(name) else None
+    except (KeyError, OSError, ValueError):
+        return None

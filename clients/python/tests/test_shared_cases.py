@@ -1,0 +1,108 @@
+"""The cases that the Go library and the Node package pass too."""
+
+import json
+import random
+import time
+
+import pytest
+from servers import ROOT
+
+from cellserver import ClientAddress, Decision, Header, Limit, Rule, Status, response_headers
+from cellserver._commands import RuleCommand
+from cellserver._http import refusal
+
+CASES = json.loads((ROOT / "clients/testdata/cases.json").read_text())
+
+
+def requests(peer, name, lines):
+    """Return the same request as an ASGI scope and as a WSGI environ."""
+    headers = [(name.lower().encode(), line.encode()) for line in lines]
+    environ = {"REQUEST_METHOD": "GET", "REMOTE_ADDR": peer}
+    if lines:
+        environ["HTTP_" + name.upper().replace("-", "_")] = (
+            ",".join(lines).encode().decode("latin-1")
+        )
+    return {"type": "http", "client": (peer, 1) if peer else None, "headers": headers}, environ
+
+
+@pytest.mark.parametrize("case", CASES["notation"]["valid"], ids=str)
+def test_valid_rule(case):
+    assert str(Rule.parse(case["text"])) == case["canonical"]
+
+
+@pytest.mark.parametrize("text", CASES["notation"]["invalid"])
+def test_invalid_rule(text):
+    with pytest.raises(ValueError, match=r"^rule "):
+        Limit("api", text)
+
+
+@pytest.mark.parametrize("case", CASES["keys"]["stored"], ids=lambda case: case["stored"])
+def test_stored_key(case, server):
+    key, limit = case["key"].encode() * case.get("repeat", 1), Limit(case["name"], case["rule"])
+    for limits, unit in ([limit], "milliseconds"), ([limit, Limit("b", "1/1s")], "seconds"):
+        words = RuleCommand(b"rl:", key, limits, None).words
+        assert words[1].decode() == case["stored"]
+        assert " ".join(map(str, words[2:5])).upper() == case[unit].upper()
+        assert server.call(*words)[0] in (0, 1)
+
+
+@pytest.mark.parametrize("case", CASES["keys"]["fields"], ids=str)
+def test_field_key(case):
+    for request in requests("192.0.2.1", case["header"], [case["value"]]):
+        assert Header(case["header"])(request) == case["key"]
+
+
+@pytest.mark.parametrize("case", CASES["addresses"]["cases"], ids=str)
+def test_address(case):
+    key = ClientAddress(
+        case["trusted"],
+        trust_unix_socket=case.get("trust_unix", False),
+        ipv6_bits=case.get("ipv6_bits", 64),
+    )
+    for request in requests(case["peer"], "X-Forwarded-For", case["forwarded_for"]):
+        assert key(request) == case["key"]
+
+
+def seconds(ms):
+    return None if ms < 0 else ms / 1000
+
+
+@pytest.mark.parametrize(
+    "case",
+    CASES["headers"]["responses"] + CASES["headers"]["policies"],
+    ids=lambda case: case["about"],
+)
+def test_response(case, monkeypatch):
+    limits = tuple(
+        Status(
+            s["name"],
+            Rule.parse(s["rule"]) if s["rule"] else None,
+            s["cost"],
+            "local",
+            s["source"],
+            s["exceeded"],
+            s["remaining"],
+            seconds(s["retry_after_ms"]),
+            seconds(s["reset_after_ms"]),
+        )
+        for s in case["limits"]
+    )
+    decisive = limits[case["decisive"]] if limits else None
+    wait = seconds(case["ban_ms"]) if "ban_ms" in case else decisive and decisive.retry_after
+    decision = Decision(case["status"] == 200, limits, decisive, wait, case.get("blocked", False))
+    monkeypatch.setattr(time, "time", lambda: case["now_ms"] / 1000)
+    for jitter, retry_after in zip((0, 0.99999), case.get("retry_after", (0, 0)), strict=True):
+        monkeypatch.setattr(random, "random", lambda jitter=jitter: jitter)
+        headers = {name.lower(): value for name, value in response_headers(decision).items()}
+        assert int(headers.pop("retry-after", 0)) == retry_after
+        assert headers == case["headers"]
+    assert decision.status_code == case["status"]
+    if not decision:
+        assert refusal(decision, [])[1].decode() == case["body"]
+
+
+@pytest.mark.parametrize("case", CASES["headers"]["accept"], ids=str)
+def test_accept(case):
+    headers, body = refusal(Decision(False), case["accept"])
+    assert (headers["Content-Type"] == "application/problem+json") == case["json"]
+    assert case["json"] or body == b"Temporary Reduced Capacity\n"
