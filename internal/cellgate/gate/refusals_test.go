@@ -20,11 +20,19 @@ descriptors:
   - {key: user, rate_limit: {name: hourly, unit: hour, requests_per_unit: 1}}
 `
 
+// lines takes a log, to which a timer writes too.
+type lines chan string
+
+func (l lines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
 // refusalsOf returns a function that makes calls of a user, and returns the lines logged since its
 // last use.
 func refusalsOf(t *testing.T, values, shadow bool) func(user string, calls int) string {
-	var out strings.Builder
-	log := &gate.RefusalLog{Values: values, Handler: slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelError})}
+	out := make(lines, 100)
+	log := &gate.RefusalLog{Values: values, Handler: slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelError})}
 	g := gatetest.New(t, gate.Config{Refusals: log, Shadow: shadow}, refusing)
 	return func(user string, calls int) string {
 		for range calls {
@@ -35,8 +43,11 @@ func refusalsOf(t *testing.T, values, shadow bool) func(user string, calls int) 
 			}
 		}
 		synctest.Wait()
-		defer out.Reset()
-		return regexp.MustCompile(`(?m)^time=\S+ level=INFO msg=`).ReplaceAllString(out.String(), "")
+		var logged strings.Builder
+		for len(out) > 0 {
+			logged.WriteString(<-out)
+		}
+		return regexp.MustCompile(`(?m)^time=\S+ level=INFO msg=`).ReplaceAllString(logged.String(), "")
 	}
 }
 
