@@ -164,7 +164,7 @@ func judgeSlot(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
 		verdict.Refusal = l.missing(&r, appendStoredKeys(nil, cmd, words))
 	case verdict.Looks:
 		l.looks = &r
-		moves, long := l.server.migrator.InTransit(keysOfRequest(c, cmd, words, appendStoredKeys), l.now)
+		moves, long := l.server.migrator.InTransit(keysOfRequest(c, cmd, words, l.server.appendKeysToAwait), l.now)
 		switch {
 		case long:
 			verdict.Refusal = cluster.ErrTryAgain

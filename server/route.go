@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+	"slices"
 	"strconv"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -74,12 +76,30 @@ func appendStoredKeys(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
 func (s *Server) appendKeysToFind(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
 	first := len(keys)
 	keys = appendStoredKeys(keys, cmd, words)
-	for i := first; i < len(keys) && cmd.Keys.CountedAt > 0 && s.policies.HasFile(); i++ {
+	for i := first; i < len(keys) && s.mayNameIdentities(cmd); i++ {
 		if prefix := policy.AppendPrefix(nil, keys[i]); s.migrator.IsHere(s.shards.Key(0, prefix)) {
 			keys[i] = prefix
 		}
 	}
 	return keys
+}
+
+// appendKeysToAwait is appendStoredKeys for a caller who has no shard, and so cannot tell whether a
+// script's key is an identity. The script waits while either is on its way.
+func (s *Server) appendKeysToAwait(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
+	first := len(keys)
+	keys = appendStoredKeys(keys, cmd, words)
+	if s.mayNameIdentities(cmd) {
+		for _, key := range keys[first:] {
+			keys = append(keys, policy.AppendPrefix(nil, key))
+		}
+	}
+	return keys
+}
+
+// mayNameIdentities reports whether the command runs a script that may use its keys as identities.
+func (s *Server) mayNameIdentities(cmd *operation) bool {
+	return cmd.Keys.CountedAt > 0 && s.policies.HasFile()
 }
 
 // isTLS reports whether a client has come to the port for TLS, and so has to be sent to such ports.
@@ -97,6 +117,9 @@ func (l *loop) missing(r *cluster.Request, keys [][]byte) (refusal string) {
 	if moves, _ := l.server.migrator.InTransit(keys, l.now); moves {
 		return cluster.ErrTryAgain
 	}
+	// A transaction may name a key often. It is still one key, which may begin at the target.
+	slices.SortFunc(keys, bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
 	missing := 0
 	for _, each := range keys {
 		if !l.server.migrator.IsHere(l.server.shards.Key(0, each)) {

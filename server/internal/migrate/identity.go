@@ -53,3 +53,24 @@ func (g *Migrator) keysOfIdentities(names [][]byte) map[string][][]byte {
 	})
 	return keys
 }
+
+// deleteRefusedIdentities deletes at the target what it has accepted of identities of which it has
+// refused a key. They stay here, and a copy there would bring back an assignment or a ban that is
+// removed before the next MIGRATE. If this fails too, the copies remain, as they do after a timeout.
+func (g *Migrator) deleteRefusedIdentities(m *Migration, moving []*movingKey) {
+	refused := make(map[string]bool)
+	for _, each := range moving {
+		if each.refused {
+			refused[string(unitOf([]byte(each.name)))] = true
+		}
+	}
+	var copies []*movingKey
+	for _, each := range moving {
+		if each.arrived && refused[string(unitOf([]byte(each.name)))] {
+			copies = append(copies, &movingKey{name: each.name, deleted: true})
+		}
+	}
+	if len(copies) > 0 {
+		_ = g.sendKeys(m, copies, false) // MIGRATE reports the refusal
+	}
+}

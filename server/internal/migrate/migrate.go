@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
@@ -22,7 +23,9 @@ func (g *Migrator) migrate(m *Migration, names [][]byte) (found int, rest [][]by
 	if len(moving) == 0 {
 		return 0, rest, nil
 	}
-	err = g.sendKeys(m, moving, true)
+	if err = g.sendKeys(m, moving, true); err != nil {
+		g.deleteRefusedIdentities(m, moving)
+	}
 	if closed := g.OnShard(index, func(of *shard.Shard, now int64) { err = g.settle(of, now, m, moving, err) }); closed != nil {
 		return 0, nil, closed
 	}
@@ -78,7 +81,9 @@ func (g *Migrator) settle(of *shard.Shard, now int64, m *Migration, moving []*mo
 	}
 	for _, each := range moving {
 		if key := g.Shards.Key(0, []byte(each.name)); !kept[string(unitOf(key.Bytes))] {
-			e.Delete(key)
+			if e.Delete(key); policy.Prefix(key.Bytes) != nil {
+				of.AtOnce() // a replica that takes over must have all keys of an identity or none
+			}
 		}
 		g.transit.end(each.name)
 	}

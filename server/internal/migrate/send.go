@@ -26,6 +26,7 @@ type movingKey struct {
 	value   engine.Value
 	deleted bool // it was deleted here after it had been sent, so its copy is to go
 	arrived bool
+	refused bool // the target has answered with an error
 }
 
 func isSame(a, b engine.Value) bool {
@@ -52,6 +53,9 @@ func (k *movingKey) command(inCluster, replaces bool) []string {
 	return words
 }
 
+// needsAsking reports whether ASKING must precede the key's command, as DEL has no form that implies it.
+func (k *movingKey) needsAsking(m *Migration) bool { return k.deleted && m.inCluster }
+
 // refusal returns MIGRATE's reply if the target has answered the key's command with an error.
 func (k *movingKey) refusal(reply string) error {
 	if !k.value.IsTAT() && strings.HasPrefix(reply, "ERR the value is not a TAT") {
@@ -72,6 +76,9 @@ const (
 func (g *Migrator) sendKeys(m *Migration, moving []*movingKey, replaces bool) error {
 	var commands []byte
 	for _, each := range moving {
+		if each.needsAsking(m) {
+			commands = persistence.AppendCommand(commands, []string{"ASKING"})
+		}
 		commands = persistence.AppendCommand(commands, each.command(m.inCluster, replaces))
 	}
 	for {
@@ -107,11 +114,14 @@ func (t *targetConn) send(m *Migration, commands []byte, moving []*movingKey) (r
 	}
 	for i, each := range moving {
 		reply, broken := t.in.ReadString('\n')
+		if broken == nil && each.needsAsking(m) {
+			reply, broken = t.in.ReadString('\n')
+		}
 		if broken != nil {
 			return i, errMigrateRead, broken
 		}
 		each.arrived = strings.HasPrefix(reply, "+") || each.deleted && strings.HasPrefix(reply, ":")
-		if !each.arrived && err == nil {
+		if each.refused = !each.arrived; each.refused && err == nil {
 			err = each.refusal(strings.TrimSpace(strings.TrimPrefix(reply, "-")))
 		}
 	}
