@@ -1,0 +1,58 @@
+package compat_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// TestPoliciesInCluster: a cluster client with its default settings keeps calling while the accounts'
+// slots move by jobs, then key by key, and while their master hands over to its replica.
+func TestPoliciesInCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	nodes := createCluster(t, 3, 0, withSlowPolicies(t)...)
+	var ids []string
+	for _, p := range nodes {
+		ids = append(ids, fmt.Sprint(goRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Val()))
+	}
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].address}, ReadTimeout: patience})
+	defer client.Close()
+	all := openAccounts(t, client)
+	wantOnlyAt := func(owner *process) {
+		t.Helper()
+		all.wantKept(t, client)
+		for _, p := range nodes {
+			node := goRedis(t, p, nil)
+			waitFor(t, "only the slots' owner has keys", func() bool { return (node.DBSize(t.Context()).Val() > 0) == (p == owner) })
+		}
+	}
+
+	all.callDuring(t, client, func() { moveByJobs(t, nodes[:2], accountSlots, testenv.Size(2, 20)) })
+	wantOnlyAt(nodes[0])
+
+	owner := 0
+	for range testenv.Size(2, 20) {
+		from := owner
+		owner = (owner + 1) % len(nodes)
+		all.callDuring(t, client, func() {
+			clusterCLI(t, "reshard", nodes[0].address, "--cluster-from", ids[from], "--cluster-to", ids[owner],
+				"--cluster-slots", fmt.Sprint(accountSlots), "--cluster-pipeline", "1", "--cluster-yes")
+		})
+		wantOnlyAt(nodes[owner])
+	}
+
+	added := startNode(t, t.TempDir(), testenv.FreePort(t), withSlowPolicies(t)...)
+	clusterCLI(t, "add-node", added.address, nodes[0].address, "--cluster-slave", "--cluster-master-id", ids[owner])
+	replica, master := goRedis(t, added, nil), goRedis(t, nodes[owner], nil)
+	all.callDuring(t, client, func() {
+		waitFor(t, "the replica can take over", func() bool { return replica.ClusterFailover(t.Context()).Err() == nil })
+		waitFor(t, "the master has become a replica", func() bool {
+			return master.InfoMap(t.Context(), "replication").Item("Replication", "role") == "slave"
+		})
+	})
+	all.wantExact(t, client)
+}
