@@ -6,10 +6,10 @@ import json
 import django
 import pytest
 from django.conf import settings
-from fastapi import Depends, FastAPI
-from flask import Flask
+from fastapi import Depends, FastAPI, WebSocket
+from flask import Flask, request
 
-from cellserver import Header, Limit, Policy, asgi, wsgi
+from cellserver import ClientAddress, Header, Limit, Policy, asgi, wsgi
 from cellserver.fastapi import rate_limit
 
 OUTER, INNER = Limit("outer", "9/9d"), Limit("inner", "1/1d")
@@ -96,14 +96,25 @@ def test_websockets_and_lifespan(limiter):
     assert call(app, kind="websocket", extensions={"websocket.http.response": {}})[0] == 429
 
 
-def test_wsgi(limiter, server):
+def test_a_dependency_of_the_whole_application_covers_websockets(limiter):
+    app = FastAPI(dependencies=[rate_limit(limiter, INNER)])
+
+    @app.websocket("/")
+    async def route(socket: WebSocket):
+        await socket.accept()
+
+    assert call(app, kind="websocket")["type"] == "websocket.accept"
+    assert call(app, kind="websocket", extensions={"websocket.http.response": {}})[0] == 429
+
+
+def test_wsgi(limiter):
     app = Flask(__name__)
-    app.get("/")(lambda: "hello")
+    app.get("/")(lambda: ClientAddress()(request))
     inner = wsgi.RateLimitMiddleware(app.wsgi_app, limiter, Policy("login", cost=5))
     app.wsgi_app = wsgi.RateLimitMiddleware(inner, limiter, OUTER)
     client = app.test_client()
     response = client.get("/")
-    assert response.text == "hello"
+    assert response.text == "127.0.0.1"
     assert response.headers.getlist("RateLimit-Policy") == [
         '"outer";q=9;w=777600, "login/tries";q=5;w=900'
     ]

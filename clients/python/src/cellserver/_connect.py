@@ -16,9 +16,7 @@ CONNECT_TIMEOUT = 1.0  # seconds, for each step of connecting
 _PARAMETERS = ("addr", "db", "master_set", "sentinel_username", "sentinel_password")
 
 # CLIENT SETINFO would cost a round trip, and fill the ACL log for a user with few permissions.
-_NO_CLIENT_INFO = dict.fromkeys(
-    ["driver_info"] if redis.VERSION >= (8,) else ["lib_name", "lib_version"]
-)
+_NO_CLIENT_INFO = {"driver_info": None} if redis.VERSION >= (8,) else {}
 
 
 class StoreError(Exception):
@@ -28,7 +26,8 @@ class StoreError(Exception):
 def store_error(address: Address | None, cause: object) -> StoreError:
     # A server that lacks a command quotes its arguments, which may be a password or an identity.
     text = str(cause).partition(", with args")[0] or type(cause).__name__
-    return StoreError(f"store {address[0]}:{address[1]}: {text}" if address else f"store: {text}")
+    where = f" {address[0]}:{address[1]}".removesuffix(":0") if address else ""
+    return StoreError(f"store{where}: {text}")
 
 
 @dataclass(frozen=True, repr=False)  # a repr would show the passwords

@@ -27,23 +27,24 @@ _SCHEMES = {
 }
 
 
-def _is_asgi(request: Any) -> bool:
-    return not hasattr(request, "META") and "REQUEST_METHOD" not in request
+def _environ(request: Any) -> Any:
+    """Return a WSGI environ, Django's or Flask's, or None for an ASGI scope or Starlette's."""
+    mapping = getattr(request, "META", None) or getattr(request, "environ", request)
+    return mapping if "REQUEST_METHOD" in mapping else None
 
 
 def header_lines(request: Any, name: str) -> list[str]:
-    """Return a header of an ASGI scope, a WSGI environ, or a Starlette or Django request."""
-    if _is_asgi(request):
-        wanted = name.encode()
-        return [value.decode("latin-1") for key, value in request["headers"] if key == wanted]
-    value = getattr(request, "META", request).get("HTTP_" + name.upper().replace("-", "_"))
-    return [] if value is None else [value]
+    if environ := _environ(request):
+        value = environ.get("HTTP_" + name.upper().replace("-", "_"))
+        return [] if value is None else [value]
+    wanted = name.encode()
+    return [value.decode("latin-1") for key, value in request["headers"] if key == wanted]
 
 
 def _peer(request: Any) -> str:
-    if _is_asgi(request):
-        return str((request.get("client") or [""])[0])
-    return str(getattr(request, "META", request).get("REMOTE_ADDR") or "")
+    if environ := _environ(request):
+        return str(environ.get("REMOTE_ADDR") or "")
+    return str((request.get("client") or [""])[0])
 
 
 class ClientAddress:

@@ -35,7 +35,10 @@ class _Table(Generic[_Value]):
 
 
 class Local:
-    """`least` is always what a limit must hold for a call without a cost: 0 tokens, or 1."""
+    """One process's counts, and what it remembers of policies.
+
+    In all methods, `least` is what a limit must hold for a call without a cost: 0 tokens, or 1.
+    """
 
     def __init__(self, share: float, size: int) -> None:
         self._share = share
@@ -68,12 +71,12 @@ class Local:
         with self._lock:
             self._identities.put((key, policy.base_name), (limits, until))
             if common:
-                self._policies.put(policy.name.lower(), limits)
+                self._policies.put(_with_plan(policy), limits)
 
     def recall_policy(self, key: bytes, policy: Policy) -> tuple[list[Status], float]:
         """Return the limits that stand for a policy, and the end of a block or ban."""
         with self._lock:
-            common = self._policies.entries.get(policy.name.lower())
+            common = self._policies.entries.get(_with_plan(policy))
             limits, until = self._identities.entries.get((key, policy.base_name), (common, 0.0))
         if limits is not None:
             return [Status(s.name, s.rule, policy.cost, s.fail) for s in limits], until
@@ -135,6 +138,11 @@ class Local:
             elif count and now < rule.window(count[1])[1]:
                 tokens = min(tokens, count[0])
         return tokens
+
+
+def _with_plan(policy: Policy) -> bytes:
+    """A plan may come from a request, so it is cut to a length that no known one reaches."""
+    return policy.name[:256].encode(errors="replace").lower()
 
 
 def _time_for(tokens: float, rule: Rule, now: float) -> float:

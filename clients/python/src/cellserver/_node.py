@@ -40,6 +40,15 @@ _PROBE_INTERVAL = 0.25  # seconds between the calls that pass an open breaker
 _PROMPT_REDIRECTS = 2  # MOVED and then ASK; more mean that the cluster is in flux
 _REDIRECT_PAUSE = 0.001
 
+# Older versions of redis-py know these only in their cluster client.
+_CLUSTER_ERRORS: dict[str, type[Exception]] = {
+    "MOVED": exceptions.MovedError,
+    "ASK": exceptions.AskError,
+    "TRYAGAIN": exceptions.TryAgainError,
+    "CLUSTERDOWN": exceptions.ClusterDownError,
+    "MASTERDOWN": exceptions.MasterDownError,
+}
+
 
 class Call:
     """One command. Its outcome is a reply or a StoreError."""
@@ -270,7 +279,8 @@ class Node:
         try:
             return self._connection.read_response()
         except exceptions.ResponseError as error:
-            return error
+            code, _, rest = str(error).partition(" ")
+            return _CLUSTER_ERRORS[code](rest) if code in _CLUSTER_ERRORS else error
 
     def _answered(self) -> None:
         if self._open:

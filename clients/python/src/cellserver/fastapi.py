@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from fastapi import Depends, HTTPException, Request, Response, params
+from fastapi.requests import HTTPConnection  # a Request, or a WebSocket
 
 from ._decision import Decision
 from ._http import DECISIONS, Limits, Settings, response_headers
@@ -25,7 +26,9 @@ def rate_limit(
     """
     settings = Settings(limiter, limits, None if isinstance(key, params.Depends) else key)
 
-    async def check(request: Request, response: Response, caller: Callable[[], Key]) -> Decision:
+    async def check(
+        request: HTTPConnection, response: Response, caller: Callable[[], Key]
+    ) -> Decision:
         if not (wanted := settings.limits(request)):
             return Decision(allowed=True)
         decision = await limiter.acheck(caller(), *wanted)
@@ -37,10 +40,12 @@ def rate_limit(
         response.headers.update(headers)
         return decision
 
-    async def by_dependency(request: Request, response: Response, caller: Any = key) -> Decision:
+    async def by_dependency(
+        request: HTTPConnection, response: Response, caller: Any = key
+    ) -> Decision:
         return await check(request, response, lambda: caller)
 
-    async def by_request(request: Request, response: Response) -> Decision:
+    async def by_request(request: HTTPConnection, response: Response) -> Decision:
         return await check(request, response, lambda: settings.key(request))
 
     return Depends(by_dependency if isinstance(key, params.Depends) else by_request)
