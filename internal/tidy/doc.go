@@ -10,7 +10,7 @@
 //	exported   an exported name is documented by a comment that begins with it
 //	comments   no marks of unfinished work, no code that is commented out
 //	compat     each claim of docs/COMPATIBILITY.md has an ID of its own and names a test or benchmark that exists
-//	links      a relative link in a Markdown file leads to a file
+//	links      a relative link in a Markdown file leads to a file, and to the heading that it names
 //	files      files are text and small
 //
 // An exception is an entry in house.go, with its reason. An exception that is no longer needed is itself a finding.

@@ -13,12 +13,13 @@ import (
 const compatibilityPath = "docs/COMPATIBILITY.md"
 
 var (
-	claimID    = regexp.MustCompile(`^[A-Z]+-[0-9]+$`)
-	namedTest  = regexp.MustCompile("^`((?:Test|Benchmark)[^`/]*)(/[^`]+)?`$")
-	tableRule  = regexp.MustCompile(`^[|:\- ]+$`)
-	inlineCode = regexp.MustCompile("`[^`]*`")
-	link       = regexp.MustCompile(`\]\(<?([^)>\s]+)|^\[[^\]]+\]:\s+(\S+)`)
-	scheme     = regexp.MustCompile(`^[a-z][a-z0-9+.-]*:`)
+	claimID     = regexp.MustCompile(`^[A-Z]+-[0-9]+$`)
+	namedTest   = regexp.MustCompile("^`((?:Test|Benchmark)[^`/]*)(/[^`]+)?`$")
+	tableRule   = regexp.MustCompile(`^[|:\- ]+$`)
+	inlineCode  = regexp.MustCompile("`[^`]*`")
+	link        = regexp.MustCompile(`\]\(<?([^)>\s]+)|^\[[^\]]+\]:\s+(\S+)`)
+	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
+	scheme      = regexp.MustCompile(`^[a-z][a-z0-9+.-]*:`)
 )
 
 // checkCompat ties claims to tests: every row of every table must begin with an ID and end with the test that proves it.
@@ -105,7 +106,7 @@ func prose(text string) iter.Seq2[int, string] {
 	}
 }
 
-// checkLinks follows the relative links in all Markdown files. Links with a scheme would need the network.
+// checkLinks follows the relative links in all Markdown files, to their headings too. Links with a scheme would need the network.
 func checkLinks(t *tree, report report) {
 	for _, name := range t.paths {
 		if path.Ext(name) != ".md" {
@@ -113,15 +114,34 @@ func checkLinks(t *tree, report report) {
 		}
 		for number, line := range prose(string(t.contents[name])) {
 			for _, match := range link.FindAllStringSubmatch(inlineCode.ReplaceAllString(line, ""), -1) {
-				target, _, _ := strings.Cut(match[1]+match[2], "#")
-				if target == "" || scheme.MatchString(target) {
+				target, fragment, _ := strings.Cut(match[1]+match[2], "#")
+				if scheme.MatchString(target) {
 					continue
 				}
-				file := path.Join(path.Dir(name), target)
-				if _, exists := t.contents[file]; !exists && !t.folders[file] {
-					report(fmt.Sprintf("%s:%d", name, number), "the link to %s leads nowhere", target)
+				file := name
+				if target != "" {
+					file = path.Join(path.Dir(name), target)
+				}
+				place := fmt.Sprintf("%s:%d", name, number)
+				if content, exists := t.contents[file]; !exists && !t.folders[file] {
+					report(place, "the link to %s leads nowhere", target)
+				} else if fragment != "" && path.Ext(file) == ".md" && !hasHeading(string(content), fragment) {
+					report(place, "%s has no heading for #%s", file, fragment)
 				}
 			}
 		}
 	}
+}
+
+// hasHeading reports whether a page has a heading with that anchor, as GitHub derives it.
+func hasHeading(page, anchor string) bool {
+	for _, line := range prose(page) {
+		if title := strings.TrimLeft(line, "#"); title != line {
+			title = notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), "")
+			if strings.ReplaceAll(title, " ", "-") == anchor {
+				return true
+			}
+		}
+	}
+	return false
 }

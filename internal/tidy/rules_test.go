@@ -14,7 +14,7 @@ var soundTree = map[string]string{
 	".gitignore":            "*.out\n/c\ntarget/\n",
 	"c":                     "\x00ignored",
 	"docs/target/a.bin":     "\x00ignored with its folder",
-	"README.md":             "See [the claims](docs/COMPATIBILITY.md#claims), [docs](docs) and [Go](https://go.dev).\n",
+	"README.md":             "See [the claims](docs/COMPATIBILITY.md), [docs](docs) and [Go](https://go.dev).\n",
 	"docs/COMPATIBILITY.md": "| ID | claim | test |\n| --- | --- | --- |\n| C-1 | a \\| b | `TestClaim/sub` |\n",
 	"cmd/c/main.go":         docOf("c is a command.") + "package main\n\nimport (\n\t\"fmt\"\n\n\t\"example.org/m/server\"\n)\n\nfunc main() { fmt.Println(server.Name) }\n",
 	"server/doc.go":         docOf("Package server serves.") + "package server\n",
@@ -180,8 +180,8 @@ var documentCases = []ruleCase{
 		"gcra/a_test.go":        source("func BenchmarkClaim() {}"),
 		"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
 		want: []string{"compat docs/COMPATIBILITY.md:4"}},
-	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n"},
-		want: []string{"links docs/x.md:1", "links docs/x.md:7"}},
+	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n[h](#the-clcheck-reply)\n## The `CL.CHECK` reply\n"},
+		want: []string{"links docs/x.md:1", "links docs/x.md:7", "links docs/x.md:8"}},
 }
 
 // TestRules proves of each rule that it can fail, where it should and only there.
