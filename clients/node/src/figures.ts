@@ -1,0 +1,21 @@
+import type { Status } from './decision.js'
+import type { Item } from './limits.js'
+import { statusOf } from './local.js'
+
+/** What the store answers for one limit. A retryAfter of -1 means allowed, or never. */
+export type Figures = [limited: number, limit: number, remaining: number, retryAfter: number, resetAfter: number]
+
+export function readFigures(item: Item, figures: Figures, unitMs: number): Status {
+  const [limited, , remaining, retryAfter, resetAfter] = figures
+  const status = statusOf(item, 'store')
+  status.exceeded = limited !== 0
+  status.remaining = Math.max(0, remaining)
+  status.retryAfterMs = status.exceeded ? waitOf(retryAfter) * unitMs : 0
+  status.resetAfterMs = Math.max(0, resetAfter) * unitMs
+  return status
+}
+
+/** A wait of 0 must not read as "never". */
+export function waitOf(retryAfter: number): number {
+  return retryAfter < 0 ? 0 : Math.max(1, retryAfter)
+}

@@ -1,0 +1,7 @@
+export type { Decision, Source, Status } from './decision.js'
+export { StoreError } from './error.js'
+export { Limiter, type LimiterOptions } from './limiter.js'
+export type { FailureMode, Limit, Limits, Policy } from './limits.js'
+export type { Logger } from './log.js'
+export { decisionOf, type RateLimitOptions, type RequestLimits } from './middleware.js'
+export { responseHeaders } from './response.js'

@@ -1,0 +1,116 @@
+// The headers and bodies of the Go package httplimit. The RateLimit fields follow draft 10 of the
+// IETF's specification.
+import { type Decision, hasFigures, type Status } from './decision.js'
+import { percentEncode } from './key.js'
+import { parseRule } from './rule.js'
+
+const PROBLEM_TYPES = 'https://iana.org/assignments/http-problem-types#'
+/** The largest integer of a structured field. */
+const MAX_INTEGER = 999_999_999_999_999
+const MAX_JITTER_MS = 30_000
+const JSON_RANGES = ['*/*', 'application/*', 'application/json', 'application/problem+json']
+
+/**
+ * Returns the header fields for a decision. earlier reads those that the response already has from
+ * another decision: the lists are extended, and the X-RateLimit fields show the tighter limit.
+ */
+export function responseHeaders(
+  decision: Decision, earlier: (name: string) => string | undefined = () => undefined,
+): Record<string, string> {
+  const headers: Record<string, string> = {}, now = Date.now(), { decisive, limits } = decision
+  if (!decision.allowed) headers['Cache-Control'] = 'no-store'
+  if (decision.retryAfterMs > 0) {
+    // The request may have taken the last token of an earlier decision's limit.
+    const items = [...(earlier('RateLimit') ?? '').matchAll(/"(?:[^"\\]|\\.)*"(?:;r=0;t=(\d+))?/g)]
+    headers['Retry-After'] = `${Math.max(retryAfter(decision), ...items.map(item => Number(item[1] ?? 0)))}`
+  }
+  const extend = (name: string, items: string[]) => {
+    const before = earlier(name)
+    if (items.length > 0) headers[name] = (before ? [before, ...items] : items).join(', ')
+  }
+  extend('RateLimit-Policy', limits.filter(status => status.rule).map(status => policyItem(status, now)))
+  extend('RateLimit', limits.filter(hasFigures).map(quotaItem))
+  if (!decisive || !hasFigures(decisive)) return headers
+
+  const shown = Number(earlier('X-RateLimit-Remaining')) / Number(earlier('X-RateLimit-Limit'))
+  if (decisive.exceeded || !(decisive.remaining / decisive.limit >= shown)) {
+    // A window ends on a whole second, and resetAfterMs is rounded up already.
+    const { algorithm } = parseRule(decisive.rule)
+    const round = algorithm === 'window' || algorithm === 'sliding' ? Math.round : Math.ceil
+    headers['X-RateLimit-Limit'] = `${decisive.limit}`
+    headers['X-RateLimit-Remaining'] = `${decisive.remaining}`
+    headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
+  }
+  return headers
+}
+
+export interface Refusal {
+  status: 429 | 503
+  headers: Record<string, string>
+  body: string
+}
+
+/** Returns the response for a decision that is not allowed: a problem of RFC 9457, or plain text. */
+export function refusal({ overLimit, limits }: Decision, accept: string | undefined): Refusal {
+  const [status, type, title] = overLimit
+    ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
+    : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
+  const violated = limits.filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(publicName)
+  const [contentType, text] = acceptsJson(accept)
+    ? ['application/problem+json', JSON.stringify({ type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated })]
+    : ['text/plain; charset=utf-8', title]
+  return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n` }
+}
+
+/** Reports whether the most specific range that covers JSON has a weight above 0. */
+function acceptsJson(accept: string | undefined): boolean {
+  let accepts = accept === undefined, best = -1
+  for (const element of accept?.toLowerCase().split(',') ?? []) {
+    const [range = '', ...parameters] = element.split(';').map(part => part.trim())
+    const rank = JSON_RANGES.indexOf(range)
+    if (rank > best) [accepts, best] = [!parameters.some(p => /^q\s*=\s*0(\.0*)?$/.test(p)), rank]
+  }
+  return accepts
+}
+
+function publicName({ name }: Status): string {
+  return percentEncode(name, /[^ -~]+|%/g)
+}
+
+function policyItem(status: Status, now: number): string {
+  const { count, periodMs, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
+  const ms = period ? period.end - period.start : periodMs
+  const factor = 1000 / gcd(ms, 1000) // w is whole seconds, so 1 in 1.5 s becomes 2 in 3 s
+  return `${JSON.stringify(publicName(status))};q=${Math.min(count * factor, MAX_INTEGER)};w=${(ms * factor) / 1000}`
+}
+
+function quotaItem(status: Status): string {
+  const wait = Math.ceil(untilMoreTokens(status) / 1000)
+  return `${JSON.stringify(publicName(status))};r=${Math.min(status.remaining, MAX_INTEGER)}${wait > 0 ? `;t=${wait}` : ''}`
+}
+
+/** Jitter keeps clients that were refused together from returning together. It only adds. */
+function retryAfter({ retryAfterMs, limits }: Decision): number {
+  const jitter = Math.random() * Math.min(Math.max(1000, retryAfterMs / 5), MAX_JITTER_MS)
+  const waits = limits.filter(status => status.exceeded && hasFigures(status)).map(untilMoreTokens)
+  return Math.ceil(Math.max(retryAfterMs + jitter, ...waits) / 1000)
+}
+
+/** Returns the milliseconds until remaining grows, or 0 if the limit is full. */
+function untilMoreTokens(status: Status): number {
+  const { remaining, retryAfterMs, resetAfterMs } = status, { algorithm, count, periodMs } = parseRule(status.rule)
+  const latest = retryAfterMs || resetAfterMs, missing = status.limit - remaining
+  if (retryAfterMs > 0 && remaining + 1 >= status.cost) return latest // the call waits for one token
+  if (algorithm === 'bucket') {
+    // All missing tokens but the next take a whole interval.
+    const interval = periodMs / count, next = Math.round((resetAfterMs - (missing - 1) * interval) * 1000) / 1000
+    return Math.min(next <= 0 || (remaining > 0 && next > interval) ? interval : next, latest)
+  }
+  if (algorithm !== 'sliding' || missing < 1 || (status.exceeded && remaining === 0)) return latest
+  const draining = Math.min(resetAfterMs, periodMs) // at the latest, they come back evenly in this time
+  return Math.min(resetAfterMs - draining + draining / missing, latest)
+}
+
+function gcd(a: number, b: number): number {
+  return b === 0 ? a : gcd(b, a % b)
+}

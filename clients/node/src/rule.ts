@@ -1,0 +1,109 @@
+// The notation of rules, as the Go package internal/notation reads it.
+import { Calendar, DAY_MS } from './calendar.js'
+
+export interface Rule {
+  /** The canonical spelling. */
+  text: string
+  algorithm: 'bucket' | 'window' | 'sliding' | 'log'
+  count: number
+  burst: number
+  /** With a calendar, the least that a period lasts. */
+  periodMs: number
+  calendar: Calendar | undefined
+  /** The end of a stored key, such as 100/1m or w/month. */
+  keySuffix: string
+  /** max_burst, count and period for CL.PTHROTTLE, and for CL.MTHROTTLE. */
+  inMilliseconds: string[]
+  inSeconds: string[]
+}
+
+const MAX_TOKENS = 1e15
+const MAX_LOG_COUNT = 1000
+export const MAX_PERIOD_MS = 36_500 * DAY_MS
+/** Bounds the cache, since rules may be made of users' data. */
+const MAX_CACHED_RULES = 1000
+
+const UNITS = new Map([['d', DAY_MS], ['h', 3_600_000], ['m', 60_000], ['s', 1000], ['ms', 1]])
+const SHORTEST_DAYS = new Map([['day', 0.5], ['week', 6], ['month', 27], ['year', 364]])
+const RULE = /^[ \t]*(\d+)\/(\S+)(?:[ \t]+(?:burst[ \t]+(\d+)|(window|sliding|log)))?[ \t]*$/i
+const DURATION = /^(?:(\d*)(ms|[smhd])|(s)econd|(m)inute|(h)our)$/i
+const CALENDAR = /^(day|week|year|month(?::(0?[1-9]|[12]\d|3[01]))?)(?:@([\w/+-]+))?$/i
+
+const cache = new Map<string, Rule>()
+
+/** Reads a rule such as "100/1m burst 20", or throws a TypeError. It does not check the zone. */
+export function parseRule(text: string): Rule {
+  let rule = cache.get(text)
+  if (!rule) {
+    if (cache.size >= MAX_CACHED_RULES) cache.clear()
+    cache.set(text, (rule = parse(text)))
+  }
+  return rule
+}
+
+export function invalidRule(text: string, fault: string): TypeError {
+  return new TypeError(`cellserver: invalid rule ${JSON.stringify(text.slice(0, 80))}: ${fault}`)
+}
+
+function parse(text: string): Rule {
+  const check = (ok: unknown, fault: string) => {
+    if (!ok) throw invalidRule(text, fault)
+  }
+  const [matched, countText, periodText = '', burstText, word] = RULE.exec(text) ?? []
+  check(matched, 'want COUNT/PERIOD, then perhaps "burst N", "window", "sliding" or "log"')
+  const count = Number(countText), burst = Number(burstText ?? count)
+  const calendar = parseCalendar(periodText)
+  const periodMs = calendar
+    ? (SHORTEST_DAYS.get(calendar.period) ?? 0) * DAY_MS
+    : parseDuration(periodText)
+  const algorithm = (word?.toLowerCase() ?? (calendar ? 'window' : 'bucket')) as Rule['algorithm']
+  const bucket = algorithm === 'bucket'
+  check([count, burst].every(n => n >= 1 && n <= MAX_TOKENS), 'count and burst are from 1 to 10^15')
+  check(periodMs >= 1 && periodMs <= MAX_PERIOD_MS,
+    'the period is from 1ms to 100 years in ms, s, m, h or d, or it is day, week, month or year')
+  check(!calendar || (algorithm === 'window' && !burstText), 'a calendar period is a window')
+  check(bucket || periodMs % 1000 === 0, 'only a bucket has a period that is not whole seconds')
+  check(algorithm !== 'log' || count <= MAX_LOG_COUNT, 'a log counts to 1000; use sliding for more')
+  check(count <= periodMs * 1e6, 'the rate is above one token a nanosecond')
+  check(burst * periodMs <= MAX_PERIOD_MS * count, 'the burst takes over 100 years to refill')
+
+  const named = calendar && calendarName(calendar)
+  const option = bucket ? (burst === count ? '' : ` burst ${burst}`) : named ? '' : ` ${algorithm}`
+  const first = bucket ? `${burst - 1}` : algorithm.toUpperCase()
+  return {
+    text: `${count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
+    algorithm, count, burst, periodMs, calendar,
+    keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, 3_600_000)}`,
+    inMilliseconds: [first, `${count}`, named ?? `${periodMs}`],
+    inSeconds: periodMs % 1000 === 0
+      ? [first, `${count}`, named ?? `${periodMs / 1000}`]
+      : [first, `${count}000`, `${periodMs}`], // the same rate
+  }
+}
+
+function parseDuration(text: string): number {
+  const [, digits = '', ...unit] = DURATION.exec(text) ?? []
+  return Number(digits || 1) * (UNITS.get(unit.join('').toLowerCase()) ?? 0)
+}
+
+function formatDuration(ms: number, largestUnit: number): string {
+  const [name, unit] = [...UNITS].find(([, n]) => n <= largestUnit && ms % n === 0) ?? ['ms', 1]
+  return `${ms / unit}${name}`
+}
+
+function parseCalendar(text: string): Calendar | undefined {
+  const [, period, firstDay = 1, zone = 'UTC'] = CALENDAR.exec(text) ?? []
+  if (!period) return undefined
+  return new Calendar(period.toLowerCase().replace(/:.*/, ''), Number(firstDay), spellZone(zone))
+}
+
+/** Guesses the spelling of a zone that was typed in one case. */
+function spellZone(zone: string): string {
+  if (/[a-z]/.test(zone) && /[A-Z]/.test(zone)) return zone
+  if (!zone.includes('/')) return zone.toUpperCase()
+  return zone.toLowerCase().replace(/(?:^|[/_-])[a-z]/g, start => start.toUpperCase())
+}
+
+function calendarName({ period, firstDay, zone }: Calendar): string {
+  return period + (firstDay > 1 ? `:${firstDay}` : '') + (zone === 'UTC' ? '' : `@${zone}`)
+}

@@ -1,0 +1,172 @@
+import { isIP } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
+import { Connection, type Request } from './connection.js'
+import { StoreError } from './error.js'
+import type { Log } from './log.js'
+import { announced, readTopology, slotOf, type Topology } from './topology.js'
+import { splitAddress, type Target } from './url.js'
+
+// How often the topology is read: while calls fail or are redirected, from Sentinels, and otherwise.
+const FAST_REFRESH_MS = 250
+const SENTINEL_REFRESH_MS = 1000
+const SLOW_REFRESH_MS = 10_000
+/** How long a server may take to tell the topology before the next one is asked as well. */
+const NEXT_SERVER_DELAY_MS = 100
+const CONNECT_TIMEOUT_MS = 1000
+const MAX_REDIRECTS = 16
+
+/** Routes commands to a server, to the master that Sentinels name, or within a cluster. */
+export class Store {
+  readonly #target: Target
+  readonly #tls: ConnectionOptions | undefined
+  readonly #timeoutMs: number
+  readonly #connectTimeoutMs: number
+  readonly #log: Log
+  readonly #connections = new Map<string, Connection>()
+  /** The servers to ask for the topology. The one that answered last comes first. */
+  #sources: string[]
+  #masters: string[] = []
+  #failure: unknown
+  #starting: Promise<void> | undefined
+  #stale = false
+  /** A server that has answered as a replica does. By now its name may lead to the master. */
+  #demoted: string | undefined
+  #closed = false
+
+  constructor(target: Target, tls: ConnectionOptions | undefined, timeoutMs: number, log: Log) {
+    this.#target = target
+    this.#tls = tls ?? (target.tls ? {} : undefined)
+    this.#timeoutMs = timeoutMs
+    this.#connectTimeoutMs = Math.max(CONNECT_TIMEOUT_MS, timeoutMs)
+    this.#log = log
+    this.#sources = target.addresses
+    this.#starting = this.#refresh(false).then(() => {
+      this.#starting = undefined
+      void this.#keepFresh()
+    })
+  }
+
+  /**
+   * Sends a command whose first argument is its key. It is sent again only after a reply which says
+   * that it was not executed. Calls wait for the first attempt to find the store.
+   */
+  async send(request: Request): Promise<unknown> {
+    if (this.#starting) await this.#starting
+    const key = request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
+    for (let address = this.#masterOf(key), redirects = 0; ;) {
+      try {
+        return await this.#connection(address).send(request)
+      } catch (error) {
+        const { code, message } = error as StoreError
+        if (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK') this.#stale = true
+        if (code === 'READONLY' || code === 'MASTERDOWN') this.#demoted = address
+        if ((code === 'MOVED' || code === 'ASK') && redirects++ < MAX_REDIRECTS) {
+          address = announced(message.slice(message.lastIndexOf(' ') + 1), address)
+          if (code === 'MOVED' && this.#masters.length > 1) this.#masters[slotOf(key)] = address
+        } else if (code === 'TRYAGAIN' && performance.now() < giveUpAt) {
+          await sleep(1) // its keys are on both sides of a slot's migration
+          address = this.#masterOf(key)
+          redirects = 0
+        } else {
+          throw error
+        }
+        request = { ...request, asking: code === 'ASK' }
+      }
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#starting) await this.#starting // after the calls that wait for it
+    this.#closed = true
+    await Promise.all([...this.#connections.values()].map(connection => connection.close()))
+  }
+
+  #masterOf(key: string): string {
+    const address = this.#masters[this.#masters.length > 1 ? slotOf(key) : 0]
+    if (address === undefined) throw this.#failure
+    return address
+  }
+
+  async #keepFresh(): Promise<void> {
+    const interval = this.#target.masterSet ? SENTINEL_REFRESH_MS : SLOW_REFRESH_MS
+    for (let due = performance.now() + interval; ;) {
+      await sleep(FAST_REFRESH_MS, undefined, { ref: false })
+      if (this.#closed) return
+      if (!this.#stale && performance.now() < due) continue
+      due = performance.now() + interval
+      await this.#refresh(true)
+    }
+  }
+
+  /** Reads the topology, and closes the connections that it does not need. It never rejects. */
+  async #refresh(background: boolean): Promise<void> {
+    this.#stale = false
+    if (this.#demoted) this.#disconnect(this.#demoted)
+    this.#demoted = undefined
+    try {
+      const { source, masters, members } = await this.#askAny(background)
+      this.#masters = masters
+      this.#sources = [...new Set([source, ...members, ...this.#target.addresses])]
+      for (const address of this.#connections.keys()) {
+        if (address !== masters[0] && !this.#sources.includes(address)) this.#disconnect(address)
+      }
+    } catch (error) {
+      this.#failure = error instanceof AggregateError ? error.errors[0] : error
+      this.#stale = true
+      if (!this.#closed) this.#log.unreachable(this.#failure as Error)
+    }
+  }
+
+  async #askAny(background: boolean): Promise<Topology & { source: string }> {
+    const answers: Promise<Topology & { source: string }>[] = []
+    for (const source of this.#sources) {
+      const ask = (command: string, ...args: string[]) =>
+        this.#connection(source).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
+      answers.push(readTopology(this.#target, source, ask).then(topology => ({ ...topology, source })))
+      const answer = await Promise.race([
+        Promise.any(answers).catch(() => undefined),
+        sleep(NEXT_SERVER_DELAY_MS, undefined, { ref: false }),
+      ])
+      if (answer) return answer
+    }
+    return Promise.any(answers)
+  }
+
+  #connection(address: string): Connection {
+    if (this.#closed) throw new StoreError('CLOSED', 'the Limiter is closed')
+    let connection = this.#connections.get(address)
+    if (!connection) {
+      const target = this.#target, isSentinel = target.masterSet && target.addresses.includes(address)
+      const { username, password } = isSentinel ? target.sentinel : target
+      const place = address.startsWith('/') ? { path: address } : splitAddress(address)
+      connection = new Connection(address, {
+        redis: { ...place, username, password: password ?? (username && ''), tls: this.#tlsFor(address) },
+        db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
+      })
+      this.#connections.set(address, connection)
+    }
+    return connection
+  }
+
+  #disconnect(address: string): void {
+    void this.#connections.get(address)?.close()
+    this.#connections.delete(address)
+  }
+
+  /**
+   * Clusters and Sentinels mostly announce IP addresses, while certificates mostly have names. So an
+   * announced IP address may also have a certificate for the URL's first host.
+   */
+  #tlsFor(address: string): ConnectionOptions | undefined {
+    const seeds = this.#target.addresses, { host } = splitAddress(address)
+    if (!this.#tls || this.#tls.servername || address.startsWith('/')) return this.#tls
+    const name = isIP(host) && !seeds.includes(address) ? splitAddress(seeds[0]).host : host
+    if (isIP(name)) return this.#tls
+    return {
+      servername: name,
+      checkServerIdentity: (_, peer) => checkServerIdentity(host, peer) && checkServerIdentity(name, peer),
+      ...this.#tls,
+    }
+  }
+}

@@ -1,0 +1,118 @@
+// The cases that the Go, Python and Node libraries share, and other tests that need no server.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import { addressKey } from '../dist/address.js'
+import { decide } from '../dist/decision.js'
+import { fieldKey } from '../dist/field.js'
+import { storedKey } from '../dist/key.js'
+import { readLimits } from '../dist/limits.js'
+import { responseHeaders, refusal } from '../dist/response.js'
+import { parseRule } from '../dist/rule.js'
+import { parseUrl } from '../dist/url.js'
+
+const read = path => readFileSync(new URL(path, import.meta.url), 'utf8')
+const cases = JSON.parse(read('../../testdata/cases.json'))
+const ruleOf = rule => readLimits({ name: 'n', rule }).rules[0].rule
+
+test('the version is that of the server', () => {
+  const [, version] = /Number = "(.*)"/.exec(read('../../../internal/version/doc.go'))
+  assert.equal(JSON.parse(read('../package.json')).version, version, 'run npm version in clients/node')
+  assert.equal(read('../LICENSE'), read('../../../LICENSE'))
+})
+
+test('notation', () => {
+  for (const { text, canonical } of cases.notation.valid) assert.equal(ruleOf(text).text, canonical, text)
+  for (const text of [...cases.notation.invalid, '1/day@Europe/BERLIN', '1/day@+01']) {
+    assert.throws(() => ruleOf(text), /^TypeError: cellserver: invalid rule/, text)
+  }
+})
+
+test('stored keys and arguments', () => {
+  for (const { key, repeat = 1, name, rule: text, stored, milliseconds, seconds } of cases.keys.stored) {
+    const rule = parseRule(text)
+    assert.equal(storedKey('rl:', key.repeat(repeat), name, rule), stored)
+    assert.equal(rule.inMilliseconds.join(' ').toLowerCase(), milliseconds.toLowerCase())
+    assert.equal(rule.inSeconds.join(' ').toLowerCase(), seconds.toLowerCase())
+  }
+})
+
+test('keys of headers', () => {
+  for (const { header, value, key } of cases.keys.fields) {
+    assert.equal(fieldKey(header.toLowerCase(), Buffer.from(value).toString('latin1'), '192.0.2.1'), key, value)
+  }
+  assert.equal(fieldKey('host', 'Example.COM.:8080', ''), fieldKey('host', 'example.com', ''))
+})
+
+test('addresses', () => {
+  for (const c of cases.addresses.cases) {
+    const keyOf = addressKey({ trustedProxies: c.trusted, trustUnixSocket: c.trust_unix, ipv6Bits: c.ipv6_bits })
+    assert.equal(keyOf(c.peer, c.peer === '', c.forwarded_for.join(', ')), c.key, JSON.stringify(c))
+  }
+  assert.equal(addressKey({ trustedProxies: ['::/0'] })('10.0.0.1', false, '192.0.2.1'), '10.0.0.1')
+  for (const network of ['', 'proxy', '10.0.0.0/33', '10.0.0.0/', '::/129', '10.0.0.1:80']) {
+    assert.throws(() => addressKey({ trustedProxies: [network] }), /is no network/, network)
+  }
+})
+
+test('responses', t => {
+  const now = t.mock.method(Date, 'now'), random = t.mock.method(Math, 'random')
+  for (const c of cases.headers.responses) {
+    now.mock.mockImplementation(() => c.now_ms)
+    const limits = c.limits.map(({ retry_after_ms, reset_after_ms, ...status }) => ({
+      ...status, limit: parseRule(status.rule).burst, retryAfterMs: Math.max(0, retry_after_ms), resetAfterMs: reset_after_ms,
+    }))
+    const decision = decide('id', limits, undefined, limits[c.decisive])
+    for (const [i, chance] of [0, 0.999999].entries()) {
+      random.mock.mockImplementation(() => chance)
+      const { 'retry-after': wait, ...headers } = Object.fromEntries(new Headers(responseHeaders(decision)))
+      assert.deepEqual(headers, c.headers, c.about)
+      assert.equal(wait, c.retry_after?.[i].toString(), c.about)
+    }
+    const { status, body } = decision.allowed ? { status: 200 } : refusal(decision, undefined)
+    assert.deepEqual([status, body], [c.status, c.body], c.about)
+  }
+})
+
+test('the type of a refusal', () => {
+  for (const { accept, json } of cases.headers.accept) {
+    const { body } = refusal({ overLimit: true, limits: [] }, accept.length ? accept.join(', ') : undefined)
+    assert.equal(body !== 'Quota Exceeded\n', json, accept.join())
+  }
+})
+
+test('calendar periods', () => {
+  for (const [period, now, start, end] of [
+    ['month:15', '2026-01-14T23:59Z', '2025-12-15T00:00Z', '2026-01-15T00:00Z'],
+    ['month:15', '2026-01-15T00:00Z', '2026-01-15T00:00Z', '2026-02-15T00:00Z'],
+    ['month:31', '2026-03-01T00:00Z', '2026-02-28T00:00Z', '2026-03-31T00:00Z'],
+    ['year@Pacific/Auckland', '2026-12-31T12:00Z', '2026-12-31T11:00Z', '2027-12-31T11:00Z'],
+    ['day@America/Havana', '2026-03-08T12:00Z', '2026-03-08T05:00Z', '2026-03-09T04:00Z'], // skips midnight
+    ['day@America/Havana', '2026-11-01T12:00Z', '2026-11-01T04:00Z', '2026-11-02T05:00Z'], // repeats it
+  ]) {
+    const found = parseRule(`1/${period}`).calendar.periodAt(Date.parse(now))
+    assert.deepEqual(found, { start: Date.parse(start), end: Date.parse(end) }, `${period} at ${now}`)
+  }
+})
+
+test('URLs', () => {
+  for (const [url, want] of Object.entries({
+    'redis://host': { addresses: ['host:6379'], db: 0, tls: false, password: undefined },
+    'rediss://u%40:p%2F@[::1]:7/3': { addresses: ['::1:7'], db: 3, tls: true, username: 'u@', password: 'p/' },
+    'redis://a?addr=b:1&master_set=m&sentinel_password=s': {
+      addresses: ['a:26379', 'b:1'], masterSet: 'm', sentinel: { username: undefined, password: 's' },
+    },
+    'unix:///run/c.sock?db=2': { addresses: ['/run/c.sock'], db: 2 },
+  })) {
+    const target = parseUrl(url)
+    assert.deepEqual(target, { ...target, ...want })
+  }
+  for (const url of [
+    undefined, '', 'secret', 'host:6379', 'http://secret', 'redis://', 'redis://:secret#x@h', 'redis://u:secret/x@h',
+    'redis://:secret%@h', 'redis://h/secret', 'redis://h?secret=1', 'redis://h/1?db=2', 'redis://h:0', 'redis://a,secret',
+    'redis://h?addr=', 'redis://h?master_set=', 'redis://h?sentinel_password=secret', 'unix://secret/path',
+  ]) {
+    assert.throws(() => parseUrl(url), error => /invalid URL/.test(error.message) && !inspect(error).includes('secret'), url)
+  }
+})

@@ -1,0 +1,94 @@
+// What an outage does, by an injected clock.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Breaker } from '../dist/breaker.js'
+import { LocalCounts } from '../dist/local.js'
+import { Log } from '../dist/log.js'
+import { parseRule } from '../dist/rule.js'
+
+const NOON = Date.parse('2026-01-01T12:00Z')
+const counter = (rule, more) => ({ key: rule, name: 'n', rule: parseRule(rule), cost: 1, least: 0, fail: 'local', ...more })
+
+/** Returns how many calls pass at an instant, and the wait of the next. */
+function drain(local, counters, ms) {
+  for (let passed = 0; ; passed++) {
+    const refusing = local.decide(counters, false, NOON + ms).find(status => status.exceeded)
+    if (refusing) return [passed, refusing.retryAfterMs]
+  }
+}
+
+function remember(local, { key, rule }, remaining, retryAfterMs, resetAfterMs, ms = 0) {
+  local.remember(key, rule, { exceeded: retryAfterMs > 0, remaining, retryAfterMs, resetAfterMs }, 1, NOON + ms)
+}
+
+test('a bucket refills steadily, and a window at its end', () => {
+  const local = new LocalCounts(100, 1), bucket = [counter('60/1m burst 5')], day = [counter('3/day@Asia/Tokyo')]
+  assert.deepEqual([0, 2500, 60_000].map(ms => drain(local, bucket, ms)), [[5, 1000], [2, 500], [5, 1000]])
+  assert.deepEqual([0, 10_799_999, 10_800_000].map(ms => drain(local, day, ms)), [[3, 10_800_000], [0, 1], [3, 86_400_000]])
+  assert.deepEqual(drain(local, [counter('5/1m', { cost: 6 })], 0), [0, 0])
+})
+
+test('several limits are all or nothing', () => {
+  const local = new LocalCounts(100, 1), wide = counter('10/1h')
+  assert.equal(drain(local, [wide, counter('2/1h')], 0)[0], 2)
+  local.decide([wide, counter('3/1h', { fail: 'closed' })], false, NOON)
+  assert.equal(drain(local, [wide], 0)[0], 8)
+})
+
+test('a count goes on from the last answer', () => {
+  const local = new LocalCounts(100, 1), log = counter('5/15m log'), window = counter('100/1h window')
+  remember(local, log, 0, 800_000, 900_000)
+  assert.deepEqual(drain(local, [log], 1000), [0, 799_000])
+  remember(local, window, 3, 0, 5000)
+  assert.deepEqual(drain(local, [window], 0), [3, 5000])
+  remember(local, window, 2, 0, 4000, 1000) // the store has not seen those three
+  assert.deepEqual(drain(local, [window], 1000), [0, 4000])
+  assert.equal(drain(local, [window], 5000)[0], 100)
+})
+
+test('a charge overdraws, and a refund pays back', () => {
+  const local = new LocalCounts(100, 1), cost = n => [counter('10/10s', { cost: n })]
+  assert.equal(local.decide(cost(15), true, NOON)[0].retryAfterMs, 6000)
+  assert.deepEqual(drain(local, cost(0), 0), [0, 5000])
+  assert.equal(local.decide(cost(-100), true, NOON)[0].remaining, 10)
+})
+
+test('a share divides what is left, and fits an expensive call', () => {
+  const local = new LocalCounts(100, 1 / 3), limit = counter('90/1h window')
+  remember(local, limit, 30, 0, 5000)
+  assert.equal(drain(local, [limit], 0)[0], 10)
+  assert.equal(drain(local, [counter('90/1h', { cost: 80 })], 0)[0], 1)
+})
+
+test('a flood of identities stays in bounds, and does not free a refused one', t => {
+  t.mock.method(Date, 'now', () => NOON)
+  const local = new LocalCounts(100, 1), caller = key => counter('5/1h', { key })
+  drain(local, [caller('refused')], 0)
+  for (let i = 0; i < 5000; i++) local.decide([caller(`${i}`)], false, NOON)
+  assert.equal(drain(local, [caller('refused')], 0)[0], 0)
+  let kept = 0
+  for (let i = 0; i < 5000; i++) kept += local.decide([{ ...caller(`${i}`), cost: 5 }, { fail: 'closed' }], false, NOON)[0].exceeded
+  assert.equal(kept, 99)
+})
+
+test('a breaker outlasts one pause, then lets only probes through', () => {
+  const breaker = new Breaker(), cause = new Error()
+  for (let i = 0; i < 50; i++) breaker.timedOut(0, cause)
+  assert.equal(breaker.cause, undefined)
+  breaker.timedOut(100, cause)
+  assert.deepEqual([349, 350, 351, 600].map(now => breaker.admits(now)), [false, true, false, true])
+})
+
+test('a fault is logged once a minute, and its end once', t => {
+  let now = NOON
+  t.mock.method(Date, 'now', () => now)
+  const lines = [], log = new Log({ warn: line => lines.push(line) })
+  for (; now < NOON + 90_000; now += 1000) {
+    log.failed(new Error('down'), 'calls are refused')
+    log.succeeded()
+  }
+  for (; now < NOON + 200_000; now += 1000) log.succeeded()
+  log.failed(new Error('down'), 'calls are refused')
+  const failure = 'cellserver: calls are refused: down'
+  assert.deepEqual(lines, [failure, failure, 'cellserver: the store decides again; calls decided without it: 90', failure])
+})

@@ -1,0 +1,119 @@
+// The kinds of stores that a URL can name.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, test } from 'node:test'
+import { slotOf } from '../dist/topology.js'
+import {
+  connected, countAllowed, folder, freePort, inSync, newLimiter, policies, root, run, startSentinel, startServer, times, until,
+} from './harness.mjs'
+
+const limit = { name: 'api', rule: '10/1d log', fail: 'closed' }
+
+describe('stores', { concurrency: true }, () => {
+  test('a Unix socket, a database and a prefix', async t => {
+    const path = join(folder(), 'socket'), server = await startServer(t, ['--unixsocket', path])
+    await newLimiter(t, `unix://${path}?db=3`, { prefix: 'p:' }).check('a', limit)
+    assert.equal(await server.cli('-n', 3, 'EXISTS', 'p:{a}:api:l/24h'), '1')
+  })
+
+  test('the ACL user of the manual', async t => {
+    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/NODE.md'), 'utf8')
+    const [forRules, forPolicies] = [...page.matchAll(/`(~\S+ \+cl\.[^`]*)`/g)].map(match => match[1].split(' '))
+    for (const [user, permissions, one, several] of [
+      ['rules', forRules, limit, [limit, { ...limit, name: 'other' }]], ['policies', forPolicies, 'api', ['api', 'login']],
+    ]) {
+      await server.cli('ACL', 'SETUSER', user, 'on', '>p@ss/', ...permissions)
+      const limiter = newLimiter(t, `redis://${user}:p%40ss%2F@${server.address}`)
+      await Promise.all([limiter.check('a', one), limiter.check('a', several), limiter.charge('a', one, 1)])
+      assert.deepEqual(limiter.lines, [])
+    }
+  })
+
+  test('TLS checks the certificate, also of a node that is announced by its address', async t => {
+    const cert = join(folder(), 'cert'), key = join(folder(), 'key'), port = await freePort()
+    await run('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=test',
+      '-addext', 'subjectAltName=DNS:localhost', '-out', cert, '-keyout', key])
+    const server = await startServer(t, ['--tls-port', port, '--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', cert,
+      '--cluster-enabled', 'yes', '--tls-cluster', 'yes'])
+    await server.cli('CLUSTER', 'ADDSLOTSRANGE', 0, 16383)
+    const tls = { ca: readFileSync(cert), cert: readFileSync(cert), key: readFileSync(key) }
+    await connected(newLimiter(t, `rediss://localhost:${port}`, { tls }))
+    const failure = async (url, options) => (await newLimiter(t, url, options).check('a', limit)).error.code
+    assert.equal(await failure(`rediss://localhost:${port}`), 'DEPTH_ZERO_SELF_SIGNED_CERT')
+    assert.equal(await failure(`redis://127.0.0.1:${port}`, { tls }), 'ERR_TLS_CERT_ALTNAME_INVALID')
+  })
+
+  test('Sentinels with a password, of which the first is down, and a master that is replaced while it runs', async t => {
+    const { master, replica, port, cli, url } = await startSentinel(t, ['requirepass secret'])
+    const limiter = newLimiter(t, `redis://127.0.0.1:${await freePort()}?addr=127.0.0.1:${port}&master_set=limiter&sentinel_password=secret`)
+    assert.equal(countAllowed(await times(4, () => limiter.check('a', limit))), 4)
+    await inSync(master, replica)
+    await until(async () => (await cli('-a', 'secret', 'SENTINEL', 'FAILOVER', 'limiter')) === 'OK')
+    await until(async () => (await replica.cli('ROLE')).startsWith('master'))
+    await until(async () => {
+      await limiter.check('moved', { ...limit, rule: '1/1d' })
+      return (await replica.cli('EXISTS', 'rl:{moved}:api:1/24h')) === '1'
+    })
+    assert.equal(countAllowed(await times(20, () => limiter.check('a', limit))), 6)
+
+    for (const [wrong, message] of [
+      [url, /NOAUTH/], [`${url}x&sentinel_password=secret`, /does not know the master_set/],
+      [`redis://:secret@127.0.0.1:${port}`, /add master_set/], [`${master.url}?addr=${replica.address}`, /not in a cluster/],
+    ]) assert.match((await newLimiter(t, wrong).check('a', limit)).error.message, message)
+  })
+
+  test('a cluster', async t => {
+    const nodes = await times(4, () => startServer(t, ['--cluster-enabled', 'yes', '--repl-diskless-sync-delay', 0, ...policies]))
+    const [a, b, c, replica] = nodes
+    await run('redis-cli', ['--cluster', 'create', a.address, b.address, c.address, '--cluster-yes'])
+    for (const node of nodes) node.id = await node.cli('CLUSTER', 'MYID')
+    await a.cli('CLUSTER', 'MEET', '127.0.0.1', replica.port)
+    await until(async () => (await replica.cli('CLUSTER', 'REPLICATE', c.id)) === 'OK')
+    for (const node of nodes) await until(async () => (await node.cli('CLUSTER', 'INFO')).includes('cluster_state:ok'))
+    const limiter = newLimiter(t, `${a.url}?addr=${b.address}`), both = [limit, { ...limit, name: 'other' }]
+    const idsOn = node => Array.from({ length: 60 }, (_, i) => `id${i}`).filter(id => Math.floor(slotOf(id) / 5462) === nodes.indexOf(node))
+
+    await t.test('gets each call at its master', async () => {
+      for (const id of ['', '{', '}{', '{}x', 'a{b}c', 'é', ...idsOn(b).slice(0, 5)]) {
+        assert.equal(countAllowed(await times(12, () => limiter.check(id, both))), 10, id)
+        assert.equal(countAllowed(await times(7, () => limiter.check(id, 'login'))), 5, id)
+      }
+      for (const node of nodes) assert.doesNotMatch(await node.cli('INFO', 'errorstats'), /MOVED/)
+    })
+
+    await t.test('keeps the count while a slot moves', async () => {
+      const [id] = idsOn(a), slot = slotOf(id), take = async () => countAllowed(await times(3, () => limiter.check(id, both)))
+      const migrate = name => a.cli('MIGRATE', '127.0.0.1', b.port, `rl:{${id}}:${name}:l/24h`, 0, 60_000)
+      assert.equal(await take(), 3)
+      await b.cli('CLUSTER', 'SETSLOT', slot, 'IMPORTING', a.id)
+      await a.cli('CLUSTER', 'SETSLOT', slot, 'MIGRATING', b.id)
+      await migrate('api')
+      const halfMoved = take()
+      await until(async () => (await a.cli('INFO', 'errorstats')).includes('TRYAGAIN'))
+      await migrate('other')
+      assert.equal(await halfMoved, 3)
+      for (const node of [b, a]) await node.cli('CLUSTER', 'SETSLOT', slot, 'NODE', b.id)
+      assert.deepEqual([await take(), await take(), limiter.lines], [3, 1, []])
+    })
+
+    await t.test('keeps the count over a failover', async () => {
+      const [id] = idsOn(c)
+      assert.equal(countAllowed(await times(4, () => limiter.check(id, limit))), 4)
+      await inSync(c, replica)
+      await replica.cli('CLUSTER', 'FAILOVER')
+      await until(async () => (await replica.cli('ROLE')).startsWith('master'))
+      await c.kill()
+      await until(async () => (await limiter.check(id, { ...limit, cost: 0 })).source === 'store')
+      assert.equal(countAllowed(await times(20, () => limiter.check(id, limit))), 6)
+    })
+
+    await t.test('serves the other masters while one is stopped', async () => {
+      b.signal('SIGSTOP')
+      const stalled = limiter.check(idsOn(b).at(-1), limit)
+      assert.equal((await Promise.race([stalled, limiter.check(idsOn(a).at(-1), limit)])).key, idsOn(a).at(-1))
+      b.signal('SIGCONT')
+      await stalled
+    })
+  })
+})
