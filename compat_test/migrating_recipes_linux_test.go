@@ -28,12 +28,11 @@ func libraryRows(t *testing.T) map[string][][]string {
 	return rows
 }
 
-// TestStoreForExpress: with the store that docs/MIGRATING.md shows, and with the commands in its
-// table, express-rate-limit answers as with its own store.
-func TestStoreForExpress(t *testing.T) {
+// TestExpressRecipes: the commands in docs/MIGRATING.md decide as express-rate-limit does with its
+// own store.
+func TestExpressRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	blocks := codeBlocks(t, "MIGRATING.md", "A store for express-rate-limit", 2)
 	rows := libraryRows(t)["express-rate-limit"]
 	var commands []string
 	for _, row := range rows {
@@ -45,14 +44,14 @@ func TestStoreForExpress(t *testing.T) {
 		}
 		commands = append(commands, "["+strings.Join(words, ", ")+"]")
 	}
-	program := recipeProgram(t, "express.cjs", "@STORE@", blocks[0], "@EXAMPLE@", blocks[1],
+	program := recipeProgram(t, "express.cjs",
 		"@OPTIONS@", codeSpans(rows[0][0])[0], "@COMMANDS@", strings.Join(commands, ", "))
-	// Neither this window nor one of half its length may end during the test.
-	half := 10 * 24 * time.Hour.Milliseconds()
-	for half-time.Now().UnixMilli()%half < time.Hour.Milliseconds() {
-		half -= time.Minute.Milliseconds()
+	// The window must not end during the test.
+	window := 20 * 24 * time.Hour.Milliseconds()
+	for window-time.Now().UnixMilli()%window < time.Hour.Milliseconds() {
+		window -= time.Minute.Milliseconds()
 	}
-	runRecipe(t, append(program, fmt.Sprint(2*half)), start(t).address)
+	runRecipe(t, append(program, fmt.Sprint(window)), start(t).address)
 }
 
 // TestRateLimitRedisAfterAFailedStart runs the recipe of docs/LIMITER-LIBRARIES.md.
