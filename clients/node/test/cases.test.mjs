@@ -58,12 +58,15 @@ test('addresses', () => {
 
 test('responses', t => {
   const now = t.mock.method(Date, 'now'), random = t.mock.method(Math, 'random')
-  for (const c of cases.headers.responses) {
+  for (const c of [...cases.headers.responses, ...cases.headers.policies]) {
     now.mock.mockImplementation(() => c.now_ms)
     const limits = c.limits.map(({ retry_after_ms, reset_after_ms, ...status }) => ({
-      ...status, limit: parseRule(status.rule).burst, retryAfterMs: Math.max(0, retry_after_ms), resetAfterMs: reset_after_ms,
+      ...status, limit: status.rule ? parseRule(status.rule).burst : 0,
+      retryAfterMs: Math.max(0, retry_after_ms), resetAfterMs: reset_after_ms,
     }))
     const decision = decide('id', limits, undefined, limits[c.decisive])
+    decision.retryAfterMs = c.ban_ms ?? decision.retryAfterMs
+    assert.equal(decision.blocked, c.blocked ?? false, c.about)
     for (const [i, chance] of [0, 0.999999].entries()) {
       random.mock.mockImplementation(() => chance)
       const { 'retry-after': wait, ...headers } = Object.fromEntries(new Headers(responseHeaders(decision)))
