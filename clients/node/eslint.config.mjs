@@ -5,7 +5,7 @@ import typescript from 'typescript-eslint'
 
 // ./check runs eslint from the root of the repository, so that it reaches files outside this folder.
 export default defineConfig(
-  { ignores: ['**/dist/', 'server/internal/web/console/{cluster,console,metrics,plot}.js'] },
+  { ignores: ['**/dist/'] },
   js.configs.recommended,
   { files: ['**/*.{cjs,mjs}'], languageOptions: { globals: globals.node } },
   { files: ['server/**/*.js'], languageOptions: { globals: globals.browser } },

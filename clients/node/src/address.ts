@@ -84,7 +84,8 @@ function parseAddress(text: string): bigint | undefined {
   if (isIPv4(ipv4)) return IPV4 | BigInt(ipv4.split('.').reduce((sum, part) => sum * 256 + Number(part), 0))
   const ipv6 = text.replace(/%.+/, '')
   if (!isIPv6(ipv6) || !URL.canParse(`http://[${ipv6}]`)) return undefined
-  const [head = '', tail = ''] = canonical(ipv6).split('::').map(side => side.split(':').map(g => g.padStart(4, '0')).join(''))
+  const digits = (groups: string) => groups.split(':').map(group => group.padStart(4, '0')).join('')
+  const [head = '', tail = ''] = canonical(ipv6).split('::').map(digits)
   return BigInt(`0x${head.padEnd(32 - tail.length, '0')}${tail}`)
 }
 

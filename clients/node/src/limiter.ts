@@ -82,7 +82,9 @@ export class Limiter {
    * Takes tokens even if that overdraws the limits, for a cost that is known only afterwards.
    * Negative tokens are a refund. A charge that fails is logged and never sent again.
    */
-  async charge(key: string | number, limits: Limit | readonly Limit[] | Policy | string, tokens: number): Promise<Decision> {
+  async charge(
+    key: string | number, limits: Limit | readonly Limit[] | Policy | string, tokens: number,
+  ): Promise<Decision> {
     const id = readKey(key), { rules, policies } = readLimits(limits)
     check(Number.isSafeInteger(tokens), 'tokens is a whole number')
     check(policies.length <= 1, 'a charge has only one policy')

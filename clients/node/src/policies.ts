@@ -13,6 +13,9 @@ type LimitReply = [
   policy: string, name: string, rule: string, fail: FailureMode, shadow: number,
   ...figures: Figures, assigned: number,
 ]
+const RETRY_AFTER = 8
+const ASSIGNED = 10
+
 type Reply = [status: number, decisive: number, retryAfterMs: number, limits: LimitReply[]]
 const OVER_LIMIT = 1
 const BLOCKED = 2
@@ -60,9 +63,9 @@ export class Policies {
   #read(id: string, items: PolicyItem[], reply: Reply, charge: boolean): Decision {
     const [verdict, index, retryAfterMs, rows] = reply, now = Date.now(), wait = waitOf(retryAfterMs)
     const decisiveRow = rows[index], statuses: Status[] = []
-    // The call that starts a ban has the ban's length as its wait.
-    const banned = verdict === BLOCKED ||
-      (verdict === OVER_LIMIT && !charge && retryAfterMs > (decisiveRow?.[8] ?? Infinity))
+    // The reply does not say that a ban begins, but no limit accounts for its wait. Any policy that
+    // has refused may be the one that bans.
+    const banBegins = verdict === OVER_LIMIT && !charge && retryAfterMs > (decisiveRow?.[RETRY_AFTER] ?? Infinity)
     let decisive: Status | undefined
     for (const item of items) {
       const terms: Terms = { limits: [], blockedUntil: 0 }
@@ -71,18 +74,20 @@ export class Policies {
         const [policy, name, text, fail, shadow] = row
         if (shadow) continue
         const limit = { name: `${policy}/${name}`, rule: parseRule(text), fail }
-        const counter = counterOf(id, limit, item.cost), status = readFigures(counter, row.slice(5, 10) as Figures, 1)
+        const counter = counterOf(id, limit, item.cost)
+        const status = readFigures(counter, row.slice(5, 10) as Figures, 1)
         const need = charge ? 1 : Math.max(item.cost, 1)
         if (fail === 'local') this.#local.remember(counter.key, limit.rule, status, need, now)
         if (row === decisiveRow) decisive = status
         terms.limits.push(limit)
         statuses.push(status)
       }
-      const usual = own.length > 0 && !own.some(row => row[10])
+      const usual = own.length > 0 && !own.some(row => row[ASSIGNED])
       if (usual) this.#byPlan.set(item.argument, terms)
-      let blockedUntil = 0
-      if (charge) blockedUntil = this.#terms(id, item)?.blockedUntil ?? 0 // its reply does not tell
-      else if (banned && (!decisiveRow || own.includes(decisiveRow))) blockedUntil = now + (wait || Infinity)
+      const blocked = verdict === BLOCKED
+        ? !decisiveRow || own.includes(decisiveRow)
+        : banBegins && own.some(([, , , , shadow, limited]) => limited && !shadow)
+      const blockedUntil = blocked ? now + (wait || Infinity) : 0
       if (blockedUntil || !usual) this.#byIdentity.set(keyOf('', id, item.name), { ...terms, blockedUntil })
       else if (!this.#byIdentity.isEmpty) this.#byIdentity.delete(keyOf('', id, item.name))
     }

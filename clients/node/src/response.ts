@@ -56,8 +56,9 @@ export function refusal({ overLimit, limits }: Decision, accept: string | undefi
     ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
     : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
   const violated = limits.filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(publicName)
+  const problem = { type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated }
   const [contentType, text] = acceptsJson(accept)
-    ? ['application/problem+json', JSON.stringify({ type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated })]
+    ? ['application/problem+json', JSON.stringify(problem)]
     : ['text/plain; charset=utf-8', title]
   return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n` }
 }
@@ -86,7 +87,8 @@ function policyItem(status: Status, now: number): string {
 
 function quotaItem(status: Status): string {
   const wait = Math.ceil(untilMoreTokens(status) / 1000)
-  return `${JSON.stringify(publicName(status))};r=${Math.min(status.remaining, MAX_INTEGER)}${wait > 0 ? `;t=${wait}` : ''}`
+  const item = `${JSON.stringify(publicName(status))};r=${Math.min(status.remaining, MAX_INTEGER)}`
+  return wait > 0 ? `${item};t=${wait}` : item
 }
 
 /** Jitter keeps clients that were refused together from returning together. It only adds. */

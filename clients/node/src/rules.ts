@@ -49,7 +49,8 @@ export class Rules {
   async charge(id: string, items: LimitItem[], tokens: number, timeoutMs: number): Promise<Decision> {
     let failure: StoreError | undefined
     const statuses = await Promise.all(items.map(async item => {
-      const most = maxCharge(item.rule), counter = this.#counter(id, item, Math.max(-most, Math.min(tokens, most)))
+      const most = maxCharge(item.rule)
+      const counter = this.#counter(id, item, Math.max(-most, Math.min(tokens, most)))
       const args = [counter.key, ...item.rule.inMilliseconds, `${counter.cost}`]
       try {
         const reply = await this.#store.send({ command: 'cl.pdebit', args, timeoutMs })
