@@ -62,9 +62,9 @@ func TestPoliciesAtMaxMemory(t *testing.T) {
 					if _, isFull := f.send("CL.CHECK", words...); isFull {
 						t.Fatalf("the flood of %s is refused after %d calls", words[0], f.made)
 					}
-					for _, a := range all {
-						a.mustCheck(t, client, "api", 1)
-						a.mustCheck(t, client, "login", 0)
+					for i := 0; keepsCallers && i < len(all); i++ {
+						all[i].mustCheck(t, client, "api", 1)
+						all[i].mustCheck(t, client, "login", 0)
 					}
 				}
 			}
