@@ -72,7 +72,7 @@ def main():
     parser.add_argument("--cellserver", required=True, type=os.path.abspath)
     parser.add_argument("--redis-server", required=True, type=os.path.abspath)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--requests", type=int, default=2000, help="in a contender's turn")
+    parser.add_argument("--requests", type=int, default=1500, help="in a contender's turn")
     options = parser.parse_args()
 
     costs = {name: [] for name in CONTENDERS}  # µs of the application and of the store, by round

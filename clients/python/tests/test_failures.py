@@ -134,6 +134,20 @@ def test_the_timeout_covers_the_name_lookup(server, monkeypatch, check):
         eventually(lambda: not check(limiter, "a", DAILY).error)
 
 
+def test_of_cancelled_calls_only_a_charge_is_still_sent(limiter, monkeypatch):
+    async def cancel(call):
+        task = asyncio.create_task(call)
+        await asyncio.sleep(0)
+        task.cancel()
+
+    answer, lookup = threading.Event(), socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *query: answer.wait() and lookup(*query))
+    asyncio.run(cancel(limiter.acheck("a", DAILY)))
+    asyncio.run(cancel(limiter.acharge("a", DAILY, 8)))
+    answer.set()
+    assert limiter.check("a", DAILY, cost=0).decisive.remaining == 42
+
+
 def test_a_busy_process_is_not_a_failed_store(server):
     async def run():
         await limiter.acheck("a", DAILY)

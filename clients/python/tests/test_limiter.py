@@ -85,14 +85,12 @@ def test_threads_and_event_loops_share_a_limiter(limiter):
 def test_a_cancelled_call_gives_nobody_its_reply(limiter):
     async def run():
         tasks = [asyncio.create_task(limiter.acheck(i, DAILY, cost=i)) for i in range(40)]
-        charge = asyncio.create_task(limiter.acharge("a", DAILY, 8))
         await asyncio.sleep(0)
-        for task in *tasks[::2], charge:
+        for task in tasks[::2]:
             task.cancel()
         return await asyncio.gather(*tasks[1::2])
 
     assert [remaining(decision)[0] for decision in asyncio.run(run())] == list(range(49, 10, -2))
-    assert remaining(limiter.check("a", DAILY)) == [41]
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

@@ -32,7 +32,7 @@ class RateLimitThrottle(BaseThrottle):
 
     limiter: ClassVar[Limiter]
     limits: ClassVar[Limits | Callable[[Any], Limits]]
-    key: ClassVar[Callable[[Any], Key]] = ClientAddress()
+    key: ClassVar[Callable[..., Key]] = ClientAddress()
 
     _wait: float | None = None
 
