@@ -3,6 +3,8 @@
 // neither a loop nor a connection is in the packages in server/internal, none of which imports this
 // one. What a limiter answers, how keys are kept and how files are written is decided further below.
 //
+// The glossary in ARCHITECTURE.md explains this package's own words, such as bustle and parting.
+//
 // # Loops and shards
 //
 // The keyspace is cut into shards by the top bits of a key's hash. Each shard has one [loop], which runs on one thread,
@@ -46,6 +48,12 @@
 //
 // A batch ends in loop.finish (execute.go). By then all its calls have been applied. It first makes their effects as safe in the log as
 // appendfsync asks for, and only then writes the replies.
+//
+// # Policies
+//
+// Package policycmd answers CL.CHECK and the other commands on policies, and cmd_policies.go connects
+// it to batches. Their key is an identity, which stands for all keys that package policy derives from
+// it. Those have one hash tag, so such a command runs on one shard like any other.
 //
 // # Time
 //
