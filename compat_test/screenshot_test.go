@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -17,8 +18,9 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestScreenshot: a picture of the console shows its plots while the server has calls. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets
-// it, that takes five minutes and becomes the picture in docs/MONITORING.md.
+// TestScreenshot: a picture of the console shows a refused customer, and the calls from before the page
+// was opened. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets it, the calls take five minutes,
+// and the picture is written to the file.
 func TestScreenshot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -26,27 +28,45 @@ func TestScreenshot(t *testing.T) {
 	if path != "" {
 		lasts = 5 * time.Minute
 	}
+	policies, err := filepath.Abs("../deploy/policies.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
 	port := testenv.FreePort(t)
-	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port), "--maxmemory", "256mb", "--appendonly", "yes")
-	page := chromium.Open(t, realredis.Tool(t, "chromium"))
-	page.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1080, "height": 1000, "deviceScaleFactor": 1, "mobile": false})
-	page.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", port)})
-
+	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port), "--policy-file", policies)
 	client, random := goRedis(t, p, nil), rand.New(rand.NewPCG(1, 2))
-	users := rand.NewZipf(random, 1.2, 20, 100_000)
+	pipeline := client.Pipeline()
+	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro")
+	pipeline.Do(t.Context(), "CL.CHARGE", "acme", "tokens", 41_380_500)
+	// The month is used up under another rate, which leaves the plan's own bucket full.
+	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "LIMIT", "api", "minute", "10000/1s")
+	pipeline.Do(t.Context(), "CL.CHARGE", "acme", "api", 10_000)
+	pipeline.Do(t.Context(), "CL.UNASSIGN", "acme", "LIMIT", "api", "minute")
+	customers := rand.NewZipf(random, 1.2, 20, 100_000)
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(100 * time.Millisecond) {
-		calls := 300 + 200*math.Sin(time.Since(began).Seconds()/40) + 60*random.Float64()
-		pipeline := client.Pipeline()
+		calls := 150 + 80*math.Sin(time.Since(began).Seconds()/40) + 30*random.Float64()
 		for range int(calls) {
-			pipeline.Do(t.Context(), "CL.THROTTLE", fmt.Sprint("user:", 8000+users.Uint64()), 19, 60, 60)
+			pipeline.Do(t.Context(), "CL.CHECK", fmt.Sprint("customer-", 8000+customers.Uint64()), "api", 1)
+		}
+		for range 3 {
+			pipeline.Do(t.Context(), "CL.CHECK", "acme", "api", 1)
 		}
 		if _, err := pipeline.Exec(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	waitFor(t, "calls are plotted", func() bool {
-		return page.Eval(`document.querySelector("#plot-calls .second")?.getAttribute("d")?.includes("L")`) == "true"
-	})
+
+	size := image.Pt(1200, 1140)
+	page := chromium.Open(t, realredis.Tool(t, "chromium"))
+	page.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": size.X, "height": size.Y, "deviceScaleFactor": 1, "mobile": false})
+	page.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", port)})
+	for _, step := range []string{
+		`[...document.querySelectorAll("#top button")].find((b) => b.textContent === "acme" && (b.click(), true))`,
+		`document.querySelector("#verdict.bad")`,
+		`document.querySelector("#plot-calls .second")?.getAttribute("d").includes("L")`,
+	} {
+		waitFor(t, step, func() bool { return page.Eval("Boolean("+step+")") == "true" })
+	}
 	picture, err := base64.StdEncoding.DecodeString(page.Call("Page.captureScreenshot", nil)["data"].(string))
 	if err != nil {
 		t.Fatal(err)
@@ -55,8 +75,8 @@ func TestScreenshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if size, colored := decoded.Bounds().Size(), coloredPixels(decoded); size != image.Pt(1080, 1000) || colored < 100 {
-		t.Errorf("the picture has the size %v and %d colored pixels", size, colored)
+	if got, colored := decoded.Bounds().Size(), coloredPixels(decoded); got != size || colored < 100 {
+		t.Errorf("the picture has the size %v and %d colored pixels", got, colored)
 	}
 	for _, problem := range page.Problems {
 		t.Error(problem)

@@ -14,7 +14,7 @@ func TestConsoleLastSnapshot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, withMetrics(t))
-	c := dial(t, s)
+	c := dialBesideBrowser(t, s)
 	c.expect("CONFIG SET stop-writes-on-bgsave-error no", "OK") // the page would log /readyz's 503
 	p := openConsole(t, s)
 	p.shows("persistence", "Last snapshotnone since the server started")

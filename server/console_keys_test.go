@@ -1,13 +1,10 @@
 package server
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/chromium"
-	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/server/internal/notify"
@@ -55,49 +52,6 @@ func TestConsoleQuotedIsOptional(t *testing.T) {
 	}
 }
 
-// A consolePage is the console in a browser.
-type consolePage struct {
-	*chromium.Page
-	t *testing.T
-}
-
-func openConsole(t *testing.T, s *Server) consolePage {
-	t.Helper()
-	p := consolePage{chromium.Open(t, realredis.Tool(t, "chromium")), t}
-	p.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", s.config().MetricsPort)})
-	p.shows("state", "Ready")
-	t.Cleanup(func() {
-		for _, problem := range p.Problems {
-			t.Error(problem)
-		}
-	})
-	return p
-}
-
-func (p consolePage) text(id string) string {
-	return p.Eval(`document.getElementById("` + id + `")?.textContent`)
-}
-
-func (p consolePage) shows(id, want string) {
-	p.t.Helper()
-	eventually(p.t, id+" shows "+want, func() bool { return strings.Contains(p.text(id), want) })
-}
-
-func (p consolePage) enter(id, value string) {
-	p.Eval(fmt.Sprintf(`(() => {
-		const field = document.getElementById(%q)
-		field.value = %q
-		for (const kind of ["input", "change"]) field.dispatchEvent(new Event(kind, { bubbles: true }))
-	})()`, id, value))
-}
-
-// choose clicks the key that is listed under this name.
-func (p consolePage) choose(name string) {
-	p.t.Helper()
-	literal, _ := json.Marshal(name) // a string cannot fail
-	p.Eval(`[...document.querySelectorAll("#top button")].find((b) => b.textContent === ` + string(literal) + `).click()`)
-}
-
 // exhaust has a key refused once under the limit 0 1 3600.
 func exhaust(c *client, key string) {
 	c.do("CL.THROTTLE", key, "0", "1", "3600")
@@ -110,45 +64,44 @@ func TestConsoleKeyNames(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, withMetrics(t))
-	c := dial(t, s)
+	c := dialBesideBrowser(t, s)
 	long := strings.Repeat("x", topk.MaxKeyBytes+1)
 	exhaust(c, long)
 	for key := range awkwardKeys {
 		exhaust(c, key)
 	}
 	p := openConsole(t, s)
-	c = dial(t, s) // the browser may have taken all of the first connection's time
 	p.shows("top", long[:topk.MaxKeyBytes]+" (name is cut)")
-	count := func(selector string) string { return p.Eval(`document.querySelectorAll("` + selector + `").length`) }
-	if buttons, images := count("#top button"), count("#top img"); buttons != fmt.Sprint(len(awkwardKeys)) || images != "0" {
+	if buttons, images := p.count("#top button"), p.count("#top img"); buttons != fmt.Sprint(len(awkwardKeys)) || images != "0" {
 		t.Fatalf("%s buttons and %s images", buttons, images)
 	}
-	p.enter("burst", "0")
-	p.enter("count", "1")
-	p.enter("period", "3600")
+	p.enter("limit", "1/1h")
 	reset := func(key string, left int) {
 		t.Helper()
-		p.Eval(`document.getElementById("reset").click()`)
-		p.shows("key-note", "Reset: all tokens are back.")
+		p.press("inspect", "Reset key")
+		p.confirm()
 		if exists, keys := c.do("EXISTS", key), c.run("DBSIZE"); exists != "0" || keys != fmt.Sprint(left) {
 			t.Fatalf("after the reset of %q: EXISTS %s, DBSIZE %s", key, exists, keys)
 		}
 	}
 	left := len(awkwardKeys)
 	for key, name := range awkwardKeys {
-		p.choose(name)
+		p.press("top", name)
 		p.shows("key-note", "The next call is refused.")
 		reset(key, left)
 		left--
 	}
 	p.enter("key", long)
+	if p.Eval(`((key) => key.scrollWidth > key.clientWidth || key.scrollHeight > key.clientHeight)(document.getElementById("key"))`) != "false" {
+		t.Error("the field cuts off a long key")
+	}
 	reset(long, 0)
 
 	for _, privacy := range []string{"cut", "hash"} {
 		c.expect("CONFIG SET top-keys-privacy "+privacy, "OK")
 		p.enter("db", "0") // asks again
 		p.shows("top", notify.ShownKey("alice", privacy)+" (name is masked)")
-		if got := count("#top button"); got != "0" {
+		if got := p.count("#top button"); got != "0" {
 			t.Errorf("%s: %s keys can be chosen", privacy, got)
 		}
 	}
@@ -159,28 +112,31 @@ func TestConsoleNeedsLimit(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, withMetrics(t))
-	c := dial(t, s)
+	c := dialBesideBrowser(t, s)
 	exhaust(c, "k")
 	p := openConsole(t, s)
 	noVerdict := func(when string) {
 		t.Helper()
-		if got := p.text("key-note") + p.text("standing"); strings.Contains(got, "next call") || strings.Contains(got, "Tokens") {
+		if got := p.text("key-note") + p.text("standing"); strings.Contains(got, "next call") || strings.Contains(got, "Used") {
 			t.Errorf("%s: %s", when, got)
 		}
 	}
-	p.shows("top", "k")
-	for _, field := range [][2]string{{"burst", "0"}, {"count", "1"}, {"period", "3600"}} {
-		p.choose("k")
-		p.shows("key-note", "enter the limit")
-		noVerdict("without " + field[0])
-		p.enter(field[0], field[1])
+	p.press("top", "k")
+	p.shows("key-note", "enter the limit")
+	noVerdict("without a limit")
+	for limit, understood := range map[string]string{"0 1 3600": "0 1 3600", "0 1 1h": "0 1 3600", "1/1h": "1 per hour"} {
+		p.enter("limit", limit)
+		noVerdict("after the limit has changed")
+		p.press("inspect", "Inspect")
+		p.shows("key-note", "The next call is refused. This assumes the limit that you entered: "+understood+".")
 	}
-	p.choose("k")
-	p.shows("key-note", "The next call is refused. This assumes the limit that you entered: 0 1 3600.")
-	p.enter("period", "")
-	noVerdict("after the limit has changed")
-	p.Eval(`document.getElementById("reset").click()`)
-	p.shows("key-note", "Reset: all tokens are back.")
+	p.enter("limit", "1m")
+	p.press("inspect", "Inspect")
+	p.shows("key-note", "A rule begins with a count and a period")
+	p.enter("limit", "")
+	p.press("inspect", "Reset key")
+	p.confirm()
+	p.shows("done", "The key k is reset.")
 	noVerdict("after a reset without a limit")
 	c.expect("EXISTS k", "0")
 }

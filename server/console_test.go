@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/chromium"
@@ -23,7 +23,7 @@ func TestConsole(t *testing.T) {
 		withMetrics(t)(c)
 		c.Shards, c.RequirePass = 2, "secret"
 	})
-	c := dial(t, s)
+	c := dialBesideBrowser(t, s)
 	c.run("AUTH secret")
 	for range 8 {
 		c.run("CL.THROTTLE user:8831 2 1 3600")
@@ -31,52 +31,29 @@ func TestConsole(t *testing.T) {
 	for i := range 1200 {
 		c.run(fmt.Sprintf("CL.THROTTLE user:%d 2 1 3600", 10_000+i))
 	}
-	b := chromium.Open(t, realredis.Tool(t, "chromium"))
-	b.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", s.config().MetricsPort)})
-	shows := func(id, want string) {
-		t.Helper()
-		eventually(t, id+" shows "+want, func() bool {
-			return strings.Contains(b.Eval(`document.getElementById("`+id+`")?.textContent`), want)
-		})
-	}
-	shows("state", "Ready: master, version "+Version)
-	shows("keys", "1,201")
-	shows("replication", "none")
-	shows("top-note", "Sign in below to see keys.")
-	stop := make(chan struct{})
-	calls := time.AfterFunc(0, func() {
-		other := dial(t, s)
-		other.run("AUTH secret")
-		for {
-			select {
-			case <-stop:
-				return
-			case <-time.After(time.Millisecond):
-				other.run("CL.THROTTLE busy 0 1 3600")
-			}
-		}
+	eventually(t, "the history has refusals", func() bool {
+		c.run("CL.THROTTLE busy 0 1 3600")
+		return regexp.MustCompile(`"refused":(0\.|[1-9]).*"refused":\d`).MatchString(get200(t, s, "/history"))
 	})
-	eventually(t, "calls are plotted", func() bool {
-		return b.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) == "true"
-	})
-	calls.Stop()
-	close(stop)
-
-	b.Eval(`(() => { const p = document.getElementById("password"); p.value = "secret"; p.dispatchEvent(new Event("change")) })()`)
-	shows("top", "user:88315")
-	b.Eval(`(() => { document.getElementById("burst").value = 2; document.getElementById("count").value = 1; document.getElementById("period").value = 3600 })()`)
-	b.Eval(`[...document.querySelectorAll("#top button")].find((b) => b.textContent === "user:8831").click()`)
-	shows("key-note", "The next call is refused.")
-	shows("standing", "0 of 3")
-	b.Eval(`document.getElementById("reset").click()`)
-	shows("key-note", "Reset: all tokens are back.")
-	if got := c.run("EXISTS user:8831"); got != "0" {
-		t.Errorf("the key is still there: %s", got)
+	p := openConsole(t, s)
+	p.shows("state", "Ready: master, version "+Version)
+	p.shows("keys", "1,202")
+	if p.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) != "true" {
+		t.Error("the first chart lacks the calls from before the page was opened")
 	}
-	checkReach(t, b)
-	for _, problem := range b.Problems {
-		t.Error(problem)
-	}
+	p.shows("replication", "none")
+	p.shows("top-note", "This server needs a password.")
+	p.typeCredentials("", "secret")
+	p.confirm()
+	p.shows("top", "user:88315")
+	p.enter("limit", "1/1h burst 3")
+	p.press("top", "user:8831")
+	p.shows("key-note", "The next call is refused.")
+	p.shows("standing", "3 of 3")
+	p.press("inspect", "Reset key")
+	p.confirm()
+	c.expect("EXISTS user:8831", "0")
+	checkReach(p)
 }
 
 // TestConsoleOfCluster: at a node the page shows all nodes, who serves how many slots, and what is wrong.
@@ -108,7 +85,7 @@ func TestConsoleOfCluster(t *testing.T) {
 			})
 		}
 	}
-	shows("Ready: master", "may decide", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config().Port),
+	shows("Ready: master", "answers calls", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config().Port),
 		"127.0.0.2:7, master | 1,384 | ok", "localhost (127.0.0.3:7), replica of 127.0.0.2:7 | – | ok")
 	if got := b.Eval("document.documentElement.scrollWidth"); got != "360" {
 		t.Errorf("on a phone the page is %s wide", got)
@@ -122,31 +99,26 @@ func TestConsoleOfCluster(t *testing.T) {
 
 // checkReach checks that the page is for everybody: on a phone nothing is cut off, at night it is dark, each field has a label, and whoever
 // has a keyboard only gets to all of them.
-func checkReach(t testing.TB, b *chromium.Page) {
+func checkReach(b consolePage) {
+	t := b.t
 	t.Helper()
-	b.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 360, "height": 700, "deviceScaleFactor": 2, "mobile": true})
-	if got := b.Eval("document.documentElement.scrollWidth"); got != "360" {
-		t.Errorf("on a phone the page is %s wide", got)
-	}
+	b.fitsWidths()
 	back := func() string { return b.Eval("getComputedStyle(document.body).backgroundColor") }
 	light := back()
 	b.Call("Emulation.setEmulatedMedia", map[string]any{"features": []map[string]string{{"name": "prefers-color-scheme", "value": "dark"}}})
 	if back() == light {
 		t.Errorf("the background is %s in the dark too", light)
 	}
-	if got := b.Eval(`[...document.querySelectorAll("input, select")].filter((e) => !e.labels.length).map((e) => e.id)`); got != "" {
+	if got := b.Eval(`[...document.querySelectorAll("input, select, textarea")].filter((e) => !e.labels.length).map((e) => e.id)`); got != "" {
 		t.Errorf("fields without a label: %s", got)
 	}
-	b.Eval(`document.getElementById("ranking").focus()`)
-	b.Eval(`document.querySelector("details").open = true`)
+	b.Eval(`document.querySelector("nav a").focus()`)
 	reached := ""
-	for range 40 {
-		for _, kind := range []string{"keyDown", "keyUp"} {
-			b.Call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": "Tab", "code": "Tab", "windowsVirtualKeyCode": 9})
-		}
+	for range 20 {
+		b.key("Tab")
 		reached += " " + b.Eval("document.activeElement.id")
 	}
-	for _, id := range []string{"search", "db", "key", "burst", "count", "period", "reset", "password"} {
+	for _, id := range []string{"account", "id", "ranking", "search", "key", "limit", "reset"} {
 		if !strings.Contains(reached+" ", " "+id+" ") {
 			t.Errorf("the tab key does not reach %s, only%s", id, reached)
 		}

@@ -116,12 +116,14 @@ func (s *Server) makeNode() *clustercmd.Node {
 // openWeb begins to serve the metrics port.
 func (s *Server) openWeb() *web.Port {
 	return web.Open(web.Options{
-		Listeners: s.listeners.Metrics,
-		Log:       s.log,
-		Config:    s.config,
-		ACL:       s.acl,
-		Metrics:   metrics.Handler(s.report(), s.reportState, s.log),
-		Obstacles: s.obstacles,
+		Listeners:  s.listeners.Metrics,
+		Log:        s.log,
+		Config:     s.config,
+		ACL:        s.acl,
+		Metrics:    metrics.Handler(s.report(), s.reportState, s.log),
+		Stats:      &s.stats,
+		UsedMemory: s.usedMemory,
+		Obstacles:  s.obstacles,
 		Nodes: func() (text string, inCluster bool) {
 			if s.member == nil {
 				return "", false
@@ -131,5 +133,9 @@ func (s *Server) openWeb() *web.Port {
 			return nodes.String(), true
 		},
 		Accept: s.acceptInProcess,
+		View:   s.view.Load,
+		DialNode: func(ctx context.Context, node *cluster.Node) (net.Conn, error) {
+			return s.dialChecked(ctx, "", node, s.config().TLSCluster)
+		},
 	})
 }

@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// This file serves the console: one page on the metrics port, for a person who wants to see how the limiter does. The page reads /metrics
-// itself, so what it shows is what Prometheus gets. Only what is about single keys, and single nodes of a cluster, goes through here.
+// This file serves the console: one page on the metrics port, for support and for operators. The page
+// reads /metrics and /history without a password. What is about customers and keys goes to /command.
 
 //go:embed console
 var consoleFiles embed.FS
@@ -26,8 +26,11 @@ var consoleFiles embed.FS
 const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// consoleCommands are those that the page needs.
-var consoleCommands = []string{"CL.TOP", "CL.INSPECT", "DEL"}
+// isConsoleCommand reports whether the page needs the command.
+func isConsoleCommand(words []string) bool {
+	names := []string{"CL.TOP", "CL.INSPECT", "DEL", "CL.USAGE", "CL.RESET", "CL.ASSIGN", "CL.UNASSIGN"}
+	return len(words) > 0 && slices.Contains(names, words[0]) || slices.Equal(words, []string{"CL.POLICY", "LIST"})
+}
 
 const (
 	// maxConsoleRequest is enough for the longest key, escaped.
@@ -61,6 +64,7 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 		page.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /cluster", p.answerNodes)
+	mux.Handle("GET /history", &p.history)
 	running := make(chan struct{}, maxConsoleCommands)
 	run := func(w http.ResponseWriter, r *http.Request) { p.runForConsole(w, r, running) }
 	mux.Handle("POST /command", http.NewCrossOriginProtection().Handler(http.HandlerFunc(run)))
@@ -82,14 +86,18 @@ type consoleRequest struct {
 	User, Password string // no password: as a client that does not authenticate
 	DB             int
 	Words          []string
-	Quoted         bool // keys are written as quoteKey does, in Words and in the answer's Keys
+	Quoted         bool   // keys are written as quoteKey does, in Words and in the answer's Keys
+	Follow         bool   // in a cluster, run the command at the node that has its key
+	Limit          string // for CL.INSPECT, in place of the words after the key: see inspectArguments
 }
 
 // A consoleAnswer has the reply or the error.
 type consoleAnswer struct {
 	Reply any          `json:"reply"`
 	Error string       `json:"error,omitempty"`
-	Keys  []consoleKey `json:"keys,omitempty"` // of CL.TOP, if the request has Quoted
+	Keys  []consoleKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
+	Usage object       `json:"usage,omitempty"` // in place of the reply of CL.USAGE, if the request has Quoted
+	Limit string       `json:"limit,omitempty"` // the request's, as it was understood
 }
 
 // runForConsole runs a command for the page. running is the semaphore for maxConsoleCommands.
@@ -99,7 +107,7 @@ func (p *Port) runForConsole(w http.ResponseWriter, r *http.Request, running cha
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxConsoleRequest)).Decode(&request)
 	switch {
 	case err != nil:
-	case len(request.Words) == 0 || !slices.Contains(consoleCommands, request.Words[0]):
+	case !isConsoleCommand(request.Words):
 		err = errors.New("the console may not use this command")
 	case request.Password == "" && !namesNumber(r.Host):
 		err = errConsoleNeedsPassword
@@ -128,47 +136,82 @@ func namesNumber(host string) bool {
 	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
+// A consoleSession is the connection on which one request of a browser runs.
+type consoleSession struct {
+	client         *consoleClient
+	browser        net.Addr
+	user, password string
+	verified       bool // the user has a password, and it is this one
+}
+
 func (p *Port) answerConsole(r *http.Request, request *consoleRequest) (answer consoleAnswer, err error) {
 	peer, err := net.ResolveTCPAddr("tcp", r.RemoteAddr)
 	if err != nil {
 		return answer, err
 	}
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // net/http always sets it
-	client, err := p.connect(peer, local)
-	if err != nil {
+	s := &consoleSession{browser: peer, user: cmp.Or(request.User, "default"), password: request.Password}
+	if s.client, err = p.connect(peer, local); err != nil {
 		return answer, err
 	}
-	defer client.Close()
-	if request.Password != "" {
-		verified, err := p.signIn(client, cmp.Or(request.User, "default"), request.Password)
-		if err != nil {
+	defer s.client.Close()
+	if s.password != "" {
+		if err := p.signIn(s); err != nil {
 			return answer, err
 		}
-		if !verified && !namesNumber(r.Host) {
+		if !s.verified && !namesNumber(r.Host) {
 			return answer, errConsoleNoPassUser
 		}
 	}
-	if _, err := client.do("SELECT", strconv.Itoa(request.DB)); err != nil {
-		return answer, err
+	if request.DB != 0 { // so that a user of database 0 needs no right to SELECT
+		if _, err := s.client.do("SELECT", strconv.Itoa(request.DB)); err != nil {
+			return answer, err
+		}
 	}
+	return p.run(s, request)
+}
+
+// run runs the request's command, and adds to the reply what the page cannot work out itself.
+func (p *Port) run(s *consoleSession, request *consoleRequest) (answer consoleAnswer, err error) {
+	words := request.Words
 	if request.Quoted {
-		return p.doQuoted(client, request.Words)
+		if words[0] == "CL.TOP" {
+			return p.rank(s.client, words)
+		}
+		for i := range words {
+			if words[i], err = unquoteKey(words[i]); err != nil {
+				return answer, err
+			}
+		}
 	}
-	answer.Reply, err = client.do(request.Words...)
+	if words[0] == "CL.INSPECT" && request.Limit != "" {
+		var arguments []string
+		if arguments, answer.Limit, err = inspectArguments(request.Limit); err != nil {
+			return answer, err
+		}
+		words = append(words, arguments...)
+	}
+	answer.Reply, err = s.client.do(words...)
+	if err != nil && request.Follow {
+		answer.Reply, err = p.follow(s, words, err)
+	}
+	if err == nil && request.Quoted && words[0] == "CL.USAGE" {
+		answer.Reply, answer.Usage = nil, describeUsage(words[1], answer.Reply, time.Now())
+	}
 	return answer, err
 }
 
-// signIn authenticates the client, and reports whether that has verified the password: AUTH accepts
-// any password for a nopass user.
-func (p *Port) signIn(client *consoleClient, name, password string) (verified bool, err error) {
+// signIn authenticates the session's client. AUTH accepts any password for a nopass user, which
+// leaves the session unverified.
+func (p *Port) signIn(s *consoleSession) error {
 	hasPassword := func() bool {
-		user := p.ACL.User(name)
+		user := p.ACL.User(s.user)
 		return user != nil && !user.HasNoPassword()
 	}
 	hadPassword := hasPassword() // asked before and after, since the user may be changed meanwhile
-	if _, err := client.do("AUTH", name, password); err != nil {
-		time.Sleep(wrongPasswordPause)
-		return false, err
+	if err := s.client.authenticate(s.user, s.password); err != nil {
+		return err
 	}
-	return hadPassword && hasPassword(), nil
+	s.verified = hadPassword && hasPassword()
+	return nil
 }

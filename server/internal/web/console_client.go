@@ -21,7 +21,12 @@ const consolePatience = 5 * time.Second
 // A consoleClient sends commands, one after the other.
 type consoleClient struct {
 	net.Conn
-	in *bufio.Reader
+	in       *bufio.Reader
+	deadline time.Time
+}
+
+func newConsoleClient(conn net.Conn, deadline time.Time) (*consoleClient, error) {
+	return &consoleClient{conn, bufio.NewReader(conn), deadline}, conn.SetDeadline(deadline)
 }
 
 // addressed is a connection that shows other addresses than its own.
@@ -38,8 +43,16 @@ func (p *Port) connect(peer, local net.Addr) (*consoleClient, error) {
 	ours, theirs := net.Pipe()
 	// The server may refuse the connection, with words that the client has to read meanwhile.
 	go p.Accept(&addressed{theirs, peer, local})
-	err := ours.SetDeadline(time.Now().Add(consolePatience))
-	return &consoleClient{ours, bufio.NewReader(ours)}, err
+	return newConsoleClient(ours, time.Now().Add(consolePatience))
+}
+
+// authenticate sends AUTH, and pauses if that fails.
+func (c *consoleClient) authenticate(user, password string) error {
+	_, err := c.do("AUTH", user, password)
+	if err != nil {
+		time.Sleep(wrongPasswordPause)
+	}
+	return err
 }
 
 // errorReply is an error that the server has answered with.

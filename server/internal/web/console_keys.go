@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/topk"
 )
 
@@ -21,6 +22,9 @@ type consoleKey struct {
 	// Inexact is "cut" or "masked" if Name is not the key's whole name, and so may be another key's.
 	Inexact string `json:"inexact,omitempty"`
 	Score   *int64 `json:"score,omitempty"`
+	// Customer, as quoteKey writes it, and Limit are set for the counter of a policy.
+	Customer string `json:"customer,omitempty"`
+	Limit    string `json:"limit,omitempty"`
 }
 
 // quoteKey returns a plain name as it is, and any other in quotes.
@@ -57,6 +61,8 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 				key.Inexact = "masked"
 			} else if len(element) > topk.MaxKeyBytes { // notify.CutMark proves nothing: a name may end so
 				key = consoleKey{Name: quoteKey(element[:topk.MaxKeyBytes]), Inexact: "cut"}
+			} else if id, policyName, limitName, ok := policy.Identity([]byte(element)); ok {
+				key.Customer, key.Limit = quoteKey(string(id)), quoteKey(policyName+" "+limitName)
 			}
 			keys = append(keys, key)
 		case int64:
@@ -66,17 +72,8 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 	return keys
 }
 
-// doQuoted runs a command of a request with Quoted.
-func (p *Port) doQuoted(client *consoleClient, words []string) (answer consoleAnswer, err error) {
-	if words[0] != "CL.TOP" {
-		for i := range words {
-			if words[i], err = unquoteKey(words[i]); err != nil {
-				return answer, err
-			}
-		}
-		answer.Reply, err = client.do(words...)
-		return answer, err
-	}
+// rank runs CL.TOP for a request with Quoted.
+func (p *Port) rank(client *consoleClient, words []string) (answer consoleAnswer, err error) {
 	masks := func() bool { return p.Config().TopKeysPrivacy != "no" }
 	masked := masks() // asked before and after, since CONFIG SET may come in between
 	answer.Reply, err = client.do(words...)

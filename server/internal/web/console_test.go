@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -75,16 +76,26 @@ func TestConsoleCommands(t *testing.T) {
 		{"SELECT fails", "[::1]", "no", `{"DB":99,"Words":["DEL","k"]}`, []string{"-ERR no DB"},
 			`["SELECT" "99"]`, `{"reply":null,"error":"ERR no DB"}`},
 		{"by name with a password", "limiter.test", "no", `{"User":"alice","Password":"secret","Words":["DEL","k"]}`,
-			[]string{"+OK", "+OK", ":1"}, `["AUTH" "alice" "secret"] ["SELECT" "0"] ["DEL" "k"]`, `{"reply":1}`},
+			[]string{"+OK", ":1"}, `["AUTH" "alice" "secret"] ["DEL" "k"]`, `{"reply":1}`},
 		{"by name as a nopass user", "limiter.test", "no", `{"Password":"any","Words":["DEL","k"]}`, []string{"+OK"},
 			`["AUTH" "default" "any"]`, `{"reply":null,"error":"` + errConsoleNoPassUser.Error() + `"}`},
-		{"a quoted key", "", "no", `{"Quoted":true,"Words":["DEL","\"a\\xff\""]}`, []string{"+OK", ":1"},
-			`["SELECT" "0"] ["DEL" "a\xff"]`, `{"reply":1}`},
-		{"a cut key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"+OK", "*3\r\n+" + long + "\r\n:5\r\n+" + long + "."},
-			`["SELECT" "0"] ["CL.TOP"]`, `{"reply":["` + long + `",5,"` + long + `."],"keys":[{"name":"` + long +
+		{"a quoted key", "", "no", `{"Quoted":true,"Words":["DEL","\"a\\xff\""]}`, []string{":1"},
+			`["DEL" "a\xff"]`, `{"reply":1}`},
+		{"a cut key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*3\r\n+" + long + "\r\n:5\r\n+" + long + "."},
+			`["CL.TOP"]`, `{"reply":["` + long + `",5,"` + long + `."],"keys":[{"name":"` + long +
 				`","score":5},{"name":"` + long + `","inexact":"cut"}]}`},
-		{"a masked key", "", "hash", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"+OK", "*1\r\n+ab"},
-			`["SELECT" "0"] ["CL.TOP"]`, `{"reply":["ab"],"keys":[{"name":"ab","inexact":"masked"}]}`},
+		{"a masked key", "", "hash", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+ab"},
+			`["CL.TOP"]`, `{"reply":["ab"],"keys":[{"name":"ab","inexact":"masked"}]}`},
+		{"a customer's key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a }:api:day:w/day"}, `["CL.TOP"]`,
+			`{"reply":["cl:{a }:api:day:w/day"],"keys":[{"name":"cl:{a }:api:day:w/day","customer":"\"a \"","limit":"api day"}]}`},
+		{"a masked key that looks like a customer's", "", "cut", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:w"},
+			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:w"],"keys":[{"name":"cl:{a}:p:l:w","inexact":"masked"}]}`},
+		{"a cut key that looks like a customer's", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:" + long},
+			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:` + long + `"],"keys":[{"name":"cl:{a}:p:l:` + long[11:] + `","inexact":"cut"}]}`},
+		{"a rule for a key", "", "no", `{"Limit":"3/1m","Words":["CL.INSPECT","k"]}`, []string{"*0"},
+			`["CL.INSPECT" "k" "2" "3" "60"]`, `{"reply":[],"limit":"3 per minute"}`},
+		{"MOVED without Follow", "", "no", `{"Words":["DEL","k"]}`, []string{"-MOVED 1 127.0.0.1:1"},
+			`["DEL" "k"]`, `{"reply":null,"error":"MOVED 1 127.0.0.1:1"}`},
 	} {
 		c, heard := unittest.Config(t, "top-keys-privacy "+row.privacy), make(chan string, 1)
 		_, address := open(t, Options{
@@ -113,6 +124,7 @@ func TestConsoleRefusesWithoutConnecting(t *testing.T) {
 		{`{"Words":`, nil, "unexpected EOF"},
 		{`{}`, nil, "may not use this command"},
 		{`{"Words":["FLUSHALL"]}`, nil, "may not use this command"},
+		{`{"Words":["CL.POLICY","LOAD"]}`, nil, "may not use this command"},
 		{`{"Words":["CL.TOP"]}`, http.Header{"Host": {"limiter.test"}}, errConsoleNeedsPassword.Error()},
 		{`{"Words":["CL.TOP"]}`, http.Header{"Sec-Fetch-Site": {"cross-site"}}, "cross-origin"},
 	} {
@@ -129,13 +141,16 @@ func TestConsoleDelays(t *testing.T) {
 		want    string
 		delay   time.Duration
 	}{
-		{[]string{"+OK", "+OK", ":1"}, `{"reply":1}`, 0},
+		{[]string{"+OK", ":1"}, `{"reply":1}`, 0},
 		{[]string{"-WRONGPASS"}, "WRONGPASS", time.Second},
-		{[]string{"+OK", "+OK"}, "timeout", 5 * time.Second},
+		{[]string{"+OK"}, "timeout", 5 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			log, _ := unittest.Log(t)
-			p := Open(Options{Log: log, Metrics: http.NotFoundHandler(), ACL: users(t), Accept: answering(make(chan string, 1), row.replies...)})
+			p := Open(Options{
+				Log: log, Metrics: http.NotFoundHandler(), Stats: new(stats.Registry), UsedMemory: func() int64 { return 0 },
+				ACL: users(t), Accept: answering(make(chan string, 1), row.replies...),
+			})
 			defer p.Close()
 			request := httptest.NewRequest("POST", "/command", strings.NewReader(`{"User":"alice","Password":"x","Words":["DEL","k"]}`))
 			response, began := httptest.NewRecorder(), time.Now()

@@ -2,5 +2,6 @@
 // its own, and bounds how many connections and console commands there are at a time.
 //
 // It has no access to keys. The console runs commands as a client, on a connection within the process,
-// so passwords, ACLs and protected-mode apply to it as to any other.
+// so passwords, ACLs and protected-mode apply to it as to any other. In a cluster it follows
+// redirections to other nodes, with the browser's credentials and never with this node's.
 package web

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"log"
 	"net"
 	"net/http"
@@ -8,8 +9,10 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
 // A Port is the HTTP port of those who operate the server. It has goroutines of its own and takes no part in any loop's pass. It is
@@ -18,6 +21,9 @@ type Port struct {
 	Options
 	server  http.Server
 	serving sync.WaitGroup
+	closed  chan struct{}
+	closing sync.Once
+	history history
 }
 
 const (
@@ -38,22 +44,31 @@ type Options struct {
 	ACL       *acl.Store
 	Metrics   http.Handler // answers /metrics
 
+	// Stats and UsedMemory feed the console's charts.
+	Stats      *stats.Registry
+	UsedMemory func() (bytes int64)
+
 	// Obstacles returns why the server is not ready, or nothing if it is.
 	Obstacles func() []string
 	// Nodes returns the text of CLUSTER NODES, or false outside a cluster.
 	Nodes func() (text string, inCluster bool)
 	// Accept serves a connection as a client's, or refuses it.
 	Accept func(conn net.Conn)
+	// View returns the cluster's map, or nil outside a cluster.
+	View func() *cluster.View
+	// DialNode connects to another node of the map, and does not authenticate.
+	DialNode func(ctx context.Context, node *cluster.Node) (net.Conn, error)
 }
 
 // Open begins to serve HTTP.
 func Open(options Options) *Port {
-	p := &Port{Options: options}
+	p := &Port{Options: options, closed: make(chan struct{})}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.Metrics)
 	mux.HandleFunc("GET /healthz", answerHealth)
 	mux.HandleFunc("GET /readyz", p.answerReadiness)
 	p.serveConsole(mux)
+	p.serving.Go(p.keepHistory)
 	p.server.Handler = mux
 	p.server.ReadTimeout, p.server.WriteTimeout, p.server.IdleTimeout = webPatience, webPatience, time.Minute
 	p.server.MaxHeaderBytes = maxHeaderBytes
@@ -68,6 +83,7 @@ func Open(options Options) *Port {
 
 // Close ends the port and all its connections.
 func (p *Port) Close() {
+	p.closing.Do(func() { close(p.closed) })
 	for _, listener := range p.Listeners {
 		listener.Close()
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -24,6 +25,7 @@ func open(t *testing.T, options Options) (p *Port, address string) {
 	options.Listeners = []net.Listener{listener}
 	options.Log, _ = unittest.Log(t)
 	options.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "up 1\n") })
+	options.Stats, options.UsedMemory = new(stats.Registry), func() int64 { return 0 }
 	p = Open(options)
 	t.Cleanup(p.Close)
 	return p, listener.Addr().String()
@@ -46,6 +48,7 @@ func TestRoutes(t *testing.T) {
 		{request: "GET /cluster", nodes: "<html>", status: 200, body: "<html>", header: "Content-Type: text/plain"},
 		{request: "GET /", status: 200, body: "console.js", header: "Content-Security-Policy: default-src 'none';"},
 		{request: "GET /console.js", status: 200, header: "X-Content-Type-Options: nosniff"},
+		{request: "GET /history", status: 200, body: "[", header: "Content-Type: application/json"},
 		{request: "GET /command", status: 404},
 		{request: "POST /metrics", status: 405},
 	} {

@@ -29,6 +29,10 @@ export class Sample {
     return this.metrics.get(name) ?? [];
   }
 
+  has(name) {
+    return this.metrics.has(name);
+  }
+
   // value returns the sum of those with these labels.
   value(name, labels = {}) {
     return sum(this.metrics, name, labels);
@@ -39,17 +43,6 @@ export class Sample {
     if (!this.before) return undefined;
     const grown = this.value(name, labels) - sum(this.before.metrics, name, labels);
     return grown < 0 ? undefined : grown / (this.time - this.before.time);
-  }
-
-  // quantile returns the upper limit of the bucket of a histogram in which the given part of what came since the sample before ends;
-  // undefined: nothing came.
-  quantile(name, part) {
-    const limits = [...new Set(this.all(name + "_bucket").map(({ labels }) => labels.le))];
-    const since = limits.map((le) => this.rate(name + "_bucket", { le }) ?? 0);
-    const all = since.at(-1);
-    if (!all) return undefined;
-    const bucket = since.findIndex((count) => count >= part * all);
-    return Number(limits[Math.min(bucket, limits.length - 2)]);
   }
 }
 

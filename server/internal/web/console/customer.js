@@ -1,0 +1,143 @@
+// Finding a customer, and keeping what the page shows of them up to date.
+import { ask, fields } from "./api.js";
+import { assignmentList, policyCards, summary } from "./customer-view.js";
+import { $, button, el, onSubmit, show } from "./dom.js";
+import { plural } from "./format.js";
+import { inspectKey } from "./key.js";
+import { server } from "./server.js";
+import { problem } from "./signin.js";
+import { isInUse, verdict } from "./verdict.js";
+
+const pageSize = 8; // policies shown at first, and added by "Show more"
+const maxNamedPolicies = 64; // in one command
+
+let lookup = null; // { id, db, callPlan, shown, order, usage, isDenied }
+let requests = 0; // only the answer to the latest request is shown
+let planRequests = 0;
+let plans = [], lines = [], plansError; // of the policy file
+
+const hint = "Enter the ID under which your application counts the customer's calls.";
+
+function noPolicies() {
+  return el("p", {}, "This server has no policy file, so it knows no customers or plans. Start it with ", el("code", {}, "--policy-file"),
+    " to use them. ", button($("id").value ? "Inspect this name as a key" : "Inspect a key", () => inspectKey($("id").value), { class: "link" }));
+}
+
+// loadPlans learns which plans there are. It also finds out early that a password is needed.
+export async function loadPlans() {
+  const mine = ++planRequests;
+  let note = hint, list = { plans: [], lines: [] }, failure;
+  try {
+    list = fields((await ask(["CL.POLICY", "LIST"])).reply);
+    if (list.digest === null) note = noPolicies();
+  } catch (error) {
+    failure = error;
+    if (error.code !== "NOPERM") note = problem(error);
+  }
+  if (mine !== planRequests) return;
+  [plans, lines, plansError] = [list.plans, list.lines, failure];
+  show($("call-plan"), el("option", { value: "" }, "no plan"), plans.map((plan) => el("option", { value: plan }, plan)));
+  if (lookup) render();
+  else show($("find-note"), note);
+}
+
+export function forgetCustomer() {
+  lookup = null;
+  requests++;
+  $("call-plan").value = $("policy-filter").value = "";
+  show($("find-note"), hint);
+  render();
+}
+
+// findCustomer looks up an ID exactly as it is written.
+export async function findCustomer(id) {
+  forgetCustomer();
+  $("id").value = id;
+  lookup = { id, db: Number($("db").value), callPlan: "", shown: pageSize };
+  show($("find-note"), "Looking…");
+  await Promise.all([loadPlans(), refreshCustomer()]);
+}
+
+// askForUsage gets the usage in all policies, as calls that name callPlan would find it.
+async function askForUsage({ id, db, callPlan }) {
+  const { usage } = await ask(["CL.USAGE", id], { DB: db });
+  const inFile = new Set(lines.map((line) => line.split(" ")[0]));
+  const named = usage.policies.map(({ policy }) => `${policy}:${callPlan}`).filter((word) => inFile.has(word));
+  while (named.length > 0) {
+    const answer = await ask(["CL.USAGE", id, ...named.splice(0, maxNamedPolicies)], { DB: db });
+    usage.policies = usage.policies.map((old) => answer.usage.policies.find(({ policy }) => policy === old.policy) ?? old);
+  }
+  return usage;
+}
+
+export async function refreshCustomer() {
+  if (!lookup || lookup.isDenied) return;
+  const mine = ++requests;
+  let usage, note;
+  try {
+    usage = await askForUsage(lookup);
+    if (mine !== requests) return;
+    if (usage.policies.length + usage.assignments.length === 0) [usage, note] = [undefined, noPolicies()];
+  } catch (error) {
+    if (mine !== requests) return;
+    lookup.isDenied = error.isDenied;
+    note = problem(error);
+  }
+  lookup.usage = usage;
+  if (usage) {
+    // What matters comes first. The order then stays, so that nothing moves from under the pointer.
+    const rank = (policy) => (policy.status && policy.refused_by !== "block" ? 0 : isInUse(policy) ? 1 : 2);
+    lookup.order ??= new Map(usage.policies.toSorted((a, b) => rank(a) - rank(b)).map(({ policy }, i) => [policy, i]));
+    note = el("span", { class: "unseen" }, `${usage.id}: ${verdict(usage).title}`);
+  }
+  show($("find-note"), note);
+  render();
+}
+
+function render() {
+  const usage = lookup?.usage;
+  $("customer").hidden = !usage;
+  if (!usage) {
+    for (const part of ["summary", "policies", "assignments"]) show($(part));
+    return;
+  }
+  const { db, order, shown } = lookup;
+  // Every button gets the customer that it was drawn for, whatever is in the search field by then.
+  const customer = {
+    ...usage,
+    isReadOnly: Boolean(server.master),
+    find: findCustomer,
+    plans,
+    plansError,
+    async change(...commands) {
+      try {
+        for (const [command, ...words] of commands) await ask([command, usage.id, ...words], { DB: db });
+      } finally {
+        await refreshCustomer();
+      }
+    },
+  };
+  const wanted = $("policy-filter").value.trim().toLowerCase();
+  const place = ({ policy }) => order.get(policy) ?? order.size;
+  const matches = usage.policies.filter(({ policy }) => policy.toLowerCase().includes(wanted)).sort((a, b) => place(a) - place(b));
+  const showMore = () => {
+    lookup.shown += pageSize;
+    render();
+  };
+  $("call-plan-field").hidden = !lookup.callPlan && (usage.plan !== null || plans.length === 0);
+  $("policy-filter-field").hidden = !wanted && usage.policies.length <= pageSize;
+  show($("summary"), summary(customer));
+  show($("policies"), policyCards(customer, matches.slice(0, shown)),
+    wanted && matches.length === 0 && el("p", { class: "note" }, "No policy has this in its name."),
+    matches.length > shown && el("p", { class: "note" }, `Showing ${shown} of ${plural(matches.length, "policy", "policies")}, those in use first. `,
+      button("Show more", showMore, { class: "link" })));
+  show($("assignments"), assignmentList(customer));
+}
+
+onSubmit($("find"), () => findCustomer($("id").value));
+$("id").addEventListener("input", () => lookup && forgetCustomer());
+$("policy-filter").addEventListener("input", render);
+$("call-plan").addEventListener("change", () => {
+  lookup.callPlan = $("call-plan").value;
+  refreshCustomer();
+});

@@ -1,0 +1,100 @@
+// The server's own state, from /metrics.
+import { get } from "./api.js";
+import { showCluster } from "./cluster.js";
+import { $, el, row, show, showFacts } from "./dom.js";
+import { bytes, duration, exact, number, wait } from "./format.js";
+import { parse, Sample } from "./metrics.js";
+
+// server.master is the address of the master if changes must be made there. In a cluster they get
+// there from any node.
+export const server = { master: "" };
+
+let last; // the sample before
+
+export async function refreshServer() {
+  try {
+    const m = new Sample(performance.now() / 1000, parse(await (await get("metrics")).text()), last);
+    last = m;
+    server.master = m.has("cellserver_cluster_ok") ? "" : m.all("cellserver_master_link_up")[0]?.labels.master ?? "";
+    show($("memory-most"), m.value("cellserver_memory_max_bytes") > 0 && " of " + bytes(m.value("cellserver_memory_max_bytes")));
+    showWarnings(m);
+    showDatabases(m);
+    showPolicies(m);
+    showPersistence(m);
+    showConnections(m);
+    showShards(m);
+    await showState(m);
+    await showCluster(m);
+  } catch (error) {
+    say(error.message, "bad");
+  }
+}
+
+function say(text, tone) {
+  show($("state"), text);
+  $("state").className = tone;
+}
+
+async function showState(m) {
+  if (m.value("cellserver_ready") !== 1) {
+    say("Not ready: " + (await (await fetch("readyz")).text()).trim(), "bad");
+  } else if (m.all("cellserver_cluster_ok").some(({ value }) => !value)) {
+    say("The cluster is down: calls get CLUSTERDOWN", "bad");
+  } else {
+    const [{ labels }] = m.all("cellserver_build_info");
+    say(`Ready: ${m.value("cellserver_role", { role: "replica" }) ? "replica" : "master"}, version ${labels.version}`, "good");
+  }
+}
+
+const digest = (m) => m.all("cellserver_policy_info")[0]?.labels.digest;
+const reloadFailed = (m) => Boolean(digest(m)) && m.value("cellserver_policy_last_load_ok") !== 1;
+
+function showWarnings(m) {
+  const warning = (title, text) => el("div", { class: "banner warn" }, el("b", {}, title), el("p", {}, text));
+  show($("warnings"),
+    reloadFailed(m) && warning("The policy file could not be reloaded", "The policies from before still apply. The server's log names the faulty line."),
+    server.master && warning("This server is a replica", `You can look up customers here. To change anything, open the console of its master, the server at ${server.master}.`
+      + (m.value("cellserver_master_link_up") ? "" : " The master is not connected, so what you see may be out of date.")));
+}
+
+// showDatabases offers a choice once a database other than 0 has keys. No option is ever removed.
+function showDatabases(m) {
+  const options = [...$("db").options];
+  for (const { labels: { db }, value } of m.all("cellserver_keys")) {
+    if (value > 0 && !options.some((option) => option.value === db)) $("db").append(el("option", { value: db }, "Database " + db));
+  }
+  $("db-field").hidden = $("db").length === 1;
+}
+
+function showPolicies(m) {
+  showFacts($("policy-file"), digest(m)
+    ? [["File digest", el("code", {}, digest(m))], ["Last load", reloadFailed(m) ? el("span", { class: "bad" }, "failed") : "succeeded"]]
+    : [["Policy file", "none"]]);
+}
+
+function showPersistence(m) {
+  // Until the first snapshot, the timestamp is that of the server's start.
+  const ago = wait(Date.now() - 1000 * m.value("cellserver_snapshot_timestamp_seconds")) + " ago";
+  const good = m.value("cellserver_snapshots_total") > 0 ? ago : `none since the server started, ${ago}`;
+  const aof = m.value("cellserver_log_failed") ? "can't be written" : bytes(m.value("cellserver_log_size_bytes"));
+  showFacts($("persistence"), [
+    ["Last snapshot", m.value("cellserver_snapshot_failed") ? `failed; last good one: ${good}` : good],
+    ["Changes since", number(m.value("cellserver_unsaved_changes"))],
+    ["Append-only file", m.value("cellserver_log_enabled") ? aof : "off"],
+  ]);
+}
+
+function showConnections(m) {
+  const replicas = m.all("cellserver_replica_lag_seconds").map(({ labels, value }) => [
+    "Replica", `${labels.replica}, heard ${duration(value)} ago, ${bytes(m.value("cellserver_replica_lag_bytes", labels))} behind`]);
+  const masters = m.all("cellserver_master_link_up").map(({ labels, value }) => ["Master", `${labels.master}, ${value ? "connected" : "not connected"}`]);
+  const peers = [...masters, ...replicas];
+  showFacts($("replication"), [["Open", exact(m.value("cellserver_connections"))], ...(peers.length ? peers : [["Replicas", "none"]])]);
+}
+
+function showShards(m) {
+  const shards = m.all("cellserver_shard_keys").map(({ labels, value }) => ({ ...labels, keys: value, rate: m.rate("cellserver_shard_decisions_total", labels) }));
+  const total = shards.reduce((sum, { rate }) => sum + (rate ?? 0), 0);
+  show($("shards"), shards.map(({ shard, keys, rate }) => row([shard], number(keys), number(rate),
+    el("progress", { class: "good", max: 1, value: total ? (rate ?? 0) / total : 0, "aria-label": `Share of shard ${shard}` }))));
+}

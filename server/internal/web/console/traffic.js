@@ -1,0 +1,32 @@
+// The charts, from the history that the server keeps.
+import { get } from "./api.js";
+import { $, show } from "./dom.js";
+import { bytes, duration, exact, number } from "./format.js";
+import { plot } from "./plot.js";
+
+let points = [];
+
+export async function refreshTraffic() {
+  try {
+    points = await (await get("history")).json();
+  } catch {
+    return; // the header says that the server does not answer
+  }
+  render();
+}
+
+function render() {
+  const now = points.at(-1);
+  if (!now) return;
+  show($("allowed"), number(now.allowed));
+  show($("refused"), number(now.refused));
+  show($("latency"), duration(now.call));
+  show($("keys"), exact(now.keys));
+  show($("memory"), bytes(now.memory));
+  plot($("plot-calls"), points, { first: "allowed", second: "refused" }, number);
+  plot($("plot-latency"), points, { first: "call" }, duration, 1e-6);
+  plot($("plot-keys"), points, { first: "keys" }, number);
+  plot($("plot-memory"), points, { first: "memory" }, bytes);
+}
+
+addEventListener("resize", render);

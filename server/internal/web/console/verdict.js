@@ -1,0 +1,41 @@
+// Whether and why a customer's next call is refused, in plain words.
+import { plural, until, when } from "./format.js";
+
+const listed = 3; // refusals that are spelled out
+
+export const isInUse = (policy) => policy.ban_ends_in_ms !== null || policy.limits.some((limit) => limit.used > 0 || limit.rule_from === "override");
+
+// active returns the assignment of a kind that is in force.
+export const active = (usage, kind) => usage.assignments.find((a) => a.kind === kind && a.state === "active");
+
+// verdict returns { tone, title, lines } for a reply of CL.USAGE.
+export function verdict(usage) {
+  const refusing = usage.policies.filter(({ status }) => status !== 0);
+  if (usage.blocked) {
+    const blocks = usage.assignments.filter(({ kind }) => kind === "block");
+    const end = blocks.every(({ ends_at }) => ends_at !== null) ? until(blocks[0]) : "until someone unblocks this customer";
+    return { tone: "bad", title: "Blocked", lines: [`Every call is refused ${end}.`] };
+  }
+  if (usage.exempt) return { tone: "good", title: "Exempt from all limits", lines: ["Every call passes, and none is counted."] };
+  if (refusing.length > 0) {
+    const lines = refusing.slice(0, listed).map((policy) => (refusing.length > 1 ? `${policy.policy}: ` : "") + reason(usage, policy));
+    if (refusing.length > listed) lines.push(`And ${plural(refusing.length - listed, "more policy", "more policies")}.`);
+    const culprit = refusing.length > 1 ? plural(refusing.length, "policy", "policies") : `the policy “${refusing[0].policy}”`;
+    return { tone: "bad", title: `The next call is refused by ${culprit}`, lines };
+  }
+  if (usage.assignments.length === 0 && !usage.policies.some(isInUse)) {
+    return {
+      tone: "plain",
+      title: "Nothing is stored for this ID",
+      lines: ["Its next call passes. Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count."],
+    };
+  }
+  return { tone: "good", title: "The next call passes", lines: ["No limit stands in its way. A call that costs more than is left would still be refused."] };
+}
+
+function reason({ now }, { refused_by, decisive, limits, retry_after_ms, ban_ends_in_ms }) {
+  if (refused_by === "ban") return `Banned for going over a limit. The ban ends ${when(now, ban_ends_in_ms)}.`;
+  const limit = limits.find(({ name }) => name === decisive);
+  const again = retry_after_ms < 0 ? "Waiting will not help." : `Calls pass again ${when(now, retry_after_ms)}.`;
+  return `The limit of ${limit.text} is used up. ${again}`;
+}
