@@ -228,7 +228,7 @@ func TestConsoleCustomerNames(t *testing.T) {
 }
 
 // TestConsoleSetups: the lookup makes sense without a policy file, with 1,000 policies, in another
-// database, after a failed reload and on a replica.
+// database, after a failed reload, on a replica and in a cluster.
 func TestConsoleSetups(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	parallel(t)
@@ -290,6 +290,14 @@ func TestConsoleSetups(t *testing.T) {
 	if got := p.count("#summary button:enabled"); got != "0" {
 		t.Errorf("a replica offers %s changes", got)
 	}
+
+	node := startCluster(t, 1, 1, withConsolePolicies(t))
+	p.visit(node[1])
+	p.find("acme")
+	p.press("summary", "Block")
+	p.confirm()
+	p.shows("verdict", "Blocked")
+	expectStatus(t, dial(t, node[0]), 2, "acme", "api", "1")
 }
 
 // TestConsoleFindsTheNode: any node of a cluster serves any customer, also while the slot moves, under

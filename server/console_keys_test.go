@@ -107,14 +107,11 @@ func TestConsoleKeyNames(t *testing.T) {
 	}
 }
 
-// TestConsoleNeedsLimit: there is a verdict only for the key and limit that are in the form.
-func TestConsoleNeedsLimit(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	parallel(t)
-	s := startServer(t, withMetrics(t))
-	c := dialBesideBrowser(t, s)
+// checkNeedsLimit checks that there is a verdict only for the key and limit that are in the form.
+func checkNeedsLimit(p consolePage, c *client) {
+	t := p.t
 	exhaust(c, "k")
-	p := openConsole(t, s)
+	p.enter("limit", "")
 	noVerdict := func(when string) {
 		t.Helper()
 		if got := p.text("key-note") + p.text("standing"); strings.Contains(got, "next call") || strings.Contains(got, "Used") {

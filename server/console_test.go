@@ -53,6 +53,7 @@ func TestConsole(t *testing.T) {
 	p.press("inspect", "Reset key")
 	p.confirm()
 	c.expect("EXISTS user:8831", "0")
+	checkNeedsLimit(p, c)
 	checkReach(p)
 }
 

@@ -22,8 +22,8 @@ export function reset(customer, policy) {
   const isBanned = policy && policy.ban_ends_in_ms !== null;
   openDialog({
     title: [isBanned ? "Lift the ban on " : "Reset the usage of ", id(), "?"],
-    body: text(`Usage in ${policy ? `the policy “${policy.policy}”` : "every policy"} goes back to 0, and any ban there ends. This cannot be undone.`,
-      " The plan, custom limits and blocks stay."),
+    body: text(`Usage in ${policy ? `the policy “${policy.policy}”` : "every policy"} goes back to 0, and any ban there ends.`,
+      " This cannot be undone. The plan, custom limits and blocks stay."),
     verb: isBanned ? "Lift ban" : "Reset usage",
     isDestructive: true,
     async act() {
@@ -74,7 +74,8 @@ export function endRaise(customer, { policy, limit, value, text: rule }) {
 
 export function block(customer) {
   const opened = Date.now();
-  const ends = [ending("In 1 hour", customer.now + hour), ending("In 24 hours", customer.now + 24 * hour), { label: "When someone unblocks them", words: [] }];
+  const ends = [ending("In 1 hour", customer.now + hour), ending("In 24 hours", customer.now + 24 * hour),
+    { label: "When someone unblocks them", words: [] }];
   openDialog({
     title: ["Block ", name(customer.id), "?"],
     body: [text("Every call of this customer will be refused, in every policy."), choice("The block ends", "end", ends)],

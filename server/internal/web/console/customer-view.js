@@ -29,7 +29,8 @@ export function summary(customer) {
 
 function planText(customer) {
   const assigned = active(customer, "plan"), inCall = customer.policies.find(({ plan_from }) => plan_from === "call");
-  if (assigned) return ["Plan ", el("b", {}, assigned.value), ", assigned to this customer", assigned.ends_at !== null && " " + until(assigned)];
+  const end = assigned?.ends_at && " " + until(assigned);
+  if (assigned) return ["Plan ", el("b", {}, assigned.value), ", assigned to this customer", end];
   if (inCall) return ["Plan ", el("b", {}, inCall.plan), ", assuming that the calls name it"];
   const unknown = customer.assignments.find(({ kind, state }) => kind === "plan" && state === "unknown");
   return unknown ? `The assigned plan ${unknown.value} is not in the policy file, so it has no effect` : "No plan assigned: the standard limits apply";
@@ -49,7 +50,7 @@ function policyTag({ now }, { refused_by, ban_ends_in_ms }) {
 }
 
 function limitRow(customer, policy, limit) {
-  const temporary = customer.assignments.find((a) => a.kind === "limit" && a.policy === policy.policy && a.limit === limit.name && a.ends_at !== null);
+  const temporary = customer.assignments.find((a) => a.policy === policy.policy && a.limit === limit.name && a.ends_at !== null);
   const subject = `${policy.policy} ${limit.name}`, share = limit.used / limit.limit;
   const tone = limit.shadow ? "plain" : limit.remaining <= 0 ? "bad" : share >= 0.8 ? "warn" : "good";
   const used = `${exact(limit.used)} of ${exact(limit.limit)} used`;
@@ -75,10 +76,11 @@ export function assignmentList(customer) {
   // The plan is in the heading, unless there is more to say about it.
   const listed = customer.assignments.filter(({ kind, state }) => kind !== "plan" || state !== "active");
   return listed.length > 0 && [el("h4", {}, "Exceptions for this customer"), el("ul", {}, listed.map((a) => {
-    const what = { plan: `Plan ${a.value}`, limit: `${a.policy} ${a.limit}: ${a.text}`, block: "Blocked", exempt: "Exempt from all limits" }[a.kind] ?? "Unknown";
+    const kinds = { plan: `Plan ${a.value}`, limit: `${a.policy} ${a.limit}: ${a.text}`, block: "Blocked", exempt: "Exempt from all limits" };
+    const what = kinds[a.kind] ?? "Unknown", end = a.ends_at === null ? "with no end" : until(a);
     const isRemovable = a.kind === "exempt" || (a.kind === "limit" && (a.ends_at === null || a.state === "unknown"));
     return el("li", {},
-      el("p", {}, what, el("span", { class: "note" }, a.ends_at === null ? ", with no end" : ", " + until(a)), " ", states[a.state] && tag(states[a.state])),
+      el("p", {}, what, el("span", { class: "note" }, ", " + end), " ", states[a.state] && tag(states[a.state])),
       isRemovable && action(customer, "Remove", () => remove(customer, a), what));
   }))];
 }

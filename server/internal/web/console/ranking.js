@@ -39,9 +39,9 @@ function render() {
 }
 
 function whyEmpty(wanted) {
-  if (failure?.code === "NOPERM") return el("p", {}, "This list needs the permission +cl.top, which this user lacks. You can still find a customer by ID.");
+  if (failure?.code === "NOPERM") return el("p", {}, "This list needs the permission +cl.top. You can still find a customer by ID.");
   if (failure) return problem(failure);
-  if (!wanted) return el("p", {}, $("ranking").value === "DENIED" ? "This server has refused nobody lately." : "This server has had few calls lately, or none.");
+  if (!wanted) return el("p", {}, $("ranking").value === "DENIED" ? "This server has refused nobody lately." : "Too few calls lately to rank.");
   return el("p", {}, `Nothing in this list matches. It has only the top ${asked}. `,
     button(["Find the customer ", name(wanted)], () => openCustomer(wanted), { class: "link" }));
 }

@@ -52,8 +52,10 @@ const reloadFailed = (m) => Boolean(digest(m)) && m.value("cellserver_policy_las
 function showWarnings(m) {
   const warning = (title, text) => el("div", { class: "banner warn" }, el("b", {}, title), el("p", {}, text));
   show($("warnings"),
-    reloadFailed(m) && warning("The policy file could not be reloaded", "The policies from before still apply. The server's log names the faulty line."),
-    server.master && warning("This server is a replica", `You can look up customers here. To change anything, open the console of its master, the server at ${server.master}.`
+    reloadFailed(m) && warning("The policy file could not be reloaded",
+      "The policies from before still apply. The server's log says what is wrong."),
+    server.master && warning("This server is a replica",
+      `You can look up customers here. To change anything, open the console of its master, the server at ${server.master}.`
       + (m.value("cellserver_master_link_up") ? "" : " The master is not connected, so what you see may be out of date.")));
 }
 
@@ -87,13 +89,15 @@ function showPersistence(m) {
 function showConnections(m) {
   const replicas = m.all("cellserver_replica_lag_seconds").map(({ labels, value }) => [
     "Replica", `${labels.replica}, heard ${duration(value)} ago, ${bytes(m.value("cellserver_replica_lag_bytes", labels))} behind`]);
-  const masters = m.all("cellserver_master_link_up").map(({ labels, value }) => ["Master", `${labels.master}, ${value ? "connected" : "not connected"}`]);
+  const masters = m.all("cellserver_master_link_up").map(({ labels, value }) => [
+    "Master", `${labels.master}, ${value ? "connected" : "not connected"}`]);
   const peers = [...masters, ...replicas];
   showFacts($("replication"), [["Open", exact(m.value("cellserver_connections"))], ...(peers.length ? peers : [["Replicas", "none"]])]);
 }
 
 function showShards(m) {
-  const shards = m.all("cellserver_shard_keys").map(({ labels, value }) => ({ ...labels, keys: value, rate: m.rate("cellserver_shard_decisions_total", labels) }));
+  const shards = m.all("cellserver_shard_keys")
+    .map(({ labels, value }) => ({ ...labels, keys: value, rate: m.rate("cellserver_shard_decisions_total", labels) }));
   const total = shards.reduce((sum, { rate }) => sum + (rate ?? 0), 0);
   show($("shards"), shards.map(({ shard, keys, rate }) => row([shard], number(keys), number(rate),
     el("progress", { class: "good", max: 1, value: total ? (rate ?? 0) / total : 0, "aria-label": `Share of shard ${shard}` }))));

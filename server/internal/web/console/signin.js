@@ -8,7 +8,8 @@ function signIn() {
     title: "Sign in",
     body: [
       el("label", {}, "User", el("input", { id: "user", name: "User", placeholder: "default", autocomplete: "username", autocapitalize: "none" })),
-      el("label", {}, "Password", el("input", { id: "password", name: "Password", type: "password", required: "", autocomplete: "current-password" })),
+      el("label", {}, "Password",
+        el("input", { id: "password", name: "Password", type: "password", required: "", autocomplete: "current-password" })),
       el("p", { class: "note" }, "Use a user of this server. The password is forgotten when you leave the page."),
     ],
     verb: "Sign in",

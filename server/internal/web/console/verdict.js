@@ -30,7 +30,7 @@ export function verdict(usage) {
       lines: ["Its next call passes. Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count."],
     };
   }
-  return { tone: "good", title: "The next call passes", lines: ["No limit stands in its way. A call that costs more than is left would still be refused."] };
+  return { tone: "good", title: "The next call passes", lines: ["A call is refused only if it costs more than is left."] };
 }
 
 function reason({ now }, { refused_by, decisive, limits, retry_after_ms, ban_ends_in_ms }) {
