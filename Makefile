@@ -70,7 +70,7 @@ clients:
 	compat_test/clients/install
 	CELLSERVER_ALL=1 go test -count=1 -run TestClient ./compat_test
 
-# The picture of the console in the docs. It takes five minutes, and needs Debian's chromium and fonts-roboto-unhinted.
+# The picture of the console in the docs. It needs Debian's chromium and fonts-roboto-unhinted.
 screenshot:
 	CELLSERVER_ALL=1 CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
 

@@ -6,28 +6,21 @@ import (
 	"fmt"
 	"image"
 	"image/png"
-	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestScreenshot: a picture of the console shows a refused customer, and the calls from before the page
-// was opened. With CELLSERVER_SCREENSHOT=FILE, as make screenshot sets it, the calls take five minutes,
-// and the picture is written to the file.
+// TestScreenshot: a picture of the console shows a refused customer. With
+// CELLSERVER_SCREENSHOT=FILE, as make screenshot sets it, the picture is written to the file.
 func TestScreenshot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	path, lasts := os.Getenv("CELLSERVER_SCREENSHOT"), time.Second
-	if path != "" {
-		lasts = 5 * time.Minute
-	}
 	policies, err := filepath.Abs("../deploy/policies.conf")
 	if err != nil {
 		t.Fatal(err)
@@ -43,12 +36,11 @@ func TestScreenshot(t *testing.T) {
 	pipeline.Do(t.Context(), "CL.CHARGE", "acme", "api", 10_000)
 	pipeline.Do(t.Context(), "CL.UNASSIGN", "acme", "LIMIT", "api", "minute")
 	customers := rand.NewZipf(random, 1.2, 20, 100_000)
-	for began := time.Now(); time.Since(began) < lasts; time.Sleep(100 * time.Millisecond) {
-		calls := 150 + 80*math.Sin(time.Since(began).Seconds()/40) + 30*random.Float64()
-		for range int(calls) {
+	for range 60 {
+		for range 150 {
 			pipeline.Do(t.Context(), "CL.CHECK", fmt.Sprint("customer-", 8000+customers.Uint64()), "api", 1)
 		}
-		for range 3 {
+		for range 2 {
 			pipeline.Do(t.Context(), "CL.CHECK", "acme", "api", 1)
 		}
 		if _, err := pipeline.Exec(t.Context()); err != nil {
@@ -56,14 +48,15 @@ func TestScreenshot(t *testing.T) {
 		}
 	}
 
-	size := image.Pt(1200, 1140)
+	size := image.Pt(1200, 974)
 	page := chromium.Open(t, realredis.Tool(t, "chromium"))
 	page.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": size.X, "height": size.Y, "deviceScaleFactor": 1, "mobile": false})
+	page.Call("Emulation.setScrollbarsHidden", map[string]any{"hidden": true})
 	page.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", port)})
 	for _, step := range []string{
 		`[...document.querySelectorAll("#top button")].find((b) => b.textContent === "acme" && (b.click(), true))`,
 		`document.querySelector("#verdict.bad")`,
-		`document.querySelector("#plot-calls .second")?.getAttribute("d").includes("L")`,
+		`document.querySelector("#state.good") && (document.activeElement.blur(), true)`,
 	} {
 		waitFor(t, step, func() bool { return page.Eval("Boolean("+step+")") == "true" })
 	}
@@ -81,14 +74,14 @@ func TestScreenshot(t *testing.T) {
 	for _, problem := range page.Problems {
 		t.Error(problem)
 	}
-	if path != "" {
+	if path := os.Getenv("CELLSERVER_SCREENSHOT"); path != "" {
 		if err := os.WriteFile(path, picture, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// coloredPixels counts the pixels that are far from gray, such as those of plots and their legends.
+// coloredPixels counts the pixels that are far from gray, such as those of usage bars.
 func coloredPixels(picture image.Image) (n int) {
 	for y := range picture.Bounds().Dy() {
 		for x := range picture.Bounds().Dx() {

@@ -20,7 +20,8 @@ function render() {
   if (!now) return;
   show($("allowed"), number(now.allowed));
   show($("refused"), number(now.refused));
-  show($("latency"), duration(now.call));
+  show($("latency"), now.call !== null && duration(now.call));
+  show($("latency-text"), now.call === null ? "no calls just now" : "or less for 99 % of calls");
   show($("keys"), exact(now.keys));
   show($("memory"), bytes(now.memory));
   plot($("plot-calls"), points, { first: "allowed", second: "refused" }, number);
