@@ -108,9 +108,9 @@ func TestConsoleKeyNames(t *testing.T) {
 }
 
 // checkNeedsLimit checks that there is a verdict only for the key and limit that are in the form.
+// The key k must be exhausted.
 func checkNeedsLimit(p consolePage, c *client) {
 	t := p.t
-	exhaust(c, "k")
 	p.enter("limit", "")
 	noVerdict := func(when string) {
 		t.Helper()

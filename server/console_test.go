@@ -28,6 +28,7 @@ func TestConsole(t *testing.T) {
 	for range 8 {
 		c.run("CL.THROTTLE user:8831 2 1 3600")
 	}
+	exhaust(c, "k") // now, since the ranking only samples a flood of refusals
 	for i := range 1200 {
 		c.run(fmt.Sprintf("CL.THROTTLE user:%d 2 1 3600", 10_000+i))
 	}
@@ -37,7 +38,7 @@ func TestConsole(t *testing.T) {
 	})
 	p := openConsole(t, s)
 	p.shows("state", "Ready: master, version "+Version)
-	p.shows("keys", "1,202")
+	p.shows("keys", "1,203")
 	if p.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) != "true" {
 		t.Error("the first chart lacks the calls from before the page was opened")
 	}
