@@ -1,6 +1,6 @@
 # Rules to start from. The fourth request gets a 429:
 #
-#     go run ./cmd/cellgate --rules deploy/cellgate/rules.yaml
+#     cellgate --rules deploy/cellgate/rules.yaml
 #     curl -i localhost:8080/check
 #
 # cellgate reloads this file when it changes. The other files here put a proxy in front of it.
