@@ -39,7 +39,7 @@ fuzz:
 bench:
 	go test -run '^$$' -bench . ./...
 
-# The figures and the plot of docs/PERFORMANCE.md, which says what they need.
+# The figures and the plot of docs/performance.md, which says what they need.
 compare:
 	go run ./bench/compare
 	go run ./bench/compare deployed
@@ -62,7 +62,7 @@ bystander:
 algorithms:
 	go run ./bench/compare algorithms
 
-# The plot in docs/ALGORITHMS.md.
+# The plot in docs/how-to/choose-an-algorithm.md.
 plot:
 	go run ./bench/plot -out docs/algorithms.svg
 

@@ -17,7 +17,7 @@ import (
 func (f *fleet) backUp(address string) (backup string) {
 	f.t.Helper()
 	backup = filepath.Join(f.t.TempDir(), "backup")
-	f.run(codeBlocks(f.t, "BACKUP.md", "Backing up", 1)[0], "NODE="+address, "BACKUP="+backup)
+	f.run(codeBlocks(f.t, "operate/backup.md", "Backing up", 1)[0], "NODE="+address, "BACKUP="+backup)
 	return backup
 }
 
@@ -26,7 +26,7 @@ func (f *fleet) restore(backup string) {
 	t := f.t
 	t.Helper()
 	realredis.Tool(t, "jq")
-	steps := codeBlocks(t, "BACKUP.md", "Restoring into a new cluster", 4)
+	steps := codeBlocks(t, "operate/backup.md", "Restoring into a new cluster", 4)
 	files, err := filepath.Glob(filepath.Join(backup, "*.rdb"))
 	if err != nil || len(files) == 0 {
 		t.Fatal("no RDB files: ", err)
@@ -45,7 +45,7 @@ func (f *fleet) restore(backup string) {
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(codeBlocks(f.t, "BACKUP.md", "Restoring into a running cluster", 1)[0],
+	f.run(codeBlocks(f.t, "operate/backup.md", "Restoring into a running cluster", 1)[0],
 		"NODE="+f.nodes[0].address, "BACKUP="+backup, fmt.Sprint("PORT=", testenv.FreePort(f.t)))
 }
 

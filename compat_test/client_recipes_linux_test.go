@@ -12,15 +12,15 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// TestFirstCallRecipe runs the first example of docs/CLIENTS.md.
+// TestFirstCallRecipe runs the first example of docs/start/redis-clients.md.
 func TestFirstCallRecipe(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "CLIENTS.md", "Clients", 1)[0])
+	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "start/redis-clients.md", "Clients", 1)[0])
 	runRecipe(t, program, start(t).address)
 }
 
-// TestTimeoutRecipes: with the settings in docs/CLIENTS.md, a call whose reply is late or lost fails,
+// TestTimeoutRecipes: with the settings in docs/start/redis-clients.md, a call whose reply is late or lost fails,
 // and is sent only once.
 func TestTimeoutRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -28,7 +28,7 @@ func TestTimeoutRecipes(t *testing.T) {
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
-	for _, row := range tableRows(t, "CLIENTS.md", "Timeouts and retries", len(extensions)) {
+	for _, row := range tableRows(t, "start/redis-clients.md", "Timeouts and retries", len(extensions)) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
@@ -98,12 +98,12 @@ func (l *replyLoser) serve(client net.Conn) {
 	}
 }
 
-// TestClusterRecipes: the code in docs/CLIENTS.md sends each call straight to the key's node.
+// TestClusterRecipes: the code in docs/start/redis-clients.md sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := codeBlocks(t, "CLIENTS.md", "Sentinel and Cluster", len(templates))
+	blocks := codeBlocks(t, "start/redis-clients.md", "Sentinel and Cluster", len(templates))
 	nodes := createCluster(t, 3, 0)
 	for _, p := range nodes {
 		client := goRedis(t, p, nil)

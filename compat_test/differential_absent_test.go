@@ -25,7 +25,7 @@ var absentCommands = []struct{ commands, reason string }{
 // TestAbsentCommandsAreDocumented: R-36 lists the words of absentCommands, in that order.
 func TestAbsentCommandsAreDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/COMPATIBILITY.md")
+	text, err := os.ReadFile("../docs/dev/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestAbsentCommandsAreDocumented(t *testing.T) {
 	_, row, _ := strings.Cut(string(text), "\n| R-36 |")
 	row, _, _ = strings.Cut(row, "\n")
 	if want := ": " + strings.Join(names, ", ") + " |"; !strings.Contains(row, want) {
-		t.Errorf("docs/COMPATIBILITY.md, R-36: %s\ndoes not say%s", row, want)
+		t.Errorf("docs/dev/compatibility.md, R-36: %s\ndoes not say%s", row, want)
 	}
 }
 

@@ -51,7 +51,7 @@ func (f *fleet) run(script string, variables ...string) (output string) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	setup := codeBlocks(t, "RUNBOOKS.md", "Before you start", 1)[0]
+	setup := codeBlocks(t, "operate/runbooks.md", "Before you start", 1)[0]
 	shell := testenv.CommandContext(ctx, "sh", "-euc", setup+script)
 	shell.Dir = dir
 	shell.Env = slices.Concat(os.Environ(), variables, []string{

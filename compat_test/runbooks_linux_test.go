@@ -12,7 +12,7 @@ import (
 
 func runbook(t *testing.T, heading string, steps int) []string {
 	t.Helper()
-	return codeBlocks(t, "RUNBOOKS.md", heading, steps)
+	return codeBlocks(t, "operate/runbooks.md", heading, steps)
 }
 
 // addReplica makes an empty node the replica of a master.

@@ -9,7 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// The memory that a script may use, as promised in docs/SCRIPTING.md.
+// The memory that a script may use, as promised in docs/reference/scripting.md.
 const (
 	scriptGrowthBytes = 1 << 30
 	// leftBytes is what may be left some seconds after the script.

@@ -9,8 +9,8 @@
 # Clients need the label cellserver-client: "true" and a cluster-aware library, with
 # cellserver-cluster:6379 as the seed address. Failover is automatic.
 #
-# A pod with a new volume is ready, but not in the cluster until you add it: see docs/RUNBOOKS.md.
-# Before you scale down, remove the nodes from the cluster: see docs/CLUSTER.md.
+# A pod with a new volume is ready, but not in the cluster until you add it: see docs/operate/runbooks.md.
+# Before you scale down, remove the nodes from the cluster: see docs/operate/cluster.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

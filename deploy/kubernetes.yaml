@@ -6,7 +6,7 @@
 #     kubectl apply -f kubernetes.yaml
 #
 # Clients need the label cellserver-client: "true" and find the master at cellserver:6379. If its node is lost, the replica takes over
-# when you say so; docs/REPLICATION.md says what that may cost:
+# when you say so; docs/operate/replication.md says what that may cost:
 #
 #     redis-cli -h cellserver-1.cellserver-pods -a PASSWORD REPLICAOF NO ONE
 #     kubectl patch service cellserver -p '{"spec":{"selector":{"statefulset.kubernetes.io/pod-name":"cellserver-1"}}}'

@@ -93,7 +93,7 @@ func TestHashBitsAreEven(t *testing.T) {
 	}
 }
 
-// BenchmarkHash compares the two candidates of docs/decisions/0001-key-hash.md, and says what the search for a tag adds.
+// BenchmarkHash compares the two candidates of docs/dev/decisions/0001-key-hash.md, and says what the search for a tag adds.
 func BenchmarkHash(b *testing.B) {
 	hasher := NewHasher()
 	forShards := hasher.ForShards()

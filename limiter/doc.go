@@ -27,6 +27,6 @@
 // [Limit.Lease] and [Limit.Split] take load off a single busy key.
 //
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
-// docs/LIBRARY.md in the repository says how to choose a failure mode, and how many extra calls
-// each mechanism can admit. docs/LIBRARY-ALGORITHMS.md compares the algorithms.
+// docs/reference/go-library.md in the repository says how to choose a failure mode, and how many extra calls
+// each mechanism can admit. docs/reference/go-algorithms.md compares the algorithms.
 package limiter

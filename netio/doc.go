@@ -38,7 +38,7 @@
 // scheduler stop a goroutine with a signal to its thread: the signal ends epoll_wait with EINTR, and the loop reaches a safe
 // point at its next function call. They repeat the signal until it works, so a signal that arrives just before the wait is not
 // lost. A loop that has been idle for [IdleAfter] waits with the ordinary call: its few microseconds don't matter then, and the
-// processor is free for other goroutines. docs/decisions/0004-raw-system-calls.md describes the rejected alternatives.
+// processor is free for other goroutines. docs/dev/decisions/0004-raw-system-calls.md describes the rejected alternatives.
 //
 // # Accepting
 //

@@ -143,7 +143,7 @@ func TestRedisAgreesOnLanguage(t *testing.T) {
 	}
 }
 
-// TestLanguageDifferences checks what docs/SCRIPTING.md lists. The comments have Redis 7.0's values.
+// TestLanguageDifferences checks what docs/reference/scripting.md lists. The comments have Redis 7.0's values.
 func TestLanguageDifferences(t *testing.T) {
 	r := New(Options{})
 	for _, c := range []languageCase{

@@ -118,7 +118,7 @@ func (a *rateAlgorithm) expectCharge(c *client, charge func()) (key string) {
 }
 
 // TestEveryAlgorithmInEveryLayer fails for a new algorithm until every layer knows it.
-// EXTENDING.md lists the places.
+// dev/extending.md lists the places.
 func TestEveryAlgorithmInEveryLayer(t *testing.T) {
 	parallel(t)
 	algorithms := rateAlgorithms(t)

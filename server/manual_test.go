@@ -43,7 +43,7 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 
 // TestManualExamples runs each example on a new server and compares the replies.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"COMMANDS.md", "PLANS.md"} {
+	for _, page := range []string{"reference/commands.md", "how-to/plans.md"} {
 		for heading, text := range manualSections(t, page) {
 			examples := manualExample.FindAllStringSubmatch(text, -1)
 			others := strings.Count(text, "```conf") + strings.Count(text, "```sh") // TestPlansPage has these
@@ -83,7 +83,7 @@ func withShippedPolicies(t testing.TB) func(*Config) {
 
 // TestPlansPage checks that the page shows the shipped file, and runs its script that syncs plans.
 func TestPlansPage(t *testing.T) {
-	sections := manualSections(t, "PLANS.md")
+	sections := manualSections(t, "how-to/plans.md")
 	block := func(heading, language string) string {
 		_, rest, _ := strings.Cut(sections[heading], "```"+language+"\n")
 		text, _, _ := strings.Cut(rest, "```")
@@ -118,7 +118,7 @@ func TestPlansPage(t *testing.T) {
 // TestManualHasEveryCommand checks that each CL. command has a section with its syntax and an example.
 func TestManualHasEveryCommand(t *testing.T) {
 	var documented, served []string
-	for heading, text := range manualSections(t, "COMMANDS.md") {
+	for heading, text := range manualSections(t, "reference/commands.md") {
 		if !strings.HasPrefix(heading, "CL.") {
 			continue
 		}

@@ -3,7 +3,7 @@
 // A node begins as the only one of a cluster of its own. Its map is in a file, which has each change before anybody is told of it.
 //
 // When nodes meet, their map becomes the state of a log that they share. The log is hashicorp/raft's, which has each entry agreed on by a
-// majority of the voters; docs/decisions/0011-raft.md says why. Whichever node is asked for a change passes it on to the leader, and
+// majority of the voters; docs/dev/decisions/0011-raft.md says why. Whichever node is asked for a change passes it on to the leader, and
 // answers when it has the entry itself. The leader also decides who votes.
 //
 // Nodes reach each other over the ports of the clients: package server opens the connections, and this one says what they carry.

@@ -12,7 +12,7 @@ import (
 )
 
 // A transport is raft's network transport, with what this package needs beyond it. The reasons are in
-// docs/decisions/0011-raft.md.
+// docs/dev/decisions/0011-raft.md.
 type transport struct {
 	*raft.NetworkTransport
 	ctx  context.Context           // ends with the group

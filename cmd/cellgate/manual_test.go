@@ -9,8 +9,8 @@ import (
 
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
-		"CELLGATE-RULES.md": "ok: 7 rules in 4 domains\n", "CELLGATE-ALGORITHMS.md": "ok: 2 rules in 1 domain\n",
-		"CELLGATE-POLICIES.md": "ok: 2 rules in 1 domain\n",
+		"reference/cellgate-rules.md": "ok: 7 rules in 4 domains\n", "reference/cellgate-algorithms.md": "ok: 2 rules in 1 domain\n",
+		"how-to/budgets.md": "ok: 2 rules in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
 	}
@@ -38,7 +38,7 @@ func checkExamples(t *testing.T, name, validated string) {
 }
 
 func TestPreflightExemptionInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/CELLGATE-RULES.md")
+	page, err := os.ReadFile("../../docs/reference/cellgate-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ var cellserver = house{
 	},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
-		"docs/console.png":   "the picture in docs/MONITORING.md, by make screenshot",
+		"docs/console.png":   "the picture in docs/operate/monitoring.md, by make screenshot",
 
 		"internal/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
 		"internal/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",

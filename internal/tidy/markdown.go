@@ -10,7 +10,7 @@ import (
 )
 
 // compatibilityPath is the document that says where cellserver agrees with redis-cell and Redis, and where it does not.
-const compatibilityPath = "docs/COMPATIBILITY.md"
+const compatibilityPath = "docs/dev/compatibility.md"
 
 var (
 	claimID     = regexp.MustCompile(`^[A-Z]+-[0-9]+$`)

@@ -14,8 +14,8 @@ var soundTree = map[string]string{
 	".gitignore":            "*.out\n/c\ntarget/\n",
 	"c":                     "\x00ignored",
 	"docs/target/a.bin":     "\x00ignored with its folder",
-	"README.md":             "See [the claims](docs/COMPATIBILITY.md), [docs](docs) and [Go](https://go.dev).\n",
-	"docs/COMPATIBILITY.md": "| ID | claim | test |\n| --- | --- | --- |\n| C-1 | a \\| b | `TestClaim/sub` |\n",
+	"README.md":             "See [the claims](docs/dev/compatibility.md), [docs](docs) and [Go](https://go.dev).\n",
+	"docs/dev/compatibility.md": "| ID | claim | test |\n| --- | --- | --- |\n| C-1 | a \\| b | `TestClaim/sub` |\n",
 	"cmd/c/main.go":         docOf("c is a command.") + "package main\n\nimport (\n\t\"fmt\"\n\n\t\"example.org/m/server\"\n)\n\nfunc main() { fmt.Println(server.Name) }\n",
 	"server/doc.go":         docOf("Package server serves.") + "package server\n",
 	"server/server.go":      "package server\n\nimport _ \"example.org/m/engine\"\n\n// Name is one.\nconst Name = \"s\"\n",
@@ -169,17 +169,17 @@ var commentCases = []ruleCase{
 }
 
 var documentCases = []ruleCase{
-	{name: "no document of claims", files: map[string]string{"docs/COMPATIBILITY.md": "", "README.md": "-\n", "docs/x": "-\n"},
-		want: []string{"compat docs/COMPATIBILITY.md"}},
-	{name: "document without claims", files: map[string]string{"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n"},
-		want: []string{"compat docs/COMPATIBILITY.md"}},
-	{name: "bad claims", files: map[string]string{"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n" +
+	{name: "no document of claims", files: map[string]string{"docs/dev/compatibility.md": "", "README.md": "-\n", "docs/x": "-\n"},
+		want: []string{"compat docs/dev/compatibility.md"}},
+	{name: "document without claims", files: map[string]string{"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n"},
+		want: []string{"compat docs/dev/compatibility.md"}},
+	{name: "bad claims", files: map[string]string{"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n" +
 		"| C-1 | `TestClaim` |\n| C-1 | `TestClaim` |\n| no ID | `TestClaim` |\n| C-2 | `TestNone/sub` |\n| C-3 | TestClaim |\n"},
-		want: []string{"compat docs/COMPATIBILITY.md:4", "compat docs/COMPATIBILITY.md:5", "compat docs/COMPATIBILITY.md:6", "compat docs/COMPATIBILITY.md:7"}},
+		want: []string{"compat docs/dev/compatibility.md:4", "compat docs/dev/compatibility.md:5", "compat docs/dev/compatibility.md:6", "compat docs/dev/compatibility.md:7"}},
 	{name: "claims that name benchmarks", files: map[string]string{
 		"gcra/a_test.go":        source("func BenchmarkClaim() {}"),
-		"docs/COMPATIBILITY.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
-		want: []string{"compat docs/COMPATIBILITY.md:4"}},
+		"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
+		want: []string{"compat docs/dev/compatibility.md:4"}},
 	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n[h](#the-clcheck-reply)\n## The `CL.CHECK` reply\n"},
 		want: []string{"links docs/x.md:1", "links docs/x.md:7", "links docs/x.md:8"}},
 }

@@ -1,4 +1,4 @@
-// The packed package, installed outside the checkout, and the examples of docs/NODE.md.
+// The packed package, installed outside the checkout, and the examples of docs/start/node.md.
 import assert from 'node:assert/strict'
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { folder, freePort, inTurn, PATIENT, policies, request, root, run, startProcess, startServer } from './harness.mjs'
 
 const source = join(root, 'clients/node')
-const page = readFileSync(join(root, 'docs/NODE.md'), 'utf8')
+const page = readFileSync(join(root, 'docs/start/node.md'), 'utf8')
 const examples = [...page.matchAll(/```js\n(.*?)```/gs)].map(match => match[1])
 
 async function install() {
@@ -15,7 +15,7 @@ async function install() {
   cpSync(source, copy, { recursive: true, filter: path => path !== join(source, 'node_modules') })
   await npm(copy, 'pkg', 'delete', 'scripts')
   const tarball = (await npm(copy, 'pack', '--silent')).stdout.trim()
-  assert.ok(page.includes(`npm install ./${tarball}`), `docs/NODE.md does not name ${tarball}`)
+  assert.ok(page.includes(`npm install ./${tarball}`), `docs/start/node.md does not name ${tarball}`)
   writeFileSync(join(app, 'package.json'), '{}')
   await npm(app, 'install', '--prefer-offline', join(copy, tarball))
   for (const name of ['express', 'fastify', 'hono', '@hono/node-server', '@types/express', '@types/node']) {

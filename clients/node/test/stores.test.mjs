@@ -18,7 +18,7 @@ describe('stores', { concurrency: true }, () => {
   })
 
   test('the ACL user of the manual', async t => {
-    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/NODE.md'), 'utf8')
+    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/start/node.md'), 'utf8')
     const [forRules, forPolicies] = [...page.matchAll(/`(~\S+ \+cl\.[^`]*)`/g)].map(match => match[1].split(' '))
     for (const [user, permissions, one, several] of [
       ['rules', forRules, limit, [limit, { ...limit, name: 'other' }]], ['policies', forPolicies, 'api', ['api', 'login']],

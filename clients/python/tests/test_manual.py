@@ -1,4 +1,4 @@
-"""Runs the examples of docs/PYTHON.md, with the wheel and outside the checkout."""
+"""Runs the examples of docs/start/python.md, with the wheel and outside the checkout."""
 
 import re
 import subprocess
@@ -9,7 +9,7 @@ from servers import LONG, ROOT
 
 import cellserver
 
-PAGE = (ROOT / "docs/PYTHON.md").read_text()
+PAGE = (ROOT / "docs/start/python.md").read_text()
 EXAMPLES = {
     name: (command, code)
     for name, command, code in re.findall(r"```python\n# (\w+\.py):? ?(.*?)\n(.*?)```", PAGE, re.S)

@@ -23,7 +23,7 @@ def left(limiter, key, *limits):
 
 def add_documented_user(server):
     paragraph = (
-        (ROOT / "docs/PYTHON.md").read_text().partition("An ACL user")[2].partition("\n\n")[0]
+        (ROOT / "docs/start/python.md").read_text().partition("An ACL user")[2].partition("\n\n")[0]
     )
     rules = " ".join(re.findall("`(.*?)`", paragraph)).split()
     server.call("ACL", "SETUSER", "app", "on", ">p@ss/", "~id", *rules)

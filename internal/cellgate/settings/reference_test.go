@@ -125,7 +125,7 @@ func TestEnvoyGateway(t *testing.T) {
 }
 
 func TestPageIsInStep(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/CELLGATE-SETTINGS.md")
+	page, err := os.ReadFile("../../../docs/reference/cellgate-settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
