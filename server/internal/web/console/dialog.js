@@ -13,7 +13,9 @@ function announce(text) {
 // openDialog asks before it calls act with the form's values. The dialog stays until act has ended,
 // and shows its error. What act returns is announced. Without act, the dialog only informs.
 export function openDialog({ title, body, verb, isDestructive = false, act }) {
-  if (document.querySelector("dialog")) return;
+  const previous = document.querySelector("dialog");
+  if (previous?.open) return;
+  previous?.remove(); // it has closed, but the event that removes it is still to come
   const error = el("p", { id: "dialog-error", class: "bad", role: "alert" });
   const cancel = button(act ? "Cancel" : "Close", () => dialog.close(), { id: "cancel", autofocus: isDestructive && "" });
   const confirm = el("button", { id: "confirm", class: isDestructive ? "primary danger" : "primary" }, verb);
