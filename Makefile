@@ -39,7 +39,7 @@ fuzz:
 bench:
 	go test -run '^$$' -bench . ./...
 
-# The figures and the plot of docs/performance.md, which says what they need.
+# The figures of docs/performance.md and docs/dev/performance, whose README.md says what they need.
 compare:
 	go run ./bench/compare
 	go run ./bench/compare deployed
