@@ -143,7 +143,8 @@ func TestRedisAgreesOnLanguage(t *testing.T) {
 	}
 }
 
-// TestLanguageDifferences checks what docs/reference/scripting.md lists. The comments have Redis 7.0's values.
+// TestLanguageDifferences checks what docs/reference/scripting.md and docs/dev/compatibility.md list.
+// The comments have Redis 7.0's values.
 func TestLanguageDifferences(t *testing.T) {
 	r := New(Options{})
 	for _, c := range []languageCase{
