@@ -43,7 +43,7 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 
 // TestManualExamples runs each example on a new server and compares the replies.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"reference/commands.md", "how-to/plans.md"} {
+	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/regions.md"} {
 		for heading, text := range manualSections(t, page) {
 			examples := manualExample.FindAllStringSubmatch(text, -1)
 			others := strings.Count(text, "```conf") + strings.Count(text, "```sh") // TestPlansPage has these
