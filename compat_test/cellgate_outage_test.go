@@ -9,7 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// cellgateUser is the ACL user that docs/start/proxy.md asks for.
+// cellgateUser is the ACL user that docs/operate/cellgate.md asks for.
 const cellgateUser = "~gate:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +ping"
 
 const budgetRules = `domain: api

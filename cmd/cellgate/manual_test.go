@@ -9,14 +9,15 @@ import (
 
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
-		"reference/cellgate-rules.md": "ok: 7 rules in 4 domains\n", "reference/cellgate-algorithms.md": "ok: 2 rules in 1 domain\n",
-		"how-to/budgets.md": "ok: 2 rules in 1 domain\n",
+		"reference/cellgate-rules.md": "ok: 8 rules in 4 domains\n",
+		"how-to/budgets.md":           "ok: 1 rule in 1 domain\n",
+		"start/proxy.md":              "ok: 1 rule in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
 	}
 }
 
-// checkExamples validates the rule files of a page, and runs its first command on them.
+// checkExamples validates the rule files of a page, and runs the commands whose output it shows.
 func checkExamples(t *testing.T, name, validated string) {
 	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
@@ -28,8 +29,11 @@ func checkExamples(t *testing.T, name, validated string) {
 			t.Fatal(err)
 		}
 	}
-	session := regexp.MustCompile("(?s)\\$ cellgate ([^\n]*)\n(.*?)```").FindStringSubmatch(string(page))
-	for command, want := range map[string]string{"validate --strict .": validated, session[1]: session[2]} {
+	outputs := map[string]string{"validate --strict .": validated}
+	for _, session := range regexp.MustCompile("(?s)\\$ cellgate ([^\n]*)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		outputs[session[1]] = session[2]
+	}
+	for command, want := range outputs {
 		var out strings.Builder
 		if err := run(strings.Fields(command), nil, &out); err != nil || out.String() != want {
 			t.Errorf("cellgate %s: got %v and\n%s", command, err, &out)

@@ -1,5 +1,5 @@
-# Like budget.yaml, but the budget is the policy "tokens" of the store. So a plan, a raise or a block
-# that support gives a customer applies to the next request:
+# Like budget.yaml, but the budget is the policy "tokens" of the store. So a plan, an override or a
+# block that support gives a customer applies to the next request:
 #
 #     cellserver --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/budget-policy.yaml --store redis://127.0.0.1:6379

@@ -1,4 +1,5 @@
-# Rules to start from. The fourth request gets a 429:
+# Rules to start from. Run these commands in the directory that holds deploy/. The fourth request
+# gets a 429:
 #
 #     cellgate --rules deploy/cellgate/rules.yaml
 #     curl -i localhost:8080/check

@@ -1,7 +1,8 @@
 // Package rules turns rule files into limits and stored keys. It does no I/O, except to load time zones.
 //
 // The files are those of envoyproxy/ratelimit, with two additions: metadata.cellserver on a rule,
-// and a check section that makes descriptors from an HTTP request. docs/start/proxy.md describes both.
+// and a check section that makes descriptors from an HTTP request.
+// docs/reference/cellgate-rules.md describes both.
 //
 // [Parse] reads one file, and [Compile] joins files into a [Set], which is immutable. A descriptor
 // meets the rule that has as many levels as the descriptor has entries. At each level the exact
