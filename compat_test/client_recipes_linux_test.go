@@ -16,7 +16,7 @@ import (
 func TestFirstCallRecipe(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "start/redis-clients.md", "Clients", 1)[0])
+	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "start/redis-clients.md", "Limit requests", 1)[0])
 	runRecipe(t, program, start(t).address)
 }
 

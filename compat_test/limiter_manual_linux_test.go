@@ -58,8 +58,9 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	responses := codeBlocks(t, "reference/go-library.md", "Responses", 2)
-	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0], responses[1],
+	responses := codeBlocks(t, "reference/go-library.md", "Responses", 1)
+	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
+		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0],
 		regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(readme)[1])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(

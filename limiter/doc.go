@@ -27,6 +27,6 @@
 // [Limit.Lease] and [Limit.Split] take load off a single busy key.
 //
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
-// docs/reference/go-library.md in the repository says how to choose a failure mode, and how many extra calls
-// each mechanism can admit. docs/reference/go-algorithms.md compares the algorithms.
+// In the repository, docs/how-to/outages.md says how to choose a failure mode, and
+// docs/reference/go-library.md how many extra calls each mechanism can admit.
 package limiter

@@ -43,22 +43,23 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 
 // TestManualExamples runs each example on a new server and compares the replies.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/regions.md"} {
-		for heading, text := range manualSections(t, page) {
+	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/regions.md", "how-to/logins.md"} {
+		sections := manualSections(t, page)
+		for heading, text := range sections {
 			examples := manualExample.FindAllStringSubmatch(text, -1)
 			others := strings.Count(text, "```conf") + strings.Count(text, "```sh") // TestPlansPage has these
 			if strings.Count(text, "```") != 2*(len(examples)+others) {
 				t.Errorf("%s: a fenced block is not an example that can be run", heading)
 			}
 			for _, example := range examples {
-				t.Run(heading, func(t *testing.T) { runExample(t, example[1]) })
+				t.Run(heading, func(t *testing.T) { runExample(t, example[1], withPoliciesOf(t, sections)) })
 			}
 		}
 	}
 }
 
-func runExample(t *testing.T, example string) {
-	c := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t)))
+func runExample(t *testing.T, example string, policies func(*Config)) {
+	c := dial(t, startFrozenServer(t, manualTime, policies))
 	for _, step := range strings.Split(example, "\n> ")[1:] {
 		call, reply, _ := strings.Cut(step, "\n")
 		want := strings.Join(strings.Fields(reply), " ")
@@ -71,6 +72,21 @@ func runExample(t *testing.T, example string) {
 			t.Errorf("%s\nserver: %s\nmanual: %s", call, got, want)
 		}
 	}
+}
+
+// withPoliciesOf loads the policy file that a page shows, or the shipped one if it shows none.
+func withPoliciesOf(t *testing.T, sections map[string]string) func(*Config) {
+	for _, text := range sections {
+		if _, rest, found := strings.Cut(text, "```conf\n"); found {
+			file, _, _ := strings.Cut(rest, "```")
+			path := filepath.Join(t.TempDir(), "policies.conf")
+			if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return func(c *Config) { c.PolicyFile = path }
+		}
+	}
+	return withShippedPolicies(t)
 }
 
 func withShippedPolicies(t testing.TB) func(*Config) {
