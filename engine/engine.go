@@ -45,6 +45,7 @@ type Engine struct {
 
 	stringSinks   []StringEffects // all sinks, as they are told of strings
 	stringPreload keyspace.Preload
+	besideStrings []*Key            // announced in a database that has strings
 	preloads      bool              // stringPreload has keys
 	text          []byte            // of the last value that was returned
 	change        limitstate.Change // of the last decision on a string
@@ -112,16 +113,15 @@ func (e *Engine) Announce(key *Key) {
 	}
 	key.place = e.preload.Add(e.databases[key.DB], key.Hash, key.Bytes)
 	if e.hasStrings(key.DB) {
-		e.AnnounceString(key)
+		e.besideStrings = append(e.besideStrings, key)
 	}
 }
 
 // Preload ends a run of Announce.
 func (e *Engine) Preload() {
 	e.preload.Run(e.now)
-	if e.preloads {
-		e.stringPreload.Run(e.stringClock())
-		e.preloads = false
+	if len(e.besideStrings) > 0 || e.preloads {
+		e.preloadStrings()
 	}
 }
 

@@ -48,11 +48,23 @@ func (e *Engine) PeekString(key *Key) []byte {
 func (e *Engine) AnnounceString(key *Key) {
 	if e.hasStrings(key.DB) {
 		if e.stringPreload.Full() {
-			e.Preload()
+			e.stringPreload.Run(e.stringClock())
 		}
 		e.stringPreload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
 		e.preloads = true
 	}
+}
+
+// preloadStrings is the second half of Preload. A key that has a TAT is not looked for among the strings.
+func (e *Engine) preloadStrings() {
+	for _, key := range e.besideStrings {
+		if !key.place.SeemsThere() {
+			e.AnnounceString(key)
+		}
+	}
+	clear(e.besideStrings)
+	e.stringPreload.Run(e.stringClock())
+	e.besideStrings, e.preloads = e.besideStrings[:0], false
 }
 
 // storeString stores a value that is not a TAT. The entry is what stringEntry returns for the key.

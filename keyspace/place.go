@@ -34,6 +34,9 @@ func (p *Place) expect(g *group, slot, keyBytes int) recordSpan {
 	return span
 }
 
+// SeemsThere reports whether the Preload that has just run has seen a slot that is likely the key's.
+func (p *Place) SeemsThere() bool { return p.likely.group != nil }
+
 // holds reports whether the slot has the key now, in a record that lies in one block. The place must
 // be up to date, so that an offset still means the same block.
 func (c *candidate) holds(key []byte) bool {

@@ -36,8 +36,8 @@ type call struct {
 	command *operation       // nil if the command is refused, with err as the reply
 	key     engine.Key       // the first key
 	args    [][]byte         // all words; nil for a usual CL.MTHROTTLE; not kept if the command has a decide function
-	several []engine.Request // of CL.MTHROTTLE, CL.MPROBE, and CL.CHECK and CL.CHARGE in a batch; otherwise nil
-	check   *policycmd.Check // of the last two, if several is set
+	several []engine.Request // of CL.MTHROTTLE and CL.MPROBE; otherwise nil
+	check   *policycmd.Check // of CL.CHECK and CL.CHARGE in a batch; otherwise nil
 	shard   int
 	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
 

@@ -10,14 +10,15 @@ import (
 
 // This file connects package policycmd to loops and batches.
 
+// keysOfIdentity is how many keys a command on an identity counts as in its batch: the assignments and
+// two counters. Being more than one, it also makes replicas apply the command's changes at once.
+const keysOfIdentity = 3
+
 // onIdentity makes the handler of a command whose key is an identity.
 func onIdentity(answer func(*policycmd.Service, policycmd.Call, *resp.Writer) error, arguments string) handler {
 	return handler{isOnIdentity: true, arguments: arguments, keyed: func(s *Server, c *call, w *resp.Writer) {
-		call, start := policycmd.Call{Key: c.key, Args: c.args}, len(w.Buf)
-		if c.several != nil {
-			call.Prepared = c.check
-		}
-		if err := answer(s.policies, call, w); err != nil {
+		start := len(w.Buf)
+		if err := answer(s.policies, policycmd.Call{Key: c.key, Args: c.args, Prepared: c.check}, w); err != nil {
 			w.Buf = w.Buf[:start]
 			w.Error(err.Error())
 		}
@@ -27,13 +28,12 @@ func onIdentity(answer func(*policycmd.Service, policycmd.Call, *resp.Writer) er
 // prepared lets a batch preload the keys of CL.CHECK or CL.CHARGE.
 func (h handler) prepared(mayRefund bool) handler {
 	h.parse = func(s *Server, b *batch, c *call) error {
-		c.check = b.checks.Add()
-		if err := s.policies.Prepare(c.check, c.key.DB, c.args, mayRefund); err != nil {
-			return err
+		check := b.checks.Add()
+		err := s.policies.Prepare(check, &c.key, c.args, mayRefund)
+		if err == nil {
+			c.check = check
 		}
-		c.several = c.check.Requests
-		b.furtherKeys += len(c.several)
-		return nil
+		return err
 	}
 	return h
 }

@@ -72,13 +72,16 @@ func (l *loop) executeOwn(b *batch, calls []call) {
 		}
 		switch c := &calls[i]; {
 		case c.shard != l.index:
+		case c.check != nil:
+			l.server.policies.Announce(c.check)
 		case c.several == nil:
 			e.Announce(&c.key)
 		default:
-			c.announceAll(e)
+			announceAll(e, c.several)
 		}
 	}
 	e.Preload()
+	l.server.policies.Preload(l.index)
 	for i := range calls {
 		c := &calls[i]
 		switch {
@@ -171,13 +174,17 @@ func (l *loop) executeParcel(p *parcel, of *loop) {
 			if again {
 				p.batch.judgeAgain(l.server, c)
 			}
-			if c.several == nil {
+			switch {
+			case c.check != nil:
+				l.server.policies.Announce(c.check)
+			case c.several == nil:
 				e.Announce(&c.key)
-			} else {
-				c.announceAll(e)
+			default:
+				announceAll(e, c.several)
 			}
 		}
 		e.Preload()
+		l.server.policies.Preload(of.index)
 		for _, c := range calls {
 			c.reply = l.apply(c, e, c.conn.version, c.freshReply())
 		}

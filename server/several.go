@@ -21,14 +21,10 @@ const (
 	keptRequests = usualLimits * batchCalls
 )
 
-// announceAll makes the engine preload the memory that looking up the call's keys needs.
-func (c *call) announceAll(e *engine.Engine) {
-	if c.command.isOnIdentity {
-		c.check.Announce(e)
-		return
-	}
-	for i := range c.several {
-		e.Announce(&c.several[i].Key)
+// announceAll makes the engine preload the memory that looking up the keys needs.
+func announceAll(e *engine.Engine, requests []engine.Request) {
+	for i := range requests {
+		e.Announce(&requests[i].Key)
 	}
 }
 
@@ -62,7 +58,7 @@ func (b *batch) forgetRequests() {
 	}
 	b.checks.Reset()
 	for i := range b.calls {
-		b.calls[i].several = nil
+		b.calls[i].several, b.calls[i].check = nil, nil
 	}
 	if cap(b.requests) > keptRequests {
 		b.requests = nil

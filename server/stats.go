@@ -133,8 +133,8 @@ func (c *call) keys() int {
 	if c.several != nil && c.args == nil {
 		return len(c.several)
 	}
-	if c.command.isOnIdentity { // more than one even before its limits are known, so that its changes are replicated as one
-		return 2 + len(c.several)
+	if c.command.isOnIdentity {
+		return keysOfIdentity
 	}
 	k := &c.command.Keys
 	return (k.End(len(c.args)) - k.First + k.Step - 1) / k.Step

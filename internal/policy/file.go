@@ -193,6 +193,7 @@ func (f *file) complete(p *Policy) error {
 		}
 		p.plans[name] = limits
 	}
+	p.findMemory()
 	return nil
 }
 

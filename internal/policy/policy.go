@@ -3,9 +3,11 @@ package policy
 import (
 	"strings"
 	"time"
+	"unsafe"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/prefetch"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -30,42 +32,62 @@ type Name struct{ Policy, Limit string }
 
 // A Policy is a list of limits, and the plans that vary it.
 type Policy struct {
-	Name   string
 	Limits []*Limit // without a plan; there is at least one
 	// BanSuffix follows an identity's prefix in the key of a ban; "" if no plan has a limit that bans.
 	BanSuffix string
+	memory    []unsafe.Pointer // the cache lines that a decision by Limits reads
 
+	Name  string
 	plans map[string][]*Limit // each with the limits that it inherits
 	lines []*Limit            // of the policy and of all its plans
 	names int                 // that the lines have
 }
 
-// A Limit is one line of the file, or an override of one.
-type Limit struct {
-	Policy, Plan, Name string
-	Rule               notation.Rule
-	Ban                time.Duration // 0: a refusal bans nobody
-	Shadow             bool
-	Fail               string // local, open or closed
-	IsOverride         bool
+// Prefetch begins to load what a decision by the policy's own limits will read. Among many policies,
+// and beside a large table, it is seldom in the processor's cache.
+func (p *Policy) Prefetch() { prefetch.All(p.memory) }
 
-	// These follow from the fields above.
-	Arguments gcra.Limit // Rule, as the engine takes it
-	KeySuffix string     // follows an identity's prefix in the key of its counter
-	Reply     []byte     // Policy, Name, Rule and Fail, as four strings of RESP
-	Index     int        // in Set.Names
+// findMemory lists the cache lines for Prefetch.
+func (p *Policy) findMemory() {
+	add := func(start unsafe.Pointer, size int) {
+		const lineBytes = 64
+		for at := 0; at < size; at += lineBytes - int((uintptr(start)+uintptr(at))%lineBytes) {
+			p.memory = append(p.memory, unsafe.Add(start, at))
+		}
+	}
+	add(unsafe.Pointer(&p.Limits[0]), 1)
+	for _, l := range p.Limits {
+		add(unsafe.Pointer(l), int(unsafe.Offsetof(l.Policy)))
+		add(unsafe.Pointer(unsafe.StringData(l.KeySuffix)), len(l.KeySuffix)+len(l.Reply))
+	}
 }
 
-// complete sets the fields that follow from the rule.
+// A Limit is one line of the file, or an override of one. What a decision reads comes first.
+type Limit struct {
+	Ban        time.Duration // 0: a refusal bans nobody
+	Shadow     bool
+	IsOverride bool
+	Index      int        // in Set.Names
+	Arguments  gcra.Limit // Rule, as the engine takes it
+	KeySuffix  string     // follows an identity's prefix in the key of its counter
+	Reply      string     // Policy, Name, Rule and Fail, as four strings of RESP
+
+	Policy, Plan, Name string
+	Rule               notation.Rule
+	Fail               string // local, open or closed
+}
+
+// complete sets the fields that follow from the rule. KeySuffix and Reply are one piece of memory.
 func (l *Limit) complete() {
 	l.Arguments = l.Rule.Limit()
 	l.Arguments.SolePeriod = true
-	l.KeySuffix = ":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule)
-	var w resp.Writer
+	w := resp.Writer{Buf: []byte(":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule))}
+	suffixBytes := len(w.Buf)
 	for _, field := range []string{l.Policy, l.Name, l.Rule.String(), l.Fail} {
 		w.BulkString(field)
 	}
-	l.Reply = w.Buf
+	both := string(w.Buf)
+	l.KeySuffix, l.Reply = both[:suffixBytes], both[suffixBytes:]
 }
 
 // String returns the limit as a canonical line of the file.

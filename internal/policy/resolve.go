@@ -73,7 +73,7 @@ const maxOverrides = 4096
 
 // Choose returns the limits for an identity whose call has named calledPlan, which may be empty. An
 // override comes before the assigned plan, that before the called one, and that before the policy.
-// The result is valid until the next call. r may be nil if there are no assignments.
+// The result is valid until the next call.
 func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments) (c Choice) {
 	if a := as.Find(PlanSubject); a != nil {
 		if c.Limits = p.Plan(a.Value); c.Limits != nil {

@@ -83,7 +83,7 @@ var cellserver = house{
 
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
-		"internal/policy":     {row: 3, only: []string{"gcra", "resp", "internal/notation", "internal/limitstate", "internal/slot", "internal/textfile"}},
+		"internal/policy":     {row: 3, only: []string{"gcra", "resp", "internal/notation", "internal/limitstate", "internal/slot", "internal/textfile", "internal/prefetch"}},
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},

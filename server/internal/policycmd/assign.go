@@ -68,7 +68,7 @@ func (s *Service) Unassign(call Call, out *resp.Writer) error {
 // command adds nothing to the AOF.
 func (s *Service) change(e *engine.Engine, w *worker, call Call, edit func(policy.Assignments) policy.Assignments) (changed bool, err error) {
 	key := s.shards.Key(call.Key.DB, policy.AppendPrefix(nil, call.Args[1]))
-	as, err := w.readAssignments(e, &key)
+	as, err := w.decode(e.PeekString(&key), e)
 	if err != nil {
 		return false, err
 	}
@@ -202,7 +202,7 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 // which stay valid, and a part for each policy that the call names, or for all if it names none.
 func (s *Service) openEach(e *engine.Engine, w *worker, call Call) (as policy.Assignments, parts []part, err error) {
 	c := &w.check
-	s.begin(c, call.Key.DB, call.Args[1])
+	s.begin(c, &call.Key, call.Args[1])
 	for _, word := range call.Args[2:] {
 		if err := s.addPart(c, word, 1); err != nil {
 			return nil, nil, err

@@ -19,26 +19,40 @@ const (
 
 var resultNames = [results]string{"allowed", "refused", "shadow", "banned"}
 
-// counters are those of one limit, by shard. Each shard has a cache line of its own.
-type counters []struct {
-	of [results]atomic.Uint64
-	_  [cacheLineBytes - 8*results]byte
-}
+// counters are those of one limit on one shard.
+type counters [results]atomic.Uint64
 
-// countersFor returns the counters for a new file. A limit that stays keeps its own.
-func (s *Service) countersFor(set *policy.Set) []counters {
-	old := s.current.Load()
-	byName := make(map[policy.Name]counters, len(old.Names))
-	for i, name := range old.Names {
-		byName[name] = old.counters[i]
-	}
-	all := make([]counters, len(set.Names))
-	for i, name := range set.Names {
-		if all[i] = byName[name]; all[i] == nil {
-			all[i] = make(counters, len(s.workers))
+// sums adds up a limit's counters over the shards.
+func (f *loaded) sums(index int) (sums [results]uint64) {
+	for _, ofShard := range f.counters {
+		for r := range sums {
+			sums[r] += ofShard[index][r].Load()
 		}
 	}
-	return all
+	return sums
+}
+
+// replace puts a new file in use. A limit that stays keeps its counts, less the calls that are under way.
+func (s *Service) replace(set *policy.Set) {
+	next := &loaded{set, make([][]counters, len(s.workers))}
+	for shard := range next.counters {
+		next.counters[shard] = make([]counters, len(set.Names))
+	}
+	indexes := make(map[policy.Name]int, len(set.Names))
+	for i, name := range set.Names {
+		indexes[name] = i
+	}
+	s.counting.Lock() // so that no reader sees a count fall
+	defer s.counting.Unlock()
+	old := s.current.Load()
+	for i, name := range old.Names {
+		if index, stays := indexes[name]; stays {
+			for r, sum := range old.sums(i) {
+				next.counters[0][index][r].Store(sum)
+			}
+		}
+	}
+	s.current.Store(next)
 }
 
 // Status is what INFO and the metrics tell of policies.
@@ -63,16 +77,14 @@ func (s *Service) Status() Status {
 
 // EachCount tells how often each result has occurred, for the limits that have had any call.
 func (s *Service) EachCount(tell func(name policy.Name, result string, count uint64)) {
-	set := s.current.Load()
-	for i, byShard := range set.counters {
-		var sums [results]uint64
-		for shard := range byShard {
-			for r := range sums {
-				sums[r] += byShard[shard].of[r].Load()
+	s.counting.Lock()
+	defer s.counting.Unlock()
+	file := s.current.Load()
+	for i, name := range file.Names {
+		if sums := file.sums(i); sums != [results]uint64{} {
+			for r, sum := range sums {
+				tell(name, resultNames[r], sum)
 			}
-		}
-		for r := 0; sums != [results]uint64{} && r < len(sums); r++ {
-			tell(set.Names[i], resultNames[r], sums[r])
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (s *Service) Check(call Call, out *resp.Writer) error {
 	}
 	for i := range c.limits {
 		l, d := &c.limits[i], &w.decisions[i]
-		counts := &c.file.counters[l.Index][w.index].of
+		counts := &c.file.counters[c.shard][l.Index]
 		switch {
 		case v.status == statusBarred:
 			if c.parts[l.part].banEnd != 0 && !v.blocked && i == v.decisive {
@@ -60,11 +60,11 @@ func (s *Service) Check(call Call, out *resp.Writer) error {
 			counts[resultShadow].Add(1)
 		case d.Limited:
 			counts[resultRefused].Add(1)
-			e.CarryOut(&c.Requests[i], d)
+			e.CarryOut(&c.requests[i], d)
 			v.ban(e, &c.parts[l.part], l.Limit)
 		case v.status == statusAllowed:
 			counts[resultAllowed].Add(1)
-			e.CarryOut(&c.Requests[i], d)
+			e.CarryOut(&c.requests[i], d)
 		}
 	}
 	c.writeReply(out, &v, w.decisions)
@@ -84,16 +84,16 @@ func (v *verdict) ban(e *engine.Engine, p *part, l *policy.Limit) {
 func (s *Service) Charge(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
 	c, v, err := s.open(e, w, call, true)
-	for i := 0; err == nil && i < len(c.Requests); i++ { // a key of another type must fail the call before any is charged
-		r := &c.Requests[i]
+	for i := 0; err == nil && i < len(c.requests); i++ { // a key of another type must fail the call before any is charged
+		r := &c.requests[i]
 		err = e.Probe(&r.Key, &r.Limit, 0, &w.decisions[i])
 	}
 	if err != nil {
 		return err
 	}
-	for i := range c.Requests {
+	for i := range c.requests {
 		// Only a debt too large to record fails now. It must not be free, so most of what fits is charged.
-		r := &c.Requests[i]
+		r := &c.requests[i]
 		for e.Debit(&r.Key, &r.Limit, r.Quantity, &w.decisions[i]) != nil && r.Quantity != 0 {
 			r.Quantity /= 2
 		}
@@ -107,19 +107,16 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 func (s *Service) open(e *engine.Engine, w *worker, call Call, mayRefund bool) (c *Check, v verdict, err error) {
 	if c = call.Prepared; c == nil {
 		c = &w.check
-		if err = s.Prepare(c, call.Key.DB, call.Args, mayRefund); err != nil {
+		if err = s.Prepare(c, &call.Key, call.Args, mayRefund); err != nil {
 			return nil, v, err
 		}
 	}
-	as, err := w.readAssignments(e, &c.key)
-	if err == nil && len(as) > 0 {
-		err = s.choose(c, &w.resolver, as)
-	}
+	as, err := s.resolve(e, w, c)
 	if err != nil {
 		return nil, v, err
 	}
 	if isExempt(as) {
-		c.parts, c.limits, c.Requests = c.parts[:0], c.limits[:0], c.Requests[:0]
+		c.parts, c.limits, c.requests = c.parts[:0], c.limits[:0], c.requests[:0]
 	}
 	if slices.ContainsFunc(c.parts, func(p part) bool { return p.unknown }) {
 		w.unknown.Add(1)
@@ -173,17 +170,17 @@ func (c *Check) banningLimit(part int) int {
 // is refused where one of 1 would be.
 func (w *worker) probe(e *engine.Engine, c *Check, v *verdict) error {
 	passes := v.status == statusAllowed
-	for i := range c.Requests {
-		r, d := &c.Requests[i], &w.decisions[i]
+	for i := range c.requests {
+		r, d := &c.requests[i], &w.decisions[i]
 		r.Quantity = max(1, r.Quantity)
 		if err := e.Decide(r, d); err != nil {
 			return err
 		}
 		passes = passes && (!d.Limited || c.limits[i].Shadow)
 	}
-	for i := range c.Requests {
+	for i := range c.requests {
 		if !passes || c.parts[c.limits[i].part].quantity == 0 {
-			e.Refuse(&c.Requests[i], &w.decisions[i])
+			e.Refuse(&c.requests[i], &w.decisions[i])
 		}
 	}
 	w.conclude(c, v)

@@ -4,7 +4,7 @@
 //
 // All keys of an identity have one hash tag, so a command runs on one shard, and is atomic there.
 //
-// CL.CHECK takes two steps, so that a batch can preload its keys. Prepare needs no shard, and assumes
-// that the identity has no assignments, as most have none. The decision looks that up, and chooses the
-// limits again if it was wrong.
+// In a batch, CL.CHECK takes steps, so that the calls wait for memory together. Prepare parses it, and
+// needs no shard. Announce preloads the identity's assignments. Preload chooses the limits by them, and
+// preloads their counters. The decision chooses again only if the assignments have changed meanwhile.
 package policycmd

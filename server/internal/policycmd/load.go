@@ -16,7 +16,7 @@ const errNoFile = argv.ReplyError("ERR the server has no policy-file")
 // loaded is a policy file with its counters. It never changes, so a call goes by one file throughout.
 type loaded struct {
 	*policy.Set
-	counters []counters // by policy.Limit.Index
+	counters [][]counters // by shard and policy.Limit.Index
 }
 
 // A fileState tells a changed file without reading it. info is nil for a file that is not there.
@@ -43,7 +43,7 @@ func (s *Service) load() error {
 	if s.loadFailed.Store(err != nil); err != nil {
 		return err
 	}
-	s.current.Store(&loaded{set, s.countersFor(set)})
+	s.replace(set)
 	for _, warning := range set.Warnings {
 		s.log.Warning("%s", warning)
 	}

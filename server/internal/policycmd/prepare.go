@@ -2,6 +2,7 @@ package policycmd
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -21,10 +22,14 @@ type Check struct {
 	file  *loaded
 	parts []part
 	key   engine.Key // of the identity's assignments
+	shard int
+
+	isChosen  bool
+	chosenFor []byte // the stored assignments by which the limits below were chosen
 
 	// These have an element for each limit of all parts.
 	limits   []chosen
-	Requests []engine.Request
+	requests []engine.Request
 
 	keyBytes []byte
 }
@@ -48,12 +53,12 @@ type chosen struct {
 }
 
 // Prepare parses the words of CL.CHECK or CL.CHARGE, which must stay valid until the reply. It needs
-// no shard. An error is the reply.
-func (s *Service) Prepare(c *Check, db int, args [][]byte, mayRefund bool) error {
+// no shard; key is as in Call. An error is the reply.
+func (s *Service) Prepare(c *Check, key *engine.Key, args [][]byte, mayRefund bool) error {
 	if len(args)%2 != 0 {
 		return errPairs
 	}
-	s.begin(c, db, args[1])
+	s.begin(c, key, args[1])
 	for pairs := args[2:]; len(pairs) > 0; pairs = pairs[2:] {
 		quantity, isInteger := resp.ParseInt(pairs[1])
 		switch {
@@ -66,14 +71,14 @@ func (s *Service) Prepare(c *Check, db int, args [][]byte, mayRefund bool) error
 			return err
 		}
 	}
-	return s.choose(c, nil, nil)
+	return nil
 }
 
 // begin makes c a call on an identity, without a policy yet.
-func (s *Service) begin(c *Check, db int, id []byte) {
-	c.file, c.parts = s.current.Load(), c.parts[:0]
+func (s *Service) begin(c *Check, key *engine.Key, id []byte) {
+	c.file, c.parts, c.shard, c.isChosen = s.current.Load(), c.parts[:0], s.shards.OfHash(key.Hash), false
 	c.keyBytes = policy.AppendPrefix(c.keyBytes[:0], id)
-	c.key = s.shards.Key(db, c.keyBytes)
+	c.key = s.shards.Key(key.DB, c.keyBytes)
 }
 
 // addPart adds policy or policy:plan to the call.
@@ -98,9 +103,9 @@ func (s *Service) addPart(c *Check, word []byte, quantity int64) error {
 	return nil
 }
 
-// choose finds the limits of all parts, and their keys. Without assignments it needs no resolver.
+// choose finds the limits of all parts, and their keys.
 func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignments) error {
-	c.limits, c.Requests, c.keyBytes = c.limits[:0], c.Requests[:0], c.keyBytes[:len(c.key.Bytes)]
+	c.limits, c.requests, c.keyBytes = c.limits[:0], c.requests[:0], c.keyBytes[:len(c.key.Bytes)]
 	for i := range c.parts {
 		p := &c.parts[i]
 		choice := resolver.Choose(c.file.Set, p.policy, p.plan, as)
@@ -109,7 +114,9 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		}
 		for _, l := range choice.Limits {
 			c.limits = append(c.limits, chosen{l, i, choice.PlanAssigned || l.IsOverride})
-			c.Requests = append(c.Requests, engine.Request{Key: s.keyOf(c, l.KeySuffix), Limit: l.Arguments, Quantity: p.quantity})
+			c.requests = slices.Grow(c.requests, 1)[:len(c.limits)] // filled in place, since a copy costs as much as the decision
+			r := &c.requests[len(c.requests)-1]
+			r.Key, r.Limit, r.Quantity = s.keyOf(c, l.KeySuffix), l.Arguments, p.quantity
 		}
 		if p.unknown = choice.Unknown; p.policy.BanSuffix != "" {
 			p.banKey = s.keyOf(c, p.policy.BanSuffix)
@@ -125,12 +132,45 @@ func (s *Service) keyOf(c *Check, suffix string) engine.Key {
 	return s.shards.Key(c.key.DB, c.keyBytes[start:])
 }
 
-// Announce makes the engine preload what a prepared call will look up.
-func (c *Check) Announce(e *engine.Engine) {
-	e.AnnounceString(&c.key)
-	for i := range c.Requests {
-		e.Announce(&c.Requests[i].Key)
+// Announce says that a prepared call will follow. The caller has its shard, and calls the engine's
+// Preload and then the Service's before it changes a key.
+func (s *Service) Announce(c *Check) {
+	w := &s.workers[c.shard]
+	w.announced = append(w.announced, c)
+	s.shards.At(c.shard).Engine().AnnounceString(&c.key)
+	for i := range c.parts {
+		c.parts[i].policy.Prefetch()
 	}
+}
+
+// Preload chooses the limits of the calls that were announced on a shard, and preloads their counters.
+func (s *Service) Preload(shard int) {
+	w := &s.workers[shard]
+	if len(w.announced) == 0 {
+		return
+	}
+	e := s.shards.At(shard).Engine()
+	for _, c := range w.announced {
+		if _, err := s.resolve(e, w, c); err == nil { // the call itself finds an error again
+			for i := range c.requests {
+				e.Announce(&c.requests[i].Key)
+			}
+		}
+	}
+	w.announced = w.announced[:0]
+	e.Preload()
+}
+
+// resolve returns the identity's assignments, and chooses the limits by them, unless that is done and no
+// command has changed them since.
+func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) (as policy.Assignments, err error) {
+	stored := e.PeekString(&c.key)
+	if as, err = w.decode(stored, e); err != nil || c.isChosen && bytes.Equal(stored, c.chosenFor) {
+		return as, err
+	}
+	err = s.choose(c, &w.resolver, as)
+	c.isChosen, c.chosenFor = err == nil, append(c.chosenFor[:0], stored...)
+	return as, err
 }
 
 // A Batch has the memory for the prepared calls of one batch.
@@ -157,7 +197,7 @@ func (b *Batch) IsEmpty() bool { return b.used == 0 }
 // Reset makes the memory ready for other calls.
 func (b *Batch) Reset() {
 	for _, c := range b.checks[:b.used] {
-		if clear(c.parts); cap(c.keyBytes) > keptKeyBytes { // parts point into a connection's input
+		if clear(c.parts); cap(c.keyBytes)+cap(c.chosenFor) > keptKeyBytes { // parts point into a connection's input
 			*c = Check{}
 		}
 	}

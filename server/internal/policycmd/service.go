@@ -25,12 +25,13 @@ type Service struct {
 	loading    sync.Mutex
 	seen       fileState // of the last load; guarded by loading
 	loadFailed atomic.Bool
+	counting   sync.Mutex // held to read the counters, and to carry them over to a new file
 }
 
 // A worker is the memory that commands use on one shard. Only the shard's holder may use it, except
 // that anyone may read the counters.
 type worker struct {
-	index       int
+	announced   []*Check
 	resolver    policy.Resolver
 	assignments policy.Assignments
 	decisions   []gcra.Decision
@@ -46,9 +47,6 @@ const cacheLineBytes = 64
 // New reads the policy file, unless path is empty.
 func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) {
 	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
-	for i := range s.workers {
-		s.workers[i].index = i
-	}
 	s.current.Store(&loaded{Set: new(policy.Set)})
 	if path == "" {
 		return s, nil
@@ -64,15 +62,16 @@ func (s *Service) on(key *engine.Key) (*engine.Engine, *worker) {
 
 const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else")
 
-// readAssignments returns those at the key that have not ended. They are valid until the engine
-// stores a string, and until the next call.
-func (w *worker) readAssignments(e *engine.Engine, key *engine.Key) (policy.Assignments, error) {
-	as, err := limitstate.DecodeAssignments(w.assignments[:0], e.PeekString(key), nowMillis(e))
-	if err != nil {
+// decode returns the stored assignments that have not ended. They are valid until the engine stores a
+// string, and until the next call.
+func (w *worker) decode(stored []byte, e *engine.Engine) (as policy.Assignments, err error) {
+	if stored == nil {
+		return nil, nil
+	}
+	if w.assignments, err = limitstate.DecodeAssignments(w.assignments[:0], stored, nowMillis(e)); err != nil {
 		return nil, errAssignments
 	}
-	w.assignments = as
-	return as, nil
+	return w.assignments, nil
 }
 
 const nanosPerMilli = 1_000_000

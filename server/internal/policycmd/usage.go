@@ -109,7 +109,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	out.BulkString("limits")
 	out.Array(len(c.limits))
 	for i, l := range c.limits {
-		r := &c.Requests[i]
+		r := &c.requests[i]
 		standing, _, err := e.Standing(&r.Key, &r.Limit)
 		if err != nil {
 			return err
