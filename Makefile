@@ -1,4 +1,4 @@
-# Shortcuts. All but compare, latency, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
+# Shortcuts. All but dist, compare, latency, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
 
 FUZZTIME ?= 1000000x
 
@@ -9,7 +9,7 @@ FUZZTIME ?= 1000000x
 build:
 	CGO_ENABLED=0 go build -o . ./cmd/cellserver ./cmd/cellgate
 
-# What a release consists of: archives for four systems, bills of materials and checksums.
+# What a release consists of: archives for four systems, the Python and Node packages, bills of materials and checksums.
 dist:
 	.ci/dist
 

@@ -12,7 +12,7 @@
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
 //	go run ./bench/compare algorithms                          # CPU and memory of each algorithm, about 7 minutes
-//	go run ./bench/compare policies                            # CL.CHECK beside CL.MTHROTTLE and a script, about 2 minutes
+//	go run ./bench/compare policies                            # CL.CHECK beside CL.MTHROTTLE and a script, about 4 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset and
 // redis-server, of which it takes the first in PATH. Each server has its own folder below a temporary
