@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -43,13 +42,6 @@ type managedNode struct {
 func newFleet(t *testing.T) *fleet { return &fleet{t: t, password: firstPassword} }
 
 func fleetKey(i int) string { return fmt.Sprint("user:", i) }
-
-func writeText(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // add starts a server on free ports.
 func (f *fleet) add(dir string, arguments ...string) *managedNode {

@@ -281,3 +281,10 @@ func waitFor(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	eventually(t, what, patience, condition)
 }
+
+func writeText(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
