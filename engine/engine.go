@@ -45,7 +45,7 @@ type Engine struct {
 
 	stringSinks   []StringEffects // all sinks, as they are told of strings
 	stringPreload keyspace.Preload
-	besideStrings []*Key            // announced in a database that has strings
+	besideStrings []Key             // announced in a database that has strings
 	preloads      bool              // stringPreload has keys
 	text          []byte            // of the last value that was returned
 	change        limitstate.Change // of the last decision on a string
@@ -113,7 +113,7 @@ func (e *Engine) Announce(key *Key) {
 	}
 	key.place = e.preload.Add(e.databases[key.DB], key.Hash, key.Bytes)
 	if e.hasStrings(key.DB) {
-		e.besideStrings = append(e.besideStrings, key)
+		e.besideStrings = append(e.besideStrings, *key)
 	}
 }
 

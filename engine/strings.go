@@ -57,8 +57,8 @@ func (e *Engine) AnnounceString(key *Key) {
 
 // preloadStrings is the second half of Preload. A key that has a TAT is not looked for among the strings.
 func (e *Engine) preloadStrings() {
-	for _, key := range e.besideStrings {
-		if !key.place.SeemsThere() {
+	for i := range e.besideStrings {
+		if key := &e.besideStrings[i]; !key.place.SeemsThere() {
 			e.AnnounceString(key)
 		}
 	}
