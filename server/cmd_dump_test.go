@@ -88,7 +88,14 @@ func TestMigrateFromRedis(t *testing.T) {
 	tat := time.Now().Add(time.Hour).UnixNano()
 	migrate := func(key string) string { return redis.do("MIGRATE", "127.0.0.1", port, key, "0", "5000") }
 	redis.do("SET", "limit", fmt.Sprint(tat), "PXAT", fmt.Sprint(tat/clock.NanosPerMilli))
-	if got := migrate("limit"); got != "OK" || redis.do("EXISTS", "limit") != "0" || c.do("GET", "limit") != fmt.Sprintf("%q", fmt.Sprint(tat)) {
+	var got string
+	// Redis sends a relative TTL, so a key that is a second on its way is rightly refused, and stays.
+	eventually(t, "MIGRATE succeeds, or fails in time", func() bool {
+		began := time.Now()
+		got = migrate("limit")
+		return got == "OK" || time.Since(began) < 900*time.Millisecond
+	})
+	if got != "OK" || redis.do("EXISTS", "limit") != "0" || c.do("GET", "limit") != fmt.Sprintf("%q", fmt.Sprint(tat)) {
 		t.Error("a limit:", got)
 	}
 	for _, words := range [][]string{{"visits", "42"}, {"lock", "1", "EX", "60"}, {"stamp", fmt.Sprint(tat)}, {"seen", fmt.Sprint(tat), "EX", "60"}} {
