@@ -1,10 +1,10 @@
 package limiter
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
 	"strconv"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/caller"
 )
 
 // Stored keys outlive the program that wrote them, and instances of different versions share them,
@@ -93,12 +93,7 @@ func appendText(b []byte, text string, plain *[256]bool) []byte {
 			return b
 		}
 	}
-	return appendHashed(b[:start], text)
-}
-
-func appendHashed(b []byte, text string) []byte {
-	sum := sha256.Sum256([]byte(text))
-	return base64.RawURLEncoding.AppendEncode(append(b, "%h"...), sum[:24])
+	return caller.AppendHash(b[:start], text)
 }
 
 // prefixOf returns the prefix of a limit's key. A policy's limits have keys only in this process,

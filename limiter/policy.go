@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/caller"
 )
 
 // A Policy names a set of limits that the server keeps in its policy file, and says what a call costs
@@ -43,14 +44,8 @@ type Policy struct {
 // call is decided as if the store were down.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
-const (
-	// maxPolicyWord is longer than the name of any policy or plan, in bytes.
-	maxPolicyWord = 256
-
-	// maxPlainID is the longest identity that is sent as it is, in bytes. Clients in all languages
-	// must agree on it.
-	maxPlainID = 1024
-)
+// maxPolicyWord is longer than the name of any policy or plan, in bytes.
+const maxPolicyWord = 256
 
 // A policyCall is what a request, and then its Decision, knows about one of its policies.
 type policyCall struct {
@@ -152,9 +147,7 @@ func (r *request) preparePolicies(ctx context.Context, id string, policies []Pol
 
 // addPolicies stops after the first policy that is invalid.
 func (r *request) addPolicies(id string, policies []Policy) error {
-	if len(id) > maxPlainID {
-		id = string(appendHashed(nil, id))
-	}
+	id = caller.Identity(id)
 	r.policies = make([]policyCall, 0, min(len(policies), engine.MaxLimits))
 	defer func() { r.items, r.keys = r.items[:0], r.keys[:0] }()
 	for _, policy := range policies {

@@ -89,7 +89,7 @@ var cellserver = house{
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
-		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar", "internal/notation"}},
+		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar", "internal/notation", "internal/caller"}},
 		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 

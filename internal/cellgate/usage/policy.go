@@ -1,16 +1,12 @@
 package usage
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/caller"
 	"github.com/cellserver/cellserver/limiter"
 )
-
-// maxPlainID is the longest identity that package limiter sends as it is, in bytes.
-const maxPlainID = 1024
 
 // A Policy is what CL.USAGE says about an identity in one policy. The words are those of its reply.
 type Policy struct {
@@ -40,10 +36,7 @@ type PolicyLimit struct {
 
 // Policy returns how an identity stands in a policy.
 func (s *Store) Policy(id string, policy limiter.Policy) (Policy, error) {
-	if len(id) > maxPlainID {
-		sum := sha256.Sum256([]byte(id))
-		id = "%h" + base64.RawURLEncoding.EncodeToString(sum[:24])
-	}
+	id = caller.Identity(id)
 	argument := policy.Name
 	if policy.Plan != "" {
 		argument += ":" + policy.Plan
