@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/textfile"
 )
 
 // maxEntries bounds the files and directories of one scan, in case a path is / by mistake.
@@ -38,8 +40,7 @@ func (l listing) equal(other listing) bool {
 		case a.err != nil || b.err != nil:
 			return a.err != nil && b.err != nil && a.err.Error() == b.err.Error()
 		}
-		return a.stream || os.SameFile(a.info, b.info) && a.info.Size() == b.info.Size() &&
-			a.info.Mode() == b.info.Mode() && a.info.ModTime().Equal(b.info.ModTime())
+		return a.stream || textfile.Unchanged(a.info, b.info)
 	})
 }
 

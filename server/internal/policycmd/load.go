@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
@@ -31,8 +32,7 @@ func (a fileState) equals(b fileState) bool {
 	if a.info == nil || b.info == nil {
 		return a.info == b.info
 	}
-	return os.SameFile(a.info, b.info) && a.info.Size() == b.info.Size() && a.info.Mode() == b.info.Mode() &&
-		a.info.ModTime().Equal(b.info.ModTime())
+	return textfile.Unchanged(a.info, b.info)
 }
 
 func (s *Service) load() error {
