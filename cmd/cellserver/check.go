@@ -77,13 +77,16 @@ var (
 
 // readPolicyFile returns the content of a file that is none of those that a server writes.
 func readPolicyFile(path string) (content string, isPolicies bool) {
+	if dataFile.MatchString(filepath.Base(path)) {
+		return "", false
+	}
 	file, err := os.Open(path)
 	if err != nil {
 		return "", false
 	}
 	defer file.Close()
 	start, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
-	return string(start), err == nil && !dataFile.MatchString(filepath.Base(path)) && !dataStart.Match(start)
+	return string(start), err == nil && !dataStart.Match(start)
 }
 
 func checkPolicies(path, content string) (ok bool) {

@@ -53,7 +53,7 @@ func (s *Service) Check(call Call, out *resp.Writer) error {
 		counts := &c.file.counters[c.shard][l.Index]
 		switch {
 		case v.status == statusBarred:
-			if c.parts[l.part].banEnd != 0 && !v.blocked && i == v.decisive {
+			if !v.blocked && i == v.decisive { // only a ban has made a limit decisive
 				counts[resultBanned].Add(1)
 			}
 		case d.Limited && l.Shadow:
@@ -139,7 +139,7 @@ func (w *worker) bar(e *engine.Engine, c *Check, as policy.Assignments) (v verdi
 		}
 		if end, isBanned := e.Touch(p.banKey); isBanned {
 			p.banEnd, v.status = end, statusBarred
-			if wait := (end-e.Now()-1)/nanosPerMilli + 1; wait > v.retryMillis {
+			if wait := p.banMillisLeft(e); wait > v.retryMillis {
 				v.retryMillis, v.decisive = wait, c.banningLimit(i)
 			}
 		}
@@ -152,6 +152,9 @@ func (w *worker) bar(e *engine.Engine, c *Check, as policy.Assignments) (v verdi
 	}
 	return v
 }
+
+// banMillisLeft returns for how long a ban goes on, rounded up.
+func (p *part) banMillisLeft(e *engine.Engine) int64 { return (p.banEnd-e.Now()-1)/nanosPerMilli + 1 }
 
 // untilEnd returns the milliseconds for which an assignment goes on, or never.
 func untilEnd(e *engine.Engine, a limitstate.Assignment) int64 {

@@ -105,7 +105,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	writeText(out, "refused_by", refusedBy)
 	writeText(out, "decisive", decisive)
 	writeInt(out, "retry_after_ms", v.retryAfter())
-	writeIntIf(out, "ban_ends_in_ms", (banEnd-e.Now()-1)/nanosPerMilli+1, banEnd != 0)
+	writeIntIf(out, "ban_ends_in_ms", c.parts[0].banMillisLeft(e), banEnd != 0)
 	out.BulkString("limits")
 	out.Array(len(c.limits))
 	for i, l := range c.limits {
