@@ -103,6 +103,7 @@ type Storage struct {
 	AppendDirname            string
 	AppendFilename           string
 	AppendFsync              string // everysec, always or no
+	AOFMinTTLSeconds         int    // limits that are whole again within this time stay out of the AOF
 	AutoAOFRewritePercentage int    // 0: never by itself
 	AutoAOFRewriteMinSize    int64
 	AOFLoadTruncated         bool

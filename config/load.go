@@ -76,6 +76,8 @@ func (r *reader) summarize() {
 	for _, d := range r.given {
 		value := d.get(r.config)
 		switch {
+		case r.config.AOFMinTTLSeconds > 0 && r.config.SyncReplicas > 0 && (d.name == "aof-min-ttl" || d.name == "sync-replicas"):
+			r.note("aof-min-ttl has no effect while sync-replicas is set: the AOF gets every change")
 		case d.broken != nil:
 			r.config.Warnings = append(r.config.Warnings, d.warning())
 		case d.note != nil:

@@ -100,6 +100,8 @@ var working = []directive{
 	{name: "appendfilename", kind: fileName("appendfilename", "filename"), value: "appendonly.aof", when: atStart, field: func(c *Config) any { return &c.AppendFilename }},
 	{name: "appendfsync", kind: choice{"everysec", "always", "no"}, value: "everysec", help: "when the log is safe on disk: everysec, always or no",
 		field: func(c *Config) any { return &c.AppendFsync }},
+	{name: "aof-min-ttl", kind: count, value: "0", help: "seconds by which a crash may make a limit whole early, so that the log can skip such limits",
+		field: func(c *Config) any { return &c.AOFMinTTLSeconds }},
 	{name: "auto-aof-rewrite-percentage", kind: count, value: "100", field: func(c *Config) any { return &c.AutoAOFRewritePercentage }},
 	{name: "auto-aof-rewrite-min-size", kind: anyBytes, value: "67108864", field: func(c *Config) any { return &c.AutoAOFRewriteMinSize }},
 	{name: "aof-load-truncated", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.AOFLoadTruncated }},

@@ -44,7 +44,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		} else {
 			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now)
 		}
-		e.stored(key, stored, decision.TAT)
+		e.decided(key, limit, quantity, stored, decision.TAT)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 func (e *Engine) throttleBesideStrings(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
 	entry, err := e.decideOnTAT(key, limit, quantity, decision)
 	if err == nil {
-		e.carryOut(key, entry, quantity, decision)
+		e.carryOut(key, entry, limit, quantity, decision)
 	}
 	return err
 }
@@ -81,7 +81,7 @@ func (e *Engine) Take(key *Key, limit *gcra.Limit, quantity int64, decision *gcr
 		return err
 	}
 	markUse(entry, decision)
-	e.carryOut(key, entry, min(quantity, max(1, decision.Taken)), decision)
+	e.carryOut(key, entry, limit, min(quantity, max(1, decision.Taken)), decision)
 	return nil
 }
 
@@ -98,7 +98,29 @@ func (e *Engine) Debit(key *Key, limit *gcra.Limit, quantity int64, decision *gc
 		return err
 	}
 	markUse(entry, decision)
-	e.carryOut(key, entry, quantity, decision)
+	e.carryOut(key, entry, limit, quantity, decision)
+	return nil
+}
+
+// DebitLate is Debit for a charge or refund that corrects a call made ageNanos ago. The limit takes it
+// only as far as it would still count now. ageNanos must not be negative.
+func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64, decision *gcra.Decision) error {
+	if limit.HasTAT() {
+		if _, err := e.decideOnTAT(key, limit, 0, decision); err != nil {
+			return err
+		}
+		return e.Debit(key, limit, limitstate.StillCounts(decision.TAT, e.now, limit, quantity, ageNanos), decision)
+	}
+	entry, value, err := e.lookUpState(key)
+	if err == nil {
+		err = limitstate.DebitLate(value, e.now, limit, quantity, ageNanos, decision, &e.change)
+	}
+	if err != nil {
+		return err
+	}
+	markUse(entry.Entry, decision)
+	e.count(key, quantity, decision)
+	e.writeCounter(key, entry, limit, quantity)
 	return nil
 }
 
@@ -115,7 +137,7 @@ func (e *Engine) Schedule(key *Key, limit *gcra.Limit, quantity, maxWaitMillis i
 		return err
 	}
 	markUse(entry, decision)
-	e.carryOut(key, entry, quantity, decision)
+	e.carryOut(key, entry, limit, quantity, decision)
 	return nil
 }
 
@@ -158,14 +180,16 @@ func (e *Engine) tatInString(key *Key) (storedNanos int64, err error) {
 
 // carryOut counts a decision whose maker has stored nothing yet, and does to the key what it says. The entry is what find returns
 // for the key.
-func (e *Engine) carryOut(key *Key, entry keyspace.Entry, quantity int64, decision *gcra.Decision) {
+func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, quantity int64, decision *gcra.Decision) {
 	e.count(key, quantity, decision)
 	switch decision.Write {
 	case gcra.Keep:
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		e.store(key, entry, decision.TAT)
+		if before, lives := e.put(key, entry, decision.TAT); lives {
+			e.decided(key, limit, quantity, before, decision.TAT)
+		}
 	}
 }
 

@@ -29,7 +29,7 @@
 // places". Store, Delete, Flush and Swap are those effects themselves, Evict is a few of the second kind, and Throttle and its kin end
 // in one of the first two for each key, or in none; refused calls and reads change nothing. Every effect is told to the sinks that are attached (type
 // Effects): the log, the counts of watched keys, and whatever else wants to follow the shard. A caller that makes a change has
-// nothing else to notify or remember.
+// nothing else to notify or remember. One sink can do without short-lived state: see SkipShortLived.
 //
 // # Memory
 //
@@ -41,6 +41,7 @@
 // # Files
 //
 //	engine.go effects.go watch.go top.go  the shard; what is told of it; watched keys; keys in the lead
+//	skip.go recentskips.go                what one sink is not told
 //	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
 //	strings.go value.go                   the second table; both tables as one
 //	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all

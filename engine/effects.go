@@ -49,6 +49,7 @@ func (e *Engine) setSinks(sinks fanOut) {
 		}
 		e.stringSinks = append(e.stringSinks, stringSink)
 	}
+	e.skip.chooseOthers(e.stringSinks)
 	switch len(sinks) {
 	case 0:
 		e.effects = nil

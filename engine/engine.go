@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -32,6 +33,7 @@ type Engine struct {
 	swaps     uint64  // of databases, ever
 	effects   Effects // is told of every change: the one sink, or all of them; nil: there is none
 	sinks     fanOut
+	skip      skipping
 	hasAdded  bool     // see HasAdded
 	watches   *watches // a sink while keys are watched; nil: none is
 	reclaimed func(db int, key []byte)
@@ -40,6 +42,8 @@ type Engine struct {
 	sampler   sampler
 	decisions []gcra.Decision // of the last call of several limits
 	recorder  Effects         // the sink that Record attached
+
+	suffixes policykey.Suffixes
 
 	packedTable int // where Pack continues: twice the database, and 1 more for its strings
 
@@ -60,6 +64,7 @@ type Stats struct {
 	Misses  uint64 // lookups that did not
 	Expired uint64 // entries reclaimed by Sweep
 	Evicted uint64 // live keys removed by Evict
+	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 }
 
 // Add adds the counters of another engine.
@@ -71,6 +76,7 @@ func (s *Stats) Add(other Stats) {
 	s.Misses += other.Misses
 	s.Expired += other.Expired
 	s.Evicted += other.Evicted
+	s.Skipped += other.Skipped
 }
 
 // Since returns what was counted after the counters were at an earlier state.
@@ -83,6 +89,7 @@ func (s Stats) Since(earlier Stats) Stats {
 		Misses:  s.Misses - earlier.Misses,
 		Expired: s.Expired - earlier.Expired,
 		Evicted: s.Evicted - earlier.Evicted,
+		Skipped: s.Skipped - earlier.Skipped,
 	}
 }
 
@@ -103,6 +110,9 @@ func (e *Engine) Now() int64 { return e.now }
 
 // Stats returns the counters.
 func (e *Engine) Stats() Stats { return e.stats }
+
+// ChangeCount returns Stats().Changes, without the copy.
+func (e *Engine) ChangeCount() uint64 { return e.stats.Changes }
 
 // Announce says that a call on the key will follow; Preload loads from memory what the announced calls will need. A caller
 // that announces all keys of a batch before it decides any of them waits for memory a few times for all of them instead of
@@ -172,20 +182,24 @@ func (e *Engine) countLookup(storedNanos int64) {
 // Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key, so a
 // replica learns which keys are busy.
 func (e *Engine) Store(key Key, tatNanos int64) {
+	e.suffixes.AddKey(key.Bytes)
 	entry := e.find(&key)
 	if entry.Exists() {
 		entry.Mark(keyspace.Reused)
 	}
-	e.store(&key, entry, tatNanos)
+	if before, lives := e.put(&key, entry, tatNanos); lives {
+		e.stored(&key, before, tatNanos)
+	}
 }
 
-// store is Store for a caller who has looked for the key's entry.
-func (e *Engine) store(key *Key, entry keyspace.Entry, tatNanos int64) {
-	before := e.now
+// put is Store for a caller who has looked for the key's entry. If the key lives, the caller must
+// pass before on to stored or decided. It is tatNanos if a string was replaced.
+func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int64, lives bool) {
+	before = e.now
 	switch {
 	case tatNanos <= e.now:
 		e.Delete(*key)
-		return
+		return before, false
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
 	default:
@@ -194,7 +208,7 @@ func (e *Engine) store(key *Key, entry keyspace.Entry, tatNanos int64) {
 		}
 		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now)
 	}
-	e.stored(key, before, tatNanos)
+	return before, true
 }
 
 // Delete removes the key and says whether it was there, alive.
@@ -251,6 +265,7 @@ func (e *Engine) Adopt(other *Engine) {
 	}
 	e.databases, other.databases = other.databases, e.databases
 	e.strings, other.strings = other.strings, e.strings
+	e.suffixes.AddAll(&other.suffixes)
 	e.TellReclaimed(e.reclaimed)
 	other.TellReclaimed(other.reclaimed)
 	e.sweeps, e.eviction = [Databases]sweeps{}, eviction{}
@@ -263,6 +278,11 @@ func (e *Engine) Adopt(other *Engine) {
 		}
 	}
 }
+
+// Suffixes returns how the counters and bans of policies end that were stored as values, as by a load,
+// a master or RESTORE. Decisions add none, so as to cost nothing: whoever decides on such a key adds
+// its suffix.
+func (e *Engine) Suffixes() *policykey.Suffixes { return &e.suffixes }
 
 // Swaps returns how often databases were exchanged. A walk over several databases has missed keys if that has changed meanwhile.
 func (e *Engine) Swaps() uint64 { return e.swaps }

@@ -66,9 +66,9 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 			e.countAllowed(&r.Key, r.Quantity)
 			before := *r.entry.Value()
 			*r.entry.Value() = d.TAT
-			e.stored(&r.Key, before, d.TAT)
+			e.decided(&r.Key, &r.Limit, r.Quantity, before, d.TAT)
 		default:
-			e.carryOut(&r.Key, r.entry, r.Quantity, d)
+			e.carryOut(&r.Key, r.entry, &r.Limit, r.Quantity, d)
 		}
 	}
 	for i := 0; missing && i < len(requests); i++ {
@@ -164,9 +164,9 @@ func (e *Engine) CarryOut(r *Request, decision *gcra.Decision) {
 // requests need no memory for it.
 func (e *Engine) carryOutRequest(r *Request, entry keyspace.Entry, decision *gcra.Decision) {
 	if r.Limit.HasTAT() || decision.Write != gcra.Store {
-		e.carryOut(&r.Key, entry, r.Quantity, decision)
+		e.carryOut(&r.Key, entry, &r.Limit, r.Quantity, decision)
 		return
 	}
 	e.count(&r.Key, r.Quantity, decision)
-	e.writeState(&r.Key, e.decideAgain(r, r.Quantity, decision))
+	e.writeCounter(&r.Key, e.decideAgain(r, r.Quantity, decision), &r.Limit, r.Quantity)
 }

@@ -55,7 +55,7 @@ func (e *Engine) applyToState(op limitstate.Operation, key *Key, limit *gcra.Lim
 		quantity = min(quantity, max(1, decision.Taken))
 	}
 	e.count(key, quantity, decision)
-	e.writeState(key, entry)
+	e.writeCounter(key, entry, limit, quantity)
 	return nil
 }
 
@@ -66,7 +66,7 @@ func (e *Engine) writeState(key *Key, entry keyspace.StringEntry) {
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis)
+		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis, e.stringSinks)
 	}
 }
 

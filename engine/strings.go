@@ -40,26 +40,36 @@ func (e *Engine) findString(key *Key) (entry keyspace.StringEntry, data []byte) 
 // PeekString returns the value of a live key that is not a TAT, or nil. It counts neither as a hit nor
 // as a miss. The bytes belong to the engine, and are valid until it changes.
 func (e *Engine) PeekString(key *Key) []byte {
-	_, data := e.findString(key)
-	return data
+	if key.place == nil || !e.hasStrings(key.DB) {
+		_, data := e.findString(key)
+		return data
+	}
+	if entry := e.strings[key.DB].FindAt(key.place, key.Hash, key.Bytes); e.lives(entry) {
+		return e.strings[key.DB].Data(entry)
+	}
+	return nil
 }
 
 // AnnounceString is Announce for a key that only PeekString will look up.
 func (e *Engine) AnnounceString(key *Key) {
 	if e.hasStrings(key.DB) {
-		if e.stringPreload.Full() {
-			e.stringPreload.Run(e.stringClock())
-		}
-		e.stringPreload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
-		e.preloads = true
+		key.place = e.nextStringPreload().AddRead(e.strings[key.DB], key.Hash, key.Bytes)
 	}
+}
+
+// nextStringPreload returns the strings' Preload, with room for a key.
+func (e *Engine) nextStringPreload() *keyspace.Preload {
+	if e.preloads = true; e.stringPreload.Full() {
+		e.stringPreload.Run(e.stringClock())
+	}
+	return &e.stringPreload
 }
 
 // preloadStrings is the second half of Preload. A key that has a TAT is not looked for among the strings.
 func (e *Engine) preloadStrings() {
 	for i := range e.besideStrings {
-		if key := &e.besideStrings[i]; !key.place.SeemsThere() {
-			e.AnnounceString(key)
+		if key := &e.besideStrings[i]; !key.place.SeemsThere() && e.hasStrings(key.DB) {
+			e.nextStringPreload().AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
 		}
 	}
 	clear(e.besideStrings)
@@ -67,8 +77,9 @@ func (e *Engine) preloadStrings() {
 	e.besideStrings, e.preloads = e.besideStrings[:0], false
 }
 
-// storeString stores a value that is not a TAT. The entry is what stringEntry returns for the key.
-func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64) {
+// storeString stores a value that is not a TAT, and tells the sinks. The entry is what stringEntry
+// returns for the key.
+func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, sinks []StringEffects) {
 	wasLive := e.lives(entry)
 	if !entry.Exists() {
 		if tat := e.find(key); tat.Exists() {
@@ -89,7 +100,7 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 	}
 	e.stats.Changes++
 	e.hasAdded = !wasLive
-	for _, sink := range e.stringSinks {
+	for _, sink := range sinks {
 		sink.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
 	}
 }

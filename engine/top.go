@@ -67,6 +67,12 @@ func (e *Engine) countRefused(key *Key) {
 	if e.refused != nil {
 		e.refused(key.DB, key.Bytes)
 	}
+	e.RankRefusal(key)
+}
+
+// RankRefusal counts a name in the ranking ByRefusals, and nowhere else. It is for a refusal that no
+// limit has made, and the name need not be a key.
+func (e *Engine) RankRefusal(key *Key) {
 	s := &e.sampler
 	if e.now != s.refusedNs {
 		s.refusedNs, s.refusals = e.now, 0

@@ -147,9 +147,10 @@ func (e *Engine) StoreVerbatim(key Key, value []byte, expiryMillis int64) {
 		e.Delete(key)
 		return
 	}
+	e.suffixes.AddKey(key.Bytes)
 	entry := e.stringEntry(&key)
 	if entry.Exists() {
 		entry.Mark(keyspace.Reused)
 	}
-	e.storeString(&key, entry, value, expiryMillis)
+	e.storeString(&key, entry, value, expiryMillis, e.stringSinks)
 }

@@ -64,6 +64,18 @@ func (e *Engine) ScanSegment(db int, cursor uint64, visit func(key []byte, tatNa
 	})
 }
 
+// ScanStrings is ScanValues for the keys that are not TATs, or with a count of 0 ScanSegmentValues.
+func (e *Engine) ScanStrings(db int, cursor uint64, count int, visit func(key []byte, v Value)) (next uint64) {
+	live := func(key []byte, deadline int64, data []byte) { e.visitLive(key, deadline, data, visit) }
+	switch {
+	case !e.hasStrings(db):
+		return 0
+	case count == 0:
+		return e.strings[db].ScanSegment(cursor, live)
+	}
+	return e.strings[db].Scan(cursor, count, live)
+}
+
 // Each calls visit for every live TAT of a database.
 func (e *Engine) Each(db int, visit func(key []byte, tatNanos int64)) {
 	for cursor := e.ScanSegment(db, 0, visit); cursor != 0; {

@@ -13,17 +13,26 @@ import (
 type Hasher struct {
 	seed maphash.Seed
 	sum  func(maphash.Seed, []byte) uint64 // a function, and no question that each call would have to ask
+
+	tagBits  uint64 // those of a hash that depend on the key's hash tag alone
+	keyShift uint8  // by which the hash of the whole key makes room for them
 }
 
 // NewHasher returns a Hasher with a fresh seed, for a keyspace of one shard.
-func NewHasher() Hasher { return Hasher{maphash.MakeSeed(), maphash.Bytes} }
+func NewHasher() Hasher { return Hasher{seed: maphash.MakeSeed(), sum: maphash.Bytes} }
 
 // ForShards returns the Hasher for a keyspace of several shards: it sends all keys with the same hash tag to the same shard. With
 // one shard they are together anyway, and nobody need search keys for tags.
-func (h Hasher) ForShards() Hasher { return Hasher{h.seed, sumByTag} }
+func (h Hasher) ForShards() Hasher { return Hasher{h.seed, sumByTag, shardBits, 0} }
 
 // Sum returns the hash of key. All 64 bits are good.
 func (h Hasher) Sum(key []byte) uint64 { return h.sum(h.seed, key) }
+
+// SumBeside is Sum for a key with the same hash tag as the key whose hash is sibling. It does not have
+// to find the tag or to hash it.
+func (h *Hasher) SumBeside(sibling uint64, key []byte) uint64 {
+	return sibling&h.tagBits | maphash.Bytes(h.seed, key)>>(h.keyShift%64)&^h.tagBits
+}
 
 // shardBits are the bits of a hash that choose the shard.
 const shardBits = 0xFFFF << 48
@@ -41,7 +50,10 @@ func sumByTag(seed maphash.Seed, key []byte) uint64 {
 // node owns, which are mostly in a row, are spread evenly over its shards. The position of a key begins with the top bits of its slot
 // in their usual order, so all keys of a slot are in a 512th of their table. More bits would make the directory large where all keys
 // have one tag.
-func (h Hasher) ForSlots() Hasher { return Hasher{h.seed, sumBySlot} }
+func (h Hasher) ForSlots() Hasher {
+	const shift = 16 + slotPositionBits
+	return Hasher{h.seed, sumBySlot, ^(^uint64(0) >> shift), shift}
+}
 
 // slotPositionBits is how many bits of the slot a position begins with.
 const slotPositionBits = 9

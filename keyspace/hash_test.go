@@ -119,3 +119,15 @@ func BenchmarkHash(b *testing.B) {
 		})
 	}
 }
+
+func TestSumBeside(t *testing.T) {
+	plain := NewHasher()
+	for i, h := range []Hasher{plain, plain.ForShards(), plain.ForSlots()} {
+		for n := range 1000 {
+			sibling, key := fmt.Appendf(nil, "cl:{%d}", n), fmt.Appendf(nil, "cl:{%d}:api:minute", n)
+			if got, want := h.SumBeside(h.Sum(sibling), key), h.Sum(key); got != want {
+				t.Fatalf("hasher %d, %s: %#x, want %#x", i, key, got, want)
+			}
+		}
+	}
+}

@@ -27,6 +27,7 @@ type Preload struct {
 	keys    int
 	places  [PreloadKeys]Place
 	lengths [PreloadKeys]int // of the keys, in bytes
+	reads   uint64           // a bit for each of the PreloadKeys that will not be inserted
 
 	probes  [PreloadKeys]keyProbe
 	records [2 * PreloadKeys]recordSpan
@@ -72,6 +73,7 @@ func (p *Preload) Run(now int64) {
 	p.keys = 0
 	p.loadHomes(places)
 	records, further := p.matchHomes(places, now)
+	p.reads = 0
 	for range preloadedGroups - 1 {
 		if len(further) == 0 {
 			break
@@ -117,6 +119,9 @@ func (p *Preload) matchHomes(places []Place, now int64) (records []recordSpan, f
 		}
 		if g.passed() {
 			further = append(further, keyProbe{key: i, at: place.segment.home(place.hash)})
+		}
+		if p.reads>>i&1 != 0 {
+			continue
 		}
 		if m = g.vacant(now); m == 0 {
 			continue

@@ -1,5 +1,7 @@
 package keyspace
 
+import "cmp"
+
 // Both walks over a Table and a Strings with the same hash as if they were one table. A key that
 // moves from one to the other during a walk is still visited exactly once. Strings may be nil.
 //
@@ -34,6 +36,20 @@ func (b Both) ScanSegment(cursor uint64, visit Visitor) (next uint64) {
 		end = min(end, b.Strings.table.segmentAt(cursor).end())
 	}
 	return b.scanRange(cursor&(1<<positionBits-1), end, visit)
+}
+
+// Scan is Table.Scan.
+func (s *Strings) Scan(cursor uint64, count int, visit Visitor) (next uint64) {
+	next = s.table.Scan(cursor, count, func([]byte, int64) {})
+	s.table.scanRange(cursor&(1<<positionBits-1), cmp.Or(next, 1<<positionBits), visit)
+	return next
+}
+
+// ScanSegment is Table.ScanSegment.
+func (s *Strings) ScanSegment(cursor uint64, visit Visitor) (next uint64) {
+	end := s.table.segmentAt(cursor).end()
+	s.table.scanRange(cursor&(1<<positionBits-1), end, visit)
+	return end & (1<<positionBits - 1)
 }
 
 func (b Both) scanRange(from, to uint64, visit Visitor) (next uint64) {

@@ -33,7 +33,12 @@ type StringEntry struct {
 // Find returns the key's entry, alive or dead, if it has one.
 func (s *Strings) Find(hash uint64, key []byte) StringEntry {
 	var place Place
-	entry := s.table.EntryAt(&place, hash, key)
+	return s.FindAt(&place, hash, key)
+}
+
+// FindAt is Find for a caller who may know the key's place already. The place must not be nil.
+func (s *Strings) FindAt(place *Place, hash uint64, key []byte) StringEntry {
+	entry := s.table.EntryAt(place, hash, key)
 	return StringEntry{entry, place.segment}
 }
 
@@ -75,7 +80,9 @@ func (s *Strings) put(old StringEntry, hash uint64, key, data []byte, deadline, 
 			}
 			return
 		}
-		use, room = old.group.use(old.slot), roomAfter(len(data), oldRoom)
+		if use = old.group.use(old.slot); !pin || deadline != Never { // what is kept for good seldom grows again
+			room = roomAfter(len(data), oldRoom)
+		}
 		s.table.remove(old.segment, old.group, old.slot)
 		s.table.entries--
 	}
@@ -179,6 +186,13 @@ func (s *Strings) Evict(
 func (p *Preload) AddStrings(s *Strings, hash uint64, key []byte) {
 	p.Add(&s.table, hash, key)
 	p.lengths[p.keys-1] += dataHeaderBytes + preloadedDataBytes
+}
+
+// AddRead is AddStrings for a key that will not be inserted. It returns the key's place, for FindAt.
+func (p *Preload) AddRead(s *Strings, hash uint64, key []byte) *Place {
+	p.AddStrings(s, hash, key)
+	p.reads |= 1 << (p.keys - 1)
+	return &p.places[p.keys-1]
 }
 
 // preloadedDataBytes reaches into the next cache line where a short value may.

@@ -54,6 +54,7 @@
 //	netio.go                       the interface for loops: transports, pollers, front ends
 //	stream.go socket_linux.go      the two transports
 //	tls_linux.go                   TLS on a socket that a loop polls
+//	carrier.go                     the input and the memory of a TLS connection
 //	release.go                     connections that leave their loop
 //	accept.go                      accepting by goroutines
 //	goroutines.go epoll_linux.go   the two front ends

@@ -3,6 +3,7 @@ package netio
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
@@ -16,12 +17,25 @@ type Handshakes struct {
 	// Admit reports whether another client may begin its handshake; underWay includes that client. Otherwise its connection is
 	// closed without a reply.
 	Admit func(underWay int) bool
+	// MaxBytes bounds the memory of all handshakes together; 0: nothing does. At the bound, further
+	// connections wait in the listener's backlog, and a handshake fails if it needs more than usual.
+	MaxBytes int64
 
 	underWay atomic.Int64
+	bytes    atomic.Int64 // set aside for them
 }
 
 // handshakeTimeout is how long a client's handshake may take. Redis has no such limit.
 const handshakeTimeout = 10 * time.Second
+
+const (
+	// handshakeBytes is the memory of a handshake besides its connection's: a goroutine, keys and messages.
+	handshakeBytes = 24 << 10
+	// usualHandshakeBytes is set aside for each handshake. It is enough for one with a chain of client certificates.
+	usualHandshakeBytes = 48 << 10
+)
+
+var errHandshakeMemory = errors.New("the TLS handshakes in progress use all the memory that they may")
 
 // Accept accepts connections until the listeners are closed, and passes on each one after its handshake.
 func (h *Handshakes) Accept(listeners []net.Listener, by *Acceptor) {
@@ -29,15 +43,42 @@ func (h *Handshakes) Accept(listeners []net.Listener, by *Acceptor) {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return h.Config(), nil },
 	}
 	for _, listener := range listeners {
-		go by.acceptOn(listener, func(nc net.Conn) { go h.shakeHands(tls.Server(&carrier{nc}, perConnection), by) })
+		go by.acceptOn(listener, func(nc net.Conn) {
+			for !h.reserve(usualHandshakeBytes) {
+				by.Rests(errHandshakeMemory)
+				time.Sleep(AcceptPause)
+			}
+			go h.shakeHands(tls.Server(&carrier{Conn: nc}, perConnection), by)
+		})
 	}
 }
 
 // UnderWay returns the number of handshakes in progress.
 func (h *Handshakes) UnderWay() int { return int(h.underWay.Load()) }
 
-// shakeHands performs the handshake of one connection and passes the connection on.
+// reserve sets memory aside, and returns false if that would exceed MaxBytes. One usual handshake
+// always fits.
+func (h *Handshakes) reserve(bytes int) bool {
+	if all := h.bytes.Add(int64(bytes)); h.MaxBytes > 0 && all > max(h.MaxBytes, usualHandshakeBytes) {
+		h.bytes.Add(-int64(bytes))
+		return false
+	}
+	return true
+}
+
+// shakeHands performs the handshake of one connection, for which usualHandshakeBytes are reserved, and
+// passes the connection on.
 func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
+	below, reserved := tc.NetConn().(*carrier), usualHandshakeBytes
+	defer func() { h.bytes.Add(-int64(reserved)) }()
+	below.onRecord = func() error {
+		more := max(0, handshakeBytes+below.memoryBytes()-reserved)
+		if more > 0 && !h.reserve(more) {
+			return errHandshakeMemory
+		}
+		reserved += more
+		return nil
+	}
 	defer h.underWay.Add(-1)
 	if !h.Admit(int(h.underWay.Add(1))) {
 		tc.NetConn().Close()
@@ -49,6 +90,7 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
 		tc.NetConn().Close()
 		return
 	}
+	below.onRecord = nil
 	if by.secure != nil {
 		if t := by.secure(tc, by.KeepAliveSeconds()); t != nil {
 			by.Take(t)
@@ -57,6 +99,3 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
 	}
 	by.takeStream(tc)
 }
-
-// A carrier is the connection below a tls.Conn. Its Conn can be replaced while nobody reads or writes.
-type carrier struct{ net.Conn }

@@ -33,6 +33,16 @@ type Transport interface {
 	IsUnix() bool
 }
 
+// MemoryBytes returns how much memory a transport holds beyond what a plain socket does: the buffers
+// and state of TLS, and the buffers and stacks of goroutines. The result may change with each Read and
+// Write. Only the loop that owns the transport may ask.
+func MemoryBytes(t Transport) int {
+	if holder, holds := t.(interface{ memoryBytes() int }); holds {
+		return holder.memoryBytes()
+	}
+	return 0
+}
+
 // An Interest is a set of bits, any of which makes a connection ready.
 type Interest int
 

@@ -14,6 +14,9 @@ const StreamBytes = 256 << 10
 // streamInputBytes is how much input such a transport reads ahead. Redis reads this much at a time.
 const streamInputBytes = 16 << 10
 
+// streamStackBytes is the memory of such a transport's two goroutines.
+const streamStackBytes = 8 << 10
+
 // lingerTime is how long writing a closed connection's last output may take.
 const lingerTime = 5 * time.Second
 
@@ -26,6 +29,7 @@ func probeInterval(keepAliveSeconds int) int { return max(1, keepAliveSeconds/3)
 // A stream is the transport of a connection that two goroutines serve.
 type stream struct {
 	conn     net.Conn
+	carrier  *carrier      // below conn; nil: it has none
 	handle   Handle        // nil: not yet added to a poller
 	consumed chan struct{} // the loop has taken all input
 	written  chan struct{} // the loop has left output, or has closed the stream
@@ -39,6 +43,7 @@ type stream struct {
 	writeErr error
 	awaited  bool // the loop wants to know when outgoing is empty
 	closed   bool
+	tlsBytes int // the carrier's memory after the last read
 }
 
 // NewTransport returns the transport of a connection that the caller has got by itself, and not from an Acceptor.
@@ -49,7 +54,8 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 	if secure, isTLS := nc.(*tls.Conn); isTLS {
 		below = secure.NetConn()
 	}
-	if c, isCarrier := below.(*carrier); isCarrier {
+	c, isCarrier := below.(*carrier)
+	if isCarrier {
 		below = c.Conn
 	}
 	if tcp, isTCP := below.(*net.TCPConn); isTCP {
@@ -61,7 +67,17 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 			Count:    keepAliveProbes,
 		})
 	}
-	return &stream{conn: nc, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{})}
+	t := &stream{conn: nc, carrier: c, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{})}
+	if isCarrier {
+		t.tlsBytes = c.memoryBytes()
+	}
+	return t
+}
+
+func (t *stream) memoryBytes() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return streamStackBytes + streamInputBytes + cap(t.outgoing) + t.tlsBytes
 }
 
 func (t *stream) start(handle Handle) {
@@ -78,6 +94,10 @@ func (t *stream) readOn() {
 		n, err := t.conn.Read(buffer)
 		t.mu.Lock()
 		t.incoming, t.readErr = buffer[:n], err
+		if t.carrier != nil {
+			t.carrier.sawData()
+			t.tlsBytes = t.carrier.memoryBytes()
+		}
 		t.mu.Unlock()
 		t.handle.Announce()
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,13 +14,9 @@ import (
 // reading after a temporary error, also in the middle of a record, and its writes never have to wait,
 // because what the socket does not take is kept.
 
-const (
-	// recordBytes is how much output is encrypted at a time: the most that a record holds.
-	recordBytes = 16 << 10
-	// maxUnsentBytes bounds the encrypted output that is kept. Only a peer that keeps asking for key
-	// updates and never reads gets there.
-	maxUnsentBytes = 4 * recordBytes
-)
+// maxUnsentBytes bounds the encrypted output that is kept. Output is encrypted a record at a time, so
+// only a peer that keeps asking for key updates and never reads gets there.
+const maxUnsentBytes = 4 * recordBytes
 
 var errUnsent = errors.New("netio: the peer does not read its TLS messages")
 
@@ -27,7 +24,8 @@ var errUnsent = errors.New("netio: the peer does not read its TLS messages")
 type tlsSocket struct {
 	*socket
 	conn    *tls.Conn
-	records *recordConn // below conn
+	carrier *carrier    // below conn
+	records *recordConn // below carrier
 	handle  Handle
 	readErr error
 	// encrypted is how many bytes of output have been encrypted, but not reported as written. Write
@@ -50,15 +48,21 @@ func newTLSSocket(tc *tls.Conn, keepAliveSeconds int) Transport {
 	}
 	records := &recordConn{Conn: tcp, socket: newSocket(fd, keepAliveSeconds)}
 	below.Conn = records
-	return &tlsSocket{socket: records.socket, conn: tc, records: records}
+	below.returnBuffer()
+	return &tlsSocket{socket: records.socket, conn: tc, carrier: below, records: records}
 }
 
 // Read decrypts until p is full or no whole record is left. In the first case, and before an error, it
 // announces the connection, since epoll does not see what the tls.Conn holds.
 func (t *tlsSocket) Read(p []byte) (n int, err error) {
 	t.records.drained = false
+	t.carrier.borrowBuffer()
+	defer t.carrier.returnBuffer()
 	for n < len(p) && t.readErr == nil {
 		more, err := t.conn.Read(p[n:])
+		if more > 0 {
+			t.carrier.sawData()
+		}
 		if n += more; err == unix.EAGAIN {
 			if n == 0 {
 				return 0, ErrWouldBlock
@@ -91,6 +95,8 @@ func (t *tlsSocket) Write(p []byte) (n int, err error) {
 	}
 }
 
+func (t *tlsSocket) memoryBytes() int { return t.carrier.memoryBytes() + cap(t.records.unsent) }
+
 func (t *tlsSocket) Refuse(reply string) {
 	_, _ = io.WriteString(t.conn, reply) // a new socket has room for it; a dead one doesn't matter
 	t.Close()
@@ -110,7 +116,7 @@ func (t *tlsSocket) Release() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.conn.NetConn().(*carrier).Conn = nc
+	t.carrier.Conn = nc
 	return t.conn, nil
 }
 
@@ -153,8 +159,10 @@ func (c *recordConn) Write(p []byte) (n int, err error) {
 // flush returns nil once the socket has taken all output.
 func (c *recordConn) flush() error {
 	n, err := c.socket.Write(c.unsent)
-	if c.unsent = c.unsent[n:]; err == nil {
+	if err == nil {
 		c.unsent = nil
+	} else {
+		c.unsent = slices.Delete(c.unsent, 0, n) // which keeps the capacity that memoryBytes reports
 	}
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -63,6 +65,80 @@ func TestTLSInput(t *testing.T) {
 			t.Fatalf("%q, %v", got, err)
 		}
 	})
+}
+
+// A connection's buffer stays below twice its largest record, however the records arrive, and the
+// buffer for reading ahead is held only while there is input in it.
+func TestTLSInputBufferStaysSmall(t *testing.T) {
+	everyFrontEnd(t, func(t *testing.T, l *loop) {
+		p, _ := l.connectTLS()
+		fresh := MemoryBytes(p.transport)
+		const sent = 40 * recordBytes
+		go p.Write(make([]byte, sent))
+		for got, buffer := 0, make([]byte, 5000); got < sent; {
+			p.awaitReady()
+			n, err := p.transport.Read(buffer)
+			if got += n; err != nil && err != ErrWouldBlock {
+				t.Fatalf("%d bytes, %v", got, err)
+			}
+		}
+		if grown := MemoryBytes(p.transport) - fresh; grown < recordBytes/2 || grown > 2*recordBytes {
+			t.Errorf("the connection has grown by %d bytes", grown)
+		}
+	})
+}
+
+// Records without data, such as the pieces of an endless handshake message, stay in memory.
+func TestCarrierCountsRecordsWithoutData(t *testing.T) {
+	const size = 1000
+	record := append([]byte{23, 3, 3, (size - recordHeaderBytes) >> 8, (size - recordHeaderBytes) & 0xff}, make([]byte, size-recordHeaderBytes)...)
+	near, far := net.Pipe()
+	defer near.Close()
+	go far.Write(bytes.Repeat(record, 5))
+	c, buffer := &carrier{Conn: near}, make([]byte, 4*size)
+	for i, hasData := range []bool{false, true, false, true, true} {
+		for got := 0; got < size; {
+			n, err := c.Read(buffer[got:])
+			if got += n; err != nil || got > size {
+				t.Fatalf("record %d: %d bytes, %v", i, got, err)
+			}
+		}
+		if hasData {
+			c.sawData()
+		}
+	}
+	if got, want := c.memoryBytes(), tlsBytes+ownAheadBytes+len(buffer)+messageFactor*2*size; got != want {
+		t.Errorf("%d bytes, want %d", got, want)
+	}
+}
+
+// At the bound on their memory, an unusually large handshake fails and a new one waits.
+func TestHandshakesMemoryBound(t *testing.T) {
+	config := &tls.Config{Certificates: []tls.Certificate{certificate(t)}}
+	h := &Handshakes{Config: func() *tls.Config { return config }, Admit: func(int) bool { return true }, MaxBytes: 2 * usualHandshakeBytes}
+	l, listener, rests := newLoop(t, Goroutines), listen(t), make(chan error, 1)
+	by := l.acceptor()
+	by.Rests = func(err error) {
+		select {
+		case rests <- err:
+		default:
+		}
+	}
+	h.Accept([]net.Listener{listener}, by)
+	dial := func() net.Conn { return l.dialTo("tcp", listener.Addr().String()).Conn }
+	dial()
+	large, waiting := dial(), dial()
+	if err := <-rests; err != errHandshakeMemory {
+		t.Fatal(err)
+	}
+	hello := &tls.Config{InsecureSkipVerify: true, NextProtos: slices.Repeat([]string{strings.Repeat("x", 250)}, 200)}
+	if tls.Client(large, hello).Handshake() == nil {
+		t.Fatal("a hello of 50 kB is taken without memory for it")
+	}
+	if err := tls.Client(waiting, &tls.Config{InsecureSkipVerify: true}).Handshake(); err != nil {
+		t.Fatal(err)
+	}
+	l.take().Close()
 }
 
 // What Write has accepted arrives once and in order, though the socket fills up, the loop goes on

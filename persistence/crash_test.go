@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -18,6 +19,7 @@ const gone = int64(-1)
 type life struct {
 	values   []int64
 	promised int // values[promised] and later ones may be what a crash leaves
+	written  int // the same for the end of the process alone
 }
 
 // A trial is a server that meets with accidents, and remembers what it has promised.
@@ -92,6 +94,8 @@ func (c *trial) step() {
 		}
 	case n == 57 && !refused:
 		c.exchange()
+	case n < 62:
+		c.persist()
 	case n < 80:
 		c.endPass()
 	case n < 90:
@@ -140,6 +144,35 @@ func (c *trial) endPass() {
 	for _, m := range c.moments[since:] {
 		if c.now-m.nanos > grace {
 			c.promise(m.reached)
+		}
+	}
+}
+
+// persist ends a pass whose replies must not leave unless its changes outlive the process.
+func (c *trial) persist() {
+	for _, shard := range c.shards {
+		shard.Append()
+	}
+	if c.log.Persist() == nil {
+		for _, l := range c.lives {
+			l.written = len(l.values) - 1
+		}
+	}
+}
+
+// verifyKill checks what a start would find if the process ended now, and the machine went on.
+func (c *trial) verifyKill() {
+	found := newState()
+	if _, err := LoadLog(c.place, loadOptions, found); err != nil {
+		c.t.Fatalf("after a kill: %v", err)
+	}
+	for p, l := range c.lives {
+		got, live := found.tats[p]
+		if !live {
+			got = gone
+		}
+		if !slices.Contains(l.values[l.written:], got) {
+			c.t.Fatalf("%v is %d after a kill; it was %d, and since then %d is written", p, got, l.values, l.values[l.written])
 		}
 	}
 }
@@ -216,6 +249,8 @@ func (c *trial) powerFailsSoon() {
 // crash cuts the power, perhaps several times during the start, and verifies what is found.
 func (c *trial) crash() {
 	c.rewrite = nil
+	c.disk.FailWith(nil)
+	c.verifyKill()
 	for {
 		c.disk.FailWith(nil)
 		c.disk.SetCapacity(-1)
@@ -277,12 +312,14 @@ func (c *trial) restart(found *state) {
 		}
 		// Until the log is open again a crash may still leave any of the old values that it could leave before.
 		l.values, l.promised = append(l.values[l.promised:], got), 0
+		l.written = 0
 	}
 }
 
 // TestCrashes puts many servers through many accidents. After each, every key must have a value that it once had, and none
 // older than the policy allows: under always, no value from before the last reply; under everysec, none that was replaced more
-// than about a second before; under no, none from before the last rewrite.
+// than about a second before; under no, none from before the last rewrite. A kill alone leaves none from before
+// the last Persist that succeeded.
 func TestCrashes(t *testing.T) {
 	seeds := uint64(150)
 	if testenv.Heavy() {

@@ -52,6 +52,7 @@
 // the next sync succeeds. Instead the increment is abandoned, and a [Rewrite] makes a new base from memory, together with an
 // increment that no manifest lists until the base is complete. Until then [Log.Err] says why, and under [Always] so does
 // [Log.Commit]. Files that another program removes or changes are abandoned in the same way, as soon as the log notices.
+// [Log.Persist] tells under every policy whether a start would find the changes so far.
 //
 // internal/vfs has the simulated disk on which this is tested.
 //
@@ -77,5 +78,6 @@
 //	logwatch.go newbase.go                     other programs may change them; a new base takes their place
 //	log.go                                     what a server has of them
 //	writethrough.go logoffset.go               writing before replies; the replication offset
+//	logpersist.go                              whether a start would find a change
 //	openlog.go rewrite.go shardlog.go          how it gets it, renews it, and writes to it
 package persistence

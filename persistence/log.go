@@ -27,8 +27,8 @@ const (
 // ErrClosed is returned by a closed log.
 var ErrClosed = errors.New("the append only file is closed")
 
-// Log is an append-only file in Redis's multi-part format. All methods are safe for concurrent use. Only Commit, Flush, Tick,
-// Rewrite, Finish and Close wait for the disk.
+// Log is an append-only file in Redis's multi-part format. All methods are safe for concurrent use. Only Commit, Flush, Persist,
+// Retry, Tick, Rewrite, Finish and Close wait for the disk.
 type Log struct {
 	place  Place
 	epoch  atomic.Uint64 // incremented when batches are due
@@ -178,6 +178,9 @@ func (l *Log) writeQueue(maySync bool) {
 	l.writing = items
 	l.mu.Unlock()
 	records, err := l.disk.append(items, offset, settings, clock)
+	if err == nil && settings.Policy != Always {
+		l.disk.answered = l.disk.size
+	}
 	if err == nil && syncs {
 		err = l.disk.sync()
 	}

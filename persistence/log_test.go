@@ -388,6 +388,38 @@ func TestRewriteDue(t *testing.T) {
 	}
 }
 
+// TestLongIncrementsDelayNoRewrite: what was appended during a rewrite or before a restart does not
+// raise the next threshold beyond three times the base.
+func TestLongIncrementsDelayNoRewrite(t *testing.T) {
+	settings := Settings{Policy: Always, RewritePercentage: 100}
+	s := openShop(t, onDisk(vfs.NewDisk(1)), settings)
+	fill := func(bytes int64) {
+		for s.log.Stats().CurrentBytes < bytes {
+			for i := range 1000 {
+				s.set(0, fmt.Sprint("key:", i), later)
+			}
+			must(t, s.pass())
+		}
+	}
+	restart := func() {
+		must(t, s.log.Close())
+		loaded, err := LoadLog(s.place, loadOptions, newState())
+		must(t, err)
+		s.follow(OpenLog(s.place, settings, loaded, s.now))
+	}
+	fill(RewriteLagBytes / 2)
+	must(t, s.rewrite())
+	base := s.log.Stats().BaseBytes
+	fill(RewriteLagBytes)
+	if restart(); s.log.RewriteDue(s.now) {
+		t.Error("due without any growth")
+	}
+	fill(3*base + RewriteLagBytes)
+	if restart(); !s.log.RewriteDue(s.now) {
+		t.Errorf("not due at %+v", s.log.Stats())
+	}
+}
+
 // TestRewriteIsToldFromItsBeginning: a caller that waits for the end of a rewrite must not see it as ended before it has its
 // files.
 func TestRewriteIsToldFromItsBeginning(t *testing.T) {

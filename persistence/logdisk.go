@@ -22,7 +22,7 @@ var errNoIncrement = errors.New("the increment was given up, a rewrite is to com
 type disk struct {
 	place    *Place
 	lock     io.Closer // on the folder; nil: the log does not have it
-	lost     bool      // another program has removed or changed files, or the folder
+	lost     bool      // another program may have removed or changed files, or the folder
 	manifest manifest
 	baseSeq  int64 // highest used
 	incrSeq  int64
@@ -33,6 +33,9 @@ type disk struct {
 	current listed
 	size    int64
 	synced  int64
+
+	// answered is how much of file clients may have replies for, although it is not synced.
+	answered int64
 
 	background *backgroundSync // of file; nil: none
 
@@ -142,8 +145,9 @@ func (d *disk) sync() error {
 // giveUp closes the increment. A rewrite must replace it. A rewrite already under way is useless, since it relies on the
 // increment.
 func (d *disk) giveUp() {
-	// This may fail: the next load treats everything beyond the safe part as a torn tail.
-	_ = d.file.Truncate(d.synced)
+	// This may fail: the next load treats everything beyond the safe part as a torn tail. What was
+	// answered stays, since it is promised to outlive the process.
+	_ = d.file.Truncate(max(d.synced, d.answered))
 	d.closeIncrement()
 }
 
@@ -241,7 +245,7 @@ func (d *disk) discard(unused *newIncrement) {
 // use makes an increment the one being written.
 func (d *disk) use(next *newIncrement) {
 	d.file, d.current, d.size, d.synced = next.file, next.listed, next.size, next.size
-	d.encoder.lastSecond = 0
+	d.answered, d.encoder.lastSecond = 0, 0
 	d.unlisted = next.name
 }
 

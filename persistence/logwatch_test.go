@@ -188,6 +188,28 @@ func TestLostDuringARewrite(t *testing.T) {
 	must(t, s.log.Close())
 }
 
+// TestLostWhileWaitingForABase: a slow rm -r outlasts the start of the rewrite that it has caused.
+func TestLostWhileWaitingForABase(t *testing.T) {
+	at := onDisk(vfs.OS{})
+	at.Dir = t.TempDir()
+	s := openShop(t, at, Settings{Policy: Always})
+	s.set(0, "k", later)
+	must(t, s.pass())
+	must(t, os.Remove(at.manifestPath()))
+	s.wait(2 * second)
+	r, err := s.log.Rewrite(RDBHeader{})
+	must(t, err)
+	must(t, os.RemoveAll(at.folder()))
+	if err := r.Finish(); err == nil {
+		t.Fatal("a base without a folder is complete")
+	}
+	must(t, s.rewrite())
+	must(t, s.log.Trouble())
+	got, _ := s.reload()
+	sameState(t, got, s.state)
+	must(t, s.log.Close())
+}
+
 // TestLookingTakesTroubleForNone: where the disk does not tell, the log goes on.
 func TestLookingTakesTroubleForNone(t *testing.T) {
 	for _, kind := range []vfs.Kind{vfs.OpOpen, vfs.OpList, vfs.OpRead} {

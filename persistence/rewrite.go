@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"cmp"
 	"errors"
 )
 
@@ -10,6 +11,11 @@ var ErrRewriting = errors.New("ERR Background append only file rewriting already
 // ErrSwapped ends a rewrite during which databases were swapped, because the walk has visited some keys before the swap and
 // others after it. The rewrite has to be started again.
 var ErrSwapped = errors.New("databases were exchanged during the rewrite")
+
+// RewriteLagBytes is by how much a rewrite's increment may be longer than its base so far. Beyond
+// that, the caller should hurry. The files then never take more than about five times a base: the
+// old one, twice that in old increments, the new one, and its increment.
+const RewriteLagBytes = 1 << 20
 
 // Rewrite makes a new base for a log, piece by piece. Only one goroutine may use Write and Finish.
 //
@@ -36,9 +42,12 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	case l.err != nil:
 		return false
 	}
-	total, before := l.disk.total(), max(l.disk.rewriteBytes, 1)
+	// Growth is a share of the base, not of all files as in Redis. Nor can a slow rewrite or a restart,
+	// which both begin with long increments, put the next rewrite off without bound.
+	total, base := l.disk.total(), max(l.disk.baseBytes, 1)
+	growth := total - min(l.disk.rewriteBytes, 2*base+RewriteLagBytes)
 	percentage := int64(l.settings.RewritePercentage)
-	return percentage > 0 && total > l.settings.RewriteMinBytes && total*100/before-100 >= percentage
+	return percentage > 0 && total > l.settings.RewriteMinBytes && growth*100/base >= percentage
 }
 
 // Rewrite begins a rewrite. The walk through the keyspace must not begin before it has returned.
@@ -101,8 +110,9 @@ func (l *Log) rewriteFailed(err error) {
 		l.rewriteWait = min(2*l.rewriteWait, maxRewriteDelay)
 	}
 	if l.disk.waiting {
-		if l.err == nil && !errors.Is(err, ErrSwapped) {
-			l.err = err
+		if !errors.Is(err, ErrSwapped) {
+			l.err = cmp.Or(l.err, err)
+			l.disk.lost = true // nothing watches the files meanwhile, so the folder may be gone
 		}
 		// The increment would have gaps, since effects that can't be written are not kept for it.
 		l.mu.Unlock()

@@ -53,3 +53,12 @@ func (s *ShardLog) Collect(nowNanos int64) (position uint64) {
 
 // Append gives the log everything collected, at once.
 func (s *ShardLog) Append() { s.log.Append(&s.batch) }
+
+// FlushIfFull has the log write what was collected if that is a megabyte or so, and waits for it. It
+// bounds the memory of a caller that has very many effects in one pass.
+func (s *ShardLog) FlushIfFull() {
+	if s.batch.isFull() {
+		s.Append()
+		s.log.Flush()
+	}
+}

@@ -15,12 +15,16 @@ type Introduction struct {
 	// WantsReclaimed says that the replica, which reclaims dead keys by itself, has a replica that does not. Only a cellserver
 	// understands either.
 	WantsReclaimed bool
+	Digest         string // of the replica's policies; "": it tells none
 }
 
 // Abilities of replicas that only a cellserver has. Others ignore them.
 const (
 	Reclaims       = "reclaims"        // it reclaims dead keys by itself
 	WantsReclaimed = "wants-reclaimed" // but it has a replica that does not
+	// DigestPrefix is followed by the digest of its policies. A master that understands this answers
+	// with the prefix and its own digest, instead of OK.
+	DigestPrefix = "policies:"
 )
 
 // valkeyVersion tells a Valkey master which RDB format the replica reads. Without it Valkey 9 writes
@@ -52,6 +56,9 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 	if self.WantsReclaimed {
 		abilities = append(abilities, "capa", WantsReclaimed)
 	}
+	if self.Digest != "" {
+		abilities = append(abilities, "capa", DigestPrefix+self.Digest)
+	}
 	commands = append(commands, abilities, []string{"REPLCONF", "version", valkeyVersion})
 	if err := l.send(commands...); err != nil {
 		return nil, err
@@ -61,6 +68,8 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 		switch {
 		case err != nil:
 			return nil, err
+		case strings.HasPrefix(reply, "+"+DigestPrefix):
+			l.masterDigest = reply[len("+"+DigestPrefix):]
 		case reply[0] != '-':
 		case command[0] == "AUTH":
 			return nil, fmt.Errorf("the master refuses the password: %s", reply[1:])
@@ -71,6 +80,9 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 	}
 	return refused, nil
 }
+
+// MasterDigest returns the digest with which the master has answered Introduce, or "".
+func (l *Link) MasterDigest() string { return l.masterDigest }
 
 // Authentication returns the command by which a server logs in to another; no user: as the default user.
 func Authentication(user, password string) []string {

@@ -25,6 +25,8 @@ type Link struct {
 	buf   []byte // received
 	begin int    // of what is left of it
 
+	masterDigest string
+
 	// For the stream:
 	parsed      int // how many of the bytes that are left Next has done with
 	whole       int // how many of these do not belong to an open transaction

@@ -77,6 +77,28 @@ func (p *Parser) NextShortCall(buf []byte) (command ShortCommand, arguments, n i
 	return 0, 0, 0
 }
 
+// checkCall is the head of a CL.CHECK with one policy.
+const checkCall = "*4\r\n$8\r\ncl.check\r\n"
+
+var checkPattern = patternOf(checkCall)
+
+// NextShortCheck parses the call at the start of buf if it is CL.CHECK id policy quantity, with words of
+// less than 100 bytes. It returns its length, or 0 if the input is for Next, which would give the same words.
+func (p *Parser) NextShortCheck(buf []byte, words *[4][]byte) (n int) {
+	if len(buf) < len(checkCall) || p.need > 0 || !p.Limits.allowShortCalls() {
+		return 0
+	}
+	first, second := binary.LittleEndian.Uint64(buf), binary.LittleEndian.Uint64(buf[8:])
+	if !checkPattern.matches(first, second, binary.LittleEndian.Uint64(buf[len(checkCall)-8:])) {
+		return 0
+	}
+	words[0] = buf[8:16:16]
+	if taken, n := shortArgs(buf, len(checkCall), words[1:], maxShortKey); taken == 3 {
+		return n
+	}
+	return 0
+}
+
 // allowShortCalls reports whether none of the limits can stand against a call in the short form.
 func (l *Limits) allowShortCalls() bool {
 	return l.MaxArgs >= 6 && l.MaxBulkBytes >= maxShortKey && !l.Unauthenticated

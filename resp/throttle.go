@@ -75,6 +75,24 @@ func AppendThrottleAll(dst []byte, limited bool, decisive int, retryAfter int64,
 	return dst[:len(dst)+int(n)]
 }
 
+// AppendIntegers appends what [Writer] would, in a fraction of the time. It panics on more than five integers.
+func AppendIntegers(dst []byte, integers ...int64) []byte {
+	if len(integers) > 5 {
+		panic("resp: AppendIntegers of more than five")
+	}
+	dst = slices.Grow(dst, len(replyRoom{}))
+	r := (*replyRoom)(dst[len(dst):cap(dst)])
+	n := uint(0)
+	for _, integer := range integers {
+		if uint64(integer+1) < 1<<smallIntBits {
+			n = r.putSmall(n, integer)
+		} else {
+			n = r.putInt(n, integer)
+		}
+	}
+	return dst[:len(dst)+int(n)]
+}
+
 // A replyRoom is where a reply is put together, a word at a time. Up to 7 bytes behind the reply are
 // overwritten too.
 type replyRoom [replyOffsets + 8]byte

@@ -159,7 +159,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 	}); err != nil {
 		return err
 	}
-	if err := s.commitAOF(); err != nil { // the source is about to delete the keys
+	if err := s.persistAOF(); err != nil { // the source is about to delete the keys
 		return err
 	}
 	if len(keys) > 0 {

@@ -55,7 +55,7 @@ func (l *loop) check() {
 
 // chargeable adds up the memory that the connection should have been charged for.
 func (c *conn) chargeable() (bytes int) {
-	bytes = idleConnBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer) + argv.TextBytes(c.tracking.prefixes)
+	bytes = idleConnBytes + c.transportBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer) + argv.TextBytes(c.tracking.prefixes)
 	if c.held != nil {
 		bytes += c.held.bytes
 	}

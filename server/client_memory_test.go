@@ -50,6 +50,7 @@ func TestClientMemory(t *testing.T) {
 			everySetting(t, func(t *testing.T, configure func(*Config)) {
 				s := startServer(t, configure)
 				other := dial(t, s)
+				other.run("INFO") // a transport may keep a buffer for its longest reply
 				other.run("PING")
 				before := s.clientMemory()
 				c := dial(t, s)

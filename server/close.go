@@ -11,6 +11,7 @@ import (
 func (l *loop) adopt(c *conn) {
 	l.conns[c.id] = c
 	c.charge(idleConnBytes)
+	c.chargeTransport()
 	l.survey.add(c)
 	l.server.clientIDs.add(c.id)
 	if c.inReserve {

@@ -48,6 +48,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		CarryValues: s.carry,
 		Release:     s.release,
 		TakeIn:      s.takeIn,
+		HearDigest:  s.hearNodeDigest,
 	})
 	if err == nil {
 		s.view.Store(s.newView())

@@ -76,6 +76,9 @@ var appliers = []applier{
 	{[]string{"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-hostname"}, (*Server).applyClusterAnnounce},
 }
 
+// minTTLDirectives are applied by configSet, since that takes the shards.
+var minTTLDirectives = applier{directives: []string{"aof-min-ttl", "sync-replicas"}}
+
 // applyClusterAnnounce changes the address that this node announces, if it is in cluster mode.
 func (s *Server) applyClusterAnnounce(next *Config) error {
 	self := selfInCluster(next)
@@ -154,6 +157,10 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 				l.server.hookEvents(each)
 			}
 		})
+	}
+	if minTTLDirectives.concerns(pairs) != "" {
+		s := l.server
+		l.exclusively(s.shards.All(), func() { s.shards.SetMinTTL(storage.MinTTL(s.config())) })
 	}
 	w.OK()
 }

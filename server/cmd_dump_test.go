@@ -82,7 +82,7 @@ func TestDumpAndRestore(t *testing.T) {
 func TestMigrateFromRedis(t *testing.T) {
 	parallel(t)
 	source := realredis.Start(t)
-	s := startServer(t, func(c *Config) { c.LimitsOnly = true })
+	s := startRealTimeServer(t, func(c *Config) { c.LimitsOnly = true }) // Redis counts the TTL from the real time
 	port := strconv.Itoa(s.config().Port)
 	redis, c := dialTo(t, "tcp", source.Address), dial(t, s)
 	tat := time.Now().Add(time.Hour).UnixNano()

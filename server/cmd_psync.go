@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 
@@ -21,6 +22,7 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	c.introduces()
+	reply := "OK"
 	for i := 1; i < len(args); i += 2 {
 		option, value := args[i], args[i+1]
 		switch {
@@ -34,8 +36,11 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 			w.Error(err.Error())
 			return
 		}
+		if digest, ok := bytes.CutPrefix(value, []byte(replication.DigestPrefix)); ok && argv.Is(option, "CAPA") {
+			reply = replication.DigestPrefix + l.server.hearReplicaDigest(c.replica, string(digest))
+		}
 	}
-	w.OK()
+	w.Simple(reply)
 }
 
 // introduce takes in one option of REPLCONF.

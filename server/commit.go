@@ -43,6 +43,18 @@ func (s *Server) commitAOF() error {
 	return nil
 }
 
+// persistAOF is commitAOF for keys that are about to exist nowhere else: a failing disk is an error
+// under every policy.
+func (s *Server) persistAOF() error {
+	s.flushAOF()
+	if aof := s.store.AOF(); aof != nil {
+		if err := aof.Persist(); isFailure(err) {
+			return argv.ReplyError(persistence.Misconfigured(err))
+		}
+	}
+	return nil
+}
+
 // logPosition returns how much the log has received; 0 if there is no log.
 func (s *Server) logPosition() uint64 {
 	if aof := s.store.AOF(); aof != nil {
@@ -68,19 +80,28 @@ func (l *loop) commitBatches() {
 }
 
 // commit makes the batch's changes as safe as the log's policy says. If that fails, the clients must not be told otherwise, so
-// they get no reply: their connections are closed. A batch that changed nothing is answered in any case.
+// they get no reply: their connections are closed. That holds under every policy once a shutdown has promised to lose nothing.
+// A batch that changed nothing is answered in any case.
 func (l *loop) commit(b *batch) {
 	l.server.flushAOF()
 	aof := l.server.store.AOF()
-	if aof == nil || b.position.Log == 0 {
+	if aof == nil {
 		return
 	}
-	if err := aof.Commit(b.position.Log); err != nil {
+	if b.position.Log != 0 && (aof.Commit(b.position.Log) != nil || l.server.endsSaved.Load() && isFailure(aof.Persist())) {
 		for i := range b.entries {
 			l.close(b.entries[i].conn)
 		}
 		l.lookAtDisk()
 	}
+	if len(b.changes) > 0 {
+		b.persistChanges(aof)
+	}
+}
+
+// isFailure reports whether an error of Persist is one of the disk. The others mean that the AOF is being turned on or off.
+func isFailure(err error) bool {
+	return err != nil && err != persistence.ErrNoBase && err != persistence.ErrClosed
 }
 
 // lookAtDisk checks whether changes must be refused because they could not be saved.

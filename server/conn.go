@@ -34,17 +34,18 @@ type conn struct {
 	life      life
 	awaits    netio.Interest
 
-	user          *acl.User
-	authenticated bool          // or does not need to be
-	multi         *transaction  // since MULTI; nil: none
-	watched       []watchedKeys // by shard; nil: none
-	monitoring    bool          // receives MONITOR's feed
-	replica       *replica      // nil: it is none
-	isNode        bool          // another node's, which has said CLUSTER BUS
-	inReserve     bool          // accepted beyond maxclients: see busReserve
-	tracking      tracking
-	surveyIndex   int // in loop.survey
-	memoryBytes   int // used by the connection: see charge
+	user           *acl.User
+	authenticated  bool          // or does not need to be
+	multi          *transaction  // since MULTI; nil: none
+	watched        []watchedKeys // by shard; nil: none
+	monitoring     bool          // receives MONITOR's feed
+	replica        *replica      // nil: it is none
+	isNode         bool          // another node's, which has said CLUSTER BUS
+	inReserve      bool          // accepted beyond maxclients: see busReserve
+	tracking       tracking
+	surveyIndex    int // in loop.survey
+	memoryBytes    int // used by the connection: see charge
+	transportBytes int // of those, by its transport
 }
 
 // idleConnBytes is how much memory a connection uses that has sent nothing: the conn, its transport, its places in the loop's
@@ -57,6 +58,14 @@ func (c *conn) charge(more int) {
 	if c.life != closed {
 		c.memoryBytes += more
 		c.loop.clientMemory.Add(int64(more))
+	}
+}
+
+// chargeTransport updates the charge for the memory that the transport holds, which reads and writes change.
+func (c *conn) chargeTransport() {
+	if bytes := netio.MemoryBytes(c.transport); bytes != c.transportBytes {
+		c.charge(bytes - c.transportBytes)
+		c.transportBytes = bytes
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 )
 
 // askWebAs sends a request to the metrics port with the given Host header, and returns the body.
-func askWebAs(t testing.TB, s *Server, host, method, path, body string) string {
+// headers alternate further names and values.
+func askWebAs(t testing.TB, s *Server, host, method, path, body string, headers ...string) string {
 	t.Helper()
 	url := fmt.Sprintf("http://127.0.0.1:%d%s", s.config().MetricsPort, path)
 	r, err := http.NewRequest(method, url, strings.NewReader(body))
@@ -17,6 +18,9 @@ func askWebAs(t testing.TB, s *Server, host, method, path, body string) string {
 		t.Fatal(err)
 	}
 	r.Host = host
+	for ; len(headers) > 0; headers = headers[2:] {
+		r.Header.Set(headers[0], headers[1])
+	}
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)

@@ -74,25 +74,33 @@ func TestConsoleSupport(t *testing.T) {
 	p.enter("call-plan", "")
 	p.shows("verdict", "refused")
 
-	// A raise keeps the usage, ends at midnight, and is not doubled by a second press.
+	// A raise is a top-up. It keeps the usage, and is not doubled by a second press.
 	c.expect("CL.ASSIGN acme LIMIT tokens month 1100000/month", "OK")
 	p.find("acme")
 	p.shows("policies", "Custom limit")
 	p.press("policies", "Raise: tokens month")
-	p.shows("dialog-body", "2,200,000 per month", midnight.Format("Mon 2 Jan"))
-	p.Eval(`document.getElementById("confirm").click()`)
+	p.shows("dialog-preview", "That makes 2,200,000, of which 1,000,000 are left.")
 	p.await(`(document.getElementById("confirm")?.click(), !document.querySelector("dialog"))`)
-	p.shows("policies", "1,200,000 of 2,200,000 used", "until "+midnight.Format("Mon 2 Jan"))
+	p.shows("policies", "1,200,000 of 2,200,000 used", "Top-up of 1,100,000")
 	p.shows("verdict", "The next call passes")
-	if got := c.run("CL.USAGE acme tokens"); !strings.Contains(got, fmt.Sprintf(`"2200000/month" "ends_at" %d`, midnight.Unix())) {
-		t.Errorf("the raise does not end at %d: %s", midnight.Unix(), got)
-	}
-	if p.count(`[aria-label="Raise: tokens month"]`) != "0" {
-		t.Error("a raise can be raised")
-	}
-	p.press("policies", "End raise: tokens month")
+	p.press("assignments", "Remove: tokens month: top-up of 1,100,000")
 	p.confirm()
 	p.shows("policies", "1,200,000 of 1,100,000 used")
+
+	// A bucket takes an override, which ends at midnight.
+	p.press("policies", "Raise: api minute")
+	p.shows("dialog-preview", "That is 200 per minute (40 at once).", "This starts a new count")
+	p.confirm()
+	p.shows("policies", "0 of 40 used", "until "+midnight.Format("Mon 2 Jan"))
+	if got := c.run("CL.USAGE acme api"); !strings.Contains(got, fmt.Sprintf(`"200/1m burst 40" "ends_at" %d`, midnight.Unix())) {
+		t.Errorf("the raise does not end at %d: %s", midnight.Unix(), got)
+	}
+	if p.count(`[aria-label="Raise: api minute"]`) != "0" {
+		t.Error("a raise can be raised")
+	}
+	p.press("policies", "End raise: api minute")
+	p.shows("dialog-preview", "api minute: 200 per minute (40 at once) becomes 100 per minute (20 at once)")
+	p.confirm()
 	p.press("assignments", "Remove: tokens month: 1,100,000 per month")
 	p.confirm()
 	p.shows("policies", "1,200,000 of 1,000,000 used")

@@ -18,9 +18,9 @@ func TestConsoleLastSnapshot(t *testing.T) {
 	c.expect("CONFIG SET stop-writes-on-bgsave-error no", "OK") // the page would log /readyz's 503
 	p := openConsole(t, s)
 	p.shows("persistence", "Last snapshotnone since the server started")
-	failSnapshot(t, s)
+	repair := failSnapshot(t, s)
 	p.shows("persistence", "failed; last good one: none since the server started")
-	c.expect("SAVE", "OK")
+	repair()
 	eventually(t, "the snapshot is shown", func() bool {
 		text := p.text("persistence")
 		return strings.Contains(text, " ago") && !strings.Contains(text, "none") && !strings.Contains(text, "failed")

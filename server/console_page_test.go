@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -20,14 +21,32 @@ type consolePage struct {
 
 func openConsole(t *testing.T, s *Server) consolePage {
 	t.Helper()
+	p := openBrowser(t)
+	p.visit(s)
+	return p
+}
+
+// openBrowser fails the test for any error that a page logs, unless it has one of the expected texts.
+func openBrowser(t *testing.T, expected ...string) consolePage {
+	t.Helper()
 	p := consolePage{chromium.Open(t, realredis.Tool(t, "chromium")), t}
 	t.Cleanup(func() {
 		for _, problem := range p.Problems {
-			t.Error(problem)
+			if !slices.ContainsFunc(expected, func(text string) bool { return strings.Contains(problem, text) }) {
+				t.Error(problem)
+			}
 		}
 	})
-	p.visit(s)
 	return p
+}
+
+// load opens an address in a new document, even if only its fragment differs from the present one.
+func (p consolePage) load(address string) {
+	p.t.Helper()
+	for _, address := range []string{"about:blank", address} {
+		p.Call("Page.navigate", map[string]any{"url": address})
+		p.await(`document.readyState === "complete" && (location.href === "about:blank") === ` + fmt.Sprint(address == "about:blank"))
+	}
 }
 
 func (p consolePage) visit(s *Server) {
@@ -102,11 +121,19 @@ func (p consolePage) confirm(options ...string) {
 	for _, option := range options {
 		p.Eval(`[...document.querySelectorAll("dialog label")].find((l) => l.textContent.startsWith(` + jsString(option) + `)).click()`)
 	}
+	p.previewed()
 	p.Eval(`document.getElementById("confirm").click()`)
 	p.await(`!document.querySelector("dialog") || document.getElementById("dialog-error").textContent`)
 	if p.count("dialog") != "0" {
 		p.t.Fatal(p.text("dialog-error"))
 	}
+}
+
+// previewed waits until the dialog says what follows from its values, and returns that.
+func (p consolePage) previewed() string {
+	p.t.Helper()
+	p.await(`document.getElementById("dialog-preview").ariaBusy !== "true"`)
+	return p.text("dialog-preview")
 }
 
 // confirmFails confirms the dialog, expects an error in it, and cancels it.

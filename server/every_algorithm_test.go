@@ -19,9 +19,6 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/cellgate/rules"
-	"github.com/cellserver/cellserver/internal/cellgate/settings"
-	cellgateusage "github.com/cellserver/cellserver/internal/cellgate/usage"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/httplimit"
@@ -118,7 +115,7 @@ func (a *rateAlgorithm) expectCharge(c *client, charge func()) (key string) {
 }
 
 // TestEveryAlgorithmInEveryLayer fails for a new algorithm until every layer knows it.
-// dev/extending.md lists the places.
+// dev/extending.md lists the places. cellgate has a TestEveryAlgorithm of its own.
 func TestEveryAlgorithmInEveryLayer(t *testing.T) {
 	parallel(t)
 	algorithms := rateAlgorithms(t)
@@ -165,7 +162,6 @@ func TestEveryAlgorithmInEveryLayer(t *testing.T) {
 
 	layer("commands", master, inCommands)
 	layer("policies", master, inPolicies)
-	layer("cellgate", master, func(t *testing.T, c *client, a *rateAlgorithm) { inCellgate(t, c, a, master) })
 	layer("DUMP and RESTORE", master, func(t *testing.T, c *client, a *rateAlgorithm) {
 		key, target := "first:"+a.name, dial(t, restored)
 		c.send(encode("DUMP", key))
@@ -356,37 +352,6 @@ func inOutage(t *testing.T, a *rateAlgorithm, l *limiter.Limiter) {
 		if !d.OverLimit() {
 			t.Errorf("the third call is not over the limit: %+v", d)
 		}
-	}
-}
-
-// inCellgate charges the limit of a rule file under its key, and reads it as cellgate explain does.
-func inCellgate(t *testing.T, c *client, a *rateAlgorithm, s *Server) {
-	file, err := rules.Parse("rules.yaml", []byte(a.call(`
-domain: shop
-descriptors:
-  - key: user
-    rate_limit: {unit: day, requests_per_unit: 5}
-    metadata: {cellserver: {algorithm: $NAME, period: 3650d}}`)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := rules.Compile([]*rules.File{file}, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries := []rules.Entry{{Key: "user", Value: "alice"}}
-	rule := set.Domain("shop").Match(entries)
-	lim := rule.Limits[0].Limit
-	lim.Key, lim.Verbatim, lim.Cost = string(rules.AppendKey(nil, "shop", entries, rule, &rule.Limits[0])), true, 2
-	a.expectCharge(c, func() { limiterOf(t, s).Allow(t.Context(), lim) })
-
-	store, err := cellgateusage.Open(settings.Store{URL: "redis://" + address(s)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
-	if got, err := store.Limit(lim.Key, &rule.Limits[0], 1); err != nil || got.Used != 2 {
-		t.Errorf("explain: %+v, %v", got, err)
 	}
 }
 

@@ -222,7 +222,9 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 func (l *loop) finish(b *batch) {
 	l.bookBatch(b)
 	l.publish(!l.refusing)
-	if b.staged {
+	if b.hasChanges {
+		b.appendReplies()
+	} else if b.staged {
 		for i := range b.calls {
 			if c := &b.calls[i]; !c.mute {
 				c.conn.out = append(c.conn.out, c.reply...)

@@ -238,9 +238,12 @@ func judgeMemory(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 	return nil
 }
 
-func judgeDisk(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
+func judgeDisk(l *loop, c *conn, cmd *operation, _ [][]byte, by way) error {
 	if l.misconfigured != nil && c.does(cmd, command.Write) || l.misconfigured == errBehindReplica && cmd.Name == "ping" {
 		return l.misconfigured
+	}
+	if cmd.isChange(by == byScript) || c.multi != nil && cmd.Name == "exec" && c.multi.hasChange() {
+		return l.judgeChange(c, by)
 	}
 	return nil
 }

@@ -43,13 +43,17 @@ var ownHandlers = map[string]handler{
 	"cl.inspect":   {keyed: inspect, arguments: limitArguments},
 	"cl.top":       {local: top},
 
-	"cl.check":    onIdentity((*policycmd.Service).Check, "<id> <policy> <quantity> [<policy> <quantity> ...]").prepared(false),
-	"cl.charge":   onIdentity((*policycmd.Service).Charge, "<id> <policy> <quantity>").prepared(true),
-	"cl.usage":    onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]"),
-	"cl.reset":    onIdentity((*policycmd.Service).Reset, "<id> [<policy>]"),
-	"cl.unassign": onIdentity((*policycmd.Service).Unassign, "<id> PLAN | LIMIT <policy> <limit> | BLOCK | EXEMPT"),
+	"cl.check":  onIdentity((*policycmd.Service).Check, "<id> <policy> <quantity> [<policy> <quantity> ...]").prepared(false),
+	"cl.charge": onIdentity((*policycmd.Service).Charge, "<id> <policy> <quantity> [AGO <milliseconds>]").prepared(true),
+	"cl.usage":  onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]"),
+	"cl.reset":  onIdentity((*policycmd.Service).Reset, "<id> [<policy>]").logged(),
+	"cl.unassign": onIdentity((*policycmd.Service).Unassign,
+		"<id> PLAN | CYCLE | LIMIT <policy> <limit> | EXTRA <policy> <limit> | BLOCK | EXEMPT | ALL").logged(),
 	"cl.assign": onIdentity((*policycmd.Service).Assign,
-		"<id> PLAN <name> | LIMIT <policy> <limit> <rule> | BLOCK | EXEMPT [EX <seconds> | EXAT <unix-time>]"),
+		"<id> PLAN <name> | CYCLE <day> | LIMIT <policy> <limit> <rule> | EXTRA <policy> <limit> <amount> | BLOCK | EXEMPT "+
+			"[EX <seconds> | EXAT <unix-time>]").logged(),
+	"cl.scan": {local: scanIdentities,
+		arguments: "<cursor> [PLAN <name> | BLOCKED | BANNED | EXEMPT | OVERRIDDEN | USED <percent>] [COUNT <n>]"},
 	"cl.policy|list": {local: policyList},
 	"cl.policy|load": {local: policyLoad},
 
@@ -165,6 +169,9 @@ func newOperations(config *Config) *operations {
 		cmd := &operation{Command: *row, handler: handlers[row.FullName()]}
 		if config.ConstantReply && cmd.decide != nil {
 			cmd.decide = decideConstant
+		}
+		if cmd.change = changeKinds[row.FullName()]; cmd.change != neverChange {
+			cmd.handler = cmd.staged()
 		}
 		o.all = append(o.all, cmd)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -26,7 +25,7 @@ var heavy = testenv.Heavy()
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
-	os.Exit(m.Run())
+	testenv.Main(m)
 }
 
 // parallel is t.Parallel for tests that start servers. A loop keeps its processor while it waits, so

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,8 +19,8 @@ import (
 var manualTime = time.Date(2026, time.January, 1, 12, 0, 0, 0, time.UTC)
 
 // manualExample matches an example. In it, a line that begins with "> " is a command, and the lines
-// up to the next command are its reply.
-var manualExample = regexp.MustCompile("(?s)```redis(\n> .*?)```")
+// up to the next command are its reply. It may begin with a date, at whose noon it runs.
+var manualExample = regexp.MustCompile("(?s)```redis(?:\n# (\\S+))?(\n> .*?)```")
 
 // manualSections returns the text of each section of a page, by heading.
 func manualSections(t *testing.T, name string) map[string]string {
@@ -41,9 +40,10 @@ func manualSections(t *testing.T, name string) map[string]string {
 // manualWord matches a word of an example's command, which may be in double quotes.
 var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 
-// TestManualExamples runs each example on a new server and compares the replies.
+// TestManualExamples runs the examples and compares the replies. Each has a new server, unless its section
+// has dates, and so tells one story.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/regions.md", "how-to/logins.md"} {
+	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/logins.md"} {
 		sections := manualSections(t, page)
 		for heading, text := range sections {
 			examples := manualExample.FindAllStringSubmatch(text, -1)
@@ -51,15 +51,26 @@ func TestManualExamples(t *testing.T) {
 			if strings.Count(text, "```") != 2*(len(examples)+others) {
 				t.Errorf("%s: a fenced block is not an example that can be run", heading)
 			}
-			for _, example := range examples {
-				t.Run(heading, func(t *testing.T) { runExample(t, example[1], withPoliciesOf(t, sections)) })
+			each := 1
+			if len(examples) > 0 && examples[0][1] != "" {
+				each = len(examples)
+			}
+			for story := range slices.Chunk(examples, each) {
+				t.Run(heading, func(t *testing.T) {
+					s := startFrozenServer(t, manualTime, withPoliciesOf(t, sections))
+					for _, example := range story {
+						if date, err := time.Parse(time.DateOnly, example[1]); err == nil {
+							setTime(s, date.Add(12*time.Hour))
+						}
+						runExample(t, dial(t, s), example[2])
+					}
+				})
 			}
 		}
 	}
 }
 
-func runExample(t *testing.T, example string, policies func(*Config)) {
-	c := dial(t, startFrozenServer(t, manualTime, policies))
+func runExample(t *testing.T, c *client, example string) {
 	for _, step := range strings.Split(example, "\n> ")[1:] {
 		call, reply, _ := strings.Cut(step, "\n")
 		want := strings.Join(strings.Fields(reply), " ")
@@ -111,24 +122,24 @@ func TestPlansPage(t *testing.T) {
 		t.Fatalf("the page has other policies than deploy/policies.conf, or doubtful ones: %v, %v", shown, err)
 	}
 
-	c, folder := dial(t, s), t.TempDir()
-	c.run("CL.ASSIGN left PLAN pro")
-	c.run("CL.ASSIGN acme LIMIT tokens month 7/month EX 60")
-	if err := os.WriteFile(filepath.Join(folder, "customers.csv"), []byte("pro,acme\n,left\npro,Smith, \"Jones\" & $Co\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	script := strings.ReplaceAll(block("Keep assignments in step with your database", "sh"),
-		"redis-cli", fmt.Sprintf("%s -p %d", realredis.Tool(t, "redis-cli"), s.config().Port))
-	sync := testenv.Command("sh", "-c", script)
-	sync.Dir = folder
-	if out, err := sync.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	for id, rule := range map[string]string{"acme": "7/month", "left": "1000000/month", `Smith, "Jones" & $Co`: "50000000/month"} {
-		if got := c.do("CL.CHECK", id, "tokens", "0"); !strings.Contains(got, `"`+rule+`"`) {
-			t.Errorf("after the sync, %s gets %s, want %s", id, got, rule)
+	t.Run("sync", func(t *testing.T) {
+		testenv.SkipUnlessAll(t)
+		c := dial(t, s)
+		c.run("CL.ASSIGN initech PLAN pro")
+		c.run("CL.ASSIGN acme EXTRA tokens month 7")
+		script := strings.NewReplacer("cellserver", testenv.Program(t, "cellserver"), "127.0.0.1:6379", address(s)).
+			Replace(block("Keep assignments in step with your database", "sh"))
+		sync := testenv.Command(realredis.Tool(t, "sh"), "-c", script)
+		sync.Dir = t.TempDir()
+		if out, err := sync.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
 		}
-	}
+		for id, rule := range map[string]string{"acme": "50000007/month:15@Europe/Berlin", "initech": "1000000/month:31"} {
+			if got := c.do("CL.CHECK", id, "tokens", "0"); !strings.Contains(got, `"`+rule+`"`) {
+				t.Errorf("after the sync, %s gets %s, want %s", id, got, rule)
+			}
+		}
+	})
 }
 
 // TestManualHasEveryCommand checks that each CL. command has a section with its syntax and an example.

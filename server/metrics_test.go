@@ -152,7 +152,8 @@ func TestReadiness(t *testing.T) {
 		}
 	}
 	expect("loading", "loading the data: 0 of 0 bytes", func() { s.store.SetLoading(true) }, func() { s.store.SetLoading(false) })
-	expect("disk", "MISCONF", func() { failSnapshot(t, s) }, run("SAVE"))
+	var repair func()
+	expect("disk", "MISCONF", func() { repair = failSnapshot(t, s) }, func() { repair() })
 	expect("no replicas", "too few replicas", run("CONFIG SET min-replicas-to-write 1"), run("CONFIG SET min-replicas-to-write 0"))
 	expect("no master", "no copy of the master's keys", run(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", testenv.FreePort(t))), run("REPLICAOF NO ONE"))
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
+	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/listen"
@@ -16,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
+	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -52,7 +54,6 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
 	s.store = s.makeStore()
-	s.follower = s.makeFollower()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
 	s.acl = newACL(s.commands)
@@ -64,6 +65,8 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		return nil, err
 	}
 	s.policies = policies
+	policies.Drift.Options = drift.Options{Log: log, Now: s.clock.Now, Digest: policies.Digest}
+	s.follower = s.makeFollower()
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {
 		return nil, err
 	}
@@ -80,6 +83,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	}
 	s.boundMemory(&config)
 	s.settings.Store(&config)
+	s.shards.SetMinTTL(storage.MinTTL(&config))
 	listeners, err := listen.Open(&config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
 	if err != nil {
 		return nil, err

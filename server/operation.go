@@ -35,7 +35,8 @@ type handler struct {
 type operation struct {
 	command.Command
 	handler
-	aclID acl.CommandID
+	aclID  acl.CommandID
+	change changeKind
 }
 
 // operations are the commands of one server, whose configuration may have renamed them.

@@ -99,7 +99,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		c.tracking.endCaching(cmd)
 	}
 	l.asked = c.asking || c.multi != nil && c.multi.asked || cmd != nil && cmd.Has(command.Asking)
-	if err == nil && !(short && (cmd == l.server.short[resp.ShortThrottle] || cmd.Name == "cl.check") && l.view == nil && c.user.Unrestricted()) {
+	if err == nil && !(short && (cmd == l.server.short[resp.ShortThrottle] || cmd == l.server.short[shortCheck]) && l.view == nil && c.user.Unrestricted()) {
 		by := asGiven
 		if c.multi != nil {
 			by = asQueued

@@ -62,7 +62,7 @@ func startSlotMove(t *testing.T, configure func(*Config), identities ...string) 
 
 // proLeft matches the reply to an allowed call of an identity that has its plan and all its counters.
 func proLeft(n int) string {
-	return fmt.Sprintf(`[0 0 -1 [["api" "bucket" * 10 %d -1 * 1] ["api" "window" * 100 %d -1 * 1] ["api" "log" * 100 %[2]d -1 * 1]]]`, n, 90+n)
+	return fmt.Sprintf(`[0 0 -1 [["api" "bucket" * 10 %d -1 * 1 0] ["api" "window" * 100 %d -1 * 1 0] ["api" "log" * 100 %[2]d -1 * 1 0]]]`, n, 90+n)
 }
 
 func (m *slotMove) want(c *client, reply string, words ...string) {

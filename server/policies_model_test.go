@@ -122,7 +122,7 @@ func (m *modelIdentity) call(isCharge bool, words []string, quantity, now int64)
 		case isCharge:
 		case status == 0 && !a.limited:
 			m.charge(a.policy, a.modelLimit, quantity, now)
-		case status == 1 && a.limited && a.ban > 0:
+		case status == 1 && a.limited && a.ban > 0 && quantity > 0:
 			m.bans[a.policy] = now + a.ban
 		}
 		replies = append(replies, fmt.Sprintf(`[%q %q %q "local" %d %d %d %d *]`, a.policy, a.name, a.rule(),
@@ -157,21 +157,7 @@ func (m *modelIdentity) step(random *rand.Rand, now int64) (name string, words [
 		delete(m.temporary, subject)
 		return "CL.UNASSIGN", strings.Fields(subject), fmt.Sprint(count(found))
 	case roll < 22:
-		// The counter of an override that has ended stays, and counts again if that override returns.
-		for _, policy := range []string{"api", "login"} {
-			for _, l := range modelPlans[policy] {
-				shapes := []int64{l.every, modelPlans["api:pro"][0].every}
-				if a, found := m.lasting["LIMIT "+policy+" "+l.name]; found {
-					shapes = append(shapes, a.limit.every)
-				}
-				if a, found := m.assigned("LIMIT "+policy+" "+l.name, now); found {
-					shapes = append(shapes, a.limit.every)
-				}
-				for _, l.every = range shapes {
-					m.charge(policy, l, -1<<20, now)
-				}
-			}
-		}
+		clear(m.used)
 		clear(m.bans)
 		return "CL.RESET", nil, "*"
 	case roll < 30:

@@ -79,7 +79,7 @@ func TestPolicyCommands(t *testing.T) {
 			CL.THROTTLE k WINDOW 5 month:15 => [0 5 4 -1 1166400]
 			CL.MTHROTTLE k WINDOW 5 MONTH:15 1 l WINDOW 5 MONTH:2@Europe/Berlin 1 => [0 0 -1 [[0 5 3 -1 1166400] [0 5 4 -1 39600]]]
 			CL.ASSIGN a LIMIT tokens month 9/month:15 => OK
-			CL.CHECK a tokens 1 => [0 0 -1 [["tokens" "month" "9/month:15" "local" 0 0 9 8 -1 1166400000 1]]]`,
+			CL.CHECK a tokens 1 => [0 0 -1 [["tokens" "month" "9/month:15" "local" 0 0 9 8 -1 1166400000 1 0]]]`,
 		"huge usage survives a downgrade": `
 			CL.ASSIGN a LIMIT tokens month 9000000000000/month => OK
 			CL.CHARGE a tokens 5000000000000 => [0 *]
@@ -142,8 +142,8 @@ func TestPoliciesAreOptional(t *testing.T) {
 		CL.CHECK a api 1 => -ERR unknown policy 'api': the server has no policy-file
 		CL.ASSIGN a BLOCK => -ERR the server has no policy-file
 		CL.POLICY LOAD => -ERR the server has no policy-file
-		CL.POLICY LIST => ["digest" nil "policies" [] "plans" [] "lines" []]
-		CL.USAGE a => ["plan" nil "blocked" 0 "exempt" 0 "assignments" [] "policies" []]
+		CL.POLICY LIST => ["digest" nil "policies" [] "plans" [] "lines" [] "differs" []]
+		CL.USAGE a => ["plan" nil "blocked" 0 "exempt" 0 "assignments" [] "policies" [] "cycle" nil]
 		INFO policies => ""`)
 }
 

@@ -98,6 +98,7 @@ type lifetime struct {
 	endRequested chan struct{} // closed by SHUTDOWN
 	closing      atomic.Bool
 	leavesAtOnce atomic.Bool    // without waiting for replicas
+	endsSaved    atomic.Bool    // a shutdown has found the AOF complete, so no call that it lacks may be answered
 	stopped      chan struct{}  // closed when the loops have ended
 	keepers      sync.WaitGroup // the goroutines that use standBy
 	bustle       bustle

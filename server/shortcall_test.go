@@ -1,12 +1,16 @@
 package server
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
 
 // TestShortCalls sends calls in the form that takes the short path, and the same ones with 20 digits in a count, which do not.
@@ -67,6 +71,60 @@ var usualForms = []string{
 	"CL.MTHROTTLE {u}5 WINDOW 30 YEAR@Asia/Tokyo 1 {u}6 WINDOW 30 DAY 1",
 	"CL.MTHROTTLE {u}1 WINDOW 30 600 1 {u}2 15 30 600 +2 {u}3 LOG 30 60 1",
 	"CL.MTHROTTLE {u}2 15 30 600 1 {u}1 WINDOW 30 600 -1 {u}4 SLIDING 30 6000000000 31",
+}
+
+// CL.CHECK gets the same replies on the fast path as on the general one, which a transaction takes, also
+// when other commands of the pipeline change the assignments between two calls.
+func TestShortChecks(t *testing.T) {
+	parallel(t)
+	policies := filepath.Join(t.TempDir(), "policies")
+	err := os.WriteFile(policies, []byte("api minute 3/1m\napi month 100/month\napi:pro minute 50/1m\nlogin tries 1/1h log ban 1h\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const check = "CL.CHECK a api 1"
+	script := []string{
+		check, "cl.check a API:pro 2", "CL.CHECK a}b api 1", "CL.CHECK a api 0", "CL.CHECK a api -1", "CL.CHECK a nothing 1", check, check, check,
+		"CL.ASSIGN a PLAN pro", check, "CL.THROTTLE other 1 1 60", check, "CL.ASSIGN a BLOCK", check, "CL.CHARGE a api 5", check,
+		"DEL cl:{a}", check, "SET cl:{a} text", check, "DEL cl:{a}", "CL.ASSIGN a EXEMPT", check, "CL.UNASSIGN a ALL", check,
+		"CL.CHECK b login 1", "CL.CHECK b login 1", "CL.CHECK b login 1", "CL.CHECK " + strings.Repeat("c", 300) + " api 1",
+	}
+	everySetting(t, func(t *testing.T, configure func(*Config)) {
+		at := time.Now()
+		start := func() *client {
+			return dial(t, startFrozenServer(t, at, func(c *Config) {
+				configure(c)
+				c.PolicyFile = policies
+			}))
+		}
+		short, general := start(), start()
+		var pipeline string
+		for _, line := range script {
+			pipeline += encode(strings.Fields(line)...)
+		}
+		short.send(pipeline)
+		for i, line := range script {
+			general.run("MULTI")
+			general.run(line)
+			if got, want := "["+short.reply()+"]", general.run("EXEC"); got != want {
+				t.Errorf("call %d, %s: %s, want %s", i, line, got, want)
+			}
+		}
+	})
+
+	s := newStage(t)
+	s.server.policies, _ = policycmd.New(policies, s.server.shards, s.server.log)
+	c, _ := s.join()
+	if err := s.server.acl.SetUser("app", strings.Fields("on nopass ~a* +cl.check")); err != nil {
+		t.Fatal(err)
+	}
+	c.user = s.server.acl.User("app")
+	for call, want := range map[string]int{check: 1, "CL.CHECK b api 1": 0, "CL.CHECK a nothing 1": 0} {
+		b := newBatch(1)
+		if s.addShortCalls(b, c, append(b.input[:0], encode(strings.Fields(call)...)...)); len(b.calls) != want || b.checks.IsEmpty() != (want == 0) {
+			t.Errorf("%s: %d calls take the fast path, want %d", call, len(b.calls), want)
+		}
+	}
 }
 
 // Each usual form is taken by the short path, and gets the reply that the general path gives.

@@ -11,11 +11,15 @@ import (
 // commands take would put the same calls into the batch.
 
 // shortCommands are the operations by resp.ShortCommand. One is nil if its command was renamed.
-type shortCommands [resp.ShortMThrottle + 1]*operation
+type shortCommands [shortCheck + 1]*operation
+
+// shortCheck is the place of CL.CHECK, which has a parser of its own.
+const shortCheck = resp.ShortMThrottle + 1
 
 func findShortCommands(commands *operations) (found shortCommands) {
 	for short, name := range map[resp.ShortCommand]string{
 		resp.ShortThrottle: "cl.throttle", resp.ShortPThrottle: "cl.pthrottle", resp.ShortMThrottle: "cl.mthrottle",
+		shortCheck: "cl.check",
 	} {
 		if cmd := commands.named([]byte(name)); cmd != nil && cmd.Name == name {
 			found[short] = cmd
@@ -47,7 +51,12 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 		short, arguments, head := c.parser.NextShortCall(data)
 		cmd := commands[short]
 		if cmd == nil {
-			break
+			n := l.addShortCheck(b, c, data)
+			if n == 0 {
+				break
+			}
+			data = data[n:]
+			continue
 		}
 		if short == resp.ShortMThrottle {
 			n := l.addShortSeveral(b, c, cmd, data[head:], arguments/resp.LimitArguments)

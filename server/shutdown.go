@@ -41,7 +41,7 @@ func (l *loop) cut() {
 }
 
 // EndFor shuts the server down cleanly for a signal, SIGINT or SIGTERM, as SHUTDOWN does with the options configured for that
-// signal. A running script is ended first. If the keyspace can't be saved the server keeps running, as Redis does, since memory
+// signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, since memory
 // then holds the only copy. If the shutdown has already begun, a signal changes nothing.
 func (s *Server) EndFor(signal string) {
 	if s.endsSoon() {
@@ -57,28 +57,20 @@ func (s *Server) EndFor(signal string) {
 	}})
 }
 
-// saveBeforeEnd makes the keyspace durable for SHUTDOWN: always for SHUTDOWN SAVE, and otherwise if there are save points. It
-// does so here, where an error can still be reported; changes that other connections make after that are saved at the very end.
-// Only the first request to shut down decides how.
+// saveBeforeEnd makes the keyspace durable for SHUTDOWN. It does so here, where an error can still be reported; changes that
+// other connections make after that are saved at the very end. Only the first request to shut down decides how.
 func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 	s := l.server
 	if s.endsSoon() {
 		return nil
 	}
 	s.leavesAtOnce.Store(options.now)
-	switch {
-	case options.noSave || l.loading: // memory holds less than the disk until the load is complete
+	if options.noSave || l.loading { // memory holds less than the disk until the load is complete
 		s.store.Snapshots.SaveAtEnd(false)
-	case options.save || len(s.config().Save) > 0:
-		s.store.Snapshots.SaveAtEnd(true)
-		s.log.Notice("Saving the final RDB snapshot before exiting.")
-		l.exclusively(s.shards.All(), func() { err = s.store.Snapshots.AtOnce() })
-		if err == storage.ErrSaving { // the running snapshot is abandoned at the end, and the last one taken then
-			err = nil
-		}
-		if options.force {
-			s.store.Snapshots.SaveAtEnd(false)
-		}
+		return nil
+	}
+	if snapshots := options.save || len(s.config().Save) > 0; snapshots || s.store.AOF() != nil {
+		l.exclusively(s.shards.All(), func() { err = s.saveAll(snapshots, options.force) })
 	}
 	switch {
 	case err != nil && options.force:
@@ -86,6 +78,24 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 	case err != nil:
 		s.log.Warning("Error trying to save the DB, can't exit: %v", err)
 		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
+	}
+	return err
+}
+
+// saveAll completes the AOF, if there is one, and takes a snapshot if that is wanted. A snapshot does not make up for the AOF,
+// because the next start would load the AOF. The caller has all shards.
+func (s *Server) saveAll(snapshots, force bool) error {
+	err := s.store.CompleteLog()
+	if snapshots && (err == nil || force) {
+		s.store.Snapshots.SaveAtEnd(!force)
+		s.log.Notice("Saving the final RDB snapshot before exiting.")
+		// A running snapshot is abandoned at the end, and the last one taken then.
+		if failed := s.store.Snapshots.AtOnce(); failed != storage.ErrSaving && err == nil {
+			err = failed
+		}
+	}
+	if err == nil && !force {
+		s.endsSaved.Store(true)
 	}
 	return err
 }

@@ -281,8 +281,8 @@ func TestSnapshotsThatCannotBeSaved(t *testing.T) {
 	}
 }
 
-// failSnapshot has one background snapshot fail. The next one can succeed.
-func failSnapshot(t *testing.T, s *Server) {
+// failSnapshot has background snapshots fail, until repair has saved one.
+func failSnapshot(t *testing.T, s *Server) (repair func()) {
 	t.Helper()
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
 	if err := os.MkdirAll(filepath.Join(path, "in the way"), 0o700); err != nil {
@@ -293,7 +293,11 @@ func failSnapshot(t *testing.T, s *Server) {
 		status := s.store.Snapshots.Status()
 		return status.Failed && !status.Running
 	})
-	if err := os.RemoveAll(path); err != nil {
-		t.Fatal(err)
+	return func() {
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+		c := dial(t, s)
+		eventually(t, "no retry is under way", func() bool { return c.run("SAVE") == "OK" })
 	}
 }

@@ -40,6 +40,7 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(s.store.Snapshots.ByPoints)
 	s.keepers.Go(s.store.KeepLog)
 	s.keepers.Go(s.keepStream)
+	s.keepers.Go(s.keepComparingDigests)
 	if s.member != nil {
 		s.keepers.Go(s.keepMap)
 	}

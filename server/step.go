@@ -50,7 +50,11 @@ func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp
 	if l.view != l.server.view.Load() { // it does not change within a step, but may have before
 		(&batch{}).judgeAgain(l.server, one)
 	}
+	start := len(w.Buf)
 	w.Buf = l.apply(one, l.server.shards.EngineOf(one.key), s.version, w.Buf)
+	if cmd.isChange(s != &l.client.session) && w.Buf[start] != '-' {
+		l.hasChanged = true
+	}
 	*one = call{}
 }
 
@@ -79,7 +83,10 @@ func (l *loop) answer(c *conn, reply func(w *resp.Writer)) {
 	reply(w)
 	if c.endCommand() {
 		w.Buf = w.Buf[:start]
+	} else if l.hasChanged {
+		c.batch.changes = append(c.batch.changes, changeReply{c, start, len(w.Buf)})
 	}
+	l.hasChanged = false
 	c.out = append(w.Buf, c.out...)
 	w.Buf = nil // what the client has read is garbage
 }

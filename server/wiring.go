@@ -54,6 +54,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Clock:  &s.clock,
 		Shards: s.shards,
 		Stream: s.stream,
+		Drift:  &s.policies.Drift,
 
 		Dial:        s.dialMaster,
 		InStep:      s.inStep,

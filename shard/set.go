@@ -54,6 +54,9 @@ func (s *Set) At(i int) *Shard { return s.shards[i] }
 // Hash returns the hash of a key, which engine.Key needs and which determines the key's shard.
 func (s *Set) Hash(key []byte) uint64 { return s.hasher.Sum(key) }
 
+// HashBeside is Hash for a key with the same hash tag as the key whose hash is sibling.
+func (s *Set) HashBeside(sibling uint64, key []byte) uint64 { return s.hasher.SumBeside(sibling, key) }
+
 // OfHash returns the number of the shard for keys with this hash. It maps the hash's top 16 bits evenly to the shards; an
 // engine's tables use the other bits.
 func (s *Set) OfHash(hash uint64) int { return int(hash >> 48 * uint64(len(s.shards)) >> 16) }

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"time"
+
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
@@ -14,6 +16,7 @@ type Shard struct {
 	index          int
 	set            *Set
 	journal        *persistence.ShardLog    // takes the changes to the log; nil: there is none
+	minTTL         time.Duration            // see Set.SetMinTTL
 	feed           *replication.Feed        // takes them to the replicas; nil: there are none
 	expired        func(db int, key []byte) // is told of reclaimed keys; nil: nobody is
 	feedsReclaimed bool                     // the replicas are told of them too
@@ -28,11 +31,13 @@ func (s *Shard) Engine() *engine.Engine { return s.engine }
 func (s *Shard) KeepIn(log *persistence.Log) {
 	if s.journal != nil {
 		s.engine.Detach(s.journal)
+		s.engine.SkipShortLived(nil, 0)
 		s.journal = nil
 	}
 	if log != nil {
 		s.journal = log.Shard(s.index == 0)
 		s.engine.Attach(s.journal)
+		s.engine.SkipShortLived(s.journal, int64(s.minTTL))
 	}
 }
 

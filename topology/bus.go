@@ -49,6 +49,8 @@ type request struct {
 	Addresses bool      `json:",omitempty"` // with Hello: where are the other nodes?
 	Index     uint64    `json:",omitempty"` // with Yield: first learn the map with this index
 
+	Digest string `json:",omitempty"` // this is mine: what is yours?
+
 	Relayed bool
 }
 
@@ -94,6 +96,7 @@ type answer struct {
 	Recovery *recovery      `json:",omitempty"` // to Hello from an earlier generation
 	Nodes    []cluster.Node `json:",omitempty"` // to Addresses
 	Survivor *survivor      `json:",omitempty"` // to Survey
+	Digest   string         `json:",omitempty"` // to Digest
 
 	NoStrings bool `json:",omitempty"` // to Cargo: it was refused with ErrStringsRefused
 }

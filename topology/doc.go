@@ -18,6 +18,7 @@
 //	bus.go cargo.go connections.go   what nodes say to each other
 //	handshake.go dial.go addressbook.go discover.go
 //	                                 finding a node, and checking which one was reached
+//	digests.go                       comparing the nodes' configuration
 //	member.go                        what a node knows
 //	publish.go change.go give.go progress.go jobs.go lease.go meet.go leave.go
 //	                                 changes; slots move; the right to decide; coming together and parting

@@ -43,6 +43,8 @@ type Options struct {
 	Release func()
 	// TakeIn stores keys. It goes by the latest map.
 	TakeIn func(cargo *Cargo) error
+	// HearDigest, if set, takes another node's digest and returns this server's: see ExchangeDigests.
+	HearDigest func(from *cluster.Node, digest string) (own string)
 }
 
 // patience is how long a change of the cluster may take: several elections.

@@ -63,6 +63,8 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 			}
 		case q.Hello && (peer.Expects == "" || m.accepts(peer)):
 			a = m.answerHello(conn, peer, q)
+		case q.Digest != "" && m.accepts(peer):
+			a.Digest = m.hearDigest(peer.Node.ID, q.Digest)
 		case q.Recovery != nil && m.isPeer(peer):
 			m.supersede(q.Recovery)
 		case q.Join != nil && peer.Generation != m.current.Load().generation() && peer.Version == 1:

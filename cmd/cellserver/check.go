@@ -17,18 +17,25 @@ import (
 	"github.com/cellserver/cellserver/shard"
 )
 
-const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..."
+const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..., or cellserver check NEW --against OLD"
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
 // it can't read. With --limits-only it counts plain strings as left out, as that directive does. It also
-// validates policy files.
+// validates policy files, and with --against compares one with the file that it is to replace.
 func check(args []string) error {
-	var paths []string
+	var paths, against []string
 	fix := false
 	var server shard.Sink
-	for _, arg := range args {
-		if arg == "--fix" {
+	for i := 0; i < len(args); i++ {
+		if arg := args[i]; arg == "--against" {
+			if i++; i == len(args) {
+				return errors.New("--against needs the old policy file; " + checkUsage)
+			}
+			against = append(against, args[i])
+		} else if old, ok := strings.CutPrefix(arg, "--against="); ok {
+			against = append(against, old)
+		} else if arg == "--fix" {
 			fix = true
 		} else if arg == "--limits-only" {
 			server.LimitsOnly = true
@@ -38,6 +45,12 @@ func check(args []string) error {
 			paths = append(paths, arg)
 		}
 	}
+	if len(against) > 0 {
+		if len(against) > 1 || len(paths) != 1 || fix || server.LimitsOnly {
+			return errors.New("--against compares two policy files and takes no other option: cellserver check NEW --against OLD")
+		}
+		return checkAgainst(paths[0], against[0])
+	}
 	if len(paths) == 0 {
 		return errors.New(checkUsage)
 	}
@@ -45,9 +58,12 @@ func check(args []string) error {
 	bad := 0
 	var unread []error
 	for _, path := range paths {
-		if content, isPolicies := readPolicyFile(path); isPolicies {
-			if !checkPolicies(path, content) {
+		if content, err := readPolicyFile(path); err == nil {
+			if set, err := policy.Parse(path, content); err != nil {
+				fmt.Println(err)
 				bad++
+			} else {
+				printPolicies(path, set, nil)
 			}
 			continue
 		}
@@ -76,28 +92,53 @@ var (
 )
 
 // readPolicyFile returns the content of a file that is none of those that a server writes.
-func readPolicyFile(path string) (content string, isPolicies bool) {
-	if dataFile.MatchString(filepath.Base(path)) {
-		return "", false
+func readPolicyFile(path string) (content string, err error) {
+	if !dataFile.MatchString(filepath.Base(path)) {
+		file, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer file.Close()
+		start, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
+		if err != nil || !dataStart.Match(start) {
+			return string(start), err
+		}
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return "", false
-	}
-	defer file.Close()
-	start, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
-	return string(start), err == nil && !dataStart.Match(start)
+	return "", fmt.Errorf("%s is a snapshot, an AOF or a manifest, not a policy file", path)
 }
 
-func checkPolicies(path, content string) (ok bool) {
-	set, err := policy.Parse(path, content)
+func loadPolicyFile(path string) (*policy.Set, error) {
+	content, err := readPolicyFile(path)
 	if err != nil {
-		fmt.Println(err)
-		return false
+		return nil, err
 	}
+	return policy.Parse(path, content)
+}
+
+// checkAgainst prints what a server would log if one policy file replaced another. It fails if anything
+// is lost by that.
+func checkAgainst(path, oldPath string) error {
+	set, err := loadPolicyFile(path)
+	if err != nil {
+		return err
+	}
+	old, err := loadPolicyFile(oldPath)
+	if err != nil {
+		return fmt.Errorf("cannot compare with the old file: %w", err)
+	}
+	costs := policy.Costs(old, set)
+	if printPolicies(path, set, costs); len(costs) > 0 {
+		return fmt.Errorf("compared with %s, something vanishes, stops limiting or starts a new count", oldPath)
+	}
+	return nil
+}
+
+func printPolicies(path string, set *policy.Set, costs []string) {
 	for _, warning := range set.Warnings {
 		fmt.Println("warning:", warning)
 	}
+	for _, cost := range costs {
+		fmt.Printf("warning: %s: %s\n", path, cost)
+	}
 	fmt.Printf("%s: %d policies, %d plans, digest %s\n", path, len(set.Policies), len(set.Plans), set.Digest)
-	return true
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
@@ -16,9 +18,20 @@ type command struct {
 	run       func(args []string) error
 }
 
+// details is what a command's own --help and the manual page say beyond its line of help.
+var details = map[string]string{"sync": syncDetails}
+
+// options returns the options that a command's usage names, such as --fix.
+func (c command) options() []string {
+	all := regexp.MustCompile(`--[a-z-]+`).FindAllString(c.arguments+" "+details[c.names[0]], -1)
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(option string) bool { return option == "--directive" })
+}
+
 func commands() []command {
 	return []command{
-		{[]string{"check"}, "[--fix] [--limits-only] FILE...", "say what snapshots, logs and policy files hold; --fix cuts off a torn tail", check},
+		{[]string{"check"}, "[--fix] [--limits-only] [--against OLD] FILE...", "say what snapshots, logs and policy files hold; --fix cuts off a torn tail", check},
+		{[]string{"sync"}, syncArguments, "make customers' plans and billing days match a CSV file", syncCustomers},
 		{[]string{"ping"}, "[FILE] [--directive value]...", "ask the server that these arguments start whether it is well: 0 if so", ping},
 		{[]string{"completion"}, "bash|zsh|fish", "print what makes a shell complete these words", completion},
 		{[]string{"man"}, "", "print this as a manual page", manual},
@@ -33,6 +46,9 @@ func (c command) runOrExplain(args []string) error {
 		return c.run(args)
 	}
 	fmt.Printf("Usage: %s\n\n%s\n", strings.TrimSpace("cellserver "+c.names[0]+" "+c.arguments), c.help)
+	if text := details[c.names[0]]; text != "" {
+		fmt.Printf("\n%s\n", text)
+	}
 	return nil
 }
 
@@ -47,7 +63,12 @@ func usage() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage: cellserver %s\n       cellserver COMMAND\n\n%s\n\nCommands:\n", synopsis, about)
 	for _, c := range commands() {
-		fmt.Fprintf(&b, "  %-41s %s\n", strings.TrimSpace(strings.Join(c.names, ", ")+" "+c.arguments), c.help)
+		const width = 41
+		words := strings.TrimSpace(strings.Join(c.names, ", ") + " " + c.arguments)
+		if len(words) > width {
+			words += "\n  " + strings.Repeat(" ", width)
+		}
+		fmt.Fprintf(&b, "  %-*s %s\n", width, words, c.help)
 	}
 	fmt.Fprintf(&b, "\n%s\n\n", language)
 	for _, o := range config.Options() {

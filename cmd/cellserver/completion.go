@@ -29,9 +29,12 @@ func completion(args []string) error {
 // bashCompletion offers commands and files as the first word, directives after --, and the values of those that have few. zsh reads it
 // too.
 func bashCompletion() string {
-	var first, names, values strings.Builder
+	var first, own, names, values strings.Builder
 	for _, c := range commands() {
 		first.WriteString(" " + c.names[0])
+		if options := c.options(); len(options) > 0 {
+			fmt.Fprintf(&own, "      if [[ $current == --* && ${COMP_WORDS[1]} == %s ]]; then words='%s'; fi\n", c.names[0], strings.Join(options, " "))
+		}
 	}
 	for _, o := range config.Options() {
 		names.WriteString(" " + o.Name)
@@ -44,12 +47,12 @@ func bashCompletion() string {
   case ${COMP_WORDS[COMP_CWORD-1]} in
 %s    *)
       if [[ $current == --* ]]; then words='%s'; fi
-      if [[ $COMP_CWORD == 1 ]]; then words="$words%s"; fi ;;
+%s      if [[ $COMP_CWORD == 1 ]]; then words="$words%s"; fi ;;
   esac
   COMPREPLY=($(compgen -W "$words" -- "$current"))
 }
 complete -o default -F _cellserver cellserver
-`, values.String(), names.String()[1:], first.String())
+`, values.String(), names.String()[1:], own.String(), first.String())
 }
 
 func fishCompletion() string {
@@ -58,6 +61,9 @@ func fishCompletion() string {
 	for _, c := range commands() {
 		if !strings.HasPrefix(c.names[0], "-") {
 			fmt.Fprintf(&b, "complete -c cellserver -n __fish_use_subcommand -a %s -d '%s'\n", c.names[0], quote.Replace(c.help))
+		}
+		for _, option := range c.options() {
+			fmt.Fprintf(&b, "complete -c cellserver -n '__fish_seen_subcommand_from %[1]s' -l %s -d 'an option of %[1]s'\n", c.names[0], option[2:])
 		}
 	}
 	for _, o := range config.Options() {

@@ -18,6 +18,9 @@ func manual([]string) error {
 	b.WriteString(".SH COMMANDS\n")
 	for _, c := range commands() {
 		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR %s\n%s\n", roff(strings.Join(c.names, ", ")), roff(c.arguments), roff(c.help))
+		for line := range strings.Lines(details[c.names[0]]) {
+			fmt.Fprintf(&b, ".br\n%s\n", roff(strings.TrimSpace(line)))
+		}
 	}
 	b.WriteString(".SH DIRECTIVES\n")
 	for _, o := range config.Options() {

@@ -19,6 +19,7 @@ const (
 	logged  kind = "log"
 	permits kind = "permits"
 	counter kind = "counter" // INCR, with the limit applied by the client
+	planned kind = "policy"  // CL.CHECK: the key is an identity, whose plan has the limit
 )
 
 // stringKinds are the kinds whose keys are not TATs.
@@ -50,6 +51,8 @@ func callOn(key string, limit int) string {
 		return fmt.Sprintf("CL.ACQUIRE %s %d 86400000 %d", key, limit, holders.Add(1))
 	case counter:
 		return "INCR " + key
+	case planned:
+		return fmt.Sprintf("CL.CHECK %s load 1", key)
 	}
 	return fmt.Sprintf("CL.THROTTLE %s %d 1 3600", key, limit-1)
 }
@@ -67,7 +70,11 @@ func ordinalOf(key string, limit int, reply respclient.Reply) (ordinal int, admi
 		count, _ := reply.Integer()
 		return min(int(count), limit), int(count) <= limit
 	}
-	n, _ := reply.Elements[2].Integer()
+	remaining := reply.Elements[2]
+	if k == planned {
+		remaining = reply.Elements[3].Elements[0].Elements[7]
+	}
+	n, _ := remaining.Integer()
 	if k != permits {
 		n = int64(k.capped(limit)) - n
 	}

@@ -3,13 +3,10 @@
 package faulttest
 
 import (
-	"errors"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -24,23 +21,6 @@ func currentBinary(t *testing.T) string {
 		return path
 	}
 	return testenv.Program(t, "cellserver")
-}
-
-// releaseBinary builds a release from the repository's history.
-func releaseBinary(t *testing.T, commit string) string {
-	const repository = "../.."
-	if err := testenv.RunIn(repository, "git", "cat-file", "-e", commit); err != nil {
-		realredis.Missing(t, "this test needs git and a clone with its history: ", err)
-	}
-	tar, source := realredis.Tool(t, "tar"), t.TempDir()
-	archive := filepath.Join(source, "release.tar")
-	return testenv.Build(t, commit, func(path string) error {
-		return errors.Join(
-			testenv.RunIn(repository, "git", "archive", "-o", archive, commit),
-			testenv.RunIn(source, tar, "-xf", archive),
-			// With -trimpath, the next run finds it cached.
-			testenv.RunIn(source, "go", "build", "-buildvcs=false", "-trimpath", "-o", path, "./cmd/cellserver"))
-	})
 }
 
 func must(t *testing.T, err error) {

@@ -3,29 +3,31 @@
 package faulttest
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-const (
-	lastRelease = "a24c71a"
-	// releaseWithoutStrings is 0.2.0, the oldest release from which a cluster upgrades.
-	releaseWithoutStrings = "09dd83c"
-)
+// releaseWithoutStrings is 0.2.0, the oldest release from which a cluster upgrades. It has no policies either.
+const releaseWithoutStrings = "09dd83c"
 
 // Like all clusters here, this one has a password and replication users with minimal permissions.
 func TestRollingUpgrade(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	t.Run("same version", func(t *testing.T) { testRollingUpgrade(t, currentBinary(t), true, true) })
-	for prefix, commit := range map[string]string{"": lastRelease, "0.2.0 ": releaseWithoutStrings} {
+	for prefix, commit := range map[string]string{"": oldrelease.Last, "0.2.0 ": releaseWithoutStrings} {
 		for name, oldLeads := range map[string]bool{"old leader": true, "new leader": false} {
 			t.Run(prefix+name, func(t *testing.T) {
-				testRollingUpgrade(t, releaseBinary(t, commit), oldLeads, commit != releaseWithoutStrings)
+				testRollingUpgrade(t, oldrelease.Server(t, commit), oldLeads, commit != releaseWithoutStrings)
 			})
 		}
 	}
@@ -42,10 +44,14 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 	for _, n := range c.nodes {
 		n.binary, n.config = old, append(n.config, "cluster-node-timeout 2000")
 	}
-	c.create()
 	var others []kind
 	if oldHasStrings {
-		others = stringKinds
+		others = append(slices.Clone(stringKinds), planned)
+		c.addPolicyFile()
+	}
+	c.create()
+	if oldHasStrings {
+		c.assignPlans()
 	}
 	l := c.startLoad(others...)
 	l.lossless.Store(true)
@@ -53,6 +59,9 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 		t.Helper()
 		c.settle()
 		l.verify()
+		if oldHasStrings {
+			c.checkPlans()
+		}
 	}
 	upgrade := func(nodes ...*node) {
 		for _, n := range nodes {
@@ -106,6 +115,42 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 	l.lossless.Store(true)
 
 	upgrade(without(c.nodes, first...)...)
+}
+
+// addPolicyFile gives the nodes a policy in which only the plan allows the whole load.
+func (c *cluster) addPolicyFile() {
+	path := filepath.Join(c.dir, "policies.conf")
+	text := fmt.Sprintf("load n 1/36500d window\nload:pro n %d/36500d window\nlogin n 1/1d ban 1d\n", loadLimit)
+	must(c.t, os.WriteFile(path, []byte(text), 0o600))
+	for _, n := range c.nodes {
+		n.config = append(n.config, fmt.Sprintf("policy-file %q", path))
+	}
+}
+
+// assignPlans gives the load's identities their plan, and gets them banned in another policy.
+func (c *cluster) assignPlans() {
+	for i, tag := range c.tags(slotsPerShard) {
+		master, id := c.master(i%c.shards), keyOf(tag, planned)
+		master.do("CL.ASSIGN %s PLAN pro", id)
+		master.do("CL.CHECK %s login 1", id)
+		master.do("CL.CHECK %s login 1", id)
+	}
+}
+
+// checkPlans checks the plans and bans. The load checks the counters.
+func (c *cluster) checkPlans() {
+	for _, tag := range c.tags(slotsPerShard) {
+		eventually(c.t, "the plan and the ban of "+tag, func() (err error) {
+			for shard := range c.shards { // all but one answer MOVED
+				failure := c.master(shard).reports("CL.USAGE "+keyOf(tag, planned), "\r\npro\r\n", "\r\nban\r\n")
+				if failure == nil {
+					return nil
+				}
+				err = errors.Join(err, failure)
+			}
+			return err
+		})
+	}
 }
 
 // checkStringsStay tries both ways of moving a slot with strings to a node that knows only TATs. The

@@ -27,6 +27,9 @@ func compareAssignments(a, b Assignment) int {
 	return cmp.Or(bytes.Compare(a.Subject, b.Subject), cmp.Compare(a.EndMillis/Lasting, b.EndMillis/Lasting))
 }
 
+// SortAssignments puts assignments in the order in which they are stored and decoded.
+func SortAssignments(all []Assignment) { slices.SortFunc(all, compareAssignments) }
+
 // IsAssignments reports whether KindOf returns Assignments. For any other kind it reads only the header.
 func IsAssignments(value []byte) bool {
 	_, ok := bodyOf(value, Assignments)
@@ -72,7 +75,7 @@ func cutText(b []byte) (text, rest []byte) {
 // EncodeAssignments sorts 1 to MaxAssignments assignments, and returns them as a value, with the end
 // of the last one. No two may be of one subject, unless one is lasting and the other is not.
 func EncodeAssignments(all []Assignment) (value []byte, endMillis int64) {
-	slices.SortFunc(all, compareAssignments)
+	SortAssignments(all)
 	var c Change
 	c.begin(Assignments)
 	for _, a := range all {

@@ -43,6 +43,7 @@
 //	format.go          the header, and what can be done to a state of any kind
 //	limit.go           Throttle, Take and Debit, on either kind of counter
 //	sliding.go log.go  the two counters
+//	late.go            charges and refunds that correct an earlier call
 //	permits.go         Acquire, Renew and Release
 //	assignments.go     what package policy keeps for an identity
 //	expiry.go          when the copy of a state may expire

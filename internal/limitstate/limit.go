@@ -114,9 +114,17 @@ func Decide(op Operation, value []byte, now int64, limit *gcra.Limit, quantity i
 			change.Write = gcra.Remove
 		}
 	}
-	limited = limited || op == Debit && used > count
+	c.report(now, limit, limited || op == Debit && used > count, wanted, decision, change)
+	if op == Take {
+		decision.Taken = charged
+	}
+	return nil
+}
 
-	unit := unitNanos(limit)
+// report fills decision, and the end of change, from the counter as a call has left it. If the call is
+// limited, the wait is for wanted tokens.
+func (c *counter) report(now int64, limit *gcra.Limit, limited bool, wanted int64, decision *gcra.Decision, change *Change) {
+	count, used, unit := limit.Count, c.used(), unitNanos(limit)
 	decision.Limited, decision.Limit, decision.Remaining = limited, count, max(0, count-used)
 	decision.RetryAfter, decision.RetryNanos = -1, 0
 	if limited && wanted <= count {
@@ -128,11 +136,7 @@ func Decide(op Operation, value []byte, now int64, limit *gcra.Limit, quantity i
 		wait := c.until(0)
 		decision.ResetAfter, decision.TAT = roundUp(wait, unit), add(now, wait)
 	}
-	if op == Take {
-		decision.Taken = charged
-	}
 	decision.Write, change.EndNanos = change.Write, decision.TAT
-	return nil
 }
 
 // Standing returns how a key stands under a limit. The arguments and errors are those of Decide.

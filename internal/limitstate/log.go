@@ -37,21 +37,28 @@ func (l *logAt) until(tokens int64) int64 {
 	return add(lastToGo, l.period) - l.now
 }
 
-// charge gives back the latest tokens. New ones go before any that lie ahead of now, which a node
-// with a faster clock can have left.
+// charge gives back the latest tokens.
 func (l *logAt) charge(quantity int64, change *Change) {
-	change.begin(Log)
-	if quantity < 0 {
-		change.Value = append(change.Value, l.times[:max(0, l.used()+quantity)*timeBytes]...)
-	} else {
-		quantity = min(quantity, maxLogTokens)
-		forgotten := max(0, l.used()+quantity-maxLogTokens)
-		past, ahead := split(l.times[forgotten*timeBytes:], timeBytes, l.now)
-		change.Value = append(change.Value, past...)
-		for range quantity {
-			change.Value = appendTime(change.Value, l.now)
-		}
-		change.Value = append(change.Value, ahead...)
+	if quantity > 0 {
+		l.take(l.now, quantity, change)
+		return
 	}
+	change.begin(Log)
+	change.Value = append(change.Value, l.times[:max(0, l.used()+quantity)*timeBytes]...)
+	l.times = change.Value[headerBytes:]
+}
+
+// take adds tokens with the time at. They go before any later ones, which a node with a faster clock
+// can have left even if at is now.
+func (l *logAt) take(at, quantity int64, change *Change) {
+	change.begin(Log)
+	quantity = min(quantity, maxLogTokens)
+	forgotten := max(0, l.used()+quantity-maxLogTokens)
+	past, ahead := split(l.times[forgotten*timeBytes:], timeBytes, at)
+	change.Value = append(change.Value, past...)
+	for range quantity {
+		change.Value = appendTime(change.Value, at)
+	}
+	change.Value = append(change.Value, ahead...)
 	l.times = change.Value[headerBytes:]
 }

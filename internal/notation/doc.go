@@ -5,7 +5,10 @@
 //	5000/1h window               a fixed window; also sliding and log
 //	10000/month:15@Europe/Berlin a window of the calendar: day, week, month or year
 //
-// A period is digits and one of ms, s, m, h and d, or second, minute or hour. Letter case does not
-// matter. The clients for other languages read the same text, and clients/testdata/cases.json has the
-// cases on which all must agree.
+// Those are canonical texts, which every released client reads. Parse also takes the spellings of
+// other rate limiters where they have one meaning, such as 200 per day, 10r/s, 1.5k/1h30m and
+// 1,000/1mo, and shows the right spelling where they have not. Letter case matters only for M.
+//
+// The clients for other languages read the same text, and clients/testdata/cases.json has the cases on
+// which all must agree.
 package notation

@@ -1,54 +1,60 @@
 package notation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"strconv"
+	"regexp"
 	"strings"
-	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
-// These bounds are the library's, so that a client can apply any rule itself in an outage.
-const (
-	maxTokens = 1_000_000_000_000_000
-	maxPeriod = 100 * 365 * 24 * time.Hour
+var (
+	// parts splits a rule into its count, its period or else the unit of rps, and what follows.
+	parts = regexp.MustCompile(`(?i)^([^ /]+?) ?` +
+		`(?:(?:r|reqs?|requests?|calls?|tokens?)?(?: ?/ ?| per )((?:[\d.,_]+ )?[^ ]+)|[rqt]p([smh]))(?: (.+))?$`)
+	// calendarPeriod has the name, and then the first day and the zone.
+	calendarPeriod = regexp.MustCompile(`(?i)^(?:1 ?)?(days?|weeks?|wk|months?|mo|years?|yr?)(:[^@]*)?(@.*)?$`)
+	calendarNames  = map[byte]string{'d': "day", 'w': "week", 'm': "month", 'y': "year"}
 )
-
-// A Rule is a limit without a name or a key.
-type Rule struct {
-	Count    int64
-	Burst    int64          // Count, unless the rule is a bucket with another
-	Period   time.Duration  // 0 with a Calendar
-	Calendar *gcra.Calendar // must not be changed
-	Window   bool           // any algorithm but a bucket
-	Kind     gcra.WindowKind
-}
 
 // Parse reads a rule. An error says what is wrong, and quotes at most a short piece of the text.
-func Parse(text string) (r Rule, err error) {
-	words := Words(text)
-	if len(words) == 0 || !strings.Contains(words[0], "/") {
-		return Rule{}, errors.New("a rule begins with a count and a period, such as 100/1m or 10000/month")
+func Parse(text string) (Rule, error) {
+	text = strings.Join(Words(text), " ")
+	if i := strings.IndexFunc(text, func(c rune) bool { return c < ' ' || c > '~' }); i >= 0 {
+		return Rule{}, fmt.Errorf("a rule has only printable ASCII, not %+.1q", text[i:])
 	}
-	count, period, _ := strings.Cut(words[0], "/")
-	if r.Count, err = parseTokens("count", count); err != nil {
-		return Rule{}, err
-	}
-	r.Burst = r.Count
-	if err = r.setPeriod(period); err == nil {
-		err = r.setAlgorithm(words[1:])
-	}
-	if err == nil {
-		err = r.check()
-	}
-	if err != nil {
-		return Rule{}, err
+	var r Rule
+	if err := r.set(text); err != nil {
+		return Rule{}, errors.New(cmp.Or(hint(text), err.Error()))
 	}
 	return r, nil
+}
+
+func (r *Rule) set(text string) (err error) {
+	match := parts.FindStringSubmatch(text)
+	if match == nil {
+		return errors.New("a rule begins with a count and a period, such as 100/1m or 10000/month")
+	}
+	count, period, algorithm := match[1], match[2]+Lower(match[3]), match[4]
+	if r.Unlimited = Lower(count) == "unlimited"; !r.Unlimited {
+		if r.Count, err = parseTokens("count", count, 0); err != nil {
+			return err
+		}
+	}
+	r.Burst = r.Count
+	if err = r.setPeriod(period, Warning(text) != ""); err != nil {
+		return err
+	}
+	if err = r.setAlgorithm(algorithm); err != nil {
+		return err
+	}
+	if r.Unlimited {
+		*r = r.WithCount(r.MaxCount())
+	}
+	return r.check()
 }
 
 // Words splits text at spaces and tabs.
@@ -67,31 +73,25 @@ func Lower(text string) string {
 	return string(lower)
 }
 
-func parseTokens(what, digits string) (int64, error) {
-	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil || n < 1 || n > maxTokens {
-		return 0, fmt.Errorf("the %s must be a whole number from 1 to 10^15, not %.40q", what, digits)
-	}
-	return int64(n), nil
-}
-
-func (r *Rule) setPeriod(word string) (err error) {
-	name, zone, hasZone := strings.Cut(word, "@")
-	if hasZone {
-		name += "@" + zoneInItsCase(zone)
-	}
-	switch r.Calendar, err = calendar.Parse([]byte(name)); {
-	case err == nil:
-		r.Window = true
-	case err != calendar.ErrPeriod:
-	case hasZone:
-		err = errors.New("only day, week, month and year can have a time zone")
-	default:
-		if r.Period, err = ParseDuration(word); err != nil {
-			err = fmt.Errorf("the period %w; or it is day, week, month or year", err)
+func (r *Rule) setPeriod(text string, allowCapitalM bool) (err error) {
+	if match := calendarPeriod.FindStringSubmatch(text); match != nil {
+		name, day, zone := calendarNames[Lower(match[1])[0]], match[2], match[3]
+		if zone != "" {
+			zone = "@" + zoneInItsCase(zone[1:])
 		}
+		r.Window, r.NamesDay = true, day != ""
+		if r.Calendar, err = calendar.Parse([]byte(name + day + zone)); err == calendar.ErrPeriod {
+			return errors.New("only a month can have a first day, as in month:15")
+		}
+		return err
 	}
-	return err
+	if strings.Contains(text, "@") {
+		return errors.New("only day, week, month and year can have a time zone")
+	}
+	if r.Period, err = parseDuration(text, allowCapitalM); err != nil {
+		return fmt.Errorf("the period %w; or it is day, week, month or year", err)
+	}
+	return nil
 }
 
 // zoneInItsCase guesses the spelling of a zone that was typed in one case, since the zone database
@@ -112,7 +112,11 @@ func zoneInItsCase(zone string) string {
 	return string(spelled)
 }
 
-func (r *Rule) setAlgorithm(words []string) (err error) {
+func (r *Rule) setAlgorithm(text string) (err error) {
+	if strings.HasPrefix(Lower(text), "burst=") { // as nginx has it
+		text = strings.Replace(text, "=", " ", 1)
+	}
+	words := Words(text)
 	if len(words) == 0 {
 		return nil
 	}
@@ -128,10 +132,12 @@ func (r *Rule) setAlgorithm(words []string) (err error) {
 		r.Window, r.Kind = true, gcra.Sliding
 	case word == "log":
 		r.Window, r.Kind = true, gcra.Log
+	case r.Count == 0:
+		return errors.New("a rule of 0 or unlimited has no burst")
 	case len(rest) == 0:
 		return errors.New("burst needs a number")
 	default:
-		if r.Burst, err = parseTokens("burst", rest[0]); err != nil {
+		if r.Burst, err = parseTokens("burst", rest[0], 1); err != nil {
 			return err
 		}
 		rest = rest[1:]
@@ -140,50 +146,4 @@ func (r *Rule) setAlgorithm(words []string) (err error) {
 		return fmt.Errorf("unexpected %.40q: a rule ends with one of burst, window, sliding and log", rest[0])
 	}
 	return nil
-}
-
-func (r *Rule) check() error {
-	limit := r.Limit()
-	switch {
-	case r.Window && r.Period%time.Second != 0:
-		return errors.New("the period of a window, sliding counter or log must be whole seconds")
-	case r.Kind == gcra.Log && r.Count > limitstate.MaxLogCount:
-		return errors.New("the count of a log is at most 1000; use sliding for more")
-	case r.Calendar == nil && r.Count > int64(r.Period),
-		r.Calendar != nil && gcra.Decide(0, 0, &limit, 0, new(gcra.Decision)) != nil:
-		return errors.New("the rate is above one token a nanosecond")
-	case float64(r.Burst)*float64(r.Period) > float64(maxPeriod)*float64(r.Count):
-		return errors.New("the burst would take over 100 years to refill")
-	}
-	return nil
-}
-
-// Limit returns the rule as CL.PTHROTTLE has it.
-func (r Rule) Limit() gcra.Limit {
-	return gcra.Limit{
-		MaxBurst: r.Burst - 1, Count: r.Count, Period: r.Period.Milliseconds(), Unit: gcra.Milliseconds,
-		Window: r.Window, Kind: r.Kind, Calendar: r.Calendar,
-	}
-}
-
-// String returns the canonical text, which is the same for equal rules.
-func (r Rule) String() string {
-	text := strconv.FormatInt(r.Count, 10) + "/" + r.PeriodString()
-	switch {
-	case r.Window && r.Calendar == nil:
-		text += " " + Lower(r.Kind.String())
-	case r.Burst != r.Count:
-		text += " burst " + strconv.FormatInt(r.Burst, 10)
-	}
-	return text
-}
-
-// PeriodString returns the period as String writes it.
-func (r Rule) PeriodString() string {
-	if r.Calendar == nil {
-		return FormatDuration(r.Period)
-	}
-	name := r.Calendar.String()
-	period, _, _ := strings.Cut(name, "@")
-	return Lower(period) + name[len(period):]
 }

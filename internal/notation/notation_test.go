@@ -11,8 +11,9 @@ import (
 )
 
 type sharedCases struct {
-	Valid   []struct{ Text, Canonical string }
+	Valid   []struct{ Text, Canonical, Warning string }
 	Invalid []string
+	Hints   []struct{ Text, Hint string }
 }
 
 func readCases(t testing.TB) sharedCases {
@@ -21,7 +22,7 @@ func readCases(t testing.TB) sharedCases {
 	if err == nil {
 		err = json.Unmarshal(data, &file)
 	}
-	if err != nil || len(file.Notation.Valid) == 0 || len(file.Notation.Invalid) == 0 {
+	if err != nil || len(file.Notation.Valid) == 0 || len(file.Notation.Invalid) == 0 || len(file.Notation.Hints) == 0 {
 		t.Fatalf("no cases: %v", err)
 	}
 	return file.Notation
@@ -33,10 +34,37 @@ func TestSharedCases(t *testing.T) {
 		if r, err := Parse(c.Text); err != nil || r.String() != c.Canonical {
 			t.Errorf("Parse(%q) = %v, %v, want %s", c.Text, r, err, c.Canonical)
 		}
+		if got := Warning(c.Text); got != c.Warning {
+			t.Errorf("Warning(%q) = %q, want %q", c.Text, got, c.Warning)
+		}
+	}
+	for _, c := range cases.Hints {
+		if _, err := Parse(c.Text); err == nil || err.Error() != c.Hint {
+			t.Errorf("Parse(%q): %v, want %s", c.Text, err, c.Hint)
+		}
 	}
 	for _, text := range cases.Invalid {
 		if r, err := Parse(text); err == nil {
 			t.Errorf("Parse(%q) = %v, want an error", text, r)
+		}
+	}
+}
+
+func TestParseDuration(t *testing.T) {
+	for text, want := range map[string]string{
+		"90s": "90s", "hour": "1h", "15min": "15m", "1.5h": "90m", "1h30m": "90m", "1day": "1d", "2weeks": "14d",
+		"1M": "1m with a warning", "M": "1m with a warning", "1Min": "1m",
+		"": "", "15": "", "0s": "", "-1s": "", "1mo": "", "1y": "", "1H30M": "", "1.000s": "", "1h ": "", "1\u017f": "",
+	} {
+		got := ""
+		if d, err := ParseDuration(text); err == nil {
+			got = FormatDuration(d)
+		}
+		if Warning(text) != "" {
+			got += " with a warning"
+		}
+		if got != want {
+			t.Errorf("%q reads as %q, want %q", text, got, want)
 		}
 	}
 }
@@ -88,6 +116,9 @@ func FuzzParse(f *testing.F) {
 	for _, text := range cases.Invalid {
 		f.Add(text)
 	}
+	for _, c := range cases.Hints {
+		f.Add(c.Text)
+	}
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixNano()
 	f.Fuzz(func(t *testing.T, text string) {
 		r, err := Parse(text)
@@ -100,8 +131,11 @@ func FuzzParse(f *testing.F) {
 		if again, err := Parse(r.String()); err != nil || again.String() != r.String() {
 			t.Fatalf("%q is written as %q, which reads as %q, %v", text, r, again, err)
 		}
+		if advice := hint(strings.Join(Words(text), " ")); advice != "" {
+			t.Fatalf("%q is valid, so with another fault it would get the wrong hint %q", text, advice)
+		}
 		var d gcra.Decision
-		if limit := r.Limit(); limit.HasTAT() {
+		if limit := r.Limit(); limit.HasTAT() && r.Count > 0 {
 			if err := gcra.Decide(now, now, &limit, r.Burst, &d); err != nil || d.Limited || d.Remaining != 0 {
 				t.Fatalf("%q: its whole burst gets %+v, %v", text, d, err)
 			}

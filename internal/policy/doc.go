@@ -5,7 +5,9 @@
 //
 // A policy is a named list of limits. A plan replaces some of them, by name. An identity is whoever is
 // limited, and is any bytes. An assignment gives an identity a plan, an override of one limit, a block
-// or an exemption, for good or until a time. A ban is a block in one policy that a refusal has caused.
+// or an exemption, for good or until a time. It can also give a cycle, which is the day on which the
+// identity's months begin, or an extra, which adds to one limit's count until a time. A ban is a block
+// in one policy that a refusal has caused.
 //
 // # Stored keys
 //
@@ -16,7 +18,8 @@
 //	cl:{acme}:api:month:w/month      a window, by its period; s/ is a sliding counter, and l/ a log
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
 //
-// No name has the plan, and only a bucket's has the count, so usage survives a change of either.
+// No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
+// month on a cycle has the key that month:15 has.
 //
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
 // has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,

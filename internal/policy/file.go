@@ -32,13 +32,14 @@ func Parse(name, content string) (*Set, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	f := file{name: name, numbers: map[*Limit]int{}, set: &Set{policies: map[string]*Policy{}, plans: map[string]bool{}}}
-	for _, line := range textfile.Lines(content, func([]string) bool { return true }) {
+	lines := textfile.Lines(content, func([]string) bool { return true })
+	for _, line := range lines {
 		text, _, _ := strings.Cut(line.Text, "#")
 		words := notation.Words(text)
 		if len(words) == 0 {
 			continue
 		}
-		l, err := parseLine(words)
+		l, warnings, err := parseLine(words)
 		if err == nil {
 			err = f.add(l, line.Number)
 		} else if invisible := textfile.Invisible(text); invisible != "" {
@@ -47,6 +48,7 @@ func Parse(name, content string) (*Set, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, line.Number, err)
 		}
+		f.warn(line.Number, warnings...)
 	}
 	if len(f.set.Policies) == 0 {
 		return nil, fmt.Errorf("%s: the file has no policy", name)
@@ -56,15 +58,19 @@ func Parse(name, content string) (*Set, error) {
 			return nil, err
 		}
 	}
+	if !strings.HasSuffix(content, "\n") && !strings.HasSuffix(content, "\r") {
+		f.warn(len(lines), "the file does not end with a newline, so it may be cut off")
+	}
 	sum := sha256.Sum256([]byte(strings.Join(f.set.Lines, "\n")))
 	f.set.Digest = fmt.Sprintf("%x", sum[:8])
 	return f.set, nil
 }
 
 // parseLine reads policy[:plan] limit rule [option ...]. It leaves Fail empty unless the line has it.
-func parseLine(words []string) (l *Limit, err error) {
-	if len(words) < 3 || strings.Contains(words[1], "/") {
-		return nil, errors.New("a line needs a policy, a limit's name and a rule, as in: api minute 100/1m")
+// Some of the warnings may be "".
+func parseLine(words []string) (l *Limit, warnings []string, err error) {
+	if len(words) < 3 || lacksName(words[1:]) {
+		return nil, nil, errors.New("a line needs a policy, a limit's name and a rule, as in: api minute 100/1m")
 	}
 	l = &Limit{Name: notation.Lower(words[1])}
 	var hasPlan bool
@@ -74,16 +80,36 @@ func parseLine(words []string) (l *Limit, err error) {
 		err = cmp.Or(err, checkName("plan", l.Plan))
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	end := 3
+	rule, options := cutAtOption(words[2:])
+	if l.Rule, err = notation.Parse(rule); err != nil {
+		return nil, nil, err
+	}
+	warning, err := l.setOptions(options)
+	return l, []string{notation.Warning(rule), warning}, err
+}
+
+// cutAtOption joins the words before the first option, and returns the others.
+func cutAtOption(words []string) (text string, options []string) {
+	end := 0
 	for end < len(words) && !slices.Contains([]string{"ban", "shadow", "fail"}, notation.Lower(words[end])) {
 		end++
 	}
-	if l.Rule, err = notation.Parse(strings.Join(words[2:end], " ")); err != nil {
-		return nil, err
+	return strings.Join(words[:end], " "), words[end:]
+}
+
+// lacksName reports whether a rule, such as 200 per day, begins in the place of the limit's name.
+func lacksName(words []string) bool {
+	if strings.Contains(words[0], "/") {
+		return true
 	}
-	return l, l.setOptions(words[end:])
+	if c := words[0][0]; (c < '0' || c > '9') && notation.Lower(words[0]) != "unlimited" {
+		return false // which spares most lines the parser's search for a hint
+	}
+	text, _ := cutAtOption(words)
+	_, err := notation.Parse(text)
+	return err == nil
 }
 
 func checkName(what, name string) error {
@@ -93,7 +119,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-func (l *Limit) setOptions(words []string) (err error) {
+func (l *Limit) setOptions(words []string) (warning string, err error) {
 	for len(words) > 0 {
 		option, value, used := notation.Lower(words[0]), "", 2
 		if len(words) > 1 {
@@ -103,22 +129,24 @@ func (l *Limit) setOptions(words []string) (err error) {
 		case option == "shadow" && !l.Shadow:
 			l.Shadow, used = true, 1
 		case option == "ban" && l.Ban == 0:
-			if l.Ban, err = notation.ParseDuration(value); err != nil {
-				return fmt.Errorf("the length of a ban %w", err)
+			length, rest := cutAtOption(words[1:]) // it may have two words, as 15 minutes has
+			if l.Ban, err = notation.ParseDuration(length); err != nil {
+				return "", fmt.Errorf("the length of a ban %w", err)
 			}
+			warning, used = notation.Warning(length), len(words)-len(rest)
 		case option == "fail" && l.Fail == "":
 			if l.Fail = notation.Lower(value); l.Fail != "local" && l.Fail != "open" && l.Fail != "closed" {
-				return fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
+				return "", fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
 			}
 		default:
-			return fmt.Errorf("unexpected %.40q: after the rule come ban, shadow and fail, once each", words[0])
+			return "", fmt.Errorf("unexpected %.40q: after the rule come ban, shadow and fail, once each", words[0])
 		}
 		words = words[used:]
 	}
 	if l.Shadow && l.Ban > 0 {
-		return errors.New("a shadow limit refuses nobody, so it cannot have a ban")
+		return "", errors.New("a shadow limit refuses nobody, so it cannot have a ban")
 	}
-	return nil
+	return warning, nil
 }
 
 // A file is a Set while it is being read.
@@ -126,6 +154,15 @@ type file struct {
 	name    string
 	set     *Set
 	numbers map[*Limit]int // of the lines
+}
+
+// warn notes the warnings about a line, except empty ones.
+func (f *file) warn(number int, warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			f.set.Warnings = append(f.set.Warnings, fmt.Sprintf("%s:%d: %s", f.name, number, warning))
+		}
+	}
 }
 
 func (f *file) add(l *Limit, number int) error {
@@ -180,9 +217,7 @@ func (f *file) complete(p *Policy) error {
 		if l.Ban > 0 {
 			p.BanSuffix = ":" + p.Name + ":ban"
 		}
-		if warning := l.doubt(replaced); warning != "" {
-			f.set.Warnings = append(f.set.Warnings, fmt.Sprintf("%s:%d: %s", f.name, f.numbers[l], warning))
-		}
+		f.warn(f.numbers[l], l.doubt(replaced))
 		l.complete()
 		f.set.Lines = append(f.set.Lines, l.String())
 	}
@@ -206,14 +241,17 @@ func replace(limits []*Limit, l *Limit) []*Limit {
 	return append(limits, l)
 }
 
-// doubt returns why a plan's limit may be a mistake, given the policy's limit of that name, or "".
+// doubt returns why a limit may be a mistake, given the policy's own limit of that name, or "".
 func (l *Limit) doubt(replaced *Limit) string {
-	switch {
-	case replaced == nil:
+	if replaced == nil {
 		return fmt.Sprintf("the policy %s has no limit %s to replace, so the plan %s adds one", l.Policy, l.Name, l.Plan)
-	case replaced.Rule.Window && shapeOf(l.Rule) != shapeOf(replaced.Rule):
-		return fmt.Sprintf("%s differs from %s in more than the count, so a change of plan starts a new count", l.Rule, replaced.Rule)
-	case replaced.Ban > 0 && l.Ban == 0:
+	}
+	switch effect := effectOnUsage(replaced.Rule, l.Rule); {
+	case replaced.Rule.Window && effect != "":
+		return fmt.Sprintf("%s differs from %s in more than the count, so a change of plan %s", l.Rule.Stored(), replaced.Rule.Stored(), effect)
+	case l.Rule.Unlimited && l.Ban > 0:
+		return "an unlimited rule refuses nobody, so its ban applies only under an override"
+	case replaced.Ban > 0 && l.Ban == 0 && l.Rule.Count > 0 && !l.Rule.Unlimited:
 		return fmt.Sprintf("the plan %s has no ban, unlike the limit that it replaces", l.Plan)
 	}
 	return ""

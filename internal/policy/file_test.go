@@ -68,9 +68,17 @@ func TestFaultyFiles(t *testing.T) {
 		"\xff\xfea\x00p\x00":                      "f: the text is in UTF-16",
 		"\n\napi 100/1m":                          "f:3: a line needs a policy, a limit's name and a rule",
 		"api 100/1m burst 20":                     "f:1: a line needs",
+		"api 200 per day":                         "f:1: a line needs",
+		"api 1,000 / day ban 1h":                  "f:1: a line needs",
+		"api 10rps fail closed":                   "f:1: a line needs",
+		"api Unlimited per month":                 "f:1: a line needs",
+		"api minute ban 1h":                       "f:1: a rule begins with a count and a period",
+		"api day 200 per dya":                     `not "dya"`,
+		"api day 200 per day 1h":                  `f:1: unknown word "1h"`,
+		"api minute 1/1m ban 1 shadow":            "f:1: the length of a ban must be",
 		"api minute 100":                          "f:1: a rule begins with a count and a period",
-		"api minute 100/60":                       `f:1: the period must be a whole number of ms, s, m, h or d, such as 15m, not "60"`,
-		"api minute 10,000/month":                 `f:1: the count must be a whole number from 1 to 10^15, not "10,000"`,
+		"api minute 100/60":                       "f:1: the period needs a unit: for seconds, write 100/60s",
+		"api minute 10.000/month":                 "f:1: thousands are parted by a comma or not at all: write 10000/month",
 		"api minute 1/month@Berlin":               "f:1: unknown time zone",
 		"api minute 1/1m shadwo":                  `f:1: unknown word "shadwo"`,
 		"api minute 1/1m shadow burst 2":          `f:1: unexpected "burst"`,
@@ -96,15 +104,42 @@ func TestFaultyFiles(t *testing.T) {
 	mustParse(t, lines(16, "a l%d 1/1m")+lines(256, "a:p%d l0 2/1m"))
 }
 
-func TestWarnings(t *testing.T) {
-	set := mustParse(t, example+"\napi:team minuet 5/1m\napi:team month 9/30d window\nlogin:team tries 9/15m log\napi:max minute 9/1s")
-	want := []string{
-		"f:6: the policy api has no limit minuet to replace, so the plan team adds one",
-		"f:7: 9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
-		"f:8: the plan team has no ban, unlike the limit that it replaces",
+func TestRulesOfSeveralWords(t *testing.T) {
+	got := mustParse(t, "api 1 200 per day ban 15 minutes fail open\napi 2nd 5 / 15 min log shadow\napi unlimited 10 r/s burst 5").Lines
+	if want := []string{"api 1 200/day ban 15m fail open", "api 2nd 5/15m log shadow", "api unlimited 10/1s burst 5"}; !slices.Equal(got, want) {
+		t.Errorf("%q", got)
 	}
-	if !slices.Equal(set.Warnings, want) {
-		t.Errorf("%q", set.Warnings)
+}
+
+func TestWarnings(t *testing.T) {
+	const minutes = "the M in \"1M\" means minutes: write m for minutes, or month for a month"
+	for line, want := range map[string]string{
+		"api:team minuet 5/1m\n":             "the policy api has no limit minuet to replace, so the plan team adds one",
+		"api:team month 9/30d window\n":      "9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
+		"api:team month unlimited/day\n":     "unlimited/day differs from 10000/month in more than the count, so a change of plan starts a new count",
+		"api:team month 9/month:1\n":         "9/month:1 differs from 10000/month in more than the count, so a change of plan starts a new count for customers with a billing day",
+		"login:team tries 9/15m log\n":       "the plan team has no ban, unlike the limit that it replaces",
+		"shop tries unlimited/1m ban 1h\n":   "an unlimited rule refuses nobody, so its ban applies only under an override",
+		"shop month 1000/1M fail open\n":     minutes,
+		"shop tries 5/1m ban 1M fail open\n": minutes,
+		"shop tries 5/1m":                    "the file does not end with a newline, so it may be cut off",
+		"# A plan rep":                       "the file does not end with a newline, so it may be cut off",
+
+		"shop tries 1M/month\r":               "",
+		"api:max minute 9/1s\n":               "",
+		"api:max minute unlimited/1m\n":       "",
+		"api:max minute 0/1m\n":               "",
+		"api:max month unlimited/month\n":     "",
+		"api:max month 0/month\n":             "",
+		"login:max tries unlimited/15m log\n": "",
+		"login:max tries 0/15m log\n":         "",
+	} {
+		if want != "" {
+			want = "f:6: " + want
+		}
+		if got := strings.Join(mustParse(t, example+"\n"+line).Warnings, "\n"); got != want {
+			t.Errorf("%q: %q, want %q", line, got, want)
+		}
 	}
 }
 
@@ -122,6 +157,9 @@ func FuzzParse(f *testing.F) {
 		}
 		if again := mustParse(t, strings.Join(set.Lines, "\n")); len(again.Lines) != len(set.Lines) || len(again.Names) != len(set.Names) {
 			t.Fatalf("%q reads back as %q", set.Lines, again.Lines)
+		}
+		if costs := Costs(set, mustParse(t, strings.Join(set.Lines, "\n"))); costs != nil {
+			t.Fatalf("the canonical lines cost %q", costs)
 		}
 		for _, p := range set.Policies {
 			for _, plan := range append([]string{""}, set.Plans...) {

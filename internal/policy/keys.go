@@ -4,19 +4,19 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
-const (
-	keyStart = "cl:{"
-	// maxPlainBytes is the length of the longest identity that can be read from its keys.
-	maxPlainBytes = 256
-)
+// maxPlainBytes is the length of the longest identity that can be read from its keys.
+const maxPlainBytes = 256
 
 func isPlain(id []byte) bool {
 	return len(id) > 0 && len(id) <= maxPlainBytes && bytes.IndexByte(id, '}') < 0
@@ -44,7 +44,7 @@ func Tag(id []byte) []byte {
 
 // AppendPrefix appends what all keys of an identity begin with, which is the key of its assignments.
 func AppendPrefix(b, id []byte) []byte {
-	b = append(b, keyStart...)
+	b = append(b, policykey.Start...)
 	if isPlain(id) {
 		return append(append(b, id...), '}')
 	}
@@ -56,36 +56,54 @@ func AppendPrefix(b, id []byte) []byte {
 	return append(hex.AppendEncode(append(b, '('), sum[:24]), ')')
 }
 
-// Prefix returns the part of a key that AppendPrefix has made, or nil for a key of no identity.
-func Prefix(key []byte) []byte {
-	if !bytes.HasPrefix(key, []byte(keyStart)) {
-		return nil
+// IdentityOf reverses AppendPrefix. It fails for a long identity, and for what is no prefix. id may
+// point into prefix.
+func IdentityOf(prefix []byte) (id []byte, ok bool) {
+	if prefix == nil {
+		return nil, false
 	}
-	end := bytes.IndexByte(key, '}') + 1
-	if 0 < end && end < len(key) && (key[end] == '[' || key[end] == '(') {
-		end += bytes.IndexAny(key[end:], "])") + 1
+	id, encoded, _ := bytes.Cut(prefix[len(policykey.Start):], []byte("}"))
+	if len(encoded) == 0 {
+		return id, isPlain(id)
 	}
-	if end == 0 || end < len(key) && key[end] != ':' {
-		return nil
-	}
-	return key[:end]
+	id, _ = hex.AppendDecode([]byte{}, encoded[1:len(encoded)-1]) // a fault shows below
+	return id, bytes.Equal(AppendPrefix(nil, id), prefix)
 }
 
-// Identity tells whose counter a key is. It fails for any other key, and for a long identity.
-func Identity(key []byte) (id []byte, policyName, limitName string, ok bool) {
-	prefix := Prefix(key)
-	names := bytes.SplitN(key[len(prefix):], []byte(":"), 4)
-	if prefix == nil || len(names) < 4 {
-		return nil, "", "", false
+// The ranking of refusals has these names beside the keys of counters and bans. They are not stored.
+const (
+	BlockedSuffix = ":blocked" // follows a prefix
+	ShadowSuffix  = ":shadow"  // follows a prefix and :policy:limit
+)
+
+// A Rank tells what a name in the ranking of refusals stands for.
+type Rank struct {
+	ID            []byte
+	Policy, Limit string // as far as they apply
+	Reason        string // limit, block, ban or shadow
+}
+
+// Ranked takes apart a name in the ranking. It fails for any other key, and for a long identity.
+func Ranked(key []byte) (r Rank, ok bool) {
+	prefix := policykey.Prefix(key)
+	if r.ID, ok = IdentityOf(prefix); !ok {
+		return Rank{}, false
 	}
-	id, encoded, _ := bytes.Cut(prefix[len(keyStart):], []byte("}"))
-	if len(encoded) > 0 {
-		id, _ = hex.AppendDecode([]byte{}, encoded[1:len(encoded)-1]) // a fault shows below
+	policy, limit, shape, isStored := policykey.Split(key[len(prefix):])
+	switch {
+	case string(key[len(prefix):]) == BlockedSuffix:
+		return Rank{ID: r.ID, Reason: "block"}, true
+	case isStored && shape == nil:
+		r.Reason = "ban"
+	case isStored:
+		r.Reason = "limit"
+	case string(shape) == ShadowSuffix[1:]:
+		r.Reason = "shadow"
+	default:
+		return Rank{}, false
 	}
-	if !bytes.Equal(AppendPrefix(nil, id), prefix) {
-		return nil, "", "", false
-	}
-	return id, string(names[1]), string(names[2]), true
+	r.Policy, r.Limit = string(policy), string(limit)
+	return r, true
 }
 
 var kindLetters = [...]string{gcra.Fixed: "w", gcra.Sliding: "s", gcra.Log: "l"}
@@ -96,4 +114,21 @@ func shapeOf(r notation.Rule) string {
 		return kindLetters[r.Kind] + "/" + r.PeriodString()
 	}
 	return strconv.FormatInt(r.Count, 10) + "/" + r.PeriodString()
+}
+
+// IsWindowShape reports whether a counter of that shape is a fixed window, of the calendar or not.
+func IsWindowShape(shape []byte) bool {
+	return len(shape) > 1 && string(shape[:1]) == kindLetters[gcra.Fixed] && shape[1] == '/'
+}
+
+// LimitOfShape returns a limit by which the usage in a counter of that shape can be read.
+func LimitOfShape(shape string) (limit gcra.Limit, ok bool) {
+	first, period, _ := strings.Cut(shape, "/")
+	if kind := slices.Index(kindLetters[:], first); kind >= 0 {
+		shape = "0/" + period + " " + gcra.WindowKind(kind).String()
+	}
+	rule, err := notation.Parse(shape)
+	limit = rule.Limit()
+	limit.SolePeriod = true
+	return limit, err == nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -56,19 +57,23 @@ func FuzzKeys(f *testing.F) {
 		if slot.Of(key) != slot.Of(id) || slot.Of(prefix) != slot.Of(id) || !bytes.Equal(slot.Tag(key), slot.Tag(Tag(id))) {
 			t.Fatalf("%q is not with %q", key, id)
 		}
-		if !bytes.Equal(Prefix(key), prefix) || !bytes.Equal(Prefix(prefix), prefix) {
-			t.Fatalf("the prefix of %q is not %q", key, Prefix(key))
+		if !bytes.Equal(policykey.Prefix(key), prefix) || !bytes.Equal(policykey.Prefix(prefix), prefix) {
+			t.Fatalf("the prefix of %q is not %q", key, policykey.Prefix(key))
 		}
 		if bytes.Equal(AppendPrefix(nil, other), prefix) != bytes.Equal(id, other) {
 			t.Fatalf("%q and %q share keys", id, other)
 		}
-		got, p, l, ok := Identity(key)
-		if ok != (len(id) <= maxPlainBytes) || ok && (!bytes.Equal(got, id) || p != "p" || l != "l") {
-			t.Fatalf("%q belongs to %q, %s, %s, %v", key, got, p, l, ok)
+		for suffix, want := range map[string]string{
+			":p:l:w/month:15": "limit p l", ":p:ban": "ban p ", BlockedSuffix: "block  ", ":p:l" + ShadowSuffix: "shadow p l", ":p:ban:1/1s": "limit p ban",
+		} {
+			r, ok := Ranked(append(bytes.Clone(prefix), suffix...))
+			if ok != (len(id) <= maxPlainBytes) || ok && (!bytes.Equal(r.ID, id) || r.Reason+" "+r.Policy+" "+r.Limit != want) {
+				t.Fatalf("%q%s stands for %q, %v", prefix, suffix, r, ok)
+			}
 		}
-		foreign := append([]byte(keyStart), other...)
-		if got, _, _, ok := Identity(foreign); ok && !bytes.HasPrefix(foreign, AppendPrefix(nil, got)) {
-			t.Fatalf("%q is taken for a key of %q", foreign, got)
+		foreign := append([]byte(policykey.Start), other...)
+		if r, ok := Ranked(foreign); ok && !bytes.HasPrefix(foreign, AppendPrefix(nil, r.ID)) {
+			t.Fatalf("%q is taken for a key of %q", foreign, r.ID)
 		}
 	})
 }

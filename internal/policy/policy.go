@@ -62,29 +62,53 @@ func (p *Policy) findMemory() {
 	}
 }
 
-// A Limit is one line of the file, or an override of one. What a decision reads comes first.
+// A Limit is one line of the file, or what assignments make of one. What a decision reads comes first.
 type Limit struct {
-	Ban        time.Duration // 0: a refusal bans nobody
-	Shadow     bool
-	IsOverride bool
-	Index      int        // in Set.Names
-	Arguments  gcra.Limit // Rule, as the engine takes it
-	KeySuffix  string     // follows an identity's prefix in the key of its counter
-	Reply      string     // Policy, Name, Rule and Fail, as four strings of RESP
+	Ban          time.Duration // 0: a refusal bans nobody
+	Shadow       bool
+	NeverRefuses bool // it is a shadow, or unlimited
+	IsAssigned   bool // an override, a billing day or an extra has changed it
+	IsOverride   bool
+	Index        int        // in Set.Names
+	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
+	KeySuffix    string     // follows an identity's prefix in the key of its counter
+	Reply        string     // what never changes in its part of a reply: the head, policy, name, rule, failure mode and shadow
 
 	Policy, Plan, Name string
 	Rule               notation.Rule
+	Extra              int64  // added to the count of Rule
 	Fail               string // local, open or closed
 }
 
+// replyElements is the length of a limit's array in the reply to CL.CHECK.
+const replyElements = 12
+
 // complete sets the fields that follow from the rule. KeySuffix and Reply are one piece of memory.
 func (l *Limit) complete() {
-	l.Arguments = l.Rule.Limit()
+	rule, fail := l.Rule, l.Fail
+	if l.Extra > 0 {
+		rule = rule.WithCount(rule.Count + l.Extra)
+	}
+	l.NeverRefuses, l.Arguments = l.Shadow || rule.Unlimited, rule.Limit()
 	l.Arguments.SolePeriod = true
+
+	// Released clients cannot read a rule of 0 or unlimited, so replies have the nearest that they can.
+	// In an outage they would admit a call under a rule of 1, unless it fails closed.
+	if rule.Unlimited = false; rule.Count == 0 {
+		if rule = rule.WithCount(1); fail == "local" {
+			fail = "closed"
+		}
+	}
 	w := resp.Writer{Buf: []byte(":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule))}
 	suffixBytes := len(w.Buf)
-	for _, field := range []string{l.Policy, l.Name, l.Rule.String(), l.Fail} {
+	w.Array(replyElements)
+	for _, field := range []string{l.Policy, l.Name, rule.String(), fail} {
 		w.BulkString(field)
+	}
+	if l.NeverRefuses {
+		w.Int(1)
+	} else {
+		w.Int(0)
 	}
 	both := string(w.Buf)
 	l.KeySuffix, l.Reply = both[:suffixBytes], both[suffixBytes:]
@@ -92,7 +116,7 @@ func (l *Limit) complete() {
 
 // String returns the limit as a canonical line of the file.
 func (l *Limit) String() string {
-	words := []string{l.Policy, l.Name, l.Rule.String()}
+	words := []string{l.Policy, l.Name, l.Rule.Stored()}
 	if l.Plan != "" {
 		words[0] += ":" + l.Plan
 	}
@@ -136,6 +160,16 @@ func (p *Policy) Plan(name []byte) []*Limit {
 
 // Lines returns the limits of the policy and of all its plans.
 func (p *Policy) Lines() []*Limit { return p.lines }
+
+// Limit returns the limit with that name, in lower case, among limits, or else from any line of the
+// policy. It returns nil if there is none.
+func (p *Policy) Limit(limits []*Limit, name []byte) *Limit {
+	l, _ := Named(limits, name)
+	if l == nil {
+		l, _ = Named(p.lines, name)
+	}
+	return l
+}
 
 // Named returns the limit with that name, in lower case, from a list, and its index; or nil and -1.
 func Named(limits []*Limit, name []byte) (*Limit, int) {

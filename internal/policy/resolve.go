@@ -1,78 +1,41 @@
 package policy
 
 import (
-	"bytes"
+	"strconv"
+	"strings"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/notation"
 )
-
-// What an assignment is about. An identity has at most one lasting and one temporary assignment with
-// each subject. These are stored, and must not change.
-const (
-	PlanSubject   = "p" // the value is the plan's name
-	BlockSubject  = "b"
-	ExemptSubject = "e"
-	limitSubject  = "l" // followed by policy:limit; the value is a rule in canonical text
-)
-
-// LimitSubject returns the subject of an override.
-func LimitSubject(policy, limit []byte) string {
-	return limitSubject + notation.Lower(string(policy)+":"+string(limit))
-}
-
-// Overridden reverses LimitSubject.
-func Overridden(subject []byte) (policy, limit []byte, isOverride bool) {
-	if names, isOverride := bytes.CutPrefix(subject, []byte(limitSubject)); isOverride {
-		return bytes.Cut(names, []byte(":"))
-	}
-	return nil, nil, false
-}
-
-// Assignments are those of one identity that have not ended. Of two with one subject, the temporary
-// one comes first.
-type Assignments []limitstate.Assignment
-
-// Find returns the assignment that is in force for a subject, or nil.
-func (as Assignments) Find(subject string) *limitstate.Assignment {
-	for i := range as {
-		if string(as[i].Subject) == subject {
-			return &as[i]
-		}
-	}
-	return nil
-}
-
-// IsCovered reports whether a temporary assignment lies over the i-th.
-func (as Assignments) IsCovered(i int) bool {
-	return i > 0 && bytes.Equal(as[i-1].Subject, as[i].Subject)
-}
 
 // A Choice is the limits that apply to one identity in one policy.
 type Choice struct {
 	Limits       []*Limit
 	Plan         []byte // whose limits they are, in the case that the call had; nil: the policy's own
 	PlanAssigned bool   // an assignment has chosen Plan, or has kept the call's plan from applying
-	Unknown      bool   // a plan or override could not apply, since this node's file lacks it
+	Unknown      bool   // an assignment could not apply, since this node's file lacks it
 }
 
 // A Resolver applies the order of precedence. The zero Resolver is ready, and one goroutine may use it
 // at a time.
 type Resolver struct {
-	limits    []*Limit
-	overrides map[override]*Limit // so that a rule is not parsed for every call
+	limits  []*Limit
+	derived map[derivation]*Limit // so that an assignment is not parsed for every call
 }
 
-type override struct {
-	of   *Limit
-	rule string
+// A derivation is a limit, and an assignment that changes it.
+type derivation struct {
+	of    *Limit
+	kind  byte // the first of the subject
+	value string
 }
 
-// maxOverrides bounds a Resolver's memory, and how long it keeps parts of an old Set alive.
-const maxOverrides = 4096
+// maxDerived bounds a Resolver's memory, and how long it keeps parts of an old Set alive.
+const maxDerived = 8192
 
 // Choose returns the limits for an identity whose call has named calledPlan, which may be empty. An
-// override comes before the assigned plan, that before the called one, and that before the policy.
+// override comes before the assigned plan, that before the called one, and that before the policy. The
+// billing day and the extras then apply to whichever limits those give.
 // The result is valid until the next call.
 func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments) (c Choice) {
 	if a := as.Find(PlanSubject); a != nil {
@@ -92,43 +55,107 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments) 
 	if c.Limits == nil {
 		c.Limits = p.Limits
 	}
-	for i := range as {
-		policy, name, isOverride := Overridden(as[i].Subject)
-		if !isOverride || string(policy) != p.Name || as.IsCovered(i) {
-			continue
-		}
-		if l := r.Override(p, c.Limits, name, as[i].Value); l != nil {
-			r.limits = replace(append(r.limits[:0], c.Limits...), l)
-			c.Limits = r.limits
-		} else {
-			c.Unknown = true
+	var cycle []byte
+	for i := range as { // in the order of subjects: the billing day, overrides, extras
+		a := &as[i]
+		if string(a.Subject) == CycleSubject && !as.IsCovered(i) {
+			cycle = a.Value
+			for j := range c.Limits {
+				r.put(&c, r.onCycle(&c, c.Limits[j], cycle))
+			}
+		} else if policy, name, ok := Overridden(a.Subject); ok && string(policy) == p.Name && !as.IsCovered(i) {
+			r.put(&c, r.onCycle(&c, r.Override(p, c.Limits, name, a.Value), cycle))
+		} else if policy, name, ok := ToppedUp(a.Subject); ok && string(policy) == p.Name && !as.IsCovered(i) {
+			if of, _ := Named(c.Limits, name); of != nil && of.Rule.Window {
+				r.put(&c, r.derive(of, extraSubject, ShownValue(*a), (*Limit).setExtra))
+			} else if of, _ = Named(p.lines, name); of == nil {
+				c.Unknown = true
+			}
 		}
 	}
 	return c
 }
 
+// InForce returns the limit with that name, in lower case, as it applies to an identity whose calls name
+// no plan. A limit that only some plans add is returned as under the first of them. The result is nil
+// if the policy has no such limit.
+func (r *Resolver) InForce(s *Set, p *Policy, name []byte, as Assignments) *Limit {
+	l := p.Limit(r.Choose(s, p, nil, as).Limits, name)
+	if l != nil && l.Plan != "" && !l.IsAssigned {
+		if called, _ := Named(r.Choose(s, p, []byte(l.Plan), as).Limits, name); called != nil {
+			return called
+		}
+	}
+	return l
+}
+
+// put gives a choice a limit in the place of its namesake. nil stands for one that could not be made.
+func (r *Resolver) put(c *Choice, l *Limit) {
+	if l == nil {
+		c.Unknown = true
+	} else if l.IsAssigned {
+		r.limits = replace(append(r.limits[:0], c.Limits...), l)
+		c.Limits = r.limits
+	}
+}
+
+// onCycle returns a limit, which may be nil, as a billing day makes it.
+func (r *Resolver) onCycle(c *Choice, l *Limit, cycle []byte) *Limit {
+	if l == nil || cycle == nil || l.Rule.Calendar == nil || l.Rule.Calendar.Period != gcra.Month || l.Rule.NamesDay {
+		return l
+	}
+	if moved := r.derive(l, CycleSubject, cycle, (*Limit).setCycle); moved != nil {
+		return moved
+	}
+	c.Unknown = true // as for a zone that this node lacks
+	return l
+}
+
 // Override returns the named limit with another rule. It keeps the options that it has among limits,
 // or else elsewhere in the policy. It returns nil if there is no such limit, or the rule is invalid.
 func (r *Resolver) Override(p *Policy, limits []*Limit, name, rule []byte) *Limit {
-	of, _ := Named(limits, name)
-	if of == nil {
-		if of, _ = Named(p.lines, name); of == nil {
-			return nil
-		}
+	if of := p.Limit(limits, name); of != nil {
+		return r.derive(of, limitSubject, rule, (*Limit).setRule)
 	}
-	if l := r.overrides[override{of, string(rule)}]; l != nil {
+	return nil
+}
+
+// derive returns a copy of a limit that set has changed by an assignment's value, or nil if set fails.
+func (r *Resolver) derive(of *Limit, kind string, value []byte, set func(*Limit, string) bool) *Limit {
+	if l, found := r.derived[derivation{of, kind[0], string(value)}]; found {
 		return l
 	}
-	l := *of
-	var err error
-	if l.Rule, err = notation.Parse(string(rule)); err != nil {
-		return nil
+	l := new(*of)
+	if l.IsAssigned = true; set(l, string(value)) {
+		l.complete()
+	} else {
+		l = nil
 	}
-	l.IsOverride = true
-	l.complete()
-	if r.overrides == nil || len(r.overrides) >= maxOverrides {
-		r.overrides = make(map[override]*Limit)
+	if r.derived == nil || len(r.derived) >= maxDerived {
+		r.derived = make(map[derivation]*Limit)
 	}
-	r.overrides[override{of, string(rule)}] = &l
-	return &l
+	r.derived[derivation{of, kind[0], string(value)}] = l
+	return l
+}
+
+func (l *Limit) setRule(text string) bool {
+	rule, err := notation.Parse(text)
+	l.Rule, l.IsOverride = rule, true
+	return err == nil
+}
+
+func (l *Limit) setCycle(cycle string) bool {
+	if zone := l.Rule.Calendar.Zone; zone != nil && !strings.Contains(cycle, "@") {
+		cycle += "@" + zone.String()
+	}
+	month, err := notation.Parse("1/month:" + cycle)
+	l.Rule.Calendar = month.Calendar
+	return err == nil
+}
+
+// setExtra stops at the largest count, which a plan that came after the extra can bring near.
+func (l *Limit) setExtra(amount string) bool {
+	n, err := strconv.ParseInt(amount, 10, 64)
+	l.Extra = min(n, l.Rule.MaxCount()-l.Rule.Count)
+	return err == nil && n > 0
 }

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"runtime"
 	"strconv"
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 	// the first server from lowering the number again.
 	os.Setenv("GOMAXPROCS", "64")
 	runtime.GOMAXPROCS(64)
-	m.Run()
+	testenv.Main(m)
 }
 
 func check(t *testing.T, err error) {
@@ -67,6 +68,19 @@ func start(t *testing.T, dir string, port int, args ...string) *client {
 			log, _ := os.ReadFile(config.Path(config.LogFile))
 			t.Logf("the server's log:\n%s", log)
 		}
+	})
+	return connect(t, port)
+}
+
+// startBinary runs a release's server in dir until the test ends.
+func startBinary(t *testing.T, binary, dir, args string) *client {
+	port := testenv.FreePort(t)
+	cmd := testenv.Command(binary, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
+	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	check(t, cmd.Start())
+	t.Cleanup(func() {
+		check(t, cmd.Process.Signal(os.Interrupt))
+		check(t, cmd.Wait())
 	})
 	return connect(t, port)
 }

@@ -11,8 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 var (
@@ -25,6 +23,9 @@ func isFirstRelease() bool { return *releaseFlag == "ee97e0c" }
 
 // hasStrings reports whether the binary has strings, and the algorithms that are stored in them.
 func hasStrings() bool { return !isFirstRelease() && *releaseFlag != "09dd83c" }
+
+// hasPolicies reports whether the binary has policies.
+func hasPolicies() bool { return hasStrings() && *releaseFlag != "a24c71a" }
 
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
@@ -55,6 +56,20 @@ func TestRecord(t *testing.T) {
 	if !isFirstRelease() {
 		t.Run("cluster", recordCluster)
 	}
+	if hasPolicies() {
+		t.Run("policies", recordPolicies)
+	}
+}
+
+func recordPolicies(t *testing.T) {
+	check(t, os.WriteFile(filepath.Join(fixtureDir(t, "policies"), "policies.conf"), []byte(policyFile), 0o644))
+	c := startRelease(t, "policies", "--policy-file policies.conf --appendonly yes --appendfsync always")
+	c.fillPolicies()
+	c.do("SAVE")
+	write(t, "policies", "want.txt", c.policyKeys()...)
+	// The release must give the answers that are asked of later ones. The files keep none of this.
+	c.script("CONFIG SET appendonly no")
+	c.checkPolicies()
 }
 
 func recordConfig(t *testing.T) {
@@ -167,13 +182,6 @@ func (c *client) rewriteAOF() {
 	c.await("aof_rewrite_in_progress:0", "INFO")
 }
 
-func (c *client) script(commands ...string) {
-	c.t.Helper()
-	for _, command := range commands {
-		c.do(strings.Fields(command)...)
-	}
-}
-
 func fixtureDir(t *testing.T, name string) string {
 	dir := filepath.Join("testdata", *releaseFlag, name)
 	check(t, os.MkdirAll(dir, 0o755))
@@ -189,13 +197,5 @@ func write(t *testing.T, name, file string, lines ...string) {
 // startRelease runs the binary until the test ends. The fixture is its working directory, so that
 // no absolute path gets into the files.
 func startRelease(t *testing.T, name, args string) *client {
-	port := testenv.FreePort(t)
-	cmd := testenv.Command(*binaryFlag, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
-	cmd.Dir, cmd.Stderr = fixtureDir(t, name), os.Stderr
-	check(t, cmd.Start())
-	t.Cleanup(func() {
-		check(t, cmd.Process.Signal(os.Interrupt))
-		check(t, cmd.Wait())
-	})
-	return connect(t, port)
+	return startBinary(t, *binaryFlag, fixtureDir(t, name), args)
 }

@@ -61,8 +61,8 @@ func TestReleasesAreGuarded(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]string{
-		"internal/faulttest/upgrade_test.go": fmt.Sprintf("lastRelease = %q", all[0].commit),
-		"CONTRIBUTING.md":                    fmt.Sprintf("the last release is %s (%s)", all[0].commit, all[0].number),
+		"internal/oldrelease/oldrelease.go": fmt.Sprintf("Last = %q", all[0].commit),
+		"CONTRIBUTING.md":                   fmt.Sprintf("the last release is %s (%s)", all[0].commit, all[0].number),
 	} {
 		if !strings.Contains(read(t, path), want) {
 			t.Errorf("%s lacks %q", path, want)

@@ -49,7 +49,7 @@ func (s *Source) Info(args [][]byte, w *resp.Writer) {
 	t := s.Stats.Collect()
 	var b strings.Builder
 	for _, section := range infoSections {
-		if !section.wantedIn(args[1:]) || section.title == "Policies" && !s.HasPolicies() {
+		if !section.wantedIn(args[1:]) || section.title == "Policies" && !s.HasPolicies() && s.DifferingNodes() == 0 {
 			continue
 		}
 		if b.Len() > 0 {
@@ -64,6 +64,14 @@ func (s *Source) Info(args [][]byte, w *resp.Writer) {
 // HasPolicies reports whether the server has a policy file.
 func (s *Source) HasPolicies() bool { return s.Policies != nil && s.Policies.HasFile() }
 
+// DifferingNodes returns how many other servers use other policies. It may be above 0 without a file.
+func (s *Source) DifferingNodes() int {
+	if s.Policies == nil {
+		return 0
+	}
+	return len(s.Policies.Drift.Differing())
+}
+
 func infoPolicies(s *Source, _ *stats.Totals, b *strings.Builder) {
 	status, lastLoad := s.Policies.Status(), "ok"
 	if status.LoadFailed {
@@ -71,4 +79,5 @@ func infoPolicies(s *Source, _ *stats.Totals, b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "policy_digest:%s\r\npolicies:%d\r\npolicy_last_load_status:%s\r\n", status.Digest, status.Policies, lastLoad)
 	fmt.Fprintf(b, "policy_blocked_calls:%d\r\npolicy_unknown_plans:%d\r\n", status.Blocked, status.Unknown)
+	fmt.Fprintf(b, "policy_differing_nodes:%d\r\n", s.DifferingNodes())
 }

@@ -18,6 +18,7 @@ func infoPersistence(s *Source, t *stats.Totals, b *strings.Builder) {
 	flagLine(b, "async_loading", master != nil && master.IsCopying && !master.KeysDropped)
 	infoSnapshots(&status.Snapshots, b, t.Engine.Changes)
 	infoLog(&status.AOF, b)
+	line(b, "aof_skipped_changes", t.Engine.Skipped)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")
 	infoProgress(&status.Loading, b, time.Now())
 }

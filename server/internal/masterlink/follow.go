@@ -12,6 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -97,6 +98,8 @@ func (f *Follower) converse(k *Link) error {
 	if err != nil {
 		return err
 	}
+	told := link.MasterDigest()
+	k.comparesDigests.Store(told != "" && (told != drift.None || self.Digest != drift.None))
 	for _, answer := range refused {
 		f.Log.Notice("(Non critical) Master does not understand %s", answer)
 	}
@@ -130,7 +133,7 @@ func (f *Follower) converse(k *Link) error {
 func (f *Follower) introduction() replication.Introduction {
 	c := f.Config()
 	self := replication.Introduction{User: c.MasterUser, Password: c.MasterAuth, Address: c.ReplicaAnnounceIP, Port: c.ReplicaAnnouncePort}
-	self.WantsReclaimed = f.Stream.TellsReclaimed()
+	self.WantsReclaimed, self.Digest = f.Stream.TellsReclaimed(), f.Drift.Own()
 	if self.Port == 0 {
 		self.Port = c.Port
 		if c.TLSReplication && c.TLSPort != 0 {
@@ -276,7 +279,7 @@ func (f *Follower) takeStream(k *Link, conn *masterConn, link *replication.Link,
 	r := newReplayer(f, k, link)
 	acknowledged := f.Clock.Uptime() - acknowledgeEvery // the first is due at once: some masters wait for it
 	conn.patience = func() time.Duration { return max(time.Millisecond, acknowledged+acknowledgeEvery-f.Clock.Uptime()) }
-	for received := true; ; {
+	for received, idle := true, false; ; {
 		if f.Stream.TellsReclaimed() && !k.wantsReclaimed.Load() {
 			return errWantsMore
 		}
@@ -306,6 +309,10 @@ func (f *Follower) takeStream(k *Link, conn *masterConn, link *replication.Link,
 		if !received && (!errors.Is(err, os.ErrDeadlineExceeded) || silence >= f.replTimeout()) {
 			return err
 		}
+		if received && idle {
+			r.freshUntil = f.Clock.Uptime() + clockSkewWarning
+		}
+		idle = !received && silence >= caughtUpAfter
 	}
 }
 

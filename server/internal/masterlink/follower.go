@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -23,6 +24,7 @@ type Options struct {
 	Clock  *clock.Clock
 	Shards *shard.Set
 	Stream *replication.Stream // set to be relayed before Follow is called
+	Drift  *drift.Tracker
 
 	// Dial connects to the master.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -111,7 +113,8 @@ type Link struct {
 	ctx  context.Context // ends with the link
 	end  context.CancelFunc
 
-	wantsReclaimed atomic.Bool // the master knows that it has to tell of reclaimed keys
+	wantsReclaimed  atomic.Bool // the master knows that it has to tell of reclaimed keys
+	comparesDigests atomic.Bool // the master tells its digest, and it or this server has policies
 
 	failover Failover // by which the other is to become a master first; nil: it is one
 

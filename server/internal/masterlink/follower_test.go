@@ -18,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -51,6 +52,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 	f.Follower = New(Options{
 		Config: func() *config.Config { return c }, Log: log, Clock: unittest.Clock(), Shards: shard.New(2),
 		Stream: replication.NewStream(replication.History{ID: ownID, Offset: 100}, 1<<10),
+		Drift:  &drift.Tracker{Options: drift.Options{Digest: func() string { return "" }}},
 
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			replica, master := net.Pipe()

@@ -30,6 +30,10 @@ type replayer struct {
 	heardClock bool // the master is a cellserver
 	leftOut    bool // the master has data that the server lacks, apart from strings that wait for an expiry
 
+	freshUntil time.Duration // the uptime until which no record can have waited long: the replica was idle just before
+	lastAhead  time.Duration // what judgeSkew was last told
+	judgedSkew bool          // it has believed a difference
+
 	onDisk  int64 // offset up to which the log has the stream on disk
 	writing struct {
 		offset   int64 // up to which it will have it
@@ -145,10 +149,7 @@ func (r *replayer) hearClock(word []byte) {
 		return
 	}
 	f := r.follower
-	ahead := f.Clock.Now() - nanos
-	if ahead > int64(clockSkewWarning) && !r.heardClock {
-		f.Log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", time.Duration(ahead).Round(time.Millisecond))
-	}
+	r.judgeSkew(time.Duration(f.Clock.Now() - nanos))
 	r.heardClock = true
 	r.applier.Shadow.FromCellserver()
 	// A cellserver has nothing that this one cannot keep, whatever the Redis had that it took over
@@ -158,10 +159,30 @@ func (r *replayer) hearClock(word []byte) {
 		f.lacksStrings.Store(true)
 	}
 	r.leftOut = f.lacksStrings.Load()
-	f.skewNs.Store(ahead)
-	f.hasSkew.Store(true)
 	f.Clock.NotBefore(nanos)
 }
+
+// judgeSkew reports by how much the store's clock seems to be ahead of the master's, if that is credible. A
+// record that has waited, as during a full resync, makes it seem further ahead. So a large difference counts
+// only if the replica had caught up, or if the previous record showed the same: a backlog grows or shrinks.
+func (r *replayer) judgeSkew(ahead time.Duration) {
+	isSteady := r.heardClock && (ahead-r.lastAhead).Abs() <= clockSkewWarning
+	r.lastAhead = ahead
+	f := r.follower
+	if ahead > clockSkewWarning && f.Clock.Uptime() >= r.freshUntil && !isSteady {
+		return
+	}
+	if ahead > clockSkewWarning && !r.judgedSkew {
+		f.Log.Warning("This server's clock is %v ahead of the master's. If it takes over, each key gains as much time, once.", ahead.Round(time.Millisecond))
+	}
+	r.judgedSkew = true
+	f.skewNs.Store(int64(ahead))
+	f.hasSkew.Store(true)
+}
+
+// caughtUpAfter is how long a master must have had nothing to send for its replica to count as caught up. It is
+// shorter than the shortest repl-ping-replica-period.
+const caughtUpAfter = 500 * time.Millisecond
 
 // clockSkewWarning is by how much the clocks of a master and its replica must differ to be worth a warning.
 const clockSkewWarning = 100 * time.Millisecond

@@ -60,6 +60,34 @@ func TestMastersClockAndLeftOutCommands(t *testing.T) {
 	})
 }
 
+// TestSkewIgnoresBacklog: records that have waited say nothing about the clocks. A true skew is found
+// even by a replica that is never idle.
+func TestSkewIgnoresBacklog(t *testing.T) {
+	for _, skew := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t)
+			go f.Follow(f.link)
+			f.accept("PSYNC " + ownID + " 101")
+			f.send(fullResync(f.rdb(0)))
+			f.expect("REPLCONF ACK 500")
+			ping := func(waited time.Duration) { f.send(commands(fmt.Sprint("PING ", f.Clock.Now()-int64(skew+waited)))) }
+			const warning = "ahead of the master's"
+			for _, waited := range []time.Duration{12 * time.Second, 2 * time.Second} {
+				if ping(waited); f.Status(f.link).HasSkew || strings.Contains(f.logged(), warning) {
+					t.Fatalf("after a record that waited for %v: %+v; logged:\n%s", waited, f.Status(f.link), f.logged())
+				}
+			}
+			for range 3 {
+				ping(0)
+			}
+			s, warnings := f.Status(f.link), strings.Count(f.logged(), warning)
+			if !s.HasSkew || s.Skew != skew || warnings != int(skew/time.Minute) {
+				t.Errorf("skew %v: %+v; logged:\n%s", skew, s, f.logged())
+			}
+		})
+	}
+}
+
 func TestKeysFromAMissingDatabaseTakeAFullResync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, "databases 4")

@@ -46,6 +46,7 @@ type scrape struct {
 func Handler(source *info.Source, state func() State, log *logging.Logger) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newExporter(source, state), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(differingNodes(source))
 	if source.HasPolicies() {
 		registry.MustRegister(policyMetrics{source.Policies})
 	}

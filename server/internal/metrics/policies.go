@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
 
@@ -39,4 +40,12 @@ func (p policyMetrics) Collect(to chan<- prometheus.Metric) {
 	p.policies.EachCount(func(name policy.Name, result string, count uint64) {
 		to <- prometheus.MustNewConstMetric(policyDecisions, counter, float64(count), name.Policy, name.Limit, result)
 	})
+}
+
+// differingNodes is exported by every server, since the difference may be that it lacks the file.
+func differingNodes(source *info.Source) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "cellserver_policy_differing_nodes",
+		Help: "Servers among the master, the replicas and the cluster's nodes that have used other policies than this one for 30 seconds.",
+	}, func() float64 { return float64(source.DifferingNodes()) })
 }

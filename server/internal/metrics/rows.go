@@ -177,7 +177,7 @@ var memoryMetricRows = []metricRow{
 var storageMetrics = []metricRow{
 	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.Loading.Active) }),
 	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Ready) }),
-	one(gauge, "cellserver_changes_refused", "1 while changes are refused because they can't be saved.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.ChangesRefused) }),
+	one(gauge, "cellserver_changes_refused", "1 while all writes are refused because they can't be saved.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.ChangesRefused) }),
 	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.Snapshots.Saved.UnixNano()) / clock.NanosPerSecond
 	}),
@@ -195,6 +195,9 @@ var storageMetrics = []metricRow{
 	}),
 	one(gauge, "cellserver_log_size_bytes", "Size of the log of changes.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.AOF.Stats.CurrentBytes)
+	}),
+	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl kept out of the log of changes.", func(_ *scrape, t *stats.Totals) float64 {
+		return float64(t.Engine.Skipped)
 	}),
 }
 

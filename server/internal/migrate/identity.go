@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -14,7 +14,7 @@ import (
 
 // unitOf returns the name under which a key moves: its identity's prefix, or else its own.
 func unitOf(key []byte) []byte {
-	if prefix := policy.Prefix(key); prefix != nil {
+	if prefix := policykey.Prefix(key); prefix != nil {
 		return prefix
 	}
 	return key
@@ -24,9 +24,9 @@ func unitOf(key []byte) []byte {
 // the key's shard.
 func (g *Migrator) IsHere(key engine.Key) bool {
 	found := g.Shards.EngineOf(key).Live(key)
-	if prefix := policy.Prefix(key.Bytes); prefix != nil && !found {
+	if prefix := policykey.Prefix(key.Bytes); prefix != nil && !found {
 		g.Shards.EachValueInSlot(slot.Of(prefix), func(other []byte, _ engine.Value) bool {
-			found = bytes.Equal(policy.Prefix(other), prefix)
+			found = bytes.Equal(policykey.Prefix(other), prefix)
 			return !found
 		})
 	}
@@ -38,7 +38,7 @@ func (g *Migrator) IsHere(key engine.Key) bool {
 func (g *Migrator) keysOfIdentities(names [][]byte) map[string][][]byte {
 	keys := make(map[string][][]byte)
 	for _, name := range names {
-		if prefix := policy.Prefix(name); prefix != nil {
+		if prefix := policykey.Prefix(name); prefix != nil {
 			keys[string(prefix)] = [][]byte{}
 		}
 	}
@@ -46,7 +46,7 @@ func (g *Migrator) keysOfIdentities(names [][]byte) map[string][][]byte {
 		return nil
 	}
 	g.Shards.EachValueInSlot(slot.Of(names[0]), func(key []byte, _ engine.Value) bool {
-		if prefix := policy.Prefix(key); keys[string(prefix)] != nil {
+		if prefix := policykey.Prefix(key); keys[string(prefix)] != nil {
 			keys[string(prefix)] = append(keys[string(prefix)], bytes.Clone(key))
 		}
 		return true

@@ -1,7 +1,7 @@
 package migrate
 
 import (
-	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/shard"
@@ -81,7 +81,7 @@ func (g *Migrator) settle(of *shard.Shard, now int64, m *Migration, moving []*mo
 	}
 	for _, each := range moving {
 		if key := g.Shards.Key(0, []byte(each.name)); !kept[string(unitOf(key.Bytes))] {
-			if e.Delete(key); policy.Prefix(key.Bytes) != nil {
+			if e.Delete(key); policykey.Prefix(key.Bytes) != nil {
 				of.AtOnce() // a replica that takes over must have all keys of an identity or none
 			}
 		}

@@ -2,6 +2,7 @@ package policycmd
 
 import (
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
@@ -33,57 +34,129 @@ type Call struct {
 	Key      engine.Key // any key with the database and the shard of the identity's keys
 	Args     [][]byte
 	Prepared *Check // nil unless Prepare has been called for it
+	Client   Client
 }
 
 // Check answers CL.CHECK id policy quantity [policy quantity ...].
 func (s *Service) Check(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
-	c, v, err := s.open(e, w, call, false)
-	if err == nil {
-		err = w.probe(e, c, &v)
+	before := e.ChangeCount()
+	c, v, err := s.open(e, w, &call, false)
+	switch {
+	case err != nil:
+	case c.isUsual && v.status == statusAllowed:
+		err = checkUsual(e, c, &v, out)
+	default:
+		err = s.checkEach(e, w, c, &v, out)
 	}
+	w.counterChanges += e.ChangeCount() - before
+	return err
+}
+
+// checkUsual decides a call whose limits all count alike, which the engine does in one go.
+func checkUsual(e *engine.Engine, c *Check, v *verdict, out *resp.Writer) error {
+	decisions, err := e.ThrottleAll(c.requests)
 	if err != nil {
 		return err
 	}
-	if v.blocked {
-		w.blocked.Add(1)
-	}
+	v.decisive = v.add(decisions)
+	counts := c.file.counters[c.shard]
 	for i := range c.limits {
-		l, d := &c.limits[i], &w.decisions[i]
-		counts := &c.file.counters[c.shard][l.Index]
-		switch {
-		case v.status == statusBarred:
-			if !v.blocked && i == v.decisive { // only a ban has made a limit decisive
-				counts[resultBanned].Add(1)
-			}
-		case d.Limited && l.Shadow:
-			counts[resultShadow].Add(1)
-		case d.Limited:
-			counts[resultRefused].Add(1)
-			e.CarryOut(&c.requests[i], d)
-			v.ban(e, &c.parts[l.part], l.Limit)
-		case v.status == statusAllowed:
-			counts[resultAllowed].Add(1)
-			e.CarryOut(&c.requests[i], d)
+		if l := &c.limits[i]; v.status == statusAllowed {
+			counts[l.Index][resultAllowed].Add(1)
+		} else if decisions[i].Limited {
+			counts[l.Index][resultRefused].Add(1)
+			v.ban(e, &c.parts[l.part], l)
 		}
 	}
-	c.writeReply(out, &v, w.decisions)
+	c.writeReply(out, v, decisions)
 	return nil
 }
 
-// ban bans the identity in a policy if the limit that has refused it says so. Of two, the longer counts.
-func (v *verdict) ban(e *engine.Engine, p *part, l *policy.Limit) {
-	if end := e.Now() + int64(l.Ban); l.Ban > 0 && end > p.banEnd {
+// checkEach decides any call, limit by limit.
+func (s *Service) checkEach(e *engine.Engine, w *worker, c *Check, v *verdict, out *resp.Writer) error {
+	if err := w.probe(e, c, v); err != nil {
+		return err
+	}
+	if v.status == statusBarred {
+		s.countBarred(e, w, c, v)
+		c.writeReply(out, v, w.decisions)
+		return nil
+	}
+	for i := range c.limits {
+		l, r, d := &c.limits[i], &c.requests[i], &w.decisions[i]
+		counts := &c.file.counters[c.shard][l.Index]
+		switch {
+		case !d.Limited:
+			if v.status == statusAllowed {
+				counts[resultAllowed].Add(1)
+				e.CarryOut(r, d)
+			}
+		case l.Rule.Unlimited: // more is used than its count can say
+			if v.status == statusAllowed {
+				counts[resultAllowed].Add(1)
+				debit(e, r, c.parts[l.part].quantity, noAge, d)
+			}
+		case l.Shadow:
+			counts[resultShadow].Add(1)
+			s.rank(e, c, ":", l.Policy, ":", l.Name, policy.ShadowSuffix)
+		default:
+			counts[resultRefused].Add(1)
+			e.CarryOut(r, d)
+			v.ban(e, &c.parts[l.part], l)
+		}
+	}
+	c.writeReply(out, v, w.decisions)
+	return nil
+}
+
+// countBarred counts a call that a block or a ban has refused.
+func (s *Service) countBarred(e *engine.Engine, w *worker, c *Check, v *verdict) {
+	if v.blocked {
+		w.blocked.Add(1)
+		s.rank(e, c, policy.BlockedSuffix)
+		return
+	}
+	if v.decisive >= 0 {
+		c.file.counters[c.shard][c.limits[v.decisive].Index][resultBanned].Add(1)
+	}
+	for i := range c.parts {
+		if p := &c.parts[i]; p.banEnd != 0 {
+			e.RankRefusal(&p.banKey)
+		}
+	}
+}
+
+// rank counts a refusal for CL.TOP, under the identity's prefix and a suffix in pieces.
+func (s *Service) rank(e *engine.Engine, c *Check, suffix ...string) {
+	start := len(c.keyBytes)
+	c.keyBytes = append(c.keyBytes, c.key.Bytes...)
+	for _, piece := range suffix {
+		c.keyBytes = append(c.keyBytes, piece...)
+	}
+	key := s.shards.Key(c.key.DB, c.keyBytes[start:])
+	e.RankRefusal(&key)
+}
+
+// ban bans the identity in a policy if the limit that has refused it says so, unless the call only looks.
+// Of two bans, the longer counts.
+func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
+	if l.Ban == 0 || p.quantity == 0 {
+		return
+	}
+	l.startsBan = true
+	if end := e.Now() + int64(l.Ban); end > p.banEnd {
 		p.banEnd = end
 		e.Store(p.banKey, end)
 		v.retryMillis = max(v.retryMillis, l.Ban.Milliseconds())
 	}
 }
 
-// Charge answers CL.CHARGE id policy quantity.
+// Charge answers CL.CHARGE id policy quantity [AGO milliseconds].
 func (s *Service) Charge(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
-	c, v, err := s.open(e, w, call, true)
+	before := e.ChangeCount()
+	c, v, err := s.open(e, w, &call, true)
 	for i := 0; err == nil && i < len(c.requests); i++ { // a key of another type must fail the call before any is charged
 		r := &c.requests[i]
 		err = e.Probe(&r.Key, &r.Limit, 0, &w.decisions[i])
@@ -92,36 +165,48 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 		return err
 	}
 	for i := range c.requests {
-		// Only a debt too large to record fails now. It must not be free, so most of what fits is charged.
-		r := &c.requests[i]
-		for e.Debit(&r.Key, &r.Limit, r.Quantity, &w.decisions[i]) != nil && r.Quantity != 0 {
-			r.Quantity /= 2
-		}
+		debit(e, &c.requests[i], c.requests[i].Quantity, c.age, &w.decisions[i])
 	}
+	w.counterChanges += e.ChangeCount() - before
 	w.conclude(c, &v)
 	c.writeReply(out, &v, w.decisions)
 	return nil
 }
 
+// debit charges a limit whose key is sound, so only a debt too large to record fails. That must not be
+// free, so most of what fits is charged.
+func debit(e *engine.Engine, r *engine.Request, quantity int64, age time.Duration, d *gcra.Decision) {
+	for ; ; quantity /= 2 {
+		var err error
+		if age == noAge {
+			err = e.Debit(&r.Key, &r.Limit, quantity, d)
+		} else {
+			err = e.DebitLate(&r.Key, &r.Limit, quantity, int64(age), d)
+		}
+		if err == nil || quantity == 0 {
+			return
+		}
+	}
+}
+
 // open prepares a call, unless that is done, and applies the identity's assignments and bans.
-func (s *Service) open(e *engine.Engine, w *worker, call Call, mayRefund bool) (c *Check, v verdict, err error) {
+func (s *Service) open(e *engine.Engine, w *worker, call *Call, isCharge bool) (c *Check, v verdict, err error) {
 	if c = call.Prepared; c == nil {
 		c = &w.check
-		if err = s.Prepare(c, &call.Key, call.Args, mayRefund); err != nil {
+		if err = s.Prepare(c, call.Key.DB, call.Args, isCharge); err != nil {
 			return nil, v, err
 		}
 	}
-	as, err := s.resolve(e, w, c)
-	if err != nil {
+	if err = s.resolve(e, w, c); err != nil {
 		return nil, v, err
 	}
-	if isExempt(as) {
-		c.parts, c.limits, c.requests = c.parts[:0], c.limits[:0], c.requests[:0]
-	}
-	if slices.ContainsFunc(c.parts, func(p part) bool { return p.unknown }) {
+	if c.isExempt {
+		c.parts, c.limits, c.requests, c.isUsual = c.parts[:0], c.limits[:0], c.requests[:0], false
+	} else if c.hasUnknown {
 		w.unknown.Add(1)
 	}
-	return c, w.bar(e, c, as), nil
+	w.noteSuffixes(e, c)
+	return c, w.bar(e, c), nil
 }
 
 func isExempt(as policy.Assignments) bool {
@@ -129,7 +214,7 @@ func isExempt(as policy.Assignments) bool {
 }
 
 // bar begins a verdict with the block and the bans, and makes room for the decisions.
-func (w *worker) bar(e *engine.Engine, c *Check, as policy.Assignments) (v verdict) {
+func (w *worker) bar(e *engine.Engine, c *Check) (v verdict) {
 	w.decisions = slices.Grow(w.decisions[:0], len(c.limits))[:len(c.limits)]
 	v.decisive = -1
 	for i := range c.parts {
@@ -144,11 +229,9 @@ func (w *worker) bar(e *engine.Engine, c *Check, as policy.Assignments) (v verdi
 			}
 		}
 	}
-	for _, a := range as { // a lasting block outlasts a temporary one that lies over it
-		if string(a.Subject) == policy.BlockSubject {
-			v.status, v.blocked = statusBarred, true
-			v.retryMillis = max(v.retryMillis, untilEnd(e, a))
-		}
+	if c.blockEndMillis != 0 {
+		v.status, v.blocked = statusBarred, true
+		v.retryMillis = max(v.retryMillis, untilEnd(e, limitstate.Assignment{EndMillis: c.blockEndMillis}))
 	}
 	return v
 }
@@ -179,7 +262,7 @@ func (w *worker) probe(e *engine.Engine, c *Check, v *verdict) error {
 		if err := e.Decide(r, d); err != nil {
 			return err
 		}
-		passes = passes && (!d.Limited || c.limits[i].Shadow)
+		passes = passes && (!d.Limited || c.limits[i].NeverRefuses)
 	}
 	for i := range c.requests {
 		if !passes || c.parts[c.limits[i].part].quantity == 0 {
@@ -190,13 +273,13 @@ func (w *worker) probe(e *engine.Engine, c *Check, v *verdict) error {
 	return nil
 }
 
-// conclude adds to a verdict the decisions of the limits that are no shadows.
+// conclude adds to a verdict the decisions of the limits that can refuse.
 func (w *worker) conclude(c *Check, v *verdict) {
 	enforced := w.decisions
-	if slices.ContainsFunc(c.limits, func(l chosen) bool { return l.Shadow }) {
+	if slices.ContainsFunc(c.limits, func(l chosen) bool { return l.NeverRefuses }) {
 		w.enforced = w.enforced[:0]
 		for i := range c.limits {
-			if !c.limits[i].Shadow {
+			if !c.limits[i].NeverRefuses {
 				w.enforced = append(w.enforced, w.decisions[i])
 			}
 		}
@@ -205,22 +288,28 @@ func (w *worker) conclude(c *Check, v *verdict) {
 	if len(enforced) == 0 {
 		return
 	}
-	index, wait := gcra.Decisive(enforced)
-	if enforced[index].Limited {
+	index := v.add(enforced)
+	if v.status == statusBarred {
+		return
+	}
+	for i := 0; i <= index; i++ { // from an index among the enforced limits to one among all
+		if c.limits[i].NeverRefuses {
+			index++
+		}
+	}
+	v.decisive = index
+}
+
+// add takes into account the decisions of limits that can refuse, and returns the decisive one's index.
+func (v *verdict) add(decisions []gcra.Decision) (index int) {
+	index, wait := gcra.Decisive(decisions)
+	if decisions[index].Limited {
 		if v.status = max(v.status, statusOverLimit); wait < 0 {
 			wait = never
 		}
 		v.retryMillis = max(v.retryMillis, wait)
 	}
-	if v.status == statusBarred {
-		return
-	}
-	for i := 0; i <= index; i++ { // from an index among the enforced limits to one among all
-		if c.limits[i].Shadow {
-			index++
-		}
-	}
-	v.decisive = index
+	return index
 }
 
 // retryAfter returns the wait as replies have it.
@@ -229,27 +318,4 @@ func (v *verdict) retryAfter() int64 {
 		return -1
 	}
 	return v.retryMillis
-}
-
-// writeReply appends [status, decisive, retry_after_ms, limits]. It uses the quick encoders of
-// CL.MTHROTTLE, and then overwrites the bytes in which its reply differs.
-func (c *Check) writeReply(out *resp.Writer, v *verdict, decisions []gcra.Decision) {
-	b := resp.AppendThrottleAll(out.Buf, false, v.decisive, v.retryAfter(), len(c.limits))
-	b[len(out.Buf)+len("*4\r\n:")] = '0' + byte(v.status)
-	for i := range c.limits {
-		l, d := &c.limits[i], &decisions[i]
-		b = append(append(b, "*11\r\n"...), l.Reply...)
-		head := len(b)
-		b = resp.AppendThrottle(b, d.Limited, d.Limit, d.Remaining, d.RetryAfter, d.ResetAfter)
-		b[head], b[head+1] = ':', digit(l.Shadow) // in place of *5
-		b = append(b, ':', digit(l.assigned), '\r', '\n')
-	}
-	out.Buf = b
-}
-
-func digit(is bool) byte {
-	if is {
-		return '1'
-	}
-	return '0'
 }

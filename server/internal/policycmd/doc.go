@@ -1,6 +1,7 @@
 // Package policycmd answers the commands on policies: CL.CHECK, CL.CHARGE, CL.USAGE, CL.RESET,
-// CL.ASSIGN, CL.UNASSIGN and CL.POLICY. It keeps the server's policy file loaded, and counts decisions
-// by policy and limit. Package policy says which limits apply, and the engine decides on each.
+// CL.ASSIGN, CL.UNASSIGN, CL.SCAN and CL.POLICY. It keeps the server's policy file loaded, counts
+// decisions by policy and limit, and logs changes to identities. Package policy says which limits apply,
+// and the engine decides on each.
 //
 // All keys of an identity have one hash tag, so a command runs on one shard, and is atomic there.
 //

@@ -43,12 +43,25 @@ func (s *Service) load() error {
 	if s.loadFailed.Store(err != nil); err != nil {
 		return err
 	}
+	old := s.current.Load().Set
 	s.replace(set)
-	for _, warning := range set.Warnings {
-		s.log.Warning("%s", warning)
-	}
+	s.warn("", set.Warnings)
+	s.warn(s.path+": ", policy.Costs(old, set))
 	s.log.Notice("Loaded %d policies from %s, digest %s", len(set.Policies), s.path, set.Digest)
 	return nil
+}
+
+// maxLoggedWarnings keeps a file of thousands of lines from flooding the log.
+const maxLoggedWarnings = 50
+
+func (s *Service) warn(prefix string, warnings []string) {
+	for _, warning := range warnings[:min(len(warnings), maxLoggedWarnings)] {
+		s.log.Warning("%s%s", prefix, warning)
+	}
+	if len(warnings) > maxLoggedWarnings {
+		s.log.Warning("%s: the log leaves out %d more of these warnings; cellserver check NEW --against OLD prints all",
+			s.path, len(warnings)-maxLoggedWarnings)
+	}
 }
 
 func (s *Service) read() (*policy.Set, error) {
@@ -69,6 +82,9 @@ func (s *Service) read() (*policy.Set, error) {
 
 // HasFile reports whether the server was given a policy file.
 func (s *Service) HasFile() bool { return s.path != "" }
+
+// Digest returns that of the policies in use, or "" if the server has no policy file.
+func (s *Service) Digest() string { return s.current.Load().Digest }
 
 // Reload reads the policy file again. If it is faulty, the old policies stay, and the error is logged
 // and returned as a reply.
@@ -107,7 +123,7 @@ func (s *Service) Watch(ticks <-chan time.Time, stop <-chan struct{}) {
 // List answers CL.POLICY LIST.
 func (s *Service) List(w *resp.Writer) {
 	set := s.current.Load()
-	w.Map(4)
+	w.Map(5)
 	writeText(w, "digest", set.Digest)
 	w.BulkString("policies")
 	w.Array(len(set.Policies))
@@ -116,6 +132,7 @@ func (s *Service) List(w *resp.Writer) {
 	}
 	writeList(w, "plans", set.Plans)
 	writeList(w, "lines", set.Lines)
+	writeList(w, "differs", s.Drift.Differing())
 }
 
 func writeList(w *resp.Writer, field string, texts []string) {

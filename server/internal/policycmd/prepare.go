@@ -3,6 +3,7 @@ package policycmd
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -11,9 +12,16 @@ import (
 )
 
 const (
-	errQuantity    = argv.ReplyError("ERR quantity is out of range, must be an integer that is not negative")
-	errPolicyTwice = argv.ReplyError("ERR a policy may be named only once in a call")
-	errPairs       = argv.ReplyError("ERR each policy needs a quantity: CL.CHECK id policy quantity [policy quantity ...]")
+	errQuantity     = argv.ReplyError("ERR quantity is out of range, must be an integer that is not negative")
+	errPolicyTwice  = argv.ReplyError("ERR a policy may be named only once in a call")
+	errPairs        = argv.ReplyError("ERR each policy needs a quantity: CL.CHECK id policy quantity [policy quantity ...]")
+	errChargeSyntax = argv.ReplyError("ERR syntax error, want CL.CHARGE id policy quantity [AGO milliseconds]")
+	errAge          = argv.ReplyError("ERR AGO takes the milliseconds since the call, as an integer that is not negative, and not a Unix time")
+
+	// maxAgeMillis is 31 years, which is less than any Unix time in milliseconds.
+	maxAgeMillis = 1_000_000_000_000
+	// noAge is the age of a charge without AGO.
+	noAge time.Duration = -1
 )
 
 // A Check is a call of CL.CHECK or CL.CHARGE, from its parsing to its reply. It keeps its memory from
@@ -23,9 +31,17 @@ type Check struct {
 	parts []part
 	key   engine.Key // of the identity's assignments
 	shard int
+	age   time.Duration // of the call that a charge corrects, or noAge
 
 	isChosen  bool
-	chosenFor []byte // the stored assignments by which the limits below were chosen
+	chosenFor []byte // the stored assignments by which the fields below were chosen
+	chosenAt  uint64 // worker.otherChanges when they were last seen
+
+	isExempt       bool
+	blockEndMillis int64 // 0: the identity is not blocked
+	isUsual        bool  // every limit can refuse, and every quantity is above 0
+	hasAssigned    bool  // an assignment has changed a limit
+	hasUnknown     bool  // as in policy.Choice, for any part
 
 	// These have an element for each limit of all parts.
 	limits   []chosen
@@ -40,31 +56,41 @@ type part struct {
 	plan     []byte // as the call has it; may be empty
 	quantity int64
 
-	banKey  engine.Key // if the policy has bans
-	unknown bool       // as in policy.Choice
-	banEnd  int64      // Unix ns; 0: the identity is not banned
+	banKey engine.Key // if the policy has bans
+	banEnd int64      // Unix ns; 0: the identity is not banned
 }
 
 // chosen is a limit that applies to a call.
 type chosen struct {
 	*policy.Limit
-	part     int
-	assigned bool // it applies because of the identity's assignments
+	part      int
+	assigned  bool // it applies because of the identity's assignments
+	startsBan bool // its refusal of this call does
 }
 
 // Prepare parses the words of CL.CHECK or CL.CHARGE, which must stay valid until the reply. It needs
-// no shard; key is as in Call. An error is the reply.
-func (s *Service) Prepare(c *Check, key *engine.Key, args [][]byte, mayRefund bool) error {
+// no shard. An error is the reply.
+func (s *Service) Prepare(c *Check, db int, args [][]byte, isCharge bool) error {
+	if c.age = noAge; isCharge && len(args) > 4 {
+		if len(args) != 6 || !argv.Is(args[4], "AGO") {
+			return errChargeSyntax
+		}
+		millis, isInteger := resp.ParseInt(args[5])
+		if !isInteger || millis < 0 || millis > maxAgeMillis {
+			return errAge
+		}
+		c.age, args = time.Duration(millis)*time.Millisecond, args[:4]
+	}
 	if len(args)%2 != 0 {
 		return errPairs
 	}
-	s.begin(c, key, args[1])
+	s.begin(c, db, args[1])
 	for pairs := args[2:]; len(pairs) > 0; pairs = pairs[2:] {
 		quantity, isInteger := resp.ParseInt(pairs[1])
 		switch {
-		case !isInteger && mayRefund:
+		case !isInteger && isCharge:
 			return argv.ErrNotInteger
-		case !isInteger, quantity < 0 && !mayRefund:
+		case !isInteger, quantity < 0 && !isCharge:
 			return errQuantity
 		}
 		if err := s.addPart(c, pairs[0], quantity); err != nil {
@@ -75,11 +101,14 @@ func (s *Service) Prepare(c *Check, key *engine.Key, args [][]byte, mayRefund bo
 }
 
 // begin makes c a call on an identity, without a policy yet.
-func (s *Service) begin(c *Check, key *engine.Key, id []byte) {
-	c.file, c.parts, c.shard, c.isChosen = s.current.Load(), c.parts[:0], s.shards.OfHash(key.Hash), false
+func (s *Service) begin(c *Check, db int, id []byte) {
 	c.keyBytes = policy.AppendPrefix(c.keyBytes[:0], id)
-	c.key = s.shards.Key(key.DB, c.keyBytes)
+	c.key = s.shards.Key(db, c.keyBytes)
+	c.file, c.parts, c.shard, c.isChosen = s.current.Load(), c.parts[:0], s.shards.OfHash(c.key.Hash), false
 }
+
+// Key returns the key of the identity's assignments in a prepared call.
+func (c *Check) Key() *engine.Key { return &c.key }
 
 // addPart adds policy or policy:plan to the call.
 func (s *Service) addPart(c *Check, word []byte, quantity int64) error {
@@ -99,37 +128,52 @@ func (s *Service) addPart(c *Check, word []byte, quantity int64) error {
 	if len(c.parts) == engine.MaxLimits {
 		return engine.ErrTooManyLimits
 	}
-	c.parts = append(c.parts, part{policy: p, plan: plan, quantity: quantity})
+	c.parts = slices.Grow(c.parts, 1)[:len(c.parts)+1] // filled in place, as the requests are
+	added := &c.parts[len(c.parts)-1]
+	added.policy, added.plan, added.quantity, added.banEnd = p, plan, quantity, 0
 	return nil
 }
 
-// choose finds the limits of all parts, and their keys.
+// choose applies the assignments: it finds the limits of all parts, and their keys.
 func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignments) error {
 	c.limits, c.requests, c.keyBytes = c.limits[:0], c.requests[:0], c.keyBytes[:len(c.key.Bytes)]
+	c.isExempt, c.blockEndMillis, c.isUsual, c.hasAssigned, c.hasUnknown = len(as) > 0 && isExempt(as), 0, true, false, false
+	for i := range as { // a lasting block outlasts a temporary one that lies over it
+		if string(as[i].Subject) == policy.BlockSubject {
+			c.blockEndMillis = max(c.blockEndMillis, as[i].EndMillis)
+		}
+	}
 	for i := range c.parts {
 		p := &c.parts[i]
-		choice := resolver.Choose(c.file.Set, p.policy, p.plan, as)
-		if len(c.limits)+len(choice.Limits) > engine.MaxLimits {
+		limits, planAssigned := p.policy.Limits, false
+		if len(as) > 0 || len(p.plan) > 0 {
+			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as)
+			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
+		}
+		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
 		}
-		for _, l := range choice.Limits {
-			c.limits = append(c.limits, chosen{l, i, choice.PlanAssigned || l.IsOverride})
+		for _, l := range limits {
+			c.limits = append(c.limits, chosen{Limit: l, part: i, assigned: planAssigned || l.IsAssigned})
 			c.requests = slices.Grow(c.requests, 1)[:len(c.limits)] // filled in place, since a copy costs as much as the decision
 			r := &c.requests[len(c.requests)-1]
-			r.Key, r.Limit, r.Quantity = s.keyOf(c, l.KeySuffix), l.Arguments, p.quantity
+			s.setKey(&r.Key, c, l.KeySuffix)
+			r.Limit, r.Quantity = l.Arguments, p.quantity
+			c.isUsual = c.isUsual && !l.NeverRefuses && p.quantity > 0
+			c.hasAssigned = c.hasAssigned || l.IsAssigned
 		}
-		if p.unknown = choice.Unknown; p.policy.BanSuffix != "" {
-			p.banKey = s.keyOf(c, p.policy.BanSuffix)
+		if p.policy.BanSuffix != "" {
+			s.setKey(&p.banKey, c, p.policy.BanSuffix)
 		}
 	}
 	return nil
 }
 
-// keyOf returns a key of the call's identity, which is valid until the next choose.
-func (s *Service) keyOf(c *Check, suffix string) engine.Key {
-	start := len(c.keyBytes)
-	c.keyBytes = append(append(c.keyBytes, c.key.Bytes...), suffix...)
-	return s.shards.Key(c.key.DB, c.keyBytes[start:])
+// setKey makes key one of the call's identity. It is valid until the next choose.
+func (s *Service) setKey(key *engine.Key, c *Check, suffix string) {
+	all := append(append(c.keyBytes, c.key.Bytes...), suffix...)
+	name := all[len(c.keyBytes):]
+	c.keyBytes, *key = all, engine.Key{DB: c.key.DB, Hash: s.shards.HashBeside(c.key.Hash, name), Bytes: name}
 }
 
 // Announce says that a prepared call will follow. The caller has its shard, and calls the engine's
@@ -151,9 +195,10 @@ func (s *Service) Preload(shard int) {
 	}
 	e := s.shards.At(shard).Engine()
 	for _, c := range w.announced {
-		if _, err := s.resolve(e, w, c); err == nil { // the call itself finds an error again
+		if s.resolve(e, w, c) == nil { // the call itself finds an error again
 			for i := range c.requests {
 				e.Announce(&c.requests[i].Key)
+				c.file.counters[shard][c.limits[i].Index][resultAllowed].Load() // an atomic add would wait for it alone
 			}
 		}
 	}
@@ -161,17 +206,27 @@ func (s *Service) Preload(shard int) {
 	e.Preload()
 }
 
-// resolve returns the identity's assignments, and chooses the limits by them, unless that is done and no
-// command has changed them since.
-func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) (as policy.Assignments, err error) {
-	stored := e.PeekString(&c.key)
-	if as, err = w.decode(stored, e); err != nil || c.isChosen && bytes.Equal(stored, c.chosenFor) {
-		return as, err
+// resolve chooses the limits by the identity's assignments, unless that is done and no command has
+// changed them since.
+func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) error {
+	changes := w.otherChanges(e)
+	if c.isChosen && c.chosenAt == changes {
+		return nil
 	}
-	err = s.choose(c, &w.resolver, as)
+	stored := e.PeekString(&c.key)
+	if c.chosenAt = changes; c.isChosen && bytes.Equal(stored, c.chosenFor) {
+		return nil
+	}
+	as, err := w.decode(stored, e)
+	if err == nil {
+		err = s.choose(c, &w.resolver, as)
+	}
 	c.isChosen, c.chosenFor = err == nil, append(c.chosenFor[:0], stored...)
-	return as, err
+	return err
 }
+
+// otherChanges counts the changes to a shard that may have been to assignments.
+func (w *worker) otherChanges(e *engine.Engine) uint64 { return e.ChangeCount() - w.counterChanges }
 
 // A Batch has the memory for the prepared calls of one batch.
 type Batch struct {
@@ -191,13 +246,19 @@ func (b *Batch) Add() *Check {
 	return b.checks[b.used-1]
 }
 
+// RemoveLast takes back the Check that Add has just returned.
+func (b *Batch) RemoveLast() { b.used-- }
+
 // IsEmpty reports whether Add has not been called since Reset.
 func (b *Batch) IsEmpty() bool { return b.used == 0 }
 
 // Reset makes the memory ready for other calls.
 func (b *Batch) Reset() {
 	for _, c := range b.checks[:b.used] {
-		if clear(c.parts); cap(c.keyBytes)+cap(c.chosenFor) > keptKeyBytes { // parts point into a connection's input
+		for i := range c.parts {
+			c.parts[i].policy, c.parts[i].plan = nil, nil // a plan points into a connection's input
+		}
+		if cap(c.keyBytes)+cap(c.chosenFor) > keptKeyBytes {
 			*c = Check{}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -16,6 +17,8 @@ import (
 // A Service has the policies of one server. A method that takes a key needs that key's shard. Any
 // goroutine may call the others.
 type Service struct {
+	Drift drift.Tracker // the server sets its Options
+
 	shards  *shard.Set
 	log     *logging.Logger
 	path    string // "": the server has no policy file
@@ -36,7 +39,10 @@ type worker struct {
 	assignments policy.Assignments
 	decisions   []gcra.Decision
 	enforced    []gcra.Decision
-	check       Check // of a call outside a batch
+	check       Check   // of a call outside a batch
+	noted       *loaded // the file whose suffixes the engine has been told
+
+	counterChanges uint64 // the engine's changes that CL.CHECK and CL.CHARGE have made
 
 	blocked, unknown atomic.Uint64
 	_                [cacheLineBytes]byte

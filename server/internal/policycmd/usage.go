@@ -1,7 +1,10 @@
 package policycmd
 
 import (
+	"slices"
+
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -15,12 +18,14 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	var plan []byte
-	if a := as.Find(policy.PlanSubject); a != nil {
-		plan = a.Value
+	valueOf := func(subject string) string {
+		if a := as.Find(subject); a != nil {
+			return string(a.Value)
+		}
+		return ""
 	}
-	out.Map(5)
-	writeText(out, "plan", string(plan))
+	out.Map(6)
+	writeText(out, "plan", valueOf(policy.PlanSubject))
 	writeInt(out, "blocked", flag(as.Find(policy.BlockSubject) != nil))
 	writeInt(out, "exempt", flag(isExempt(as)))
 	out.BulkString("assignments")
@@ -35,23 +40,59 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 			return err
 		}
 	}
+	writeText(out, "cycle", valueOf(policy.CycleSubject))
 	return nil
 }
 
-var kindNames = map[string]string{policy.PlanSubject: "plan", policy.BlockSubject: "block", policy.ExemptSubject: "exempt"}
+// openEach begins CL.USAGE or CL.RESET in the worker's Check. It returns the identity's assignments,
+// which stay valid, and a part for each policy that the call names, or for all if it names none.
+func (s *Service) openEach(e *engine.Engine, w *worker, call Call) (as policy.Assignments, parts []part, err error) {
+	c := &w.check
+	s.begin(c, call.Key.DB, call.Args[1])
+	for _, word := range call.Args[2:] {
+		if err := s.addPart(c, word, 1); err != nil {
+			return nil, nil, err
+		}
+	}
+	parts = slices.Clone(c.parts)
+	for i := 0; len(c.parts) == 0 && i < len(c.file.Policies); i++ {
+		parts = append(parts, part{policy: c.file.Policies[i], quantity: 1})
+	}
+	as, err = limitstate.DecodeAssignments(nil, slices.Clone(e.PeekString(&c.key)), nowMillis(e))
+	if err != nil {
+		return nil, nil, errAssignments
+	}
+	return as, parts, nil
+}
+
+// canApply reports whether this node knows what an assignment names.
+func (w *worker) canApply(a limitstate.Assignment, as policy.Assignments) bool {
+	set := w.check.file.Set
+	kind, policyName, name := policy.Describe(a.Subject)
+	switch p := set.Policy(policyName); kind {
+	case "plan":
+		return set.HasPlan(a.Value)
+	case "cycle":
+		_, err := policy.ParseCycle(string(a.Value))
+		return err == nil
+	case "limit":
+		return p != nil && w.resolver.Override(p, nil, name, a.Value) != nil
+	case "extra":
+		if p == nil {
+			return false
+		}
+		l := w.resolver.InForce(set, p, name, as)
+		return l != nil && l.Rule.Window
+	}
+	return kind != ""
+}
 
 func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.Assignments, i int) {
-	a, set := as[i], w.check.file
-	kind, state := kindNames[string(a.Subject)], "active"
-	policyName, limit, isOverride := policy.Overridden(a.Subject)
-	isKnown := kind != "" && (kind != "plan" || set.HasPlan(a.Value))
-	if isOverride {
-		p := set.Policy(policyName)
-		kind, isKnown = "limit", p != nil && w.resolver.Override(p, nil, limit, a.Value) != nil
-	}
+	a, state := as[i], "active"
+	kind, policyName, limit := policy.Describe(a.Subject)
 	if as.IsCovered(i) {
 		state = "covered"
-	} else if !isKnown {
+	} else if !w.canApply(a, as) {
 		state = "unknown"
 	}
 	isTemporary := a.EndMillis != limitstate.Lasting
@@ -59,7 +100,7 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 	writeText(out, "kind", kind)
 	writeText(out, "policy", string(policyName))
 	writeText(out, "limit", string(limit))
-	writeText(out, "value", string(a.Value))
+	writeText(out, "value", string(policy.ShownValue(a)))
 	writeIntIf(out, "ends_at", (a.EndMillis-1)/1000+1, isTemporary)
 	writeIntIf(out, "ends_in_ms", untilEnd(e, a), isTemporary)
 	writeText(out, "state", state)
@@ -72,7 +113,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	if err := s.choose(c, &w.resolver, as); err != nil {
 		return err
 	}
-	v := w.bar(e, c, as)
+	v := w.bar(e, c)
 	if err := w.probe(e, c, &v); err != nil {
 		return err
 	}
@@ -114,19 +155,27 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		if err != nil {
 			return err
 		}
-		out.Map(9)
+		used := usedOf(standing)
+		if l.Rule.Unlimited {
+			standing.Limit, standing.Remaining, w.decisions[i].RetryAfter = -1, -1, -1
+		}
+		out.Map(11)
 		writeText(out, "name", l.Name)
 		writeText(out, "rule", l.Rule.String())
 		writeText(out, "rule_from", ruleSource(l.Limit))
 		writeInt(out, "shadow", flag(l.Shadow))
 		writeInt(out, "limit", standing.Limit)
-		writeInt(out, "used", standing.Limit-standing.Remaining+standing.Owed)
+		writeInt(out, "used", used)
 		writeInt(out, "remaining", standing.Remaining)
 		writeInt(out, "retry_after_ms", w.decisions[i].RetryAfter)
 		writeInt(out, "reset_after_ms", int64((standing.FullNanos+nanosPerMilli-1)/nanosPerMilli))
+		writeInt(out, "extra", l.Extra)
+		writeInt(out, "unlimited", flag(l.Rule.Unlimited))
 	}
 	return nil
 }
+
+func usedOf(s gcra.Standing) int64 { return s.Limit - s.Remaining + s.Owed }
 
 func ruleSource(l *policy.Limit) string {
 	switch {

@@ -22,6 +22,10 @@ type MemoryBounds struct {
 	Scripts script.Options
 	Unsent  int64 // for output that clients have not read, while they are still read
 	Clients int64 // for all memory of clients, if maxmemory-clients sets no limit; 0: no limit
+
+	// Handshakes is for the TLS handshakes in progress; 0: no limit. It is half of the room that FitHeap
+	// leaves for garbage. They do not count towards maxmemory, or a burst of them would evict keys and clients.
+	Handshakes int64
 }
 
 // BoundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.
@@ -38,6 +42,8 @@ func BoundsWithin(allowed int64) MemoryBounds {
 		},
 		Unsent:  min(maxUnsentBytes, allowed/8),
 		Clients: allowed / 4,
+
+		Handshakes: allowed / 16,
 	}
 }
 
@@ -61,13 +67,14 @@ var AllowedMemory = sync.OnceValue(func() int64 {
 	return allowed
 })
 
-// FitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter: with
-// less it would do little else than collect garbage. Each loop's tick calls it; a small difference is not worth telling.
-func (m *MemoryWatch) FitHeap(allowed, tableBytes int64) {
+// FitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter, and
+// an eighth more than clients hold: with less it would do little else than collect garbage. Each loop's tick calls it; a small
+// difference is not worth telling.
+func (m *MemoryWatch) FitHeap(allowed, tableBytes, clientBytes int64) {
 	if allowed == 0 {
 		return // unknown
 	}
-	limit := max(allowed/8*heapShare-tableBytes, allowed/4)
+	limit := max(allowed/8*heapShare-tableBytes, allowed/4, clientBytes+allowed/8)
 	last := m.heapLimit.Load()
 	if difference := limit - last; max(difference, -difference) > allowed/64 && m.heapLimit.CompareAndSwap(last, limit) {
 		debug.SetMemoryLimit(limit)

@@ -26,13 +26,15 @@ func TestHeapLeavesRoomForTables(t *testing.T) {
 	defer debug.SetMemoryLimit(before)
 	var watch MemoryWatch
 	const allowed = 64 << 20
-	for _, row := range []struct{ tables, want int64 }{{0, 56 << 20}, {1 << 20, 56 << 20}, {20 << 20, 36 << 20}, {60 << 20, 16 << 20}, {0, 56 << 20}} {
-		watch.FitHeap(allowed, row.tables)
+	for _, row := range []struct{ tables, clients, want int64 }{
+		{0, 0, 56 << 20}, {1 << 20, 0, 56 << 20}, {20 << 20, 16 << 20, 36 << 20}, {60 << 20, 0, 16 << 20}, {48 << 20, 16 << 20, 24 << 20}, {0, 0, 56 << 20},
+	} {
+		watch.FitHeap(allowed, row.tables, row.clients)
 		if got := debug.SetMemoryLimit(-1); got != row.want {
 			t.Errorf("with tables of %d MB, the heap may have %d MB, want %d", row.tables>>20, got>>20, row.want>>20)
 		}
 	}
-	watch.FitHeap(0, 60<<20) // nobody knows the memory
+	watch.FitHeap(0, 60<<20, 0) // nobody knows the memory
 	if got := debug.SetMemoryLimit(-1); got != 56<<20 {
 		t.Errorf("without a limit, the heap has one of %d MB", got>>20)
 	}

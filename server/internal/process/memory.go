@@ -3,6 +3,7 @@ package process
 import (
 	"bytes"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
@@ -119,8 +120,13 @@ func (m *MemoryWatch) Look(allocated uint64) observe.MemoryHistory {
 	return m.history
 }
 
-// NoteStartup records how much is allocated before the first client.
+// collectOnce frees the garbage of the program's initialization, when its first server starts.
+var collectOnce = sync.OnceFunc(runtime.GC)
+
+// NoteStartup records how much is in use before the first client. The figure counts towards maxmemory
+// for good, so it must not include garbage, which also differs from one start to the next.
 func (m *MemoryWatch) NoteStartup() {
+	collectOnce()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.history.Startup = AllocatedBytes()

@@ -42,6 +42,15 @@ func LogSettings(c *config.Config) persistence.Settings {
 	}
 }
 
+// MinTTL returns the aof-min-ttl that is in force. Under sync-replicas it is 0: a restarted master
+// resyncs its replicas from its AOF, whose replication offset says that it lacks no change.
+func MinTTL(c *config.Config) time.Duration {
+	if c.SyncReplicas > 0 {
+		return 0
+	}
+	return time.Duration(c.AOFMinTTLSeconds) * time.Second
+}
+
 // WritesThrough reports whether the AOF is to be flushed before replies. Under appendfsync always, it
 // is committed before replies in any case.
 func WritesThrough(c *config.Config) bool {
@@ -137,9 +146,10 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 
 // writeBase writes a new base while the loops keep working. Then it puts the base in place, or discards it after an error.
 func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, use UsePiece) error {
-	out := s.paced(rewrite)
-	out.isUrgent = func() bool { return aof.Stats().WaitingForBase } // no change is safe until there is a base
-	if err := s.Shards.WritePieces(out, use); err != nil {
+	base := &baseWriter{PieceWriter: rewrite, stats: aof.Stats, startBytes: aof.Stats().CurrentBytes}
+	out := s.paced(base)
+	out.isUrgent = base.isUrgent
+	if err := s.Shards.WriteBase(out, use, base.piecesAtOnce); err != nil {
 		rewrite.Abort(err)
 		return err
 	}
@@ -187,7 +197,11 @@ func (s *Store) ApplyAppendOnly(next *config.Config) error {
 	case !next.AppendOnly && aof != nil:
 		s.aof.Store(nil)
 		s.AttachAOF(nil)
-		s.logCloses.Go(func() { _ = aof.Close() }) // its contents are no longer wanted
+		s.logCloses.Go(func() {
+			if err := aof.Close(); err != nil {
+				s.Log.Warning("The AOF is off, and lacks changes: %v. A start with 'appendonly yes' would load it, not the snapshot.", err)
+			}
+		})
 	}
 	return nil
 }
@@ -208,15 +222,12 @@ func (s *Store) CloseLog() error {
 	if aof == nil {
 		return nil
 	}
+	s.Shards.WriteSkipped() // only a crash may lose them
 	s.Shards.HandOverRest()
 	if !s.Config().ClusterEnabled {
 		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
 	}
-	if aof.Stats().WaitingForBase { // a replica has got other keys a moment ago
-		if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
-			_ = s.writeBase(aof, rewrite, s.askingForTime(directly)) // Close returns the error
-		}
-	}
+	s.writeMissingBase(aof) // a replica may have got other keys a moment ago
 	return aof.Close()
 }
 

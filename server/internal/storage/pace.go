@@ -3,6 +3,7 @@ package storage
 import (
 	"time"
 
+	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -12,6 +13,8 @@ const (
 	pause      = time.Millisecond
 	// quietAfter is how long keys must stay unchanged for the pauses to end.
 	quietAfter = 20 * time.Millisecond
+	// maxPiecesAtOnce make calls wait for some 5 ms, and give 2 MB: as much as 20,000 calls append.
+	maxPiecesAtOnce = 64
 )
 
 // A pacer slows a snapshot or an AOF rewrite down while clients change keys, so that it takes about
@@ -44,3 +47,29 @@ func (p *pacer) Write(db int, entries []byte) error {
 	}
 	return err
 }
+
+// A baseWriter keeps a rewrite from falling behind the calls, whose records fill the disk meanwhile.
+// When the increment outgrows the base, the pauses end, and the rewrite takes longer turns.
+type baseWriter struct {
+	shard.PieceWriter
+	stats      func() persistence.Stats // of the AOF
+	startBytes int64                    // of the AOF when the rewrite began
+
+	baseBytes int64 // written so far
+	lagBytes  int64 // by which the increment was too long at the last write
+	awaited   bool  // no change is safe until there is a base
+}
+
+func (b *baseWriter) Write(db int, entries []byte) error {
+	err := b.PieceWriter.Write(db, entries)
+	stats := b.stats()
+	b.baseBytes += int64(len(entries))
+	b.lagBytes = max(0, stats.CurrentBytes-b.startBytes-b.baseBytes-persistence.RewriteLagBytes)
+	b.awaited = stats.WaitingForBase
+	return err
+}
+
+func (b *baseWriter) isUrgent() bool { return b.awaited || b.lagBytes > 0 }
+
+// piecesAtOnce returns about as many pieces as make up for the lag.
+func (b *baseWriter) piecesAtOnce() int { return int(min(1+b.lagBytes/pacedBytes, maxPiecesAtOnce)) }

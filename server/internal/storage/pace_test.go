@@ -2,9 +2,15 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/shard"
 )
 
 type countingWriter struct {
@@ -53,5 +59,40 @@ func TestPacer(t *testing.T) {
 		}
 		out.err = errors.New("disk full")
 		write(2, pacedBytes/2, 1)
+	})
+}
+
+// TestRewriteKeepsUp: however fast calls come between its turns, a rewrite's increment stays about as
+// short as its base.
+func TestRewriteKeepsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys, callsPerTurn = 60_000, 2000
+		f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync no")
+		sink, aof := &shard.Sink{Set: f.Shards}, f.AOF()
+		call := func(keys int) {
+			for i := range keys {
+				sink.Store(0, fmt.Append(nil, "key:", i), f.Clock.Now()+int64(time.Hour))
+			}
+			f.set(0, "key:0")
+			aof.Flush()
+		}
+		call(keys)
+		rewrite, err := aof.Rewrite(f.logHeader())
+		f.must(err)
+		var turnBytes int64
+		f.must(f.writeBase(aof, rewrite, func(i int, encode func()) error {
+			before := aof.Stats().CurrentBytes
+			call(callsPerTurn)
+			turnBytes = aof.Stats().CurrentBytes - before
+			return directly(i, encode)
+		}))
+		stats := aof.Stats()
+		most := stats.BaseBytes + persistence.RewriteLagBytes + 2*engine.Databases*turnBytes // an empty one takes a turn too
+		if increment := stats.CurrentBytes - stats.BaseBytes; increment > most {
+			t.Errorf("the base has %d bytes and its increment %d, with %d in each turn", stats.BaseBytes, increment, turnBytes)
+		}
+		if got := start(t, f.disk, "appendonly yes").Shards.Len(0); got != keys {
+			t.Errorf("%d keys were restored", got)
+		}
 	})
 }

@@ -188,15 +188,20 @@ func (p *Snapshots) ByPoints() {
 	for p.store.StandBy(everySave, resting) {
 		point, left := p.due(time.Now())
 		resting = max(left, everySave)
-		if point != nil {
+		switch {
+		case point == nil:
+			continue
+		case p.failed.Load():
+			p.store.Log.Notice("The last snapshot failed. Saving...")
+		default:
 			p.store.Log.Notice("%d changes in %d seconds. Saving...", point.Changes, point.Seconds)
-			_ = p.Background(p.store.Shards.Changes()) // if one is already running, the next check decides again
 		}
+		_ = p.Background(p.store.Shards.Changes()) // if one is already running, the next check decides again
 	}
 }
 
-// due returns a save point that calls for a snapshot now. If there is none, it returns nil and how long none will be due
-// without further changes.
+// due returns a save point that calls for a snapshot now, as all do after a failure. If there is none, it returns nil and how
+// long none will be due without further changes.
 func (p *Snapshots) due(now time.Time) (point *config.SavePoint, left time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -205,6 +210,9 @@ func (p *Snapshots) due(now time.Time) (point *config.SavePoint, left time.Durat
 	}
 	if rested := now.Sub(p.began); p.failed.Load() && rested < saveRetry {
 		return nil, saveRetry - rested
+	}
+	if points := p.store.Config().Save; p.failed.Load() && len(points) > 0 {
+		return &points[0], 0 // while writes are refused, no save point might ever be reached
 	}
 	changes := p.store.Shards.Changes() - p.savedChanges
 	left = clock.RestMost

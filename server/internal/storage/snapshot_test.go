@@ -53,6 +53,19 @@ func TestSavePointsAndRetry(t *testing.T) {
 	})
 }
 
+// TestFailedBGSAVEIsRetried: writes are refused meanwhile, so no save point would be reached.
+func TestFailedBGSAVEIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, vfs.NewDisk(1), "save 3600 1")
+		go f.Snapshots.ByPoints()
+		f.breakDisk()
+		f.must(f.Snapshots.Background(0))
+		synctest.Wait()
+		f.disk.FailWith(nil)
+		f.wantSavedAfter(5 * time.Second)
+	})
+}
+
 func TestBackgroundSnapshotStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, vfs.NewDisk(1))

@@ -53,11 +53,9 @@ func TestWebConnectionsAreFew(t *testing.T) {
 // refused.
 func TestConsoleCommandsAreFew(t *testing.T) {
 	t.Parallel()
-	s := &Port{Options: Options{Accept: func(conn net.Conn) { conn.Close() }}}
 	running := make(chan struct{}, maxConsoleCommands)
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.runForConsole(w, r, running)
-	}))
+	s := &Port{Options: Options{Accept: func(conn net.Conn) { conn.Close() }}, sessions: running}
+	web := httptest.NewServer(posted(s, s.run))
 	defer web.Close()
 	for others := range maxConsoleCommands + 1 {
 		response, err := http.Post(web.URL, "", strings.NewReader(`{"Words":["CL.TOP"]}`))

@@ -23,10 +23,11 @@ type consoleClient struct {
 	net.Conn
 	in       *bufio.Reader
 	deadline time.Time
+	broken   error
 }
 
 func newConsoleClient(conn net.Conn, deadline time.Time) (*consoleClient, error) {
-	return &consoleClient{conn, bufio.NewReader(conn), deadline}, conn.SetDeadline(deadline)
+	return &consoleClient{Conn: conn, in: bufio.NewReader(conn), deadline: deadline}, conn.SetDeadline(deadline)
 }
 
 // addressed is a connection that shows other addresses than its own.
@@ -62,8 +63,35 @@ func (e errorReply) Error() string { return string(e) }
 
 // do sends a command and returns the reply as JSON has it: nil, an int64, a string or a list. An error of the server is an errorReply.
 func (c *consoleClient) do(words ...string) (any, error) {
-	go func() { _, _ = c.Write(persistence.AppendCommand(nil, words)) }() // the server may refuse the connection instead of reading; if this fails, so does read
-	return c.read()
+	only := c.doAll([][]string{words})[0]
+	return only.reply, only.err
+}
+
+// A result is what do returns.
+type result struct {
+	reply any
+	err   error
+}
+
+// doAll pipelines commands. After an error that is no reply, all later commands fail with it,
+// since the next reply might be taken for another command's.
+func (c *consoleClient) doAll(commands [][]string) []result {
+	var request []byte
+	for _, words := range commands {
+		request = persistence.AppendCommand(request, words)
+	}
+	go func() { _, _ = c.Write(request) }() // the server may refuse the connection instead of reading; if this fails, so does read
+	results := make([]result, len(commands))
+	for i := range results {
+		if results[i].err = c.broken; c.broken != nil {
+			continue
+		}
+		results[i].reply, results[i].err = c.read()
+		if _, answered := results[i].err.(errorReply); !answered {
+			c.broken = results[i].err
+		}
+	}
+	return results
 }
 
 func (c *consoleClient) read() (any, error) {

@@ -1,11 +1,13 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,8 +38,17 @@ func redirection(view *cluster.View, err error) (to *cluster.Node, asking bool) 
 	return view.Owner(n), words[0] == "ASK"
 }
 
-// follow repeats a command that this node answered with refusal at the node that has its key. Any
-// other error is returned as it is.
+// doAnywhere runs a command at the node that has its key.
+func (p *Port) doAnywhere(s *consoleSession, words ...string) (any, error) {
+	reply, err := s.client.do(words...)
+	if err != nil {
+		return p.follow(s, words, err)
+	}
+	return reply, nil
+}
+
+// follow repeats a command that was answered with refusal at the node that has its key. Any other
+// error is returned as it is.
 func (p *Port) follow(s *consoleSession, words []string, refusal error) (reply any, err error) {
 	err = refusal
 	for range maxRedirections {
@@ -45,46 +56,74 @@ func (p *Port) follow(s *consoleSession, words []string, refusal error) (reply a
 		if node == nil {
 			break
 		}
-		reply, err = p.doAt(node, s, asking, words)
-		address := net.JoinHostPort(node.Host, strconv.Itoa(node.PortFor(false)))
-		switch answer, answered := errors.AsType[errorReply](err); {
-		case strings.HasPrefix(string(answer), "WRONGPASS"): // although this node has accepted it
-			return nil, fmt.Errorf("WRONGPASS this is kept on the node %s, which does not know this user and password", address)
-		case err != nil && !answered:
-			return nil, fmt.Errorf("this is kept on the node %s: %w", address, err)
+		commands := [][]string{words}
+		if asking {
+			commands = [][]string{{"ASKING"}, words}
+		}
+		results := p.doAt(s, node, commands...)
+		if reply, err = results[len(results)-1].reply, results[len(results)-1].err; err != nil {
+			err = explainAt(node, cmp.Or(results[0].err, err))
 		}
 	}
 	return reply, err
 }
 
-func (p *Port) doAt(node *cluster.Node, s *consoleSession, asking bool, words []string) (any, error) {
-	client := s.client
-	if self := p.View().Self; self == nil || self.ID != node.ID {
-		ctx, cancel := context.WithDeadline(context.Background(), client.deadline)
-		defer cancel()
-		conn, err := p.DialNode(ctx, node)
-		if err != nil {
-			return nil, err
-		}
-		defer conn.Close()
-		if err := s.mayUse(conn); err != nil {
-			return nil, err
-		}
-		if client, err = newConsoleClient(conn, client.deadline); err != nil {
-			return nil, err
-		}
-		if s.password != "" {
-			if err := client.authenticate(s.user, s.password); err != nil {
-				return nil, err
-			}
-		}
+func addressOf(node *cluster.Node) string {
+	return net.JoinHostPort(node.Host, strconv.Itoa(node.PortFor(false)))
+}
+
+// explainAt adds the node to an error about a key, unless any node would have answered the same.
+func explainAt(node *cluster.Node, err error) error {
+	switch answer, answered := errors.AsType[errorReply](err); {
+	case node == nil:
+	case strings.HasPrefix(string(answer), "WRONGPASS"): // although this node has accepted it
+		return fmt.Errorf("WRONGPASS this is kept on the node %s, which does not know this user and password", addressOf(node))
+	case !answered:
+		return fmt.Errorf("this is kept on the node %s: %w", addressOf(node), err)
 	}
-	if asking {
-		if _, err := client.do("ASKING"); err != nil {
-			return nil, err
-		}
+	return err
+}
+
+// A nodeClient is a session's connection to another node, or why it has none.
+type nodeClient struct {
+	client *consoleClient
+	err    error
+}
+
+// doAt pipelines commands to a node, or to this server if node is nil. A session connects to each node
+// at most once.
+func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string) []result {
+	if node == nil {
+		return s.client.doAll(commands)
 	}
-	return client.do(words...)
+	if self := p.View().Self; self != nil && self.ID == node.ID {
+		return s.client.doAll(commands)
+	}
+	other, found := s.others[node.ID]
+	if !found {
+		other.client, other.err = p.dial(s, node)
+		s.others[node.ID] = other
+	}
+	if other.err != nil {
+		return slices.Repeat([]result{{err: other.err}}, len(commands))
+	}
+	return other.client.doAll(commands)
+}
+
+// dial connects to another node as the session's user. A client that comes with an error must be closed
+// too.
+func (p *Port) dial(s *consoleSession, node *cluster.Node) (*consoleClient, error) {
+	ctx, cancel := context.WithDeadline(context.Background(), s.client.deadline)
+	defer cancel()
+	conn, err := p.DialNode(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	client, err := newConsoleClient(conn, s.client.deadline)
+	if err = cmp.Or(err, s.mayUse(conn)); err == nil && s.password != "" {
+		err = client.authenticate(s.user, s.password)
+	}
+	return client, err
 }
 
 var (

@@ -16,6 +16,7 @@ import (
 // that would gain by this node's address or certificate. The connections are pipes.
 func TestForwardingLendsNoRights(t *testing.T) {
 	const here, there = "127.0.0.1", "192.0.2.1"
+	const proxy = "127.0.0.9" // on this machine; it adds a forwarding header
 	const none, made, alice = ``, `"Password":"made up",`, `"User":"alice","Password":"secret",`
 	for _, row := range []struct {
 		browser, node string
@@ -31,6 +32,8 @@ func TestForwardingLendsNoRights(t *testing.T) {
 		{there, here, false, alice, "", errForwardLoopback},
 		{there, there, false, none, "", errForwardPassword},
 		{there, there, false, made, "", errForwardPassword},
+		{proxy, here, false, alice, "", errForwardLoopback},
+		{proxy, there, false, alice, `["AUTH" "alice" "secret"] ["DEL" "k"]`, nil},
 		{here, here, true, none, "", errForwardPassword},
 		{here, here, true, made, "", errForwardPassword},
 	} {
@@ -59,6 +62,9 @@ func TestForwardingLendsNoRights(t *testing.T) {
 		})
 		request := httptest.NewRequest("POST", "http://localhost/command", strings.NewReader(`{`+row.credentials+`"Follow":true,"Words":["DEL","k"]}`))
 		request.RemoteAddr = row.browser + ":1"
+		if row.browser == proxy {
+			request.Header.Set("X-Forwarded-For", here)
+		}
 		response := httptest.NewRecorder()
 		p.server.Handler.ServeHTTP(response, request)
 		want := `{"reply":1}`

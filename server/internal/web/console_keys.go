@@ -2,10 +2,12 @@ package web
 
 import (
 	"errors"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/topk"
 )
 
@@ -16,15 +18,20 @@ import (
 var errConsoleQuotes = errors.New(`a name that begins with " must end with one, ` +
 	`and may have escapes such as \n, \xff, \" and \\ in between`)
 
+// hashedID matches what stands for an identity that is too long to be stored. No command takes it.
+var hashedID = regexp.MustCompile(`^cl:\{\w{3}\}\([0-9a-f]{48}\)$`)
+
 // A consoleKey is a key of CL.TOP's reply.
 type consoleKey struct {
 	Name string `json:"name"` // as quoteKey writes it
 	// Inexact is "cut" or "masked" if Name is not the key's whole name, and so may be another key's.
 	Inexact string `json:"inexact,omitempty"`
 	Score   *int64 `json:"score,omitempty"`
-	// Customer, as quoteKey writes it, and Limit are set for the counter of a policy.
+	// Customer, as quoteKey writes it, is set for a key of a policy that has the whole identity.
 	Customer string `json:"customer,omitempty"`
-	Limit    string `json:"limit,omitempty"`
+	Hashed   string `json:"hashed,omitempty"` // in place of Customer: the key prefix of a long identity
+	Limit    string `json:"limit,omitempty"`  // the policy and the limit, as far as they are known
+	Reason   string `json:"reason,omitempty"` // as in policy.Rank
 }
 
 // quoteKey returns a plain name as it is, and any other in quotes.
@@ -61,8 +68,9 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 				key.Inexact = "masked"
 			} else if len(element) > topk.MaxKeyBytes { // notify.CutMark proves nothing: a name may end so
 				key = consoleKey{Name: quoteKey(element[:topk.MaxKeyBytes]), Inexact: "cut"}
-			} else if id, policyName, limitName, ok := policy.Identity([]byte(element)); ok {
-				key.Customer, key.Limit = quoteKey(string(id)), quoteKey(policyName+" "+limitName)
+				key.describe([]byte(element[:topk.MaxKeyBytes]))
+			} else {
+				key.describe([]byte(element))
 			}
 			keys = append(keys, key)
 		case int64:
@@ -70,6 +78,28 @@ func consoleKeys(reply []any, masked bool) (keys []consoleKey) {
 		}
 	}
 	return keys
+}
+
+// describe says whose key it is, if it is a policy's. Of a key that is cut it can tell only that.
+func (k *consoleKey) describe(key []byte) {
+	prefix := policykey.Prefix(key)
+	if len(prefix) == 0 || len(prefix) == len(key) { // the end of the identity may be cut off
+		return
+	}
+	if k.Inexact == "" {
+		rank, ok := policy.Ranked(append(policy.AppendPrefix(nil, []byte("any")), key[len(prefix):]...))
+		if !ok {
+			return
+		}
+		if k.Reason = rank.Reason; rank.Policy != "" {
+			k.Limit = quoteKey(strings.TrimSpace(rank.Policy + " " + rank.Limit))
+		}
+	}
+	if id, ok := policy.IdentityOf(prefix); ok {
+		k.Customer = quoteKey(string(id))
+	} else if hashedID.Match(prefix) {
+		k.Hashed = string(prefix)
+	}
 }
 
 // rank runs CL.TOP for a request with Quoted.

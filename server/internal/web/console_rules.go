@@ -1,46 +1,52 @@
 package web
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
-	"math/big"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
 // This file does for the console's page what needs the meaning of a rule, so that the page has no
 // parser of its own.
 
-// raiseFactors are what support may multiply a limit by.
-var raiseFactors = []int64{2, 5, 10}
-
-// A raise is a larger rule.
-type raise struct {
-	Factor int64  `json:"factor"`
-	Rule   string `json:"rule"`
-	Text   string `json:"text"`
+// refuseWarning refuses a rule that may not mean what its author thinks. Whoever types one into the
+// console would not see the server's warning.
+func refuseWarning(text string) error {
+	if warning := notation.Warning(text); warning != "" {
+		return errors.New(warning)
+	}
+	return nil
 }
 
-// raisesOf returns the raises that are valid rules. They keep the period, zone and algorithm, since a
-// change of those would start a new count.
-func raisesOf(rule notation.Rule) []raise {
-	raises := []raise{}
-	for _, factor := range raiseFactors {
-		raised := rule
-		raised.Count, raised.Burst = factor*rule.Count, factor*rule.Burst
-		if _, err := notation.Parse(raised.String()); err == nil {
-			raises = append(raises, raise{factor, raised.String(), ruleInWords(raised)})
-		}
+// parseRule reads a rule that a person has typed.
+func parseRule(text string) (notation.Rule, error) {
+	rule, err := notation.Parse(text)
+	return rule, cmp.Or(err, refuseWarning(text))
+}
+
+// doubled returns a rule with twice the count and burst as text, or the rule itself if that is too much.
+func doubled(rule notation.Rule) string {
+	twice := rule
+	twice.Count, twice.Burst = 2*rule.Count, 2*rule.Burst
+	if _, err := notation.Parse(twice.Stored()); err != nil {
+		return rule.Stored()
 	}
-	return raises
+	return twice.Stored()
 }
 
 // ruleInWords writes a rule for people who do not know the notation.
 func ruleInWords(rule notation.Rule) string {
 	count := withCommas(rule.Count)
+	if rule.Unlimited {
+		count = "unlimited"
+	}
 	if c := rule.Calendar; c != nil {
 		text := count + " per " + notation.Lower(c.Period.String())
 		if c.FirstDay > 1 {
@@ -54,7 +60,7 @@ func ruleInWords(rule notation.Rule) string {
 	switch period := periodInWords(rule.Period); {
 	case rule.Window && rule.Kind != gcra.Fixed:
 		return count + " in any " + period
-	case rule.Burst != rule.Count:
+	case rule.Burst != rule.Count && !rule.Unlimited:
 		return count + " per " + period + " (" + withCommas(rule.Burst) + " at once)"
 	default:
 		return count + " per " + period
@@ -87,27 +93,22 @@ func inspectArguments(limit string) (arguments []string, understood string, err 
 	if len(words) == 2 && notation.Lower(words[0]) == "permits" {
 		return words, strings.Join(words, " "), nil
 	}
-	if len(words) == 3 && !strings.Contains(words[0], "/") {
+	rule, err := parseRule(limit)
+	if len(words) == 3 && strings.Trim(words[1], "0123456789") == "" && !strings.Contains(limit, "/") {
 		if period, err := notation.ParseDuration(words[2]); err == nil && period%time.Second == 0 {
 			words[2] = fmt.Sprint(int64(period / time.Second))
 		}
-		return words, strings.Join(words, " "), nil
+		return words, strings.Join(words, " "), refuseWarning(notation.Words(limit)[2])
 	}
-	rule, err := notation.Parse(limit)
 	if err != nil {
 		return nil, "", err
 	}
-	count, seconds := rule.Count, int64(rule.Period/time.Second)
-	if rule.Period%time.Second != 0 { // CL.INSPECT takes whole seconds, so scale the rate
-		inSeconds := big.NewRat(rule.Period.Milliseconds(), 1000)
-		count, seconds = count*inSeconds.Denom().Int64(), inSeconds.Num().Int64()
+	if rule.Count == 0 || rule.Unlimited {
+		return nil, "", errors.New("only a policy has rules of 0 and unlimited: find the customer instead")
 	}
-	arguments = []string{fmt.Sprint(rule.Burst - 1), fmt.Sprint(count), fmt.Sprint(seconds)}
-	if rule.Window {
-		arguments[0] = rule.Kind.String()
+	stored := keyrule.Rule{
+		Window: rule.Window, Kind: rule.Kind, Calendar: rule.Calendar,
+		Burst: rule.Burst, Count: rule.Count, PeriodMs: rule.Period.Milliseconds(),
 	}
-	if rule.Calendar != nil {
-		arguments[2] = rule.Calendar.String()
-	}
-	return arguments, ruleInWords(rule), nil
+	return keyrule.Words(stored.InSeconds()), ruleInWords(rule), nil
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -78,7 +80,7 @@ func TestConsoleCommands(t *testing.T) {
 		{"by name with a password", "limiter.test", "no", `{"User":"alice","Password":"secret","Words":["DEL","k"]}`,
 			[]string{"+OK", ":1"}, `["AUTH" "alice" "secret"] ["DEL" "k"]`, `{"reply":1}`},
 		{"by name as a nopass user", "limiter.test", "no", `{"Password":"any","Words":["DEL","k"]}`, []string{"+OK"},
-			`["AUTH" "default" "any"]`, `{"reply":null,"error":"` + errConsoleNoPassUser.Error() + `"}`},
+			`["AUTH" "default" "any"]`, `{"reply":null,"error":"` + errConsoleNeedsPassword.Error() + `, and this user has none"}`},
 		{"a quoted key", "", "no", `{"Quoted":true,"Words":["DEL","\"a\\xff\""]}`, []string{":1"},
 			`["DEL" "a\xff"]`, `{"reply":1}`},
 		{"a cut key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*3\r\n+" + long + "\r\n:5\r\n+" + long + "."},
@@ -87,13 +89,15 @@ func TestConsoleCommands(t *testing.T) {
 		{"a masked key", "", "hash", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+ab"},
 			`["CL.TOP"]`, `{"reply":["ab"],"keys":[{"name":"ab","inexact":"masked"}]}`},
 		{"a customer's key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a }:api:day:w/day"}, `["CL.TOP"]`,
-			`{"reply":["cl:{a }:api:day:w/day"],"keys":[{"name":"cl:{a }:api:day:w/day","customer":"\"a \"","limit":"api day"}]}`},
+			`{"reply":["cl:{a }:api:day:w/day"],"keys":[{"name":"cl:{a }:api:day:w/day","customer":"\"a \"","limit":"api day","reason":"limit"}]}`},
 		{"a masked key that looks like a customer's", "", "cut", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:w"},
 			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:w"],"keys":[{"name":"cl:{a}:p:l:w","inexact":"masked"}]}`},
-		{"a cut key that looks like a customer's", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:" + long},
-			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:` + long + `"],"keys":[{"name":"cl:{a}:p:l:` + long[11:] + `","inexact":"cut"}]}`},
+		{"a cut key that has the whole identity", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:" + long},
+			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:` + long + `"],"keys":[{"name":"cl:{a}:p:l:` + long[11:] + `","inexact":"cut","customer":"a"}]}`},
 		{"a rule for a key", "", "no", `{"Limit":"3/1m","Words":["CL.INSPECT","k"]}`, []string{"*0"},
 			`["CL.INSPECT" "k" "2" "3" "60"]`, `{"reply":[],"limit":"3 per minute"}`},
+		{"a rule with a warning", "", "no", `{"Quoted":true,"Words":["CL.ASSIGN","a","limit","p","l","\"1000/1M\""]}`, nil, "",
+			`{"reply":null,"error":` + strconv.Quote(notation.Warning("1000/1M")) + `}`},
 		{"MOVED without Follow", "", "no", `{"Words":["DEL","k"]}`, []string{"-MOVED 1 127.0.0.1:1"},
 			`["DEL" "k"]`, `{"reply":null,"error":"MOVED 1 127.0.0.1:1"}`},
 	} {

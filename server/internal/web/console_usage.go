@@ -22,28 +22,32 @@ func describeUsage(id string, reply any, now time.Time) object {
 	}
 	for _, assignment := range toObjects(usage, "assignments") {
 		if assignment["kind"] == "limit" {
-			describeRule(assignment, "value")
+			describeRule(assignment, "value", now)
 		}
 	}
 	for _, policy := range toObjects(usage, "policies") {
 		for _, limit := range toObjects(policy, "limits") {
-			describeRule(limit, "rule")
+			describeRule(limit, "rule", now)
 		}
 	}
 	return usage
 }
 
 // describeRule adds what follows from the rule in a field.
-func describeRule(o object, field string) {
+func describeRule(o object, field string, now time.Time) {
 	text, _ := o[field].(string)
 	rule, err := notation.Parse(text)
 	if err != nil { // a node of a later version may know more rules
-		o["text"], o["raises"] = text, []raise{}
+		o["text"] = text
 		return
 	}
-	o["text"], o["raises"] = ruleInWords(rule), raisesOf(rule)
+	o["text"], o["doubled"] = ruleInWords(rule), doubled(rule)
 	o["resets"] = rule.Window && rule.Kind == gcra.Fixed // all at once, and not bit by bit
-	o["keeps_usage"] = rule.Window                       // when it is raised
+	_, knowsExtras := o["extra"]                         // a node of an earlier version does not
+	o["takes_extra"] = rule.Window && knowsExtras
+	if rule.Calendar != nil {
+		o["period_ends_at"] = rule.Calendar.End(now.UnixNano()) / int64(time.Millisecond)
+	}
 }
 
 // toObject converts a list that alternates names and values.
@@ -66,4 +70,20 @@ func toObjects(o object, field string) []object {
 	}
 	o[field] = objects
 	return objects
+}
+
+// toStrings converts a list of strings.
+func toStrings(reply any) []string {
+	list, _ := reply.([]any)
+	texts := make([]string, len(list))
+	for i, element := range list {
+		texts[i], _ = element.(string)
+	}
+	return texts
+}
+
+// textOf returns the string in a field, or "" if it is nil or missing.
+func textOf(o object, field string) string {
+	text, _ := o[field].(string)
+	return text
 }

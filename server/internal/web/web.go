@@ -19,11 +19,12 @@ import (
 // open from the first moment of Serve to the last, so that it can tell of a long load and of a last snapshot.
 type Port struct {
 	Options
-	server  http.Server
-	serving sync.WaitGroup
-	closed  chan struct{}
-	closing sync.Once
-	history history
+	server   http.Server
+	serving  sync.WaitGroup
+	closed   chan struct{}
+	closing  sync.Once
+	history  history
+	sessions chan struct{} // the semaphore for maxConsoleCommands
 }
 
 const (
@@ -62,14 +63,14 @@ type Options struct {
 
 // Open begins to serve HTTP.
 func Open(options Options) *Port {
-	p := &Port{Options: options, closed: make(chan struct{})}
+	p := &Port{Options: options, closed: make(chan struct{}), sessions: make(chan struct{}, maxConsoleCommands)}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.Metrics)
 	mux.HandleFunc("GET /healthz", answerHealth)
 	mux.HandleFunc("GET /readyz", p.answerReadiness)
 	p.serveConsole(mux)
 	p.serving.Go(p.keepHistory)
-	p.server.Handler = mux
+	p.server.Handler = p.withProxyRoutes(mux)
 	p.server.ReadTimeout, p.server.WriteTimeout, p.server.IdleTimeout = webPatience, webPatience, time.Minute
 	p.server.MaxHeaderBytes = maxHeaderBytes
 	p.server.ErrorLog = log.New(webLog{p.Log}, "", 0)

@@ -1,6 +1,8 @@
 // Requests to the server, and its errors in plain words.
 
 let user = null; // { User, Password }; kept in this page only
+let isGuarded = false; // the metrics need a sign-in
+let denied; // { user, error }: who was last refused them
 
 export const currentUser = () => user?.User;
 
@@ -30,11 +32,16 @@ function explain(code, text, command) {
       if (text.includes("keys")) return `${who} has no access to this name.`;
       return `${who} is not allowed to do this. It needs the permission +${/'(.*)'/.exec(text)?.[1] ?? command.toLowerCase()}.`;
     case "DENIED":
-      return "The server is in protected mode: it has no password, so it accepts only clients on its own machine.";
+      return "The server is in protected mode: its default user has no password, so it accepts only clients on its own machine.";
     case "READONLY":
       return "This server is a replica. Make the change in the console of its master.";
     case "LOADING":
       return "The server is still loading its data. Try again in a moment.";
+    case "MISCONF": {
+      const cause = /AOF file: ([^.]*)/.exec(text)?.[1] ?? "A snapshot has failed";
+      const state = text.includes("is in effect") ? "The change is in effect, but a restart may lose it" : "Nothing has changed";
+      return `The server cannot write to its disk: ${cause}. ${state}. Do it again when the disk works.`;
+    }
     case "MOVED":
     case "ASK":
     case "TRYAGAIN":
@@ -46,24 +53,44 @@ function explain(code, text, command) {
 
 const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (text.endsWith(".") ? "" : ".");
 
-// get fetches a path, and throws unless it is there.
-export async function get(path, options) {
+async function send(path, options) {
   const response = await fetch(path, { signal: AbortSignal.timeout(20000), ...options }).catch(() => {
     throw new Error("The server does not answer.");
   });
-  if (!response.ok) throw new Error(await response.text());
+  // What a proxy says of an error is a page of HTML.
+  if (!response.ok && response.headers.get("Content-Type")?.includes("html")) throw new Error(`The proxy answers with status ${response.status}.`);
   return response;
+}
+
+// get fetches the text of a path. Behind a proxy that needs a sign-in, so it sends the password if it is asked for one.
+export async function get(path) {
+  const asked = user;
+  if (denied && denied.user === asked) throw denied.error; // each further try would be an entry in ACL LOG
+  const signIn = isGuarded && asked && { "Cellserver-Sign-In": new URLSearchParams(asked).toString() };
+  const response = await send(path, { headers: { ...signIn } });
+  const text = await response.text();
+  if (response.ok || path === "readyz") return text;
+  if (response.status !== 403) throw new Error(text);
+  isGuarded = true;
+  if (asked && !signIn) return get(path);
+  const error = new Refusal(text.trim(), "");
+  if (error.isDenied) denied = { user: asked, error };
+  throw error;
+}
+
+// post sends a request as the user who has signed in.
+export async function post(path, request, command) {
+  const body = JSON.stringify({ ...user, ...request });
+  const response = await send(path, { method: "POST", headers: { "Content-Type": "application/json" }, body });
+  if (!response.ok) throw new Error(await response.text());
+  const answer = await response.json();
+  if (answer.error) throw new Refusal(answer.error, command);
+  return answer;
 }
 
 // ask runs a command as the user who has signed in, at the node that has its key. Names that are not
 // plain text are in quotes, both ways. `more` has further fields of the request, such as DB.
-export async function ask(words, more = {}) {
-  const body = JSON.stringify({ ...user, Words: words, Quoted: true, Follow: true, ...more });
-  const response = await get("command", { method: "POST", headers: { "Content-Type": "application/json" }, body });
-  const answer = await response.json();
-  if (answer.error) throw new Refusal(answer.error, words[0]);
-  return answer;
-}
+export const ask = (words, more = {}) => post("command", { Words: words, Quoted: true, Follow: true, ...more }, words[0]);
 
 // fields turns a reply that alternates names and values into an object.
 export const fields = (reply) => Object.fromEntries(reply.flatMap((name, i) => (i % 2 ? [] : [[name, reply[i + 1]]])));

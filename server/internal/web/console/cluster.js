@@ -6,7 +6,7 @@ import { exact, plural } from "./format.js";
 export async function showCluster(m) {
   $("cluster").hidden = !m.has("cellserver_cluster_ok");
   if ($("cluster").hidden) return;
-  const nodes = parseNodes(await (await get("cluster")).text());
+  const nodes = parseNodes(await get("cluster"));
   const mayDecide = m.value("cellserver_cluster_may_decide") === 1;
   const unserved = m.value("cellserver_cluster_slots", { served_by: "nobody" }), moving = m.value("cellserver_cluster_moving_slots");
   showFacts($("cluster-state"), [

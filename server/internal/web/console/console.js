@@ -1,7 +1,10 @@
 // The console's entry: it connects the parts of the page and keeps them up to date.
-import { forgetCustomer, loadPlans, refreshCustomer } from "./customer.js";
+import { setAddress } from "./address.js";
+import { followAddress, forgetCustomer, loadPlans, refreshCustomer } from "./customer.js";
+import { refreshDifferences } from "./differences.js";
 import { $ } from "./dom.js";
 import { forgetKey } from "./key.js";
+import { forgetList } from "./list.js";
 import { forgetRanking, refreshRanking } from "./ranking.js";
 import { refreshServer } from "./server.js";
 import { refreshTraffic } from "./traffic.js";
@@ -17,20 +20,27 @@ async function repeat(refresh, pauseMs) {
 // What one user or database showed must not stay on the page for another.
 function startOver() {
   forgetKey();
+  forgetList();
   forgetRanking();
   forgetCustomer();
   loadPlans();
   refreshRanking();
 }
 
-$("db").addEventListener("change", startOver);
+document.addEventListener("databasechange", startOver);
+$("db").addEventListener("change", () => {
+  setAddress();
+  startOver();
+});
 document.addEventListener("userchange", () => {
   startOver();
+  refreshServer();
+  refreshTraffic();
   if ($("id").value) $("find").requestSubmit();
 });
 
-loadPlans();
-repeat(refreshServer, 2000);
+followAddress();
+repeat(() => refreshServer().then(refreshDifferences), 2000);
 repeat(refreshTraffic, 2000);
 repeat(refreshRanking, 4000);
 repeat(refreshCustomer, 4000);

@@ -1,12 +1,13 @@
 // Finding a customer, and keeping what the page shows of them up to date.
+import { addressed, setAddress } from "./address.js";
 import { ask, fields } from "./api.js";
-import { assignmentList, policyCards, summary } from "./customer-view.js";
+import { assignmentList, footer, policyCards, summary } from "./customer-view.js";
 import { $, button, el, onSubmit, show } from "./dom.js";
 import { plural } from "./format.js";
 import { inspectKey } from "./key.js";
-import { server } from "./server.js";
+import { offerDatabase, server } from "./server.js";
 import { problem } from "./signin.js";
-import { isInUse, verdict } from "./verdict.js";
+import { isInUse, isOff, verdict } from "./verdict.js";
 
 const pageSize = 8; // policies shown at first, and added by "Show more"
 const maxNamedPolicies = 64; // in one command
@@ -37,6 +38,7 @@ export async function loadPlans() {
   if (mine !== planRequests) return;
   [plans, lines, plansError] = [list.plans, list.lines, failure];
   show($("call-plan"), el("option", { value: "" }, "no plan"), plans.map((plan) => el("option", { value: plan }, plan)));
+  show($("list-plan"), plans.map((plan) => el("option", { value: plan }, plan)));
   if (lookup) render();
   else show($("find-note"), note);
 }
@@ -53,9 +55,33 @@ export function forgetCustomer() {
 export async function findCustomer(id) {
   forgetCustomer();
   $("id").value = id;
+  setAddress(id, $("db").value);
   lookup = { id, db: Number($("db").value), callPlan: "", shown: pageSize };
   show($("find-note"), "Looking…");
   await Promise.all([loadPlans(), refreshCustomer()]);
+}
+
+// openCustomer shows a customer who was chosen from a list, and takes the focus there unless it has moved on.
+export async function openCustomer(id) {
+  const from = document.activeElement;
+  $("find-title").scrollIntoView({ block: "nearest" });
+  await findCustomer(id);
+  if ([from, document.body].includes(document.activeElement)) ($("customer-name") ?? $("id")).focus();
+}
+
+// followAddress shows the customer in the page's address, or none.
+export function followAddress() {
+  const { id = "", db = $("db").value } = addressed() ?? {};
+  document.querySelector("dialog")?.close(); // it is about the customer before
+  if (db !== $("db").value) {
+    offerDatabase(db);
+    $("db").value = db;
+    document.dispatchEvent(new Event("databasechange"));
+  }
+  $("id").value = id;
+  if (id) return findCustomer(id);
+  forgetCustomer();
+  return loadPlans();
 }
 
 // askForUsage gets the usage in all policies, as calls that name callPlan would find it.
@@ -86,7 +112,7 @@ export async function refreshCustomer() {
   lookup.usage = usage;
   if (usage) {
     // What matters comes first. The order then stays, so that nothing moves from under the pointer.
-    const rank = (policy) => (policy.status && policy.refused_by !== "block" ? 0 : isInUse(policy) ? 1 : 2);
+    const rank = (policy) => (policy.status && policy.refused_by !== "block" && !isOff(policy) ? 0 : isInUse(policy) ? 1 : 2);
     lookup.order ??= new Map(usage.policies.toSorted((a, b) => rank(a) - rank(b)).map(({ policy }, i) => [policy, i]));
     note = el("span", { class: "unseen" }, `${usage.id}: ${verdict(usage).title}`);
   }
@@ -97,14 +123,17 @@ export async function refreshCustomer() {
 function render() {
   const usage = lookup?.usage;
   $("customer").hidden = !usage;
+  document.title = usage ? `${usage.id} – cellserver` : "cellserver";
   if (!usage) {
-    for (const part of ["summary", "policies", "assignments"]) show($(part));
+    for (const part of ["summary", "policies", "assignments", "customer-footer"]) show($(part));
     return;
   }
-  const { db, order, shown } = lookup;
+  const { db, callPlan, order, shown } = lookup;
   // Every button gets the customer that it was drawn for, whatever is in the search field by then.
   const customer = {
     ...usage,
+    db,
+    callPlan,
     isReadOnly: Boolean(server.master),
     find: findCustomer,
     plans,
@@ -113,6 +142,7 @@ function render() {
       try {
         for (const [command, ...words] of commands) await ask([command, usage.id, ...words], { DB: db });
       } finally {
+        document.dispatchEvent(new Event("customerchange"));
         await refreshCustomer();
       }
     },
@@ -132,10 +162,12 @@ function render() {
     matches.length > shown && el("p", { class: "note" }, `Showing ${shown} of ${plural(matches.length, "policy", "policies")}, those in use first. `,
       button("Show more", showMore, { class: "link" })));
   show($("assignments"), assignmentList(customer));
+  show($("customer-footer"), footer(customer));
 }
 
 onSubmit($("find"), () => findCustomer($("id").value));
 $("id").addEventListener("input", () => lookup && forgetCustomer());
+addEventListener("popstate", followAddress);
 $("policy-filter").addEventListener("input", render);
 $("call-plan").addEventListener("change", () => {
   lookup.callPlan = $("call-plan").value;

@@ -21,6 +21,10 @@ export const button = (text, onclick, attributes = {}) => el("button", { type: "
 // name shows an ID or a key with all its spaces, and keeps its direction from the text around it.
 export const name = (text) => el("bdi", { class: "name" }, text);
 
+// hashedName shows the key prefix that stands for an ID that is too long to be stored.
+export const hashedName = (prefix) => [el("span", { title: prefix }, prefix.slice(0, 17) + "…"),
+  el("small", {}, " A long ID, stored as a hash. Find it by the whole ID.")];
+
 // show gives an element these children. It changes only what differs, so that a refresh keeps the
 // focus, a selection and a screen reader's place.
 export function show(parent, ...children) {

@@ -1,15 +1,16 @@
 // The keys that were refused most, or used most, lately.
 import { ask } from "./api.js";
-import { findCustomer } from "./customer.js";
-import { $, button, el, name, onSubmit, row, show } from "./dom.js";
+import { openCustomer } from "./customer.js";
+import { $, button, el, hashedName, name, onSubmit, row, show } from "./dom.js";
 import { number } from "./format.js";
 import { inspectKey } from "./key.js";
 import { problem } from "./signin.js";
 
 const asked = 100, shown = 20;
 const units = { DENIED: "Refusals", ALLOWED: "Calls", COST: "Cost" };
+const reasons = { block: ["Blocked", "bad"], ban: ["Banned", "bad"], shadow: ["Shadow: would be refused", "warn"] };
 
-let keys; // of { name, score, inexact, customer, limit }; undefined until they have come
+let keys; // of { name, score, inexact, customer, hashed, limit, reason }; undefined until they have come
 let failure;
 let requests = 0; // only the answer to the latest request is shown
 
@@ -47,17 +48,16 @@ function whyEmpty(wanted) {
 }
 
 function label(key) {
-  const detail = (text) => el("small", {}, " ", text);
+  const detail = (text) => text && el("small", {}, " ", text);
+  const [reason, tone] = reasons[key.reason] ?? [];
+  const about = [detail(key.limit), reason && [" ", el("span", { class: "tag " + tone }, reason)]];
+  if (key.hashed) return [hashedName(key.hashed), about];
+  if (key.customer !== undefined) {
+    return [button(name(key.customer), () => openCustomer(key.customer), { class: "link" }), about, detail(key.inexact && "(the rest of its key is cut)")];
+  }
   // What is left of a cut or masked name may be the name of another key, so it offers no action.
   if (key.inexact) return [name(key.name), detail(`(name is ${key.inexact})`)];
-  if (key.customer) return [button(name(key.customer), () => openCustomer(key.customer), { class: "link" }), detail(key.limit)];
   return [button(name(key.name), () => inspectKey(key.name), { class: "link" })];
-}
-
-async function openCustomer(id) {
-  $("find-title").scrollIntoView({ block: "nearest" });
-  await findCustomer(id);
-  if ($("side").contains(document.activeElement)) ($("customer-name") ?? $("id")).focus();
 }
 
 onSubmit($("top-form"), refreshRanking);

@@ -6,16 +6,18 @@ import { bytes, duration, exact, number, wait } from "./format.js";
 import { parse, Sample } from "./metrics.js";
 
 // server.master is the address of the master if changes must be made there. In a cluster they get
-// there from any node.
-export const server = { master: "" };
+// there from any node. server.differingNodes counts the nodes with another policy file.
+export const server = { master: "", differingNodes: 0 };
 
 let last; // the sample before
 
 export async function refreshServer() {
   try {
-    const m = new Sample(performance.now() / 1000, parse(await (await get("metrics")).text()), last);
+    const m = new Sample(performance.now() / 1000, parse(await get("metrics")), last);
     last = m;
+    document.body.classList.remove("signed-out");
     server.master = m.has("cellserver_cluster_ok") ? "" : m.all("cellserver_master_link_up")[0]?.labels.master ?? "";
+    server.differingNodes = m.value("cellserver_policy_differing_nodes");
     show($("memory-most"), m.value("cellserver_memory_max_bytes") > 0 && " of " + bytes(m.value("cellserver_memory_max_bytes")));
     showWarnings(m);
     showDatabases(m);
@@ -26,7 +28,9 @@ export async function refreshServer() {
     await showState(m);
     await showCluster(m);
   } catch (error) {
-    say(error.message, "bad");
+    document.body.classList.toggle("signed-out", Boolean(error.isDenied));
+    if (error.code === "NOAUTH") say("Not signed in", "plain");
+    else say(error.message, "bad");
   }
 }
 
@@ -37,7 +41,7 @@ function say(text, tone) {
 
 async function showState(m) {
   if (m.value("cellserver_ready") !== 1) {
-    say("Not ready: " + (await (await fetch("readyz")).text()).trim(), "bad");
+    say("Not ready: " + (await get("readyz")).trim(), "bad");
   } else if (m.all("cellserver_cluster_ok").some(({ value }) => !value)) {
     say("The cluster is down: calls get CLUSTERDOWN", "bad");
   } else {
@@ -59,13 +63,16 @@ function showWarnings(m) {
       + (m.value("cellserver_master_link_up") ? "" : " The master is not connected, so what you see may be out of date.")));
 }
 
-// showDatabases offers a choice once a database other than 0 has keys. No option is ever removed.
-function showDatabases(m) {
-  const options = [...$("db").options];
-  for (const { labels: { db }, value } of m.all("cellserver_keys")) {
-    if (value > 0 && !options.some((option) => option.value === db)) $("db").append(el("option", { value: db }, "Database " + db));
-  }
+// offerDatabase adds a database to the choice, which shows once it has another than 0. None is ever removed.
+export function offerDatabase(db) {
+  if (![...$("db").options].some((option) => option.value === db)) $("db").append(el("option", { value: db }, "Database " + db));
   $("db-field").hidden = $("db").length === 1;
+}
+
+function showDatabases(m) {
+  for (const { labels, value } of m.all("cellserver_keys")) {
+    if (value > 0) offerDatabase(labels.db);
+  }
 }
 
 function showPolicies(m) {

@@ -8,9 +8,9 @@ let points = [];
 
 export async function refreshTraffic() {
   try {
-    points = await (await get("history")).json();
+    points = JSON.parse(await get("history"));
   } catch {
-    return; // the header says that the server does not answer
+    return; // the header says why
   }
   render();
 }

@@ -1,16 +1,21 @@
 // Whether and why a customer's next call is refused, in plain words.
-import { plural, until, when } from "./format.js";
+import { exact, plural, until, when } from "./format.js";
 
 const listed = 3; // refusals that are spelled out
 
-export const isInUse = (policy) => policy.ban_ends_in_ms !== null || policy.limits.some((limit) => limit.used > 0 || limit.rule_from === "override");
+export const isInUse = (policy) => policy.ban_ends_in_ms !== null || policy.limits.some((limit) => limit.used > 0 || limit.extra > 0 || limit.rule_from === "override");
+
+// isOff tells whether a limit of 0 refuses a policy's calls. That is how a plan leaves out a feature, so it is no alarm.
+export const isOff = (policy) => policy.refused_by === "limit" && policy.limits.some(({ limit, shadow }) => limit === 0 && !shadow);
 
 // active returns the assignment of a kind that is in force.
 export const active = (usage, kind) => usage.assignments.find((a) => a.kind === kind && a.state === "active");
 
 // verdict returns { tone, title, lines } for a reply of CL.USAGE.
 export function verdict(usage) {
-  const refusing = usage.policies.filter(({ status }) => status !== 0);
+  const refusing = usage.policies.filter((policy) => policy.status !== 0 && !isOff(policy));
+  const off = usage.policies.filter(isOff).map(({ policy }) => `“${policy}”`);
+  const offLines = off.length === 0 ? [] : [`A limit of 0 refuses all calls in ${off.length > listed ? plural(off.length, "policy", "policies") : off.join(", ")}.`];
   if (usage.blocked) {
     const blocks = usage.assignments.filter(({ kind }) => kind === "block");
     const end = blocks.every(({ ends_at }) => ends_at !== null) ? until(blocks[0]) : "until someone unblocks this customer";
@@ -21,15 +26,18 @@ export function verdict(usage) {
     const lines = refusing.slice(0, listed).map((policy) => (refusing.length > 1 ? `${policy.policy}: ` : "") + reason(usage, policy));
     if (refusing.length > listed) lines.push(`And ${plural(refusing.length - listed, "more policy", "more policies")}.`);
     const culprit = refusing.length > 1 ? plural(refusing.length, "policy", "policies") : `the policy “${refusing[0].policy}”`;
-    return { tone: "bad", title: `The next call is refused by ${culprit}`, lines };
+    return { tone: "bad", title: `The next call is refused by ${culprit}`, lines: [...lines, ...offLines] };
   }
+  if (off.length > 0 && off.length === usage.policies.length) return { tone: "bad", title: "The next call is refused", lines: offLines };
   if (usage.assignments.length === 0 && !usage.policies.some(isInUse)) {
     return {
       tone: "plain",
       title: "Nothing is stored for this ID",
-      lines: ["Its next call passes. Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count."],
+      lines: [`${off.length ? "" : "Its next call passes. "}Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count.`,
+        ...offLines],
     };
   }
+  if (off.length > 0) return { tone: "good", title: "The next call passes, unless its policy is switched off", lines: offLines };
   return { tone: "good", title: "The next call passes", lines: ["A call is refused only if it costs more than is left."] };
 }
 
@@ -37,5 +45,5 @@ function reason({ now }, { refused_by, decisive, limits, retry_after_ms, ban_end
   if (refused_by === "ban") return `Banned for going over a limit. The ban ends ${when(now, ban_ends_in_ms)}.`;
   const limit = limits.find(({ name }) => name === decisive);
   const again = retry_after_ms < 0 ? "Waiting will not help." : `Calls pass again ${when(now, retry_after_ms)}.`;
-  return `The limit of ${limit.text} is used up. ${again}`;
+  return `The limit of ${limit.text} is used up${limit.extra ? `, and so is the top-up of ${exact(limit.extra)}` : ""}. ${again}`;
 }

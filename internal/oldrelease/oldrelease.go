@@ -1,0 +1,47 @@
+package oldrelease
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// Last is the commit of the last release.
+const Last = "236b8b6"
+
+// Source returns a folder with the files of a commit. All tests of a package share it.
+func Source(t *testing.T, commit string) string {
+	t.Helper()
+	// In a folder below the root, git archive would take only that folder.
+	root, err := testenv.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err = errors.Join(err, testenv.RunIn("", "git", "cat-file", "-e", commit)); err != nil {
+		realredis.Missing(t, "this test needs git and a clone with its history: ", err)
+	}
+	tar := realredis.Tool(t, "tar")
+	return testenv.Build(t, commit+"-source", func(folder string) error {
+		return errors.Join(
+			os.Mkdir(folder, 0o700),
+			testenv.RunIn(strings.TrimSpace(string(root)), "git", "archive", "-o", folder+".tar", commit),
+			testenv.RunIn(folder, tar, "-xf", folder+".tar"))
+	})
+}
+
+// Server returns the path of a commit's cellserver.
+func Server(t *testing.T, commit string) string {
+	t.Helper()
+	return Build(t, commit, "cellserver", "./cmd/cellserver")
+}
+
+// Build compiles a package or a file with a commit's module, once for each name, and returns the program's path.
+func Build(t *testing.T, commit, name, main string) string {
+	t.Helper()
+	source := Source(t, commit)
+	return testenv.Build(t, commit+"-"+name, func(path string) error {
+		// With -trimpath, the next run finds it cached.
+		return testenv.RunIn(source, "go", "build", "-buildvcs=false", "-trimpath", "-o", path, main)
+	})
+}

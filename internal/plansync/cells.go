@@ -1,0 +1,104 @@
+package plansync
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/cellserver/cellserver/internal/calendar"
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/textfile"
+)
+
+const formatAsText = "export it again with the column formatted as text"
+
+var (
+	// reformatted matches what a spreadsheet makes of an ID that it takes for a number, a date or a
+	// formula. Four groups with points are an IP address.
+	reformatted = regexp.MustCompile(`^(\d([.,]\d+)?[Ee]\+\d+|\d+[.,]0+|\d{1,3}([,' ]\d{3})+([.,]0+)?|\d{1,3}(\.\d{3}){1,2}(,0+)?|` +
+		`\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#N/A|#NAME\?|#(REF|VALUE|NUM|NULL|DIV/0)!|###+|NULL|\\N)$`)
+	// textFormula is how an export keeps a spreadsheet from doing so.
+	textFormula = regexp.MustCompile(`(?s)^="(([^"]|"")*)"$`)
+	// billingDay allows the decimals that a column of numbers may have.
+	billingDay = regexp.MustCompile(`^0?([1-9]|[12]\d|3[01])(?:[.,]00?|\s*@\s*(.+))?$`)
+)
+
+// unwrap returns the text of a cell that an export has protected from spreadsheets: as a formula, or
+// in quotes of its own, as the console's downloads have it.
+func unwrap(cell string) (text string, isWrapped bool) {
+	if formula := textFormula.FindStringSubmatch(cell); formula != nil {
+		return strings.ReplaceAll(formula[1], `""`, `"`), true
+	}
+	if text, err := strconv.Unquote(cell); err == nil && cell[0] == '"' {
+		return text, true
+	}
+	return cell, false
+}
+
+func parseID(cell string) (string, error) {
+	id, isWrapped := unwrap(cell)
+	switch invisible := textfile.Invisible(id); {
+	case id == "":
+		return "", errors.New("the id is empty: fill it in, or remove the row")
+	case isWrapped:
+		return id, nil
+	case invisible != "":
+		return "", fmt.Errorf("the id %s has %s: remove it", quote(cell), invisible)
+	case strings.ContainsRune(cell, utf8.RuneError):
+		return "", fmt.Errorf("the id %s has lost a character: export it again as UTF-8", quote(cell))
+	case reformatted.MatchString(cell):
+		return "", fmt.Errorf(`the id %s looks changed by a spreadsheet or an export: %s, or write "=""%s""" if it is right`,
+			quote(cell), formatAsText, cell)
+	}
+	return cell, nil
+}
+
+// checkRounding finds that a spreadsheet has kept only 15 digits of long numbers. One ID cannot show
+// that, but so many zeros are chance in only one file of a million.
+func checkRounding(customers []customer) error {
+	const keptDigits, tellingZeros = 15, 6
+	var last customer
+	zeros := 0
+	for _, c := range customers {
+		if len(c.id) > keptDigits && strings.Trim(c.id, "0123456789") == "" {
+			if strings.Trim(c.id[keptDigits:], "0") != "" {
+				return nil
+			}
+			last, zeros = c, zeros+len(c.id)-keptDigits
+		}
+	}
+	if zeros < tellingZeros {
+		return nil
+	}
+	return faultAt(last.line, "the id %s, like all long numbers here, has only zeros after 15 digits, as a spreadsheet rounds them: %s",
+		quote(last.id), formatAsText)
+}
+
+func parsePlan(cell string, plans []string) (string, error) {
+	name, _ := unwrap(cell)
+	if plan := notation.Lower(name); slices.Contains(plans, plan) {
+		return plan, nil
+	}
+	return "", fmt.Errorf("the server has no plan %s: leave the cell empty for no plan, or use one of %s",
+		quote(cell), quote(strings.Join(plans, ", ")))
+}
+
+func parseCycle(cell string) (string, error) {
+	parts := billingDay.FindStringSubmatch(cell)
+	if parts == nil {
+		return "", fmt.Errorf("the cycle %s is not a day of the month: write 1 to 31, as in 15 or 15@Europe/Berlin", quote(cell))
+	}
+	day, zone := parts[1], parts[2]
+	if zone == "" {
+		return day, nil
+	}
+	// Unlike calendar.Zone, this remembers the zones that it has loaded.
+	if _, err := calendar.Parse([]byte("month@" + zone)); err != nil {
+		return "", fmt.Errorf("the cycle %s has an unknown time zone: write an IANA name, as in 15@Europe/Berlin", quote(cell))
+	}
+	return day + "@" + zone, nil
+}

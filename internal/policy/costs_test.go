@@ -1,0 +1,84 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestCosts(t *testing.T) {
+	const file = `api minute 100/1m burst 20
+api month 1000/month fail closed
+api:pro month 5000/month
+api:pro export 5/day
+api:team minute 500/1m
+tokens month 7/month
+tokens:pro month 9/month
+login tries 5/15m log ban 1h
+search minute 60/1m sliding shadow
+`
+	// An edit is pairs of a text and its replacement, parted by |.
+	for edit, want := range map[string]string{
+		"|": "",
+		"1000/month|2000/month|5/15m|0/15m|burst 20|burst 5|ban 1h|ban 2h| shadow|": "",
+		"api minute 100/1m burst 20\n||login|api minute 100/1m burst 20\nlogin":     "",
+		"login|shop day 1/day\napi day 9/day\napi:new month unlimited/day\nlogin":   "",
+		"1000/month|5000/month|api:pro month 5000/month|":                           "",
+		"100/1m burst 20|0/1m":          "",
+		"60/1m s|unlimited/1m s":        "",
+		"login|login:pro a 1/1s\nlogin": "",
+
+		"login tries 5/15m log ban 1h|":                       "the policy login is gone, so calls that name it get an error",
+		"api:team minute 500/1m|":                             "the plan team is gone, so its customers get each policy's own limits",
+		"tokens:pro month 9/month|":                           "the plan pro is gone from the policy tokens, so its customers get that policy's own limits",
+		"api month|api monthly|api:pro month|api:pro monthly": "the limit api month is gone, so its usage, overrides and top-ups no longer apply",
+		"api:pro month 5000/month|":                           "the limit api:pro month is gone, so the plan's customers get the policy's own 1000/month",
+		"api:pro export 5/day|":                               "the limit api export is gone, so its usage, overrides and top-ups no longer apply",
+		"api:pro export|api:team export":                      "the limit api:pro export is gone, and only some plans still have it",
+		"api minute|api second":                               "the limit api minute is gone, and only some plans still have it",
+		" ban 1h|":                                            "the limit login tries loses its ban",
+		"login|login:pro tries 9/15m log\nlogin":              "the limit login:pro tries loses its ban",
+		"fail closed|":                                        "the limit api month loses fail closed, so clients admit calls in an outage",
+		"5000/month|5000/month fail open":                     "the limit api:pro month loses fail closed, so clients admit calls in an outage",
+		"burst 20|burst 20 shadow":                            "the limit api minute becomes a shadow limit, so it refuses nobody",
+		"500/1m|unlimited/1m":                                 "the limit api:team minute becomes unlimited, so it refuses nobody",
+
+		"100/1m|200/1m":                     "the limit api minute changes from 100/1m burst 20 to 200/1m burst 20, so it starts with a full bucket",
+		"500/1m|500/1m window":              "the limit api:team minute changes from 500/1m to 500/1m window, so it starts a new count",
+		"9/month|9/month@Asia/Tokyo":        "the limit tokens:pro month changes from 9/month to 9/month@Asia/Tokyo, so it starts a new count",
+		"7/month|7/month:1":                 "the limit tokens month changes from 7/month to 7/month:1, so it starts a new count for customers with a billing day",
+		"login|api:team month 9/day\nlogin": "the limit api:team month changes from 1000/month to 9/day, so it starts a new count",
+		"5000/month|unlimited/day": "the limit api:pro month becomes unlimited, so it refuses nobody\n" +
+			"the limit api:pro month changes from 5000/month to unlimited/day, so it starts a new count",
+	} {
+		edited := strings.NewReplacer(strings.Split(edit, "|")...).Replace(file)
+		if got := strings.Join(Costs(mustParse(t, file), mustParse(t, edited)), "\n"); got != want {
+			t.Errorf("%q costs:\n%s\nwant:\n%s", edit, got, want)
+		}
+	}
+	if got := Costs(new(Set), mustParse(t, file)); got != nil {
+		t.Errorf("the first file costs %q", got)
+	}
+}
+
+// Costs names a new count exactly if a customer, with or without a billing day, gets another key.
+func TestCostsAgreeWithKeys(t *testing.T) {
+	rules := []string{
+		"5/1m", "6/1m", "5/1m burst 2", "5/1m window", "6/1m window", "5/1m log", "5/1m sliding", "5/1d window", "5/day", "5/day@UTC",
+		"5/month", "0/month", "unlimited/month", "5/month:1", "5/month:9", "5/month@Asia/Tokyo", "5/month:1@Asia/Tokyo",
+	}
+	keys := func(s *Set) (suffixes []string) {
+		for _, as := range []Assignments{nil, {{Subject: []byte(CycleSubject), Value: []byte("15")}}} {
+			suffixes = append(suffixes, new(Resolver).Choose(s, s.Policies[0], nil, as).Limits[0].KeySuffix)
+		}
+		return suffixes
+	}
+	for _, a := range rules {
+		for _, b := range rules {
+			old, next := mustParse(t, "p l "+a), mustParse(t, "p l "+b)
+			if costs := strings.Join(Costs(old, next), "\n"); strings.Contains(costs, "starts") == slices.Equal(keys(old), keys(next)) {
+				t.Errorf("from %s to %s: %q", a, b, costs)
+			}
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package policykey
+
+const (
+	// MaxSuffixes is above the number of lines in the largest policy file. Trying them all takes a few
+	// milliseconds, and they take a few megabytes.
+	MaxSuffixes = 1 << 15
+	// maxSuffixBytes is above what the longest names, period and time zone come to.
+	maxSuffixBytes = 320
+)
+
+// Suffixes is a set of the suffixes of counters and bans. The zero Suffixes is empty.
+type Suffixes struct {
+	has        map[string]bool
+	byPolicy   map[string][]string
+	incomplete bool
+}
+
+// AddKey adds the suffix of a key, if that is a counter or a ban. For most other keys it costs one
+// comparison.
+func (s *Suffixes) AddKey(key []byte) {
+	if len(key) > len(Start) && string(key[:len(Start)]) == Start {
+		s.addKey(key)
+	}
+}
+
+func (s *Suffixes) addKey(key []byte) {
+	suffix := key[len(Prefix(key)):]
+	if len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
+		return
+	}
+	if _, _, _, ok := Split(suffix); ok {
+		s.Add(string(suffix))
+	}
+}
+
+// Add adds a suffix that Split accepts.
+func (s *Suffixes) Add(suffix string) {
+	switch {
+	case s.has[suffix]:
+		return
+	case len(s.has) == MaxSuffixes:
+		s.incomplete = true
+		return
+	case s.has == nil:
+		s.has, s.byPolicy = map[string]bool{}, map[string][]string{}
+	}
+	policy, _, _, _ := Split([]byte(suffix))
+	s.has[suffix], s.byPolicy[string(policy)] = true, append(s.byPolicy[string(policy)], suffix)
+}
+
+// AddAll adds those of another set.
+func (s *Suffixes) AddAll(other *Suffixes) {
+	s.incomplete = s.incomplete || other.incomplete
+	other.Each("", s.Add)
+}
+
+// Each visits the suffixes of one policy, or of all if policy is "", in no particular order.
+func (s *Suffixes) Each(policy string, visit func(suffix string)) {
+	if policy == "" {
+		for suffix := range s.has {
+			visit(suffix)
+		}
+		return
+	}
+	for _, suffix := range s.byPolicy[policy] {
+		visit(suffix)
+	}
+}
+
+// IsIncomplete reports whether a suffix was left out because the set was full.
+func (s *Suffixes) IsIncomplete() bool { return s.incomplete }

@@ -1,0 +1,65 @@
+package storeconn
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// Dial connects to one of the target's addresses, or to one that the store has announced. A rediss://
+// URL turns TLS on, and so does a given configuration, which may be nil.
+func (t *Target) Dial(ctx context.Context, dialer *net.Dialer, addr string, given *tls.Config) (net.Conn, error) {
+	if !t.TLS && given == nil {
+		return dialer.DialContext(ctx, t.Network, addr)
+	}
+	config := &tls.Config{}
+	if given != nil {
+		config = given.Clone()
+	}
+	secure := &tls.Dialer{NetDialer: dialer, Config: config}
+	if config.ServerName != "" || t.Network != "tcp" {
+		return secure.DialContext(ctx, t.Network, addr)
+	}
+	config.ServerName = serverName(addr, t.Addrs)
+	conn, err := secure.DialContext(ctx, t.Network, addr)
+	host, _, _ := net.SplitHostPort(addr)
+	if _, wrongName := errors.AsType[x509.HostnameError](err); !wrongName || host == config.ServerName {
+		return conn, err
+	}
+	// A certificate for the announced address is as good as one for the URL's name.
+	secure.Config = config.Clone()
+	secure.Config.ServerName = host
+	if verify := config.VerifyConnection; verify != nil {
+		secure.Config.VerifyConnection = func(state tls.ConnectionState) error {
+			state.ServerName = host // which crypto/tls leaves empty for an address
+			return verify(state)
+		}
+	}
+	conn, errByAddress := secure.DialContext(ctx, t.Network, addr)
+	if errByAddress != nil {
+		return nil, fmt.Errorf("%w; %w", err, errByAddress)
+	}
+	return conn, nil
+}
+
+// serverName returns the name to expect of the certificate at addr. Clusters and Sentinels mostly
+// announce IP addresses, while certificates mostly have names: an announced IP address is checked
+// against the URL's host if that is a name.
+func serverName(addr string, seeds []string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	first, _, _ := net.SplitHostPort(seeds[0])
+	if isIP(host) && !isIP(first) && !slices.Contains(seeds, addr) {
+		return first
+	}
+	return host
+}
+
+func isIP(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil
+}

@@ -1,0 +1,45 @@
+package storeconn
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/redis/rueidis"
+)
+
+// dialTimeout suits a person who waits, not a request.
+const dialTimeout = 10 * time.Second
+
+// Open connects a command-line tool to a server, a cluster or the master that Sentinels name. The
+// password applies if the URL has none, and secure is as for [Target.Dial]. No error quotes the URL.
+//
+// The client follows redirections, and repeats commands that are marked as retryable until their
+// context ends.
+func Open(url, password string, secure *tls.Config) (rueidis.Client, error) {
+	t, err := ParseURL(url)
+	if err != nil {
+		return nil, fmt.Errorf("URL: %w", err)
+	}
+	dialer := net.Dialer{Timeout: dialTimeout}
+	return rueidis.NewClient(rueidis.ClientOption{
+		InitAddress: slices.Clone(t.Addrs), // rueidis may reorder them, and Dial needs the first
+		Username:    t.Username,
+		Password:    cmp.Or(t.Password, password),
+		SelectDB:    t.DB,
+		Sentinel: rueidis.SentinelOption{
+			MasterSet: t.MasterSet, Username: t.SentinelUsername, Password: t.SentinelPassword, Dialer: dialer,
+		},
+		Dialer: dialer,
+		DialCtxFn: func(ctx context.Context, addr string, dialer *net.Dialer, _ *tls.Config) (net.Conn, error) {
+			return t.Dial(ctx, dialer, addr, secure)
+		},
+		ClientSetInfo:     rueidis.DisableClientSetInfo,
+		DisableCache:      true,
+		PipelineMultiplex: -1, // one connection
+	})
+}

@@ -1,0 +1,156 @@
+package policycmd
+
+import (
+	"fmt"
+
+	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+)
+
+const (
+	errAssignSyntax = argv.ReplyError("ERR syntax error, want CL.ASSIGN id PLAN name | CYCLE day | LIMIT policy limit rule | " +
+		"EXTRA policy limit amount | BLOCK | EXEMPT [EX seconds | EXAT unix-time], with the rule as one argument")
+	errEnd         = argv.ReplyError("ERR invalid expire time in 'cl.assign' command: it must be seconds above 0, and end before the year 2200")
+	errCycleEnd    = argv.ReplyError("ERR a cycle has no end: remove it with CL.UNASSIGN id CYCLE")
+	errExtraAmount = argv.ReplyError("ERR the amount of an extra must be an integer that is not negative")
+
+	// lastEndSeconds is early enough to catch a time in milliseconds.
+	lastEndSeconds = 7_258_118_400
+)
+
+// parseSubject reads PLAN, CYCLE, LIMIT policy limit, EXTRA policy limit, BLOCK or EXEMPT. The subject is
+// "" for anything else.
+func parseSubject(words [][]byte) (subject string, rest [][]byte) {
+	switch {
+	case argv.Is(words[0], "PLAN"):
+		return policy.PlanSubject, words[1:]
+	case argv.Is(words[0], "CYCLE"):
+		return policy.CycleSubject, words[1:]
+	case argv.Is(words[0], "BLOCK"):
+		return policy.BlockSubject, words[1:]
+	case argv.Is(words[0], "EXEMPT"):
+		return policy.ExemptSubject, words[1:]
+	case argv.Is(words[0], "LIMIT") && len(words) >= 3:
+		return policy.LimitSubject(words[1], words[2]), words[3:]
+	case argv.Is(words[0], "EXTRA") && len(words) >= 3:
+		return policy.ExtraSubject(words[1], words[2]), words[3:]
+	}
+	return "", nil
+}
+
+// parseAssignment reads the words after the identity, and checks them against the policy file.
+func (ed *edit) parseAssignment(words [][]byte) (a limitstate.Assignment, err error) {
+	subject, rest := parseSubject(words)
+	var value []byte
+	if subject != policy.BlockSubject && subject != policy.ExemptSubject {
+		if len(rest) == 0 {
+			return a, errAssignSyntax
+		}
+		value, rest = rest[0], rest[1:]
+	}
+	a.Subject = []byte(subject)
+	if a.EndMillis, err = parseEnd(rest, nowMillis(ed.engine)); err != nil {
+		return a, err
+	}
+	switch {
+	case subject == policy.PlanSubject:
+		if a.Value = []byte(notation.Lower(string(value))); !ed.file.HasPlan(value) {
+			err = ed.service.errUnknown("plan", value)
+		}
+	case argv.Is(words[0], "LIMIT"):
+		a.Value, err = ed.parseOverride(words[1], words[2], string(value))
+	case argv.Is(words[0], "EXTRA"):
+		err = ed.parseExtra(&a, words[1], words[2], value)
+	case !ed.service.HasFile():
+		err = errNoFile
+	case subject == policy.CycleSubject && len(rest) > 0:
+		err = errCycleEnd
+	case subject == policy.CycleSubject:
+		cycle, err := policy.ParseCycle(string(value))
+		if a.Value = []byte(cycle); err != nil {
+			return a, argv.ReplyError("ERR invalid cycle: " + err.Error())
+		}
+	}
+	return a, err
+}
+
+// limitNamed returns a limit as it applies to the identity before the edit.
+func (ed *edit) limitNamed(policyName, name []byte) (*policy.Limit, error) {
+	p := ed.file.Policy(policyName)
+	if p == nil {
+		return nil, ed.service.errUnknown("policy", policyName)
+	}
+	l := ed.resolver.InForce(ed.file.Set, p, []byte(notation.Lower(string(name))), ed.before)
+	if l == nil {
+		return nil, ed.service.errUnknown("limit", name)
+	}
+	return l, nil
+}
+
+func (ed *edit) parseOverride(policyName, name []byte, text string) (value []byte, err error) {
+	l, err := ed.limitNamed(policyName, name)
+	if err != nil {
+		return nil, err
+	}
+	rule, err := notation.Parse(text)
+	if err != nil {
+		return nil, argv.ReplyError("ERR invalid rule: " + err.Error())
+	}
+	if warning := notation.Warning(text); warning != "" {
+		ed.service.log.Warning("CL.ASSIGN %s, limit %s %s: %s", describeCall(ed.call), l.Policy, l.Name, warning)
+	}
+	return []byte(rule.Stored()), nil
+}
+
+// parseExtra completes an extra, which has the end that the command gives.
+func (ed *edit) parseExtra(a *limitstate.Assignment, policyName, name, digits []byte) error {
+	l, err := ed.limitNamed(policyName, name)
+	if err != nil {
+		return err
+	}
+	amount, isInteger := resp.ParseRedisInt(digits)
+	a.Value = policy.ExtraValue(amount, a.EndMillis)
+	refuse := func(why string, args ...any) error {
+		return argv.ReplyError(fmt.Sprintf("ERR the limit %s %s is %s, ", l.Policy, l.Name, l.Rule) + fmt.Sprintf(why, args...))
+	}
+	switch room := l.Rule.MaxCount() - l.Rule.Count; {
+	case !isInteger || amount < 0:
+		return errExtraAmount
+	case amount == 0 || a.EndMillis <= nowMillis(ed.engine): // it only ends the extra that there is
+		a.EndMillis = 0
+	case !l.Rule.Window:
+		return refuse("a bucket, which takes no extra: override it with LIMIT")
+	case amount > room && !l.Rule.Unlimited:
+		return refuse("so an extra can be at most %d", room)
+	case l.Rule.Calendar != nil:
+		a.EndMillis = min(a.EndMillis, ed.endOf(l.Rule.Calendar))
+	case a.EndMillis == limitstate.Lasting:
+		return refuse("not a day, week, month or year, so an extra needs an end: add EX or EXAT")
+	}
+	return nil
+}
+
+// parseEnd reads [EX seconds | EXAT unix-time].
+func parseEnd(options [][]byte, nowMillis int64) (endMillis int64, err error) {
+	if len(options) == 0 {
+		return limitstate.Lasting, nil
+	}
+	isRelative := argv.Is(options[0], "EX")
+	if len(options) != 2 || !isRelative && !argv.Is(options[0], "EXAT") {
+		return 0, errAssignSyntax
+	}
+	seconds, isInteger := resp.ParseRedisInt(options[1])
+	if !isInteger {
+		return 0, argv.ErrNotInteger
+	}
+	if endMillis = min(seconds, lastEndSeconds) * 1000; isRelative {
+		endMillis += nowMillis
+	}
+	if seconds <= 0 || endMillis >= lastEndSeconds*1000 {
+		return 0, errEnd
+	}
+	return endMillis, nil
+}

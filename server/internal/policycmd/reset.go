@@ -1,0 +1,97 @@
+package policycmd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+)
+
+// Reset answers CL.RESET id [policy]. It also removes counters that no longer apply, so that no later
+// plan, override or edit of the file brings usage back.
+func (s *Service) Reset(call Call, out *resp.Writer) error {
+	if len(call.Args) > 3 {
+		return argv.ErrSyntax
+	}
+	e, w := s.on(&call.Key)
+	c := &w.check
+	if _, _, err := s.openEach(e, w, call); err != nil {
+		return err
+	}
+	only := ""
+	if len(c.parts) > 0 {
+		only = c.parts[0].policy.Name
+	}
+	var removed []string
+	remove := func(suffix string) {
+		c.keyBytes = c.keyBytes[:len(c.key.Bytes)]
+		var key engine.Key
+		if s.setKey(&key, c, suffix); e.Live(key) {
+			removed = append(removed, describeUsage(e, &key, suffix)+" -> "+none)
+			e.Delete(key)
+		}
+	}
+	if !e.Suffixes().IsIncomplete() {
+		e.Suffixes().Each(only, remove)
+	} else {
+		w.searchSuffixes(e, &c.key).Each(only, remove)
+	}
+	if slices.Sort(removed); len(removed) > 0 {
+		s.record("CL.RESET", call, removed)
+	}
+	out.Int(int64(len(removed)))
+	return nil
+}
+
+// noteSuffixes tells the engine under which suffixes a call may store keys. Those of the file are
+// told only once.
+func (w *worker) noteSuffixes(e *engine.Engine, c *Check) {
+	if w.noted != c.file {
+		w.noted = c.file
+		for _, p := range c.file.Policies {
+			for _, l := range p.Lines() {
+				e.Suffixes().Add(l.KeySuffix)
+			}
+		}
+	}
+	for i := 0; c.hasAssigned && i < len(c.limits); i++ {
+		if l := c.limits[i].Limit; l.IsAssigned {
+			e.Suffixes().Add(l.KeySuffix)
+		}
+	}
+}
+
+// searchSuffixes returns the suffixes of one identity by going through all keys of the shard. It also
+// drops from the engine's set those that no key has any more, so that the next call need not search.
+func (w *worker) searchSuffixes(e *engine.Engine, prefix *engine.Key) *policykey.Suffixes {
+	var own, all policykey.Suffixes
+	for db := range engine.Databases {
+		e.EachValue(db, func(key []byte, _ engine.Value) {
+			if all.AddKey(key); db == prefix.DB && string(policykey.Prefix(key)) == string(prefix.Bytes) {
+				own.AddKey(key)
+			}
+		})
+	}
+	*e.Suffixes(), w.noted = all, nil
+	return &own
+}
+
+// describeUsage tells what a live counter or ban holds.
+func describeUsage(e *engine.Engine, key *engine.Key, suffix string) string {
+	policyName, name, shape, _ := policykey.Split([]byte(suffix))
+	if shape == nil {
+		ban, _ := e.PeekValue(*key)
+		return fmt.Sprintf("ban %s: until %s", quoteOdd(policyName), describeTime(ban.ExpiryMillis))
+	}
+	counter := "usage " + quoteOdd(policyName) + " " + quoteOdd(name) + " " + quoteOdd(shape)
+	if limit, ok := policy.LimitOfShape(string(shape)); ok {
+		if standing, _, err := e.Standing(key, &limit); err == nil {
+			return fmt.Sprintf("%s: %d", counter, usedOf(standing))
+		}
+	}
+	return counter + ": unreadable"
+}

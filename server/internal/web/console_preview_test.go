@@ -1,0 +1,69 @@
+package web
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/policy"
+)
+
+func TestPreviewNamesTheLimitsThatStartAnew(t *testing.T) {
+	set, err := policy.Parse("test", `api minute 100/1m
+api month 10000/month
+api:pro minute 1000/1m
+api:pro month unlimited/month
+api:daily month 500/day
+reports month 5/month:1
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := func(lines string) (all [][]string) {
+		for line := range strings.SplitSeq(lines, ";") {
+			if words := strings.Fields(line); len(words) > 0 {
+				all = append(all, append([]string{"CL." + words[0]}, words[1:]...))
+			}
+		}
+		return all
+	}
+	for _, row := range []struct{ before, callPlan, change, want string }{
+		{"", "", "ASSIGN PLAN pro", "api minute"},
+		{"", "pro", "ASSIGN PLAN pro", ""},
+		{"ASSIGN PLAN daily", "", "UNASSIGN PLAN", "api month"},
+		{"ASSIGN PLAN pro EXAT 9", "", "ASSIGN PLAN daily", ""},
+		{"ASSIGN PLAN pro EXAT 9", "", "ASSIGN PLAN daily; ASSIGN PLAN daily EXAT 1", "api minute, api month"},
+		{"ASSIGN PLAN pro EXAT 9; ASSIGN PLAN pro", "", "ASSIGN PLAN pro EXAT 1", ""},
+		{"ASSIGN LIMIT api minute 5/1m", "", "ASSIGN PLAN pro", ""},
+		{"", "", "ASSIGN CYCLE 15", "api month"},
+		{"", "", "ASSIGN CYCLE 1", ""},
+		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Europe/Berlin", "api month"},
+		{"ASSIGN CYCLE 15", "", "UNASSIGN CYCLE", "api month"},
+		{"ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", "api month"},
+		{"ASSIGN CYCLE 15; ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", ""},
+		{"ASSIGN LIMIT api month 9/month", "", "ASSIGN CYCLE 15", "api month"},
+		{"", "", "ASSIGN LIMIT api minute 200/min EXAT 9", "api minute"},
+		{"", "", "ASSIGN LIMIT api minute 1000/1M EXAT 9", `the M in "1M" means minutes: write m for minutes, or month for a month`},
+		{"", "", "ASSIGN CYCLE 32", "invalid billing day: want a day from 1 to 31 and perhaps a time zone, as in 15 or 15@Europe/Berlin"},
+		{"", "", "ASSIGN", errPreview.Error()},
+		{"", "", "ASSIGN LIMIT api", errPreview.Error()},
+		{"", "", "RESET PLAN pro", errPreview.Error()},
+	} {
+		var before policy.Assignments
+		for _, words := range commands(row.before) {
+			if before, err = new(previewAnswer).apply(before, words); err != nil {
+				t.Fatal(err)
+			}
+		}
+		answer, err := previewChange(set, before, previewRequest{CallPlan: row.callPlan, Commands: commands(row.change)})
+		var names []string
+		for _, each := range answer.Anew {
+			names = append(names, each.Name)
+		}
+		if err != nil {
+			names = []string{err.Error()}
+		}
+		if got := strings.Join(names, ", "); got != row.want {
+			t.Errorf("%+v: %s", row, got)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package web
+
+import (
+	"slices"
+
+	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/slot"
+)
+
+// This file gets the usage of a list's customers, for a page of the list or for its download.
+
+const (
+	// maxRows and maxRowLimits bound one request. The second counts the limits of all rows, since each
+	// reply of CL.USAGE has those of the whole policy file.
+	maxRows      = 1000
+	maxRowLimits = 10_000
+)
+
+// A rowsRequest has identities as quoteKey writes them.
+type rowsRequest struct {
+	sessionOptions
+	IDs []string
+}
+
+// A rowsAnswer has a row for each of the first identities, and for at least one. The page asks again for
+// the others.
+type rowsAnswer struct {
+	Rows []customerRow `json:"rows"`
+}
+
+// A customerRow is a short form of a reply of CL.USAGE.
+type customerRow struct {
+	Cell     string     `json:"cell"`              // the identity, as spreadsheetText writes it
+	Problem  string     `json:"problem,omitempty"` // why the other fields are missing
+	Plan     string     `json:"plan,omitempty"`
+	PlanCell string     `json:"plan_cell,omitempty"`
+	Cycle    string     `json:"cycle,omitempty"`
+	States   []string   `json:"states,omitempty"` // blocked, exempt, overridden, topped up and banned
+	Limits   []rowLimit `json:"limits,omitempty"`
+}
+
+type rowLimit struct {
+	Name  string `json:"name"` // with its policy
+	Used  any    `json:"used"`
+	Limit any    `json:"limit"` // -1: unlimited
+}
+
+func (p *Port) describeRows(s *consoleSession, r rowsRequest) (answer rowsAnswer, err error) {
+	ids := r.IDs[:min(len(r.IDs), maxRows)]
+	for i := range ids {
+		if ids[i], err = unquoteKey(ids[i]); err != nil {
+			return answer, err
+		}
+	}
+	// How large a reply is shows only when it has come, so the pipelines begin short.
+	for size, limits := 1, 0; len(ids) > 0 && limits < maxRowLimits; size *= 2 {
+		batch := ids[:min(size, len(ids))]
+		for i, usage := range p.usageOf(s, batch) {
+			row := rowOf(batch[i], usage)
+			answer.Rows, limits = append(answer.Rows, row), limits+len(row.Limits)
+		}
+		ids = ids[len(batch):]
+	}
+	return answer, nil
+}
+
+// usageOf runs CL.USAGE for identities, in one pipeline for each node.
+func (p *Port) usageOf(s *consoleSession, ids []string) []result {
+	view, byNode := p.View(), map[*cluster.Node][]int{}
+	for i, id := range ids {
+		var owner *cluster.Node
+		if view != nil {
+			owner = view.Owner(slot.Of([]byte(id)))
+		}
+		byNode[owner] = append(byNode[owner], i)
+	}
+	results := make([]result, len(ids))
+	for node, indexes := range byNode {
+		commands := make([][]string, len(indexes))
+		for j, i := range indexes {
+			commands[j] = []string{"CL.USAGE", ids[i]}
+		}
+		for j, r := range p.doAt(s, node, commands...) {
+			if r.err != nil {
+				r.reply, r.err = p.follow(s, commands[j], explainAt(node, r.err))
+			}
+			results[indexes[j]] = r
+		}
+	}
+	return results
+}
+
+func rowOf(id string, r result) customerRow {
+	row := customerRow{Cell: spreadsheetText(id)}
+	if r.err != nil {
+		row.Problem = r.err.Error()
+		return row
+	}
+	usage := toObject(r.reply)
+	if row.Plan, row.Cycle = textOf(usage, "plan"), textOf(usage, "cycle"); row.Plan != "" {
+		row.PlanCell = spreadsheetText(row.Plan)
+	}
+	add := func(state string, applies bool) {
+		if applies && !slices.Contains(row.States, state) {
+			row.States = append(row.States, state)
+		}
+	}
+	add("blocked", usage["blocked"] == int64(1))
+	add("exempt", usage["exempt"] == int64(1))
+	for _, assignment := range toObjects(usage, "assignments") {
+		add("overridden", assignment["kind"] == "limit")
+		add("topped up", assignment["kind"] == "extra")
+	}
+	for _, policy := range toObjects(usage, "policies") {
+		add("banned", policy["ban_ends_in_ms"] != nil)
+		for _, limit := range toObjects(policy, "limits") {
+			row.Limits = append(row.Limits, rowLimit{textOf(policy, "policy") + " " + textOf(limit, "name"), limit["used"], limit["limit"]})
+		}
+	}
+	return row
+}

@@ -1,0 +1,121 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// This file decides with which rights a browser's request runs.
+
+const (
+	// wrongPasswordPause slows down whoever tries passwords.
+	wrongPasswordPause = time.Second
+	// maxConsoleCommands is how many sessions run at a time. One outlives a connection that is closed
+	// to make room, so maxWebConns bounds neither them nor the rate of password guesses.
+	maxConsoleCommands = 16
+)
+
+var (
+	errConsoleNeedsPassword = errors.New("a password is needed, as the console was not opened by an IP address or as localhost")
+	errProxyNeedsPassword   = errors.New("a password is needed, as the console was opened through a proxy")
+	errConsoleBusy          = errors.New("too many console commands are running, try again")
+)
+
+// sessionOptions are the fields that all requests of the page have.
+type sessionOptions struct {
+	User, Password string // no password: as a client that does not authenticate
+	DB             int
+}
+
+func (o sessionOptions) options() sessionOptions { return o }
+func (sessionOptions) check() error              { return nil }
+
+// A consoleSession is the connection on which one request of a browser runs.
+type consoleSession struct {
+	client         *consoleClient
+	others         map[string]nodeClient // by the node's ID
+	browser        net.Addr
+	user, password string
+	verified       bool // the user has a password, and it is this one
+}
+
+func (s *consoleSession) close() {
+	s.client.Close()
+	for _, other := range s.others {
+		if other.client != nil {
+			other.client.Close()
+		}
+	}
+}
+
+// inSession signs in for a request, and calls use unless that fails.
+func (p *Port) inSession(r *http.Request, o sessionOptions, use func(*consoleSession) error) (err error) {
+	s := &consoleSession{user: cmp.Or(o.User, "default"), password: o.Password, others: map[string]nodeClient{}}
+	if s.browser, err = net.ResolveTCPAddr("tcp", r.RemoteAddr); err != nil {
+		return err
+	}
+	var needsPassword error
+	if isProxied(r) {
+		s.browser, needsPassword = proxyAddress{s.browser}, errProxyNeedsPassword
+	} else if !namesNumber(r.Host) {
+		needsPassword = errConsoleNeedsPassword
+	}
+	if needsPassword != nil && s.password == "" {
+		return needsPassword
+	}
+	select {
+	case p.sessions <- struct{}{}:
+		defer func() { <-p.sessions }()
+	default:
+		return errConsoleBusy
+	}
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr) // net/http always sets it
+	if s.client, err = p.connect(s.browser, local); err != nil {
+		return err
+	}
+	defer s.close()
+	if s.password != "" {
+		if err := p.signIn(s); err != nil {
+			return err
+		}
+	}
+	if needsPassword != nil && !s.verified {
+		return fmt.Errorf("%w, and this user has none", needsPassword)
+	}
+	if o.DB != 0 { // so that a user of database 0 needs no right to SELECT
+		if _, err := s.client.do("SELECT", strconv.Itoa(o.DB)); err != nil {
+			return err
+		}
+	}
+	return use(s)
+}
+
+// namesNumber reports whether a browser has reached the server by an IP address or as localhost. A page of any other site can give its own
+// name this server's address, and would then count as the console (DNS rebinding).
+func namesNumber(host string) bool {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
+}
+
+// signIn authenticates the session's client. AUTH accepts any password for a nopass user, which
+// leaves the session unverified.
+func (p *Port) signIn(s *consoleSession) error {
+	hasPassword := func() bool {
+		user := p.ACL.User(s.user)
+		return user != nil && !user.HasNoPassword()
+	}
+	hadPassword := hasPassword() // asked before and after, since the user may be changed meanwhile
+	if err := s.client.authenticate(s.user, s.password); err != nil {
+		return err
+	}
+	s.verified = hadPassword && hasPassword()
+	return nil
+}
