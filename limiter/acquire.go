@@ -61,6 +61,8 @@ func (l *Limiter) Acquire(ctx context.Context, limits ...Limit) (*Permit, Decisi
 // concurrencyFault returns what is wrong with a Concurrency limit in particular, or "".
 func (lim *Limit) concurrencyFault() string {
 	switch {
+	case lim.Unlimited:
+		return "a Concurrency limit cannot be Unlimited"
 	case lim.Count < 1 || lim.Count > limitstate.MaxPermits:
 		return "the Count of a Concurrency limit must be from 1 to 1000"
 	case lim.Period != 0:
@@ -106,7 +108,7 @@ func (r *request) askPermits(ctx context.Context) (cancelled bool) {
 	for n, i := range indexes {
 		it := &r.items[i]
 		calls[n] = r.remote.command("CL.ACQUIRE")
-		calls[n].Args = append(calls[n].Args, string(it.key), strconv.FormatInt(it.rule.capacity(), 10),
+		calls[n].Args = append(calls[n].Args, string(it.key), strconv.FormatInt(it.rule.Capacity(), 10),
 			strconv.FormatInt(r.Limits[i].TTL.Milliseconds(), 10), r.permit.id)
 		r.startCall(calls[n])
 	}
@@ -135,7 +137,7 @@ func (r *request) receivePermit(ctx context.Context, i int, call *store.Call) er
 		return err
 	}
 	refused := integers[0] != 0
-	s.setPlaces(SourceStore, refused, r.items[i].rule.capacity(), integers[2])
+	s.setPlaces(SourceStore, refused, r.items[i].rule.Capacity(), integers[2])
 	if !refused {
 		r.permit.count(s.Name, key, unlimited)
 		r.permit.keep(s.Name, key, s.TTL, r.start)
@@ -163,7 +165,7 @@ func (r *request) failPermit(i int, err error) {
 
 func (r *request) acquireLocally(i int) {
 	s := &r.Limits[i]
-	capacity := s.localRule(r.config.LocalShare).capacity()
+	capacity := s.localRule(r.config.LocalShare).Capacity()
 	held, ok := r.permit.count(s.Name, string(r.items[i].wholeKey), capacity)
 	s.setPlaces(SourceLocal, !ok, capacity, held)
 	r.consider(i)

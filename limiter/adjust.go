@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
-	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 )
 
 // Settle corrects an estimate once the real cost is known. For the limits of d that have this name,
@@ -20,13 +19,13 @@ import (
 // A Log gives back its latest tokens. If those are of calls made since d, these stop counting when d
 // would have, which is early by at most the time between d and the refund.
 //
-// For a Decision of Check, name is that of a policy, and all of its limits are corrected alike. The one
-// whose tokens count longest says whether a refund is too late, so a shorter window that has ended
-// since the call gets the refund in its present period.
+// For a Decision of Check, name is that of a policy, and all of its limits are corrected. A charge counts
+// from now, and a refund has the age of the call, as in [Limiter.ChargeAgo].
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
-// for a call that was refused. If the failure mode allowed the call, the store is charged the whole
-// cost when it is back, and a local decision is also corrected locally.
+// for a call that was refused: if the store runs such a call late, a cost above 1 is refunded anyway. If the failure mode allowed the call, the store is charged the whole
+// cost when it is back, and a local decision is also corrected locally. If that call timed out after
+// it was sent, its late reply says whether the store has taken the estimate, which is never charged twice.
 //
 // The correction is made even if ctx has ended, so a client cannot avoid it by disconnecting. It
 // gives the store [Config.Timeout]. Do not repeat it after an error: a correction that has not reached
@@ -52,7 +51,7 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency && s.Policy == "" {
 			found = true
-			if d.Allowed && (s.Source.Counted() || s.Source == SourceFailOpen) {
+			if d.Allowed && (s.Source.Counted() || s.Source == SourceFailOpen || s.Unlimited && s.Algorithm != GCRA) {
 				errs = append(errs, l.settle(s, cost, deadline))
 			}
 		}
@@ -73,9 +72,9 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		// could not bring back.
 		cost = min(cost, limitstate.MaxLogCount)
 	}
-	c := charge{name: s.Name, rule: rule}
+	c := charge{Name: s.Name, Rule: rule}
 	if l.remote != nil {
-		c.key = string(appendKey(nil, l.config.Prefix, &s.Limit, s.part))
+		c.Key = string(appendKey(nil, l.config.Prefix, &s.Limit, s.part))
 		if s.Source == SourceLocal || s.Source == SourceFailOpen {
 			l.owe(s, c, cost)
 		}
@@ -85,7 +84,7 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 	}
 	// A call that has paid nothing so far belongs to the window of this charge.
 	first, asked := s.charged == 0, l.now()
-	tokens := min(cost-s.charged, rule.maxDebit())
+	tokens := min(cost-s.charged, rule.MaxDebit())
 	if s.charged += tokens; tokens == 0 {
 		return nil
 	}
@@ -95,8 +94,8 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		}
 		return l.debitLocal(s, tokens)
 	}
-	c.tokens = tokens
-	answer, err := l.correct(c, s.windowEnd, deadline)
+	c.Tokens = tokens
+	answer, err := l.charges.correct(c, s.windowEnd, deadline)
 	if answer != (reply{}) {
 		l.remember(l.hash(appendKey(nil, l.config.Prefix, &s.Limit, whole)), &s.Limit, rule, answer, 0, asked)
 		if first {
@@ -111,19 +110,18 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 
 // owe has the backlog settle a call that the store has not decided.
 func (l *Limiter) owe(s *Status, c charge, cost int64) {
-	if s.unanswered {
-		cost = max(cost-s.Cost, 0)
-	}
-	if c.tokens = cost - s.owed; c.tokens == 0 {
-		return
-	}
-	if s.owed == 0 && s.Source == SourceFailOpen {
+	if s.Source == SourceFailOpen && s.debt.late != nil {
+		s.windowEnd = l.localWindowEnd(s, s.debt.late.asked)
+	} else if s.Source == SourceFailOpen && s.debt.cost == 0 {
 		s.windowEnd = l.localWindowEnd(s, l.now())
 	}
-	if s.owed = cost; c.tokens < 0 && c.rule.window {
-		c.sendBy = s.windowEnd
-	}
-	l.keep(c)
+	windowEnd := s.windowEnd
+	l.charges.owe(&s.debt, s.Cost, cost, func(tokens int64) charge {
+		if c.Tokens = tokens; tokens < 0 && c.Rule.Window {
+			c.SendBy = windowEnd
+		}
+		return c
+	})
 }
 
 func (l *Limiter) debitLocal(s *Status, tokens int64) error {
@@ -132,9 +130,9 @@ func (l *Limiter) debitLocal(s *Status, tokens int64) error {
 		refundBy = l.unixNanos(s.windowEnd)
 	}
 	key, rule := appendKey(nil, l.prefixOf(s), &s.Limit, whole), s.localRule(l.config.LocalShare)
-	tokens = min(tokens, rule.maxDebit())
+	tokens = min(tokens, rule.MaxDebit())
 	l.resume(key, &s.Limit)
-	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.inMilliseconds(), tokens, refundBy); err != nil {
+	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.InMilliseconds(), tokens, refundBy); err != nil {
 		return fmt.Errorf("limiter: %w", err)
 	}
 	return nil
@@ -151,55 +149,5 @@ func (l *Limiter) refunded(hash uint64, rule rule) {
 // giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits
 // nobody; the breaker or the log reports the cause.
 func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.Duration) {
-	_, _ = l.correct(charge{key: string(key), rule: rule, tokens: -tokens}, windowEnd, l.now()+l.longTimeout())
-}
-
-// Reset forgets what the limits have counted, in the store and in this Limiter, so that they are
-// full again. Other Limiters may go on refusing from their deny caches for up to a second. A
-// Concurrency limit cannot be reset: its places are freed by Release, or expire.
-//
-// It waits for the store until ctx ends, and at most [Config.ConnectTimeout] or [Config.Timeout],
-// whichever is longer.
-func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
-	var wholeKeys, keys [][]byte
-	for _, lim := range limits {
-		lim.setDefaults()
-		if err := lim.validate(); err != nil {
-			return err
-		}
-		if lim.Algorithm == Concurrency {
-			return errNeedsAcquire(lim.Name)
-		}
-		key := appendKey(nil, l.config.Prefix, &lim, whole)
-		wholeKeys = append(wholeKeys, key)
-		if lim.Split <= 1 {
-			keys = append(keys, key)
-			continue
-		}
-		for part := range lim.Split {
-			keys = append(keys, appendKey(nil, l.config.Prefix, &lim, part))
-		}
-	}
-	if l.closed.Load() {
-		return ErrClosed
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	for _, key := range wholeKeys {
-		if l.answers != nil {
-			l.answers.Take(l.hash(key), func(lastanswer.Answer) {})
-		}
-		l.local.Delete(key)
-	}
-	if l.remote == nil {
-		return nil
-	}
-	l.backlog.forget(keys)
-	err := l.remote.delete(ctx, keys, l.now()+l.longTimeout())
-	for _, key := range keys {
-		l.forgetRefusal(l.hash(key))
-		l.leases.Discard(l.hash(key))
-	}
-	return err
+	_, _ = l.charges.correct(charge{Key: string(key), Rule: rule, Tokens: -tokens}, windowEnd, l.now()+l.longTimeout())
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
+	"github.com/cellserver/cellserver/internal/keyrule"
 )
 
 // A CalendarPeriod is a period that begins at midnight in a time zone, and whose length the
@@ -48,18 +49,6 @@ func (lim *Limit) shortestPeriod() time.Duration {
 	return lim.Period
 }
 
-// appendCalendar appends a period's name, its first day unless that is the 1st, and its zone unless
-// that is UTC.
-func appendCalendar(b []byte, period string, firstDay int, zone *time.Location) []byte {
-	if b = append(b, period...); firstDay > 1 {
-		b = strconv.AppendInt(append(b, ':'), int64(firstDay), 10)
-	}
-	if name := zone.String(); name != "UTC" { // a nil zone has that name too
-		b = append(append(b, '@'), name...)
-	}
-	return b
-}
-
 // calendar returns the limit's calendar as a server reads it from a command, or nil if the limit
 // has none or a server does not know the zone's name.
 func (lim *Limit) calendar() *gcra.Calendar {
@@ -67,7 +56,7 @@ func (lim *Limit) calendar() *gcra.Calendar {
 		return nil
 	}
 	var word [64]byte
-	c, _ := calendar.Parse(appendCalendar(word[:0], lim.Calendar.String(), lim.FirstDay, lim.Zone))
+	c, _ := calendar.Parse(keyrule.AppendCalendar(word[:0], lim.Calendar.String(), lim.FirstDay, lim.Zone))
 	return c
 }
 

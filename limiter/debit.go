@@ -3,7 +3,7 @@ package limiter
 import (
 	"context"
 	"fmt"
-	"math"
+	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -34,13 +34,16 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 	if r.Err = r.prepare(context.WithoutCancel(ctx), limits); r.Err != nil {
 		return r.Decision
 	}
+	for i := range r.Limits {
+		r.refuseIfZero(i)
+	}
 	if l.remote == nil {
 		r.decideAllLocally()
 	} else {
 		r.transferInStore(sign)
 	}
 	for _, i := range r.inLocal {
-		r.transferLocally(i, sign)
+		r.transferLocally(i, sign, 0)
 	}
 	r.conclude()
 	return r.Decision
@@ -50,12 +53,18 @@ func (r *request) transferInStore(sign int64) {
 	charges, calls := make([]charge, len(r.items)), make([]*store.Call, len(r.items))
 	for i := range r.items {
 		s, it := &r.Limits[i], &r.items[i]
-		charges[i] = charge{name: s.Name, key: string(it.key), rule: it.rule, tokens: sign * min(s.Cost, it.rule.maxDebit())}
-		it.group, calls[i] = i, r.startCharge(charges[i])
+		if s.isZero() {
+			continue
+		}
+		charges[i] = charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: sign * min(s.Cost, it.rule.MaxDebit())}
+		it.group, calls[i] = i, r.charges.start(charges[i])
 	}
 	for i, call := range calls {
+		if call == nil {
+			continue
+		}
 		s, it := &r.Limits[i], &r.items[i]
-		answer, err := r.finishCharge(charges[i], call, r.start+r.config.Timeout)
+		answer, err := r.charges.finish(charges[i], call, r.start+r.config.Timeout)
 		if err != nil {
 			r.fail(i, err)
 			continue
@@ -68,14 +77,14 @@ func (r *request) transferInStore(sign int64) {
 	}
 }
 
-func (r *request) transferLocally(i int, sign int64) {
+func (r *request) transferLocally(i int, sign int64, age time.Duration) {
 	s := &r.Limits[i]
 	share := s.Limit
 	share.Cost = 0 // the share need not grow to fit a cost that may overdraw it
 	r.resume(r.items[i].wholeKey, &share)
 	rule := share.localRule(r.config.LocalShare)
-	tokens := sign * min(s.Cost, rule.maxDebit())
-	g, err := r.local.Debit(r.unixNanos(r.now()), r.items[i].wholeKey, rule.inMilliseconds(), tokens, math.MaxInt64)
+	tokens := sign * min(s.Cost, rule.MaxDebit())
+	g, err := r.local.DebitLate(r.unixNanos(r.now()), r.items[i].wholeKey, rule.InMilliseconds(), tokens, int64(age))
 	if err != nil { // as in askLocal
 		r.Err, s.Source = fmt.Errorf("limiter: %w", err), SourceFailClosed
 	} else {

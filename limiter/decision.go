@@ -25,7 +25,7 @@ type Decision struct {
 
 	// Decisive is the index in Limits of the limit to report to the caller: the refusing limit
 	// with the longest wait or, if none refuses, the one with the smallest share of its tokens
-	// left. It is -1 if the call had no limits.
+	// left. It is -1 if the call had no limits, or only Unlimited ones.
 	Decisive int
 
 	// Source says what decided. For a refusal it is the source of the decisive limit. For an
@@ -47,12 +47,13 @@ func (d Decision) OverLimit() bool {
 
 // A Status is the state of one limit after a call.
 type Status struct {
-	// Limit is the limit as it was passed, with Burst, Cost and TTL set to their defaults.
+	// Limit is the limit as it was passed, with Burst, Cost and TTL set to their defaults. An Unlimited
+	// one has the largest Count that can be counted.
 	Limit
 
 	// Policy is the name of the policy that the limit belongs to, in lower case, and Rule the text of
 	// its rule on the server, such as "100/1m burst 20". Both are empty for a call without policies. A
-	// Fallback limit has no Rule. A Status that stands for a whole policy has no Count either.
+	// Fallback limit has no Rule. A Status that stands for a whole policy has no period either.
 	Policy, Rule string
 
 	// Source says what decided on this limit. The fields below are zero unless Source.Counted.
@@ -79,17 +80,15 @@ type Status struct {
 	charged   int64         // tokens that the call has taken, including corrections
 	windowEnd time.Duration // on the Limiter's clock; the charged window lasts at least until then
 
-	// These are for a call that the store has not decided.
-	unanswered bool  // it may have charged Cost all the same
-	owed       int64 // tokens that Settle has given to the backlog
+	debt debt // of a call that the store has not decided
 }
 
 // A Source is what made a decision.
 type Source uint8
 
 const (
-	// SourceNone means that the limit was not checked: the call was invalid or cancelled, or another
-	// limit had already refused it.
+	// SourceNone means that the limit was not checked: it is Unlimited, the call was invalid or
+	// cancelled, or another limit had already refused it.
 	SourceNone Source = iota
 
 	// SourceStore is the server.
@@ -101,7 +100,7 @@ const (
 	// SourceLease is a batch of tokens that the Limiter took from the store in advance.
 	SourceLease
 
-	// SourceLocal is this process's own count: the Limiter has no URL, or FailLocal applied.
+	// SourceLocal is this process: the Limiter has no URL, FailLocal applied, or the Count is 0.
 	SourceLocal
 
 	// SourceFailOpen and SourceFailClosed mean that the store failed and that mode applied.
@@ -122,9 +121,12 @@ func (s Source) String() string {
 // Counted reports whether the source counts tokens, so that a Status from it has figures.
 func (s Source) Counted() bool { return s >= SourceStore && s <= SourceLocal }
 
-// consider makes limit i the decisive one if it outranks the present one.
+// consider makes limit i the decisive one if it outranks the present one. An Unlimited one never
+// does, and loses what a charge or a failure mode has said of it.
 func (d *Decision) consider(i int) {
-	if d.Decisive < 0 || d.Limits[i].outranks(&d.Limits[d.Decisive]) {
+	if s := &d.Limits[i]; s.Unlimited {
+		s.Source, s.Exceeded, s.Remaining, s.RetryAfter, s.ResetAfter = SourceNone, false, 0, 0, 0
+	} else if d.Decisive < 0 || s.outranks(&d.Limits[d.Decisive]) {
 		d.Decisive = i
 	}
 }

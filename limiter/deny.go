@@ -11,7 +11,7 @@ import (
 // needs. So a refusal also covers calls of lower priority, and is not lost to one of higher.
 
 func (l *Limiter) hashWithoutReserve(r rule) uint64 {
-	r.reserve = 0
+	r.Reserve = 0
 	return maphash.Comparable(l.seed, r)
 }
 
@@ -25,16 +25,16 @@ func (r *request) askDenyCache() {
 		if !r.denied.Has(it.hash) {
 			continue
 		}
-		need := min(s.Cost, maxTokens+1) + it.rule.reserve
+		need := min(s.Cost, maxTokens+1) + it.rule.Reserve
 		refusal, ok := r.denied.Get(it.hash, r.hashWithoutReserve(it.rule), need, r.start)
-		if !ok || it.rule.uneven() && need != refusal.Need && s.Cost <= it.rule.capacity() {
+		if !ok || it.rule.Uneven() && need != refusal.Need && s.Cost <= it.rule.Capacity() {
 			continue // only the store knows the wait for more tokens
 		}
 		s.Source, s.Exceeded = SourceCache, true
-		s.setRemaining(refusal.Available - it.rule.reserve)
+		s.setRemaining(refusal.Available - it.rule.Reserve)
 		s.ResetAfter = roundUp(refusal.ResetAt - r.start)
-		if s.Cost <= it.rule.capacity() {
-			s.RetryAfter = roundUp(refusal.RetryAt - r.start + it.rule.timeFor(need-refusal.Need))
+		if s.Cost <= it.rule.Capacity() {
+			s.RetryAfter = roundUp(refusal.RetryAt - r.start + it.rule.TimeFor(need-refusal.Need))
 		}
 		r.consider(i)
 	}
@@ -48,11 +48,11 @@ func (r *request) rememberRefusal(i int, answer reply) {
 	it, now := &r.items[i], r.now()
 	available := answer.remaining
 	if available > 0 { // at 0, some of the reserve may be gone too
-		available += it.rule.reserve
+		available += it.rule.Reserve
 	}
 	r.denied.Put(it.hash, denycache.Refusal{
 		Rule:      r.hashWithoutReserve(it.rule),
-		Need:      r.Limits[i].Cost + it.rule.reserve,
+		Need:      r.Limits[i].Cost + it.rule.Reserve,
 		Available: available,
 		Asked:     r.start,
 		Until:     r.start + answer.retryAfter - answer.unit,

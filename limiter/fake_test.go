@@ -108,7 +108,7 @@ func (f *fakeStore) received() (commands []string) {
 func (f *fakeStore) used(lim Limit) (tokens int64) {
 	lim.setDefaults()
 	lim.Headroom = 0
-	limit := lim.storeRule(whole).inMilliseconds()
+	limit := lim.storeRule(whole).InMilliseconds()
 	f.set(func() {
 		f.engine.Advance(time.Now().UnixNano())
 		key := f.key(string(appendKey(nil, "rl:", &lim, whole)))
@@ -207,7 +207,7 @@ func (f *fakeStore) answer(addr string, args []string, asking bool) string {
 	f.commands = append(f.commands, strings.Join(args, " "))
 	if f.intercept != nil {
 		if reply := f.intercept(addr, args); reply != "" {
-			return reply + "\r\n"
+			return strings.TrimSuffix(reply, "\r\n") + "\r\n"
 		}
 	}
 	if f.masters != nil && !asking {

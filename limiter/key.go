@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/keyrule"
 )
 
 // Stored keys outlive the program that wrote them, and instances of different versions share them,
@@ -52,7 +53,7 @@ func appendKey(b []byte, prefix string, lim *Limit, part int) []byte {
 		b = append(b, algorithmLetters[lim.Algorithm])
 	}
 	if b = append(b, '/'); lim.Calendar != 0 {
-		b = appendCalendar(b, lim.Calendar.String(), lim.FirstDay, lim.Zone)
+		b = keyrule.AppendCalendar(b, lim.Calendar.String(), lim.FirstDay, lim.Zone)
 	} else {
 		b = appendPeriod(b, lim.Period)
 	}

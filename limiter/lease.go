@@ -20,7 +20,7 @@ func (l *Limiter) leaseID(hash uint64, r rule) lease.ID {
 func (r *request) askLeases(ctx context.Context) {
 	for i := range r.items {
 		s, it := &r.Limits[i], &r.items[i]
-		if !s.Lease || s.Free || s.Cost > it.rule.capacity()/leaseDivisor/2 || r.remote.basic(r.start) {
+		if !s.Lease || s.Free || s.Unlimited || s.Cost > it.rule.Capacity()/leaseDivisor/2 || r.remote.basic(r.start) {
 			continue
 		}
 		id := r.leaseID(it.hash, it.rule)
@@ -53,9 +53,9 @@ func (r *request) askLeases(ctx context.Context) {
 // bucket returns a lease's way to a key in the store.
 func (l *Limiter) bucket(lim Limit, key []byte, wholeHash uint64, rule rule) lease.Bucket {
 	return lease.Bucket{
-		MaxTokens: rule.capacity() / leaseDivisor,
-		Interval:  rule.timeFor(1),
-		Uneven:    rule.uneven(),
+		MaxTokens: rule.Capacity() / leaseDivisor,
+		Interval:  rule.TimeFor(1),
+		Uneven:    rule.Uneven(),
 		Take: func(tokens int64) (lease.Reply, error) {
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
@@ -76,7 +76,7 @@ func (l *Limiter) bucket(lim Limit, key []byte, wholeHash uint64, rule rule) lea
 				ResetAt:   now + answer.resetAfter,
 				WindowEnd: lease.Never,
 			}
-			if rule.window {
+			if rule.Window {
 				taken.WindowEnd = answer.windowEnd(rule, asked)
 			}
 			return taken, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -53,6 +54,15 @@ type Limit struct {
 	// Use it before a cost that [Limiter.Settle] or [Limiter.Debit] charges afterwards. Cost must
 	// be 0. cellserver 0.2.0 allows such a call even on an overdrawn Window.
 	Free bool
+
+	// MayBeZero says that a Count of 0 is meant, and not forgotten. Such a limit refuses every call
+	// without a RetryAfter, and counts nothing.
+	MayBeZero bool
+
+	// Unlimited takes the place of Count and Burst. The limit refuses no call, whatever its OnFailure,
+	// and is in no header. Except with GCRA, an allowed call is then charged to it as by
+	// [Limiter.Debit], so that a limit which replaces it finds the usage.
+	Unlimited bool
 
 	// Algorithm defaults to GCRA.
 	Algorithm Algorithm
@@ -131,8 +141,8 @@ const (
 var ErrInvalidLimit = errors.New("limiter: invalid limit")
 
 const (
-	maxTokens   = 1_000_000_000_000_000 // still fits an int64 when scaled from ms to seconds
-	maxRefill   = 100 * 365 * 24 * time.Hour
+	maxTokens   = keyrule.MaxTokens
+	maxRefill   = keyrule.MaxRefill
 	maxHeadroom = 0.99 // a window reads usage above 1,000 times its count as another period's
 	maxSplit    = 64
 )
@@ -153,6 +163,9 @@ func Validate(limits ...Limit) error {
 }
 
 func (lim *Limit) setDefaults() {
+	if lim.Unlimited && lim.Count == 0 {
+		lim.Count = lim.maxCount()
+	}
 	if lim.Burst == 0 {
 		lim.Burst = lim.Count
 	}
@@ -192,9 +205,13 @@ func (lim *Limit) fault() string {
 		return "only a Concurrency limit has a TTL"
 	case lim.OnFailure > FailClosed:
 		return "unknown OnFailure"
-	case lim.Count < 1 || lim.Count > maxTokens:
+	case lim.Unlimited && (lim.Count != lim.maxCount() || lim.Burst != lim.Count):
+		return "an Unlimited limit has no Count or Burst"
+	case lim.isZero() && lim.Burst != 0:
+		return "a Count of 0 has no Burst"
+	case !lim.isZero() && (lim.Count < 1 || lim.Count > maxTokens):
 		return "Count must be from 1 to 10^15"
-	case lim.Burst < 1 || lim.Burst > maxTokens:
+	case !lim.isZero() && (lim.Burst < 1 || lim.Burst > maxTokens):
 		return "Burst must be from 1 to 10^15"
 	case lim.Cost < 0:
 		return "Cost is negative; Settle gives tokens back"
@@ -222,7 +239,7 @@ func (lim *Limit) fault() string {
 		return "Split must be from 0 to 64"
 	case lim.Split > 1 && lim.Verbatim:
 		return "a Verbatim Key cannot be Split"
-	case lim.Split > 1 && int64(lim.Split) > lim.Burst:
+	case lim.Split > 1 && int64(lim.Split) > lim.Burst && !lim.isZero():
 		return "Split is larger than Burst"
 	}
 	return ""

@@ -11,10 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/storeconn"
 	"github.com/cellserver/cellserver/limiter/internal/denycache"
 	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/local"
+	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -43,13 +45,14 @@ type Limiter struct {
 	requests sync.Pool // of *request
 	local    *local.Table
 	log      *logger
+	recounts recountWatch
 
-	backlog        backlog
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
 
 	// These are nil without a URL.
 	remote  *remote
+	charges *charger
 	denied  *denycache.Cache // also if disabled
 	leases  *lease.Table
 	answers *lastanswer.Table[lastanswer.Answer]
@@ -76,10 +79,10 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	if err != nil {
 		return nil, err
 	}
-	var target store.Target
+	var target storeconn.Target
 	if config.URL == "" {
 		config.LocalShare = 1 // nobody else has a share
-	} else if target, err = store.ParseURL(config.URL); err != nil {
+	} else if target, err = storeconn.ParseURL(config.URL); err != nil {
 		return nil, fmt.Errorf("limiter: URL: %w", err)
 	}
 	tableBytes := config.MaxLocalBytes
@@ -98,7 +101,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	l.permitObserver, _ = config.Observer.(PermitObserver)
 	if config.URL != "" {
 		l.answers = lastanswer.New[lastanswer.Answer](config.answerBytes())
-		l.policyMemory = sync.OnceValue(func() *policyMemory { return newPolicyMemory(config.policyBytes()) })
+		l.policyMemory = sync.OnceValue(func() *policyMemory { return policymemory.New[policyRules](config.policyBytes()) })
 		if !config.DisableDenyCache {
 			l.denied = new(denycache.Cache)
 		}
@@ -115,7 +118,8 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 			OnHealth:       l.healthChanged,
 			Dial:           dial,
 		})}
-		l.background.Go(func() { l.every(flushInterval, l.flush) })
+		l.charges = newCharger(l)
+		l.background.Go(func() { l.every(flushInterval, l.charges.flush) })
 	}
 	l.background.Go(func() { l.every(sweepInterval, func() { l.local.Sweep(l.unixNanos(l.now())) }) })
 	return l, nil
@@ -133,10 +137,11 @@ func (l *Limiter) Close() error {
 		l.background.Wait()
 		if l.remote != nil {
 			var closing sync.WaitGroup
-			closing.Go(l.closeBacklog)
-			l.leases.Close()
+			closing.Go(l.leases.Close)
+			answered := l.charges.close()
 			closing.Wait()
 			l.remote.client.Close()
+			<-answered
 		}
 		l.local.Clear()
 		l.log.close()

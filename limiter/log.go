@@ -98,6 +98,11 @@ func (l *logger) dropped(now time.Duration, name string, tokens int64, cause err
 	}
 }
 
+func (l *logger) recounted(name string) {
+	l.log(slog.LevelWarn, "limiter: two limits with different counts share a counter; "+
+		"unless a caller's count has changed, give each its own name", "limit", name)
+}
+
 func due(next *atomic.Int64, now time.Duration) bool {
 	at := next.Load()
 	return int64(now) >= at && next.CompareAndSwap(at, int64(now+repeatInterval))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
 
 // A Policy names a set of limits that the server keeps in its policy file, and says what a call costs
@@ -54,10 +55,14 @@ type policyCall struct {
 	last   policyAnswer
 
 	// These are for Settle.
-	exempt     bool
-	paid       int64         // tokens that the store has, or will get from the backlog
-	unanswered bool          // the store has not decided, but may have charged Cost
-	windowEnd  time.Duration // as in Status, of the limit whose tokens count longest
+	exempt bool
+	paid   int64         // tokens that the store has, or will get from the backlog
+	paidAt time.Duration // when the first of them were taken
+	debt   debt          // takes the place of paid if the store has not decided
+}
+
+func (p *policyCall) caller() policymemory.Caller {
+	return policymemory.Caller{ID: p.id, Policy: p.Name, Plan: p.Plan}
 }
 
 // argument returns the policy and plan as a command has them.
@@ -78,14 +83,15 @@ func (p *Policy) argument() string {
 //
 // If the store fails, Check goes on from its last reply to this Limiter for the identity and policy:
 // with the same block or exemption, or the same limits, each under the failure mode that the policy
-// file gives it. For an identity that it does not remember, it uses the limits that the store last
-// applied for this Plan to one without assignments. Failing that, [Policy.Fallback] decides.
+// file gives it. An identity without assignments gets the limits that the store last applied for this
+// Plan, so a change of Plan takes effect. If no limits are known, [Policy.Fallback] decides.
 func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Decision {
 	start := l.now()
 	r := l.newRequest(start, 0)
 	defer r.release()
 	if r.Err = r.preparePolicies(ctx, id, policies); r.Err == nil {
 		r.check(ctx)
+		r.refundLate()
 	}
 	l.observe(ctx, r.Decision, l.since(start))
 	return r.Decision
@@ -112,6 +118,7 @@ func (r *request) check(ctx context.Context) {
 		r.askLocal()
 	}
 	r.concludeWithoutStore()
+	r.countUnlimited()
 }
 
 // ValidatePolicies is [Validate] for the policies of one call. It cannot tell whether the store has
@@ -138,7 +145,7 @@ func (r *request) preparePolicies(ctx context.Context, id string, policies []Pol
 	}
 	for i := 0; i < len(r.policies) && r.remote != nil; i++ {
 		p := &r.policies[i]
-		if p.last = r.policyMemory().recall(p); p.failsClosed() {
+		if p.last = r.policyMemory().Recall(p.caller()); p.failsClosed() {
 			r.timeout = r.closedTimeout
 		}
 	}

@@ -3,14 +3,12 @@ package limiter
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
-
-	"github.com/cellserver/cellserver/gcra"
 )
 
-// unknownRule stands in for the rules of a policy that the store has not told. It has the backlog
-// keep a charge whole for a day.
-var unknownRule = rule{window: true, kind: gcra.Sliding, periodMs: (24 * time.Hour).Milliseconds()}
+// maxAge is older than any call. A larger age comes from a mistake such as a zero time.Time.
+const maxAge = 10 * 365 * 24 * time.Hour
 
 // Charge is [Limiter.Debit] for a policy: it takes tokens from each of its limits for the identity id,
 // even if that overdraws them or the identity is blocked. Negative tokens are given back, as by
@@ -18,23 +16,40 @@ var unknownRule = rule{window: true, kind: gcra.Sliding, periodMs: (24 * time.Ho
 //
 // The charge is made even if ctx has ended, and never twice, so do not repeat it after an error. While
 // the store is away it is counted in process as Check describes, and kept for as long as its tokens
-// would count in one of the policy's limits, or for a day if those are not known. The store then
-// charges all of the limits, the shorter ones too.
+// would count in one of the policy's limits, or for a day if those are not known. It is then sent with
+// its age, as by [Limiter.ChargeAgo].
 func (l *Limiter) Charge(ctx context.Context, id string, policy Policy, tokens int64) Decision {
+	return l.ChargeAgo(ctx, id, policy, tokens, 0)
+}
+
+// ChargeAgo is Charge for a call that was made age ago, from 0 to 10 years. Each limit takes the tokens
+// only as far as they would still count now. So a late charge reaches the month but not the minute, and a
+// refund for last month leaves this month alone.
+//
+// cellserver 0.4.0 takes no age. There all limits get the tokens, unless those are a refund and the
+// longest limit's window is known to have ended.
+func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, tokens int64, age time.Duration) Decision {
 	tokens = min(max(tokens, -maxTokens), maxTokens)
 	policy.Cost, policy.Free = max(tokens, -tokens), tokens == 0
 	r := l.newRequest(l.now(), 0)
 	defer r.release()
-	if r.Err = r.preparePolicies(context.WithoutCancel(ctx), id, []Policy{policy}); r.Err == nil {
-		r.charge(tokens)
+	switch r.Err = r.preparePolicies(context.WithoutCancel(ctx), id, []Policy{policy}); {
+	case r.Err != nil:
+	case age < 0 || age > maxAge:
+		r.Err = fmt.Errorf("%w: policy %q: the age must be from 0 to 10 years, not %v", ErrInvalidLimit, policy.Name, age)
+		r.reportOnly(&r.policies[0])
+		r.log.invalid(r.start, r.Err)
+	default:
+		r.charge(tokens, age)
 	}
 	r.policies = nil // there is nothing to settle
 	return r.Decision
 }
 
-func (r *request) charge(tokens int64) {
+func (r *request) charge(tokens int64, age time.Duration) {
 	if r.remote != nil {
-		if r.Err = r.chargeInStore(r.policies[0].charge(tokens), r.start+r.config.Timeout); r.Err == nil {
+		c := r.policies[0].charge(tokens, r.start-age, age > 0)
+		if r.Err = r.chargeInStore(c, r.start+r.config.Timeout); r.Err == nil {
 			return
 		}
 	}
@@ -42,7 +57,7 @@ func (r *request) charge(tokens int64) {
 		return
 	}
 	for _, i := range r.inLocal {
-		r.transferLocally(i, min(max(tokens, -1), 1))
+		r.transferLocally(i, min(max(tokens, -1), 1), age)
 	}
 	if !r.repeatBlock() {
 		r.concludeWithoutStore()
@@ -50,23 +65,17 @@ func (r *request) charge(tokens int64) {
 }
 
 func (r *request) chargeInStore(c charge, deadline time.Duration) error {
-	return policyError(r.awaitCharge(c, r.startCharge(c), deadline, r.readPolicyReply))
+	return policyError(r.charges.await(c, r.charges.start(c), deadline, r.readPolicyReply))
 }
 
-// charge returns a charge to the policy. One command charges all of its limits, so the one whose
-// tokens count longest says how long the charge is worth keeping.
-func (p *policyCall) charge(tokens int64) charge {
-	c := charge{name: p.Name, key: p.id, policy: p.argument(), rule: unknownRule, tokens: tokens}
-	if rules := p.last.rules; rules != nil && len(rules.limits) > 0 {
-		c.rule = rules.limits[rules.longest].rule
+// charge returns a charge to the policy for a call that was made at that instant.
+func (p *policyCall) charge(tokens int64, at time.Duration, late bool) charge {
+	c := charge{Name: p.Name, Key: p.id, Policy: p.argument(), Rules: unknownRules, Tokens: tokens, At: at, Late: late}
+	if rules := p.last.Rules; rules != nil && len(rules.counted) > 0 {
+		c.Rules = rules.counted
 	}
+	c.Rule = c.Rules[0]
 	return c
-}
-
-// chargeWindowEnd returns the end of the window that a charge to the policy goes to now, by this
-// process's clock. A policy whose longest limit is a bucket has none.
-func (l *Limiter) chargeWindowEnd(p *policyCall) time.Duration {
-	return time.Duration(p.charge(0).rule.windowEndAt(l.unixNanos(l.now())) - l.unixNanos(0))
 }
 
 // settlePolicy is Settle for a policy of a call that was allowed.
@@ -85,8 +94,8 @@ func (l *Limiter) settlePolicy(d Decision, p *policyCall, cost int64, deadline t
 			continue
 		}
 		tokens := cost - s.charged
-		unsent := s.Source == SourceStore && errs[0] != nil && tokens > 0 && s.OnFailure == FailLocal && p.last.rules != nil
-		if tokens != 0 && (s.Source == SourceLocal || unsent) {
+		unsent := s.Source == SourceStore && errs[0] != nil && tokens > 0 && s.OnFailure == FailLocal && p.last.Rules != nil
+		if tokens != 0 && (s.Source == SourceLocal || s.Unlimited || unsent) {
 			if s.charged == 0 {
 				s.windowEnd = l.localWindowEnd(s, l.now())
 			}
@@ -98,27 +107,30 @@ func (l *Limiter) settlePolicy(d Decision, p *policyCall, cost int64, deadline t
 }
 
 func (l *Limiter) settleInStore(d Decision, p *policyCall, cost int64, deadline time.Duration) error {
-	if p.unanswered { // a refund could give back what was never taken
-		cost = max(cost, p.Cost)
+	now := l.now()
+	if d.Source == SourceStore && p.paid == 0 || d.Source != SourceStore && p.debt.cost == 0 && p.debt.late == nil {
+		p.paidAt = now
 	}
-	if p.paid == 0 {
-		p.windowEnd = l.chargeWindowEnd(p)
+	// Further tokens count from now, since they were used after the call. A refund undoes earlier ones.
+	further, refund := p.charge(0, now, false), p.charge(0, p.paidAt, true)
+	chargeOf := func(tokens int64) charge {
+		if further.Tokens, refund.Tokens = tokens, tokens; tokens < 0 {
+			return refund
+		}
+		return further
 	}
-	c := p.charge(cost - p.paid)
-	if p.paid = cost; c.tokens < 0 && c.rule.window {
-		c.sendBy = p.windowEnd
-	}
-	switch {
-	case c.tokens == 0 || c.tokens < 0 && c.rule.window && l.now()+refundMargin >= c.sendBy:
+	if d.Source != SourceStore {
+		l.charges.owe(&p.debt, p.Cost, cost, chargeOf)
 		return nil
-	case d.Source != SourceStore:
-		l.keep(c)
+	}
+	c := chargeOf(cost - p.paid)
+	if p.paid = cost; c.Tokens == 0 {
 		return nil
 	}
 	// The reply goes to a request of its own, for an outage to go on from.
 	r := l.newRequest(l.now(), 0)
 	defer r.release()
 	r.policies = []policyCall{*p}
-	r.policies[0].last = l.policyMemory().recall(p)
+	r.policies[0].last = l.policyMemory().Recall(p.caller())
 	return r.chargeInStore(c, deadline)
 }

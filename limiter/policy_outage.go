@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
 
 // This file decides on policies without the store. It turns them into ordinary limits, whose failure
@@ -12,10 +14,10 @@ import (
 // failsClosed reports whether a failure of the store would refuse the call whatever it has used.
 func (p *policyCall) failsClosed() bool {
 	switch {
-	case p.last.rules != nil:
-		return slices.ContainsFunc(p.last.rules.limits, func(lim policyLimit) bool { return lim.OnFailure == FailClosed })
+	case p.last.Rules != nil:
+		return slices.ContainsFunc(p.last.Rules.limits, func(lim policyLimit) bool { return lim.OnFailure == FailClosed })
 	case len(p.Fallback) > 0:
-		return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.OnFailure == FailClosed })
+		return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.OnFailure == FailClosed && !lim.Unlimited })
 	}
 	return p.OnFailure != FailOpen
 }
@@ -24,12 +26,12 @@ func (p *policyCall) failsClosed() bool {
 func (r *request) repeatBlock() (blocked bool) {
 	longest := &r.policies[0]
 	for i := range r.policies {
-		if p := &r.policies[i]; p.last.blockedUntil > longest.last.blockedUntil {
+		if p := &r.policies[i]; p.last.BlockedUntil > longest.last.BlockedUntil {
 			longest = p
 		}
 	}
-	switch until, now := longest.last.blockedUntil, r.now(); {
-	case until == forever:
+	switch until, now := longest.last.BlockedUntil, r.now(); {
+	case until == policymemory.Forever:
 		r.block(longest, SourceLocal, 0)
 	case until > now:
 		r.block(longest, SourceLocal, roundUp(until-now))
@@ -47,9 +49,9 @@ func (p *policyCall) fallbackStatus(lim Limit) Status {
 func (r *request) addStandIns() (ok bool) {
 	for i := range r.policies {
 		p := &r.policies[i]
-		switch p.windowEnd = r.chargeWindowEnd(p); {
-		case p.last.rules != nil:
-			for _, lim := range p.last.rules.limits {
+		switch {
+		case p.last.Rules != nil:
+			for _, lim := range p.last.Rules.limits {
 				r.Limits = append(r.Limits, p.status(lim.Limit, lim.text))
 			}
 		case len(p.Fallback) > 0:
@@ -77,9 +79,12 @@ func (r *request) addStandIns() (ok bool) {
 			r.log.invalid(r.start, err)
 			return false
 		}
-		if r.remote != nil || s.Count == 0 {
+		switch {
+		case (r.remote == nil || s.OnFailure != FailOpen) && r.refuseIfZero(i):
+			r.items[i].group = -1
+		case r.remote != nil || s.Count == 0:
 			r.items[i].group = 0
-		} else {
+		default:
 			r.inLocal = append(r.inLocal, i)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -34,10 +35,10 @@ func (r *request) checkInStore(ctx context.Context) error {
 	}
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
+	late := lateReplyTo(call, r.start)
 	for i := range r.policies {
-		if p := &r.policies[i]; err == nil || call.Unanswered() {
-			p.paid, p.unanswered = p.Cost, err != nil
-		}
+		p := &r.policies[i]
+		p.paid, p.paidAt, p.debt.late = p.Cost, r.start, late
 	}
 	if err == nil {
 		r.readPolicyReply(call, integers)
@@ -67,10 +68,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	}
 
 	blocked := status != statusAllowed && (status != statusOver || r.Decisive < 0)
-	// The reply does not say that a ban begins, but no limit accounts for its wait. Any policy that has
-	// refused may be the one that bans.
-	banned := status == statusOver && checking && !blocked && wait > r.Limits[r.Decisive].RetryAfter
-	until, reported := forever, &r.policies[0]
+	until, reported := policymemory.Forever, &r.policies[0]
 	if wait > 0 {
 		until = r.now() + wait
 	}
@@ -81,14 +79,15 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 			reported = p
 		}
 		switch {
-		case blocked && (named || decisive == nil),
-			banned && slices.ContainsFunc(r.Limits, func(s Status) bool { return s.Exceeded && s.Policy == p.Name }):
-			p.last.blockedUntil = until
+		case blocked && (named || decisive == nil):
+			p.last.BlockedUntil, p.last.Banned = until, named
+		case !blocked && status == statusOver && checking:
+			p.last.BlockedUntil, p.last.Banned = r.endOfNewBan(p, limits, wait), true
 		case !blocked:
-			p.last.blockedUntil = 0
+			p.last.BlockedUntil = 0
 		}
-		p.last.asked = r.start
-		r.policyMemory().remember(p)
+		p.last.Asked = r.start
+		r.policyMemory().Remember(p.caller(), p.last)
 	}
 
 	r.Source = SourceStore
@@ -102,47 +101,59 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	}
 }
 
-// readLimits adds a Status for each limit of the reply that belongs to p and is enforced.
-func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive *store.PolicyLimit, checking bool) {
-	own, enforced := 0, make([]*store.PolicyLimit, 0, 8)
-	p.last.assigned = false
+// endOfNewBan returns the end of the ban that a refusal with this wait has started in p, or 0.
+func (r *request) endOfNewBan(p *policyCall, limits []store.PolicyLimit, wait time.Duration) (end time.Duration) {
 	for i := range limits {
-		if limit := &limits[i]; strings.EqualFold(limit.Policy, p.Name) {
-			own, p.last.assigned = own+1, p.last.assigned || limit.Assigned
-			if !limit.Shadow {
-				enforced = append(enforced, limit)
-			}
+		switch limit := &limits[i]; {
+		case !strings.EqualFold(limit.Policy, p.Name):
+		case limit.BanMillis > 0:
+			end = max(end, r.now()+waitOf(limit.BanMillis, time.Millisecond))
+		case limit.BanMillis < 0 && limit.Figures[0] != 0 && !limit.Shadow && wait > r.Limits[r.Decisive].RetryAfter:
+			// No limit accounts for the wait, so one of those that have refused must ban.
+			return r.now() + wait
 		}
 	}
-	p.exempt = own == 0
-	p.last.assigned = p.last.assigned || p.exempt
-	rules := r.policyMemory().parse(p.Name, enforced)
-	if p.last.rules = rules; rules.unreadable {
-		p.last.rules = nil
+	return end
+}
+
+// readLimits adds a Status for each limit of the reply that belongs to p and is enforced.
+func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive *store.PolicyLimit, checking bool) {
+	own := make([]*store.PolicyLimit, 0, 8)
+	p.last.Assigned = false
+	for i := range limits {
+		if limit := &limits[i]; strings.EqualFold(limit.Policy, p.Name) {
+			own, p.last.Assigned = append(own, limit), p.last.Assigned || limit.Assigned
+		}
+	}
+	p.exempt = len(own) == 0
+	p.last.Assigned = p.last.Assigned || p.exempt
+	rules := rulesOf(r.policyMemory(), p.Name, own)
+	if p.last.Rules = rules; rules.unreadable {
+		p.last.Rules = nil
 	}
 
 	var need int64 // tokens for which a limit that refuses has the wait
 	if checking {
 		need = max(p.Cost, 1)
 	}
-	for i, limit := range enforced {
+	for i, limit := range slices.DeleteFunc(own, func(limit *store.PolicyLimit) bool { return limit.Shadow }) {
 		known, answer := &rules.limits[i], parseReply(limit.Figures[:], time.Millisecond)
 		if limit == decisive {
 			r.Decisive = len(r.Limits)
 		}
 		r.Limits = append(r.Limits, p.status(known.Limit, known.text))
 		s := &r.Limits[len(r.Limits)-1]
-		if s.Count == 0 { // the figures hold, though the rule is beyond this version
+		if known.unreadable { // the figures hold, though the rule is beyond this version
 			s.Count, s.Burst, s.Algorithm = limit.Figures[1], limit.Figures[1], Window
 		}
 		s.Source, s.Exceeded, s.part = SourceStore, answer.first != 0, whole
 		s.setRemaining(answer.remaining)
 		s.RetryAfter, s.ResetAfter, s.charged = answer.retryAfter, answer.resetAfter, s.Cost
-		if rules.unreadable {
-			continue
+		if s.isZero() { // no reset brings it a token
+			s.ResetAfter = 0
 		}
-		if s.windowEnd = answer.windowEnd(known.rule, r.start); i == rules.longest {
-			p.windowEnd = s.windowEnd
+		if rules.unreadable || s.isZero() {
+			continue
 		}
 		r.remember(r.hash(r.addKey(s)), &s.Limit, known.rule, answer, need, r.start)
 	}

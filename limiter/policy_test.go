@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,6 +22,8 @@ func respOf(elements ...any) string {
 		switch e := e.(type) {
 		case int:
 			text += fmt.Sprintf(":%d\r\n", e)
+		case float64: // from JSON
+			text += fmt.Sprintf(":%.0f\r\n", e)
 		case string:
 			text += fmt.Sprintf("$%d\r\n%s\r\n", len(e), e)
 		case []any:
@@ -155,7 +156,7 @@ func TestRepliesOfALaterServer(t *testing.T) {
 		policy := Policy{Name: "api", Fallback: []Limit{hourly}}
 		for id, test := range map[string]struct{ reply, now, inOutage string }{
 			"more elements": {
-				respOf(0, 0, -1, []any{append(limitReply("a", "10/1h window", "later"), "x", []any{})}, "x"),
+				respOf(0, 0, -1, []any{append(limitReply("a", "10/1h window", "later"), 0, "x", []any{})}, "x"),
 				"allowed by store, 4 left", "allowed by local, 3 left, error",
 			},
 			"a new rule": {
@@ -214,57 +215,5 @@ func TestPolicyThatFailsClosedWaitsLonger(t *testing.T) {
 				t.Errorf("fail %s waits %v, want %v", fail, time.Since(begun), want)
 			}
 		})
-	}
-}
-
-func TestLongestLimitOfAPolicyKeepsItsCharges(t *testing.T) {
-	reply := respOf(0, 0, -1, []any{
-		[]any{"api", "short", "10/1s", "local", 0, 0, 10, 7, -1, 300, 0},
-		[]any{"api", "long", "10/5s window", "local", 0, 0, 10, 7, -1, 5000, 0},
-	})
-	for outage, sent := range map[time.Duration]bool{3 * time.Second: true, 6 * time.Second: false} {
-		synctest.Test(t, func(t *testing.T) {
-			f := newFakeStore()
-			l, r := f.limiter(t, Config{})
-			f.answerAll(reply)
-			d := l.Check(t.Context(), "alice", Policy{Name: "api", Plan: "pro", Cost: 3})
-			f.answerAll(storeFails)
-			l.Charge(t.Context(), "alice", Policy{Name: "api", Plan: "pro"}, 7)
-			time.Sleep(outage)
-			f.received()
-			f.answerAll(reply)
-			time.Sleep(time.Second)
-			err := l.Settle(t.Context(), d, "api", 1)
-			commands := strings.Join(f.received(), "\n") + "\n"
-			for _, command := range []string{"CL.CHARGE alice api:pro 7\n", "CL.CHARGE alice api:pro -2\n"} {
-				if strings.Contains(commands, command) != sent || err != nil {
-					t.Errorf("after %v, Settle returns %v and the store gets:\n%s", outage, err, commands)
-				}
-			}
-			if (r.tokensDropped.Load() == 0) != sent {
-				t.Errorf("after %v, %d tokens are reported as dropped", outage, r.tokensDropped.Load())
-			}
-		})
-	}
-}
-
-func TestFloodSparesBlocksAndPlans(t *testing.T) {
-	m, rules := newPolicyMemory(planBytes+4096), new(policyRules)
-	call := func(id, plan string, last policyAnswer) *policyCall {
-		return &policyCall{Policy: Policy{Name: "api", Plan: plan}, id: id, last: last}
-	}
-	kept := []*policyCall{
-		call("blocked", "pro", policyAnswer{rules: rules, blockedUntil: forever}),
-		call("raised", "pro", policyAnswer{rules: new(policyRules), assigned: true}),
-		call("plain", "pro", policyAnswer{rules: rules}),
-	}
-	for _, p := range kept {
-		m.remember(p)
-	}
-	for i := range 20_000 {
-		m.remember(call(fmt.Sprint(i), fmt.Sprint(i), policyAnswer{rules: new(policyRules), blockedUntil: time.Hour}))
-	}
-	if i := slices.IndexFunc(kept, func(p *policyCall) bool { return m.recall(p) != p.last }); i >= 0 {
-		t.Errorf("%s is forgotten", kept[i].id)
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -52,10 +52,10 @@ func waitOf(n int64, unit time.Duration) time.Duration {
 }
 
 // windowEnd returns an instant before which the window of a call made at asked does not end.
-// rule.windowEndAt says what that window is.
+// rule.WindowEndAt says what that window is.
 func (r reply) windowEnd(rule rule, asked time.Duration) time.Duration {
-	if rule.kind == gcra.Log {
-		return asked + rule.period()
+	if rule.Kind == gcra.Log {
+		return asked + rule.Period()
 	}
 	return asked + r.windowLeft(rule) - r.unit
 }
@@ -63,8 +63,8 @@ func (r reply) windowEnd(rule rule, asked time.Duration) time.Duration {
 // windowLeft returns the time until the current window ends, rounded up. It is not above 0 if the
 // window has no tokens.
 func (r reply) windowLeft(rule rule) time.Duration {
-	if rule.kind == gcra.Sliding { // its tokens count through the next window too
-		return r.resetAfter - rule.period()
+	if rule.Kind == gcra.Sliding { // its tokens count through the next window too
+		return r.resetAfter - rule.Period()
 	}
 	return r.resetAfter
 }
@@ -81,30 +81,6 @@ func (r *remote) command(name string) *store.Call {
 	return call
 }
 
-// appendLimit adds a key, a limit and a quantity to a command. One allocation holds all five.
-func appendLimit(call *store.Call, key []byte, limit gcra.Limit, quantity int64) {
-	var buffer [256]byte
-	var ends [5]int
-	b := append(buffer[:0], key...)
-	ends[0] = len(b)
-	for i, n := range [...]int64{limit.MaxBurst, limit.Count, limit.Period, quantity} {
-		switch {
-		case i == 0 && limit.Window:
-			b = append(b, limit.Kind.String()...)
-		case i == 2 && limit.Calendar != nil:
-			b = appendCalendar(b, limit.Calendar.Period.String(), limit.Calendar.FirstDay, limit.Calendar.Zone)
-		default:
-			b = strconv.AppendInt(b, n, 10)
-		}
-		ends[i+1] = len(b)
-	}
-	text, start := string(b), 0
-	for _, end := range ends {
-		call.Args = append(call.Args, text[start:end])
-		start = end
-	}
-}
-
 // wait returns the reply to a call that was started, which must have so many integers.
 func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {
 	integers, err := call.Wait(ctx, r.epoch.Add(deadline))
@@ -114,7 +90,7 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 		r.log.rejected(r.now(), err)
 	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
-	case call.Args[0] == "CL.PDEBIT" && isSaturated(err):
+	case call.Args[0] == "CL.PDEBIT" && isSaturated(err), lacksAge(call, err):
 	case err != nil && store.Rejected(err):
 		r.log.rejected(r.now(), err)
 	}
@@ -124,7 +100,7 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 // limitCommand returns a call of one of the commands that take a limit in milliseconds.
 func (r *remote) limitCommand(name string, key []byte, rule rule, quantity int64) *store.Call {
 	call := r.command(name)
-	appendLimit(call, key, rule.inMilliseconds(), quantity)
+	call.Args = keyrule.AppendArguments(call.Args, key, rule.InMilliseconds(), quantity)
 	return call
 }
 
@@ -139,12 +115,13 @@ func (r *remote) do(ctx context.Context, call *store.Call, deadline time.Duratio
 	return parseReply(integers, time.Millisecond), nil
 }
 
-// delete removes keys, one command each, since they may be in different slots.
-func (r *remote) delete(ctx context.Context, keys [][]byte, deadline time.Duration) (err error) {
-	calls := make([]*store.Call, len(keys))
-	for i, key := range keys {
-		calls[i] = r.command("DEL")
-		calls[i].Args = append(calls[i].Args, string(key))
+// doEach sends commands whose reply is one integer, and returns the first error. They may be for
+// different slots.
+func (r *remote) doEach(ctx context.Context, commands [][]string, deadline time.Duration) (err error) {
+	calls := make([]*store.Call, len(commands))
+	for i, words := range commands {
+		calls[i] = r.command(words[0])
+		calls[i].Args = append(calls[i].Args, words[1:]...)
 		calls[i].Start()
 	}
 	for _, call := range calls {

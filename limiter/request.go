@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 
@@ -61,6 +62,7 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 	defer r.release()
 	if r.Err = r.prepare(ctx, limits); r.Err == nil {
 		r.ask(ctx)
+		r.refundLate()
 	}
 	return r.Decision
 }
@@ -68,6 +70,9 @@ func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limi
 // ask asks each source in turn, the cheapest first, and stops at the first that refuses. Places come
 // before tokens, since a place can always be given back exactly.
 func (r *request) ask(ctx context.Context) {
+	for i := range r.Limits {
+		r.refuseIfZero(i)
+	}
 	r.askDenyCache()
 	cancelled := r.acquiring && !r.refused() && r.askPermits(ctx)
 	if r.remote == nil {
@@ -87,6 +92,7 @@ func (r *request) ask(ctx context.Context) {
 		return
 	}
 	r.conclude()
+	r.countUnlimited()
 }
 
 func (r *request) release() {
@@ -102,7 +108,7 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 	for i := range limits {
 		r.Limits[i].Limit = limits[i]
 		r.Limits[i].setDefaults()
-		if limits[i].OnFailure == FailClosed {
+		if limits[i].OnFailure == FailClosed && !limits[i].Unlimited {
 			r.timeout = r.closedTimeout
 		}
 	}
@@ -116,6 +122,10 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 			r.Decisive = i
 			r.log.invalid(r.start, err)
 			return err
+		}
+		isWindow := s.Algorithm != GCRA && s.Algorithm != Concurrency && !s.Unlimited && !s.isZero()
+		if isWindow && r.recounts.isFirstRecount(r.hash(r.items[i].wholeKey), s.Count) {
+			r.log.recounted(s.Name)
 		}
 	}
 	err := ctx.Err()
@@ -170,7 +180,7 @@ func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
 
 func (r *request) decideAllLocally() {
 	for i := range r.Limits {
-		if r.Limits[i].Algorithm != Concurrency {
+		if s := &r.Limits[i]; s.Algorithm != Concurrency && !s.isZero() {
 			r.inLocal = append(r.inLocal, i)
 		}
 	}
@@ -178,6 +188,7 @@ func (r *request) decideAllLocally() {
 
 // askLocal decides on the limits of inLocal in process, all or nothing.
 func (r *request) askLocal() {
+	r.inLocal = slices.DeleteFunc(r.inLocal, func(i int) bool { return r.Limits[i].Unlimited })
 	if len(r.inLocal) == 0 {
 		return
 	}
@@ -187,7 +198,7 @@ func (r *request) askLocal() {
 		r.resume(r.items[i].wholeKey, &s.Limit)
 		r.locals = append(r.locals, engine.Request{
 			Key:      r.local.Key(r.items[i].wholeKey),
-			Limit:    s.localRule(r.config.LocalShare).inMilliseconds(),
+			Limit:    s.localRule(r.config.LocalShare).InMilliseconds(),
 			Quantity: s.Cost,
 		})
 	}
@@ -225,7 +236,7 @@ func (r *request) askLocal() {
 
 // localWindowEnd returns the end of the window that a charge in process at now goes to.
 func (l *Limiter) localWindowEnd(s *Status, now time.Duration) time.Duration {
-	return time.Duration(s.storeRule(whole).windowEndAt(l.unixNanos(now)) - l.unixNanos(0))
+	return time.Duration(s.storeRule(whole).WindowEndAt(l.unixNanos(now)) - l.unixNanos(0))
 }
 
 func (s *Status) setLocal(g *gcra.Decision) {

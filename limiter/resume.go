@@ -16,7 +16,7 @@ func (l *Limiter) remember(hash uint64, lim *Limit, rule rule, answer reply, nee
 	if lim.OnFailure != FailLocal {
 		return
 	}
-	last := lastanswer.Answer{Asked: asked, Used: rule.capacity() - answer.remaining}
+	last := lastanswer.Answer{Asked: asked, Used: rule.Capacity() - answer.remaining}
 	untilReset := answer.resetAfter
 	if answer.retryAfter > 0 {
 		if asked = l.now(); need == 0 { // only an overdrawn limit refuses a call without a cost
@@ -24,15 +24,15 @@ func (l *Limiter) remember(hash uint64, lim *Limit, rule rule, answer reply, nee
 		}
 		last.RetryAt = asked + answer.retryAfter
 	}
-	if !rule.window && answer.unit == time.Second { // the tokens are more exact than the rounded time
+	if !rule.Window && answer.unit == time.Second { // the tokens are more exact than the rounded time
 		if answer.retryAfter > 0 {
-			untilReset = min(untilReset, answer.retryAfter+rule.timeFor(rule.capacity()-need))
+			untilReset = min(untilReset, answer.retryAfter+rule.TimeFor(rule.Capacity()-need))
 		} else if answer.remaining > 0 || answer.first == 0 {
-			untilReset = min(untilReset, rule.timeFor(last.Used))
+			untilReset = min(untilReset, rule.TimeFor(last.Used))
 		}
 	}
 	last.ResetAt = asked + untilReset
-	share := float32(last.Used) / float32(rule.burst)
+	share := float32(last.Used) / float32(rule.Burst)
 	last.Used *= int64(max(lim.Split, 1))
 	l.answers.Put(hash, last, share)
 }
@@ -49,18 +49,18 @@ func (l *Limiter) resume(wholeKey []byte, lim *Limit) {
 		}
 		rule, now := plain.localRule(l.config.LocalShare), l.unixNanos(l.now())
 		usage := local.Usage{At: l.unixNanos(last.Asked), Tokens: last.Used, ResetAt: l.unixNanos(last.ResetAt)}
-		if usage.ResetAt <= now || lim.Algorithm == Window && rule.windowEndAt(usage.At) <= now {
+		if usage.ResetAt <= now || lim.Algorithm == Window && rule.WindowEndAt(usage.At) <= now {
 			return
 		}
 		if last.RetryAt != 0 {
 			usage.RetryAt = l.unixNanos(last.RetryAt)
 		}
-		if rule.burst != lim.Burst {
-			usage.Tokens = int64(float64(min(last.Used, lim.Burst)) / float64(lim.Burst) * float64(rule.burst))
+		if rule.Burst != lim.Burst {
+			usage.Tokens = int64(float64(min(last.Used, lim.Burst)) / float64(lim.Burst) * float64(rule.Burst))
 			if last.Used > lim.Burst {
 				usage.Tokens++
 			}
 		}
-		l.local.Raise(now, wholeKey, rule.inMilliseconds(), usage)
+		l.local.Raise(now, wholeKey, rule.InMilliseconds(), usage)
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/internal/keyrule"
 )
 
 // The Python and Node packages pass the same cases, so services in all three languages share limits.
@@ -42,10 +42,8 @@ func TestSharedKeys(t *testing.T) {
 		for _, unit := range []struct {
 			limit gcra.Limit
 			want  string
-		}{{rule.inMilliseconds(), c.Milliseconds}, {rule.inSeconds(), c.Seconds}} {
-			var call store.Call
-			appendLimit(&call, key, unit.limit, 1)
-			if got := strings.Join(call.Args[1:4], " "); !strings.EqualFold(got, unit.want) {
+		}{{rule.InMilliseconds(), c.Milliseconds}, {rule.InSeconds(), c.Seconds}} {
+			if got := strings.Join(keyrule.Words(unit.limit), " "); !strings.EqualFold(got, unit.want) {
 				t.Errorf("%s: got the arguments %q, want %q", c.Rule, got, unit.want)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -51,7 +52,7 @@ func (r *request) formGroups() {
 	bySlot := len(r.items) > 1 && r.remote.client.Clustered()
 	for i := range r.items {
 		it, inSlot := &r.items[i], 0
-		if r.Limits[i].Source != SourceNone {
+		if r.Limits[i].Source != SourceNone || r.Limits[i].Unlimited {
 			continue
 		}
 		if bySlot {
@@ -66,7 +67,7 @@ func (r *request) formGroups() {
 }
 
 // fitsBasic reports whether redis-cell can decide the call.
-func (r *request) fitsBasic() bool { return len(r.items) == 1 && !r.items[0].rule.window }
+func (r *request) fitsBasic() bool { return len(r.items) == 1 && !r.items[0].rule.Window }
 
 func (r *request) send(index int) {
 	g := &r.groups[index]
@@ -82,13 +83,13 @@ func (r *request) send(index int) {
 		g.call, g.unit = r.remote.command("CL.PTHROTTLE"), time.Millisecond
 		g.call.Optional = r.fitsBasic()
 	}
-	inUnit := rule.inMilliseconds
+	inUnit := rule.InMilliseconds
 	if g.unit == time.Second {
-		inUnit = rule.inSeconds
+		inUnit = rule.InSeconds
 	}
 	for i := g.first; i < len(r.items); i++ {
 		if it := &r.items[i]; it.group == index {
-			appendLimit(g.call, it.key, inUnit(it.rule), r.Limits[i].Cost)
+			g.call.Args = keyrule.AppendArguments(g.call.Args, it.key, inUnit(it.rule), r.Limits[i].Cost)
 		}
 	}
 	r.startCall(g.call)
@@ -115,9 +116,10 @@ func (r *request) receive(ctx context.Context, index int) error {
 	}
 	integers, err := r.remote.wait(ctx, g.call, r.deadline(), header+g.size*replyIntegers)
 	if err != nil {
+		late := lateReplyTo(g.call, r.start)
 		for i := range r.items {
 			if r.items[i].group == index {
-				r.Limits[i].unanswered = g.call.Unanswered()
+				r.Limits[i].debt.late = late
 			}
 		}
 		return err

@@ -34,7 +34,7 @@ func (l *Limiter) Wait(ctx context.Context, limits ...Limit) Decision {
 // must leave to others.
 func (l *Limiter) canSchedule(limits []Limit) bool {
 	return len(limits) == 1 && limits[0].Algorithm == GCRA && limits[0].Headroom == 0 && !limits[0].Free &&
-		(l.remote == nil || int64(l.now()) >= l.remote.noScheduleUntil.Load())
+		!limits[0].Unlimited && !limits[0].isZero() && (l.remote == nil || int64(l.now()) >= l.remote.noScheduleUntil.Load())
 }
 
 // waitInQueue books a turn and sleeps until then. It does nothing if the store lacks the command.
@@ -139,12 +139,12 @@ func (r *request) scheduleInStore(ctx context.Context) (turn time.Duration, err 
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
 	if err != nil {
-		s.unanswered = call.Unanswered()
+		s.debt.late = lateReplyTo(call, r.start)
 		return 0, err
 	}
 	wait := time.Duration(min(max(integers[1], 0), 2*maxRefill.Milliseconds())) * time.Millisecond
 	if wait > 0 { // the bucket is empty until then
-		debt := wait + it.rule.timeFor(it.rule.capacity()-s.Cost*min(integers[0], 1))
+		debt := wait + it.rule.TimeFor(it.rule.Capacity()-s.Cost*min(integers[0], 1))
 		r.remember(it.wholeHash, &s.Limit, it.rule, reply{resetAfter: debt}, s.Cost, r.start)
 	}
 	// Counting from the reply makes the call late by the reply's way, and never early.
@@ -154,7 +154,7 @@ func (r *request) scheduleInStore(ctx context.Context) (turn time.Duration, err 
 func (r *request) scheduleLocally(ctx context.Context) (turn time.Duration) {
 	s := &r.Limits[0]
 	r.resume(r.items[0].wholeKey, &s.Limit)
-	limit := s.localRule(r.config.LocalShare).inMilliseconds()
+	limit := s.localRule(r.config.LocalShare).InMilliseconds()
 	g, at, err := r.local.Schedule(r.unixNanos(r.now()), r.items[0].wholeKey, limit, s.Cost, longestWait(ctx).Milliseconds())
 	if err != nil { // as in askLocal
 		r.Err, s.Source = fmt.Errorf("limiter: %w", err), SourceFailClosed

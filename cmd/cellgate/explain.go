@@ -10,11 +10,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/cellgate/check"
-	"github.com/cellserver/cellserver/internal/cellgate/envoy"
-	"github.com/cellserver/cellserver/internal/cellgate/gate"
-	"github.com/cellserver/cellserver/internal/cellgate/rules"
-	"github.com/cellserver/cellserver/internal/cellgate/usage"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/check"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/envoy"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/usage"
 )
 
 const explainUsage = `Usage: cellgate explain --rules PATH [--store URL | --usage] [--domain NAME] [--key-prefix TEXT]
@@ -217,8 +217,8 @@ func describe(out io.Writer, d *gate.Descriptor, s *gate.Status, reader *usageRe
 	}
 	var hits int64
 	switch {
-	case s.Policy != nil:
-		hits = s.Policy.Hits
+	case s.Call != nil:
+		hits = s.Call.Hits
 		describePolicy(line, s)
 		if reader != nil {
 			if err := reader.policy(line, s); err != nil {

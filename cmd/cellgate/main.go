@@ -20,8 +20,8 @@ import (
 
 	"google.golang.org/grpc/grpclog"
 
-	"github.com/cellserver/cellserver/internal/cellgate"
-	"github.com/cellserver/cellserver/internal/cellgate/settings"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
 	"github.com/cellserver/cellserver/internal/version"
 )
 
@@ -101,6 +101,6 @@ func serve(args, environ []string) error {
 	// Once it drains, an interrupt ends it at once.
 	context.AfterFunc(ctx, func() { signal.Reset(syscall.SIGINT) })
 
-	defer runtime.KeepAlive(cellgate.TuneCollector(os.Getenv("GOMEMLIMIT") != ""))
-	return cellgate.Run(ctx, config, log, reload)
+	defer runtime.KeepAlive(service.TuneCollector(os.Getenv("GOMEMLIMIT") != ""))
+	return service.Run(ctx, config, log, reload)
 }

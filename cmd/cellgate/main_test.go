@@ -98,7 +98,7 @@ staff=1
 		{"explain --rules r.yaml --url /", "", "No descriptor of the check section applies, so the request passes.\n", ""},
 		{"explain --rules r.yaml --domain shop user=ada", "", "There is no domain shop, so the request passes.\n", ""},
 		{"explain --rules r.yaml --usage user=ada", "", "", "--usage needs CELLGATE_STORE"},
-		{"explain --rules r.yaml --store redis:///0 user=ada", "", "", "the store's URL must be like"},
+		{"explain --rules r.yaml --store redis:///0 user=ada", "", "", "URL: want one host[:port]"},
 		{"explain --rules r.yaml user", "", "", `"user" is not KEY=VALUE`},
 		{"explain --rules r.yaml --url login", "", "", "--url must be a path"},
 		{"explain --rules r.yaml --url / user=ada", "", "", "give descriptors, or"},

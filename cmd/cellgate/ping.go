@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/cellgate/settings"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
 )
 
 // ping is the health check for an image that has no other program.

@@ -5,20 +5,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/cellgate/gate"
-	"github.com/cellserver/cellserver/internal/cellgate/rules"
-	"github.com/cellserver/cellserver/internal/cellgate/usage"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/usage"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // describePolicy gives line what applies to a descriptor whose rule names a policy.
 func describePolicy(line func(label, text string), s *gate.Status) {
-	policy := s.Policy.Policy
+	policy := s.Call.Policy
 	name := policy.Name
 	if policy.Plan != "" {
 		name += ":" + policy.Plan
 	}
-	line("policy", quoted(name)+" for the identity "+quoted(s.Policy.ID))
+	line("policy", quoted(name)+" for the identity "+quoted(s.Call.ID))
 	const unknown = "until the store has answered once, "
 	for i := range s.Rule.Limits {
 		line("outage", unknown+s.Rule.Limits[i].String())
@@ -35,11 +35,11 @@ func describePolicy(line func(label, text string), s *gate.Status) {
 // policy gives line the store's answer on a descriptor's policy. If that would refuse the request, the
 // descriptor gets Uses that say so.
 func (r *usageReader) policy(line func(label, text string), s *gate.Status) error {
-	p, err := r.store.Policy(s.Policy.ID, s.Policy.Policy)
+	p, err := r.store.Policy(s.Call.ID, s.Call.Policy)
 	if err != nil {
 		return err
 	}
-	if p.ID != s.Policy.ID {
+	if p.ID != s.Call.ID {
 		line("id", p.ID+" in the store")
 	}
 	if p.Plan != "" {
@@ -48,24 +48,27 @@ func (r *usageReader) policy(line func(label, text string), s *gate.Status) erro
 	for _, a := range p.Assignments {
 		line("assign", assignmentText(a))
 	}
-	name := s.Policy.Policy.Name
+	name := s.Call.Policy.Name
 	refuse := func(by string, wait time.Duration) {
 		s.Uses = append(s.Uses, gate.Use{Limit: &rules.Limit{Limit: limiter.Limit{Name: by}}, Over: true, RetryAfter: wait})
 	}
 	switch p.RefusedBy {
 	case "":
 	case "limit":
-		refuse(name+"/"+p.Decisive, p.RetryAfter)
+		refuse(s.Call.Owner+name+"/"+p.Decisive, p.RetryAfter)
 	default:
 		refuse("a "+p.RefusedBy, p.RetryAfter)
 	}
 	key := name + ":" + p.ID
 	if s.Charge != gate.Credit {
-		r.hits[key] += s.Policy.Hits
+		r.hits[key] += s.Call.Hits
 	}
 	for _, l := range p.Limits {
 		text := fmt.Sprintf("%s/%s: %s, from the %s", name, l.Name, l.Rule, l.RuleFrom)
-		l.Over = !l.Shadow && !p.Exempt && l.Remaining < max(r.hits[key], 1)
+		l.Over = !l.Shadow && !l.Unlimited && !p.Exempt && l.Remaining < max(r.hits[key], 1)
+		if l.Extra > 0 {
+			text += fmt.Sprintf(", and %d extra", l.Extra)
+		}
 		if l.Shadow {
 			text += ", shadow"
 		}
@@ -75,10 +78,17 @@ func (r *usageReader) policy(line func(label, text string), s *gate.Status) erro
 			if r.hits[key] > l.Size {
 				wait = 0
 			}
-			refuse(name+"/"+l.Name, wait)
+			refuse(s.Call.Owner+name+"/"+l.Name, wait)
 		}
 		line("limit", text)
-		line("usage", usageText(l.Limit))
+		if l.Size == 0 { // no reset brings it a token
+			l.ResetAfter = 0
+		}
+		if l.Unlimited {
+			line("usage", fmt.Sprintf("%d used", l.Used))
+		} else {
+			line("usage", usageText(l.Limit))
+		}
 	}
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/cellgate/gate"
-	"github.com/cellserver/cellserver/internal/cellgate/usage"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/usage"
 )
 
 // A usageReader adds what the store knows to an explanation.
@@ -45,7 +45,7 @@ func conclude(out io.Writer, statuses []gate.Status, shadow bool) {
 		return
 	}
 	by := u.Limit.Name
-	if statuses[i].Policy == nil { // a policy's names are plain
+	if statuses[i].Call == nil { // a policy's names are plain
 		by = quoted(by)
 	}
 	switch {

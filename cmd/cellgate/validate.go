@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/cellserver/cellserver/internal/cellgate"
-	"github.com/cellserver/cellserver/internal/cellgate/rules"
-	"github.com/cellserver/cellserver/internal/cellgate/settings"
-	"github.com/cellserver/cellserver/internal/cellgate/watch"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/watch"
 )
 
 const validateUsage = `Usage: cellgate validate [--merge-domains] [--strict] PATH...
@@ -99,6 +99,6 @@ func (f *ruleFlags) load(environ []string) (*settings.Settings, *rules.Set, erro
 	if len(files) == 0 {
 		return nil, nil, fmt.Errorf("there are no files in %s", config.Rules.Paths[0])
 	}
-	set, err := cellgate.Compile(files, config)
+	set, err := service.Compile(files, config)
 	return config, set, err
 }

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // minPackageCommentLines is too short for most packages, but keeps out "Package x implements x".
@@ -142,7 +143,7 @@ func checkComments(t *tree, report report) {
 		}
 	}
 	for _, name := range t.paths {
-		if path.Ext(name) == ".go" || strings.Contains("/"+name, "/testdata/") {
+		if path.Ext(name) == ".go" || strings.Contains("/"+name, "/testdata/") || !utf8.Valid(t.contents[name]) {
 			continue
 		}
 		if mark := unfinished.Find(t.contents[name]); mark != nil {

@@ -2,6 +2,7 @@ package grpclimit
 
 import (
 	"context"
+	"net"
 	"net/netip"
 
 	"google.golang.org/grpc/metadata"
@@ -31,17 +32,25 @@ type ClientAddress struct {
 // Addr returns the client's address, without a zone and with IPv4 unmapped. It returns the zero
 // Addr if the call has none.
 func (c ClientAddress) Addr(ctx context.Context) netip.Addr {
-	p, ok := peer.FromContext(ctx)
-	if !ok || p.Addr == nil {
-		return netip.Addr{}
-	}
-	forwardedFor := metadata.ValueFromIncomingContext(ctx, "x-forwarded-for")
-	return middleware.Addresses(c).Client(p.LocalAddr, p.Addr.String(), forwardedFor)
+	return middleware.Addresses(c).Client(origin(ctx))
 }
 
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
 // "2001:db8::/64", or "unknown" for all calls without an address. A client that comes through
 // NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
+//
+// The first call without an address, and the first whose x-forwarded-for is ignored, are logged
+// in slog.Default().
 func (c ClientAddress) Key(ctx context.Context, _ string) string {
-	return middleware.Addresses(c).Key(c.Addr(ctx))
+	local, remote, forwardedFor := origin(ctx)
+	return middleware.AddressKey(middleware.Addresses(c), local, remote, forwardedFor)
+}
+
+// origin returns the two ends of a call's connection, and its x-forwarded-for.
+func origin(ctx context.Context) (local net.Addr, remote string, forwardedFor []string) {
+	p, ok := peer.FromContext(ctx)
+	if !ok || p.Addr == nil {
+		return nil, "", nil
+	}
+	return p.LocalAddr, p.Addr.String(), metadata.ValueFromIncomingContext(ctx, "x-forwarded-for")
 }

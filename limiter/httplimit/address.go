@@ -36,6 +36,10 @@ func (c ClientAddress) Addr(r *http.Request) netip.Addr {
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
 // "2001:db8::/64", or "unknown" for all requests without an address. A client that comes through
 // NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
+//
+// The first request without an address, and the first whose X-Forwarded-For is ignored, are logged
+// in slog.Default().
 func (c ClientAddress) Key(r *http.Request) string {
-	return middleware.Addresses(c).Key(c.Addr(r))
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return middleware.AddressKey(middleware.Addresses(c), local, r.RemoteAddr, r.Header["X-Forwarded-For"])
 }

@@ -97,6 +97,7 @@ func Example_preflights() {
 	cors := func(next http.Handler) http.Handler { // or the middleware of a CORS package
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Access-Control-Allow-Origin", "https://shop.example")
+			w.Header().Set("Access-Control-Expose-Headers", "Retry-After, RateLimit, RateLimit-Policy")
 			if r.Method == http.MethodOptions {
 				w.WriteHeader(http.StatusNoContent)
 				return

@@ -33,7 +33,8 @@ var (
 //	Cache-Control          no-store, on every refusal
 //
 // With a Calendar, w is the length of the present period. For Sliding and Log, more tokens may come
-// before t. A Concurrency limit has qu="concurrent-requests" in place of w, and no reset.
+// before t. A Concurrency limit has qu="concurrent-requests" in place of w, and no reset. Nor has a
+// limit of 0, and an Unlimited one is in no field.
 //
 // A limit without figures, such as one that failed open, appears in RateLimit-Policy only. Bytes of
 // a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter,
@@ -62,7 +63,7 @@ func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
 	if s := &d.Limits[d.Decisive]; s.Source.Counted() && (s.Exceeded || isTighter(s, h)) {
 		h.Set(limitField, strconv.FormatInt(s.Burst, 10))
 		h.Set(remainingField, strconv.FormatInt(s.Remaining, 10))
-		if s.Algorithm == limiter.Concurrency {
+		if s.Algorithm == limiter.Concurrency || s.MayBeZero && s.Count == 0 {
 			h.Del(resetField)
 		} else {
 			h.Set(resetField, strconv.FormatInt(p.reset(s), 10))

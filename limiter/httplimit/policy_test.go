@@ -15,7 +15,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/httplimit"
 )
 
-// A request passes while the customer's budget has tokens left, and its handler charges the cost.
+// A request reserves an estimate from the customer's budget, and its handler settles the cost.
 func ExampleConfig_policies() {
 	l, err := limiter.New(limiter.Config{}) // with a URL, the server's policy replaces Fallback
 	if err != nil {
@@ -24,16 +24,20 @@ func ExampleConfig_policies() {
 	defer l.Close()
 	fallback := []limiter.Limit{{Count: 1000, Period: 1000 * time.Hour}}
 	limit, err := httplimit.New(l, httplimit.Config{
-		Policies: []limiter.Policy{{Name: "tokens", Free: true, Fallback: fallback}},
+		Policies: []limiter.Policy{{Name: "tokens", Cost: 500, Fallback: fallback}},
 		Key:      func(*http.Request) string { return "acme" }, // the customer that has signed in
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var used int64
 		d, _ := httplimit.FromContext(r.Context(), "tokens")
-		if err := l.Settle(r.Context(), d, "tokens", 600); err != nil {
-			log.Print(err)
+		defer func() { l.Settle(r.Context(), d, "tokens", used) }() // also after a panic or a hang-up
+		for _, word := range []string{"a", "streamed", "answer"} {
+			used += 100
+			fmt.Fprintln(w, word)
+			http.NewResponseController(w).Flush()
 		}
 	}))
 
@@ -43,9 +47,9 @@ func ExampleConfig_policies() {
 		fmt.Println(w.Code, w.Header().Get("X-RateLimit-Remaining"))
 	}
 	// Output:
-	// 200 1000
-	// 200 400
-	// 429 0
+	// 200 500
+	// 200 200
+	// 429 400
 }
 
 func TestPolicyConfig(t *testing.T) {

@@ -1,6 +1,7 @@
 package httplimit
 
 import (
+	"cmp"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -19,6 +20,7 @@ type problem struct {
 	Type             string   `json:"type"`
 	Title            string   `json:"title"`
 	Status           int      `json:"status"`
+	Detail           string   `json:"detail,omitempty"`
 	ViolatedPolicies []string `json:"violated-policies,omitempty"`
 }
 
@@ -29,7 +31,7 @@ type problem struct {
 // plain text otherwise. The JSON lists the names of the refusing limits in "violated-policies".
 func (p Responder) WriteRefusal(w http.ResponseWriter, r *http.Request, d limiter.Decision) {
 	body := p.problem(d)
-	contentType, text := "text/plain; charset=utf-8", body.Title
+	contentType, text := "text/plain; charset=utf-8", cmp.Or(body.Detail, body.Title)
 	if acceptsJSON(r.Header["Accept"]) {
 		encoded, _ := json.Marshal(body) // strings and integers always encode
 		contentType, text = "application/problem+json", string(encoded)
@@ -51,6 +53,9 @@ func (p Responder) problem(d limiter.Decision) problem {
 		body.Type, body.Title = problemTypes+"temporary-reduced-capacity", "Temporary Reduced Capacity"
 	default:
 		body.Type, body.Title = "about:blank", http.StatusText(body.Status)
+	}
+	if d.Blocked {
+		body.Detail = p.BlockedDetail
 	}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Exceeded || !over && s.Source == limiter.SourceFailClosed {

@@ -16,6 +16,10 @@ type Responder struct {
 	// OverLimitStatus, from 400 to 599, replaces 429. For example, nginx's auth_request passes on
 	// 403 but turns 429 into 500. New rejects other values than these and 0; the methods ignore them.
 	OverLimitStatus int
+
+	// BlockedDetail, if set, tells a Blocked caller that no quota is at fault. It is the "detail" of a
+	// refusal in JSON, and the whole of one in plain text.
+	BlockedDetail string
 }
 
 func (p Responder) validate() error {

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"math"
 	"slices"
 	"sync"
 
@@ -82,7 +83,16 @@ func (t *Table) throttleLocked(requests []engine.Request, out []gcra.Decision) (
 
 // Debit takes tokens even if that overdraws the limit, or gives them back if quantity is negative.
 // A refund is dropped if the table's time has reached refundBy.
-func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy int64) (decision gcra.Decision, err error) {
+func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy int64) (gcra.Decision, error) {
+	return t.debit(now, key, limit, quantity, refundBy, 0)
+}
+
+// DebitLate is Debit for a call that was made age ago, as CL.CHARGE with AGO has it. An age of 0 is none.
+func (t *Table) DebitLate(now int64, key []byte, limit gcra.Limit, quantity, age int64) (gcra.Decision, error) {
+	return t.debit(now, key, limit, quantity, math.MaxInt64, age)
+}
+
+func (t *Table) debit(now int64, key []byte, limit gcra.Limit, quantity, refundBy, age int64) (decision gcra.Decision, err error) {
 	k := t.Key(key)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -90,7 +100,11 @@ func (t *Table) Debit(now int64, key []byte, limit gcra.Limit, quantity, refundB
 	if quantity < 0 && t.engine.Now() >= refundBy {
 		return decision, nil
 	}
-	err = t.engine.Debit(&k, &limit, quantity, &decision)
+	if age > 0 {
+		err = t.engine.DebitLate(&k, &limit, quantity, age, &decision)
+	} else {
+		err = t.engine.Debit(&k, &limit, quantity, &decision)
+	}
 	if err == gcra.ErrQuantity || err == gcra.ErrWindowQuantity { // the key can record no more debt
 		err = t.engine.Debit(&k, &limit, 0, &decision)
 	}

@@ -17,6 +17,9 @@ type Usage struct {
 // logSteps is the number of instants over which Raise spreads the tokens of a log.
 const logSteps = 16
 
+// maxStrictLog is the largest count of a log that must never admit too many, as that of a login.
+const maxStrictLog = 16
+
 // Raise gives a key the state that a usage describes, unless the key has used more already. The
 // limit's period is in milliseconds.
 func (t *Table) Raise(now int64, key []byte, limit gcra.Limit, usage Usage) {
@@ -61,11 +64,15 @@ func estimate(limit *gcra.Limit, u Usage) (state limitstate.Change) {
 	period := limit.Period * 1e6
 	switch {
 	case limit.Kind == gcra.Log:
-		// The tokens come back evenly until ResetAt, beginning at RetryAt if there is one.
+		// The tokens come back evenly until ResetAt, beginning at RetryAt if there is one. In a strict log
+		// they come back as late as they could.
 		steps := min(u.Tokens, logSteps)
 		for i := range steps {
 			first := min(max(u.At+(u.ResetAt-u.At)/steps, u.RetryAt), u.ResetAt)
 			back := u.ResetAt - (u.ResetAt-first)/max(steps-1, 1)*(steps-1-i)
+			if limit.Count <= maxStrictLog && (i > 0 || u.RetryAt == 0) {
+				back = u.ResetAt
+			}
 			charge(back-period, (u.Tokens+i)/steps)
 		}
 	case u.Tokens >= limit.Count || u.RetryAt != 0:

@@ -1,6 +1,35 @@
 package middleware
 
-import "github.com/cellserver/cellserver/internal/caller"
+import (
+	"log/slog"
+	"net"
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/internal/caller"
+)
 
 // Addresses has the fields of the transports' ClientAddress, which convert to it.
 type Addresses = caller.Addresses
+
+// Each of these is logged once in a process.
+var warnedOfNoAddress, warnedOfProxy atomic.Bool
+
+// AddressKey returns the key of a client, given what [caller.Addresses.Client] takes. It warns of
+// the two set-ups in which all clients share one key.
+func AddressKey(a Addresses, local net.Addr, remote string, forwardedFor []string) string {
+	client := a.Client(local, remote, forwardedFor)
+	_, unix := local.(*net.UnixAddr)
+	switch {
+	case !client.IsValid():
+		if !warnedOfNoAddress.Swap(true) {
+			slog.Warn("limiter: a request has no client address, and all such requests share one limit; " +
+				"behind a proxy on a Unix socket, set ClientAddress.TrustUnixSocket")
+		}
+	case len(forwardedFor) > 0 && !unix && !warnedOfProxy.Load():
+		if peer := a.Client(local, remote, nil); !a.Trusts(peer) && !warnedOfProxy.Swap(true) {
+			slog.Warn("limiter: X-Forwarded-For is ignored; if it comes from your proxy, "+
+				"set ClientAddress.TrustedProxies, or all clients share one limit", "peer", peer)
+		}
+	}
+	return a.Key(client)
+}

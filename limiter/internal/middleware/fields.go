@@ -24,12 +24,13 @@ const (
 // maxInteger is the largest integer of a structured field.
 const maxInteger = 999_999_999_999_999
 
-// Policy returns the value of RateLimit-Policy, which has an item for each valid limit.
+// Policy returns the value of RateLimit-Policy, which has an item for each valid limit that is not
+// Unlimited.
 func Policy(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if d.Blocked || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
+		if d.Blocked || s.Unlimited || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
 			continue
 		}
 		if s.Algorithm == limiter.Concurrency {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -56,9 +57,7 @@ func untilMoreQuota(s *limiter.Status) time.Duration {
 	if s.Algorithm != limiter.GCRA && s.Algorithm != limiter.Sliding || s.Count < 1 {
 		return latest
 	}
-	// The factor keeps a product such as 100 × 0.07 from being rounded up to 8.
-	reserve := int64(math.Ceil(float64(s.Burst) * s.Headroom * (1 - 1e-15)))
-	missing := s.Burst - reserve - s.Remaining
+	missing := s.Burst - keyrule.Reserve(s.Burst, s.Headroom) - s.Remaining
 	if s.Algorithm == limiter.Sliding {
 		if missing < 1 || s.Exceeded && s.Remaining == 0 { // it may be overdrawn
 			return latest

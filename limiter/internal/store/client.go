@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/storeconn"
 )
 
 // Options configures a Client. All fields but TLSConfig and Dial are required.
 type Options struct {
-	Target
+	storeconn.Target
 	TLSConfig      *tls.Config
 	Timeout        time.Duration // that calls usually have
 	LongTimeout    time.Duration // see UnlessSilent

@@ -3,12 +3,7 @@ package store
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"net"
-	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -83,52 +78,5 @@ func (c *Client) dial(ctx context.Context, addr string, dialer *net.Dialer) (net
 	if o.Dial != nil {
 		return o.Dial(addr)
 	}
-	if !o.TLS && o.TLSConfig == nil {
-		return dialer.DialContext(ctx, o.Network, addr)
-	}
-	config := &tls.Config{}
-	if o.TLSConfig != nil {
-		config = o.TLSConfig.Clone()
-	}
-	secure := &tls.Dialer{NetDialer: dialer, Config: config}
-	if config.ServerName != "" || o.Network != "tcp" {
-		return secure.DialContext(ctx, o.Network, addr)
-	}
-	config.ServerName = serverName(addr, o.Addrs)
-	conn, err := secure.DialContext(ctx, o.Network, addr)
-	host, _, _ := net.SplitHostPort(addr)
-	if _, wrongName := errors.AsType[x509.HostnameError](err); !wrongName || host == config.ServerName {
-		return conn, err
-	}
-	// A certificate for the announced address is as good as one for the URL's name.
-	secure.Config = config.Clone()
-	secure.Config.ServerName = host
-	if verify := config.VerifyConnection; verify != nil {
-		secure.Config.VerifyConnection = func(state tls.ConnectionState) error {
-			state.ServerName = host // which crypto/tls leaves empty for an address
-			return verify(state)
-		}
-	}
-	conn, errByAddress := secure.DialContext(ctx, o.Network, addr)
-	if errByAddress != nil {
-		return nil, fmt.Errorf("%w; %w", err, errByAddress)
-	}
-	return conn, nil
-}
-
-// serverName returns the name to expect of the certificate at addr. Clusters and Sentinels mostly
-// announce IP addresses, while certificates mostly have names: an announced IP address is checked
-// against the URL's host if that is a name.
-func serverName(addr string, seeds []string) string {
-	host, _, _ := net.SplitHostPort(addr)
-	first, _, _ := net.SplitHostPort(seeds[0])
-	if isIP(host) && !isIP(first) && !slices.Contains(seeds, addr) {
-		return first
-	}
-	return host
-}
-
-func isIP(host string) bool {
-	_, err := netip.ParseAddr(host)
-	return err == nil
+	return o.Target.Dial(ctx, dialer, addr, o.TLSConfig)
 }

@@ -103,8 +103,10 @@ func (n *node) keepConnected() {
 			n.connect()
 		}
 		n.refusals.remove("")
-		conn := n.connection()
-		conn.Do(context.Background(), conn.B().Ping().Build())
+		conn, sent := n.connection(), time.Now()
+		if conn.Do(context.Background(), conn.B().Ping().Build()).NonRedisError() == nil {
+			n.sockets.noteRoundTrip(time.Since(sent))
+		}
 	}
 }
 

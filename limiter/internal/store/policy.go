@@ -11,8 +11,15 @@ type PolicyLimit struct {
 	Policy, Name, Rule, Fail string
 	Shadow                   bool
 	Figures                  [5]int64 // as from CL.PTHROTTLE
-	Assigned                 bool     // it comes from the identity's own plan or override
+	Assigned                 bool     // it comes from the identity's own assignments
+
+	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 from
+	// cellserver 0.4.0, which does not say.
+	BanMillis int64
 }
+
+// IsZero reports whether the count is 0. Rule then has a count of 1, which every client can read.
+func (l *PolicyLimit) IsZero() bool { return l.Figures[1] == 0 }
 
 // Limits returns the limits in the reply to a Call with Policy, once Wait has succeeded.
 func (c *Call) Limits() []PolicyLimit { return c.limits }
@@ -30,7 +37,10 @@ func (c *Call) readPolicyReply(message *rueidis.RedisMessage) error {
 		for i := range limit.Figures {
 			limit.Figures[i] = e.integer()
 		}
-		if limit.Assigned = e.integer() != 0; e.faulty {
+		if limit.Assigned, limit.BanMillis = e.integer() != 0, -1; len(e.rest) > 0 {
+			limit.BanMillis = e.integer()
+		}
+		if e.faulty {
 			return errReply
 		}
 		c.limits = append(c.limits, limit)

@@ -5,12 +5,14 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A socketSet is the connections that rueidis has open to one master. It tells what rueidis does
 // not: whether a command that failed was written, and whether a reply waits for this process.
 type socketSet struct {
-	writes atomic.Int64 // that were begun after a handshake
+	writes    atomic.Int64 // that were begun after a handshake
+	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
 
 	mu   sync.Mutex
 	open map[*socket]struct{}
@@ -20,11 +22,12 @@ type socket struct {
 	net.Conn
 	set     *socketSet
 	greeted atomic.Bool // the server has answered the handshake, which precedes all commands
+	opened  time.Time
 }
 
 // add returns conn as a member of the set, until it is closed.
 func (set *socketSet) add(conn net.Conn) net.Conn {
-	s := &socket{Conn: conn, set: set}
+	s := &socket{Conn: conn, set: set, opened: time.Now()}
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if set.open == nil {
@@ -32,6 +35,13 @@ func (set *socketSet) add(conn net.Conn) net.Conn {
 	}
 	set.open[s] = struct{}{}
 	return s
+}
+
+// noteRoundTrip keeps the shortest, since a pause of either process lengthens some.
+func (set *socketSet) noteRoundTrip(d time.Duration) {
+	if shortest := set.roundTrip.Load(); shortest == 0 || int64(d) < shortest {
+		set.roundTrip.Store(max(int64(d), 1))
+	}
 }
 
 // hasUnread reports whether the master has sent something that this process has yet to read.
@@ -52,8 +62,8 @@ func (set *socketSet) hasUnread() bool {
 
 func (s *socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
-	if n > 0 {
-		s.greeted.Store(true)
+	if n > 0 && !s.greeted.Swap(true) {
+		s.set.noteRoundTrip(time.Since(s.opened))
 	}
 	return n, err
 }

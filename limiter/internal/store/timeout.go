@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"time"
 )
@@ -73,7 +74,13 @@ func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
 }
 
 func (c *Call) timeOut() error {
-	err := c.giveUp(c.node.errTimeout, c.node.errTimeout)
+	cause := c.node.errTimeout
+	timeout, roundTrip := c.node.client.options.Timeout, time.Duration(c.node.sockets.roundTrip.Load())
+	if roundTrip > timeout { // otherwise a healthy server that is far away would look like one that is down
+		cause = fmt.Errorf("%w of %v: a round trip to this server takes %v, so raise the timeout",
+			cause, timeout, roundTrip.Round(100*time.Microsecond))
+	}
+	err := c.giveUp(cause, cause)
 	if err != nil && c.Admission != UnlessSilent {
 		now := time.Now()
 		c.node.lastTimeout.Store(&now)

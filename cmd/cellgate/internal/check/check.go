@@ -1,0 +1,107 @@
+package check
+
+import (
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/limiter/httplimit"
+)
+
+// maxPathBytes bounds the memory and time for the readings of a path. It is as much as the shipped
+// proxy files allow for all headers.
+const maxPathBytes = 32 << 10
+
+// statusField has the status of a refusal as it is without the parameter deny.
+const statusField = "X-Cellgate-Status"
+
+// A Handler serves /check and /check/{domain}, and with its method Charge the same for /charge.
+type Handler struct {
+	Gate           *gate.Gate
+	TrustedProxies []netip.Prefix
+	Headers        settings.ProxyHeaders
+}
+
+// ServeHTTP answers one check. The parameter deny replaces 429, for a proxy that cannot pass it on.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	responder := httplimit.Responder{BlockedDetail: "The caller is blocked"}
+	if deny := r.URL.Query().Get("deny"); deny != "" {
+		status, err := strconv.Atoi(deny)
+		if responder.OverLimitStatus = status; err != nil || status < 400 || status > 599 {
+			http.Error(w, "deny must be a status from 400 to 599", http.StatusBadRequest)
+			return
+		}
+	}
+	req, ok := h.request(w, r, func() uint64 {
+		hits, ok := Cost(r.Header)
+		if !ok {
+			h.reportCost(r)
+		}
+		return hits
+	})
+	if !ok || len(req.Descriptors) == 0 {
+		return
+	}
+	result, err := h.Gate.DecideCheck(&req)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	decision := result.Decision()
+	responder.SetHeaders(w.Header(), decision)
+	if !decision.Allowed {
+		w.Header().Set(statusField, strconv.Itoa(httplimit.Responder{}.StatusCode(decision)))
+		responder.WriteRefusal(w, r, decision)
+	}
+}
+
+// request returns the descriptors for what a proxy has said, or else answers with an error.
+func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() uint64) (req gate.Check, ok bool) {
+	set := h.Gate.Rules()
+	if set == nil {
+		http.Error(w, gate.ErrNoRules.Error(), http.StatusServiceUnavailable)
+		return req, false
+	}
+	domain, err := set.CheckDomain(r.PathValue("domain"))
+	if err != nil {
+		h.Gate.Report(metrics.UnknownDomain, r.PathValue("domain"))
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return req, false
+	}
+	forwarded := h.read(r, domain.Check.Needs)
+	if path, _, _ := strings.Cut(forwarded.URI, "?"); len(path) > maxPathBytes && domain.Check.Needs["path"] {
+		http.Error(w, "the path is too long", http.StatusRequestURITooLong)
+		return req, false
+	}
+	return Request(domain, &forwarded, cost), true
+}
+
+// Request returns the descriptors that a domain's check section makes of an HTTP request. It calls
+// cost once if any has "cost: header", and otherwise not at all.
+func Request(domain *rules.Domain, forwarded *rules.HTTPRequest, cost func() uint64) gate.Check {
+	certain, possible := domain.Descriptors(forwarded)
+	req := gate.Check{Request: gate.Request{Domain: domain.Name}, Possible: len(possible)}
+	var (
+		sent  uint64
+		asked bool
+	)
+	for _, made := range append(certain, possible...) {
+		d := gate.Descriptor{Entries: made.Entries, OwnHits: true, Hits: made.Cost.Hits, Known: gate.Beforehand}
+		switch made.Cost.From {
+		case rules.CostOfHeader:
+			if !asked {
+				sent, asked = cost(), true
+			}
+			d.Hits = sent
+		case rules.CostOfResponse:
+			d.Known = gate.Afterwards
+		}
+		req.Descriptors = append(req.Descriptors, d)
+	}
+	return req
+}

@@ -1,0 +1,103 @@
+package gate
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+)
+
+// ErrAge is the error of a charge with an age that one of its rules cannot apply.
+var ErrAge = errors.New("only a rule that names a policy takes an age; nothing was charged")
+
+// A Check is a Request that is made from an HTTP request, which applications may read in several ways.
+type Check struct {
+	Request
+
+	// Possible is how many descriptors, at the end, apply in only some readings. A client can bring
+	// them about by its spelling, so they limit but lift nothing: they replace no rule, and are not in
+	// quota mode.
+	Possible int
+}
+
+// Plan is like the function of that name.
+func (c *Check) Plan(set *rules.Set, prefix string, allQuota bool) ([]Status, error) {
+	statuses, err := c.planReadings(set, prefix, allQuota)
+	nameOwners(statuses)
+	return statuses, err
+}
+
+func (c *Check) planReadings(set *rules.Set, prefix string, allQuota bool) (statuses []Status, err error) {
+	if c.Possible == 0 {
+		return Plan(set, prefix, allQuota, &c.Request)
+	}
+	plan := func(descriptors []Descriptor) ([]Status, error) {
+		return Plan(set, prefix, allQuota, &Request{Domain: c.Domain, Descriptors: descriptors, Hits: c.Hits})
+	}
+	certain := len(c.Descriptors) - c.Possible
+	if certain > 0 {
+		if statuses, err = plan(c.Descriptors[:certain]); err != nil {
+			return nil, err
+		}
+	}
+	for i := certain; i < len(c.Descriptors); i++ {
+		alone, err := plan(c.Descriptors[i : i+1])
+		if err != nil {
+			return nil, err
+		}
+		s := alone[0]
+		replaces := func(other Status) bool { return other.Rule != nil && slices.Contains(other.Rule.Replaces, s.Rule.Name) }
+		if s.Quota = false; (len(s.Uses) > 0 || s.Call != nil) && slices.ContainsFunc(statuses[:certain], replaces) {
+			s.Replaced, s.Uses, s.Call = true, nil, nil
+		}
+		statuses = append(statuses, s)
+	}
+	return statuses, nil
+}
+
+// ChargesResponse reports whether a descriptor has a cost that is known only afterwards.
+func (c *Check) ChargesResponse() bool {
+	return slices.ContainsFunc(c.Descriptors, func(d Descriptor) bool { return d.Known == Afterwards })
+}
+
+// ChargeResponse charges hits to the descriptors whose cost is known only afterwards. The others are
+// there for the rules that they replace. It is no decision, so only the metrics of hits count it. Unless
+// age is 0, the hits arose so long ago. Its errors are ErrAge and those of Decide.
+func (g *Gate) ChargeResponse(check *Check, hits uint64, age time.Duration) error {
+	for i := range check.Descriptors {
+		check.Descriptors[i].Hits = hits
+	}
+	result, err := g.plan(check)
+	if err != nil || hits == 0 {
+		return err
+	}
+	for i := range result.Statuses {
+		switch s := &result.Statuses[i]; {
+		case check.Descriptors[i].Known != Afterwards:
+			s.Uses, s.Call = nil, nil
+		case s.Call != nil:
+			s.Call.age = age
+		case age > 0 && len(s.Uses) > 0:
+			return ErrAge
+		}
+	}
+	g.apply(check, &result)
+	return nil
+}
+
+// keepTightest has headers and metrics show a rule once, although the possible descriptors of a Check
+// have met it again.
+func (r *Result) keepTightest(possible int) {
+	for i := len(r.Statuses) - possible; i < len(r.Statuses); i++ {
+		s := &r.Statuses[i]
+		for j := 0; j < i && len(s.Uses) > 0; j++ {
+			if earlier := &r.Statuses[j]; earlier.Rule == s.Rule && len(earlier.Uses) > 0 && !earlier.Quota {
+				if s.Decisive().tighter(earlier.Decisive()) {
+					earlier.Uses = s.Uses
+				}
+				s.Uses, s.Call = nil, nil
+			}
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package gate
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// ErrNoRules is the error of requests that come before the first rules.
+var ErrNoRules = errors.New("no rules are loaded yet")
+
+// Config configures a Gate.
+type Config struct {
+	Limiter   *limiter.Limiter
+	Metrics   *metrics.Metrics
+	Log       *slog.Logger
+	Refusals  *RefusalLog // optional
+	KeyPrefix string
+	Shadow    bool // no request is refused
+	Quota     bool // every rule is in quota mode
+}
+
+// A Gate applies rules to requests. It is safe for concurrent use.
+type Gate struct {
+	config Config
+	rules  atomic.Pointer[rules.Set]
+	logged logged
+}
+
+// New returns a Gate without rules.
+func New(config Config) *Gate { return &Gate{config: config} }
+
+// SetRules replaces the rules. The counts stay.
+func (g *Gate) SetRules(set *rules.Set) { g.rules.Store(set) }
+
+// Rules returns the rules that apply, or nil before the first.
+func (g *Gate) Rules() *rules.Set { return g.rules.Load() }
+
+// Decide charges a request and says whether it may pass. An error means that nothing was charged:
+// it is ErrNoRules, or says what is wrong with the request. A failure of the store is no error.
+//
+// It takes no context. The store's timeout bounds it, and a proxy that stops waiting lets the
+// request pass, which must then count.
+func (g *Gate) Decide(req *Request) (Result, error) { return g.DecideCheck(&Check{Request: *req}) }
+
+// DecideCheck is Decide for a Check.
+func (g *Gate) DecideCheck(check *Check) (Result, error) {
+	result, err := g.plan(check)
+	if err != nil {
+		return Result{}, err
+	}
+	g.apply(check, &result)
+	m := g.config.Metrics
+	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Refusals != nil {
+		g.config.Refusals.add(&check.Request, &result)
+	}
+	if result.Verdict != Allowed && g.config.Shadow {
+		result.Verdict = Allowed
+		m.Shadowed.Inc()
+	}
+	m.Decision(result.source(), result.Verdict != Allowed)
+	return result, nil
+}
+
+// plan returns a Result in which nothing is counted yet.
+func (g *Gate) plan(check *Check) (Result, error) {
+	set, m := g.Rules(), g.config.Metrics
+	if set == nil {
+		m.BadRequests.Inc()
+		return Result{}, ErrNoRules
+	}
+	statuses, err := check.Plan(set, g.config.KeyPrefix, g.config.Quota)
+	if err != nil {
+		m.BadRequests.Inc()
+		return Result{}, err
+	}
+	if set.Domain(check.Domain) == nil {
+		g.Report(metrics.UnknownDomain, check.Domain)
+	}
+	return Result{Statuses: statuses, shadow: g.config.Shadow}, nil
+}
+
+// apply charges what was planned, and counts the hits in the metrics.
+func (g *Gate) apply(check *Check, r *Result) {
+	if g.charge(r) {
+		g.config.Metrics.StoreErrors.Inc()
+	}
+	r.keepTightest(check.Possible)
+	r.setWindowEnds(time.Now())
+	g.count(&check.Request, r)
+}
+
+// charge takes the steps that the package's documentation lists. It reports whether the store failed.
+func (g *Gate) charge(r *Result) (failed bool) {
+	var (
+		byCharge [Credit + 1]batch
+		apart    []batch
+	)
+	for i := range r.Statuses {
+		switch s := &r.Statuses[i]; {
+		case len(s.Uses) == 0:
+		case s.Charge == Take && (s.Shadow || s.Quota):
+			apart = append(apart, batch{})
+			apart[len(apart)-1].add(s)
+		default:
+			byCharge[s.Charge].add(s)
+		}
+	}
+	l, ordinary := g.config.Limiter, &byCharge[Take]
+	for _, charge := range [...]Charge{Credit, Debit} {
+		byCharge[charge].transfer(l, charge)
+		_, policyFailed := g.askPolicies(r.Statuses, charge)
+		failed = failed || policyFailed
+	}
+	ordinary.take(l, r.verdict() != Allowed)
+
+	var policies []*storeCall
+	if slices.ContainsFunc(r.Statuses, func(s Status) bool { return s.Call != nil }) && r.verdict() == Allowed {
+		var policyFailed bool
+		policies, policyFailed = g.askPolicies(r.Statuses, Take)
+		failed = failed || policyFailed
+	}
+	if len(apart) > 0 {
+		takeEach(l, apart, r.verdict() != Allowed)
+	}
+	if len(apart)+len(policies) > 0 && r.verdict() != Allowed {
+		ordinary.giveBack(l)
+		for i := range apart {
+			apart[i].giveBack(l)
+		}
+		for _, call := range policies {
+			failed = call.giveBack(l) || failed
+		}
+	}
+	for i := range apart {
+		failed = failed || apart[i].failed
+	}
+	return failed || ordinary.failed || byCharge[Debit].failed || byCharge[Credit].failed
+}
+
+// takeEach charges batches at the same time, so that they share a round trip and a timeout. Those
+// of equal descriptors go in the order of the request.
+func takeEach(l *limiter.Limiter, batches []batch, refused bool) {
+	byKey := map[string][]*batch{}
+	for i := range batches {
+		if b := &batches[i]; len(b.uses) > 0 {
+			byKey[b.uses[0].Key] = append(byKey[b.uses[0].Key], b)
+		}
+	}
+	var all sync.WaitGroup
+	for _, equal := range byKey {
+		all.Go(func() {
+			for _, b := range equal {
+				b.take(l, refused)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (g *Gate) count(req *Request, r *Result) {
+	for i := range r.Statuses {
+		s, d := &r.Statuses[i], &req.Descriptors[i]
+		u := s.Decisive()
+		if u == nil && s.Call != nil && s.Call.allowed { // the caller is exempt, or all limits are in shadow
+			u = &Use{Limit: new(rules.Limit), Hits: s.Call.Hits}
+		}
+		if u == nil || s.Charge == Credit {
+			continue
+		}
+		h := metrics.Hits{Hits: u.Hits, Limit: u.Limit.Burst, Room: u.Room, Over: u.Refuses(), Shadow: s.Shadow}
+		if !u.Source.Counted() && !h.Over {
+			h.Room = maxHits // unknown, so not near the limit
+		}
+		switch {
+		case d.Override == nil:
+			h.Path, h.Name = s.Rule.Path, s.Rule.MetricName(req.Domain, d.Entries)
+		case s.Rule != nil:
+			h.Path, h.Name = s.Rule.Path, rules.OverrideMetricName(req.Domain, d.Entries)
+		default:
+			h.Path, h.Name = metrics.WithoutRule(req.Domain), rules.OverrideMetricName(req.Domain, d.Entries)
+		}
+		g.config.Metrics.Count(h)
+	}
+}

@@ -1,0 +1,97 @@
+package service
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	grpchealth "google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/envoy"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// health answers /healthcheck and gRPC health checks alike. It is also the Limiter's Observer.
+type health struct {
+	needsRules, needsStore bool
+	metrics                *metrics.Metrics
+	grpc                   *grpchealth.Server
+
+	mu       sync.Mutex
+	draining bool
+	hasRules bool
+	degraded map[string]bool // masters, by address
+}
+
+func newHealth(config *settings.Settings, m *metrics.Metrics) *health {
+	h := &health{
+		needsRules: config.HealthNeedsRules, needsStore: config.HealthNeedsStore,
+		metrics: m, grpc: grpchealth.NewServer(), degraded: map[string]bool{},
+	}
+	h.update(func() {})
+	return h
+}
+
+func (h *health) drain()               { h.update(func() { h.draining = true }) }
+func (h *health) setHasRules(has bool) { h.update(func() { h.hasRules = has }) }
+
+func (h *health) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
+
+func (h *health) ObserveHealth(addr string, err error) {
+	h.update(func() {
+		if h.degraded[addr] = true; err == nil {
+			delete(h.degraded, addr)
+		}
+		h.metrics.DegradedMasters.Set(float64(len(h.degraded)))
+	})
+}
+
+func (h *health) ObserveChargeDropped(string, int64) { h.metrics.DroppedCharges.Inc() }
+
+func (h *health) isDegraded() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.degraded) > 0
+}
+
+func (h *health) update(change func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	change()
+	status := healthpb.HealthCheckResponse_SERVING
+	if h.fault() != "" {
+		status = healthpb.HealthCheckResponse_NOT_SERVING
+	}
+	for _, name := range []string{"", "ratelimit", envoy.ServiceName} {
+		h.grpc.SetServingStatus(name, status)
+	}
+}
+
+// fault says why the service is not healthy, or is empty. The caller holds mu.
+func (h *health) fault() string {
+	switch {
+	case h.draining:
+		return "draining"
+	case h.needsRules && !h.hasRules:
+		return "no rules are loaded"
+	case h.needsStore && len(h.degraded) > 0:
+		return "the store has failed"
+	}
+	return ""
+}
+
+func (h *health) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	h.mu.Lock()
+	fault := h.fault()
+	h.mu.Unlock()
+	if fault != "" {
+		http.Error(w, fault, http.StatusInternalServerError) // as envoyproxy/ratelimit has it
+		return
+	}
+	io.WriteString(w, "OK")
+}
