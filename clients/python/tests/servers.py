@@ -17,6 +17,8 @@ import redis
 ROOT = Path(__file__).parents[3]
 LONG = 30  # seconds: a timeout that a busy machine does not reach
 
+heavy = pytest.mark.skipif(not os.environ.get("CELLSERVER_HEAVY"), reason="needs CELLSERVER_HEAVY")
+
 
 def eventually(condition):
     deadline = time.monotonic() + 2 * LONG
@@ -41,6 +43,15 @@ def tool(name):
     if not shutil.which(name):
         (pytest.fail if os.environ.get("CELLSERVER_REQUIRE_TOOLS") else pytest.skip)(f"no {name}")
     return name
+
+
+def certificate(folder):
+    """Return the files of a certificate for localhost that has signed itself, and of its key."""
+    cert, key = folder / "cert", folder / "key"
+    options = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
+    options += " -addext subjectAltName=DNS:localhost"
+    subprocess.run([tool("openssl"), *options.split(), "-keyout", key, "-out", cert], check=True)
+    return cert, key
 
 
 class Server:

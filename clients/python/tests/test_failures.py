@@ -10,7 +10,7 @@ import time
 import pytest
 from servers import LONG, eventually, free_port
 
-from cellserver import Limit, Limiter, Policy, _limiter, _node
+from cellserver import Limit, Limiter, Policy, _breaker, _node, _report
 
 DAILY = Limit("daily", "50/100d")
 
@@ -68,8 +68,8 @@ def test_policies_in_an_outage(processes):
 
 
 def test_an_unknown_policy_harms_no_other_call(limiter, monkeypatch, caplog):
-    monkeypatch.setattr(_node, "_TRIP_SPAN", 0)
-    monkeypatch.setattr(_limiter, "_LOG_INTERVAL", 9999)
+    monkeypatch.setattr(_breaker, "_TRIP_SPAN", 0)
+    monkeypatch.setattr(_report, "_LOG_INTERVAL", 9999)
     for _ in range(5):
         decision = limiter.check("a", "nope")
         assert decision.status_code == 503
@@ -85,14 +85,14 @@ def test_an_unknown_policy_harms_no_other_call(limiter, monkeypatch, caplog):
 def test_a_refused_user_is_logged(processes, monkeypatch, caplog, login, cause):
     server = processes.server()
     server.call("ACL", "SETUSER", "app", "on", ">hunter2", "~rl:*", "+cl.throttle")
-    monkeypatch.setattr(_limiter, "_LOG_INTERVAL", 9999)
+    monkeypatch.setattr(_report, "_LOG_INTERVAL", 9999)
     with Limiter(server.url.replace("//", f"//{login}@"), timeout=LONG) as limiter:
         decisions = [limiter.check("a", DAILY) for _ in range(3)]
-        monkeypatch.setattr(_limiter, "_LOG_INTERVAL", 0)
+        monkeypatch.setattr(_report, "_LOG_INTERVAL", 0)
         limiter.charge("a", DAILY, 1)
-    first, second = (record.message for record in caplog.records)
+    first, second = (line for line in caplog.messages if "did not decide" in line)
     assert cause in first
-    assert "checks: 2, charges at risk: 1" in second
+    assert "checks: 2, charges: 1" in second
     assert "hunter" not in f"{caplog.text} {decisions} {limiter} {vars(limiter)}"
 
 
@@ -107,13 +107,12 @@ def fastest(call):
 
 
 def test_a_silent_store_gets_the_timeout_and_then_the_breaker(processes, monkeypatch, check):
-    monkeypatch.setattr(_node, "_PROBE_INTERVAL", 9999)
-    monkeypatch.setattr(_node, "_MAX_RECHECKS", 10**9)  # only the store's silence may end the wait
+    monkeypatch.setattr(_breaker, "_PROBE_INTERVAL", 9999)
     monkeypatch.setattr(_node, "_DEAD_AFTER", 9999)
     server = processes.server()
     with Limiter(server.url, timeout=0.2) as limiter:
         with monkeypatch.context() as patch:
-            patch.setattr(_node, "_PROBE_INTERVAL", 0)
+            patch.setattr(_breaker, "_PROBE_INTERVAL", 0)
             eventually(lambda: not check(limiter, "b", DAILY).error)
         server.pause()
         assert 0.2 <= fastest(lambda: check(limiter, "a", DAILY)) < 1

@@ -6,11 +6,13 @@ import os
 import threading
 import traceback
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import pytest
 from servers import LONG, eventually
 
 from cellserver import ClientAddress, Header, Limit, Limiter, Policy
+from cellserver._charge import Charge
 
 DAILY = Limit("daily", "50/100d")
 
@@ -68,6 +70,50 @@ def test_policies(limiter, server):
     server.call("CL.ASSIGN", "acme", "BLOCK")
     decision = limiter.check("acme", "api")
     assert (decision.status_code, decision.blocked, decision.retry_after) == (429, True, None)
+
+
+def test_a_rule_of_0_refuses_and_an_unlimited_one_counts(limiter, unreachable):
+    def plan(count):
+        return Limit("plan", f"{count}/36500d window", cost=3)
+
+    for each in limiter, unreachable:
+        off = each.check("a", DAILY, Limit("off", "0/1m", fail="open"), cost=0)
+        assert (off.status_code, off.retry_after, off.decisive.name) == (429, None, "off")
+        assert not each.charge("a", plan(0), 1)
+        decisions = [each.check("a", plan("unlimited"), DAILY, cost=20) for _ in range(3)]
+        assert [(d.allowed, len(d.limits)) for d in decisions] == [(True, 1), (True, 1), (False, 1)]
+        for decision in (
+            each.charge("a", plan("unlimited"), 10),
+            asyncio.run(each.acheck("a", plan("unlimited"))),
+            each.check("a", Limit("bucket", "unlimited/1s")),
+            each.check("a", Limit("closed", "unlimited/day", fail="closed")),
+        ):
+            assert (decision.allowed, decision.limits) == (True, ())
+        assert each.check("a", plan(100)).decisive.remaining == 44
+    assert unreachable.check("a", Policy("api", fallback="0/month")).status_code == 429
+    assert unreachable.check("a", Policy("api", fallback="unlimited/month"), cost=10**15)
+
+
+def test_a_billing_day_a_top_up_and_a_late_charge(limiter, unreachable, server):
+    server.call("CL.ASSIGN", "a", "CYCLE", "15")
+    server.call("CL.ASSIGN", "a", "EXTRA", "tokens", "month", 500)
+    tokens = Policy("tokens", fallback="1000500/month:15")
+    for each in limiter, unreachable:
+        assert str(each.charge("a", tokens, 300, ago=0.001).decisive.rule) == "1000500/month:15"
+        refund = asyncio.run(each.acharge("a", tokens, -900, ago=timedelta(days=40)))
+        assert refund.decisive.remaining == 1000200
+
+
+def test_a_server_without_ago_gets_the_charge_without_its_age(limiter, monkeypatch, caplog):
+    def as_for_0_4_0(charge, now, words=Charge.words):
+        return charge.head[:2] if "AGO" in words(charge, now) else words(charge, now)  # same error
+
+    monkeypatch.setattr(Charge, "words", as_for_0_4_0)
+    for left in 999_993, 999_986:
+        assert remaining(limiter.charge("a", "tokens", 7, ago=10**7)) == [left]
+    assert remaining(limiter.charge("a", "tokens", -5, ago=10**7)) == [999_986]
+    assert remaining(limiter.charge("a", "tokens", -5, ago=0.001)) == [999_991]
+    assert "lacks AGO" in caplog.text
 
 
 def test_threads_and_event_loops_share_a_limiter(limiter):
@@ -133,10 +179,15 @@ def test_threads_end_with_the_limiter(server):
         (lambda limiter: limiter.check("a", DAILY, cost=-1), "from 0"),
         (lambda limiter: limiter.check("a", "api", cost=10**15 + 1), "from 0"),
         (lambda limiter: limiter.charge("a", DAILY, 1.5), "an int"),
+        (lambda limiter: limiter.charge("a", DAILY, 1, ago=0), "only a charge to a policy"),
+        (lambda limiter: limiter.charge("a", "api", 1, ago="5"), "seconds or a timedelta"),
+        (lambda limiter: limiter.charge("a", "api", 1, ago=-1), "ago must be from 0"),
+        (lambda limiter: limiter.charge("a", "api", 1, ago=float("nan")), "ago must be from 0"),
+        (lambda limiter: limiter.charge("a", "api", 1, ago=1_800_000_000), "ago must be from 0"),
         (lambda _: Limit("", "1/1s"), "needs a name"),
         (lambda _: Limit("a", "1/1s", fail="close"), "fail must be"),
         (lambda _: Policy("api", fallback="local"), "want COUNT/PERIOD"),
-        (lambda _: Limiter(None), "must be a str"),
+        (lambda _: Limiter(6379), "must be a str"),
         (lambda _: Limiter("redis://localhost", timeout=0), "timeout"),
         (lambda _: Limiter("redis://localhost", prefix="{a}"), "prefix"),
         (lambda _: Limiter("redis://localhost", local_share=2), "local_share"),

@@ -14,8 +14,8 @@ def status(rule, cost=1, fail="local", name="api", **figures):
     return Status(name, Rule.parse(rule), cost, fail, **figures)
 
 
-def decide(local, *limits, at=0, key=b"a", least=0, charge=None):
-    return local.decide(key, limits, least, NOON + at, StoreError(), charge)
+def decide(local, *limits, at=0, key=b"a", least=0, charge=None, age=0):
+    return local.decide(key, limits, least, NOON + at, StoreError(), charge, age)
 
 
 def admitted(local, limit, **options):
@@ -39,34 +39,70 @@ def test_a_window_keeps_what_was_left_until_it_ends():
 
 
 @pytest.mark.parametrize("rule", ["5/15m", "5/15m log", "5/15m sliding"])
-@pytest.mark.parametrize("wait", [10, 800])
-def test_a_refusal_lasts_for_its_wait(rule, wait):
+@pytest.mark.parametrize("wait", [10, 300, 800])
+@pytest.mark.parametrize("start", [0, 500])
+def test_a_refusal_lasts_for_its_wait(rule, wait, start):
     local = Local(1, 10)
-    local.remember(b"a", [status(rule, exceeded=True, retry_after=wait)], 0, NOON)
-    assert [admitted(local, status(rule), at=at) for at in (wait - 1, wait)] == [0, 1]
+    reset = {"5/15m": wait + 720, "5/15m log": 900, "5/15m sliding": 1800 - start}[rule]
+    refusal = status(rule, exceeded=True, retry_after=wait, reset_after=reset)
+    local.remember(b"a", [refusal], 0, NOON + start)
+    assert [admitted(local, status(rule), at=start + at) for at in (wait - 1, wait)] == [0, 1]
+
+
+@pytest.mark.parametrize(("rule", "wait"), [("5/15m log", 800), ("5/15m sliding", 980)])
+def test_logs_and_sliding_counters_count_as_themselves(rule, wait):
+    local, limit = Local(1, 10), status(rule)
+    assert admitted(local, limit) == 5
+    assert decide(local, limit, at=100).retry_after == wait
+    assert [admitted(local, limit, at=at) for at in (99 + wait, 9999)] == [0, 5]
+    assert decide(local, limit, at=9999, charge=-2).decisive.remaining == 2
+    assert not decide(local, limit, at=9999, charge=10**15)
+    assert admitted(local, limit, at=9999 + 1800) == 5
 
 
 def test_an_answer_does_not_undo_the_local_count():
     local, limit = Local(1, 10), status("9/1h")
     for want in 4, 0:
-        local.remember(b"a", [status("9/1h", remaining=4)], 0, NOON)
+        local.remember(b"a", [status("9/1h", remaining=4, reset_after=2000)], 0, NOON)
         assert admitted(local, limit) == want
 
 
 def test_a_share_applies_to_what_was_left_and_to_the_rate():
     local, limit = Local(1 / 3, 10), status("90/1m")
-    local.remember(b"a", [status("90/1m", remaining=30)], 0, NOON)
+    local.remember(b"a", [status("90/1m", remaining=30, reset_after=40)], 0, NOON)
     assert [admitted(local, limit, at=at) for at in (0, 10, 999)] == [10, 5, 30]
     assert admitted(local, status("90/1m", cost=80), at=9999) == 1
 
 
 def test_a_charge_overdraws():
     local, look = Local(1, 10), status("100/month", cost=0)
-    assert decide(local, look, charge=100)
+    assert [decide(local, look, charge=100, least=least).allowed for least in (0, 1)] == [1, 1]
     assert [decide(local, look, least=least).allowed for least in (0, 1)] == [True, False]
     assert not decide(local, look, charge=1)
     assert not decide(local, look)
     assert decide(local, look, charge=-500).decisive.remaining == 100
+
+
+@pytest.mark.parametrize(
+    ("rule", "used", "charge", "age", "remaining"),
+    [
+        ("100/day", 50, -30, 43200, 80),
+        ("100/day", 50, -30, 43200.001, 50),
+        ("100/day", 50, 30, 43200.001, 50),
+        ("10/10s", 0, 5, 2, 7),
+        ("10/10s", 0, 5, 5, 10),
+        ("10/10s", 1, 5, 10, 4),
+        ("10/10s", 1, 5, 13, 7),
+        ("10/10s", 10, -4, 6, 4),
+        ("10/10s", 10, -4, 8, 2),
+        ("5/15m log", 5, -1, 899, 1),
+        ("5/15m log", 5, -1, 900, 0),
+    ],
+)
+def test_a_late_charge_is_taken_as_far_as_it_still_counts(rule, used, charge, age, remaining):
+    local = Local(1, 10)
+    decide(local, status(rule), charge=used)
+    assert decide(local, status(rule), charge=charge, age=age).decisive.remaining == remaining
 
 
 def test_failure_modes_are_all_or_nothing():

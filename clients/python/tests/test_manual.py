@@ -1,19 +1,35 @@
-"""Runs the examples of docs/start/python.md, with the wheel and outside the checkout."""
+"""Runs and type-checks the manual's Python examples, with the wheel and outside the checkout."""
 
 import re
 import subprocess
 import sys
 
 import pytest
-from servers import LONG, ROOT
+from servers import LONG, ROOT, eventually
 
 import cellserver
 
-PAGE = (ROOT / "docs/start/python.md").read_text()
+PAGES = [
+    "clients/python/README.md",
+    "docs/start/python.md",
+    "docs/reference/python.md",
+    "docs/reference/python-frameworks.md",
+    "docs/how-to/budgets.md",
+    "docs/how-to/logins.md",
+]
+BLOCKS = [
+    block
+    for page in PAGES
+    for block in re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.S)
+]
+# An example's first line names its file, and the command that starts it.
 EXAMPLES = {
-    name: (command, code)
-    for name, command, code in re.findall(r"```python\n# (\w+\.py):? ?(.*?)\n(.*?)```", PAGE, re.S)
+    match[1]: (match[2], block)
+    for block in BLOCKS
+    if (match := re.match(r"# (\w+\.py):? ?(.*)", block))
 }
+SCRIPTS = [name for name, (command, _) in EXAMPLES.items() if command.startswith("python ")]
+ORIGIN = {"Origin": "https://app.example"}
 
 
 @pytest.fixture(scope="module")
@@ -28,11 +44,15 @@ def installed(tmp_path_factory):
 
 
 @pytest.fixture
-def example(installed, processes, tmp_path, monkeypatch):
+def store(processes):
+    return processes.server()
+
+
+@pytest.fixture
+def example(installed, processes, store, tmp_path, monkeypatch):
     """Write the examples to files, for a store of the test's own and a busy machine."""
-    url = processes.server().url
     for name, (_, code) in EXAMPLES.items():
-        code = code.replace('"redis://127.0.0.1:6379"', f'"{url}", timeout={LONG}')
+        code = code.replace('"redis://127.0.0.1:6379"', f'"{store.url}", timeout={LONG}')
         (tmp_path / name).write_text(code)
     monkeypatch.setenv("PYTHONPATH", str(installed))
     return lambda name: processes.application(
@@ -41,7 +61,9 @@ def example(installed, processes, tmp_path, monkeypatch):
 
 
 def python(folder, *arguments):
-    return subprocess.check_output([sys.executable, *arguments], cwd=folder, text=True)
+    done = subprocess.run([sys.executable, *arguments], cwd=folder, text=True, capture_output=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
 def until_refused(app, *request):
@@ -53,31 +75,78 @@ def until_refused(app, *request):
 
 
 def test_every_example_has_a_test():
-    assert list(EXAMPLES) == ["app.py", "routes.py", "shop.py", "throttles.py", "budget.py"]
-    assert PAGE.count("```python") == len(EXAMPLES)
+    assert len(EXAMPLES) == len(BLOCKS)
+    others = "readme app routes shop views throttles chat story".split()
+    assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
+
+
+def test_the_examples_pass_mypy(example, tmp_path):
+    python(tmp_path, "-m", "mypy", "--strict", "--cache-dir", f"{sys.prefix}/mypy-examples", ".")
 
 
 def test_the_wheel(installed, example, tmp_path):
     version = (ROOT / "internal/version/doc.go").read_text()
     assert f'Number = "{cellserver.__version__}"' in version
     assert (installed / "cellserver/py.typed").exists()
+    assert "# readme.py" in next(installed.glob("*.dist-info/METADATA")).read_text()
     code = "import sys, cellserver.asgi, cellserver.wsgi; print(cellserver.__file__, *sys.modules)"
     path, *modules = python(tmp_path, "-c", code).split()
     assert path.startswith(str(installed))
     assert not {"fastapi", "starlette", "django", "flask"} & set(modules)
 
 
-def test_asgi(example):
-    assert until_refused(example("app.py")) >= 20  # the bucket refills meanwhile
+@pytest.mark.parametrize("name", ["readme.py", "app.py"])
+def test_asgi(example, name):
+    assert until_refused(example(name)) >= 20  # the bucket refills meanwhile
 
 
-def test_fastapi(example):
-    app = example("routes.py")
-    assert [until_refused(app, path, "POST") for path in ("/login", "/export")] == [5, 3]
+@pytest.mark.parametrize("name", ["routes.py", "shop.py"])
+def test_a_view_within_a_limited_application_with_cors(example, name):
+    app = example(name)
+    assert until_refused(app, "/export", "POST") == 3
+    preflight = ORIGIN | {"Access-Control-Request-Method": "GET"}
+    assert app.request("/export", "OPTIONS", preflight).status == 200
+    assert until_refused(app) == 46
+    refusal = app.request(headers=ORIGIN)
+    assert "Access-Control-Allow-Origin" in refusal.headers
+    assert "Retry-After" in refusal.headers["Access-Control-Expose-Headers"]
 
 
-def test_flask(example):
-    assert until_refused(example("shop.py")) == 50
+@pytest.mark.parametrize(
+    ("name", "body", "cost"),
+    [("chat.py", b"These stand for your model's words ", 600), ("story.py", b"Hello world", 52)],
+)
+def test_a_streamed_budget(example, store, name, body, cost):
+    app = example(name)
+    response = app.request("/chat", "POST")
+    assert (response.body, response.headers["X-RateLimit-Remaining"]) == (body, "998000")
+    with cellserver.Limiter(store.url, timeout=LONG) as limiter:
+        eventually(
+            lambda: limiter.check("acme", "tokens", cost=0).limits[0].remaining == 10**6 - cost
+        )
+        limiter.charge("acme", "tokens", 998_000)
+    assert until_refused(app, "/chat", "POST") == 0
+
+
+def test_django(example, tmp_path):
+    code = """
+import django, django.conf
+django.conf.settings.configure(
+    INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes"],
+    MIDDLEWARE=["views.SiteLimit", "__main__.authentication"],
+    ROOT_URLCONF="__main__",
+    ALLOWED_HOSTS=["*"],
+)
+django.setup()
+import views
+from django.contrib.auth.models import AnonymousUser, User
+from django.test import Client
+urlpatterns = [django.urls.path("", views.export)]
+authentication = lambda view: lambda request: setattr(request, "user", user) or view(request)
+for user in AnonymousUser(), User(pk=1), User(pk=2):
+    print([Client().get("/").status_code for _ in range(24)].count(200))
+"""
+    assert python(tmp_path, "-c", code).split() == ["3", "3", "2"]
 
 
 def test_drf(example, tmp_path):
@@ -98,6 +167,8 @@ for user in None, User(pk=1), User(pk=2):
     assert python(tmp_path, "-c", code).split() == ["50"] * 3
 
 
-def test_checks_and_charges(example, tmp_path):
-    printed = re.findall(r"^print.*  # (.*)", EXAMPLES["budget.py"][1], re.M)
-    assert python(tmp_path, "budget.py").splitlines() == printed
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_a_script_prints_what_its_comments_say(example, tmp_path, name):
+    printed = re.findall(r"^ *print.*  # (.*)", EXAMPLES[name][1], re.M)
+    assert printed
+    assert python(tmp_path, name).splitlines() == printed

@@ -7,11 +7,24 @@ import time
 import pytest
 from servers import ROOT
 
-from cellserver import ClientAddress, Decision, Header, Limit, Rule, Status, response_headers
-from cellserver._commands import RuleCommand
+from cellserver import (
+    ClientAddress,
+    Decision,
+    Header,
+    Limit,
+    Policy,
+    Rule,
+    Status,
+    StoreError,
+    response_headers,
+)
+from cellserver._commands import PolicyCommand, RuleCommand
 from cellserver._http import refusal
+from cellserver._local import Local
+from cellserver._rule import _warn_once
 
 CASES = json.loads((ROOT / "clients/testdata/cases.json").read_text())
+REPLIES = json.loads((ROOT / "clients/testdata/replies.json").read_text())
 
 
 def requests(peer, name, lines):
@@ -26,8 +39,19 @@ def requests(peer, name, lines):
 
 
 @pytest.mark.parametrize("case", CASES["notation"]["valid"], ids=str)
-def test_valid_rule(case):
+def test_valid_rule(case, caplog):
+    _warn_once.cache_clear()
+    Limit("api", case["text"])
     assert str(Rule.parse(case["text"])) == case["canonical"]
+    warnings = [f"rule {case['text']!r}: {case['warning']}"] if "warning" in case else []
+    assert caplog.messages == warnings
+
+
+@pytest.mark.parametrize("case", CASES["notation"]["hints"], ids=lambda case: case["text"])
+def test_hint(case):
+    with pytest.raises(ValueError, match=r"^rule ") as caught:
+        Limit("api", case["text"])
+    assert str(caught.value) == f"rule {case['text']!r}: {case['hint']}"
 
 
 @pytest.mark.parametrize("text", CASES["notation"]["invalid"])
@@ -99,6 +123,32 @@ def test_response(case, monkeypatch):
     assert decision.status_code == case["status"]
     if not decision:
         assert refusal(decision, [])[1].decode() == case["body"]
+
+
+def as_sent(reply):
+    if isinstance(reply, list):
+        return [as_sent(each) for each in reply]
+    return reply.encode() if isinstance(reply, str) else reply
+
+
+@pytest.mark.parametrize("case", REPLIES["cases"], ids=lambda case: case["about"])
+def test_replies_and_outages_after_them(case, monkeypatch):
+    local, now = Local(1, 100), REPLIES["now_ms"] / 1000
+    monkeypatch.setattr(time, "time", lambda: now)
+    for call in case["calls"]:
+        key, *words = call["check"]
+        policies = [Policy(words[i], cost=words[i + 1]) for i in range(0, len(words), 2)]
+        command = PolicyCommand(key.encode(), policies, None)
+        if call["reply"]:
+            decision = command.read(as_sent(call["reply"]), local, now)
+        else:
+            decision = command.fail(StoreError(), local, now)
+        outcome = {200: "allowed", 429: "over", 503: "failed"}[decision.status_code]
+        assert ("blocked" if decision.blocked else outcome) == call["outcome"], call
+        assert decision.retry_after == seconds(call["retry_after_ms"]), call
+        headers = {name.lower(): value for name, value in response_headers(decision).items()}
+        assert ("retry-after" in headers) == (call["retry_after_ms"] >= 0), call
+        assert {name: headers[name] for name in headers if "ratelimit" in name} == call["headers"]
 
 
 @pytest.mark.parametrize("case", CASES["headers"]["accept"], ids=str)

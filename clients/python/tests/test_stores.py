@@ -2,12 +2,10 @@
 
 import re
 import ssl
-import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-import redis
-from servers import LONG, ROOT, eventually, free_port, tool
+from servers import LONG, ROOT, certificate, eventually, free_port
 
 from cellserver import Limit, Limiter
 
@@ -23,7 +21,10 @@ def left(limiter, key, *limits):
 
 def add_documented_user(server):
     paragraph = (
-        (ROOT / "docs/start/python.md").read_text().partition("An ACL user")[2].partition("\n\n")[0]
+        (ROOT / "docs/reference/python.md")
+        .read_text()
+        .partition("An ACL user")[2]
+        .partition("\n\n")[0]
     )
     rules = " ".join(re.findall("`(.*?)`", paragraph)).split()
     server.call("ACL", "SETUSER", "app", "on", ">p@ss/", "~id", *rules)
@@ -40,15 +41,14 @@ def test_unix_socket_user_and_database(processes):
             assert left(limiter, "id", "login") == 4
             assert limiter.charge("a", DAILY, 1)
             assert limiter.charge("id", "tokens", 1)
-    assert server.call("ACL", "LOG") == [] or redis.VERSION < (8,)
+            assert limiter.reset("b", DAILY)
+            assert limiter.reset("id", "api")
+    assert server.call("ACL", "LOG") == []
     assert "db1:keys=4" in server.call("INFO", "keyspace")
 
 
 def test_tls(processes, tmp_path):
-    cert, key, port = tmp_path / "cert", tmp_path / "key", free_port()
-    options = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
-    options += " -addext subjectAltName=DNS:localhost"
-    subprocess.run([tool("openssl"), *options.split(), "-keyout", key, "-out", cert], check=True)
+    (cert, key), port = certificate(tmp_path), free_port()
     server = processes.server(
         *("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key),
         *("--tls-ca-cert-file", cert, "--cluster-enabled", "yes", "--tls-cluster", "yes"),

@@ -3,25 +3,29 @@
     limiter = Limiter("redis://127.0.0.1:6379")
     decision = limiter.check("alice", Limit("login", "5/15m log"))
 
-The modules asgi, wsgi, fastapi and drf turn decisions into HTTP responses.
+The modules asgi, wsgi, fastapi, flask, django and drf turn decisions into HTTP responses.
 """
 
-from ._connect import StoreError
-from ._decision import Decision, Limit, Policy, Status
-from ._http import response_headers
+from ._decision import Decision, Limit, Policy, Refused, Status
+from ._errors import StoreError
+from ._http import EXPOSE_HEADERS, response_headers
 from ._keys import ClientAddress, Header
 from ._limiter import Limiter
+from ._reservation import Reservation
 from ._rule import Rule
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 __all__ = [
+    "EXPOSE_HEADERS",
     "ClientAddress",
     "Decision",
     "Header",
     "Limit",
     "Limiter",
     "Policy",
+    "Refused",
+    "Reservation",
     "Rule",
     "Status",
     "StoreError",

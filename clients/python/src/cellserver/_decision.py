@@ -3,15 +3,17 @@
 import math
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
+from datetime import timedelta
 from typing import Literal
 
-from ._connect import StoreError
+from ._errors import StoreError
 from ._rule import MAX_TOKENS, Rule
 
 FailureMode = Literal["local", "open", "closed"]
 Source = Literal["store", "local", "fail_open", "fail_closed"]
 
 _MAX_LIMITS = 64  # in one command
+_MAX_AGE = 10**9  # seconds, as on the server; a Unix time that is passed by mistake is larger
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +73,16 @@ def validate_cost(cost: int, least: int = 0) -> None:
         raise ValueError(f"a cost must be from {least} to {MAX_TOKENS}")
 
 
+def validate_age(ago: float | timedelta) -> int:
+    """Return the age of a charge in milliseconds."""
+    seconds = ago.total_seconds() if isinstance(ago, timedelta) else ago
+    if not isinstance(seconds, int | float) or isinstance(seconds, bool):
+        raise TypeError(f"ago must be seconds or a timedelta, not {type(ago).__name__}")
+    if not 0 <= seconds <= _MAX_AGE:
+        raise ValueError("ago must be from 0 to 31 years, and not a Unix time")
+    return round(seconds * 1000)
+
+
 def validate_limits(given: Sequence[Limit | Policy | str]) -> tuple[list[Limit], list[Policy]]:
     """Return the limits and the policies of one call, of which one list is empty."""
     limits = [each for each in given if isinstance(each, Limit)]
@@ -113,7 +125,9 @@ class Status:
     @property
     def share_left(self) -> float:
         """The share of the limit's tokens that is left; infinite without figures."""
-        return self.remaining / self.rule.burst if self.rule and self.counted else math.inf
+        if not self.rule or not self.counted:
+            return math.inf
+        return self.remaining / max(self.rule.burst, 1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,7 +135,7 @@ class Decision:
     """The answer to one call. It is true if the call is allowed."""
 
     allowed: bool
-    limits: tuple[Status, ...] = ()
+    limits: tuple[Status, ...] = ()  # without shadow and unlimited ones
     decisive: Status | None = None  # the longest refusal, or else the smallest share left
     retry_after: float | None = None  # seconds; None unless the call is refused and waiting helps
     blocked: bool = False  # or banned
@@ -136,3 +150,17 @@ class Decision:
         if self.allowed:
             return 200
         return 429 if self.decisive and self.decisive.exceeded else 503
+
+
+class Refused(Exception):
+    """A reservation was refused, or a wait cannot succeed in time. `decision` says why."""
+
+    def __init__(self, decision: Decision) -> None:
+        super().__init__(decision)
+        self.decision = decision
+
+    def __str__(self) -> str:
+        decision = self.decision
+        name = f" by {decision.decisive.name!r}" if decision.decisive else ""
+        wait = f", retry after {decision.retry_after:g} s" if decision.retry_after else ""
+        return f"refused{name}{wait}" + (f": {decision.error}" if decision.error else "")

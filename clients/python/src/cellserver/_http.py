@@ -5,55 +5,35 @@ import math
 import random
 import re
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
 from ._commands import to_bytes
-from ._decision import Decision, Limit, Policy, Status, validate_limits
-from ._keys import ClientAddress
-from ._limiter import Key, Limiter
+from ._decision import Decision, Status
 from ._rule import Rule
 
-Limits = Limit | Policy | str | Sequence[Limit | Policy | str]
+# The headers that a script in a browser can read only if CORS exposes them.
+EXPOSE_HEADERS = (
+    "Retry-After",
+    "RateLimit",
+    "RateLimit-Policy",
+    "X-RateLimit-Limit",
+    "X-RateLimit-Remaining",
+    "X-RateLimit-Reset",
+)
 
-# The entry of a request's scope or environ that lists its decisions, from the outermost.
-DECISIONS = "cellserver.decisions"
+_REFUSAL_FIELDS = ("Retry-After", "Cache-Control")
+_LIST_FIELDS = ("RateLimit-Policy", "RateLimit")
+_LEGACY_FIELDS = ("X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset")
+_QUOTA_FIELDS = frozenset(name.lower() for name in _LIST_FIELDS + _LEGACY_FIELDS)
+_LIST_ITEM = re.compile(r'(?:"(?:[^"\\]|\\.)*"|[^,"])+')
+_ITEM_NAME = re.compile(r'"(?:[^"\\]|\\.)*"|[^;]*')
 
 _MAX_INTEGER = 999_999_999_999_999  # of a structured field
 _MAX_JITTER = 30  # seconds
 _PROBLEMS = {429: "Quota Exceeded", 503: "Temporary Reduced Capacity"}
 _JSON_RANGES = {"*/*": 1, "application/*": 2, "application/json": 3, "application/problem+json": 4}
-
-
-class Settings:
-    """The arguments that all middleware takes, checked when the application starts."""
-
-    def __init__(
-        self,
-        limiter: Limiter,
-        limits: Limits | Callable[[Any], Limits],
-        key: Callable[[Any], Key] | None,
-    ) -> None:
-        if not isinstance(limiter, Limiter):
-            raise TypeError("limiter must be a cellserver.Limiter")
-        if key is not None and not callable(key):
-            raise TypeError("key must be a function of the request, such as Header('X-API-Key')")
-        if not callable(limits):
-            rules, policies = validate_limits(as_sequence(limits))
-            limits = rules or policies
-        self.limiter, self._limits, self.key = limiter, limits, key or ClientAddress()
-
-    def limits(self, request: Any) -> Sequence[Limit | Policy | str]:
-        return as_sequence(self._limits(request) if callable(self._limits) else self._limits)
-
-
-def as_sequence(limits: Limits) -> Sequence[Limit | Policy | str]:
-    if isinstance(limits, Limit | Policy | str):
-        return [limits]
-    if not isinstance(limits, Sequence):  # a function that forgets to return must exempt nobody
-        raise TypeError(f"want a Limit, a Policy or a list, not {type(limits).__name__}")
-    return limits
 
 
 def response_headers(*decisions: Decision) -> dict[str, str]:
@@ -92,8 +72,96 @@ def response_headers(*decisions: Decision) -> dict[str, str]:
         full, aligned = now + shown.reset_after, shown.rule.algorithm in ("window", "sliding")
         headers["X-RateLimit-Limit"] = str(shown.rule.burst)
         headers["X-RateLimit-Remaining"] = str(shown.remaining)
-        headers["X-RateLimit-Reset"] = str(int(full + 0.5) if aligned else math.ceil(full))
+        if shown.rule.count:  # no reset brings a token to a rule of 0
+            headers["X-RateLimit-Reset"] = str(int(full + 0.5) if aligned else math.ceil(full))
     return headers
+
+
+def header_changes(
+    decisions: Sequence[Decision], present: Iterable[tuple[str, str]], *, refused: bool
+) -> Mapping[str, str | None]:
+    """Return the headers to set in a response that has `present`, with None for one to remove.
+
+    Only quota fields change, and another limiter's are kept: the lists are joined, and the
+    X-RateLimit fields show the tighter limit. A refusal also gets Retry-After and Cache-Control,
+    unless it has its own.
+    """
+    ours = response_headers(*_worth_showing(decisions))
+    theirs: dict[str, str] = {}
+    for name, value in present:
+        name = name.lower()
+        if refused or name in _QUOTA_FIELDS:
+            theirs[name] = f"{theirs[name]}, {value}" if name in theirs else value
+    if not theirs and (refused or "Cache-Control" not in ours):
+        return ours
+    changes: dict[str, str | None] = {}
+    for name in _REFUSAL_FIELDS if refused else ():
+        if name in ours and name.lower() not in theirs:
+            changes[name] = ours[name]
+    for name in _LIST_FIELDS:
+        if name in ours:
+            changes[name] = _joined(ours[name], theirs.get(name.lower()))
+    limit, remaining, _ = _LEGACY_FIELDS
+    if limit in ours:
+        their_share = _share(theirs.get(remaining.lower()), theirs.get(limit.lower()))
+        if _share(ours[remaining], ours[limit]) <= their_share:
+            changes |= {name: ours.get(name) for name in _LEGACY_FIELDS}
+    return changes
+
+
+def add_headers(headers: Any, decisions: Sequence[Decision], *, refused: bool) -> None:
+    """Make those changes in the headers of Starlette's, Werkzeug's or Django's response."""
+    for name, value in header_changes(decisions, headers.items(), refused=refused).items():
+        if value is not None:
+            headers[name] = value
+        elif name in headers:
+            del headers[name]
+
+
+def with_changes(
+    headers: Iterable[tuple[str, str]], changes: Mapping[str, str | None]
+) -> list[tuple[str, str]]:
+    names = {name.lower() for name in changes}
+    kept = [header for header in headers if header[0].lower() not in names]
+    return kept + [(name, value) for name, value in changes.items() if value is not None]
+
+
+def _worth_showing(decisions: Sequence[Decision]) -> Iterable[Decision]:
+    """Leave out the repeats and the past refusals of a request that was dispatched again."""
+    if len(decisions) < 2:
+        return decisions
+    tightest: dict[object, Decision] = {}
+    for decision in decisions:
+        if decision.allowed or decision is decisions[-1]:
+            limits = tuple((status.name, status.rule) for status in decision.limits)
+            if _share_left(decision) <= _share_left(tightest.get(limits, decision)):
+                tightest[limits] = decision
+    return sorted(tightest.values(), key=lambda decision: not decision.allowed)
+
+
+def _share_left(decision: Decision) -> float:
+    if not decision.allowed:
+        return -1
+    return decision.decisive.share_left if decision.decisive else math.inf
+
+
+def _share(remaining: str | None, limit: str | None) -> float:
+    try:
+        return int(remaining or "") / max(int(limit or ""), 1)
+    except ValueError:
+        return math.inf
+
+
+def _joined(ours: str, theirs: str | None) -> str:
+    if not theirs:
+        return ours
+    names = {_item_name(item) for item in _LIST_ITEM.findall(ours)}
+    others = [item.strip() for item in _LIST_ITEM.findall(theirs) if _item_name(item) not in names]
+    return ", ".join([*others, ours])
+
+
+def _item_name(item: str) -> str:
+    return str(_ITEM_NAME.findall(item.strip())[0])
 
 
 def _printable(name: str) -> str:
@@ -110,12 +178,19 @@ def _policy_parameters(rule: Rule, now: float) -> str:
     if rule.calendar:
         start, end = rule.window(now)
         period_ms = round(end - start) * 1000
+    return _quota_and_window(rule.count, period_ms)
+
+
+@lru_cache(maxsize=1024)
+def _quota_and_window(count: int, period_ms: int) -> str:
     factor = 1000 // math.gcd(period_ms, 1000)  # w is in whole seconds: 1 in 1.5 s is 2 in 3 s
-    return f";q={min(rule.count * factor, _MAX_INTEGER)};w={period_ms * factor // 1000}"
+    return f";q={min(count * factor, _MAX_INTEGER)};w={period_ms * factor // 1000}"
 
 
 def _until_more(status: Status, rule: Rule) -> float:
     """Return the seconds until `remaining` grows, or an upper bound; 0 if the limit is full."""
+    if not rule.count:
+        return 0
     latest, missing = status.retry_after or status.reset_after, rule.burst - status.remaining
     if status.retry_after and status.remaining + 1 >= status.cost:
         return latest  # the call waits for just the next token

@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import logging
 import re
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -9,6 +10,10 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 from typing import Any
 
 _IP = IPv4Address | IPv6Address
+
+UNKNOWN = "unknown"  # the key of all clients without an address
+
+_log = logging.getLogger("cellserver")
 
 _HOST_AND_PORT = re.compile(r"\[([^\[\]]*)\](?::[^:\[\]]*)?|([^:\[\]]*):[^:\[\]]*")
 _MAX_ADDRESS_LENGTH = 100  # with a zone and a port; it bounds the cache
@@ -21,6 +26,16 @@ _NOT_PUBLIC = [
     " 224.0.0.0/4 255.255.255.255/32".split()
 ]
 
+_IGNORED = (
+    "X-Forwarded-For is ignored, because the peer is no trusted proxy. Behind a proxy, name it in"
+    " ClientAddress, or all clients share one limit. The framework's own settings play no part"
+)
+_REMOVED = (
+    "waitress removes X-Forwarded-For. Behind a proxy, start it with --trusted-proxy and"
+    " --trusted-proxy-headers=x-forwarded-for, or all clients share one limit"
+)
+_NO_ADDRESS = "a request has no client address. All such requests share one limit"
+
 _SCHEMES = {
     scheme.lower(): scheme
     for scheme in "Bearer Basic Token ApiKey Api-Key Digest DPoP Negotiate NTLM OAuth".split()
@@ -29,22 +44,66 @@ _SCHEMES = {
 
 def _environ(request: Any) -> Any:
     """Return a WSGI environ, Django's or Flask's, or None for an ASGI scope or Starlette's."""
-    mapping = getattr(request, "META", None) or getattr(request, "environ", request)
+    mapping = request
+    if type(request) is not dict:
+        mapping = getattr(request, "META", None) or getattr(request, "environ", request)
     return mapping if "REQUEST_METHOD" in mapping else None
 
 
+def _raw_headers(request: Any) -> Any:
+    # Authentication may give a Starlette request MutableHeaders of its own, and leave the scope be.
+    replaced: Any = getattr(request, "_headers", None)
+    return replaced.raw if hasattr(replaced, "append") else request["headers"]
+
+
 def header_lines(request: Any, name: str) -> list[str]:
+    """Return the lines of a header, whose name is given in lower case. WSGI joins them in one."""
     if environ := _environ(request):
         value = environ.get("HTTP_" + name.upper().replace("-", "_"))
         return [] if value is None else [value]
     wanted = name.encode()
-    return [value.decode("latin-1") for key, value in request["headers"] if key == wanted]
+    return [v.decode("latin-1") for key, v in _raw_headers(request) if key.lower() == wanted]
+
+
+def _header_value(request: Any, name: str) -> str:
+    """Return the value that the application sees, and the same one if the header is repeated."""
+    if _environ(request):
+        # Flask's headers are a view of the environ, unless authentication has replaced them.
+        # Django's are a copy, which authentication leaves behind when it changes META.
+        headers = None if hasattr(request, "META") else getattr(request, "headers", None)
+        joined = "".join(
+            header_lines(request, name) if headers is None else [headers.get(name, "")]
+        )
+        parts = {part.strip(" \t") for part in joined.split(",")}
+        return parts.pop() if len(parts) == 1 else joined
+    # Starlette reads and overwrites only names in lower case, so another may be the client's own.
+    wanted = name.encode()
+    for key, value in _raw_headers(request):
+        if key == wanted:
+            return str(value, "latin-1")
+    return (header_lines(request, name) or [""])[0]
 
 
 def _peer(request: Any) -> str:
     if environ := _environ(request):
-        return str(environ.get("REMOTE_ADDR") or "")
+        peer = str(environ.get("REMOTE_ADDR") or "")
+        waitress_unix_socket = peer == "localhost" and environ.get("REMOTE_PORT") == "None"
+        return "" if waitress_unix_socket else peer
     return str((request.get("client") or [""])[0])
+
+
+def peer_is_gone(request: Any) -> bool:
+    """Report whether a request came over TCP and has no peer, as after a reset.
+
+    A Unix socket has no peer either. Its `server` is a path in uvicorn, and None in Hypercorn and
+    Daphne. Test clients name a host.
+    """
+    if environ := _environ(request):
+        # WSGI servers know the peer from accept(). Only an environ made from a scope can lose it.
+        lost = "REMOTE_ADDR" not in environ and environ.get("wsgi.multithread")
+        return bool(lost) and _parse(str(environ.get("SERVER_NAME"))) is not None
+    host, port = request.get("server") or ("", None)
+    return not request.get("client") and port is not None and _parse(str(host)) is not None
 
 
 class ClientAddress:
@@ -70,21 +129,48 @@ class ClientAddress:
             raise ValueError("ipv6_bits must be from 1 to 128")
         self._trusted = [_network(text) for text in trusted_proxies]
         self._trust_unix_socket, self._ipv6_bits = trust_unix_socket, ipv6_bits
+        self._warned: set[str] = set()
 
     def __call__(self, request: Any) -> str:
         peer = _peer(request)
+        if not peer and peer_is_gone(request):
+            return UNKNOWN
         client = _parse(peer)
-        if self._trusts(client) if peer else self._trust_unix_socket:
-            for entry in reversed(",".join(header_lines(request, "x-forwarded-for")).split(",")):
+        forwarded = ",".join(header_lines(request, "x-forwarded-for"))
+        trusted = self._trusts(client) if peer else self._trust_unix_socket
+        if trusted:
+            for entry in reversed(forwarded.split(",")):
                 if (hop := _parse(entry)) is None:  # what lies to its left may be the client's own
                     break
                 client = hop
                 if not self._trusts(client):
                     break
-        return "unknown" if client is None else _key(client, self._ipv6_bits)
+        if forwarded and not trusted:
+            # A peer that the header lists was taken from it, by the server or by middleware.
+            if _IGNORED not in self._warned and (
+                client is None or client not in map(_parse, forwarded.split(","))
+            ):
+                self._warn(_IGNORED)
+        elif not forwarded and _is_waitress(request):
+            if trusted or client is None or client.is_loopback:
+                self._warn(_REMOVED)
+        elif client is None:
+            self._warn(_NO_ADDRESS)
+        return UNKNOWN if client is None else _key(client, self._ipv6_bits)
+
+    def _warn(self, message: str) -> None:
+        if message not in self._warned:
+            self._warned.add(message)
+            _log.warning(message)
 
     def _trusts(self, address: _IP | None) -> bool:
-        return address is not None and any(address in network for network in self._trusted)
+        if address is None or not self._trusted:
+            return False
+        return any(address in network for network in self._trusted)
+
+
+def _is_waitress(request: Any) -> bool:
+    return "waitress.client_disconnected" in (_environ(request) or ())
 
 
 def _network(text: str) -> IPv4Network | IPv6Network:
@@ -112,6 +198,7 @@ def _parse_short(text: str) -> _IP | None:
     return address
 
 
+@lru_cache(maxsize=4096)
 def _key(client: _IP, ipv6_bits: int) -> str:
     if isinstance(client, IPv4Address):
         return str(client)
@@ -131,14 +218,19 @@ class Header:
     """
 
     def __init__(self, name: str, fallback: Callable[[Any], str] | None = None) -> None:
-        self._name, self._fallback = name.lower(), fallback or ClientAddress()
+        self._name, self._fallback = name.lower(), fallback
+        self._address = ClientAddress()
         if self._name == "host" or not re.fullmatch(r"[a-z0-9_-]+", self._name):
             raise ValueError(f"the header {name!r} cannot identify a caller; write a key function")
 
+    def _or_address(self, address: ClientAddress) -> "Header":
+        """Return a Header that falls back to `address`, unless this one has its own fallback."""
+        return Header(self._name, self._fallback or address)
+
     def __call__(self, request: Any) -> str:
-        value = (header_lines(request, self._name) or [""])[0].strip(" \t")
+        value = _header_value(request, self._name).strip(" \t")
         if not value:
-            return f"{self._name}@{self._fallback(request)}"
+            return f"{self._name}@{(self._fallback or self._address)(request)}"
         if self._name in ("authorization", "proxy-authorization"):
             value = _usual_credentials(value)
         digest = hashlib.sha256(value.encode("latin-1", "backslashreplace")).hexdigest()

@@ -1,37 +1,19 @@
-"""Decides in this process while the store does not, going on from the store's last answers.
-
-A window keeps its tokens until it ends. Every other limit becomes a bucket with the rule's rate.
-"""
+"""Decides in this process while the store does not, going on from the store's last answers."""
 
 import math
 import threading
-from collections import OrderedDict
-from collections.abc import Hashable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Generic, TypeVar
 
-from ._connect import StoreError
-from ._decision import Decision, Policy, Status
-from ._rule import Rule, read_rule
+from ._counters import ROUNDING, Answer, Counter, new_counter, still_counting
+from ._decision import Decision, Status
+from ._errors import StoreError
+from ._policies import PolicyMemory
+from ._rule import Rule
+from ._table import Table
 
-_Value = TypeVar("_Value")
-_Count = tuple[float, float]  # the tokens left, negative for a debt, and at which Unix time
-
-_ROUNDING = 1e-9  # tokens; it keeps three thirds from falling short of one
-
-
-class _Table(Generic[_Value]):
-    """A dict that forgets the entry which was written longest ago."""
-
-    def __init__(self, size: int) -> None:
-        self.entries: OrderedDict[Hashable, _Value] = OrderedDict()
-        self._size = size
-
-    def put(self, key: Hashable, value: _Value) -> None:
-        self.entries[key] = value
-        self.entries.move_to_end(key)
-        if len(self.entries) > self._size:
-            self.entries.popitem(last=False)
+# The caller, the limit's name, the rule's key suffix, and `least`, which keeps policies apart.
+_CounterID = tuple[bytes, str, str, int]
 
 
 class Local:
@@ -42,49 +24,26 @@ class Local:
 
     def __init__(self, share: float, size: int) -> None:
         self._share = share
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # the garbage collector may settle at any point
         # Answers are apart from local counts, so that a store which answers now and then does not
         # undo what was counted here in between.
-        self._answers = _Table[_Count](size)
-        self._counts = _Table[_Count](size)
-        # By identity and policy: the limits, and the end of a block or ban.
-        self._identities = _Table[tuple[Sequence[Status], float]](size)
-        self._policies = _Table[Sequence[Status]](size)  # the limits of all other identities
+        self._answers = Table[_CounterID, Answer](size)
+        self._counts = Table[_CounterID, Counter](size)
+        self.policies = PolicyMemory(size)
 
     def remember(self, key: bytes, limits: Sequence[Status], least: int, now: float) -> None:
         with self._lock:
             for status in limits:
-                if status.fail != "local" or not (rule := status.rule):
-                    continue
-                tokens: float = status.remaining
-                if status.retry_after is not None:  # a refusal must last as long as it was told to
-                    need = max(status.cost, least)
-                    if rule.algorithm == "window":
-                        tokens = min(tokens, need - 1)
-                    else:
-                        tokens = min(tokens + 0.999, need - status.retry_after * rule.rate)
-                self._answers.put((key, status.name, rule.key_suffix), (tokens, now))
+                if status.fail == "local" and (rule := status.rule) and rule.count:
+                    answer = Answer(status, rule, max(status.cost, least), now)
+                    self._answers.put((key, status.name, rule.key_suffix, least), answer)
 
-    def remember_policy(
-        self, key: bytes, policy: Policy, limits: Sequence[Status], until: float, *, common: bool
-    ) -> None:
+    def forget(self, key: bytes, counters: Iterable[tuple[str, str]], least: int) -> None:
+        """Forget the counts with these names and key suffixes."""
         with self._lock:
-            self._identities.put((key, policy.base_name), (limits, until))
-            if common:
-                self._policies.put(_with_plan(policy), limits)
-
-    def recall_policy(self, key: bytes, policy: Policy) -> tuple[list[Status], float]:
-        """Return the limits that stand for a policy, and the end of a block or ban."""
-        with self._lock:
-            common = self._policies.entries.get(_with_plan(policy))
-            limits, until = self._identities.entries.get((key, policy.base_name), (common, 0.0))
-        if limits is not None:
-            return [Status(s.name, s.rule, policy.cost, s.fail) for s in limits], until
-        if policy.fallback in ("open", "closed"):
-            allow = policy.fallback == "open"
-            return [Status(policy.base_name, None, policy.cost, "open" if allow else "closed")], 0
-        rule = read_rule(policy.fallback)
-        return [Status(f"{policy.base_name}/fallback", rule, policy.cost, "local")], 0
+            for name, suffix in counters:
+                self._answers.entries.pop((key, name, suffix, least), None)
+                self._counts.entries.pop((key, name, suffix, least), None)
 
     def decide(
         self,
@@ -92,63 +51,81 @@ class Local:
         limits: Sequence[Status],
         least: int,
         now: float,
-        error: StoreError,
+        error: StoreError | None,
         charge: int | None = None,
+        age: float = 0.0,
     ) -> Decision:
-        """Take the limits' costs, all or nothing, or else a `charge`, which may overdraw them."""
-        results = [
-            replace(s, source="fail_open" if s.fail == "open" else "fail_closed") for s in limits
-        ]
-        local = [(i, s, s.rule) for i, s in enumerate(limits) if s.fail == "local" and s.rule]
+        """Take the limits' costs, all or nothing, or else a `charge`, which may overdraw them.
+
+        The charge corrects a call that was made `age` seconds ago.
+        """
+        results = [_uncounted(status) for status in limits]
+        enforced = [i for i, s in enumerate(limits) if not (s.rule and s.rule.unlimited)]
         with self._lock:
-            held, needs = {}, {}
-            for i, status, rule in local:
-                held[i] = self._tokens((key, status.name, rule.key_suffix), rule, now)
+            counters = {
+                i: self._counter((key, s.name, s.rule.key_suffix, least), s.rule, now)
+                for i, s in enumerate(limits)
+                if s.fail == "local" and s.rule and s.rule.count
+            }
+            for i, counter in counters.items():
+                need = max(limits[i].cost, least)
                 if charge is not None:
-                    held[i] = min(held[i] - charge / self._share, rule.burst)
-                needs[i] = self._scale(max(status.cost, least) if charge is None else 0, rule)
-            short = {i for i in held if held[i] + _ROUNDING < needs[i]}
-            allowed = not short and all(s.fail != "closed" for s in limits)
-            for i, status, rule in local:
+                    tokens = still_counting(charge, age, counter.used, counter.rule, now)
+                    counter.charge(tokens / self._share)
+                    need = 0
+                results[i] = self._judge(limits[i], counter, need)
+            allowed = not any(
+                results[i].exceeded or results[i].source == "fail_closed" for i in enforced
+            )
+            for i, counter in counters.items():
                 if allowed and charge is None:
-                    held[i] -= self._scale(status.cost, rule)
-                self._counts.put((key, status.name, rule.key_suffix), (held[i], now))
-                can_pass = i in short and needs[i] <= rule.burst
+                    counter.charge(self._scale(limits[i].cost, counter.rule))
+                left = (counter.rule.burst - counter.used) * self._share
                 results[i] = replace(
-                    status,
-                    source="local",
-                    exceeded=i in short,
-                    remaining=max(0, math.floor(held[i] * self._share + _ROUNDING)),
-                    retry_after=_time_for(needs[i] - held[i], rule, now) if can_pass else None,
-                    reset_after=_time_for(rule.burst - held[i], rule, now),
+                    results[i],
+                    remaining=max(0, math.floor(left + ROUNDING)),
+                    reset_after=_time_until(counter, 0),
                 )
-        decisive = max(results, key=_rank, default=None)
+        shown = tuple(results[i] for i in enforced)
+        decisive = max(shown, key=_rank, default=None)
         wait = decisive.retry_after if decisive else None
-        return Decision(allowed, tuple(results), decisive, wait, error=error)
+        return Decision(allowed, shown, decisive, wait, error=error)
+
+    def _judge(self, status: Status, counter: Counter, need: int) -> Status:
+        room = counter.rule.burst - self._scale(need, counter.rule)
+        short = counter.used > room + ROUNDING
+        wait = max(_time_until(counter, room), 0.001) if short and room >= 0 else None
+        return replace(status, source="local", exceeded=short, retry_after=wait)
 
     def _scale(self, cost: int, rule: Rule) -> float:
         """A share makes each token cost more, but never more than a full limit can pay."""
         return min(cost / self._share, rule.burst) if cost <= rule.burst else cost
 
-    def _tokens(self, counter: Hashable, rule: Rule, now: float) -> float:
-        tokens: float = rule.burst
-        for count in self._counts.entries.get(counter), self._answers.entries.pop(counter, None):
-            if count and rule.algorithm != "window":
-                tokens = min(tokens, count[0] + max(0, now - count[1]) * rule.rate)
-            elif count and now < rule.window(count[1])[1]:
-                tokens = min(tokens, count[0])
-        return tokens
+    def _counter(self, which: _CounterID, rule: Rule, now: float) -> Counter:
+        """Return the local count, or the store's last answer if that has used more."""
+        counter = self._counts.entries.get(which) or new_counter(rule, now)
+        counter.advance(rule, now)
+        if answer := self._answers.entries.pop(which, None):
+            answered = new_counter(answer.rule, answer.at)
+            answered.resume(answer)
+            answered.advance(rule, now)
+            if answered.used > counter.used:
+                counter = answered
+        self._counts.put(which, counter)
+        return counter
 
 
-def _with_plan(policy: Policy) -> bytes:
-    """A plan may come from a request, so it is cut to a length that no known one reaches."""
-    return policy.name[:256].encode(errors="replace").lower()
+def _uncounted(status: Status) -> Status:
+    """Apply a failure mode. A rule of 0 needs no count to know that a call is over it."""
+    if status.fail == "open":
+        return replace(status, source="fail_open")
+    if status.rule and not status.rule.count:
+        return replace(status, source="local", exceeded=True)
+    return replace(status, source="fail_closed")
 
 
-def _time_for(tokens: float, rule: Rule, now: float) -> float:
-    if tokens <= 0:
-        return 0.0
-    seconds = rule.window(now)[1] - now if rule.algorithm == "window" else tokens / rule.rate
+def _time_until(counter: Counter, tokens: float) -> float:
+    seconds = counter.until(tokens) if counter.used > tokens else 0
     return math.ceil(round(seconds * 1000, 3)) / 1000
 
 

@@ -1,288 +1,230 @@
-"""Sends commands to one master: in batches, at most once, and within each caller's deadline.
+"""Sends commands to one master as they arrive, at most once, and tells their callers in time.
 
-A thread owns the connection, so that threads and event loops all share its pipelines, and no caller
+A thread owns the connection, so that threads and event loops all share its pipeline, and no caller
 is ever held up in DNS, a handshake or a socket. A caller only waits for its Call, and may leave.
 
-A process that is short of CPU must not give up on a store that answers at once. So the thread waits
-for replies in short slices, and adds up those that passed with nothing to read. A call that is past
-its deadline goes on waiting unless that silence accounts for most of the time.
+A process that is short of CPU must not give up on a store that answers at once. So deadlines are on
+a clock that runs only while the thread waits for the store, and that takes a long pause for a short
+one.
 """
 
-import asyncio
-import logging
-import math
-import queue
 import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
-from typing import Any
+from collections import deque
+from typing import Any, Protocol
 
-from redis import exceptions
+from ._breaker import Breaker
+from ._call import Call, wake
+from ._connect import CONNECT_TIMEOUT, Connection
+from ._dialer import Dialer
+from ._errors import Address, NotRun, Rejected, StoreError, Unanswered, store_error
+from ._poller import Poller
+from ._report import log
+from ._resp import ReplyError, encode
 
-from ._connect import Address, StoreError, store_error
-
-log = logging.getLogger("cellserver")
-
-_MAX_PENDING = 10_000  # calls in one master's queue
-_MAX_BATCH = 256  # commands, so that a write fits the socket's buffer
+_MAX_PENDING = 10_000  # calls that wait for one master
 _DEAD_AFTER = 5.0  # seconds of silence, past the timeout, after which a connection is replaced
+_TIMED_OUT = "no reply within the timeout"
 
-_STORE_SHARE = 0.8  # of the timeout: the silence that puts the blame on the store
-_RECHECK = 0.005  # seconds after which an overdue call looks again
-_MAX_RECHECKS = 200  # a count, since one long pause of the process must not use up the extension
-
-# The breaker opens after so many failures in a row, which span so many seconds. A count alone would
-# let one short pause open it, by failing all calls in flight.
-_TRIP_FAILURES, _TRIP_SPAN = 3, 0.1
-_PROBE_INTERVAL = 0.25  # seconds between the calls that pass an open breaker
-
-_PROMPT_REDIRECTS = 2  # MOVED and then ASK; more mean that the cluster is in flux
-_REDIRECT_PAUSE = 0.001
-
-# Older versions of redis-py know these only in their cluster client.
-_CLUSTER_ERRORS: dict[str, type[Exception]] = {
-    "MOVED": exceptions.MovedError,
-    "ASK": exceptions.AskError,
-    "TRYAGAIN": exceptions.TryAgainError,
-    "CLUSTERDOWN": exceptions.ClusterDownError,
-    "MASTERDOWN": exceptions.MasterDownError,
-}
+_REDIRECTIONS = ("MOVED", "ASK", "TRYAGAIN")
+_DEMOTIONS = ("READONLY", "CLUSTERDOWN")  # on a new connection, the name may lead to a new master
+_REJECTIONS = ("ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "NOPERM")  # these concern one command
+_SERVER_FULL = "ERR max number of clients"
 
 
-class Call:
-    """One command. Its outcome is a reply or a StoreError."""
+class Router(Protocol):
+    """What a node needs of the store that it belongs to."""
 
-    def __init__(self, command: tuple[Any, ...], timeout: float, *, keep: bool) -> None:
-        self.command, self.timeout = command, timeout
-        self.keep = keep  # send it even if the caller has left
-        self.deadline = time.monotonic() + timeout
-        self.outcome: Any = None
-        self.done = self.left = self.asking = False
-        self.redirects = self._rechecks = 0
-        self.node: Node | None = None
-        self.silence_before = 0.0  # the node's, when the call was queued
-        self.waiter: Any = None  # a lock to release or a future to complete
-
-    def wait(self, submit: Callable[["Call"], None]) -> Any:
-        self.waiter = threading.Lock()
-        self.waiter.acquire()
-        try:
-            submit(self)
-            while seconds := self._patience():
-                self.waiter.acquire(timeout=seconds)
-        finally:
-            self.left = True
-        return self.outcome
-
-    async def wait_async(self, submit: Callable[["Call"], None]) -> Any:
-        loop = asyncio.get_running_loop()
-        self.waiter = loop.create_future()
-        self._timer = loop.call_later(self.timeout, self._look, loop)
-        try:
-            submit(self)
-            if not self.done:
-                await self.waiter
-        finally:
-            self.left = True
-            self._timer.cancel()
-        return self.outcome
-
-    def _look(self, loop: asyncio.AbstractEventLoop) -> None:
-        if seconds := self._patience():
-            self._timer = loop.call_later(seconds, self._look, loop)
-        else:
-            _complete([self.waiter])
-
-    def _patience(self) -> float:
-        """Return the seconds to wait before looking again, or 0 once there is an outcome."""
-        node = self.node
-        if self.done or node is None:
-            return 0
-        if (seconds := self.deadline - time.monotonic()) > 0:
-            return seconds
-        self._rechecks += 1
-        if self._rechecks <= _MAX_RECHECKS and node.delay_of(self) < _STORE_SHARE * self.timeout:
-            return _RECHECK
-        self.left = True
-        self.finish(node.failed("no reply within the timeout"))
-        return 0
-
-    def finish(self, outcome: Any) -> None:
-        if not self.done:
-            self.outcome, self.done = outcome, True
-
-
-def _wake(calls: list[Call]) -> None:
-    """Wake the callers of the calls that are done, and each event loop only once."""
-    futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
-    for call in calls:
-        if not call.done or call.left:
-            continue
-        if isinstance(call.waiter, asyncio.Future):
-            futures.setdefault(call.waiter.get_loop(), []).append(call.waiter)
-        else:
-            with suppress(RuntimeError):  # a redirected call can be woken by two nodes
-                call.waiter.release()
-    for loop, waiting in futures.items():
-        with suppress(RuntimeError):  # the loop was closed
-            loop.call_soon_threadsafe(_complete, waiting)
-
-
-def _complete(futures: list[asyncio.Future[None]]) -> None:
-    for future in futures:
-        if not future.done():
-            future.set_result(None)
+    def connect(self, node: "Node") -> Connection: ...
+    def redirect(self, node: "Node", calls: list[tuple[Call, ReplyError]]) -> None: ...
+    def suspect(self) -> None: ...
 
 
 class Node:
-    """One master's queue, connection and circuit breaker."""
+    """One master's connection. `submit`, `flush` and `close` are for other threads."""
 
-    def __init__(
-        self,
-        address: Address | None,
-        timeout: float,
-        connect: Callable[["Node"], Any],
-        redirect: Callable[["Node", Call, Exception], None],
-        on_failure: Callable[[], None],
-    ) -> None:
+    def __init__(self, address: Address | None, timeout: float, router: Router) -> None:
         self.address = address  # None until the store is discovered
-        self._connect, self._redirect, self._on_failure = connect, redirect, on_failure
-        self._slice = min(max(timeout / 10, 0.001), 0.01)
-        self._dead_after = timeout + _DEAD_AFTER
-        self._queue: queue.SimpleQueue[Call | None] = queue.SimpleQueue()
-        self._connection: Any = None
-        self._connecting: tuple[float, float] | None = None  # since this time and CPU time
-        self._silence = 0.0  # seconds
+        self._timeout = timeout
+        self._router = router
+        self._breaker = Breaker()
+        self._clock = 0.0  # seconds
+        self._tick = min(max(timeout / 10, 0.001), 0.01)
 
-        # The breaker has no lock: a race costs at most a further probe.
-        self._failures, self._first_failure, self._next_probe = 0, 0.0, 0.0
-        self._open: StoreError | None = None
+        # A call moves down through these, each of which has the oldest first.
+        self._arrived: deque[Call] = deque()
+        self._unsent: deque[Call] = deque()
+        self._sent: deque[Call] = deque()
+        self._overdue: deque[Call] = deque()  # their callers were told of a timeout
+        self._to_wake: list[Call] = []
 
+        self._connection: Connection | None = None
+        self._demoted = False  # the connection is replaced once it has answered all
+        self._connect_by = 0.0  # until then, calls wait for the connection beyond their timeout
+        self._closed = False
+
+        self._poller = Poller()
+        self.flush = self._poller.wake
+        self._dialer = Dialer(lambda: router.connect(self), self.flush)
         self.thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
         self.thread.start()
 
     def submit(self, call: Call) -> None:
-        """Queue the call, or finish it at once."""
-        if cause := self._open:
-            if time.monotonic() < self._next_probe:
-                return call.finish(cause)
-            self._next_probe = time.monotonic() + _PROBE_INTERVAL
-        if self._queue.qsize() >= _MAX_PENDING:
+        """Queue the call until the next `flush`, or finish it at once."""
+        if refusal := self._breaker.refusal(call):
+            return call.finish(refusal)
+        if len(self._arrived) + len(self._unsent) + len(self._sent) >= _MAX_PENDING:
             return call.finish(store_error(self.address, "too many calls are waiting"))
-        call.silence_before, call.node = self._silence, self
-        self._queue.put(call)
+        call.flush = self.flush
+        call.patience = 2 * self._timeout + CONNECT_TIMEOUT + _DEAD_AFTER
+        self._arrived.append(call)
 
     def close(self) -> None:
-        """End the thread once it has sent what is queued."""
-        self._queue.put(None)
-
-    def delay_of(self, call: Call) -> float:
-        """Return the seconds for which the store, and not this process, has held up the call."""
-        if call.redirects > _PROMPT_REDIRECTS:
-            return math.inf
-        delay = self._silence - call.silence_before
-        if since := self._connecting:  # it has no slices, so the process's idle time counts
-            delay += max(0, (time.monotonic() - since[0]) - (time.process_time() - since[1]))
-        return delay
-
-    def failed(self, cause: object) -> StoreError:
-        """Tell the breaker of a failure, and return it as an error."""
-        error = cause if isinstance(cause, StoreError) else store_error(self.address, cause)
-        now = time.monotonic()
-        if not self._failures:
-            self._first_failure = now
-        self._failures += 1
-        if self._failures >= _TRIP_FAILURES and now - self._first_failure >= _TRIP_SPAN:
-            self._next_probe, self._open = now + _PROBE_INTERVAL, error
-        self._on_failure()
-        return error
+        """End the thread once no caller waits for it."""
+        self._closed = True
+        self.flush()
 
     def _run(self) -> None:
-        while first := self._queue.get():
-            calls = [first]
+        self._poller.start()
+        while not self._closed or self._arrived or self._unsent or self._sent:
             try:
-                self._ensure_connection()
-                self._exchange(self._take(calls))
-            except Exception as cause:  # what was written may have been charged, so is not resent
-                error = self.failed(cause)
-                for call in calls if self._connection else self._take(calls):
-                    call.finish(error)
-                self._disconnect()
-            _wake(calls)
-        self._disconnect()
+                if self._sleep():
+                    self._read()
+                self._write()
+                self._expire()
+            except Exception as cause:
+                self._disconnect(cause)
+            wake(self._to_wake)
+            self._to_wake.clear()
+        self._disconnect("the connection was closed before the reply")
+        self._poller.close()
+        self._dialer.close()
 
-    def _take(self, calls: list[Call]) -> list[Call]:
-        """Fill up a batch from the queue, and return those of its calls that are still wanted."""
-        while len(calls) < _MAX_BATCH and not self._queue.empty():
-            if not (call := self._queue.get()):
-                self._queue.put(None)  # it is the last item
-                break
-            calls.append(call)
-        return [call for call in calls if call.keep or not call.left]
+    def _sleep(self) -> bool:
+        """Wait for something to do, and report whether the socket is ready."""
+        if not (self._unsent or self._sent or self._overdue):
+            return self._poller.sleep(None, lambda: self._has_work() or self._closed)
+        start = time.monotonic()
+        ready = self._poller.sleep(self._tick, self._has_work)
+        self._clock += min(time.monotonic() - start, 2 * self._tick)
+        return ready
 
-    def _ensure_connection(self) -> None:
-        """Replace a connection that was closed while idle, before a write is lost in it."""
-        with suppress(exceptions.RedisError, OSError):
-            if self._connection and not self._connection.can_read(0):
-                return
-        self._disconnect()
-        self._connecting = time.monotonic(), time.process_time()
-        try:
-            self._connection = self._connect(self)
-        finally:
-            self._connecting = None
+    def _has_work(self) -> bool:
+        return bool(self._arrived or self._dialer.result)
 
-    def _disconnect(self) -> None:
-        if self._connection:
-            self._connection.disconnect()
-            self._connection = None
-
-    def _exchange(self, calls: list[Call]) -> None:
-        commands: list[tuple[Any, ...]] = []
-        for call in calls:
-            commands += [("ASKING",), call.command] if call.asking else [call.command]
-        self._connection.send_packed_command(self._connection.pack_commands(commands))
-        redirected, demoted = [], None
-        for call in calls:
-            asked = self._read() if call.asking else None
-            reply = self._read()
-            if isinstance(reply, Exception) and isinstance(asked, Exception):
-                reply = asked
-            if isinstance(reply, exceptions.ReadOnlyError | exceptions.ClusterDownError):
-                demoted = self.failed(reply)
-                call.finish(demoted)
+    def _write(self) -> None:
+        while self._arrived:
+            self._arrived[0].deadline = self._clock + self._timeout
+            self._unsent.append(self._arrived.popleft())
+        if self._demoted and not (self._sent or self._overdue):
+            self._disconnect("")
+        if not self._connection:
+            self._connect()
+        if not self._connection:
+            return
+        commands = []
+        # A store that has fallen silent gets nothing more, since what it gets is in doubt.
+        while self._unsent and not (self._overdue or self._demoted):
+            call = self._unsent.popleft()
+            if (call.left and not call.keep) or time.time() >= call.send_by:
+                self._finish(call, store_error(self.address, "it was too late to send the call"))
                 continue
-            if not call.left:  # an error too is a prompt answer, which may concern this call alone
-                self._answered()
-            if isinstance(reply, exceptions.AskError | exceptions.TryAgainError):
-                redirected.append((call, reply))
-            elif isinstance(reply, Exception):
-                call.finish(store_error(self.address, reply))
-            else:
-                call.finish(reply)
-        if demoted:  # the same name may lead to the new master
-            self._disconnect()
-        if any(call.redirects >= _PROMPT_REDIRECTS for call, _ in redirected):
-            time.sleep(_REDIRECT_PAUSE)
-        for call, reply in redirected:
-            call.redirects += 1
-            if not call.left or time.monotonic() < call.deadline + _DEAD_AFTER:
-                self._redirect(self, call, reply)
+            for each in (call.asking, call) if call.asking else (call,):
+                each.deadline = self._clock + self._timeout
+                self._sent.append(each)
+                commands.append(encode(each.words))
+        if commands or self._connection.unsent:
+            self._connection.send(b"".join(commands))
+            self._poller.watch(self._connection.socket, writing=bool(self._connection.unsent))
 
-    def _read(self) -> Any:
-        give_up = self._silence + self._dead_after
-        while not self._connection.can_read(self._slice):
-            self._silence += self._slice
-            if self._silence > give_up:
-                raise store_error(self.address, "no reply within the timeout")
+    def _read(self) -> None:
+        redirected = []
         try:
-            return self._connection.read_response()
-        except exceptions.ResponseError as error:
-            code, _, rest = str(error).partition(" ")
-            return _CLUSTER_ERRORS[code](rest) if code in _CLUSTER_ERRORS else error
+            # All that has arrived is read before any call expires, however long that takes.
+            while self._connection and (replies := self._connection.receive()):
+                for reply in replies:
+                    if not (self._overdue or self._sent):
+                        raise ConnectionError(f"it sent {reply!s:.100} unasked")
+                    call = (self._overdue or self._sent).popleft()
+                    if self._answer(call, reply):
+                        redirected.append((call, reply))
+                if not (self._overdue or self._sent):
+                    break
+        finally:
+            if redirected:
+                self._router.redirect(self, redirected)
 
-    def _answered(self) -> None:
-        if self._open:
+    def _answer(self, call: Call, reply: Any) -> bool:
+        """Give a call its reply, or report that the reply sends it elsewhere."""
+        self._to_wake.append(call)
+        code = reply.code if isinstance(reply, ReplyError) else None
+        if code in _DEMOTIONS:
+            self._demoted = True
+            call.finish(self._failure(reply))
+            return False
+        # An error too is a prompt answer, which may concern this call alone.
+        if not call.done and self._breaker.answered():
             log.info("%s", store_error(self.address, "it answers again"))
-        self._failures, self._open = 0, None
+        if code is None:
+            call.finish(reply)
+        elif call.asking and isinstance(call.asking.result, StoreError):
+            call.finish(call.asking.result)
+        elif code in _REDIRECTIONS:
+            return True
+        elif code in _REJECTIONS and not str(reply).startswith(_SERVER_FULL):
+            call.finish(store_error(self.address, reply, Rejected))
+        else:
+            call.finish(store_error(self.address, reply))
+        return False
+
+    def _expire(self) -> None:
+        while self._sent and self._sent[0].deadline <= self._clock:
+            call = self._sent.popleft()
+            call.tell(self._failure(_TIMED_OUT, Unanswered))
+            self._to_wake.append(call)
+            self._overdue.append(call)
+        while self._unsent and max(self._unsent[0].deadline, self._connect_by) <= self._clock:
+            self._finish(self._unsent.popleft(), self._failure(_TIMED_OUT))
+        if self._overdue and self._overdue[0].deadline + _DEAD_AFTER <= self._clock:
+            self._disconnect(_TIMED_OUT)
+
+    def _connect(self) -> None:
+        """Start an attempt if calls are waiting, and take its result if it has one."""
+        if self._unsent and not self._dialer.busy:
+            self._dialer.start()
+            if not self._breaker.failures:
+                self._connect_by = self._clock + CONNECT_TIMEOUT
+        if not (result := self._dialer.take()):
+            return
+        self._connect_by = 0.0
+        if isinstance(result, Exception):
+            error = self._failure(result)
+            while self._unsent:
+                self._finish(self._unsent.popleft(), error)
+            return
+        self._connection = result
+        result.socket.setblocking(False)
+        self._poller.watch(result.socket)
+
+    def _disconnect(self, cause: object) -> None:
+        """Drop the connection. What was written may have been charged, so it is not sent again."""
+        if self._overdue or self._sent:
+            error = self._failure(cause, Unanswered)
+            while self._overdue or self._sent:
+                self._finish((self._overdue or self._sent).popleft(), error)
+        if connection := self._connection:
+            self._connection = None
+            self._poller.watch(None)
+            connection.close()
+        self._demoted = False
+
+    def _finish(self, call: Call, result: StoreError) -> None:
+        call.finish(result)
+        self._to_wake.append(call)
+
+    def _failure(self, cause: object, kind: type[StoreError] = NotRun) -> StoreError:
+        """Tell the breaker and the router of a failure, and return it as an error."""
+        error = store_error(self.address, cause, kind)
+        self._breaker.failed(error)
+        self._router.suspect()
+        return error

@@ -1,11 +1,14 @@
 """The notation of rules, such as `100/1m burst 20`, as the server's policy file has it."""
 
 import calendar
+import logging
 import re
 from dataclasses import dataclass
 from datetime import date, datetime, timedelta, timezone, tzinfo
 from functools import cached_property, lru_cache
 from zoneinfo import ZoneInfo
+
+from ._spelling import hint, read_milliseconds, read_tokens, warning
 
 MAX_TOKENS = 10**15
 _MAX_LOG_COUNT = 1000
@@ -17,11 +20,15 @@ _UNITS_MS = {"d": 24 * _HOUR_MS, "h": _HOUR_MS, "m": 60_000, "s": 1000, "ms": 1}
 _SHORTEST_HOURS = {"day": 12, "week": 6 * 24, "month": 27 * 24, "year": 364 * 24}
 
 _RULE = re.compile(
-    r"""[ \t]* (?P<count>\d+) /
-    (?: (?P<units>\d+)? (?P<unit>ms|s|m|h|d) | (?P<word>second|minute|hour)
-      | (?: (?P<calendar>day|week|month|year) | month:(?P<day>\d\d?) ) (?: @(?P<zone>[\w+/-]+) )? )
-    (?: [ \t]+ (?: burst [ \t]+ (?P<burst>\d+) | (?P<algorithm>window|sliding|log) ) )? [ \t]*""",
-    re.ASCII | re.IGNORECASE | re.VERBOSE,
+    r"(?P<count>[^ /]+?) ?(?:(?:r|reqs?|requests?|calls?|tokens?)?(?: ?/ ?| per )"
+    r"(?P<period>(?:[\d.,_]+ )?[^ ]+)|[rqt]p(?P<unit>[smh]))"
+    r"(?: burst(?: |= ?)(?P<burst>[^ ]+)| (?P<algorithm>window|sliding|log))?",
+    re.IGNORECASE,
+)
+_CALENDAR = re.compile(
+    r"(?:1 ?)?(?P<name>days?|weeks?|wk|months?|mo|years?|yr?)"
+    r"(?::(?P<day>\d\d?))?(?:@(?P<zone>[\w+/-]+))?",
+    re.IGNORECASE,
 )
 _ZONE = re.compile(r"[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}")
 
@@ -37,6 +44,7 @@ class Rule:
     calendar: str = ""  # day, week, month or year
     first_day: int = 1
     zone: str = "UTC"
+    unlimited: bool = False  # it refuses nothing, and `count` is the most that can be counted
 
     @staticmethod
     def parse(text: str) -> "Rule":
@@ -47,10 +55,11 @@ class Rule:
                 f"rule {text!r}: unknown time zone; use an IANA name such as Europe/Berlin,"
                 " and install tzdata if the system has no zones"
             )
+        _warn_once(text)
         return rule
 
     def __str__(self) -> str:
-        text = f"{self.count}/{self._period_text('d')}"
+        text = f"{'unlimited' if self.unlimited else self.count}/{self._period_text('d')}"
         if self.algorithm != "bucket" and not self.calendar:
             return f"{text} {self.algorithm}"
         return text if self.burst == self.count else f"{text} burst {self.burst}"
@@ -70,6 +79,11 @@ class Rule:
         """The end of a stored key. Rules that differ in it must not share a count."""
         first = self.count if self.algorithm == "bucket" else self.algorithm[0]
         return f"{first}/{self._period_text('h')}"
+
+    @property
+    def period(self) -> float:
+        """`period_ms` in seconds."""
+        return self.period_ms / 1000
 
     @property
     def rate(self) -> float:
@@ -123,41 +137,63 @@ class Rule:
 
 
 @lru_cache(maxsize=1024)
+def _warn_once(text: str) -> None:
+    if message := warning(text):
+        logging.getLogger("cellserver").warning("rule %r: %s", text, message)
+
+
+@lru_cache(maxsize=1024)
 def read_rule(text: str) -> Rule:
     """Rule.parse, except that the zone need not be known here."""
+    words = re.sub(r"[ \t]+", " ", text).strip(" ")
+    if not (words.isascii() and words.isprintable()):
+        raise ValueError(f"rule {text!r}: a rule has only printable ASCII")
+    try:
+        return _read(words)
+    except ValueError as fault:
+        raise ValueError(f"rule {text!r}: {hint(words) or fault}") from None
 
-    def require(condition: object, fault: str) -> None:
-        if not condition:
-            raise ValueError(f"rule {text!r}: {fault}")
 
-    match = _RULE.fullmatch(text)
-    if not match:
+def _require(condition: object, fault: str) -> None:
+    if not condition:
+        raise ValueError(fault)
+
+
+def _read(text: str) -> Rule:
+    if not (match := _RULE.fullmatch(text)):
         raise ValueError(
-            f"rule {text!r}: want COUNT/PERIOD and perhaps one of burst N, window, sliding and log,"
+            "want COUNT/PERIOD and perhaps one of burst N, window, sliding and log,"
             " as in '100/1m burst 20' or '10000/month@Europe/Berlin'"
         )
-    count, burst = int(match["count"]), int(match["burst"] or match["count"])
-    algorithm = (match["algorithm"] or "bucket").lower()
-    if match["calendar"] or match["day"]:
-        name, day = (match["calendar"] or "month").lower(), int(match["day"] or 1)
-        require(1 <= day <= 31, "a month begins on a day from 1 to 31")
-        require(
+    period = match["period"] or match["unit"].lower()
+    algorithm, name, day, zone = (match["algorithm"] or "bucket").lower(), "", 1, "UTC"
+    if named := _CALENDAR.fullmatch(period):
+        name = next(each for each in _SHORTEST_HOURS if each[0] == named["name"][0].lower())
+        day, zone = int(named["day"] or 1), _spell_zone(named["zone"] or "UTC")
+        _require(name == "month" or not named["day"], "only a month has a first day")
+        _require(1 <= day <= 31, "a month begins on a day from 1 to 31")
+        _require(
             not match["burst"] and algorithm in ("bucket", "window"),
             "a calendar period is a window; the other algorithms need a period such as 1d",
         )
-        zone = _spell_zone(match["zone"] or "UTC")
-        rule = Rule(count, burst, "window", _SHORTEST_HOURS[name] * _HOUR_MS, name, day, zone)
+        algorithm, period_ms = "window", _SHORTEST_HOURS[name] * _HOUR_MS
     else:
-        unit = (match["unit"] or match["word"][0]).lower()
-        rule = Rule(count, burst, algorithm, int(match["units"] or 1) * _UNITS_MS[unit])
-    require(1 <= count <= MAX_TOKENS, "the count must be from 1 to 10^15")
-    require(1 <= burst <= MAX_TOKENS, "the burst must be from 1 to 10^15")
-    require(1 <= rule.period_ms <= _MAX_PERIOD_MS, "the period must be from 1 ms to 100 years")
-    require(algorithm == "bucket" or rule.period_ms % 1000 == 0, "the period must be whole seconds")
-    require(algorithm != "log" or count <= _MAX_LOG_COUNT, "a log takes at most 1000; use sliding")
-    require(count <= rule.period_ms * 10**6, "the rate is above one token a nanosecond")
-    require(burst * rule.period_ms <= _MAX_PERIOD_MS * count, "a refill would take over 100 years")
-    return rule
+        period_ms = read_milliseconds(period, allow_capital_m=bool(warning(text)))
+    if unlimited := match["count"].lower() == "unlimited":
+        count = _MAX_LOG_COUNT if algorithm == "log" else min(MAX_TOKENS, period_ms * 10**6)
+    else:
+        count = read_tokens(match["count"])
+    burst = read_tokens(match["burst"]) if match["burst"] else count
+    if match["burst"]:
+        _require(count and not unlimited, "a rule of 0 or unlimited has no burst")
+        _require(1 <= burst <= MAX_TOKENS, "the burst must be from 1 to 10^15")
+    _require(count <= MAX_TOKENS, "the count must be from 0 to 10^15")
+    _require(1 <= period_ms <= _MAX_PERIOD_MS, "the period must be from 1 ms to 100 years")
+    _require(algorithm == "bucket" or period_ms % 1000 == 0, "the period must be whole seconds")
+    _require(algorithm != "log" or count <= _MAX_LOG_COUNT, "a log takes at most 1000; use sliding")
+    _require(count <= period_ms * 10**6, "the rate is above one token a nanosecond")
+    _require(burst * period_ms <= _MAX_PERIOD_MS * count, "a refill would take over 100 years")
+    return Rule(count, burst, algorithm, period_ms, name, day, zone, unlimited)
 
 
 def _spell_zone(name: str) -> str:

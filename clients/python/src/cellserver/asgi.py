@@ -1,68 +1,197 @@
 """ASGI middleware, for FastAPI, Starlette, Django and any other application on asyncio."""
 
 from collections.abc import Awaitable, Callable, MutableMapping
+from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
-from ._http import DECISIONS, Limits, Settings, refusal, response_headers
-from ._keys import header_lines
-from ._limiter import Key, Limiter
+from ._decision import Decision, Refused
+from ._http import header_changes, refusal
+from ._keys import ClientAddress, header_lines
+from ._limiter import Limiter
+from ._middleware import (
+    DECISIONS,
+    REQUIRED,
+    Cost,
+    KeyFunction,
+    OnRefusal,
+    RequestLimits,
+    Settings,
+    awaited,
+    decisions_in,
+    validate_estimate,
+)
 
-__all__ = ["RateLimitMiddleware"]
+__all__ = ["RateLimitMiddleware", "ReserveMiddleware", "refusal_response"]
 
 _Message = MutableMapping[str, Any]
+_Receive = Callable[[], Awaitable[_Message]]
 _Send = Callable[[_Message], Awaitable[None]]
+_Application = Callable[..., Awaitable[None]]
+_Respond = Callable[[Decision | None], Awaitable[None]]
 
-_STARTS = ("http.response.start", "websocket.accept", "websocket.http.response.start")
+_RESERVATION = "cellserver.reservation"
+_DENIAL = "websocket.http.response"  # the extension that answers a handshake with any status
+_STARTS = ("http.response.start", "websocket.accept", _DENIAL + ".start")
 
 
 class RateLimitMiddleware:
     """Limits HTTP requests and WebSocket handshakes, and adds the headers to each response.
 
     `limits` may be a function of the scope, which exempts a request by returning an empty list.
-    `key` is one too, and defaults to ClientAddress(). The application finds the request's decisions
-    in `scope["cellserver.decisions"]`.
+    `key` is one too; without it, or if it returns None, `address` identifies the caller.
+    `on_refusal(scope, decision)` may return an ASGI application, such as Starlette's Response. The
+    application finds the request's decisions in `scope["cellserver.decisions"]`.
     """
 
     def __init__(
         self,
-        app: Callable[..., Awaitable[None]],
-        limiter: Limiter,
-        limits: Limits | Callable[[Any], Limits],
+        app: _Application,
+        limiter: Limiter = REQUIRED,
+        limits: RequestLimits = REQUIRED,
         *,
-        key: Callable[[Any], Key] | None = None,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
     ) -> None:
-        self.app, self._settings = app, Settings(limiter, limits, key)
+        self.app = app
+        self._settings = Settings(limiter, limits, key, address, on_refusal)
 
-    async def __call__(
-        self, scope: _Message, receive: Callable[[], Awaitable[_Message]], send: _Send
+    async def __call__(self, scope: _Message, receive: _Receive, send: _Send) -> None:
+        if scope["type"] not in ("http", "websocket"):
+            return await self.app(scope, receive, send)
+        # The specification asks for a copy. Its headers may be an iterator, which can be read once.
+        inner = {**scope, "headers": list(scope.get("headers") or ())}
+        await self._limit(inner, partial(self._respond, scope, inner, receive, send))
+
+    async def _limit(self, scope: _Message, respond: _Respond) -> None:
+        await respond(await self._settings.acheck(scope))
+
+    async def _respond(
+        self,
+        scope: _Message,
+        inner: _Message,
+        receive: _Receive,
+        send: _Send,
+        decision: Decision | None,
     ) -> None:
         settings = self._settings
-        if scope["type"] not in ("http", "websocket") or not (limits := settings.limits(scope)):
-            return await self.app(scope, receive, send)
-        decision = await settings.limiter.acheck(settings.key(scope), *limits)
-        decisions = scope.setdefault(DECISIONS, [])
-        decisions.append(decision)
+        decisions = decisions_in(inner)
+        if decision is not None:
+            decisions.append(decision)
+            if not decision.allowed:
+                if (
+                    inner["type"] == "websocket"
+                    and (await receive())["type"] != "websocket.connect"
+                ):
+                    return
+                own = await awaited(settings.own_refusal(inner, decision))
+                return await _send_refusal(decision, own, inner, receive, send)
 
         async def send_with_headers(message: _Message) -> None:
-            if message["type"] in _STARTS:  # these cover the decisions of inner limits too
-                ours = _encoded(response_headers(*decisions))
-                others = [h for h in message.get("headers") or () if h[0].lower() not in ours]
-                message = {**message, "headers": [*others, *ours.items()]}
+            if message["type"] in _STARTS:
+                _pass_up(inner, scope)
+                if decisions:  # these include the decisions of inner limits
+                    headers, names = _headers_of(message)
+                    if decision is not None:
+                        settings.notice_cors(names)
+                    headers = _with_quota(headers, names, decisions, refused=False)
+                    message = {**message, "headers": headers}
             await send(message)
 
-        if decision.allowed:
-            return await self.app(scope, receive, send_with_headers)
-        kind = "http.response"
-        if scope["type"] == "websocket":
-            await receive()  # websocket.connect
-            kind = "websocket.http.response"
-            if kind not in (scope.get("extensions") or ()):
-                return await send({"type": "websocket.close"})  # the server answers 403
-        headers, body = refusal(decision, header_lines(scope, "accept"))
-        start = {"status": decision.status_code, "headers": _encoded(headers).items()}
-        await send_with_headers({"type": kind + ".start", **start})
-        await send({"type": kind + ".body", "body": body})
+        try:
+            await self.app(inner, receive, send_with_headers)
+        finally:
+            _pass_up(inner, scope)
 
 
-def _encoded(headers: dict[str, str]) -> dict[bytes, bytes]:
-    return {name.lower().encode(): value.encode() for name, value in headers.items()}
+class ReserveMiddleware(RateLimitMiddleware):
+    """Takes the estimate `cost` before the application runs, and settles when it has ended.
+
+    The application reports the cost to `scope["cellserver.reservation"]`. `cost` may be a function
+    of the scope. The other arguments are those of RateLimitMiddleware.
+    """
+
+    def __init__(
+        self,
+        app: _Application,
+        limiter: Limiter,
+        limits: RequestLimits,
+        *,
+        cost: Cost,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
+    ) -> None:
+        super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
+        validate_estimate(cost)
+        self._cost = cost
+
+    async def _limit(self, scope: _Message, respond: _Respond) -> None:
+        decision, reservation = await self._settings.areserve(scope, self._cost)
+        async with reservation or nullcontext():
+            scope[_RESERVATION] = reservation
+            await respond(decision)
+
+
+async def refusal_response(request: Any, error: Exception) -> Any:
+    """Answer Refused with 429 or 503: `app.add_exception_handler(Refused, refusal_response)`."""
+    if not isinstance(error, Refused):
+        raise error
+    decisions_in(request.scope).append(error.decision)
+    return partial(_send_refusal, error.decision, None)
+
+
+def _pass_up(inner: _Message, scope: _Message) -> None:
+    """Let outer middleware see what the application put in the scope, such as its route."""
+    theirs = dict(inner)
+    theirs.pop(DECISIONS, None)
+    theirs.pop(_RESERVATION, None)
+    scope.update(theirs)
+
+
+async def _send_refusal(
+    decision: Decision, own: _Application | None, scope: _Message, receive: _Receive, send: _Send
+) -> None:
+    websocket = scope["type"] == "websocket"
+    if websocket and _DENIAL not in (scope.get("extensions") or ()):
+        return await send({"type": "websocket.close"})  # the server answers 403
+
+    async def send_refusal(message: _Message) -> None:
+        if websocket and message["type"].startswith("http."):
+            message = {**message, "type": "websocket." + message["type"]}
+        if message["type"] in _STARTS:
+            headers = _with_quota(*_headers_of(message), scope[DECISIONS], refused=True)
+            message = {**message, "headers": headers}
+        await send(message)
+
+    if own is not None:
+        return await own(scope, receive, send_refusal)
+    headers, body = refusal(decision, header_lines(scope, "accept"))
+    encoded = [(name.lower().encode(), value.encode()) for name, value in headers.items()]
+    start = {"type": "http.response.start", "status": decision.status_code, "headers": encoded}
+    await send_refusal(start)
+    await send_refusal({"type": "http.response.body", "body": body})
+
+
+def _text(field: bytes | str) -> str:
+    return field if isinstance(field, str) else str(field, "latin-1")  # some servers take a str
+
+
+def _headers_of(message: _Message) -> tuple[list[Any], list[str]]:
+    """Return the headers as they are, and their names in lower case."""
+    headers = list(message.get("headers") or ())
+    return headers, [_text(header[0]).lower() for header in headers]
+
+
+def _with_quota(
+    headers: list[Any], names: list[str], decisions: list[Decision], *, refused: bool
+) -> list[Any]:
+    present: list[tuple[str, str]] = []
+    if refused or "ratelimit" in "".join(names):  # the usual response has nothing to merge
+        present = [(name, _text(header[1])) for name, header in zip(names, headers, strict=True)]
+    changes = header_changes(decisions, present, refused=refused)
+    if present:
+        ours = {name.lower() for name in changes}
+        headers = [header for name, header in zip(names, headers, strict=True) if name not in ours]
+    return headers + [(k.lower().encode(), v.encode("latin-1")) for k, v in changes.items() if v]

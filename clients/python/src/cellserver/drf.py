@@ -1,20 +1,39 @@
 """A throttle for Django REST framework."""
 
-from collections.abc import Callable
+import inspect
+import math
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from rest_framework.exceptions import APIException
 from rest_framework.throttling import BaseThrottle
 
-from ._http import DECISIONS, Limits, Settings, as_sequence, response_headers
+from ._decision import Decision, Limit, Policy, validate_limits
+from ._http import add_headers, header_changes
 from ._keys import ClientAddress
 from ._limiter import Key, Limiter
+from ._middleware import (
+    GONE,
+    KeyAttribute,
+    Limits,
+    LimitsAttribute,
+    OnRefusal,
+    OnRefusalAttribute,
+    Settings,
+    as_sequence,
+    countable,
+    with_address,
+)
+from .django import decisions_of, run
 
 if TYPE_CHECKING:  # rest_framework.views imports the default throttles, and so this module
     from rest_framework.request import Request
     from rest_framework.views import APIView
 
 __all__ = ["RateLimitThrottle"]
+
+_DEFAULT_ADDRESS = ClientAddress()
 
 
 class _Unavailable(APIException):
@@ -27,42 +46,151 @@ class RateLimitThrottle(BaseThrottle):
     """Subclass it and set `limiter` and `limits`.
 
     `limits` and `key` may be functions of the request. Override `get_limits` or `get_key` to use
-    the view too. An empty list of limits exempts a request.
+    the view too. An empty list of limits exempts a request, and a key of None leaves the caller to
+    `address`. `on_refusal(request, decision)` may return a response, or raise an APIException.
+
+    If one of a view's throttles of this kind refuses, none of them keeps the request's tokens.
     """
 
     limiter: ClassVar[Limiter]
-    limits: ClassVar[Limits | Callable[[Any], Limits]]
-    key: ClassVar[Callable[..., Key]] = ClientAddress()
+    limits: ClassVar[LimitsAttribute]
+    key: ClassVar[KeyAttribute] = _DEFAULT_ADDRESS
+    address: ClassVar[ClientAddress] = _DEFAULT_ADDRESS
+    on_refusal: ClassVar[OnRefusalAttribute | None] = None
 
     _wait: float | None = None
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
         if hasattr(cls, "limiter") and hasattr(cls, "limits"):
-            Settings(cls.limiter, cls.limits, cls.key)  # raises for a mistake, at import
+            # This raises for a mistake, at import.
+            Settings(cls.limiter, cls.limits, cls.key, cls.address, cls.on_refusal)
 
     def get_limits(self, request: "Request", view: "APIView") -> Limits:
         limits = type(self).limits  # through the class, so that a function is not bound
-        return limits(request) if callable(limits) else limits
+        wanted: Limits = _resolved(limits(request)) if callable(limits) else limits
+        return wanted
 
-    def get_key(self, request: "Request", view: "APIView") -> Key:
-        return type(self).key(request)
+    def get_key(self, request: "Request", view: "APIView") -> Key | None:
+        key = type(self).key
+        function = None if key is _DEFAULT_ADDRESS else with_address(key, self.address)
+        caller: Key | None = _resolved((function or self.address)(request))
+        return caller
 
     def allow_request(self, request: "Request", view: "APIView") -> bool:
-        # Under ASGI, META is only a copy of the scope, in which the middleware keeps its decisions.
-        decisions = getattr(request, "scope", request.META).setdefault(DECISIONS, [])
-        if not all(decisions):  # the framework asks every throttle, even after a refusal
+        if not (limits := as_sequence(_resolved(self.get_limits(request, view)))):
             return True
-        if not (limits := as_sequence(self.get_limits(request, view))):
+        given = _resolved(self.get_key(request, view))
+        key = countable(request, self.address(request) if given is None else given)
+        dispatch = _Dispatch.of(view, request, (type(self), key, *limits))
+        if key is None:
+            dispatch.refuse(GONE, None)
+        else:
+            dispatch.check(self.limiter, key, limits, type(self).on_refusal)
+        if dispatch.refusal is None:
             return True
-        decision = self.limiter.check(self.get_key(request, view), *limits)
-        decisions.append(decision)
-        headers = response_headers(*decisions)
-        view.headers.update(headers)
-        if decision.status_code == _Unavailable.status_code:
+        if dispatch.refusal.status_code == _Unavailable.status_code:
             raise _Unavailable
-        self._wait = float(headers["Retry-After"]) if "Retry-After" in headers else None
-        return decision.allowed
+        after = header_changes(dispatch.decisions, (), refused=True).get("Retry-After")
+        self._wait = float(after) if after else None
+        return False
 
     def wait(self) -> float | None:
         return self._wait
+
+
+def _resolved(value: Any) -> Any:
+    return run(value) if inspect.isawaitable(value) else value
+
+
+class _Dispatch:
+    """What the throttles of one view have decided in one dispatch of a request.
+
+    The framework asks every throttle, even after a refusal. A request can be dispatched again, as
+    by a batch endpoint, so this belongs to the view, which is made anew each time.
+    """
+
+    def __init__(self, view: "APIView", request: "Request") -> None:
+        self.decisions = decisions_of(request)
+        self.refusal: Decision | None = None
+        self._on_refusal: OnRefusal | None = None
+        self._asked: set[object] = set()
+        self._taken: list[tuple[Decision, Sequence[Callable[[], Decision]]]] = []  # with refunds
+        self._view = view
+        self._finalize = view.finalize_response
+        # Throttles have no other say in the response.
+        vars(view)["finalize_response"] = self._finalize_response
+
+    @staticmethod
+    def of(view: "APIView", request: "Request", question: object) -> "_Dispatch":
+        dispatch: _Dispatch | None = vars(view).get("_cellserver_dispatch")
+        if dispatch is None:
+            dispatch = vars(view)["_cellserver_dispatch"] = _Dispatch(view, request)
+        if question in dispatch._asked:  # the view checks its throttles once more
+            dispatch.refusal = None
+            dispatch._asked.clear()
+            dispatch._taken.clear()
+        dispatch._asked.add(question)
+        return dispatch
+
+    def check(
+        self,
+        limiter: Limiter,
+        key: Key,
+        limits: Sequence[Limit | Policy | str],
+        on_refusal: OnRefusal | None,
+    ) -> None:
+        rules, policies = validate_limits(limits)
+        wanted: list[Limit | Policy] = [*rules, *policies]
+        if self.refusal is not None:
+            # Only the wait is of interest now, so leave alone the limits that have enough.
+            look = limiter.check(key, *wanted, cost=0)
+            most = max(each.cost for each in wanted)
+            if look and all(each.remaining >= most for each in look.limits if each.counted):
+                return
+        decision = limiter.check(key, *wanted)
+        if not decision.allowed:
+            return self.refuse(decision, on_refusal)
+        # What a failure mode allowed may never have reached the store, so it gets no refund.
+        taken = [] if decision.error else [each for each in wanted if each.cost]
+        refunds = [partial(limiter.charge, key, each, -each.cost) for each in taken]
+        if self.refusal is not None:
+            for refund in refunds:
+                refund()
+            return
+        self.decisions.append(decision)
+        if refunds:
+            self._taken.append((decision, refunds))
+
+    def refuse(self, decision: Decision, on_refusal: OnRefusal | None) -> None:
+        for allowed, refunds in self._taken:
+            self.decisions.remove(allowed)
+            self.decisions.extend(refund() for refund in refunds)
+        self._taken.clear()
+        if self.refusal is None or _wait_of(decision) > _wait_of(self.refusal):
+            self.refusal = decision
+            self._on_refusal = on_refusal
+            self.decisions.append(decision)
+
+    def _finalize_response(
+        self, request: "Request", response: Any, *args: Any, **kwargs: Any
+    ) -> Any:
+        # The view may have caught the refusal, and gone on.
+        failed = getattr(response, "exception", False) or getattr(response, "status_code", 0) >= 400
+        refusal = self.refusal if failed else None
+        if refusal is not None and self._on_refusal is not None:
+            try:
+                own = _resolved(self._on_refusal(request, refusal))
+            except Exception as error:
+                own = self._view.handle_exception(error)
+            response = response if own is None else own
+        response = self._finalize(request, response, *args, **kwargs)
+        add_headers(response.headers, self.decisions, refused=refusal is not None)
+        return response
+
+
+def _wait_of(refusal: Decision) -> float:
+    """Order refusals: an outage, then the waits, and last a refusal that waiting does not end."""
+    if refusal.status_code == _Unavailable.status_code:
+        return -1
+    return math.inf if refusal.retry_after is None else refusal.retry_after

@@ -1,51 +1,154 @@
-"""A FastAPI dependency, for limits on single routes and routers."""
+"""FastAPI dependencies, for limits on single routes and routers."""
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, nullcontext
+from functools import partial
+from typing import Any, NoReturn
 
-from fastapi import Depends, HTTPException, Request, Response, params
+from fastapi import (
+    Depends,
+    HTTPException,
+    Request,
+    Response,
+    WebSocketException,
+    __version__,
+    params,
+    status,
+)
 from fastapi.requests import HTTPConnection  # a Request, or a WebSocket
+from starlette.exceptions import HTTPException as AnyHTTPException
 
 from ._decision import Decision
-from ._http import DECISIONS, Limits, Settings, response_headers
+from ._http import add_headers, header_changes, with_changes
+from ._keys import ClientAddress
 from ._limiter import Key, Limiter
+from ._middleware import Limits, Settings, awaited, decisions_in, validate_estimate
+from ._reservation import Reservation
+from .asgi import _send_refusal
 
-__all__ = ["rate_limit"]
+__all__ = ["rate_limit", "reserve"]
+
+_Limits = Limits | Callable[[Request], Limits | Awaitable[Limits]]
+_Key = Callable[[Request], Key | Awaitable[Key | None] | None] | params.Depends | None
+_OnRefusal = Callable[[Request, Decision], Response | Awaitable[Response | None] | None] | None
 
 
 def rate_limit(
     limiter: Limiter,
-    limits: Limits | Callable[[Request], Limits],
+    limits: _Limits,
     *,
-    key: Callable[[Request], Key] | params.Depends | None = None,
+    key: _Key = None,
+    address: ClientAddress | None = None,
+    on_refusal: _OnRefusal = None,
 ) -> Any:
     """Return a dependency that gives the Decision, or raises HTTPException for a refusal.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
-    one too, or `Depends(...)` for a key from another dependency. It defaults to ClientAddress().
+    one too, or `Depends(...)` for a key from another dependency. Without it, or if it gives None,
+    `address` identifies the caller. `on_refusal(request, decision)` may return a Response.
     """
-    settings = Settings(limiter, limits, None if isinstance(key, params.Depends) else key)
+    function = None if isinstance(key, params.Depends) else key
+    settings = Settings(limiter, limits, function, address, on_refusal)
 
     async def check(
-        request: HTTPConnection, response: Response, caller: Callable[[], Key]
-    ) -> Decision:
-        if not (wanted := settings.limits(request)):
-            return Decision(allowed=True)
-        decision = await limiter.acheck(caller(), *wanted)
-        decisions = request.scope.setdefault(DECISIONS, [])
-        decisions.append(decision)
-        headers = response_headers(*decisions)
+        request: HTTPConnection,
+        response: Response,
+        caller: Any = _dependency(key),  # noqa: B008
+    ) -> AsyncIterator[Decision]:
+        decision = await settings.acheck(request, None if function else lambda _: caller)
+        async with _enforced(settings, request, response, decision):
+            yield Decision(allowed=True) if decision is None else decision
+
+    return Depends(check)
+
+
+def reserve(
+    limiter: Limiter,
+    limits: _Limits,
+    *,
+    cost: int | Callable[[Request], int | Awaitable[int]] | params.Depends,
+    key: _Key = None,
+    address: ClientAddress | None = None,
+    on_refusal: _OnRefusal = None,
+) -> Any:
+    """Return a dependency that takes the estimate `cost`, and gives the Reservation.
+
+    It is settled when the response has ended, in whatever way. `cost` may be a function of the
+    request, or `Depends(...)`. The other arguments are those of rate_limit.
+    """
+    if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
+        raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
+    function = None if isinstance(key, params.Depends) else key
+    settings = Settings(limiter, limits, function, address, on_refusal)
+    if not isinstance(cost, params.Depends):
+        validate_estimate(cost)
+
+    async def take(
+        request: HTTPConnection,
+        response: Response,
+        caller: Any = _dependency(key),  # noqa: B008
+        estimate: Any = _dependency(cost),  # noqa: B008
+    ) -> AsyncIterator[Reservation | None]:
+        decision, reservation = await settings.areserve(
+            request,
+            estimate if isinstance(cost, params.Depends) else cost,
+            None if function else lambda _: caller,
+        )
+        async with reservation or nullcontext(), _enforced(settings, request, response, decision):
+            yield reservation
+
+    return Depends(take)
+
+
+def _dependency(argument: object) -> Any:
+    return argument if isinstance(argument, params.Depends) else Depends(_nothing)
+
+
+async def _nothing() -> None:
+    return None
+
+
+@asynccontextmanager
+async def _enforced(
+    settings: Settings, request: HTTPConnection, response: Response, decision: Decision | None
+) -> AsyncIterator[None]:
+    """Raise for a refusal. Add the headers to the route's response, or to its HTTPException."""
+    if decision is None:
+        yield
+        return
+    decisions = decisions_in(request.scope)
+    decisions.append(decision)
+    try:
         if not decision.allowed:
-            raise HTTPException(decision.status_code, headers=headers)
-        response.headers.update(headers)
-        return decision
+            await _refuse(settings, request, decision)
+        add_headers(response.headers, decisions, refused=False)
+        yield
+    except AnyHTTPException as error:
+        headers = (error.headers or {}).items()
+        changes = header_changes(decisions, headers, refused=not decision.allowed)
+        # An application may raise one instance for all callers, who must not see others' figures.
+        copy = type(error).__new__(type(error))
+        copy.args = error.args
+        vars(copy).update(vars(error), headers=dict(with_changes(headers, changes)))
+        raise copy.with_traceback(error.__traceback__) from error.__cause__
 
-    async def by_dependency(
-        request: HTTPConnection, response: Response, caller: Any = key
-    ) -> Decision:
-        return await check(request, response, lambda: caller)
 
-    async def by_request(request: HTTPConnection, response: Response) -> Decision:
-        return await check(request, response, lambda: settings.key(request))
+class _OwnRefusal(Exception):
+    """Carries the response of on_refusal out of a dependency, which cannot return one."""
 
-    return Depends(by_dependency if isinstance(key, params.Depends) else by_request)
+
+async def _send_own_refusal(_: HTTPConnection, error: _OwnRefusal) -> Any:
+    return error.args[0]
+
+
+async def _refuse(settings: Settings, request: HTTPConnection, decision: Decision) -> NoReturn:
+    scope = request.scope
+    if scope["type"] == "websocket":
+        if "websocket.http.response" not in (scope.get("extensions") or ()):
+            raise WebSocketException(status.WS_1008_POLICY_VIOLATION)  # the server answers 403
+    own = await awaited(settings.own_refusal(request, decision))
+    if own is None:
+        raise HTTPException(decision.status_code)
+    by_class, _ = scope["starlette.exception_handlers"]
+    by_class[_OwnRefusal] = _send_own_refusal
+    raise _OwnRefusal(partial(_send_refusal, decision, own))

@@ -1,54 +1,68 @@
-"""WSGI middleware, for Flask, Django and any other application."""
+"""WSGI middleware, for any application. Flask and Django have modules of their own."""
 
 from collections.abc import Callable, Iterable
 from http import HTTPStatus
 from typing import Any
 
-from ._http import DECISIONS, Limits, Settings, refusal, response_headers
-from ._keys import header_lines
-from ._limiter import Key, Limiter
+from ._http import header_changes, refusal, with_changes
+from ._keys import ClientAddress, header_lines
+from ._limiter import Limiter
+from ._middleware import REQUIRED, KeyFunction, OnRefusal, RequestLimits, Settings, decisions_in
 
 __all__ = ["RateLimitMiddleware"]
+
+_Application = Callable[..., Iterable[bytes]]
 
 
 class RateLimitMiddleware:
     """Limits requests, and adds the headers to each response.
 
     `limits` may be a function of the environ, which exempts a request by returning an empty list.
-    `key` is one too, and defaults to ClientAddress(). The application finds the request's decisions
-    in `environ["cellserver.decisions"]`.
+    `key` is one too; without it, or if it returns None, `address` identifies the caller.
+    `on_refusal(environ, decision)` may return a WSGI application, such as Werkzeug's Response. The
+    application finds the request's decisions in `environ["cellserver.decisions"]`.
     """
 
     def __init__(
         self,
-        app: Callable[..., Iterable[bytes]],
-        limiter: Limiter,
-        limits: Limits | Callable[[Any], Limits],
+        app: _Application,
+        limiter: Limiter = REQUIRED,
+        limits: RequestLimits = REQUIRED,
         *,
-        key: Callable[[Any], Key] | None = None,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
     ) -> None:
-        self.app, self._settings = app, Settings(limiter, limits, key)
+        self.app = app
+        self._settings = Settings(limiter, limits, key, address, on_refusal)
 
     def __call__(
         self, environ: dict[str, Any], start_response: Callable[..., Any]
     ) -> Iterable[bytes]:
         settings = self._settings
-        if not (limits := settings.limits(environ)):
-            return self.app(environ, start_response)
-        decision = settings.limiter.check(settings.key(environ), *limits)
-        decisions = environ.setdefault(DECISIONS, [])
-        decisions.append(decision)
+        decision = settings.check(environ)
+        decisions = decisions_in(environ)
+        if decision is not None:
+            decisions.append(decision)
+        refused = decision is not None and not decision.allowed
 
         def start_with_headers(
             status: str, headers: Iterable[tuple[str, str]], exc_info: Any = None
         ) -> Any:
-            ours = response_headers(*decisions)  # these cover the decisions of inner limits too
-            names = {name.lower() for name in ours}
-            others = [header for header in headers if header[0].lower() not in names]
-            return start_response(status, [*others, *ours.items()], exc_info)
+            headers = list(headers)
+            if decision is not None:
+                settings.notice_cors(name for name, _ in headers)
+            # These cover the decisions of inner limits too.
+            headers = with_changes(headers, header_changes(decisions, headers, refused=refused))
+            if exc_info is None:
+                return start_response(status, headers)
+            return start_response(status, headers, exc_info)
 
-        if decision.allowed:
+        if decision is None or decision.allowed:
             return self.app(environ, start_with_headers)
+        own: _Application | None = settings.resolved(settings.own_refusal(environ, decision))
+        if own is not None:
+            return own(environ, start_with_headers)
         status = HTTPStatus(decision.status_code)
         headers, body = refusal(decision, header_lines(environ, "accept"))
         start_with_headers(f"{status.value} {status.phrase}", headers.items())

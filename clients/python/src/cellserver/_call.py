@@ -1,0 +1,150 @@
+"""One command on its way to the store, and the ways of waiting for it.
+
+Whatever waits is written once, as a generator of steps: it yields a Call to wait for that, or a
+float to sleep. `run` drives it in a thread, and `run_async` in an event loop. If the caller is
+cancelled, the generator is closed, so its `finally` runs.
+"""
+
+import asyncio
+import math
+import threading
+import time
+from collections.abc import Callable, Generator, Iterable
+from contextlib import closing, suppress
+from typing import Any, TypeVar
+
+from ._errors import Unanswered
+from ._resp import Words
+
+_Result = TypeVar("_Result")
+
+
+class Call:
+    """One command, which is sent at most once.
+
+    `outcome` is what its caller is told: a reply or a StoreError. After a timeout the reply may
+    still come, so `result` is apart: it is what became of the command, once that is known.
+    """
+
+    keep = False  # send it even if the caller has left
+    may_probe = True  # it may be the call that tries a store which is failing
+    urgent = False  # it passes an open circuit breaker
+    send_by = math.inf  # the Unix time from which it must not be written
+
+    done = False  # it has an outcome
+    ended = False  # it has a result
+    left = False  # nobody waits for it any more
+    outcome: Any = None
+    result: Any = None
+
+    # These belong to the transport.
+    asking: "Call | None" = None  # the ASKING that goes before it
+    redirects = 0
+    redirected_at = 0.0
+    deadline = 0.0  # on its node's clock
+    patience = 0.0  # the seconds after which a thread stops waiting, whatever its node does
+    flush: Callable[[], None]  # has its node send what is queued
+
+    _waiter: Any = None  # a lock to release or a future to complete
+
+    def __init__(self, words: Words) -> None:
+        self.words = words
+
+    def finish(self, result: Any) -> None:
+        self.result = result
+        self.ended = True
+        self.tell(result)
+
+    def tell(self, outcome: Any) -> None:
+        if not self.done:
+            self.outcome = outcome
+            self.done = True
+
+    def wait(self) -> None:
+        lock = threading.Lock()
+        lock.acquire()
+        self._waiter = lock
+        try:
+            if not self.done:
+                self.flush()
+                # The node's thread ends the wait, unless it cannot run: at the interpreter's end,
+                # or if the garbage collector has made this call in that very thread.
+                if not lock.acquire(timeout=self.patience):
+                    self.tell(Unanswered("store: no reply within the timeout"))
+        finally:
+            self.left = True
+
+    async def wait_async(self) -> None:
+        loop = asyncio.get_running_loop()
+        future = loop.create_future()
+        self._waiter = future
+        try:
+            if not self.done:
+                loop.call_soon(self.flush)  # so the calls of one turn of the loop share a write
+                await future
+        finally:
+            self.left = True
+
+
+def wake(calls: Iterable[Call]) -> None:
+    """Wake the callers of the calls that are done, and each event loop only once."""
+    futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
+    for call in calls:
+        waiter = call._waiter
+        if not call.done or call.left or waiter is None:
+            continue
+        if isinstance(waiter, asyncio.Future):
+            futures.setdefault(waiter.get_loop(), []).append(waiter)
+        else:
+            with suppress(RuntimeError):  # a call can be woken twice
+                waiter.release()
+    for loop, waiting in futures.items():
+        with suppress(RuntimeError):  # the loop was closed
+            loop.call_soon_threadsafe(_complete, waiting)
+
+
+def _complete(futures: list[asyncio.Future[None]]) -> None:
+    for future in futures:
+        if not future.done():
+            future.set_result(None)
+
+
+Steps = Generator[Call | float, None, _Result]
+
+
+def run(steps: Steps[_Result]) -> _Result:
+    try:
+        while True:
+            step = next(steps)
+            if isinstance(step, Call):
+                step.wait()
+            else:
+                time.sleep(step)
+    except StopIteration as end:
+        result: _Result = end.value
+        return result
+    finally:
+        steps.close()
+
+
+async def run_async(steps: Steps[_Result]) -> _Result:
+    try:
+        while True:
+            step = next(steps)
+            if isinstance(step, Call):
+                await step.wait_async()
+            else:
+                await asyncio.sleep(step)
+    except StopIteration as end:
+        result: _Result = end.value
+        return result
+    finally:
+        steps.close()
+
+
+def run_without_waiting(steps: Steps[Any]) -> None:
+    """Take the steps up to the first that would wait, and then leave as if cancelled."""
+    with closing(steps):
+        for step in steps:
+            if not (isinstance(step, Call) and step.done):
+                return

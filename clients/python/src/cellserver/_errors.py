@@ -1,0 +1,30 @@
+"""Why the store did not decide. The kind of an error says what became of the command."""
+
+Address = tuple[str, int]  # for a Unix socket, its path and 0
+
+
+class StoreError(Exception):
+    """Why the store did not decide. It is never raised to callers: see Decision.error."""
+
+
+class NotRun(StoreError):
+    """The store has certainly not run the command, and might if it were sent again."""
+
+
+class Rejected(StoreError):
+    """The store has not run the command, and would reject it again."""
+
+
+class Unanswered(StoreError):
+    """The command was sent, and the store may or may not have run it."""
+
+
+def store_error(
+    address: Address | None, cause: object, kind: type[StoreError] = NotRun
+) -> StoreError:
+    if isinstance(cause, StoreError):  # it names its server already
+        return kind(str(cause))
+    # A server that lacks a command quotes its arguments, which may be a password or an identity.
+    text = str(cause).partition(", with args")[0] or type(cause).__name__
+    where = f" {address[0]}:{address[1]}".removesuffix(":0") if address else ""
+    return kind(f"store{where}: {text}")

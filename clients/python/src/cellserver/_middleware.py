@@ -1,0 +1,209 @@
+"""What the middleware, dependencies and decorators of all frameworks have in common."""
+
+import asyncio
+import inspect
+import logging
+from collections.abc import Awaitable, Callable, Iterable, MutableMapping, Sequence
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from ._decision import Decision, Limit, Policy, Refused, validate_cost, validate_limits
+from ._keys import UNKNOWN, ClientAddress, Header, peer_is_gone
+from ._limiter import Key, Limiter
+from ._reservation import Reservation
+
+Limits = Limit | Policy | str | Sequence[Limit | Policy | str]
+RequestLimits = Limits | Callable[[Any], Limits | Awaitable[Limits]]
+KeyFunction = Callable[[Any], Key | Awaitable[Key | None] | None]
+Cost = int | Callable[[Any], int | Awaitable[int]]
+OnRefusal = Callable[[Any, Decision], Any]
+
+# The same as class attributes, where a type checker would take the first parameter for self.
+LimitsAttribute = Limits | Callable[..., Limits | Awaitable[Limits]]
+KeyAttribute = Callable[..., Key | Awaitable[Key | None] | None]
+OnRefusalAttribute = Callable[..., Any]
+
+# The entry of a request's scope or environ that lists its decisions, from the outermost.
+DECISIONS = "cellserver.decisions"
+
+# The decision on a request that has to be counted by its address, and has lost it. Under a key of
+# their own, such requests would give a client that resets its connections a second allowance.
+GONE = Decision(allowed=False)
+
+# An exempt request has a reservation too, under a limit that counts nothing.
+_EXEMPT = Limit("exempt", "unlimited/1s")
+
+# The default of arguments that Django's MIDDLEWARE leaves out, so that the error can give advice.
+REQUIRED: Any = object()
+
+_log = logging.getLogger("cellserver")
+
+# One for each Limiter, so that an application with many routes warns only once.
+_default_addresses: WeakKeyDictionary[Limiter, ClientAddress] = WeakKeyDictionary()
+
+
+async def awaited(value: Any) -> Any:
+    return await value if inspect.isawaitable(value) else value
+
+
+def _run_in_new_loop(value: Awaitable[Any]) -> Any:
+    return asyncio.run(awaited(value))
+
+
+class Settings:
+    """The arguments that all middleware takes, checked when the application starts.
+
+    `run` is how the framework's synchronous code gets the result of an async function.
+    """
+
+    def __init__(
+        self,
+        limiter: Limiter,
+        limits: RequestLimits,
+        key: KeyFunction | None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
+        run: Callable[[Awaitable[Any]], Any] = _run_in_new_loop,
+    ) -> None:
+        if limiter is REQUIRED or limits is REQUIRED:
+            raise TypeError(
+                "RateLimitMiddleware needs a limiter and limits. In Django's MIDDLEWARE, name a"
+                " subclass of cellserver.django.RateLimitMiddleware that sets both"
+            )
+        if not isinstance(limiter, Limiter):
+            raise TypeError("limiter must be a cellserver.Limiter")
+        if key is not None and not takes(key, 1):
+            raise TypeError("key must be a function of the request, such as Header('X-API-Key')")
+        if address is not None and not isinstance(address, ClientAddress):
+            raise TypeError("address must be a cellserver.ClientAddress")
+        if on_refusal is not None and not takes(on_refusal, 2):
+            raise TypeError("on_refusal must be a function of the request and the decision")
+        if not callable(limits):
+            rules, policies = validate_limits(as_sequence(limits))
+            limits = rules or policies
+        elif not takes(limits, 1):
+            raise TypeError("a function for limits must take the request")
+        self.limiter = limiter
+        self.address = address or _default_addresses.setdefault(limiter, ClientAddress())
+        self._key = with_address(key, self.address)
+        self._limits = limits
+        self._on_refusal = on_refusal
+        self._run = run
+        self._warned_of_cors = on_refusal is not None  # which may set the headers itself
+
+    def resolved(self, value: Any) -> Any:
+        return self._run(value) if inspect.isawaitable(value) else value
+
+    def limits(self, request: Any) -> Any:
+        return self._limits(request) if callable(self._limits) else self._limits
+
+    def key(self, request: Any) -> Any:
+        return self._key(request) if self._key else None
+
+    def caller(self, request: Any, key: Key | None) -> Key | None:
+        """Return the key, or else the address. None means that the request is to get GONE."""
+        return countable(request, self.address(request) if key is None else key)
+
+    def check(self, request: Any) -> Decision | None:
+        """Decide on a request, or return None if it is exempt."""
+        if not (limits := as_sequence(self.resolved(self.limits(request)))):
+            return None
+        key = self.caller(request, self.resolved(self.key(request)))
+        return GONE if key is None else self.limiter.check(key, *limits)
+
+    async def acheck(self, request: Any, key_of: KeyFunction | None = None) -> Decision | None:
+        limits: Any = self._limits
+        if callable(limits):
+            limits = await awaited(limits(request))
+        if not (limits := as_sequence(limits)):
+            return None
+        key_of = key_of or self._key
+        key = self.caller(request, await awaited(key_of(request)) if key_of else None)
+        return GONE if key is None else await self.limiter.acheck(key, *limits)
+
+    def reserve(self, request: Any, cost: Cost) -> tuple[Decision, Reservation | None]:
+        """Take the estimate for a request. There is no reservation if it is refused."""
+        limits = as_sequence(self.resolved(self.limits(request)))
+        key = self.caller(request, self.resolved(self.key(request))) if limits else ""
+        if key is None:
+            return GONE, None
+        estimate = self.resolved(cost(request)) if callable(cost) else cost
+        try:
+            reservation = self.limiter.reserve(key, *limits or [_EXEMPT], cost=estimate).take()
+        except Refused as refused:
+            return refused.decision, None
+        return reservation.decision, reservation
+
+    async def areserve(
+        self, request: Any, cost: Cost, key_of: KeyFunction | None = None
+    ) -> tuple[Decision, Reservation | None]:
+        limits = as_sequence(await awaited(self.limits(request)))
+        key = self.caller(request, await awaited((key_of or self.key)(request))) if limits else ""
+        if key is None:
+            return GONE, None
+        estimate = await awaited(cost(request)) if callable(cost) else cost
+        reservation = self.limiter.reserve(key, *limits or [_EXEMPT], cost=estimate)
+        try:
+            await reservation.atake()
+        except Refused as refused:
+            return refused.decision, None
+        return reservation.decision, reservation
+
+    def own_refusal(self, request: Any, decision: Decision) -> Any:
+        """Return what on_refusal gives, which may be awaitable. None asks for the usual refusal."""
+        if self._on_refusal is None or decision is GONE:
+            return None
+        return self._on_refusal(request, decision)
+
+    def notice_cors(self, names: Iterable[str]) -> None:
+        """Warn once if the headers of a response from inside show that CORS is handled there."""
+        if not self._warned_of_cors and "access-control-allow-origin" in map(str.lower, names):
+            self._warned_of_cors = True
+            _log.warning(
+                "CORS is handled inside the rate limit, so preflights take tokens and browsers"
+                " cannot read refusals. Put CORS outside, which in Flask and Django takes"
+                " cellserver.flask.limit_requests or cellserver.django.RateLimitMiddleware"
+            )
+
+
+def countable(request: Any, key: Key) -> Key | None:
+    """Return the key, unless it holds the address of a peer that is gone."""
+    return None if isinstance(key, str) and UNKNOWN in key and peer_is_gone(request) else key
+
+
+def with_address(key: KeyFunction | None, address: ClientAddress) -> KeyFunction | None:
+    return key._or_address(address) if type(key) is Header else key
+
+
+def as_sequence(limits: Limits) -> Sequence[Limit | Policy | str]:
+    if isinstance(limits, list):  # as Settings keeps them
+        return limits
+    if isinstance(limits, Limit | Policy | str):
+        return [limits]
+    if not isinstance(limits, Sequence):  # a function that forgets to return must exempt nobody
+        raise TypeError(f"want a Limit, a Policy or a list, not {type(limits).__name__}")
+    return limits
+
+
+def validate_estimate(cost: Cost) -> None:
+    if not callable(cost):
+        validate_cost(cost)
+    elif not takes(cost, 1):
+        raise TypeError("a function for the cost must take the request")
+
+
+def takes(function: Any, arguments: int) -> bool:
+    """Report whether `function` can be called with so many positional arguments."""
+    try:
+        inspect.signature(function, follow_wrapped=False).bind(*range(arguments))
+    except TypeError:
+        return False
+    except ValueError:  # some built-in functions have no signature
+        pass
+    return True
+
+
+def decisions_in(entries: MutableMapping[str, Any]) -> list[Decision]:
+    """Return the list of decisions in a scope or an environ, to which each limit appends."""
+    decisions: list[Decision] = entries.setdefault(DECISIONS, [])
+    return decisions

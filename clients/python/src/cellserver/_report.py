@@ -1,0 +1,106 @@
+"""Tells the log and the application's hooks what happens. Warnings of one kind are spaced out."""
+
+import inspect
+import logging
+import math
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from ._decision import Decision, Limit
+from ._errors import StoreError
+from ._rule import read_rule
+
+log = logging.getLogger("cellserver")
+
+_LOG_INTERVAL = 10.0  # seconds between two warnings of a kind
+_MAX_LIMITS = 1024  # that are compared with each other; a rule may come from a request
+
+
+@dataclass(frozen=True)
+class Hooks:
+    on_decision: Callable[[Decision], object] | None
+    on_charge_dropped: Callable[[str, int, StoreError], object] | None
+
+    def __post_init__(self) -> None:
+        for name, hook in vars(self).items():
+            if hook is not None and (not callable(hook) or inspect.iscoroutinefunction(hook)):
+                raise TypeError(f"{name} must be a function, and not an async one")
+
+
+class Reporter:
+    """It has no lock: a race costs at most a further warning, or a count in one."""
+
+    def __init__(self, hooks: Hooks) -> None:
+        self._hooks = hooks
+        self._warned: dict[str, float] = {}  # by kind
+        self._failed_checks = 0  # these three count since their last warning
+        self._failed_charges = 0
+        self._dropped_charges = 0
+        self._seen: set[tuple[str, str]] = set()
+        self._counts: dict[tuple[str, str], int | None] = {}  # by counter; None once it was logged
+
+    def warn(self, message: str, *arguments: object, every: float | None = None) -> bool:
+        """Log a warning unless the same was logged lately, and report whether it was."""
+        now = time.monotonic()
+        last = self._warned.get(message)
+        if last is not None and now < last + (_LOG_INTERVAL if every is None else every):
+            return False
+        self._warned[message] = now
+        log.warning(message, *arguments)
+        return True
+
+    def decided(self, decision: Decision) -> Decision:
+        if self._hooks.on_decision:
+            self._call(self._hooks.on_decision, decision)
+        return decision
+
+    def failed(self, error: StoreError, *, charge: bool) -> None:
+        self._failed_checks += not charge
+        self._failed_charges += charge
+        message = "the store did not decide, so failure modes did (checks: %d, charges: %d): %r"
+        if self.warn(message, self._failed_checks, self._failed_charges, str(error)):
+            self._failed_checks = 0
+            self._failed_charges = 0
+
+    def dropped(self, name: str, tokens: int, cause: StoreError) -> None:
+        if not tokens:
+            return
+        self._dropped_charges += 1
+        message = "charges were dropped (%d), the last of %d tokens for %r: %r"
+        if self.warn(message, self._dropped_charges, tokens, name, str(cause)):
+            self._dropped_charges = 0
+        if self._hooks.on_charge_dropped:
+            self._call(self._hooks.on_charge_dropped, name, tokens, cause)
+
+    def closed(self) -> None:
+        if self._dropped_charges:
+            log.warning("further charges were dropped (%d)", self._dropped_charges)
+
+    def without_url(self) -> None:
+        self.warn("this Limiter has no URL, so each process counts by itself", every=math.inf)
+
+    def compare(self, limits: Sequence[Limit]) -> None:
+        """Warn once of windows with one name and period but two counts, which share a counter."""
+        for limit in limits:
+            if (limit.name, limit.rule) in self._seen or len(self._seen) >= _MAX_LIMITS:
+                continue
+            self._seen.add((limit.name, limit.rule))
+            rule = read_rule(limit.rule)
+            if rule.unlimited or not rule.count:
+                continue
+            counter = limit.name, rule.key_suffix
+            other = self._counts.setdefault(counter, rule.count)
+            if other not in (None, rule.count):
+                self._counts[counter] = None
+                log.warning(
+                    "limits named %r with the counts %d and %d share a counter for each key;"
+                    " unless they are plans of one limit, give each a name of its own",
+                    *(limit.name, other, rule.count),
+                )
+
+    def _call(self, hook: Callable[..., object], *arguments: object) -> None:
+        try:
+            hook(*arguments)
+        except Exception as error:
+            self.warn("a hook of the Limiter raised %r", error)

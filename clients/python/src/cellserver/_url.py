@@ -1,0 +1,86 @@
+"""Reads the store's URL."""
+
+import ssl
+from dataclasses import dataclass
+from urllib.parse import parse_qs, unquote, urlsplit
+
+from ._errors import Address
+from ._resp import Words
+
+_PARAMETERS = ("addr", "db", "master_set", "sentinel_username", "sentinel_password")
+
+
+@dataclass(frozen=True, repr=False)  # a repr would show the passwords
+class Target:
+    """What a URL says about a store."""
+
+    addresses: tuple[Address, ...]
+    tls: ssl.SSLContext | None
+    login: list[Words]  # the first commands on a connection
+    master_set: str  # if set, the addresses are those of Sentinels
+    sentinel_login: list[Words]
+
+
+def parse_url(text: str, tls: ssl.SSLContext | None) -> Target:
+    """Read a URL. Errors quote nothing of it, since an unescaped password can be in any part."""
+    if not isinstance(text, str):
+        raise TypeError(f"the URL must be a str, not {type(text).__name__}")
+    if not text:
+        raise ValueError("the URL is empty; to count in this process alone, give none")
+    try:
+        url = urlsplit(text)
+    except ValueError:
+        url = urlsplit("")
+    if url.scheme not in ("redis", "rediss", "unix") or "#" in text:
+        raise ValueError(
+            "want redis[s]://[user:password@]host[:port][/db] or unix:///path,"
+            " with special characters percent-encoded"
+        )
+    query = parse_qs(url.query, keep_blank_values=True)
+    if not query.keys() <= set(_PARAMETERS):
+        raise ValueError(f"unknown parameter in the URL; there are {', '.join(_PARAMETERS)}")
+    further = query.pop("addr", [])
+    if any(len(values) > 1 or not values[0] for values in query.values()):
+        raise ValueError("each parameter of the URL but addr needs exactly one value")
+    db, master_set, user, password = (query.get(name, [""])[0] for name in _PARAMETERS[1:])
+    if (user or password) and not master_set:
+        raise ValueError("sentinel_username and sentinel_password need master_set")
+
+    host = url.netloc.rpartition("@")[2]
+    if url.scheme == "unix":
+        if host or not url.path or further or master_set or tls:
+            raise ValueError("want unix:///path/to/socket, without addr, master_set or TLS")
+        addresses = [(unquote(url.path), 0)]
+    else:
+        if db and url.path[1:]:
+            raise ValueError("the URL gives the database twice")
+        db = db or url.path[1:]
+        addresses = [_address(each, 26379 if master_set else 6379) for each in (host, *further)]
+    if db and not (db.isascii() and db.isdigit()):
+        raise ValueError("the URL's database must be a number from 0")
+    if url.scheme == "rediss" and not tls:
+        tls = ssl.create_default_context()
+    login = _login(unquote(url.username or ""), unquote(url.password or ""), int(db or 0))
+    return Target(tuple(addresses), tls, login, master_set, _login(user, password, 0))
+
+
+def _login(user: str, password: str, db: int) -> list[Words]:
+    commands: list[Words] = []
+    if user:
+        commands.append(("AUTH", user, password))
+    elif password:
+        commands.append(("AUTH", password))
+    if db:
+        commands.append(("SELECT", db))
+    return commands
+
+
+def _address(text: str, default_port: int) -> Address:
+    try:
+        parts = urlsplit("//" + text)
+        host, port = parts.hostname, default_port if parts.port is None else parts.port
+    except ValueError:
+        host, port = None, 0
+    if not host or not port or set(text) & set(",/@? "):
+        raise ValueError("want one host[:port] in the URL; further ones go in addr parameters")
+    return host, port

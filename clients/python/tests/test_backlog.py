@@ -1,0 +1,123 @@
+"""Kept charges: their bound, and the end of a limiter or a process."""
+
+import gc
+import os
+import subprocess
+import sys
+import threading
+
+import pytest
+from servers import LONG, eventually, free_port
+
+from cellserver import Limit, Limiter, _backlog
+
+BUDGET = Limit("budget", "1000/36500d window")
+
+
+def used(server, key="a"):
+    with Limiter(server.url, timeout=LONG) as limiter:
+        return 1000 - limiter.check(key, BUDGET, cost=0).decisive.remaining
+
+
+@pytest.fixture
+def port():
+    """That of a server which has yet to start."""
+    return free_port()
+
+
+@pytest.fixture
+def dropped():
+    return []
+
+
+@pytest.fixture
+def connect(port, dropped):
+    def hook(name, tokens, cause):
+        dropped.append((name, tokens, str(cause)))
+
+    url = f"redis://127.0.0.1:{port}"
+    return lambda **options: Limiter(url, timeout=LONG, on_charge_dropped=hook, **options)
+
+
+@pytest.fixture
+def no_thread(monkeypatch):
+    monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
+
+
+def test_charges_are_sent_without_a_further_call(processes, port, connect, dropped):
+    before = set(threading.enumerate())
+    with connect(max_local_keys=600) as limiter:
+        for key in [*range(601), 0]:
+            assert limiter.charge(key, BUDGET, 7).error
+        server = processes.server(port=port)
+        eventually(lambda: server.call("DBSIZE") == 600)
+    assert [used(server, key) for key in (0, 599, 600)] == [14, 7, 0]
+    assert dropped == [("budget", 7, "too many keys have charges that wait for the store")]
+    eventually(lambda: set(threading.enumerate()) <= before)
+
+
+@pytest.mark.usefixtures("no_thread")
+@pytest.mark.parametrize("end", ["close", "garbage"])
+def test_the_end_of_a_limiter_sends_them(processes, port, connect, dropped, end):
+    limiter = connect()
+    limiter.charge("a", BUDGET, 7)
+    server = processes.server(port=port)
+    if end == "close":
+        limiter.close()
+        assert used(server) == 7
+    del limiter
+    gc.collect()
+    assert eventually(lambda: used(server)) == 7
+    assert dropped == []
+
+
+def test_closing_drops_what_it_cannot_send(connect, dropped, caplog):
+    with connect() as limiter:
+        limiter.charge("a", BUDGET, 7)
+        limiter.charge("a", "api:pro", -2)
+    closed = "the limiter was closed"
+    assert sorted(dropped) == [("api", -2, closed), ("budget", 7, closed)]
+    assert "charges were dropped" in caplog.text
+
+
+@pytest.mark.parametrize("back", [True, False])
+def test_an_exit_sends_or_drops_them(processes, port, back):
+    code = f"""
+from cellserver import Limit, Limiter, _backlog
+_backlog._FLUSH_INTERVAL = 9999
+hook = lambda name, tokens, cause, print=print: print("dropped", tokens)
+limiter = Limiter("redis://127.0.0.1:{port}", timeout={LONG}, on_charge_dropped=hook)
+limiter.charge("a", {BUDGET!r}, 7)
+unsettled = limiter.reserve("b", {BUDGET!r}, cost=5).take()
+print("kept", flush=True)
+input()
+"""
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([sys.executable, "-c", code], **pipes) as program:
+        try:
+            assert program.stdout.readline() == "kept\n"
+            server = processes.server(port=port) if back else None
+            output = program.communicate("\n", timeout=LONG)[0]
+        finally:
+            program.kill()
+    if server:
+        assert (used(server), used(server, "b"), output) == (7, 5, "")
+    else:
+        assert output == "dropped 7\ndropped 5\n"
+
+
+@pytest.mark.usefixtures("no_thread")
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_does_not_send_them(processes, port, connect, dropped):
+    with connect() as limiter:
+        limiter.charge("a", BUDGET, 7)
+        server = processes.server(port=port)
+        if not (child := os.fork()):
+            try:
+                limiter.charge("a", BUDGET, 100)
+                limiter.close()
+            finally:
+                os._exit(len(dropped))
+        assert os.waitpid(child, 0)[1] == 0
+        assert used(server) == 100
+    assert used(server) == 107
