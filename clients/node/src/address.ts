@@ -1,5 +1,5 @@
 // Clients' addresses and their keys, as the Go package internal/caller has them.
-import { isIPv4, isIPv6 } from 'node:net'
+import { isIPv4, isIPv6, type Server, type Socket } from 'node:net'
 import { check } from './limits.js'
 
 export interface AddressOptions {
@@ -28,7 +28,8 @@ const NOT_PUBLIC = [
  * Returns a function for the key of a request: "203.0.113.7", "2001:db8::/64" or "unknown".
  *
  * Each proxy appends the address of its peer, so an entry is reliable only if all to its right are
- * trusted proxies. The walk never passes an entry that it cannot read.
+ * trusted proxies. The walk never passes an entry that it cannot read. onIgnored is called if the
+ * header comes from a peer that is not trusted.
  */
 export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6Bits = 64 }: AddressOptions) {
   check(Array.isArray(trustedProxies), 'trustedProxies is an array')
@@ -36,7 +37,9 @@ export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6B
   check(Number.isInteger(ipv6Bits) && ipv6Bits >= 1 && ipv6Bits <= 128, 'ipv6Bits is from 1 to 128')
   const proxies = trustedProxies.map(parseNetwork)
   const trusts = (address: bigint | undefined) => address !== undefined && proxies.some(p => contains(p, address))
-  return (peer: string | undefined, unixSocket: boolean, forwardedFor: string | undefined): string => {
+  return (
+    peer: string | undefined, unixSocket: boolean, forwardedFor: string | undefined, onIgnored?: () => void,
+  ): string => {
     let client = parseHop(peer ?? '')
     if (unixSocket ? trustUnixSocket : trusts(client)) {
       for (const entry of (forwardedFor ?? '').split(',').reverse()) {
@@ -44,9 +47,22 @@ export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6B
         client = hop ?? client
         if (!trusts(hop)) break
       }
+    } else if (forwardedFor) {
+      onIgnored?.()
     }
     return client === undefined ? 'unknown' : keyOf(client, ipv6Bits)
   }
+}
+
+/**
+ * Says why a socket has no remote address. A TCP socket has none once its peer is gone, and must
+ * not pass for a Unix socket then. Adapters for other runtimes pass a stand-in, or nothing.
+ */
+export function withoutAddress(socket: (Socket & { server?: Server }) | undefined): 'gone' | 'unix' | 'other' {
+  if (!socket) return 'other'
+  // In HTTP/2, destroyed is that of the stream, which outlives the socket for a moment.
+  if (socket.destroyed || socket.localAddress || typeof (socket.server?.address() ?? '') !== 'string') return 'gone'
+  return socket.destroyed === false ? 'unix' : 'other'
 }
 
 function keyOf(address: bigint, ipv6Bits: number): string {

@@ -1,9 +1,17 @@
 export const DAY_MS = 86_400_000
 
+/** The words in names of zones that are not spelled with one capital, by their lower case. */
+const IRREGULAR_WORDS = new Map((
+  'ACT BajaNorte BajaSur CDT CET CHAT CST ComodRivadavia DeNoronha DumontDUrville EDT EET EST EasterIsland GB GMT HST '
+  + 'IN LHI MDT MET MST McMurdo NSW NZ PDT PRC PST ROC ROK SU UCT US UTC WET au es of'
+).split(' ').map(word => [word.toLowerCase(), word]))
+
 /** Divides time into the days, weeks, months or years of a time zone. */
 export class Calendar {
-  /** Whether the zone is an IANA name, in the letter case that a server wants. */
+  /** Whether this process can count in the zone. */
   readonly zoneIsKnown: boolean
+  /** Whether the zone is also in the letter case that a server wants. */
+  readonly zoneIsExact: boolean
   readonly #clock: Intl.DateTimeFormat | undefined
   #last = { start: 0, end: 0 }
 
@@ -14,6 +22,7 @@ export class Calendar {
     this.zoneIsKnown = name === undefined
       ? zone === 'UTC'
       : /^[A-Z]/.test(zone) && (name === zone || name.toLowerCase() !== zone.toLowerCase())
+    this.zoneIsExact = zone === name || zone === spellAlias(zone)
   }
 
   /** Returns the period that contains now. All times are Unix milliseconds. */
@@ -52,6 +61,11 @@ export class Calendar {
     const n = (type: string) => Number(parts.find(part => part.type === type)?.value)
     return Date.UTC(n('year'), n('month') - 1, n('day'), n('hour'), n('minute'), n('second'))
   }
+}
+
+/** Intl takes an alias in any letter case, and does not tell the right one. */
+function spellAlias(zone: string): string {
+  return zone.toLowerCase().replace(/[a-z]+/g, word => IRREGULAR_WORDS.get(word) ?? word.charAt(0).toUpperCase() + word.slice(1))
 }
 
 function clockOf(timeZone: string): Intl.DateTimeFormat | undefined {

@@ -1,39 +1,42 @@
-import { Command, Redis, type RedisOptions } from 'ioredis'
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
-import { StoreError, storeError } from './error.js'
+import { isReply, type LateReply, replyError, StoreError, storeError, Unanswered } from './error.js'
+import { type Link, type Login, openLink } from './socket.js'
+import { performance, setImmediate, setTimeout } from './timers.js'
 
 /** A connection that has answered nothing for so long is replaced: its peer may be gone. */
 const MAX_SILENCE_MS = 3000
+/** How long a connection that was replaced is still read. Its replies tell what was charged. */
+const LATE_REPLY_MS = 30_000
 
-/** One ioredis client is one socket. It never reconnects, queues or sends a command again. */
-const SINGLE_USE: RedisOptions = {
-  lazyConnect: true, retryStrategy: null, enableOfflineQueue: false, enableReadyCheck: false,
-  autoResendUnfulfilledCommands: false, maintNotifications: 'disabled', disableClientInfo: true,
-  connectTimeout: 0, disconnectTimeout: 0,
+export interface Command {
+  command: string
+  args: (string | Buffer)[]
 }
 
-export interface Request {
-  command: string
-  args: string[]
+export interface Request extends Command {
   timeoutMs: number
   /** Sends ASKING first. */
   asking?: boolean
   /** Nobody waits for it, so it keeps neither the process alive nor the connection open. */
   background?: boolean
+  /** Whether it tries a server whose breaker is open. By default, it does when a probe is due. */
+  probes?: 'always' | 'never'
+  /** The Unix time in milliseconds from which it is no longer written. */
+  sendBy?: number
 }
 
 interface Call {
   request: Request
   resolve(reply: unknown): void
   reject(error: StoreError): void
-  cancelDeadline?: () => void
+  cancelDeadline: (() => void) | undefined
+  /** Set once the command is written. */
+  reply: Promise<unknown> | undefined
   settled: boolean
 }
 
-export interface Settings {
-  redis: RedisOptions
-  db: number
+export interface Settings extends Login {
   /** The shortest timeout of any request. */
   timeoutMs: number
   connectTimeoutMs: number
@@ -47,9 +50,12 @@ export class Connection {
   readonly #address: string
   readonly #settings: Settings
   readonly #breaker = new Breaker()
-  #redis: Redis | undefined
+  /** The link in use, and those that were replaced and are still read. */
+  readonly #links = new Set<Link>()
+  #link: Link | undefined
   #ready = false
-  #firstAttempt = true
+  /** How long calls wait for a new link, if that is more than their timeout. */
+  #patienceMs: number
   #queue: Call[] = []
   #flushDue = false
   #waitedFor = 0
@@ -61,32 +67,36 @@ export class Connection {
   constructor(address: string, settings: Settings) {
     this.#address = address
     this.#settings = settings
+    this.#patienceMs = settings.connectTimeoutMs
   }
 
-  /** Resolves to the reply, or rejects with a StoreError. */
+  /**
+   * Resolves to the reply, or rejects with a StoreError. Unless that is an Unanswered, the command
+   * has not taken effect and never will.
+   */
   send(request: Request): Promise<unknown> {
     const { cause } = this.#breaker
-    if (cause) {
-      // A server that is too slow for most calls may still do for one that waits longer.
-      const now = performance.now(), { timeoutMs } = request
-      const patient = timeoutMs > this.#settings.timeoutMs && now - this.#lastReplyAt < timeoutMs
-      if (!(patient && this.#ready) && !this.#breaker.admits(now)) return Promise.reject(cause)
-    }
+    if (cause && !this.#mayTry(request)) return Promise.reject(cause)
     return new Promise((resolve, reject) => {
       if (!request.background) this.#waitedFor++
-      this.#queue.push({ request, resolve, reject, settled: false })
+      this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, settled: false })
       if (this.#flushDue) return
       this.#flushDue = true
-      setImmediate(() => { this.#flush() }) // the calls of one turn of the loop share one write
+      setImmediate(() => { // the calls of one turn of the loop share one write
+        this.#flushDue = false
+        this.#flush()
+      })
     })
   }
 
-  /** Closes the socket once no command is being waited for. */
+  /** Closes the sockets once no command is being waited for. */
   close(): Promise<void> {
     this.#closed ??= new Promise(resolve => {
       this.#finishClosing = () => {
         this.#finishClosing = undefined
-        this.#drop(new StoreError('CLOSED', `${this.#address}: the connection is closed`))
+        this.#detach()
+        this.#failQueue(new StoreError('CLOSED', `${this.#address}: the connection is closed`))
+        for (const { socket } of this.#links) socket.destroy()
         resolve()
       }
     })
@@ -94,57 +104,117 @@ export class Connection {
     return this.#closed
   }
 
-  #flush(): void {
-    this.#flushDue = false
-    if (this.#queue.length === 0) return
-    const redis = this.#redis ?? this.#connect()
-    if (!this.#ready) {
-      const least = this.#firstAttempt ? this.#settings.connectTimeoutMs : 0
-      for (const call of this.#queue) {
-        call.cancelDeadline ??= this.#watch(call, Math.max(call.request.timeoutMs, least))
-      }
-      return
-    }
-    // As a pipeline of ioredis does, collect the commands' text for a single write.
-    let text = ''
-    const collector = { write: (data: string) => { text += data } } as Parameters<Redis['sendCommand']>[1]
-    const write = (name: string, args: string[]) =>
-      redis.sendCommand(new Command(name, args, { replyEncoding: 'utf8' }), collector) as Promise<unknown>
-    const sentAt = performance.now()
-    for (const call of this.#queue.splice(0)) {
-      if (call.settled) continue
-      if (call.request.asking) write('asking', []).catch(() => undefined) // the next reply tells
-      this.#await(call, write(call.request.command, call.request.args), sentAt)
-    }
-    if (text) redis.stream.write(text)
+  /** Reports whether a request goes ahead although the breaker is open. */
+  #mayTry({ timeoutMs, probes }: Request): boolean {
+    // A server that is too slow for most calls may still do for one that waits longer.
+    const now = performance.now()
+    const patient = timeoutMs > this.#settings.timeoutMs && now - this.#lastReplyAt < timeoutMs
+    return (patient && this.#ready) || probes === 'always' || (probes !== 'never' && this.#breaker.admits(now))
   }
 
-  #await(call: Call, sent: Promise<unknown>, sentAt: number): void {
+  #flush(): void {
+    if (this.#queue.length === 0) return
+    if (this.#ready && !this.#link?.socket.writable) this.#detach() // the server has just closed it
+    if (!this.#link) this.#connect()
+    if (!this.#link || !this.#ready) {
+      this.#watch(this.#queue.filter(call => !call.cancelDeadline), this.#patienceMs)
+      return
+    }
+    const { socket, redis } = this.#link
+    const sentAt = performance.now()
+    const calls = this.#queue.splice(0)
+    socket.cork()
+    for (const call of calls) {
+      const { command, args, asking, sendBy } = call.request
+      if (sendBy !== undefined && Date.now() >= sendBy) {
+        this.#fail(call, new StoreError('TIMEOUT', `${this.#address}: the window ended before the call was sent`))
+      }
+      if (call.settled) continue
+      if (asking) redis.call('asking').catch(() => undefined) // the next reply tells
+      this.#await(call, redis.call(command, args), sentAt)
+    }
+    socket.uncork()
+    this.#watch(calls, 0)
+  }
+
+  #await(call: Call, reply: Promise<unknown>, sentAt: number): void {
     const { timeoutMs } = call.request
-    call.cancelDeadline?.()
-    call.cancelDeadline = this.#watch(call, timeoutMs)
+    call.reply = reply
     const answered = () => {
       this.#lastReplyAt = performance.now()
       this.#silentSince = undefined
       const usual = this.#settings.timeoutMs
       if ((!call.settled && timeoutMs <= usual) || this.#lastReplyAt - sentAt <= usual) this.#breaker.close()
     }
-    sent.then(reply => {
+    reply.then(value => {
       answered()
-      if (this.#settle(call)) call.resolve(reply)
+      if (this.#settle(call)) call.resolve(value)
     }, (error: unknown) => {
-      if ((error as Error).name === 'ReplyError') answered()
-      if (this.#settle(call)) call.reject(storeError(this.#address, error))
+      if (!isReply(error)) {
+        this.#fail(call, storeError(this.#address, error))
+        return
+      }
+      answered()
+      if (this.#settle(call)) call.reject(replyError(this.#address, error))
     })
   }
 
-  #watch(call: Call, ms: number): () => void {
-    return deadline(ms, !call.request.background, () => {
-      const now = performance.now(), error = this.#timeout(ms)
-      this.#breaker.timedOut(now, error)
-      if (this.#settle(call)) call.reject(error)
-      if (this.#ready && now - (this.#silentSince ??= now) > MAX_SILENCE_MS) this.#drop(error)
+  /** Starts the deadlines of calls anew. Neighbours with the same one share a timer. */
+  #watch(calls: Call[], leastMs: number): void {
+    let first: Request | undefined
+    let join: ((call: Call) => void) | undefined
+    for (const call of calls) {
+      if (call.settled) continue
+      const { request } = call
+      if (!join || request.timeoutMs !== first?.timeoutMs || request.background !== first.background) {
+        first = request
+        join = this.#startDeadline(Math.max(request.timeoutMs, leastMs), !request.background)
+      }
+      join(call)
+    }
+  }
+
+  /** Returns a function that puts a call under the deadline. */
+  #startDeadline(ms: number, keepsProcessAlive: boolean): (call: Call) => void {
+    const calls: Call[] = []
+    let open = 0
+    const cancel = deadline(ms, keepsProcessAlive, () => {
+      for (const call of calls) if (!call.settled && call.cancelDeadline === leave) this.#expire(call, ms)
     })
+    const leave = () => {
+      if (--open === 0) cancel()
+    }
+    return call => {
+      call.cancelDeadline?.()
+      call.cancelDeadline = leave
+      open++
+      calls.push(call)
+    }
+  }
+
+  #expire(call: Call, ms: number): void {
+    const now = performance.now()
+    const error = this.#timeout(ms)
+    this.#breaker.timedOut(now, error)
+    this.#fail(call, error)
+    if (!this.#link || !this.#ready || now - (this.#silentSince ??= now) <= MAX_SILENCE_MS) return
+    const { socket } = this.#link
+    setTimeout(() => socket.destroy(), LATE_REPLY_MS).unref()
+    this.#patienceMs = 0
+    this.#detach()
+  }
+
+  /** Ends a call that has no reply. */
+  #fail(call: Call, error: StoreError): void {
+    if (!this.#settle(call)) return
+    const late = call.reply?.then(
+      (reply): LateReply => ({ reply }),
+      (cause: unknown) => (isReply(cause) ? { error: replyError(this.#address, cause) } : undefined))
+    call.reject(late ? new Unanswered(error, late) : error)
+  }
+
+  #failQueue(error: StoreError): void {
+    for (const call of this.#queue.splice(0)) this.#fail(call, error)
   }
 
   /** Marks a call as finished, and reports whether it was not yet. */
@@ -156,38 +226,46 @@ export class Connection {
     return true
   }
 
-  #connect(): Redis {
-    const { db, connectTimeoutMs } = this.#settings
-    const redis = (this.#redis = new Redis({ ...this.#settings.redis, ...SINGLE_USE }))
+  #connect(): void {
+    const { timeoutMs, connectTimeoutMs } = this.#settings
+    const began = performance.now()
+    let link: Link | undefined
     const fail = (error: StoreError) => {
       cancelDeadline()
-      if (this.#redis !== redis) return
-      if (!this.#ready) this.#breaker.open(performance.now(), error)
-      this.#drop(error)
+      link?.socket.destroy() // and ioredis rejects the commands that were written
+      if (link) this.#links.delete(link)
+      if (this.#link !== link) return
+      const wasReady = this.#ready
+      this.#detach()
+      if (wasReady) return // calls that are queued get a new link
+      this.#patienceMs = 0
+      this.#breaker.open(performance.now(), error)
+      this.#failQueue(error)
     }
-    const cancelDeadline = deadline(connectTimeoutMs, false, () => { fail(this.#timeout(connectTimeoutMs)) })
-    redis.on('error', error => { fail(storeError(this.#address, error)) })
-    redis.on('end', () => { fail(new StoreError('DISCONNECTED', `${this.#address}: the connection was lost`)) })
-    redis.on('connect', () => redis.stream.unref())
-    // Given the database itself, ioredis would go on in database 0 if SELECT failed.
-    redis.connect().then(async () => {
-      if (db !== 0) await redis.select(db)
+    const ready = () => {
       cancelDeadline()
-      if (this.#redis !== redis) return
+      if (this.#link !== link) return
       this.#ready = true
-      this.#firstAttempt = false
+      // A distant server that closes this link needs as long for the next, and has not failed.
+      this.#patienceMs = Math.min(connectTimeoutMs, Math.round(timeoutMs + performance.now() - began))
       this.#breaker.close()
       this.#flush()
-    }).catch((error: unknown) => { fail(storeError(this.#address, error)) })
-    return redis
+    }
+    const cancelDeadline = deadline(connectTimeoutMs, false, () => { fail(this.#timeout(connectTimeoutMs)) })
+    try {
+      link = openLink(this.#address, this.#settings, ready, cause => { fail(storeError(this.#address, cause)) })
+      this.#link = link
+      this.#links.add(link)
+    } catch (error) { // as for a TLS key that cannot be read
+      fail(storeError(this.#address, error))
+    }
   }
 
-  /** Gives up the socket. ioredis rejects the commands that were written, and this the others. */
-  #drop(error: StoreError): void {
-    this.#redis?.disconnect()
-    this.#redis = this.#silentSince = undefined
-    this.#ready = this.#firstAttempt = false
-    for (const call of this.#queue.splice(0)) if (this.#settle(call)) call.reject(error)
+  /** Has further calls use a new link. */
+  #detach(): void {
+    this.#link = undefined
+    this.#silentSince = undefined
+    this.#ready = false
   }
 
   #timeout(ms: number): StoreError {

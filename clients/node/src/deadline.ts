@@ -1,3 +1,5 @@
+import { clearTimeout, performance, setImmediate, setTimeout } from './timers.js'
+
 /** How late a timer may be in a process that has CPU to spare. */
 const TIMER_SLACK_MS = 2
 /** How often a late timer moves a deadline. Connecting takes about as many turns of the loop. */

@@ -33,7 +33,7 @@ export interface Decision {
   blocked: boolean
   /** How long a caller that is over a limit must wait; 0 otherwise, or if waiting cannot help. */
   retryAfterMs: number
-  /** Every limit of the call, but for shadow limits. An exempt identity has none. */
+  /** Every limit of the call, but for shadow and unlimited ones. An exempt identity has none. */
   limits: Status[]
   /** The limit to report: the refusing one with the longest wait, or else the one nearest its end. */
   decisive: Status | undefined

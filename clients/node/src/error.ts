@@ -4,7 +4,8 @@ export class StoreError extends Error {
 
   /**
    * @param code The first word of an error reply, such as NOPERM; a system's code, such as
-   * ECONNREFUSED; or TIMEOUT, DISCONNECTED, CLOSED or MISCONFIGURED.
+   * ECONNREFUSED; or TIMEOUT, DISCONNECTED, CLOSED or MISCONFIGURED. A dropped charge can also have
+   * EXPIRED, FULL or SETTLED.
    */
   constructor(readonly code: string, message: string) {
     super(message)
@@ -17,4 +18,46 @@ export function storeError(address: string, cause: unknown): StoreError {
   const text = message.replace(/, with args beginning.*/s, '') // they include the identity
   const kind = name === 'ReplyError' ? text.split(' ', 1)[0] : code
   return new StoreError(kind ?? 'DISCONNECTED', `${address}: ${text || (code ?? name)}`)
+}
+
+/** The codes of replies that concern the command itself, and not the state of the server. */
+const REJECTIONS = ['ERR', 'Cell', 'WRONGTYPE', 'CROSSSLOT', 'NOPERM']
+
+/** An error reply that the same command would get again. */
+export class Rejection extends StoreError {}
+
+/** What a server answered after the deadline, or undefined if the connection ended first. */
+export type LateReply = { reply: unknown; error?: undefined } | { error: StoreError } | undefined
+
+/** The error of a command that was written, so that it may yet take effect. */
+export class Unanswered extends StoreError {
+  readonly #late: Promise<LateReply>
+
+  constructor({ code, message }: StoreError, late: Promise<LateReply>) {
+    super(code, message)
+    this.#late = late
+  }
+
+  get late(): Promise<LateReply> {
+    return this.#late
+  }
+}
+
+export function isReply(cause: unknown): boolean {
+  return (cause as Error).name === 'ReplyError'
+}
+
+/** Returns the error for an error reply to a call, as opposed to one in a handshake. */
+export function replyError(address: string, cause: unknown): StoreError {
+  const error = storeError(address, cause)
+  return REJECTIONS.includes(error.code) && !lacksAgo(error) ? new Rejection(error.code, error.message) : error
+}
+
+/** Reports whether this is what release 0.4.0 answers to a CL.CHARGE with AGO. */
+export function lacksAgo(error: unknown): boolean {
+  return (error as Error).message.includes('Store error: Usage: cl.charge')
+}
+
+export function closedError(): StoreError {
+  return new StoreError('CLOSED', 'the Limiter is closed')
 }

@@ -1,24 +1,63 @@
-import type { Request, RequestHandler } from 'express'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { NextFunction, Request, RequestHandler, Response } from 'express'
+import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
-import { decider, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import { asError, decider, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
 
-/** Returns middleware that sets the quota headers, and answers 429 or 503 to a refused request. */
-export function rateLimit(
-  limiter: Limiter, limits: RequestLimits<Request>, options: RateLimitOptions<Request> = {},
-): RequestHandler {
-  const decide = decider(limiter, limits, options)
+export interface ExpressOptions<Req = Request> extends RateLimitOptions<Req> {
+  /**
+   * Answers a refused request as a route's handler would. The status and the quota headers are set
+   * already. What it throws goes to the error handler.
+   */
+  onRefusal?: (req: Req, res: Response, decision: Decision) => unknown
+}
+
+/**
+ * It names neither Request nor Response, from which a route would infer the types of its parameters,
+ * body and query. As the type of a method, it still accepts a RequestHandler.
+ */
+export type Middleware = { handle(req: IncomingMessage, res: ServerResponse, next: NextFunction): unknown }['handle']
+
+/**
+ * Returns middleware that sets the quota headers, and answers 429 or 503 to a refused request. Req
+ * is the type of the request that the functions among the arguments take.
+ */
+export function rateLimit<Req extends IncomingMessage = Request>(
+  limiter: Limiter, limits: RequestLimits<Req>, options?: ExpressOptions<Req>,
+): Middleware
+// Parameters<typeof rateLimit> and ReturnType<typeof rateLimit> are taken from the last signature.
+export function rateLimit(limiter: Limiter, limits: RequestLimits<Request>, options?: ExpressOptions): RequestHandler
+export function rateLimit(limiter: Limiter, limits: RequestLimits<Request>, options: ExpressOptions = {}): RequestHandler {
+  const decide = decider(limiter, limits, options, (req, name) => req.headers[name])
+  const { onRefusal } = options
+
+  /** Answers the request, unless it may go on. */
+  const admit = async (req: Request, res: Response): Promise<boolean> => {
+    const started = res.headersSent
+    const decision = await decide(req, { incoming: req, outgoing: res })
+    if (started) {
+      if (!decision?.allowed && !res.writableEnded) res.destroy() // it is too late for a status
+      return decision?.allowed ?? false
+    }
+    if (res.headersSent) return false // other middleware has answered meanwhile, as for a timeout
+    if (!decision) {
+      res.status(PEER_GONE).end()
+      return false
+    }
+    res.set(responseHeaders(decision, name => res.getHeader(name)))
+    if (decision.allowed) return true
+    const { status, headers, body, stale } = refusal(decision, req.headers.accept)
+    for (const name of stale) res.removeHeader(name)
+    if (onRefusal) await onRefusal(req, res.status(status), decision)
+    else res.writeHead(status, { ...headers, 'Content-Length': body.length }).end(body)
+    return false
+  }
+
   return (req, res, next) => {
     // Express 4 ignores a returned promise, so errors go to next.
-    decide(req, req).then(decision => {
-      if (res.headersSent) return // other middleware has answered meanwhile, as for a timeout
-      res.set(responseHeaders(decision, name => res.get(name)))
-      if (decision.allowed) {
-        next()
-      } else {
-        const { status, headers, body } = refusal(decision, req.headers.accept)
-        res.writeHead(status, { ...headers, 'Content-Length': body.length }).end(body)
-      }
-    }).catch((error: unknown) => { next(error ?? new Error('cellserver: no decision')) })
+    admit(req, res).then(admitted => {
+      if (admitted) next()
+    }).catch((error: unknown) => { next(asError(error)) })
   }
 }

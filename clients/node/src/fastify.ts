@@ -1,28 +1,60 @@
 import type { FastifyReply, FastifyRequest, RouteGenericInterface } from 'fastify'
+import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
-import { decider, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import { asError, decider, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
+
+export interface FastifyOptions<Route extends RouteGenericInterface = RouteGenericInterface>
+  extends RateLimitOptions<FastifyRequest<Route>> {
+  /**
+   * Answers a refused request as a route's handler would. The status and the quota headers are set
+   * already. What it throws goes to the error handler.
+   */
+  onRefusal?: (request: FastifyRequest<Route>, reply: FastifyReply, decision: Decision) => unknown
+}
 
 /**
  * Returns a hook that sets the quota headers, and answers 429 or 503 to a refused request. Use it as
  * onRequest, or as preHandler if the key is in the body.
  */
 export function rateLimit<Route extends RouteGenericInterface = RouteGenericInterface>(
-  limiter: Limiter, limits: RequestLimits<FastifyRequest<Route>>,
-  options: RateLimitOptions<FastifyRequest<Route>> = {},
+  limiter: Limiter, limits: RequestLimits<FastifyRequest<Route>>, options: FastifyOptions<Route> = {},
 ): (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void) => void {
-  const decide = decider(limiter, limits, options)
+  const decide = decider(limiter, limits, options, (request, name) => (request as FastifyRequest).headers[name])
+  const { onRefusal } = options
+
+  /** Answers the request, unless it may go on. */
+  const admit = async (request: FastifyRequest<Route>, reply: FastifyReply): Promise<boolean> => {
+    const decision = await decide(request, { incoming: request.raw, outgoing: reply.raw })
+    if (reply.sent) return false
+    if (reply.raw.headersSent) {
+      if (!decision?.allowed) reply.hijack().raw.destroy() // it is too late for a status
+      return decision?.allowed ?? false
+    }
+    if (!decision) {
+      reply.code(PEER_GONE).send()
+      return false
+    }
+    for (const [name, value] of Object.entries(responseHeaders(decision, name => reply.getHeader(name)))) {
+      reply.header(name, value).raw.setHeader(name, value) // a handler may write to the raw response
+    }
+    if (decision.allowed) return true
+    const { status, headers, body, stale } = refusal(decision, request.headers.accept)
+    for (const name of stale) reply.removeHeader(name).raw.removeHeader(name)
+    reply.code(status)
+    if (onRefusal) {
+      const payload = await onRefusal(request, reply, decision) // a reply that is awaited gives undefined
+      if (payload !== undefined) reply.send(payload)
+    } else {
+      reply.headers(headers).send(Buffer.from(body)) // a string would get a charset
+    }
+    return false
+  }
+
   // Unlike an async hook, this cannot reach the handler while a refusal is still being sent.
   return (request, reply, done) => {
-    decide(request as FastifyRequest<Route>, request.raw).then(decision => {
-      if (reply.sent) return
-      reply.headers(responseHeaders(decision, name => reply.getHeader(name)?.toString()))
-      if (decision.allowed) {
-        done()
-      } else {
-        const { status, headers, body } = refusal(decision, request.headers.accept)
-        reply.code(status).headers(headers).send(Buffer.from(body)) // a string would get a charset
-      }
-    }).catch((error: unknown) => { done((error as Error | undefined) ?? new Error('cellserver: no decision')) })
+    admit(request as FastifyRequest<Route>, reply).then(admitted => {
+      if (admitted) done()
+    }).catch((error: unknown) => { done(asError(error)) })
   }
 }

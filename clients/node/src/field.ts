@@ -12,7 +12,23 @@ export function fieldKey(name: string, value: string | undefined, fallback: stri
   if (name === 'host') usual = hostName(usual)
   if (name === 'authorization' || name === 'proxy-authorization') usual = credentials(usual)
   if (!usual) return `${name}@${fallback}`
-  return `${name}=${createHash('sha256').update(usual, 'latin1').digest('hex').slice(0, 32)}`
+  // The application may have set any text, of which latin1 would keep only the low bytes.
+  const encoding = /[\u0100-\uffff]/.test(usual) ? 'utf8' : 'latin1'
+  return `${name}=${createHash('sha256').update(usual, encoding).digest('hex').slice(0, 32)}`
+}
+
+/**
+ * Returns the value that the application sees, which authentication may have replaced or removed.
+ * If that is the lines of a repeated header joined, only the first counts, or each line added would
+ * give a new key. Without rawHeaders, any comma may have been put between two lines.
+ */
+export function firstValue(name: string, seen: string | undefined, rawHeaders: string[] | undefined): string | undefined {
+  if (seen === undefined) return undefined
+  if (!rawHeaders) return seen.split(/,(?: |$)/, 1)[0]
+  const lines = rawHeaders.filter((_, i) => i % 2 === 1 && rawHeaders[i - 1]?.toLowerCase() === name)
+  const joined = lines.join(name === 'cookie' ? '; ' : ', ')
+  // Some servers drop the space before a last line that is empty.
+  return joined === seen || joined === `${seen} ` ? lines[0] : seen
 }
 
 /** Gives all spellings of one credential the same text. */

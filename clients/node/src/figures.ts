@@ -11,7 +11,7 @@ export function readFigures(item: Item, figures: Figures, unitMs: number): Statu
   status.exceeded = limited !== 0
   status.remaining = Math.max(0, remaining)
   status.retryAfterMs = status.exceeded ? waitOf(retryAfter) * unitMs : 0
-  status.resetAfterMs = Math.max(0, resetAfter) * unitMs
+  status.resetAfterMs = status.limit > 0 ? Math.max(0, resetAfter) * unitMs : 0 // a rule of 0 has no reset
   return status
 }
 

@@ -1,26 +1,81 @@
 import type { Context, Env, MiddlewareHandler } from 'hono' with { 'resolution-mode': 'import' }
+import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
-import { decider, type Message, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import { decider, type Exchange, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
+
+export interface HonoOptions<E extends Env = Env> extends RateLimitOptions<Context<E>> {
+  /**
+   * Returns the response for a refused request, or undefined for the usual one. The status and the
+   * quota headers are set already. What it throws goes to the error handler.
+   */
+  onRefusal?: (c: Context<E>, decision: Decision) => Response | void | Promise<Response | void>
+}
+
+type Fields = Record<string, string>
+
+/** The fields of all decisions on a request so far. */
+const fieldsOf = new WeakMap<object, Fields>()
 
 /**
  * Returns middleware that sets the quota headers, and answers 429 or 503 to a refused request.
- * Clients' addresses are known under @hono/node-server.
+ * Clients' addresses are known under @hono/node-server. E types the variables that the functions
+ * among the arguments read. It cannot be inferred from the application, so without it any will do.
  */
-export function rateLimit<E extends Env = Env>(
-  limiter: Limiter, limits: RequestLimits<Context<E>>, options: RateLimitOptions<Context<E>> = {},
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+export function rateLimit<E extends Env = any>(
+  limiter: Limiter, limits: RequestLimits<Context<E>>, options: HonoOptions<E> = {},
 ): MiddlewareHandler<E> {
-  const decide = decider(limiter, limits, options)
+  const decide = decider(limiter, limits, options, (c, name) => c.req.header(name))
+  const { onRefusal } = options
+
   return async (c, next) => {
-    const incoming = (c.env as { incoming?: Message } | undefined)?.incoming
-    const decision = await decide(c, incoming ?? { headers: c.req.header() })
-    // Once c.res exists, Hono copies its headers to any response that a handler returns.
-    const fields = c.res.headers
-    for (const [name, value] of Object.entries(responseHeaders(decision, name => fields.get(name) ?? undefined))) {
-      fields.set(name, value)
+    const env = c.env as (Exchange & { server?: Exchange }) | undefined
+    const exchange = (env?.server?.incoming ? env.server : env) ?? {}
+    const decision = await decide(c, exchange)
+    if (!decision) return c.body(null, PEER_GONE)
+
+    // Reading c.res would create it, and its headers would then replace those of the handler.
+    const prepared = c.newResponse(null).headers
+    const fields = fieldsOf.get(c) ?? {}
+    fieldsOf.set(c, fields)
+    for (const [name, value] of Object.entries(responseHeaders(decision, name => prepared.get(name) ?? fields[name]))) {
+      fields[name] = value
+      if (prepared.has(name)) c.header(name, value)
     }
-    if (decision.allowed) return next()
-    const { status, headers, body } = refusal(decision, c.req.header('accept'))
-    return c.body(body, status, headers)
+    const outgoing = exchange.outgoing?.headersSent === false ? exchange.outgoing : undefined
+
+    if (decision.allowed && outgoing) {
+      // This leaves the Response alone. A copy of it would get another Content-Type or lose its length.
+      for (const [name, value] of Object.entries(fields)) outgoing.setHeader(name, value)
+      return next()
+    }
+    if (decision.allowed) {
+      await next()
+    } else {
+      const { status, headers, body, stale } = refusal(decision, c.req.header('accept'))
+      for (const name of stale) {
+        delete fields[name]
+        c.header(name, undefined)
+        outgoing?.removeHeader(name)
+      }
+      for (const [name, value] of Object.entries(fields)) c.header(name, value)
+      c.status(status)
+      try {
+        c.res = (await onRefusal?.(c, decision)) ?? c.body(body, status, headers)
+      } catch (error) {
+        void c.res // so that any response of the error handler gets the fields
+        throw error
+      }
+    }
+    addMissing(c, fields)
+  }
+}
+
+/** c.header sets a field on a copy, so the Response may be immutable, or shared among requests. */
+function addMissing(c: Pick<Context, 'finalized' | 'res' | 'header'>, fields: Fields): void {
+  if (!c.finalized || c.res.status < 200) return // the answer to an upgrade cannot be copied
+  for (const [name, value] of Object.entries(fields)) {
+    if (!c.res.headers.has(name)) c.header(name, value)
   }
 }

@@ -1,12 +1,17 @@
 import type { ConnectionOptions } from 'node:tls'
+import { Backlog } from './backlog.js'
 import { decide, type Decision } from './decision.js'
-import { check, checkFields, type Limit, type Limits, type Policy, readLimits } from './limits.js'
+import { closedError, type StoreError } from './error.js'
+import { type Key, readKey } from './key.js'
+import { check, checkFields, type Items, type Limit, type Limits, type Policy, readLimits } from './limits.js'
 import { LocalCounts } from './local.js'
 import { Log, type Logger } from './log.js'
 import { Policies } from './policies.js'
+import { type Reservation, reservation } from './reservation.js'
 import { Rules } from './rules.js'
-import { Store } from './store.js'
+import { CONNECT_TIMEOUT_MS, Store } from './store.js'
 import { parseUrl } from './url.js'
+import { Pacer, RefusedError } from './wait.js'
 
 export interface LimiterOptions {
   /** How long the store may take. The default is 100, or 500 for a call that fails closed. */
@@ -21,20 +26,60 @@ export interface LimiterOptions {
   maxLocalKeys?: number
   /** Is told when the store fails and recovers. The default is console. */
   logger?: Logger
+  /** Is called with the decision of each check, reserve and wait. If it throws, that is logged. */
+  onDecision?: (decision: Decision) => unknown
+  /** Is called for tokens that the store may never get. name is that of the limit or policy. */
+  onChargeDropped?: (name: string, tokens: number, cause: StoreError) => unknown
 }
 
+export interface ChargeOptions {
+  /**
+   * For a policy, the time since the call that the charge corrects. Each limit then takes only what
+   * would still count, so a refund for last month leaves this month alone.
+   */
+  agoMs?: number
+}
+
+export interface ReserveOptions {
+  /** The estimate. It replaces the cost of each limit. */
+  cost?: number
+}
+
+export interface WaitOptions {
+  /** Replaces the cost of each limit. */
+  cost?: number
+  /** The longest wait. By default there is no bound. */
+  timeoutMs?: number
+  signal?: AbortSignal
+}
+
+const OPTIONS = ['timeoutMs', 'tls', 'prefix', 'localShare', 'maxLocalKeys', 'logger', 'onDecision', 'onChargeDropped']
+
+/** The server's bound. A Unix time that is passed by mistake is larger. */
+const MAX_AGO_MS = 1e12
+
 const OUTCOMES = {
-  store: '', local: 'limits are counted in this process',
+  store: 'charges have not reached the store', local: 'limits are counted in this process',
   fail_open: 'calls are allowed without a limit', fail_closed: 'calls are refused',
 }
 
+/**
+ * Closes the connections of a Limiter that was dropped without close. It watches the Backlog, which
+ * lives on for as long as there are reservations or charges.
+ */
+const dropped = new FinalizationRegistry<Store>(store => void store.close())
+
 /** Asks a cellserver about calls. Share one in a process: concurrent calls share its writes. */
 export class Limiter {
-  readonly #store: Store
+  readonly #store: Store | undefined
+  readonly #backlog: Backlog
   readonly #rules: Rules
   readonly #policies: Policies
+  readonly #pacer = new Pacer()
   readonly #timeoutMs: number
   readonly #closedTimeoutMs: number
+  readonly #onDecision: LimiterOptions['onDecision']
+  #closed: Promise<void> | undefined
   /** @internal */
   readonly log: Log
 
@@ -42,71 +87,181 @@ export class Limiter {
    * Throws a TypeError for a faulty URL or option. A store that is down is no error.
    *
    * @param url redis://user:password@host:6379/0, rediss:// for TLS, or unix:///path. Further nodes
-   * of a cluster go in ?addr=host:port; with &master_set=name, the addresses are Sentinels.
+   * of a cluster go in ?addr=host:port; with &master_set=name, the addresses are Sentinels. Without
+   * a URL, limits are counted in this process, whatever their failure mode.
    */
-  constructor(url: string, options: LimiterOptions = {}) {
-    const { timeoutMs = 100, tls, prefix = 'rl:', localShare = 1, maxLocalKeys = 50_000, logger = console } = options
-    checkFields(options, ['timeoutMs', 'tls', 'prefix', 'localShare', 'maxLocalKeys', 'logger'])
-    const within = (n: number, least: number, most: number) => Number.isFinite(n) && n >= least && n <= most
+  constructor(url?: string, options: LimiterOptions = {}) {
+    checkOptions(options, OPTIONS)
+    const {
+      timeoutMs = 100, tls, prefix = 'rl:', localShare = 1, maxLocalKeys = 50_000, logger = console,
+      onDecision, onChargeDropped,
+    } = options
     check(within(timeoutMs, 1, 3_600_000), 'timeoutMs is a number from 1 to 3600000')
     check(within(localShare, 0.0001, 1), 'localShare is a number from 0.0001 to 1')
     check(within(maxLocalKeys, 100, 10_000_000), 'maxLocalKeys is a number from 100 to 10000000')
     check(/^[^{}]{0,256}$/.test(prefix), 'prefix has no braces, and at most 256 characters')
     check(tls === undefined || typeof tls === 'object', 'tls is an object with options for tls.connect')
     check(typeof logger.warn === 'function', 'logger needs a method warn')
+    check(onDecision === undefined || typeof onDecision === 'function', 'onDecision is a function')
+    check(onChargeDropped === undefined || typeof onChargeDropped === 'function', 'onChargeDropped is a function')
+    check(url !== '', 'the URL is empty; pass undefined to count in this process')
+    const log = new Log(logger)
+    const store = url === undefined ? undefined : new Store(parseUrl(url), tls, timeoutMs, log)
+    const backlog = new Backlog(Math.max(timeoutMs, CONNECT_TIMEOUT_MS), (name, tokens, cause) => {
+      log.dropped(name, tokens, cause)
+      if (onChargeDropped) log.guard('onChargeDropped', () => onChargeDropped(name, tokens, cause))
+    })
+    const parts = { store, backlog, log, local: new LocalCounts(maxLocalKeys, store ? localShare : 1) }
+    this.log = log
+    this.#store = store
+    this.#backlog = backlog
+    this.#rules = new Rules(parts, prefix)
+    this.#policies = new Policies(parts, maxLocalKeys)
     this.#timeoutMs = timeoutMs
     this.#closedTimeoutMs = options.timeoutMs ?? 500
-    this.log = new Log(logger)
-    this.#store = new Store(parseUrl(url), tls, timeoutMs, this.log)
-    const local = new LocalCounts(maxLocalKeys, localShare)
-    this.#rules = new Rules(this.#store, local, prefix)
-    this.#policies = new Policies(this.#store, local, maxLocalKeys)
+    this.#onDecision = onDecision
+    if (store) dropped.register(backlog, store)
+    else log.warn('no URL', 'there is no URL, so limits are counted in this process alone')
   }
 
   /**
    * Takes each limit's cost from the caller that key identifies, all or nothing.
    * If the store fails, the failure modes decide: it rejects only for invalid arguments.
    */
-  async check(key: string | number, limits: Limits): Promise<Decision> {
-    const id = readKey(key), { rules, policies } = readLimits(limits)
-    if (rules.length + policies.length === 0) return decide(id, [])
-    const closed = rules.some(limit => limit.fail === 'closed') || this.#policies.failsClosed(id, policies)
-    const timeoutMs = closed ? this.#closedTimeoutMs : this.#timeoutMs
-    const decision = await (rules.length > 0
-      ? this.#rules.check(id, rules, timeoutMs)
-      : this.#policies.send('cl.check', id, policies, timeoutMs))
-    return this.#report(decision, OUTCOMES[decision.source])
+  async check(key: Key, limits: Limits): Promise<Decision> {
+    return this.#observe(this.#report(await this.#check(readKey(key), this.#read(limits))))
+  }
+
+  /**
+   * Checks an estimate, for work whose cost is known only afterwards. Look at the decision, and
+   * settle the reservation when the work ends, however it ends.
+   */
+  async reserve(key: Key, limits: Limits, options: ReserveOptions = {}): Promise<Reservation> {
+    checkOptions(options, ['cost'])
+    const id = readKey(key)
+    const items = this.#read(limits, options.cost)
+    const askedAt = Date.now()
+    const decision = this.#report(await this.#check(id, items))
+    const estimates = items.rules.length > 0
+      ? this.#rules.estimates(id, items.rules, decision, askedAt, this.#timeoutMs)
+      : this.#policies.estimates(id, items.policies, askedAt, this.#timeoutMs)
+    const result = reservation(decision, estimates, this.#backlog)
+    this.#observe(decision)
+    return result
+  }
+
+  /**
+   * Sleeps until the call is allowed. It rejects with a RefusedError as soon as waiting cannot help
+   * or would outlast timeoutMs, and with the signal's reason if that aborts.
+   */
+  async wait(key: Key, limits: Limits, options: WaitOptions = {}): Promise<Decision> {
+    checkOptions(options, ['cost', 'timeoutMs', 'signal'])
+    const { cost, timeoutMs = Infinity, signal } = options
+    check(typeof timeoutMs === 'number' && timeoutMs >= 0, 'timeoutMs is a number from 0')
+    check(signal === undefined || typeof signal.throwIfAborted === 'function', 'signal is an AbortSignal')
+    const id = readKey(key)
+    const items = this.#read(limits, cost)
+    const name = JSON.stringify([id, limits, cost])
+    const attempt = async () => this.#report(await this.#check(id, items))
+    try {
+      return this.#observe(await this.#pacer.wait(name, attempt, timeoutMs, signal))
+    } catch (error) {
+      if (error instanceof RefusedError) this.#observe(error.decision)
+      throw error
+    }
   }
 
   /**
    * Takes tokens even if that overdraws the limits, for a cost that is known only afterwards.
-   * Negative tokens are a refund. A charge that fails is logged and never sent again.
+   * Negative tokens are a refund. Do not repeat a charge that has an error: it is kept until the
+   * store is back, unless it may have arrived.
    */
   async charge(
-    key: string | number, limits: Limit | readonly Limit[] | Policy | string, tokens: number,
+    key: Key, limits: Limit | readonly Limit[] | Policy | string, tokens: number, options: ChargeOptions = {},
   ): Promise<Decision> {
-    const id = readKey(key), { rules, policies } = readLimits(limits)
+    const id = readKey(key)
+    const { rules, policies: [policy, ...others] } = this.#read(limits)
     check(Number.isSafeInteger(tokens), 'tokens is a whole number')
-    check(policies.length <= 1, 'a charge has only one policy')
-    const decision = await (policies.length === 0
-      ? this.#rules.charge(id, rules, tokens, this.#timeoutMs)
-      : this.#policies.send('cl.charge', id, policies.map(item => ({ ...item, cost: tokens })), this.#timeoutMs))
-    return this.#report(decision, 'charges may be lost')
+    check(others.length === 0, 'a charge has only one policy')
+    checkOptions(options, ['agoMs'])
+    const { agoMs = 0 } = options
+    check(within(agoMs, 0, MAX_AGO_MS), 'agoMs is a number from 0 to 31 years, and not a Unix time')
+    check(rules.length === 0 || options.agoMs === undefined, 'only a charge to a policy can have agoMs')
+    const decision = await (policy
+      ? this.#policies.charge(id, policy, tokens, this.#timeoutMs, Math.round(agoMs))
+      : this.#rules.charge(id, rules, tokens, this.#timeoutMs))
+    return this.#report(decision, OUTCOMES.store)
   }
 
-  /** Waits for the calls in flight, and closes the connections. A process can exit without it. */
+  /**
+   * Makes the limits full again for one caller, and ends a policy's ban. It also forgets what this
+   * Limiter has counted and kept. If the store fails, it logs that and resolves to false.
+   */
+  async reset(key: Key, limits: Limits): Promise<boolean> {
+    const id = readKey(key)
+    const { rules, policies } = this.#read(limits)
+    const commands = [...this.#rules.reset(id, rules), ...this.#policies.reset(id, policies)]
+    try {
+      await Promise.all(commands.map(async command => this.#store?.send({ ...command, timeoutMs: this.#closedTimeoutMs })))
+      return true
+    } catch (error) {
+      this.log.failed(error as StoreError, 'resets have not reached the store')
+      return false
+    }
+  }
+
+  /**
+   * Waits for the calls in flight, tries once more to send the charges that are kept, and closes the
+   * connections. A process can exit without it.
+   */
   close(): Promise<void> {
-    return this.#store.close()
+    return (this.#closed ??= this.#close())
   }
 
-  #report(decision: Decision, outcome: string): Decision {
+  async #close(): Promise<void> {
+    this.#pacer.close()
+    if (!this.#backlog.isEmpty) await this.#backlog.finish()
+    await this.#store?.close()
+    this.#backlog.close()
+  }
+
+  #read(limits: Limits, cost?: number): Items {
+    const items = readLimits(limits, this.log)
+    if (cost !== undefined) {
+      check(Number.isSafeInteger(cost) && cost >= 0, 'a cost is a whole number from 0')
+      for (const item of [...items.rules, ...items.policies]) item.cost = cost
+    }
+    if (!this.#store && !this.#closed) for (const item of items.rules) item.fail = 'local'
+    return items
+  }
+
+  #check(id: string, { rules, policies }: Items): Promise<Decision> {
+    if (rules.length + policies.length === 0) return Promise.resolve(decide(id, []))
+    const closed = rules.some(limit => limit.fail === 'closed' && !limit.rule.unlimited)
+      || this.#policies.failsClosed(id, policies)
+    const timeoutMs = closed ? this.#closedTimeoutMs : this.#timeoutMs
+    return rules.length > 0 ? this.#rules.check(id, rules, timeoutMs) : this.#policies.check(id, policies, timeoutMs)
+  }
+
+  #report(decision: Decision, outcome = OUTCOMES[decision.source]): Decision {
+    if (this.#closed && !this.#store) decision.error = closedError()
     if (decision.error) this.log.failed(decision.error, outcome)
-    else this.log.succeeded()
+    else if (this.#store) this.log.succeeded()
+    return decision
+  }
+
+  #observe(decision: Decision): Decision {
+    const hook = this.#onDecision
+    if (hook) this.log.guard('onDecision', () => hook(decision))
     return decision
   }
 }
 
-function readKey(key: unknown): string {
-  check(typeof key === 'string' || Number.isFinite(key), 'a key is a string or a number')
-  return String(key)
+function within(n: number, least: number, most: number): boolean {
+  return Number.isFinite(n) && n >= least && n <= most
+}
+
+function checkOptions(options: object, known: readonly string[]): void {
+  check(Object(options) === options, `the options are an object, such as { ${known[0]}: 1500 }`)
+  checkFields(options, known)
 }

@@ -1,4 +1,5 @@
 // What callers pass to say which limits apply, and its validation.
+import type { Log } from './log.js'
 import { invalidRule, parseRule, type Rule } from './rule.js'
 
 /** How a limit decides when the store does not: by a count in this process, allow, or refuse. */
@@ -44,15 +45,22 @@ export interface Item {
 export type LimitItem = Item & { rule: Rule }
 export type PolicyItem = Item & { argument: string }
 
+/** The limits of one call. One of the two lists is empty. */
+export interface Items {
+  rules: LimitItem[]
+  policies: PolicyItem[]
+}
+
 /** The server's bound for one command. */
 const MAX_LIMITS = 64
 /** Longer than any policy with its plan, so a plan from a request stays unknown when it is cut. */
 const MAX_ARGUMENT_LENGTH = 256
+const WANT_ZONE = 'want a zone such as Europe/Berlin'
 const LIMIT_FIELDS = ['name', 'rule', 'cost', 'fail']
 const POLICY_FIELDS = ['policy', 'cost', 'fallback']
 
-/** Throws a TypeError unless these can be the limits of one call. One of the two lists is empty. */
-export function readLimits(given: Limits): { rules: LimitItem[]; policies: PolicyItem[] } {
+/** Throws a TypeError unless these can be the limits of one call. */
+export function readLimits(given: Limits, log?: Log): Items {
   const rules: LimitItem[] = [], policies: PolicyItem[] = []
   for (const entry of (Array.isArray(given) ? given : [given]) as unknown[]) {
     const spec = (typeof entry === 'string' ? { policy: entry } : entry) as Partial<Limit & Policy> | null
@@ -67,12 +75,14 @@ export function readLimits(given: Limits): { rules: LimitItem[]; policies: Polic
       check(!policies.some(other => other.name === lower), 'a call can have a policy only once')
       const argument = lower + policy.slice(name.length, MAX_ARGUMENT_LENGTH)
       const mode = fallback === 'open' || fallback === 'closed' ? fallback : 'local'
-      const rule = mode === 'local' ? readRule(fallback) : undefined
+      const rule = mode === 'local' ? readRule(fallback, log) : undefined
       policies.push({ name: lower, rule, cost, fail: mode, argument })
     } else {
       check(typeof name === 'string' && name, 'a limit needs a name')
       check(['local', 'open', 'closed'].includes(fail), 'fail is "local", "open" or "closed"')
-      const item = { name, rule: readRule(rule), cost, fail }
+      const item = { name, rule: readRule(rule, log), cost, fail }
+      // A fallback never reaches the server, so its zone need not be exact.
+      if (item.rule.calendar?.zoneIsExact === false) throw invalidRule(item.rule.text, WANT_ZONE)
       check(!rules.some(other => other.name === name && other.rule.keySuffix === item.rule.keySuffix),
         'a call can have a limit only once')
       rules.push(item)
@@ -83,10 +93,11 @@ export function readLimits(given: Limits): { rules: LimitItem[]; policies: Polic
   return { rules, policies }
 }
 
-function readRule(text: unknown): Rule {
+function readRule(text: unknown, log: Log | undefined): Rule {
   check(typeof text === 'string', 'a rule is text, such as "100/1m"')
   const rule = parseRule(text)
-  if (rule.calendar?.zoneIsKnown === false) throw invalidRule(text, 'want a zone such as Europe/Berlin')
+  if (rule.calendar?.zoneIsKnown === false) throw invalidRule(text, WANT_ZONE)
+  if (rule.warning) log?.once(text, `rule ${JSON.stringify(text.slice(0, 80))}: ${rule.warning}`)
   return rule
 }
 

@@ -3,6 +3,7 @@ import type { Source, Status } from './decision.js'
 import type { Item } from './limits.js'
 import type { Rule } from './rule.js'
 import { Table } from './table.js'
+import { type Answer, type Tally, tallyOf } from './tally.js'
 
 /** One limit of one identity, in one call. */
 export interface Counter extends Item {
@@ -11,86 +12,104 @@ export interface Counter extends Item {
   least: number
 }
 
-/** The tokens in use at an instant. Those of a fixed window last until end; others drain steadily. */
-interface Usage {
+/** The store's last answer for a key. */
+interface Usage extends Answer {
   rule: Rule
-  used: number
-  at: number
-  end: number
-  /** Whether it includes calls that the store has not seen. */
-  local: boolean
+  /** Goes on from the answer, once a call has been counted in this process. */
+  tally: Tally | undefined
 }
 
 /** Keeps sums of fractions from missing a whole token. */
 const ROUNDING = 1e-9
 
-/**
- * Counts each fixed window as such, and every other limit as a bucket. A count goes on from the
- * store's last answer, so that an outage gives no caller a fresh allowance.
- */
+/** A count goes on from the store's last answer, so that an outage gives no caller a fresh allowance. */
 export class LocalCounts {
   readonly #usages: Table<Usage>
   readonly #share: number
 
   /** share is the part of each limit that this process grants. */
   constructor(maxKeys: number, share: number) {
-    this.#usages = new Table(maxKeys, (usage, now) => usedAt(usage, now) / usage.rule.burst)
+    this.#usages = new Table(maxKeys, ({ rule, tally, used, resetAt }, now) =>
+      (tally?.used(rule, now) ?? (now < resetAt ? used : 0)) / rule.burst)
     this.#share = share
   }
 
   /** Notes the store's answer. need is the number of tokens for which a refusal has its wait. */
   remember(key: string, rule: Rule, status: Status, need: number, now: number): void {
-    let used = rule.burst - status.remaining
-    const perMs = rule.count / rule.periodMs
-    if (rule.algorithm === 'window') {
-      if (status.exceeded && status.remaining === 0) used++ // it may be overdrawn
-    } else if (status.retryAfterMs > 0) {
-      const untilRetry = rule.burst - need + status.retryAfterMs * perMs
-      used = rule.algorithm === 'bucket' ? untilRetry : Math.max(used, untilRetry)
-    } else if (rule.algorithm === 'bucket') {
-      used = Math.min(used, status.resetAfterMs * perMs)
+    if (rule.count === 0) return
+    const { exceeded, remaining, retryAfterMs, resetAfterMs } = status
+    let used = rule.burst - remaining
+    if (rule.algorithm === 'bucket') {
+      const perMs = rule.count / rule.periodMs
+      used = retryAfterMs > 0 ? rule.burst - need + retryAfterMs * perMs : Math.min(used, resetAfterMs * perMs)
+    } else if (exceeded && remaining === 0 && (need === 0 || rule.algorithm === 'window')) {
+      used++ // it may be overdrawn
     }
-    const before = this.#usages.get(key)
-    if (before?.local && usedAt(before, now) > used) return // nor does a second outage
-    const usage = { rule, used, at: now, end: now + status.resetAfterMs, local: false }
-    if (before) Object.assign(before, usage) // spares the collector, and a second look-up
-    else this.#usages.set(key, usage)
+    // Changing an entry in place spares the collector, and a second look-up.
+    let usage = this.#usages.get(key)
+    if (!usage) this.#usages.set(key, (usage = unused(rule, now)))
+    usage.rule = rule
+    usage.at = now
+    usage.used = used
+    usage.retryAt = retryAfterMs && now + retryAfterMs
+    usage.resetAt = now + resetAfterMs
+    // A larger count has calls that the store has not seen, and holds in a second outage too.
+    if (usage.tally && usage.tally.used(rule, now) <= used) usage.tally = undefined
   }
 
-  /** Applies each counter's failure mode. A check takes tokens from all or none; a charge overdraws. */
-  decide(counters: Counter[], overdraw: boolean, now: number): Status[] {
+  /** Returns when the store last answered for a key, if that was under this rule, and otherwise 0. */
+  answeredAt(key: string, rule: Rule): number {
+    const usage = this.#usages.get(key)
+    return usage?.rule.text === rule.text ? usage.at : 0
+  }
+
+  forget(key: string): void {
+    this.#usages.delete(key)
+  }
+
+  /**
+   * Applies each counter's failure mode. A check takes tokens from all or none. A charge overdraws,
+   * and corrects a call that was made agoMs before now. An unlimited rule gets no status.
+   */
+  decide(counters: Counter[], overdraw: boolean, now: number, agoMs = 0): Status[] {
     const look = (take: boolean) => counters.map(counter => {
       const { rule, fail } = counter
-      if (rule && fail === 'local') return this.#count(counter, rule, take, overdraw, now)
+      if (rule?.count === 0 && fail !== 'open') return overZero(counter)
+      if (rule && fail === 'local') return this.#count(counter, rule, take, overdraw, now, agoMs)
       return statusOf(counter, fail === 'open' ? 'fail_open' : 'fail_closed')
-    })
+    }).filter((_, i) => !counters[i]?.rule?.unlimited)
     if (overdraw) return look(true)
     const statuses = look(false)
     return statuses.some(status => status.exceeded || status.source === 'fail_closed') ? statuses : look(true)
   }
 
-  #count(counter: Counter, rule: Rule, take: boolean, overdraw: boolean, now: number): Status {
+  #count(counter: Counter, rule: Rule, take: boolean, overdraw: boolean, now: number, agoMs: number): Status {
     // Under a share, tokens weigh more. A call that the whole limit could allow still fits.
     const weigh = (tokens: number) => Math.min(tokens / this.#share, Math.max(tokens, rule.burst))
-    const before = this.#usages.get(counter.key)
-    let used = before ? usedAt(before, now) : 0
-    const end = before && used > 0 ? before.end : windowEnd(rule, now)
+    const usage = this.#usages.get(counter.key) ?? unused(rule, now)
+    const tally = (usage.tally ??= tallyOf(rule, usage))
     const need = weigh(overdraw ? 1 : Math.max(counter.cost, counter.least))
+    let used = tally.used(rule, now)
     let exceeded = used + need > rule.burst + ROUNDING
     if (take) {
-      used = Math.max(0, used + (overdraw ? counter.cost / this.#share : weigh(counter.cost)))
+      tally.add(rule, overdraw ? counter.cost / this.#share : weigh(counter.cost), now, agoMs)
+      used = tally.used(rule, now)
       if (overdraw) exceeded = used > rule.burst + ROUNDING
-      this.#usages.set(counter.key, { rule, used, at: now, end, local: true })
+      usage.rule = rule
+      this.#usages.set(counter.key, usage)
     }
-    const timeFor = (tokens: number) => tokens <= 0 ? 0
-      : Math.ceil(rule.algorithm === 'window' ? end - now : (tokens * rule.periodMs) / rule.count)
+    const timeUntil = (tokens: number) => (used > tokens ? Math.max(1, Math.ceil(tally.timeUntil(rule, tokens, now))) : 0)
     return {
       ...statusOf(counter, 'local'), exceeded,
       remaining: Math.max(0, Math.floor((rule.burst - used) * this.#share + ROUNDING)),
-      retryAfterMs: exceeded && need <= rule.burst ? timeFor(used + need - rule.burst) : 0,
-      resetAfterMs: timeFor(used),
+      retryAfterMs: exceeded && need <= rule.burst ? timeUntil(rule.burst - need) : 0,
+      resetAfterMs: timeUntil(0),
     }
   }
+}
+
+function unused(rule: Rule, now: number): Usage {
+  return { rule, at: now, used: 0, retryAt: 0, resetAt: now, tally: undefined }
 }
 
 /** Returns a status without figures. */
@@ -101,11 +120,7 @@ export function statusOf({ name, rule, cost }: Item, source: Source): Status {
   }
 }
 
-function usedAt({ rule, used, at, end }: Usage, now: number): number {
-  if (rule.algorithm === 'window') return now < end ? used : 0
-  return Math.max(0, used - (Math.max(0, now - at) * rule.count) / rule.periodMs)
-}
-
-function windowEnd(rule: Rule, now: number): number {
-  return rule.calendar?.periodAt(now).end ?? now - (now % rule.periodMs) + rule.periodMs
+/** Returns the status of a rule of 0, which needs no count to know that a call is over it. */
+export function overZero(item: Item): Status {
+  return { ...statusOf(item, 'local'), exceeded: true }
 }

@@ -1,3 +1,5 @@
+import { inspect } from 'node:util'
+
 /** console fits, and so do the loggers of pino and winston. */
 export interface Logger {
   warn(message: string): void
@@ -7,13 +9,17 @@ export interface Logger {
 const REPEAT_INTERVAL_MS = 60_000
 /** How long no call must have failed for a fault to count as over. */
 const RECOVERY_MS = 5000
+/** Bounds the memory and the log of a program that makes ever new rules. */
+const MAX_WARNED = 100
 
 /** Says when limits are not kept by the store, and when they are again, at a bounded rate. */
 export class Log {
   readonly #logger: Logger
   readonly #nextAt = new Map<string, number>()
+  readonly #warned = new Set<string>()
   #failedAt: number | undefined
   #failedCalls = 0
+  #droppedCharges = 0
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -39,11 +45,40 @@ export class Log {
     this.#nextAt.clear()
   }
 
+  /** Notes tokens that the store may never get. */
+  dropped(name: string, tokens: number, cause: Error & { code: string }): void {
+    this.#droppedCharges++
+    const earlier = this.#droppedCharges > 1 ? `; charges dropped before it: ${this.#droppedCharges - 1}` : ''
+    this.warn(`dropped ${cause.code}`, `dropped ${tokens} tokens for ${JSON.stringify(name.slice(0, 80))}: ${cause.message}${earlier}`)
+  }
+
+  /** Runs the application's hook, which may be async, and logs its failure. */
+  guard(name: string, hook: () => unknown): void {
+    const failed = (error: unknown) => { this.warn(name, `${name} has failed: ${inspect(error)}`) }
+    try {
+      const result = hook() as Partial<Promise<unknown>> | undefined
+      if (typeof result?.then === 'function') void result.then(undefined, failed)
+    } catch (error) {
+      failed(error)
+    }
+  }
+
+  /** Warns of a mistake in the program, once for each subject. */
+  once(subject: string, message: string): void {
+    if (this.#warned.has(subject) || this.#warned.size >= MAX_WARNED) return
+    this.#warned.add(subject)
+    this.#write(message)
+  }
+
   /** Writes a line, unless one of that kind was written lately. Kinds must be few. */
   warn(kind: string, message: string): void {
     const now = Date.now()
     if (now < (this.#nextAt.get(kind) ?? 0)) return
     this.#nextAt.set(kind, now + REPEAT_INTERVAL_MS)
+    this.#write(message)
+  }
+
+  #write(message: string): void {
     try {
       this.#logger.warn(`cellserver: ${message}`)
     } catch {

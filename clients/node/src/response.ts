@@ -10,22 +10,31 @@ const MAX_INTEGER = 999_999_999_999_999
 const MAX_JITTER_MS = 30_000
 const JSON_RANGES = ['*/*', 'application/*', 'application/json', 'application/problem+json']
 
+/** The value of a header as frameworks give it. An array has the lines of a repeated one. */
+export type FieldValue = string | number | readonly string[] | null | undefined
+
+export function fieldText(value: FieldValue): string | undefined {
+  return Array.isArray(value) ? value.join(', ') : value?.toString()
+}
+
 /**
- * Returns the header fields for a decision. earlier reads those that the response already has from
- * another decision: the lists are extended, and the X-RateLimit fields show the tighter limit.
+ * Returns the header fields for a decision. read gives those that the response already has from
+ * another decision or limiter: the lists are extended, and the X-RateLimit fields show the tighter limit.
  */
 export function responseHeaders(
-  decision: Decision, earlier: (name: string) => string | undefined = () => undefined,
+  decision: Decision, read: (name: string) => FieldValue = () => undefined,
 ): Record<string, string> {
+  const earlier = (name: string) => fieldText(read(name))
   const headers: Record<string, string> = {}, now = Date.now(), { decisive, limits } = decision
   if (!decision.allowed) headers['Cache-Control'] = 'no-store'
   if (decision.retryAfterMs > 0) {
     // The request may have taken the last token of an earlier decision's limit.
-    const items = [...(earlier('RateLimit') ?? '').matchAll(/"(?:[^"\\]|\\.)*"(?:;r=0;t=(\d+))?/g)]
+    const items = [...(earlier('RateLimit') ?? '').matchAll(/"(?:[^"\\]|\\.)*"(?:; *r=0; *t=(\d+))?/g)]
     headers['Retry-After'] = `${Math.max(retryAfter(decision), ...items.map(item => Number(item[1] ?? 0)))}`
   }
   const extend = (name: string, items: string[]) => {
     const before = earlier(name)
+    if (before && /^[\w-]+=/.test(before)) return // the dictionary of draft 7, which an item would spoil
     if (items.length > 0) headers[name] = (before ? [before, ...items] : items).join(', ')
   }
   extend('RateLimit-Policy', limits.filter(status => status.rule).map(status => policyItem(status, now)))
@@ -39,7 +48,7 @@ export function responseHeaders(
     const round = algorithm === 'window' || algorithm === 'sliding' ? Math.round : Math.ceil
     headers['X-RateLimit-Limit'] = `${decisive.limit}`
     headers['X-RateLimit-Remaining'] = `${decisive.remaining}`
-    headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
+    if (decisive.limit > 0) headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
   }
   return headers
 }
@@ -48,10 +57,12 @@ export interface Refusal {
   status: 429 | 503
   headers: Record<string, string>
   body: string
+  /** Fields of an earlier decision that must go. A rule of 0 has no reset to replace theirs. */
+  stale: string[]
 }
 
 /** Returns the response for a decision that is not allowed: a problem of RFC 9457, or plain text. */
-export function refusal({ overLimit, limits }: Decision, accept: string | undefined): Refusal {
+export function refusal({ overLimit, limits, decisive }: Decision, accept: string | undefined): Refusal {
   const [status, type, title] = overLimit
     ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
     : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
@@ -60,7 +71,8 @@ export function refusal({ overLimit, limits }: Decision, accept: string | undefi
   const [contentType, text] = acceptsJson(accept)
     ? ['application/problem+json', JSON.stringify(problem)]
     : ['text/plain; charset=utf-8', title]
-  return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n` }
+  const stale = decisive?.limit === 0 && hasFigures(decisive) ? ['X-RateLimit-Reset'] : []
+  return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n`, stale }
 }
 
 /** Reports whether the most specific range that covers JSON has a weight above 0. */
@@ -102,6 +114,7 @@ function retryAfter({ retryAfterMs, limits }: Decision): number {
 function untilMoreTokens(status: Status): number {
   const { remaining, retryAfterMs, resetAfterMs } = status, { algorithm, count, periodMs } = parseRule(status.rule)
   const latest = retryAfterMs || resetAfterMs, missing = status.limit - remaining
+  if (count === 0) return 0
   if (retryAfterMs > 0 && remaining + 1 >= status.cost) return latest // the call waits for one token
   if (algorithm === 'bucket') {
     // All missing tokens but the next take a whole interval.

@@ -1,5 +1,6 @@
 // The notation of rules, as the Go package internal/notation reads it.
 import { Calendar, DAY_MS } from './calendar.js'
+import { hintFor, readMilliseconds, readTokens, warningFor } from './spelling.js'
 
 export interface Rule {
   /** The canonical spelling. */
@@ -7,6 +8,10 @@ export interface Rule {
   algorithm: 'bucket' | 'window' | 'sliding' | 'log'
   count: number
   burst: number
+  /** Whether it refuses nothing. count is then the most that can be counted. */
+  unlimited: boolean
+  /** Why it may not mean what its author thinks. */
+  warning: string | undefined
   /** With a calendar, the least that a period lasts. */
   periodMs: number
   calendar: Calendar | undefined
@@ -18,16 +23,17 @@ export interface Rule {
 }
 
 const MAX_TOKENS = 1e15
-const MAX_LOG_COUNT = 1000
+export const MAX_LOG_COUNT = 1000
 export const MAX_PERIOD_MS = 36_500 * DAY_MS
 /** Bounds the cache, since rules may be made of users' data. */
 const MAX_CACHED_RULES = 1000
 
 const UNITS = new Map([['d', DAY_MS], ['h', 3_600_000], ['m', 60_000], ['s', 1000], ['ms', 1]])
 const SHORTEST_DAYS = new Map([['day', 0.5], ['week', 6], ['month', 27], ['year', 364]])
-const RULE = /^[ \t]*(\d+)\/(\S+)(?:[ \t]+(?:burst[ \t]+(\d+)|(window|sliding|log)))?[ \t]*$/i
-const DURATION = /^(?:(\d*)(ms|[smhd])|(s)econd|(m)inute|(h)our)$/i
-const CALENDAR = /^(day|week|year|month(?::(0?[1-9]|[12]\d|3[01]))?)(?:@([\w/+-]+))?$/i
+const RULE = new RegExp(
+  '^([^ /]+?) ?(?:(?:r|reqs?|requests?|calls?|tokens?)?(?: ?/ ?| per )((?:[\\d.,_]+ )?[^ ]+)|[rqt]p([smh]))'
+  + '(?: burst(?: |= ?)([^ ]+)| (window|sliding|log))?$', 'i')
+const CALENDAR = /^(?:1 ?)?(days?|weeks?|wk|years?|yr?|(?:months?|mo)(?::(0?[1-9]|[12]\d|3[01]))?)(?:@([\w/+-]+))?$/i
 
 const cache = new Map<string, Rule>()
 
@@ -45,22 +51,29 @@ export function invalidRule(text: string, fault: string): TypeError {
   return new TypeError(`cellserver: invalid rule ${JSON.stringify(text.slice(0, 80))}: ${fault}`)
 }
 
-function parse(text: string): Rule {
+function parse(given: string): Rule {
+  const text = given.replace(/[ \t]+/g, ' ').replace(/^ | $/g, ''), warning = warningFor(text)
+  if (/[^ -~]/.test(text)) throw invalidRule(given, 'a rule has only printable ASCII')
   const check = (ok: unknown, fault: string) => {
-    if (!ok) throw invalidRule(text, fault)
+    if (!ok) throw invalidRule(given, hintFor(text) ?? fault)
   }
-  const [matched, countText, periodText = '', burstText, word] = RULE.exec(text) ?? []
+  const [matched, countText = '', periodText = '', rateUnit = '', burstText, word] = RULE.exec(text) ?? []
   check(matched, 'want COUNT/PERIOD, then perhaps "burst N", "window", "sliding" or "log"')
-  const count = Number(countText), burst = Number(burstText ?? count)
   const calendar = parseCalendar(periodText)
   const periodMs = calendar
     ? (SHORTEST_DAYS.get(calendar.period) ?? 0) * DAY_MS
-    : parseDuration(periodText)
+    : readMilliseconds(periodText || rateUnit)
   const algorithm = (word?.toLowerCase() ?? (calendar ? 'window' : 'bucket')) as Rule['algorithm']
-  const bucket = algorithm === 'bucket'
-  check([count, burst].every(n => n >= 1 && n <= MAX_TOKENS), 'count and burst are from 1 to 10^15')
+  const bucket = algorithm === 'bucket', unlimited = countText.toLowerCase() === 'unlimited'
+  const most = algorithm === 'log' ? MAX_LOG_COUNT : Math.min(MAX_TOKENS, periodMs * 1e6)
+  const count = unlimited ? most : readTokens(countText), burst = burstText ? readTokens(burstText) : count
   check(periodMs >= 1 && periodMs <= MAX_PERIOD_MS,
-    'the period is from 1ms to 100 years in ms, s, m, h or d, or it is day, week, month or year')
+    'the period is from 1ms to 100 years in ms, s, m, h, d or w, or it is day, week, month or year')
+  check(calendar ?? warning ?? !/(?<![a-zA-Z])M(?![a-zA-Z])/.test(periodText),
+    'an M may be taken for a month: write m for minutes, or month')
+  check(count <= MAX_TOKENS, 'the count is a whole number from 0 to 10^15, such as 1500, 1.5k or 2M')
+  check(!burstText || (count > 0 && !unlimited), 'a rule of 0 or unlimited has no burst')
+  check(!burstText || (burst >= 1 && burst <= MAX_TOKENS), 'the burst is a whole number from 1 to 10^15')
   check(!calendar || (algorithm === 'window' && !burstText), 'a calendar period is a window')
   check(bucket || periodMs % 1000 === 0, 'only a bucket has a period that is not whole seconds')
   check(algorithm !== 'log' || count <= MAX_LOG_COUNT, 'a log counts to 1000; use sliding for more')
@@ -71,8 +84,8 @@ function parse(text: string): Rule {
   const option = bucket ? (burst === count ? '' : ` burst ${burst}`) : named ? '' : ` ${algorithm}`
   const first = bucket ? `${burst - 1}` : algorithm.toUpperCase()
   return {
-    text: `${count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
-    algorithm, count, burst, periodMs, calendar,
+    text: `${unlimited ? 'unlimited' : count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
+    algorithm, count, burst, unlimited, warning, periodMs, calendar,
     keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, 3_600_000)}`,
     inMilliseconds: [first, `${count}`, named ?? `${periodMs}`],
     inSeconds: periodMs % 1000 === 0
@@ -81,20 +94,15 @@ function parse(text: string): Rule {
   }
 }
 
-function parseDuration(text: string): number {
-  const [, digits = '', ...unit] = DURATION.exec(text) ?? []
-  return Number(digits || 1) * (UNITS.get(unit.join('').toLowerCase()) ?? 0)
-}
-
 function formatDuration(ms: number, largestUnit: number): string {
   const [name, unit] = [...UNITS].find(([, n]) => n <= largestUnit && ms % n === 0) ?? ['ms', 1]
   return `${ms / unit}${name}`
 }
 
 function parseCalendar(text: string): Calendar | undefined {
-  const [, period, firstDay = 1, zone = 'UTC'] = CALENDAR.exec(text) ?? []
-  if (!period) return undefined
-  return new Calendar(period.toLowerCase().replace(/:.*/, ''), Number(firstDay), spellZone(zone))
+  const [, name = '', firstDay = 1, zone = 'UTC'] = CALENDAR.exec(text) ?? []
+  const period = [...SHORTEST_DAYS.keys()].find(each => each[0] === name[0]?.toLowerCase())
+  return period ? new Calendar(period, Number(firstDay), spellZone(zone)) : undefined
 }
 
 /** Guesses the spelling of a zone that was typed in one case. */

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
-import { StoreError } from './error.js'
+import { closedError, StoreError } from './error.js'
 import type { Log } from './log.js'
+import { performance, sleep } from './timers.js'
 import { announced, readTopology, slotOf, type Topology } from './topology.js'
 import { splitAddress, type Target } from './url.js'
 
@@ -13,7 +13,7 @@ const SENTINEL_REFRESH_MS = 1000
 const SLOW_REFRESH_MS = 10_000
 /** How long a server may take to tell the topology before the next one is asked as well. */
 const NEXT_SERVER_DELAY_MS = 100
-const CONNECT_TIMEOUT_MS = 1000
+export const CONNECT_TIMEOUT_MS = 1000
 const MAX_REDIRECTS = 16
 
 /** Routes commands to a server, to the master that Sentinels name, or within a cluster. */
@@ -22,7 +22,8 @@ export class Store {
   readonly #tls: ConnectionOptions | undefined
   readonly #timeoutMs: number
   readonly #connectTimeoutMs: number
-  readonly #log: Log
+  /** The application's logger may refer to the Limiter, which a Store must not keep alive. */
+  readonly #log: WeakRef<Log>
   readonly #connections = new Map<string, Connection>()
   /** The servers to ask for the topology. The one that answered last comes first. */
   #sources: string[]
@@ -39,7 +40,7 @@ export class Store {
     this.#tls = tls ?? (target.tls ? {} : undefined)
     this.#timeoutMs = timeoutMs
     this.#connectTimeoutMs = Math.max(CONNECT_TIMEOUT_MS, timeoutMs)
-    this.#log = log
+    this.#log = new WeakRef(log)
     this.#sources = target.addresses
     this.#starting = this.#refresh(false).then(() => {
       this.#starting = undefined
@@ -65,7 +66,7 @@ export class Store {
           address = announced(message.slice(message.lastIndexOf(' ') + 1), address)
           if (code === 'MOVED' && this.#masters.length > 1) this.#masters[slotOf(key)] = address
         } else if (code === 'TRYAGAIN' && performance.now() < giveUpAt) {
-          await sleep(1) // its keys are on both sides of a slot's migration
+          await sleep(1, !request.background) // its keys are on both sides of a slot's migration
           address = this.#masterOf(key)
           redirects = 0
         } else {
@@ -82,7 +83,8 @@ export class Store {
     await Promise.all([...this.#connections.values()].map(connection => connection.close()))
   }
 
-  #masterOf(key: string): string {
+  #masterOf(key: string | Buffer): string {
+    if (this.#closed) throw closedError()
     const address = this.#masters[this.#masters.length > 1 ? slotOf(key) : 0]
     if (address === undefined) throw this.#failure
     return address
@@ -91,7 +93,7 @@ export class Store {
   async #keepFresh(): Promise<void> {
     const interval = this.#target.masterSet ? SENTINEL_REFRESH_MS : SLOW_REFRESH_MS
     for (let due = performance.now() + interval; ;) {
-      await sleep(FAST_REFRESH_MS, undefined, { ref: false })
+      await sleep(FAST_REFRESH_MS, false)
       if (this.#closed) return
       if (!this.#stale && performance.now() < due) continue
       due = performance.now() + interval
@@ -112,9 +114,12 @@ export class Store {
         if (address !== masters[0] && !this.#sources.includes(address)) this.#disconnect(address)
       }
     } catch (error) {
-      this.#failure = error instanceof AggregateError ? error.errors[0] : error
+      // Calls that fail with it were not sent, so it must not be an Unanswered or a Rejection.
+      const { code, message } = (error instanceof AggregateError ? error.errors[0] : error) as StoreError
+      const failure = new StoreError(code, message)
+      this.#failure = failure
       this.#stale = true
-      if (!this.#closed) this.#log.unreachable(this.#failure as Error)
+      if (!this.#closed) this.#log.deref()?.unreachable(failure)
     }
   }
 
@@ -126,7 +131,7 @@ export class Store {
       answers.push(readTopology(this.#target, source, ask).then(topology => ({ ...topology, source })))
       const answer = await Promise.race([
         Promise.any(answers).catch(() => undefined),
-        sleep(NEXT_SERVER_DELAY_MS, undefined, { ref: false }),
+        sleep(NEXT_SERVER_DELAY_MS, false),
       ])
       if (answer) return answer
     }
@@ -134,14 +139,13 @@ export class Store {
   }
 
   #connection(address: string): Connection {
-    if (this.#closed) throw new StoreError('CLOSED', 'the Limiter is closed')
+    if (this.#closed) throw closedError()
     let connection = this.#connections.get(address)
     if (!connection) {
       const target = this.#target, isSentinel = target.masterSet && target.addresses.includes(address)
       const { username, password } = isSentinel ? target.sentinel : target
-      const place = address.startsWith('/') ? { path: address } : splitAddress(address)
       connection = new Connection(address, {
-        redis: { ...place, username, password: password ?? (username && ''), tls: this.#tlsFor(address) },
+        username, password, tls: this.#tlsFor(address),
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
       })
       this.#connections.set(address, connection)

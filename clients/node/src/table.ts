@@ -21,6 +21,10 @@ export class Table<V> {
     return this.#entries.get(key)
   }
 
+  values(): Iterable<V> {
+    return this.#entries.values()
+  }
+
   set(key: string, value: V): void {
     if (this.#entries.size >= this.#size && !this.#entries.has(key)) this.#evict(Date.now())
     this.#entries.set(key, value)

@@ -50,10 +50,12 @@ export function announced(address: string, asked: string): string {
   return splitAddress(address).host ? address : splitAddress(asked).host + address
 }
 
-export function slotOf(key: string): number {
-  const open = key.indexOf('{'), close = key.indexOf('}', open)
+export function slotOf(key: string | Buffer): number {
+  const bytes = Buffer.from(key)
+  const open = bytes.indexOf('{')
+  const close = bytes.indexOf('}', open + 1)
   let crc = 0 // CRC-16/XMODEM
-  for (const byte of Buffer.from(open >= 0 && close > open + 1 ? key.slice(open + 1, close) : key)) {
+  for (const byte of open >= 0 && close > open + 1 ? bytes.subarray(open + 1, close) : bytes) {
     crc ^= byte << 8
     for (let bit = 0; bit < 8; bit++) crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff
   }

@@ -4,16 +4,21 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { addressKey } from '../dist/address.js'
+import { Backlog } from '../dist/backlog.js'
 import { decide } from '../dist/decision.js'
 import { fieldKey } from '../dist/field.js'
 import { storedKey } from '../dist/key.js'
 import { readLimits } from '../dist/limits.js'
+import { LocalCounts } from '../dist/local.js'
+import { Log } from '../dist/log.js'
+import { Policies } from '../dist/policies.js'
 import { responseHeaders, refusal } from '../dist/response.js'
 import { parseRule } from '../dist/rule.js'
 import { parseUrl } from '../dist/url.js'
 
 const read = path => readFileSync(new URL(path, import.meta.url), 'utf8')
 const cases = JSON.parse(read('../../testdata/cases.json'))
+const replies = JSON.parse(read('../../testdata/replies.json'))
 const ruleOf = rule => readLimits({ name: 'n', rule }).rules[0].rule
 
 test('the version is that of the server', () => {
@@ -23,10 +28,24 @@ test('the version is that of the server', () => {
 })
 
 test('notation', () => {
-  for (const { text, canonical } of cases.notation.valid) assert.equal(ruleOf(text).text, canonical, text)
-  for (const text of [...cases.notation.invalid, '1/day@Europe/BERLIN', '1/day@+01']) {
+  for (const { text, canonical, warning } of cases.notation.valid) {
+    const lines = [], log = new Log({ warn: line => lines.push(line) })
+    for (const limits of [{ policy: 'p', fallback: text }, { name: 'n', rule: text }]) readLimits(limits, log)
+    assert.equal(ruleOf(text).text, canonical, text)
+    assert.deepEqual(lines, warning ? [`cellserver: rule ${JSON.stringify(text)}: ${warning}`] : [])
+  }
+  for (const { text, hint } of cases.notation.hints) {
+    assert.throws(() => ruleOf(text), { message: `cellserver: invalid rule "${text}": ${hint}` })
+  }
+  for (const text of [...cases.notation.invalid, '1/day@Europe/BERLIN', '1/day@+01', '1/day@Mst', '1/day@us/eastern', '1/day@Asia/KOLKATA', '1/day@JST']) {
     assert.throws(() => ruleOf(text), /^TypeError: cellserver: invalid rule/, text)
   }
+})
+
+test('every zone can be used, also by an alias', () => {
+  const aliases = ['MST', 'EST5EDT', 'US/Eastern', 'Asia/Kolkata', 'Europe/Kyiv', 'Etc/GMT+0', 'America/Knox_IN', 'NZ-CHAT', 'Japan']
+  for (const zone of [...Intl.supportedValuesOf('timeZone'), ...aliases]) assert.equal(ruleOf(`1/day@${zone}`).calendar.zone, zone)
+  assert.equal(readLimits({ policy: 'p', fallback: '1/day@Mst' }).policies[0].fail, 'local')
 })
 
 test('stored keys and arguments', () => {
@@ -76,6 +95,42 @@ test('responses', t => {
     const { status, body } = decision.allowed ? { status: 200 } : refusal(decision, undefined)
     assert.deepEqual([status, body], [c.status, c.body], c.about)
   }
+})
+
+test('replies to CL.CHECK, and outages after them', async t => {
+  t.mock.method(Date, 'now', () => replies.now_ms)
+  for (const { about, calls } of replies.cases) {
+    const store = {}, policies = new Policies({ store, local: new LocalCounts(100, 1) }, 100)
+    for (const [i, { check: [id, ...words], reply, ...want }] of calls.entries()) {
+      store.send = async () => reply ?? Promise.reject(new Error('down'))
+      const given = words.flatMap((policy, at) => (at % 2 ? [] : { policy, cost: words[at + 1] }))
+      const decision = await policies.check(id, readLimits(given).policies, 100)
+      const fields = new Headers(responseHeaders(decision))
+      assert.deepEqual([
+        decision.allowed ? 'allowed' : decision.blocked ? 'blocked' : decision.overLimit ? 'over' : 'failed',
+        decision.retryAfterMs || -1, fields.has('retry-after'), !decision.error,
+        Object.fromEntries([...fields].filter(([name]) => name.includes('ratelimit'))),
+      ], [want.outcome, want.retry_after_ms, want.retry_after_ms >= 0, !!reply, want.headers], `${about}, call ${i}`)
+    }
+  }
+})
+
+test('a server without AGO gets a charge without its age, and no refund for last month', async t => {
+  t.mock.method(Date, 'now', () => replies.now_ms)
+  const sent = [], lines = []
+  const send = async ({ args }) => {
+    if (args.includes('AGO')) throw new Error(`host:6379: ${replies.ago_error}`)
+    sent.push(args.join(' '))
+    return replies.cases[0].calls[0].reply
+  }
+  const log = new Log({ warn: line => lines.push(line) })
+  const policies = new Policies({ store: { send }, backlog: new Backlog(100, assert.fail), local: new LocalCounts(100, 1), log }, 100)
+  for (const [cost, agoMs] of [[7, 1e10], [-5, 1e10], [-5, 1500]]) {
+    const { error } = await policies.charge('a', { name: 'tokens', argument: 'tokens' }, cost, 100, agoMs)
+    assert.equal(error, undefined)
+  }
+  assert.deepEqual(sent, ['a tokens 7', 'a tokens 0', 'a tokens -5'])
+  assert.match(lines.join('\n'), /^cellserver: the server lacks AGO.*$/)
 })
 
 test('the type of a refusal', () => {

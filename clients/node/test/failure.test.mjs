@@ -23,7 +23,7 @@ async function startProxy(t, server) {
 }
 
 describe('a failing store', { concurrency: true }, () => {
-  test('down at the start: each failure mode decides and is logged, and nothing is charged later', async t => {
+  test('down at the start: each failure mode decides and is logged, and only charges are sent later', async t => {
     const port = await freePort(), limiter = newLimiter(t, `redis://127.0.0.1:${port}`)
     for (const [fail, source, allowed] of [['local', 'local', 1000], ['open', 'fail_open', 1010], ['closed', 'fail_closed', 0]]) {
       const decisions = await times(1010, () => limiter.check('a', { ...limit, fail }))
@@ -32,11 +32,12 @@ describe('a failing store', { concurrency: true }, () => {
     await limiter.charge('a', limit, 5)
     assert.deepEqual(limiter.lines.map(line => line.split(': ')[1]), [
       'cannot reach the store', 'limits are counted in this process', 'calls are allowed without a limit',
-      'calls are refused', 'charges may be lost',
+      'calls are refused', 'charges have not reached the store',
     ])
     const server = await startServer(t, [], port)
     await connected(limiter)
-    assert.equal(await used(server, 'a'), 0)
+    await limiter.close()
+    assert.equal(await used(server, 'a'), 5)
   })
 
   test('an outage gives no fresh allowance, and a restart ends it', async t => {
@@ -70,7 +71,9 @@ describe('a failing store', { concurrency: true }, () => {
     proxy.onReply = (reply, client) => client !== (silent ??= client)
     assert.equal((await limiter.check('a', limit)).error.code, 'TIMEOUT')
     await connected(limiter)
-    assert.deepEqual([silent.destroyed, await used(server, 'a')], [true, 1])
+    assert.equal(await used(server, 'a'), 1)
+    await limiter.close()
+    await until(() => silent.destroyed)
   })
 
   test('a call that times out before there is a connection is never sent', async t => {

@@ -20,6 +20,8 @@ describe('frameworks', { concurrency: true }, () => {
         '/free': [],
         '/two': [[two('two')]],
         '/nested': [[{ name: 'outer', rule: '1/1d' }], [{ name: 'inner', rule: '1/1h', cost: 1 }, { key: () => 'all' }]],
+        '/off': [[two('before')], [{ name: 'off', rule: '0/month' }]],
+        '/unlimited': [[{ name: 'max', rule: 'unlimited/month' }]],
         '/proxied': [[two('proxied'), { trustedProxies: ['127.0.0.1'], trustUnixSocket: true }]],
         '/header': [[two('header'), { header: 'X-API-Key' }]],
         '/nobody': [[two('nobody'), { key: async () => undefined }]],
@@ -52,6 +54,15 @@ describe('frameworks', { concurrency: true }, () => {
       const { status, headers } = await get('/nested')
       assert.deepEqual([status, headers['ratelimit-policy']], [429, '"outer";q=1;w=86400, "inner";q=1;w=3600'])
       assert.equal(headers['retry-after'], '86400') // the request took the outer limit's last token
+    })
+
+    await t.test('a rule of 0 has no wait or reset, and an unlimited one no header', async () => {
+      const { status, headers } = await get('/off')
+      assert.deepEqual(
+        [status, headers.ratelimit, headers['x-ratelimit-limit'], headers['x-ratelimit-reset'], headers['retry-after']],
+        [429, '"before";r=1;t=43200, "off";r=0', '0', undefined, undefined])
+      const free = await get('/unlimited')
+      assert.deepEqual([free.status, Object.keys(free.headers).filter(name => name.includes('ratelimit'))], [200, []])
     })
 
     await t.test('believes only trusted proxies, and says once that it ignores others', async () => {
@@ -103,7 +114,7 @@ describe('frameworks', { concurrency: true }, () => {
   test('faulty settings fail at the start', async t => {
     const limiter = newLimiter(t, `redis://127.0.0.1:${await freePort()}`)
     for (const args of [
-      [two('n')], [limiter, { name: 'n', rule: '5/minutes' }], [limiter, 'api', { trustProxy: true }],
+      [two('n')], [limiter, { name: 'n', rule: '5/60' }], [limiter, 'api', { trustProxy: true }],
       [limiter, 'api', { trustedProxies: '10.0.0.0/8' }], [limiter, 'api', { key: 'user' }], [limiter, 'api', { header: 'a=b' }],
     ]) assert.throws(() => rateLimit(...args), /^TypeError: cellserver: /)
   })

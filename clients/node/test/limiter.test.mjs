@@ -42,6 +42,19 @@ test('rules', async t => {
     assert.deepEqual([huge.error, figures(huge)], [undefined, Array(4).fill('n 0!')])
   })
 
+  await t.test('a rule of 0 refuses, and an unlimited one counts for the rule that replaces it', async () => {
+    const limit = (count, name = 'plan') => ({ name, rule: `${count}/${FOREVER} window`, cost: 3 })
+    const off = await limiter.check('carol', [limit(9, 'other'), { ...limit(0), cost: 0, fail: 'open' }])
+    assert.deepEqual([off.overLimit, off.blocked, off.retryAfterMs, figures(off)], [true, false, 0, ['plan 0!']])
+    await limiter.charge('carol', limit(0), 1)
+    const decisions = await inTurn(4, () => limiter.check('carol', [limit('unlimited'), limit(9, 'other')]))
+    assert.deepEqual(decisions.map(figures), [['other 6'], ['other 3'], ['other 0'], ['other 0!']])
+    for (const decision of [
+      await limiter.charge('carol', limit('unlimited'), 10), await limiter.check('carol', { name: 'n', rule: 'unlimited/1s' }),
+    ]) assert.deepEqual([decision.allowed, decision.limits, decision.error], [true, [], undefined])
+    assert.deepEqual(figures(await limiter.check('carol', limit(100))), ['plan 78'])
+  })
+
   await t.test('invalid arguments are errors, not decisions', async () => {
     const ok = { name: 'n', rule: '1/1m' }, many = n => Array.from({ length: n }, (_, i) => ({ ...ok, name: `n${i}` }))
     for (const limits of [
@@ -51,6 +64,10 @@ test('rules', async t => {
     ]) await assert.rejects(limiter.check('id', limits), /^TypeError: cellserver: /, JSON.stringify(limits))
     for (const id of [undefined, null, {}, ['a'], NaN]) await assert.rejects(limiter.check(id, ok), /a key is/)
     await assert.rejects(limiter.charge('id', ok, 1.5), /whole number/)
+    await assert.rejects(limiter.charge('id', ok, 1, { agoMs: 0 }), /only a charge to a policy/)
+    for (const options of [5, null, { ago: 5 }, { agoMs: -1 }, { agoMs: NaN }, { agoMs: '5' }, { agoMs: 1.8e12 }]) {
+      await assert.rejects(limiter.charge('id', 'api', 1, options), /^TypeError: cellserver: /)
+    }
     assert.equal((await limiter.check('id', many(64))).source, 'store')
     for (const options of [{ timeout: 5 }, { timeoutMs: 0 }, { localShare: 2 }, { prefix: '{' }, { maxLocalKeys: 1 }, { logger: {} }, { tls: false }]) {
       assert.throws(() => new Limiter(server.url, options), /^TypeError: cellserver: /)
@@ -72,6 +89,13 @@ test('policies', async t => {
     assert.equal((await limiter.charge('c', 'tokens', 1_000_000)).source, 'store')
     const refused = await look()
     assert.deepEqual([refused.overLimit, refused.blocked, refused.decisive.name], [true, false, 'tokens/month'])
+  })
+
+  await t.test('a billing day, a top-up and a late charge', async () => {
+    await server.cli('CL.ASSIGN', 'paying', 'CYCLE', '15')
+    await server.cli('CL.ASSIGN', 'paying', 'EXTRA', 'tokens', 'month', 500)
+    assert.deepEqual(rules(await limiter.charge('paying', 'tokens', 300, { agoMs: 1.5 })), ['tokens/month 1000500/month:15'])
+    assert.deepEqual(figures(await limiter.charge('paying', 'tokens', -900, { agoMs: 40 * 86_400_000 })), ['tokens/month 1000200'])
   })
 
   await t.test('shadow limits, exemptions, blocks and bans', async () => {
@@ -112,6 +136,7 @@ test('policies in an outage', async t => {
   await limiter.charge('foe', 'tokens', 1)
   await server.kill()
 
+  assert.deepEqual(figures(await limiter.charge('usual', 'tokens', -4, { agoMs: 40 * 86_400_000 })), ['tokens/month 999996'])
   assert.equal(countAllowed(await inTurn(10, () => limiter.check('small', 'tokens'))), 6)
   assert.deepEqual(figures(await limiter.check('stranger', 'tokens')), ['tokens/month 999999'])
   await limiter.charge('stranger', 'tokens', 999_999)
@@ -127,4 +152,12 @@ test('policies in an outage', async t => {
   assert.equal((await limiter.check('x', 'api')).source, 'fail_closed')
   assert.equal((await limiter.check('x', { policy: 'api', fallback: 'open' })).source, 'fail_open')
   assert.deepEqual(figures(await limiter.check('x', { policy: 'api', fallback: '3/1d' })), ['api/fallback 2'])
+  const off = await limiter.check('x', { policy: 'api', fallback: '0/1m' })
+  assert.deepEqual([off.overLimit, off.blocked, off.retryAfterMs], [true, false, 0])
+  for (const limits of [{ policy: 'api', fallback: 'unlimited/1m' }, { name: 'n', rule: 'unlimited/year', fail: 'closed' }]) {
+    const { allowed, limits: statuses, error } = await limiter.check('x', limits)
+    assert.deepEqual([allowed, statuses, error?.name], [true, [], 'StoreError'])
+  }
+  await limiter.check('x', [{ name: 'n', rule: 'unlimited/year', cost: 4 }, { name: 'other', rule: '1/1s' }])
+  assert.deepEqual(figures(await limiter.check('x', { name: 'n', rule: '10/year' })), ['n 5'])
 })

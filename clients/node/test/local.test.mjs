@@ -53,6 +53,35 @@ test('a charge overdraws, and a refund pays back', () => {
   assert.equal(local.decide(cost(-100), true, NOON)[0].remaining, 10)
 })
 
+test('a late charge or refund is taken as far as it still counts', () => {
+  for (const [rule, used, tokens, agoMs, remaining] of [
+    ['100/day', 50, -30, 43_200_000, 80], ['100/day', 50, -30, 43_200_001, 50], ['100/day', 50, 30, 43_200_001, 50],
+    ['10/10s', 0, 5, 2000, 7], ['10/10s', 0, 5, 5000, 10], ['10/10s', 1, 5, 10_000, 4], ['10/10s', 1, 5, 13_000, 7],
+    ['10/10s', 10, -4, 6000, 4], ['10/10s', 10, -4, 8000, 2], ['5/15m log', 5, -1, 899_000, 1], ['5/15m log', 5, -1, 900_000, 0],
+  ]) {
+    const local = new LocalCounts(100, 1)
+    local.decide([counter(rule, { cost: used })], true, NOON)
+    const [status] = local.decide([counter(rule, { cost: tokens })], true, NOON, agoMs)
+    assert.equal(status.remaining, remaining, `${rule}: ${tokens} after ${agoMs} ms`)
+  }
+})
+
+test('a log of many instants never admits more than its count in a period', () => {
+  const local = new LocalCounts(100, 1)
+  const admitted = []
+  for (let ms = 0; ms < 30_000; ms += 7) {
+    if (!local.decide([counter('500/10s log')], false, NOON + ms)[0].exceeded) admitted.push(ms)
+  }
+  assert.equal(admitted.length, 1500)
+  assert.ok(admitted.slice(500).every((ms, i) => ms - admitted[i] >= 10_000))
+})
+
+test('a sliding counter tells the wait of the server', () => {
+  const local = new LocalCounts(100, 1)
+  const limit = [counter('100/1m sliding')]
+  assert.deepEqual([0, 60_599, 75_000].map(ms => drain(local, limit, ms)), [[100, 60_600], [0, 1], [25, 600]])
+})
+
 test('a share divides what is left, and fits an expensive call', () => {
   const local = new LocalCounts(100, 1 / 3), limit = counter('90/1h window')
   remember(local, limit, 30, 0, 5000)

@@ -18,14 +18,14 @@ describe('stores', { concurrency: true }, () => {
   })
 
   test('the ACL user of the manual', async t => {
-    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/start/node.md'), 'utf8')
+    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/reference/node.md'), 'utf8')
     const [forRules, forPolicies] = [...page.matchAll(/`(~\S+ \+cl\.[^`]*)`/g)].map(match => match[1].split(' '))
     for (const [user, permissions, one, several] of [
       ['rules', forRules, limit, [limit, { ...limit, name: 'other' }]], ['policies', forPolicies, 'api', ['api', 'login']],
     ]) {
       await server.cli('ACL', 'SETUSER', user, 'on', '>p@ss/', ...permissions)
       const limiter = newLimiter(t, `redis://${user}:p%40ss%2F@${server.address}`)
-      await Promise.all([limiter.check('a', one), limiter.check('a', several), limiter.charge('a', one, 1)])
+      await Promise.all([limiter.check('a', one), limiter.check('a', several), limiter.charge('a', one, 1), limiter.reset('a', several)])
       assert.deepEqual(limiter.lines, [])
     }
   })

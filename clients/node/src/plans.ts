@@ -1,0 +1,95 @@
+// What the store's replies have said of policies, for deciding in an outage.
+import { keyOf, storedKey } from './key.js'
+import type { FailureMode, PolicyItem } from './limits.js'
+import type { LocalCounts } from './local.js'
+import type { Rule } from './rule.js'
+import { Table } from './table.js'
+
+export interface PolicyLimit {
+  name: string
+  rule: Rule
+  fail: FailureMode
+}
+
+/** What a reply said of one policy. An exempt identity has no limits. */
+export interface Terms {
+  policy: string
+  limits: PolicyLimit[]
+  /** The rules of its shadow and unlimited limits, which refuse nothing but take charges. */
+  shadows: string[]
+  /** Whether they are one identity's, and must not apply to others. */
+  assigned: boolean
+}
+
+export interface Block {
+  until: number
+  /** A reset ends a ban, and no other block. */
+  isBan: boolean
+}
+
+/** Bounds the plans that are remembered, since a plan may come from a request. */
+const MAX_PLANS = 1000
+/** Begins the keys of local counts. No prefix of stored keys has braces. */
+const LOCAL_PREFIX = '{}'
+
+export class Plans {
+  readonly #local: LocalCounts
+  /** For identities with assignments or a ban. */
+  readonly #byIdentity: Table<{ terms: Terms; block: Block | undefined }>
+  /** For other identities, by the policy with its plan. */
+  readonly #byPlan = new Table<Terms>(MAX_PLANS, () => 0)
+
+  constructor(local: LocalCounts, maxKeys: number) {
+    this.#local = local
+    this.#byIdentity = new Table(maxKeys, ({ block }, now) => (block && block.until > now ? 2 : 1))
+  }
+
+  remember(id: string, item: PolicyItem, terms: Terms, block: Block | undefined): void {
+    if (!terms.assigned) this.#byPlan.set(item.argument, terms)
+    if (block ?? terms.assigned) this.#byIdentity.set(keyOf('', id, item.name), { terms, block })
+    else if (!this.#byIdentity.isEmpty) this.#byIdentity.delete(keyOf('', id, item.name))
+  }
+
+  /** Returns the caller's assignments, or else the call's plan, or else the caller's last one. */
+  terms(id: string, item: PolicyItem): Terms | undefined {
+    const own = this.#own(id, item)?.terms
+    return own?.assigned ? own : this.#byPlan.get(item.argument) ?? own ?? this.#lastPlan(id, item)
+  }
+
+  blockedUntil(id: string, item: PolicyItem): number {
+    return this.#own(id, item)?.block?.until ?? 0
+  }
+
+  /** Forgets a caller's ban, and its counts under every plan. */
+  reset(id: string, item: PolicyItem): void {
+    const own = this.#own(id, item)
+    if (own?.block?.isBan) own.block = undefined
+    for (const terms of [...this.#plansOf(item), ...(own ? [own.terms] : [])]) {
+      for (const limit of terms.limits) this.#local.forget(localKey(id, limit))
+    }
+  }
+
+  #own(id: string, item: PolicyItem): { terms: Terms; block: Block | undefined } | undefined {
+    return this.#byIdentity.isEmpty ? undefined : this.#byIdentity.get(keyOf('', id, item.name))
+  }
+
+  #plansOf(item: PolicyItem): Terms[] {
+    return [...this.#byPlan.values()].filter(terms => terms.policy === item.name)
+  }
+
+  /** The caller's counts tell its plan, which spares each decision a second table. */
+  #lastPlan(id: string, item: PolicyItem): Terms | undefined {
+    let last: Terms | undefined
+    let lastAt = 0
+    for (const terms of this.#plansOf(item)) {
+      const counted = terms.limits.filter(({ rule }) => rule.count > 0)
+      const at = Math.min(...counted.map(limit => this.#local.answeredAt(localKey(id, limit), limit.rule)))
+      if (counted.length > 0 && at > lastAt) [last, lastAt] = [terms, at]
+    }
+    return last
+  }
+}
+
+export function localKey(id: string, { name, rule }: PolicyLimit): string {
+  return storedKey(LOCAL_PREFIX, id, name, rule)
+}
