@@ -44,8 +44,7 @@ func startInPod(t *testing.T, rules string) *gateProcess {
 	path := writeGateRules(t, rules)
 	program, environment, flags := cellgateBinary(t), []string{podHeap}, []string{"--rules", path}
 	if parent := os.Getenv("CELLSERVER_CGROUP"); parent != "" {
-		enter := []string{"-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(limitedGroup(t, parent), "cgroup.procs"), program}
-		program, environment, flags = "/bin/sh", nil, append(enter, flags...)
+		program, environment, flags = "/bin/sh", nil, append(inLimitedGroup(t, parent, program), flags...)
 	}
 	g := launchGate(t, program, environment, flags...)
 	waitFor(t, "cellgate is ready or has ended", func() bool { return g.hasEnded() || gateReadyLine.MatchString(g.log()) })
@@ -59,6 +58,11 @@ func startInPod(t *testing.T, rules string) *gateProcess {
 		}
 	})
 	return g
+}
+
+// inLimitedGroup returns the arguments with which a shell runs a program in a new limitedGroup.
+func inLimitedGroup(t *testing.T, parent, program string) []string {
+	return []string{"-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(limitedGroup(t, parent), "cgroup.procs"), program}
 }
 
 // limitedGroup makes a control group of either version with a limit of podBytes.

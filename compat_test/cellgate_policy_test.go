@@ -19,6 +19,10 @@ api      calls  2/18250d window
 api:pro  calls  4/18250d window
 api      trial  1/18250d window  shadow
 login    tries  1/1000d log      ban 2000d  fail closed
+export   all    0/18250d window
+export:pro  all  unlimited/18250d window
+tokens   long   1000/18250d window
+tokens   month  5000/month
 `
 
 const gatePolicyRules = `domain: api
@@ -26,12 +30,18 @@ descriptors:
   - {key: user, metadata: {cellserver: {policy: api, overdraw: false}}}
   - key: plan
     descriptors: [{key: user, metadata: {cellserver: {policy: api, plan_from: plan}}}]
+  - {key: org, metadata: {cellserver: {policy: api}}}
+  - {key: export, metadata: {cellserver: {policy: export}}}
+  - {key: tokens, metadata: {cellserver: {policy: tokens}}}
   - {key: login, metadata: {cellserver: {policy: login}}}
   - {key: typo, metadata: {cellserver: {policy: nope}}}
   - {key: own, rate_limit: {unit: year, requests_per_unit: 1}}
 check:
   descriptors:
     - {entries: [{key: user, header: X-User}], cost: header}
+    - entries: [{key: org, header: X-Org}]
+    - entries: [{key: export, header: X-Export}]
+    - {entries: [{key: tokens, header: X-Tokens}], cost: response}
     - entries: [{key: login, header: X-Login}]
 `
 
@@ -53,12 +63,18 @@ func startPolicyGate(t *testing.T) (*storeNode, *gateProcess, []string) {
 // check requires a status from /check, for headers given as "Name: value".
 func (g *gateProcess) check(t *testing.T, status int, headers ...string) http.Header {
 	t.Helper()
+	return g.direct(t, status, "GET /check", headers...).header
+}
+
+// direct is check for any request, and returns the whole reply.
+func (g *gateProcess) direct(t *testing.T, status int, request string, headers ...string) proxyReply {
+	t.Helper()
 	direct := frontProxy{t: t, url: "http://" + g.http, client: gateHTTP}
-	reply := direct.send("GET /check", append(headers, "X-Forwarded-For: 192.0.2.1")...)
+	reply := direct.send(request, append(headers, "X-Forwarded-For: 192.0.2.1")...)
 	if reply.status != status {
 		t.Fatalf("%q: got %d %s, want %d", headers, reply.status, reply.body, status)
 	}
-	return reply.header
+	return reply
 }
 
 func TestCellgateFollowsSupport(t *testing.T) {
@@ -154,6 +170,84 @@ func TestCellgateChargesPoliciesAllOrNothing(t *testing.T) {
 	}
 }
 
+func TestCellgateFollowsAPlansLife(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, g, flags := startPolicyGate(t)
+	client, about := g.client(), func(descriptor string) []string { return append(flags[:2:2], descriptor) }
+
+	wantSwitchedOff := func(id string) {
+		t.Helper()
+		h := g.check(t, 429, "X-Export: "+id)
+		if h.Get("RateLimit") != `"export/all";r=0` || h.Get("X-RateLimit-Limit") != "0" || h.Get("Retry-After")+h.Get("X-RateLimit-Reset") != "" {
+			t.Errorf("a limit of 0 got %v", h)
+		}
+		s := client.ask("export=" + id).GetStatuses()[0]
+		if s.GetCode() != rlsv3.RateLimitResponse_OVER_LIMIT || s.GetCurrentLimit().GetRequestsPerUnit() != 0 || s.GetDurationUntilReset() != nil {
+			t.Errorf("a limit of 0 got %v", s)
+		}
+	}
+	wantUnlimited := func(id string) {
+		t.Helper()
+		if h := g.check(t, 200, "X-Export: "+id); h.Get("RateLimit")+h.Get("RateLimit-Policy")+h.Get("X-RateLimit-Limit") != "" {
+			t.Errorf("an unlimited caller got %v", h)
+		}
+		if s := client.ask("export=" + id).GetStatuses()[0]; s.GetCode() != rlsv3.RateLimitResponse_OK || s.GetCurrentLimit() != nil {
+			t.Errorf("an unlimited caller got %v", s)
+		}
+	}
+	store.do(t, "CL.ASSIGN", "ada", "PLAN", "pro")
+	wantUnlimited("ada")
+	wantExplained(t, about("export=ada"), "unlimited/18250d window, from the plan\n  usage  2 used\n", "request passes.")
+	store.do(t, "CL.UNASSIGN", "ada", "PLAN")
+	wantSwitchedOff("ada")
+	wantExplained(t, about("export=ada"), "  usage  2 of 0 used, 0 remaining; the request does not fit\n", "waiting does not help.")
+	store.do(t, "CL.ASSIGN", "bob", "PLAN", "pro")
+	wantUnlimited("bob")
+
+	store.do(t, "CL.ASSIGN", "ada", "CYCLE", "15@Europe/Berlin")
+	store.do(t, "CL.ASSIGN", "ada", "EXTRA", "tokens", "long", 500, "EX", 86400)
+	wantExplained(t, about("tokens=ada"), "  assign cycle 15@Europe/Berlin\n", "  assign extra long 500, ends in WAIT\n",
+		"1000/18250d window, from the policy, and 500 extra\n  usage  0 of 1500 used", "5000/month:15@Europe/Berlin, from the policy\n")
+	if h := g.check(t, 200, "X-Tokens: ada"); !strings.Contains(h.Get("RateLimit"), `"tokens/long";r=1500;`) {
+		t.Errorf("got %v", h)
+	}
+	// No month is 40 days long, and the other window began in 2019.
+	g.direct(t, 204, "POST /charge", "X-Tokens: ada", "X-Cellgate-Cost: 70; ago=3456000000")
+	wantExplained(t, about("tokens=ada"), "70 of 1500 used", "0 of 5000 used")
+
+	store.kill()
+	wantUnlimited("bob")
+	wantSwitchedOff("ada")
+	wantSwitchedOff("new")
+}
+
+func TestCellgateSaysWhatRefuses(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, g, flags := startPolicyGate(t)
+	both := func(status int, user string, more ...string) proxyReply {
+		t.Helper()
+		return g.direct(t, status, "GET /check", append(more, "X-User: "+user, "X-Org: acme", "X-Cellgate-Cost: 1")...)
+	}
+	both(200, "ada")
+	if got := both(200, "bob").header.Get("RateLimit-Policy"); got != `"user/api/calls";q=2;w=1576800000, "org/api/calls";q=2;w=1576800000` {
+		t.Error(got)
+	}
+	if body := both(429, "ada").body; !strings.Contains(body, `"violated-policies":["org/api/calls"]`) || strings.Contains(body, "blocked") {
+		t.Error(body)
+	}
+	wantExplained(t, append(flags[:2:2], "user=ada", "org=acme"), "is refused by org/api/calls")
+
+	store.do(t, "CL.ASSIGN", "acme", "BLOCK")
+	if body := both(429, "ada").body; !strings.Contains(body, `"detail":"The caller is blocked","violated-policies":["org/api"]`) {
+		t.Error(body)
+	}
+	if body := both(429, "ada", "Accept: text/plain").body; body != "The caller is blocked\n" {
+		t.Error(body)
+	}
+}
+
 // TestCellgateNginxBudgetOfAPolicy follows the comments in budget-policy.yaml.
 func TestCellgateNginxBudgetOfAPolicy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -174,6 +268,8 @@ func TestCellgateNginxBudgetOfAPolicy(t *testing.T) {
 
 	store.do(t, "CL.UNASSIGN", "acme", "LIMIT", "tokens", "month")
 	store.do(t, "CL.ASSIGN", "acme", "PLAN", "pro")
+	p.passes(200, "GET /?cost=50%3Bago=3456000000", demoKey) // the application names a cost of last month
+	g.charged(1250)
 	p.wantTokens(p.passes(200, "GET /?cost=0", demoKey), "tokens/month", 50_000_000-1200)
 	store.do(t, "CL.ASSIGN", "acme", "BLOCK")
 	p.refuses(429, "GET /", demoKey)

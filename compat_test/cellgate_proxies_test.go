@@ -275,7 +275,7 @@ func slowExampleRules(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return "--rules=" + writeGateRules(t, strings.Replace(string(text), "unit: minute", "unit: day", 1))
+	return "--rules=" + writeGateRules(t, strings.Replace(string(text), "rule: 3/1m", "rule: 3/1d", 1))
 }
 
 // storeThatIsDown returns the flag for a store on a port where nothing listens.
@@ -439,4 +439,26 @@ func TestCellgateNginxLocations(t *testing.T) {
 	p.wantQuota(reply, 2) // charged once, despite the internal redirect
 	p.refuses(403, "GET /private")
 	p.refuses(404, "GET /_cellgate")
+}
+
+// TestCellgateNginxKeepsARefusal has nginx dispatch a refused request again, for its error pages.
+func TestCellgateNginxKeepsARefusal(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	rules := "--rules=" + writeGateRules(t, `
+domain: api
+descriptors: [{key: client, rate_limit: {unit: day, requests_per_unit: 0}}]
+check: {descriptors: [{entries: [{key: client, from: address}]}]}
+`)
+	for _, kind := range []proxyKind{nginxProxy, nginxBudget} {
+		p, _ := kind.startWithCellgate(t, []string{rules}, "location / {", `
+			recursive_error_pages on;
+			error_page 429 /sorry;
+			location /front { error_page 403 404 = /; recursive_error_pages off; }
+			location / {`)
+		p.refuses(403, "GET /front", demoKey)
+		if reply := p.send("GET /", demoKey); reply.status != 429 || !strings.Contains(reply.body, "GET /sorry") {
+			t.Errorf("%s: the page for 429 is %d %q", kind.files[0], reply.status, reply.body)
+		}
+	}
 }

@@ -130,3 +130,32 @@ func aofHas(folder, key string) bool {
 		return bytes.Contains(content, []byte(key))
 	})
 }
+
+// TestSyncOnFullDisk: no sync succeeds while its changes are in memory only, and SIGTERM does not lose
+// them. When there is room again, an idle server recovers by itself.
+func TestSyncOnFullDisk(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	arguments := withPlans(t, "--appendonly", "yes", "--save", "", "--dir", t.TempDir())
+	p := start(t, arguments...)
+	client, run := goRedis(t, p, nil), syncRun{url: "redis://" + p.address}
+	const file = "id,plan\nacme,pro\n"
+	limitFiles(t, p, 1)
+	run.want(t, file, 1, `"acme" was refused: plan: MISCONF`, "repeat it", "1 refused")
+	run.want(t, file, 1, "1 unchanged", "sync again", "MISCONF")
+	run.want(t, file+"initech,pro\n", 1, `"initech" was refused: plan: MISCONF`)
+	if err := p.command.Process.Signal(unix.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	p.logs("can't exit: the AOF, which the next start loads, lacks changes")
+	if err := throttled(client, "meanwhile"); err != nil {
+		t.Error("after SIGTERM:", err)
+	}
+	limitFiles(t, p, unix.RLIM_INFINITY)
+	p.logs("AOF write error looks solved")
+	run.want(t, file+"initech,pro\n", 0, "1 changed, 1 unchanged")
+	p.kill()
+	if n, err := goRedis(t, start(t, arguments...), nil).Exists(t.Context(), "cl:{acme}", "cl:{initech}", "meanwhile").Result(); n != 3 {
+		t.Errorf("%d of 3 keys are left, %v", n, err)
+	}
+}

@@ -111,9 +111,15 @@ func startWithFile(t testing.TB, path string, port int) *process {
 
 func launch(t testing.TB, race bool, port int, arguments []string, environment ...string) *process {
 	t.Helper()
+	return launchCommand(t, testenv.Command(binary(t, race), arguments...), port, environment...)
+}
+
+// launchCommand is launch for a command that is a server, or replaces itself with one.
+func launchCommand(t testing.TB, command *exec.Cmd, port int, environment ...string) *process {
+	t.Helper()
 	p := &process{
 		t:       t,
-		command: testenv.Command(binary(t, race), arguments...),
+		command: command,
 		address: fmt.Sprintf("127.0.0.1:%d", port),
 		stderr:  &bytes.Buffer{},
 		ended:   make(chan struct{}),

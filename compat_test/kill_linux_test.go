@@ -49,7 +49,7 @@ func TestKill(t *testing.T) {
 // killUnderLoad kills the server once in each round.
 func killUnderLoad(t testing.TB, policy string, rounds int) {
 	arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", t.TempDir(), "--shards", "2",
-		"--auto-aof-rewrite-min-size", "10kb", "--maxmemory", "2mb", "--maxmemory-policy", "volatile-ttl"}
+		"--auto-aof-rewrite-min-size", "10kb", "--maxmemory", "3mb", "--maxmemory-policy", "volatile-ttl"}
 	clients := newKilledClients()
 	p := start(t, arguments...)
 	client := goRedis(t, p, nil)

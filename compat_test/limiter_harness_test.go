@@ -40,6 +40,8 @@ type watchedLimiter struct {
 	mu     sync.Mutex
 	log    strings.Builder
 	health []healthReport
+
+	chargesDropped atomic.Int64 // tokens, without those of refunds
 }
 
 type healthReport struct {
@@ -84,6 +86,10 @@ func (l *watchedLimiter) ObserveHealth(addr string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.health = append(l.health, healthReport{addr, err})
+}
+
+func (l *watchedLimiter) ObserveChargeDropped(_ string, tokens int64) {
+	l.chargesDropped.Add(max(tokens, 0))
 }
 
 func (l *watchedLimiter) logged() string {

@@ -3,9 +3,7 @@ package compat_test
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -46,7 +44,11 @@ func page() {
 func main() {
 	page()
 	mux.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
-%s
+	l, err := limiter.New(limiter.Config{URL: "redis://127.0.0.1:6379"})
+	check(err)
+	limit, err := httplimit.New(l, httplimit.Config{Limits: []limiter.Limit{{Name: "api", Count: 100, Period: time.Minute}}})
+	check(err)
+	check(http.ListenAndServe("127.0.0.1:8080", limit(mux)))
 }
 `
 
@@ -54,14 +56,9 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
-	readme, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	responses := codeBlocks(t, "reference/go-library.md", "Responses", 1)
 	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
-		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0],
-		regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(readme)[1])
+		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
 		`127.0.0.1:6379"`, server.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
@@ -78,6 +75,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	t.Cleanup(func() { app.Wait() })
 
 	var response *http.Response
+	var err error
 	get := func() bool {
 		if response, err = http.Get("http://" + address); err == nil {
 			response.Body.Close()

@@ -30,12 +30,13 @@ func outputOf(t testing.TB, dir string, environment []string, words ...string) s
 }
 
 // TestLimiterDependencies: the server does not pay for the library, nor the library's users for
-// the server and the optional packages.
+// the server and the optional packages. The program links rueidis for cellserver sync alone.
 func TestLimiterDependencies(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for pkg, unwanted := range map[string][]string{
-		"./cmd/cellserver": {"rueidis", "gobreaker", "grpc", modulePath + "/limiter"},
+		"./cmd/cellserver": {"gobreaker", "grpc", modulePath + "/limiter"},
+		"./server":         {"rueidis"},
 		"./limiter":        {modulePath + "/server", "grpc", "prometheus", "go-redis"},
 	} {
 		for dependency := range strings.FieldsSeq(outputOf(t, "..", nil, "go", "list", "-deps", pkg)) {

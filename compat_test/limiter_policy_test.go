@@ -31,6 +31,8 @@ api:pro     burst   10/18250d burst 8
 tokens      quota   1000/18250d window
 login       tries   2/1h log   ban 100h   fail closed
 search      all     1/18250d window   fail open
+budget      second  1000/1s window
+budget      long    1000/18250d window
 `
 
 // limiterPolicyRules are the least ACL rules for Check and Charge.
@@ -111,7 +113,7 @@ func TestLimiterPolicies(t *testing.T) {
 		l, support := openLimiter(t, limiter.Config{URL: s.addUser(t, rules)}), s[len(s)-1]
 		for name, test := range map[string]func(*testing.T, *watchedLimiter, *storeNode, string){
 			"limits": testPolicyLimits, "assignments": testPolicyAssignments, "costs": testPolicyCosts,
-			"ban": testPolicyBan, "unknown": testUnknownPolicy, "identities": testPolicyIdentities,
+			"ages": testPolicyAges, "ban": testPolicyBan, "unknown": testUnknownPolicy, "identities": testPolicyIdentities,
 			"HTTP": testPolicyOverHTTP, "gRPC": testPolicyOverGRPC,
 		} {
 			t.Run(name, func(t *testing.T) { test(t, l, support, identityOn(len(s)-1)) })
@@ -167,6 +169,12 @@ func testPolicyCosts(t *testing.T, l *watchedLimiter, _ *storeNode, id string) {
 	wantPolicyOutcome(t, l.Charge(t.Context(), id, tokensPolicy, -60), "allowed by store tokens/quota=10")
 	// A cost beyond what a key can record must not come free.
 	wantPolicyOutcome(t, l.Charge(t.Context(), id, apiPolicy, 1<<62), "over by store api/burst=0 api/quota=0")
+}
+
+func testPolicyAges(t *testing.T, l *watchedLimiter, _ *storeNode, id string) {
+	budget := limiter.Policy{Name: "budget"}
+	wantPolicyOutcome(t, l.ChargeAgo(t.Context(), id, budget, 300, time.Minute), "allowed by store budget/second=1000 budget/long=700")
+	wantPolicyOutcome(t, l.ChargeAgo(t.Context(), id, budget, -100, time.Minute), "allowed by store budget/second=1000 budget/long=800")
 }
 
 func testPolicyBan(t *testing.T, l *watchedLimiter, _ *storeNode, id string) {
@@ -326,8 +334,10 @@ func TestLimiterPoliciesInAnOutage(t *testing.T) {
 	l.wantCheck(t, "over by local tokens/quota=0", "plain", tokensPolicy)
 	wantPolicyOutcome(t, l.Charge(t.Context(), "plain", tokensPolicy, -20), "allowed by local tokens/quota=20")
 	l.Charge(t.Context(), "unheard", proPolicy, 6)
+	l.ChargeAgo(t.Context(), "late", limiter.Policy{Name: "budget"}, 9, time.Minute)
 
 	n.start(t) // without its keys, so it has just the charges that were kept
+	l.awaitCheck(t, "allowed by store budget/second=1000 budget/long=991", "late", "budget")
 	l.awaitCheck(t, "allowed by store tokens/quota=720", "plain", "tokens")
 	l.awaitCheck(t, "over by store api/burst=0 api/quota=94", "unheard", "api")
 	if strings.Contains(l.logged(), "dropping") {
@@ -421,4 +431,24 @@ func TestLimiterBillingDay(t *testing.T) {
 	if key := fmt.Sprintf("rl:{alice}:plan:w/month:%d@Asia/Tokyo", day); s[0].do(t, "EXISTS", key) != "1" {
 		t.Errorf("there is no key %s", key)
 	}
+}
+
+func TestLimiterResetsPolicies(t *testing.T) {
+	onBothStores(t, func(t *testing.T, start storeStarter) {
+		l, id := openLimiter(t, limiter.Config{URL: start(t, limiterPolicyArguments(t)...).url()}), newIdentity()
+		l.awaitStore(t)
+		for range 3 {
+			l.Check(t.Context(), id, loginPolicy)
+		}
+		l.wantCheck(t, "blocked by store login", id, loginPolicy)
+		l.wantCheck(t, "allowed by store api/burst=7 api/quota=99", id, proPolicy)
+		if err := l.ResetPolicies(t.Context(), id, loginPolicy); err != nil {
+			t.Error(err)
+		}
+		l.wantCheck(t, "allowed by store login/tries=1", id, loginPolicy)
+		l.wantCheck(t, "allowed by store api/burst=6 api/quota=98", id, proPolicy)
+		if err := l.ResetPolicies(t.Context(), id, limiter.Policy{Name: "logni"}); !errors.Is(err, limiter.ErrUnknownPolicy) {
+			t.Errorf("a misspelt policy gets %v", err)
+		}
+	})
 }

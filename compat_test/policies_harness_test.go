@@ -52,6 +52,9 @@ var accountKinds = []struct {
 	{25, [][]any{{"PLAN", "pro"}, {"LIMIT", "api", "window", "25/10000d window", "EX", 86400}}},
 	{15, [][]any{{"LIMIT", "api", "bucket", "1/100h burst 12"}, {"LIMIT", "api", "bucket", "1/100h burst 15", "EX", 86400}}},
 	{0, [][]any{{"BLOCK"}}},
+	{26, [][]any{{"PLAN", "pro"}, {"CYCLE", "31@Europe/Berlin"}, {"EXTRA", "api", "window", 6, "EX", 86400}}},
+	{60, [][]any{{"PLAN", "pro"}, {"LIMIT", "api", "window", "unlimited/10000d window"}}},
+	{0, [][]any{{"LIMIT", "api", "sliding", "0/10000d sliding"}}},
 }
 
 // accountSlots is how many slots, the first of all, have the accounts.

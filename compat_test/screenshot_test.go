@@ -30,6 +30,9 @@ func TestScreenshot(t *testing.T) {
 	client, random := goRedis(t, p, nil), rand.New(rand.NewPCG(1, 2))
 	pipeline := client.Pipeline()
 	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro")
+	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "CYCLE", 15)
+	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "EXTRA", "tokens", "month", 1_000_000)
+	pipeline.Do(t.Context(), "CL.ASSIGN", "scraper", "BLOCK")
 	pipeline.Do(t.Context(), "CL.CHARGE", "acme", "tokens", 41_380_500)
 	// The month is used up under another rate, which leaves the plan's own bucket full.
 	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "LIMIT", "api", "minute", "10000/1s")
@@ -40,6 +43,7 @@ func TestScreenshot(t *testing.T) {
 		for range 150 {
 			pipeline.Do(t.Context(), "CL.CHECK", fmt.Sprint("customer-", 8000+customers.Uint64()), "api", 1)
 		}
+		pipeline.Do(t.Context(), "CL.CHECK", "scraper", "api", 1)
 		for range 2 {
 			pipeline.Do(t.Context(), "CL.CHECK", "acme", "api", 1)
 		}

@@ -17,7 +17,7 @@ import (
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	_, help, _ := exitCode(t, "--help")
-	for _, listed := range []string{"check", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
+	for _, listed := range []string{"check", "sync", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
 			t.Errorf("%s is missing from:\n%s", listed, help)
 		}
@@ -72,11 +72,15 @@ func TestCompletion(t *testing.T) {
 		}
 		for line, want := range map[string][]string{
 			"cellserver ch":                      {"check"},
+			"cellserver sync --dr":               {"--dry-run"},
+			"cellserver check --aga":             {"--against"},
 			"cellserver --maxmemory-p":           {"--maxmemory-policy"},
 			"cellserver --appendonly ":           {"yes", "no"},
 			"cellserver --port 1 --appendfsync ": {"everysec", "always", "no"},
 		} {
-			out, err := complete(path, line).CombinedOutput()
+			command := complete(path, line)
+			command.Dir = t.TempDir() // a shell offers the names of files too
+			out, err := command.CombinedOutput()
 			got := strings.Fields(string(out))
 			slices.Sort(got)
 			slices.Sort(want)

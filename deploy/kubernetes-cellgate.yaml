@@ -74,7 +74,7 @@ spec:
                     app: cellgate
       containers:
         - name: cellgate
-          image: cellgate:0.4.0
+          image: cellgate:0.5.0
           env:
             - {name: CELLGATE_RULES, value: "/etc/cellgate"}
             - name: STORE_PASSWORD

@@ -21,6 +21,8 @@ data:
     bind * -::*
     dir /data
     appendonly yes
+    # After a crash, a limit can be whole again up to 5 seconds early. In return, most calls need no write.
+    aof-min-ttl 5
     cluster-enabled yes
     cluster-node-timeout 3000
     # One shard takes about two cores, with the kernel's share.
@@ -104,7 +106,7 @@ spec:
                   app: cellserver-cluster
       containers:
         - name: cellserver
-          image: cellserver:0.4.0
+          image: cellserver:0.5.0
           command:
             - /cellserver
             - /etc/cellserver/node.conf
@@ -174,7 +176,7 @@ spec:
         accessModes: ["ReadWriteOnce"]
         resources:
           requests:
-            storage: 1Gi
+            storage: 4Gi # grows with the memory limit: see "Disk size" in docs/operate/persistence.md
 ---
 # One pod at a time, since any two may be a master and its replica.
 apiVersion: policy/v1

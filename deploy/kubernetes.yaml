@@ -28,6 +28,8 @@ data:
     dir /data
     # Without the AOF, a master that crashes rolls its replica back to its last snapshot.
     appendonly yes
+    # After a crash, a limit can be whole again up to 5 seconds early. In return, most calls need no write.
+    aof-min-ttl 5
     # One shard, whatever the node has: it takes about two cores with the kernel's share.
     shards 1
     log-format json
@@ -99,7 +101,7 @@ spec:
                     app: cellserver
       containers:
         - name: cellserver
-          image: cellserver:0.4.0
+          image: cellserver:0.5.0
           command: ["/cellserver", "/etc/cellserver/$(POD_NAME).conf"]
           env:
             - name: POD_NAME
@@ -155,7 +157,7 @@ spec:
         accessModes: ["ReadWriteOnce"]
         resources:
           requests:
-            storage: 1Gi
+            storage: 4Gi # grows with the memory limit: see "Disk size" in docs/operate/persistence.md
 ---
 # Draining nodes takes the master and the replica away one after the other.
 apiVersion: policy/v1

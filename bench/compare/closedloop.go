@@ -95,6 +95,10 @@ func (c client) fill(ctx context.Context, s *server) error {
 
 // measure puts the load on the server once and waits until all work caused by it is done.
 func (c client) measure(ctx context.Context, s *server, l load, length time.Duration) (sample, error) {
+	rewritesBefore, err := s.rewrites(ctx)
+	if err != nil {
+		return sample{}, err
+	}
 	var before cpuTimes
 	var beforeErr error
 	s.calls.Connected = func() { before, beforeErr = s.cpu() } // handshakes do not count
@@ -114,11 +118,13 @@ func (c client) measure(ctx context.Context, s *server, l load, length time.Dura
 	if err != nil {
 		return sample{}, fmt.Errorf("%s: %w", s.name, err)
 	}
+	rewrites, err := s.rewrites(ctx)
 	return sample{
+		rewrites:            rewrites - rewritesBefore,
 		requestsPerSecond:   r.Rate(),
 		p50Micros:           micros(r.Latency(50)),
 		p99Micros:           micros(r.Latency(99)),
 		cpuMicrosPerRequest: micros(spent) / float64(r.Calls),
 		coreBusy:            float64(spent) / float64(r.Elapsed),
-	}, nil
+	}, err
 }

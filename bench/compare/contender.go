@@ -40,6 +40,8 @@ type contender struct {
 	user bool // calls come from appUser
 	tls  bool // calls and the replica use TLS
 
+	rewritesEachRound bool // see deployment
+
 	replicaArgv []string // nil: its replica is started like itself
 	idleReplica bool     // its replica runs only while the clients' core has nothing else to do
 

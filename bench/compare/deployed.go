@@ -17,6 +17,7 @@ type row struct {
 	target float64 // the most CPU time of a call, as a ratio; 0: none
 	deployment
 	form        string // of loadgen.Forms; empty: the plain call
+	ownBare     bool   // the bare server gets that form too
 	tenfold     bool   // it has ten times the keys
 	besideRedis bool   // its ratio is to Redis set up alike, not to the bare server
 }
@@ -30,6 +31,10 @@ var rows = []row{
 	{name: "tls", depth: 128, deployment: deployment{tls: true}},
 	{name: "all", depth: 16, target: 0.2, deployment: advised, besideRedis: true},
 
+	{name: "bare", depth: 128}, // for -baseline
+	{name: "mix", depth: 128, target: 1.2, form: "mix", ownBare: true, deployment: deployment{aof: everySecond, minTTL: shippedMinTTL}},
+	{name: "mix-0", depth: 128, form: "mix", ownBare: true, deployment: deployment{aof: everySecond}},
+	{name: "check", depth: 16, form: "check", ownBare: true, deployment: deployment{aof: everySecond, minTTL: shippedMinTTL, user: true, tls: true}},
 	{name: "aof-no", depth: 128, deployment: deployment{aof: whenever}},
 	{name: "aof-always", depth: 128, deployment: deployment{aof: always}},
 	{name: "cluster", depth: 16, target: 1.05, deployment: deployment{cluster: true}},
@@ -50,24 +55,29 @@ type deployedPlan struct {
 }
 
 func (p *deployedPlan) define(flags *flag.FlagSet) {
+	defineRows(flags, &p.rows, rows, "all", func(r row) string { return r.name })
+	flags.IntVar(&p.depth, "depth", 0, "pipeline depth of all rows (default: that of each row's target)")
+	flags.IntVar(&p.clients, "clients", 50, "connections")
+	flags.BoolVar(&p.redis, "redis", false, "also compare each row that Redis can do with Redis set up alike")
+}
+
+// defineRows defines the flag -rows, which chooses from all. The default is those up to the one named last.
+func defineRows[R any](flags *flag.FlagSet, chosen *[]R, all []R, last string, nameOf func(R) string) {
 	var names []string
-	for _, r := range rows {
-		names = append(names, r.name)
+	for _, r := range all {
+		names = append(names, nameOf(r))
 	}
-	p.rows = rows[:slices.Index(names, "all")+1]
-	flags.Func("rows", "any of "+strings.Join(names, ",")+" (default: those up to all)", func(list string) error {
-		p.rows = nil
+	*chosen = all[:slices.Index(names, last)+1]
+	flags.Func("rows", "any of "+strings.Join(names, ",")+" (default: those up to "+last+")", func(list string) error {
+		*chosen = nil
 		for name := range strings.SplitSeq(list, ",") {
 			if !slices.Contains(names, name) {
 				return fmt.Errorf("%q is none of %s", name, strings.Join(names, ", "))
 			}
-			p.rows = append(p.rows, rows[slices.Index(names, name)])
+			*chosen = append(*chosen, all[slices.Index(names, name)])
 		}
 		return nil
 	})
-	flags.IntVar(&p.depth, "depth", 0, "pipeline depth of all rows (default: that of each row's target)")
-	flags.IntVar(&p.clients, "clients", 50, "connections")
-	flags.BoolVar(&p.redis, "redis", false, "also compare each row that Redis can do with Redis set up alike")
 }
 
 // A comparison is a line of the report: the CPU time of a call on one server, to that on another.
@@ -83,6 +93,9 @@ type comparison struct {
 // comparisons returns the lines of the report, and the servers that they need.
 func (b bench) comparisons() (lines []comparison, needed []contender) {
 	add := func(c contender, r row) string {
+		if c.name == earlier {
+			r.minTTL = 0 // it may not know the directive
+		}
 		c = c.deployed(r.deployment)
 		c.name += " " + r.name
 		if r.form != "" {
@@ -110,9 +123,13 @@ func (b bench) comparisons() (lines []comparison, needed []contender) {
 			}
 			lines = append(lines, c)
 		}
+		bare := row{name: "bare"}
+		if r.ownBare {
+			bare = row{name: "bare " + r.form, form: r.form}
+		}
 		for _, build := range builds {
-			if !r.besideRedis || len(references) == 0 {
-				line(add(build, r), add(build, row{name: "bare"}), !r.besideRedis)
+			if (!r.besideRedis || len(references) == 0) && (r.name != bare.name || len(builds) == 1) {
+				line(add(build, r), add(build, bare), !r.besideRedis)
 			}
 			if r.besideRedis || b.deployed.redis && r.form == "" && !r.cluster {
 				for _, reference := range references {
@@ -155,9 +172,13 @@ func measureDeployed(ctx context.Context, b bench) (string, error) {
 
 func writeComparisons(text *strings.Builder, r results, lines []comparison) {
 	fmt.Fprintf(text, "\n## Median [range] of %d rounds; with an AOF, the verdict is on the ratio of the means\n\n", r.rounds)
-	text.WriteString("| depth | server | CPU µs | core busy | beside | CPU µs | ratio | of the means | target | verdict |\n")
-	text.WriteString("| ---: | --- | ---: | ---: | --- | ---: | ---: | ---: | ---: | --- |\n")
+	text.WriteString("| depth | server | CPU µs | core busy | rewrites | beside | CPU µs | ratio | of the means | target | verdict |\n")
+	text.WriteString("| ---: | --- | ---: | ---: | ---: | --- | ---: | ---: | ---: | ---: | --- |\n")
 	for _, c := range lines {
+		var rewrites int64
+		for _, s := range r.samples[c.load][c.server] {
+			rewrites += s.rewrites
+		}
 		sum := func(server string) (micros float64) {
 			for _, s := range r.samples[c.load][server] {
 				micros += s.cpuMicrosPerRequest
@@ -169,8 +190,8 @@ func writeComparisons(text *strings.Builder, r results, lines []comparison) {
 		if c.byMeans {
 			judged = ofMeans
 		}
-		fmt.Fprintf(text, "| %d | %s | %.3f | %.0f%% | %s | %.3f | %v | %s | %s |\n", c.load.depth,
-			c.server, r.median(c.load, c.server, cpuMicrosPerRequest), 100*r.median(c.load, c.server, coreBusy),
+		fmt.Fprintf(text, "| %d | %s | %.3f | %.0f%% | %d | %s | %.3f | %v | %s | %s |\n", c.load.depth,
+			c.server, r.median(c.load, c.server, cpuMicrosPerRequest), 100*r.median(c.load, c.server, coreBusy), rewrites,
 			c.reference, r.median(c.load, c.reference, cpuMicrosPerRequest), ratio, formatRatio(ofMeans), verdict(judged, c.target))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -23,15 +24,22 @@ import (
 // A deployment is how a server is set up. The zero value is a bare server.
 type deployment struct {
 	aof        string // its policy; empty: there is none
-	noRewrites bool
-	user       bool // calls come from appUser
-	tls        bool // for calls and for the replica
-	replica    bool
-	cluster    bool // it is a node that has all slots
+	minTTL     int    // aof-min-ttl, which only cellserver has
+	noRewrites bool   // none begins by itself
+	// rewritesEachRound has mode latency ask for a rewrite early in each round.
+	rewritesEachRound bool
+
+	user    bool // calls come from appUser
+	tls     bool // for calls and for the replica
+	replica bool
+	cluster bool // it is a node that has all slots
 }
 
 // advised is the deployment that the manual advises.
 var advised = deployment{aof: everySecond, user: true, tls: true, replica: true}
+
+// shippedMinTTL is the aof-min-ttl of the manual and of the shipped files.
+const shippedMinTTL = 5
 
 // String lists the parts, as a plot names them.
 func (d deployment) String() string {
@@ -63,7 +71,10 @@ func (c contender) deployed(d deployment) contender {
 	if d.aof != "" {
 		c = c.withAOF(d.aof)
 	}
-	if d.noRewrites {
+	if d.minTTL > 0 {
+		c.argv = slices.Concat(c.argv, []string{"--aof-min-ttl", strconv.Itoa(d.minTTL)})
+	}
+	if c.rewritesEachRound = d.rewritesEachRound; d.noRewrites || d.rewritesEachRound {
 		c.argv = slices.Concat(c.argv, []string{"--auto-aof-rewrite-percentage", "0"})
 	}
 	if d.cluster {
@@ -81,6 +92,9 @@ func (s *server) addUser(ctx context.Context) error {
 	rules := appRules
 	if s.script != "" {
 		rules = strings.Replace(rules, "+cl.throttle", scriptRules, 1)
+	}
+	if s.work.Form.Policy != "" {
+		rules += " +cl.check"
 	}
 	_, err := s.call(ctx, strings.Fields("ACL SETUSER "+appUser+" "+rules)...)
 	return err

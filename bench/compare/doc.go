@@ -12,7 +12,7 @@
 //	go run ./bench/compare library                             # package limiter beside redis_rate, about 4 minutes
 //	go run ./bench/compare cellgate                            # cellgate beside envoyproxy/ratelimit, about 5 minutes
 //	go run ./bench/compare algorithms                          # CPU and memory of each algorithm, about 7 minutes
-//	go run ./bench/compare policies                            # CL.CHECK beside CL.MTHROTTLE and a script, about 4 minutes
+//	go run ./bench/compare policies                            # CL.CHECK beside CL.MTHROTTLE and a script, and CL.SCAN, about 8 minutes
 //
 // Without REDIS_CELL_SO the reference is redis-lua. The command needs Linux, two cores, taskset and
 // redis-server, of which it takes the first in PATH. Each server has its own folder below a temporary
@@ -77,6 +77,10 @@
 //	tls          128              TLS, without client certificates
 //	all          16      0.2      user, aof, replica and tls, as a ratio to redis-cell set up alike.
 //	                              The replica's link has TLS too.
+//	bare         128              nothing; with -baseline, it compares the two bare servers
+//	mix          128     1.2      the AOF with aof-min-ttl 5, beside a bare server, both with the mix below
+//	mix-0        128              the same with aof-min-ttl 0
+//	check        16               user, tls and the AOF, beside a bare server, both with CL.CHECK as below
 //	aof-no       128              the AOF, with the other policies
 //	aof-always   128
 //	cluster      16      1.05     a node of a cluster that has all slots
@@ -86,29 +90,54 @@
 //
 // Only some rounds have a rewrite, so a row with an AOF is judged by the ratio of the means. -depth
 // gives all rows another depth, -redis adds their ratios to Redis set up alike, and -baseline adds the
-// same rows on an earlier binary.
+// same rows on an earlier binary, which is given no aof-min-ttl.
 //
 // For the row replica, the lag is measured as well. Under 100,000 changes a second, one change every
 // few milliseconds is looked for at the replica, from the moment of its reply until it is there.
 //
 // # Mode latency
 //
-// An open loop on long-lived keys, from -clients connections, in rounds of 8 seconds. A figure is the
+// An open loop from -clients connections, in rounds of 8 seconds. A figure is the
 // median over the rounds of each round's percentile. A deployed server is that of the row all above,
 // less what -without names. -part selects one of:
 //
-//	ladder   cellserver and the reference as deployed, and a bare cellserver, at each of -rates
-//	         until the median latency is above 20 ms. -points writes what bench/plot draws.
-//	steady   cellserver at -rate: without an AOF; with appendfsync no and no rewrites, which is the
-//	         floor; with everysec, without and with rewrites; and as deployed. The target: the p99 of
-//	         everysec with rewrites is at most 2 times the floor's in the same round.
+//	ladder   cellserver and the reference as deployed, and a bare cellserver, on long-lived keys at each
+//	         of -rates, until the median latency is above 20 ms or the replica falls behind. -points
+//	         writes what bench/plot draws.
+//	steady   cellserver at -rate. -rows selects from these, by default the first five:
+//
+//	row           calls        server                                         target
+//	bare          long-lived   bare
+//	floor         long-lived   appendfsync no, no rewrites
+//	everysec      long-lived   everysec, no rewrites
+//	rewrites      long-lived   everysec, default rewrites                     2 times the p99 of floor
+//	deployed      long-lived   deployed
+//	mix-bare      mix          bare
+//	mix           mix          AOF, user, TLS, aof-min-ttl 5, and a rewrite   2 times the p99 of mix-bare,
+//	                           in each round                                  a tenth of the bytes of mix-0
+//	mix-0         mix          as mix, with aof-min-ttl 0
+//	mix-between   mix          as mix, with no rewrite
+//	mix-replica   mix          as mix, with a replica
+//	written       long-lived   as mix
+//	check-bare    CL.CHECK     bare
+//	check         CL.CHECK     as mix
+//
+// In the mix, 95 % of calls are under 100/1m burst 20, so that their keys live for 0.6 s, and 5 % charge
+// monthly budgets, which exist for all of -keys identities. CL.CHECK has both limits in one policy. So
+// it changes a long-lived key in each call, and like the long-lived calls it is always written.
+//
+// The mix needs minutes to cause a rewrite. So the rows from mix on get BGREWRITEAOF after an eighth of
+// each round, and have no other rewrites. The run fails unless that rewrite succeeds.
+// Bytes to the disk are write_bytes in /proc/PID/io, which are 0 on tmpfs. Their target applies to those
+// appended: by default a rewrite is due after a base's worth of them, so rewrites add in proportion.
 //
 // Syncs and rewrites share the server's cores. After its turn, a server finishes its rewrite, its
 // replica catches up and its files are synced. Then it is stopped by SIGSTOP until its next turn.
 //
 // A replica runs on the clients' core in the scheduling class SCHED_IDLE. So that it gets any time,
-// the generator sleeps between calls to such a server, and waking up counts as latency. The report
-// says how far the replica was behind when a round ended.
+// the generator sleeps between calls to such a server, and waking up counts as latency. The replica's
+// lag is the part of a round's changes that it lacks at the end, as a time. If the median is above 100 ms,
+// the report says that the replica falls behind, and gives no latencies for that rate.
 //
 // # Mode load
 //
@@ -253,11 +282,16 @@
 //
 // The CPU time of CL.CHECK by a policy with a bucket and a calendar month, on -keys identities of which
 // a tenth have a plan, from 50 clients at depth 16. All calls are allowed, and the counters exist before
-// the first round. A round makes one call for each identity, in random order, on each of four servers:
-// the calls are spread over 10 policies, or over 1,000, or are the equal CL.MTHROTTLE, or run policy.lua
-// on Redis, which gets a tenth of the identities. The target: CL.CHECK takes at most 1.5 times
-// CL.MTHROTTLE's time. A fifth server only gets a plan for each identity, which may grow its resident
-// memory by 80 bytes each.
+// the first round. A round makes one call for each identity, in random order, on each of five servers:
+// the calls are spread over 10 policies, or over 1,000, or the plans have a billing day, or the calls are
+// the equal CL.MTHROTTLE, or run policy.lua on Redis, which gets a tenth of the identities. -baseline adds
+// an earlier binary with 10 policies. The target: CL.CHECK takes at most 1.5 times CL.MTHROTTLE's time.
+//
+// Other servers only get assignments for each identity. A plan may grow their resident memory by 80
+// bytes each, and a plan with a billing day by 90.
+//
+// Last, one client repeats CL.SCAN on the first server for -seconds, while 50 others make -rate calls of
+// CL.THROTTLE a second. The target for their p99 is 2 ms.
 //
 // # The bars
 //
@@ -275,7 +309,8 @@
 //	setting.go bars.go results.go                  what its report consists of
 //	closedloop.go openloop.go report.go            calls by package loadgen, and a report of them
 //	deployed.go lag.go                             mode deployed
-//	latency.go latency_report.go                   mode latency
+//	latency.go latency_rows.go                     mode latency, and the rows of its part steady
+//	latency_round.go latency_report.go             one of its rounds, and its report
 //	throughput.go keeping.go snapshot.go bystander.go scripts.go
 //	                                               the modes of one file; keeping.go is mode load
 //	library.go library_plan.go                     mode library, and its loads and flags
@@ -290,6 +325,6 @@
 //	algorithms.go algorithms_loads.go              mode algorithms, and its loads and flags
 //	algorithms_client.go algorithms_cost.go        its calls, and what they cost
 //	algorithms_report.go                           its report
-//	policies.go                                    mode policies
+//	policies.go policies_scan.go                   mode policies
 //	modes.go main.go                               choosing one
 package main

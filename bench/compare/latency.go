@@ -16,16 +16,11 @@ import (
 const (
 	// p99Goal is the latency that users plan by.
 	p99Goal = time.Millisecond
-	// floorTarget is the most that syncing and rewriting may multiply the p99 of the floor by.
-	floorTarget = 2.0
+	// keepUpLag is the longest lag at the end of a round with which a replica counts as keeping up. One
+	// that is a fiftieth too slow exceeds it in 8 seconds.
+	keepUpLag = 100 * time.Millisecond
 	// overloaded is a median latency that shows a growing queue. A server is not offered higher rates.
 	overloaded = 20 * time.Millisecond
-)
-
-// The servers at a steady rate that the target is about.
-const (
-	floor     = "appendfsync no, no rewrites"
-	rewritten = "everysec, default rewrites"
 )
 
 // latencyPlan holds the flags of mode latency.
@@ -33,6 +28,7 @@ type latencyPlan struct {
 	clients        int
 	ladder, steady bool // the parts
 	rates          []int
+	rows           []steadyRow
 	deployment     deployment
 	points         string // file
 }
@@ -42,6 +38,7 @@ func (p *latencyPlan) define(flags *flag.FlagSet) {
 	p.rates = []int{25_000, 50_000, 100_000, 200_000, 300_000, 400_000, 600_000}
 	flags.IntVar(&p.clients, "clients", 4, "connections, each of which batches as package limiter does")
 	flags.StringVar(&p.points, "points", "", "file for the ladder's points, from which bench/plot draws")
+	defineRows(flags, &p.rows, steadyRows, "deployed", func(r steadyRow) string { return r.name })
 	flags.Func("part", "ladder or steady (default: both)", func(part string) error {
 		if p.ladder, p.steady = part == "ladder", part == "steady"; p.ladder == p.steady {
 			return errors.New("neither ladder nor steady")
@@ -87,19 +84,27 @@ type curve struct {
 
 // A point is what the rounds at one rate have measured.
 type point struct {
-	rate        int
-	rounds      []latencies
-	rewrites    int64 // begun in all rounds
-	behindBytes int64 // the most that the replica lacked at the end of a round
+	rate   int
+	rounds []latencies
+	writes []writes // of the same rounds
 }
+
+// replicaLag returns the median lag at the end of a round, or 0 if there is no replica.
+func (p point) replicaLag() time.Duration {
+	return time.Duration(medianOf(p.writes, func(w writes) float64 { return float64(w.replicaLag) }))
+}
+
+// replicaKeepsUp reports whether the rate may be claimed for a server with a replica.
+func (p point) replicaKeepsUp() bool { return p.replicaLag() <= keepUpLag }
 
 // median returns that of one of latencyMetrics, in microseconds.
 func (p point) median(metric int) float64 { return medianOf(p.rounds, latencyMetrics[metric]) }
 
-// highestRate returns the highest rate up to which the median p99 is always under p99Goal, or 0.
+// highestRate returns the highest rate up to which the median p99 is always under p99Goal and the
+// replica keeps up, or 0.
 func (c curve) highestRate() (rate int) {
 	for _, p := range c.points {
-		if p.median(1) >= micros(p99Goal) {
+		if p.median(1) >= micros(p99Goal) || !p.replicaKeepsUp() {
 			break
 		}
 		rate = p.rate
@@ -135,24 +140,24 @@ func measureLatency(ctx context.Context, b bench) (string, error) {
 		}
 	}
 	if b.latency.steady {
-		curves, err := b.climb(ctx, []contender{
-			as(all[0], "AOF off", deployment{}),
-			as(all[0], floor, deployment{aof: whenever, noRewrites: true}),
-			as(all[0], "everysec, no rewrites", deployment{aof: everySecond, noRewrites: true}),
-			as(all[0], rewritten, deployment{aof: everySecond}),
-			as(all[0], "deployed", b.latency.deployment),
-		}, []int{b.rate})
+		var servers []contender
+		for _, r := range b.latency.rows {
+			c := as(all[0], r.name, r.deployment(b.latency.deployment))
+			c.work.Form, _ = loadgen.FormNamed(r.form)
+			servers = append(servers, c)
+		}
+		curves, err := b.climb(ctx, servers, []int{b.rate})
 		if err != nil {
 			return "", err
 		}
-		writeSteady(&text, curves, curves[1])
+		writeSteady(&text, b.latency.rows, curves)
 	}
 	return text.String(), nil
 }
 
 // climb measures all rounds of one rate after the other. A server's curve ends with the first rate
-// that overloads it. Servers are paused between their turns, since even an idle one looks for
-// expired keys for long enough to show in another's p99.
+// that overloads it or its replica. Servers are paused between their turns, since even an idle one looks
+// for expired keys for long enough to show in another's p99.
 func (b bench) climb(ctx context.Context, all []contender, rates []int) ([]curve, error) {
 	servers, err := b.startAll(ctx, all, b.folder, b.progress)
 	defer stopAll(servers)
@@ -180,37 +185,13 @@ func (b bench) climb(ctx context.Context, all []contender, rates []int) ([]curve
 		}
 		var still []int
 		for _, i := range keepingUp {
-			if curves[i].points = append(curves[i].points, points[i]); points[i].median(0) < micros(overloaded) {
+			if curves[i].points = append(curves[i].points, points[i]); points[i].median(0) < micros(overloaded) && points[i].replicaKeepsUp() {
 				still = append(still, i)
 			}
 		}
 		keepingUp = still
 	}
 	return curves, nil
-}
-
-// offer adds a round to the point, on a paused server, which it leaves at rest and paused again.
-func (b bench) offer(ctx context.Context, s *server, p *point) error {
-	s.setPaused(false)
-	defer s.setPaused(true)
-	if err := s.waitQuiet(ctx); err != nil {
-		return err
-	}
-	before, err := s.infoNumber(ctx, "persistence", "aof_rewrites")
-	if err != nil {
-		return err
-	}
-	s.calls.Sleeps = s.replica != nil
-	r, err := client{b.clientCores}.run(s, func() (loadgen.Result, error) {
-		return s.calls.Open(ctx, b.latency.clients, float64(p.rate), b.length())
-	})
-	if err != nil {
-		return err
-	}
-	behind, behindErr := s.replicaBehind(ctx)
-	after, err := s.infoNumber(ctx, "persistence", "aof_rewrites")
-	p.rounds, p.rewrites, p.behindBytes = append(p.rounds, latenciesOf(r)), p.rewrites+after-before, max(p.behindBytes, behind)
-	return errors.Join(err, behindErr, s.settle(ctx))
 }
 
 // setPaused stops or continues the server and its replica.

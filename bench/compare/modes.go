@@ -23,7 +23,7 @@ func modes() []mode {
 		{name: "library", rounds: 5, seconds: 1, keys: 1_000_000, rate: 10_000, measure: measureLibrary},
 		{name: "cellgate", rounds: 7, seconds: 2.5, keys: 10_000, rate: 5000, measure: measureGate},
 		{name: "algorithms", rounds: 5, keys: 64_000, measure: measureAlgorithms},
-		{name: "policies", rounds: 7, keys: 2_000_000, measure: measurePolicies},
+		{name: "policies", rounds: 7, seconds: 3, keys: 2_000_000, rate: 20_000, measure: measurePolicies},
 	}
 }
 
@@ -63,7 +63,7 @@ func parsePlan(args []string, cellModule string) (plan, error) {
 	case "latency":
 		p.latency.define(flags)
 	}
-	if p.name == "throughput" || p.name == "deployed" {
+	if p.name == "throughput" || p.name == "deployed" || p.name == "policies" {
 		flags.StringVar(&p.baseline, "baseline", "", "an earlier cellserver binary, to compare with as well")
 	}
 	attackNames := ""

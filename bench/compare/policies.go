@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,14 +26,18 @@ const (
 	allowedReply  = "*4\r\n:0\r\n"
 )
 
-var assignPlan = step{[]string{"CL.ASSIGN", anyKey, "PLAN", "pro"}, "+OK\r\n"}
+func assigning(words ...string) step {
+	return step{append([]string{"CL.ASSIGN", anyKey}, words...), "+OK\r\n"}
+}
+
+var assignPlan, assignCycle = assigning("PLAN", "pro"), assigning("CYCLE", "15")
 
 // A policyRow is a way to decide by two limits, with a server of its own.
 type policyRow struct {
 	name     string
-	policies int32 // in its file; 0: it has none
-	onRedis  bool
-	assign   step // no words: the caller knows the limits
+	policies int32  // in its file; 0: it has none
+	on       string // the contender; "": cellserver
+	assigns  []step // none: the caller knows the limits
 	call     []string
 
 	trial   trial
@@ -39,37 +45,42 @@ type policyRow struct {
 	costs   []cost
 }
 
-func policyRows() []*policyRow {
+func policyRows(hasBaseline bool) []*policyRow {
 	check, key := []string{"CL.CHECK", anyKey, anyPolicy, "1"}, "cl:{"+anyKey+"}"
 	month := gcra.Calendar{Period: gcra.Month}
 	monthEnd := strconv.FormatInt(month.End(time.Now().UnixNano())/int64(time.Millisecond), 10)
-	bucket, window := key+":api:hour:1/1h", key+":api:month:w/month"
-	return []*policyRow{
-		{name: "CL.CHECK, 10 policies", policies: 10, assign: assignPlan, call: check},
-		{name: "CL.CHECK, 1,000 policies", policies: 1000, assign: assignPlan, call: check},
+	bucket, window := key+":onepolicy0:hour:1/1h", key+":onepolicy0:month:w/month" // as long as CL.CHECK's
+	rows := []*policyRow{
+		{name: "CL.CHECK, 10 policies", policies: 10, assigns: []step{assignPlan}, call: check},
+		{name: "CL.CHECK, 1,000 policies", policies: 1000, assigns: []step{assignPlan}, call: check},
+		{name: "CL.CHECK, 10 policies, plans with a billing day", policies: 10, assigns: []step{assignPlan, assignCycle}, call: check},
 		{name: "CL.MTHROTTLE", call: strings.Fields("CL.MTHROTTLE " + bucket + " 999 1 3600 1 " + window + " WINDOW 10000 MONTH 1")},
-		{name: "a script on Redis", onRedis: true, assign: step{[]string{"SET", key, "pro"}, "+OK\r\n"},
+		{name: "a script on Redis", on: redisLua, assigns: []step{{[]string{"SET", key, "pro"}, "+OK\r\n"}},
 			call: []string{"3", key, bucket, window, "1", monthEnd}},
 	}
+	if hasBaseline {
+		rows = append(rows, &policyRow{name: "CL.CHECK, 10 policies, baseline", on: earlier, policies: 10, assigns: []step{assignPlan}, call: check})
+	}
+	return rows
 }
 
-// measurePolicies measures the CPU time of CL.CHECK, and the memory of assignments.
+// measurePolicies measures the CPU time of CL.CHECK, the memory of assignments, and latency beside CL.SCAN.
 func measurePolicies(ctx context.Context, b bench) (string, error) {
 	if err := pinProcess(b.clientCores); err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	bytesEach, err := b.measurePlans(ctx)
+	memory, err := b.measurePlans(ctx)
 	if err != nil {
 		return "", err
 	}
-	rows := policyRows()
+	rows := policyRows(b.baseline != "")
 	for _, row := range rows {
-		if row.trial.server, err = b.startWithPolicies(ctx, row.policies, row.onRedis); err != nil {
+		if row.trial.server, err = b.startWithPolicies(ctx, row.policies, row.on); err != nil {
 			return "", err
 		}
-		defer row.trial.server.stop()
+		defer row.trial.server.kill()
 		if err := row.fill(ctx, b.keys); err != nil {
 			return "", fmt.Errorf("%s: %w", row.name, err)
 		}
@@ -85,15 +96,17 @@ func measurePolicies(ctx context.Context, b bench) (string, error) {
 			row.costs = append(row.costs, c)
 		}
 	}
-	return formatPolicies(b, rows, bytesEach), nil
+	for _, row := range rows[1:] { // idle servers sweep their keys on the same core
+		row.trial.server.kill()
+	}
+	scans, err := b.measureScans(ctx, rows[0].trial.server)
+	return formatPolicies(b, rows) + memory + scans, err
 }
 
-func (b bench) startWithPolicies(ctx context.Context, policies int32, onRedis bool) (*server, error) {
+func (b bench) startWithPolicies(ctx context.Context, policies int32, on string) (*server, error) {
 	all := contenders(b.plan, b.binary, "")
-	c := all[0]
-	if onRedis {
-		c = all[1]
-	} else if policies > 0 {
+	c := all[slices.IndexFunc(all, func(c contender) bool { return c.name == cmp.Or(on, cellserver) })]
+	if policies > 0 {
 		var lines []byte
 		for i := range policies {
 			lines = fmt.Appendf(lines, "policy%04[1]d hour 1/1h burst 1000\npolicy%04[1]d month 10000/month\n"+
@@ -103,7 +116,7 @@ func (b bench) startWithPolicies(ctx context.Context, policies int32, onRedis bo
 		if err := os.WriteFile(path, lines, 0o644); err != nil {
 			return nil, err
 		}
-		c.argv = append(c.argv, "--policy-file", path)
+		c.argv = append(c.argv, "--policy-file", path, "--loglevel", "warning") // or else each assignment is logged
 	}
 	return startServer(ctx, c, b.serverCores, b.folder)
 }
@@ -111,7 +124,7 @@ func (b bench) startWithPolicies(ctx context.Context, policies int32, onRedis bo
 // fill assigns the plans and creates the counters.
 func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 	s := r.trial.server
-	if r.onRedis {
+	if r.on == redisLua {
 		sha, err := s.call(ctx, "SCRIPT", "LOAD", policyScript)
 		if err != nil {
 			return err
@@ -121,7 +134,7 @@ func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 	if r.stepper, err = newStepper(ctx, s, keys); err != nil {
 		return err
 	}
-	if r.assign.words != nil {
+	if r.assigns != nil {
 		some := *r.stepper
 		some.keys = nil
 		// Runs of a thousand identities give every policy its share of plans.
@@ -130,7 +143,7 @@ func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 				some.keys = append(some.keys, key)
 			}
 		}
-		if err := some.run(r.assign); err != nil {
+		if err := some.run(r.assigns...); err != nil {
 			return err
 		}
 	}
@@ -139,19 +152,32 @@ func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 	return err
 }
 
-// measurePlans returns by how many bytes a server's resident memory grows for each identity with a plan.
-func (b bench) measurePlans(ctx context.Context) (bytesEach float64, err error) {
-	s, err := b.startWithPolicies(ctx, 1, false)
-	if err != nil {
-		return 0, err
+// measurePlans reports by how many bytes a server's resident memory grows for each identity with a plan.
+func (b bench) measurePlans(ctx context.Context) (string, error) {
+	text := fmt.Sprintf("\n## Memory of an identity of %d bytes\n\n| assignments | bytes | target |\n| --- | ---: | ---: |\n", len(anyKey))
+	for _, row := range []struct {
+		name, target string
+		steps        []step
+	}{
+		{"a plan", "80", []step{assignPlan}},
+		{"a plan and a billing day", "90", []step{assignPlan, assignCycle}},
+		{"a plan and a billing day in Europe/Berlin", "", []step{assignPlan, assigning("CYCLE", "15@Europe/Berlin")}},
+	} {
+		s, err := b.startWithPolicies(ctx, 1, "")
+		if err != nil {
+			return "", err
+		}
+		b.algorithms.memoryCalls = b.keys * len(row.steps)
+		sample, err := trial{algorithm: algorithm{creates: row.steps}, server: s}.measureMemory(ctx, b)
+		if s.kill(); err != nil {
+			return "", err
+		}
+		text += fmt.Sprintf("| %s | %.1f | %s |\n", row.name, sample.bytesPerKey, row.target)
 	}
-	defer s.stop()
-	b.algorithms.memoryCalls = b.keys
-	sample, err := trial{algorithm: algorithm{creates: []step{assignPlan}}, server: s}.measureMemory(ctx, b)
-	return sample.bytesPerKey, err
+	return text, nil
 }
 
-func formatPolicies(b bench, rows []*policyRow, bytesEach float64) string {
+func formatPolicies(b bench, rows []*policyRow) string {
 	var text strings.Builder
 	writeHead(&text, b.setting, "Policies")
 	fmt.Fprintf(&text, "\n## CPU per call with two limits, %d clients at depth %d; median [range] of %d rounds\n\n",
@@ -162,7 +188,6 @@ func formatPolicies(b bench, rows []*policyRow, bytesEach float64) string {
 		fmt.Fprintf(&text, "| %s | %d | %v | %v |\n",
 			row.name, len(row.stepper.keys), spreadOver(row.costs, micros), ratioOf(rows[0].costs, row.costs, micros))
 	}
-	fmt.Fprintf(&text, "\nThe target for the ratio to CL.MTHROTTLE is 1.5. An identity of %d bytes with a plan takes %.1f bytes; the target is 80.\n",
-		len(anyKey), bytesEach)
+	text.WriteString("\nThe target for the ratio to CL.MTHROTTLE is 1.35. With 1,000 policies a call may take 1.15 times as long, which is 0.87 here.\n")
 	return text.String()
 }

@@ -11,12 +11,12 @@ import (
 func fixedResults() results {
 	l := load{depth: 16, clients: 50}
 	r := newResults([]load{l}, []string{cellserver, redisLua, null}, 2)
-	r.add(l, cellserver, sample{400_000, 100, 200, 1.0, 0.40})
-	r.add(l, redisLua, sample{100_000, 400, 1000, 10.0, 1.00})
-	r.add(l, null, sample{500_000, 50, 100, 0.8, 0.40})
-	r.add(l, cellserver, sample{420_000, 110, 300, 1.2, 0.50})
-	r.add(l, redisLua, sample{100_000, 440, 1000, 8.0, 0.80})
-	r.add(l, null, sample{500_000, 55, 100, 0.6, 0.30})
+	r.add(l, cellserver, sample{400_000, 100, 200, 1.0, 0.40, 0})
+	r.add(l, redisLua, sample{100_000, 400, 1000, 10.0, 1.00, 0})
+	r.add(l, null, sample{500_000, 50, 100, 0.8, 0.40, 0})
+	r.add(l, cellserver, sample{420_000, 110, 300, 1.2, 0.50, 0})
+	r.add(l, redisLua, sample{100_000, 440, 1000, 8.0, 0.80, 0})
+	r.add(l, null, sample{500_000, 55, 100, 0.6, 0.30, 0})
 	return r
 }
 

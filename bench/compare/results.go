@@ -13,6 +13,7 @@ type sample struct {
 	p99Micros           float64
 	cpuMicrosPerRequest float64
 	coreBusy            float64 // cores the server kept busy while the load ran
+	rewrites            int64   // of its AOF
 }
 
 // results holds a sample per load, server and round.

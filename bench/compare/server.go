@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -54,6 +55,13 @@ func newServer(c contender, cores, parent string) (*server, error) {
 	folder, err := os.MkdirTemp(parent, "server-")
 	if err != nil {
 		return nil, err
+	}
+	if policy := c.work.Form.Policy; policy != "" {
+		const name = "policies.conf" // the server runs in its folder
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(policy), 0o644); err != nil {
+			return nil, err
+		}
+		c.argv = slices.Concat(c.argv, []string{"--policy-file", name})
 	}
 	s := &server{contender: c, cores: cores, folder: folder}
 	if err := s.launch(); err != nil {

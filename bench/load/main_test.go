@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -57,6 +59,11 @@ func TestBadFlags(t *testing.T) {
 func startServer(t *testing.T) string {
 	config := server.DefaultConfig()
 	config.Bind, config.Port, config.Dir, config.Save = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir(), nil
+	check, _ := loadgen.FormNamed("check")
+	config.PolicyFile = filepath.Join(config.Dir, "policies.conf")
+	if err := os.WriteFile(config.PolicyFile, []byte(check.Policy), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	s, err := server.New(config)
 	if err != nil {
 		t.Fatal(err)

@@ -9,24 +9,22 @@ domain: api
 
 # The limits. Each value of a key is counted on its own.
 descriptors:
-  # Three requests at once, then one every 20 seconds. A burst selects GCRA.
+  # Three requests at once, then one every 20 seconds.
   - key: remote_address
-    rate_limit: {name: per-client, unit: minute, requests_per_unit: 3}
-    metadata:
-      cellserver: {burst: 3}
+    rate_limit: {name: per-client, rule: 3/1m}
 
-  # A fixed window, as in envoyproxy/ratelimit:
+  # A fixed window. envoyproxy/ratelimit's "unit: hour, requests_per_unit: 2" works too.
   #
   #     curl localhost:8080/json -d '{"domain": "api",
   #       "descriptors": [{"entries": [{"key": "user", "value": "bob"}]}]}'
   - key: user
-    rate_limit: {name: per-user, unit: hour, requests_per_unit: 2}
+    rate_limit: {name: per-user, rule: 2/1h window}
 
   # One export an hour for each API key, and none while the store is down.
   - key: export_key
-    rate_limit: {name: exports, unit: hour, requests_per_unit: 1}
+    rate_limit: {name: exports, rule: 1/1h}
     metadata:
-      cellserver: {burst: 1, on_failure: closed}
+      cellserver: {on_failure: closed}
 
 # How /check turns a request into descriptors. Envoy makes its own: see envoy.yaml.
 check:

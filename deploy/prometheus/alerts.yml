@@ -46,7 +46,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't write its log of changes"
-          why: What happens now is forgotten in a crash.
+          why: What happens now is forgotten in a crash, and changes to customers are refused.
           todo: The log says why. The server keeps trying, so it is enough to remove the cause.
 
       - alert: CellserverEvictsKeys
@@ -169,6 +169,15 @@ groups:
           summary: "{{ $labels.instance }} can't load its policy file"
           why: The server goes on with the policies that it had before, and would not start again with this file.
           todo: The log names the line and the cause, and so does cellserver check FILE.
+
+      - alert: CellserverPoliciesDiffer
+        expr: cellserver_policy_differing_nodes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses other policies than its master, a replica or a node of its cluster"
+          why: A customer's limits depend on which server answers, and change with a failover.
+          todo: Give all servers the same policy file. The log and CL.POLICY LIST name those that differ.
 
       - alert: CellserverUnknownPlans
         expr: rate(cellserver_policy_unknown_plans_total[5m]) > 0

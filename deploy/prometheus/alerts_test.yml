@@ -29,6 +29,7 @@ tests:
       - {series: 'cellserver_cluster_leader_known{instance="bad"}', values: '0x60'}
       - {series: 'cellserver_cluster_moving_slots{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_policy_last_load_ok{instance="bad"}', values: '0x60'}
+      - {series: 'cellserver_policy_differing_nodes{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_policy_unknown_plans_total{instance="bad"}', values: '0+60x60'}
       - {series: 'up{instance="good",job="cellserver"}', values: '1x60'}
       - {series: 'cellserver_ready{instance="good"}', values: '1x60'}
@@ -53,6 +54,7 @@ tests:
       - {series: 'cellserver_cluster_leader_known{instance="good"}', values: '1x60'}
       - {series: 'cellserver_cluster_moving_slots{instance="good"}', values: '0x60'}
       - {series: 'cellserver_policy_last_load_ok{instance="good"}', values: '1x60'}
+      - {series: 'cellserver_policy_differing_nodes{instance="good"}', values: '0x60'}
       - {series: 'cellserver_policy_unknown_plans_total{instance="good"}', values: '3x60'}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
@@ -76,4 +78,5 @@ tests:
           - {labels: '{alertname="CellserverClusterWithoutLeader", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSlotsStuck", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverPolicyFileFaulty", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverPoliciesDiffer", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverUnknownPlans", instance="bad"}', value: 1}

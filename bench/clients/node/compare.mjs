@@ -99,7 +99,7 @@ async function compare(cellserver, redis, folder, seconds = 1.5) {
     }
   }
   const sorted = values => values.toSorted((a, b) => a - b), median = values => sorted(values)[ROUNDS >> 1]
-  console.log(`CPU microseconds a decision at ${CONCURRENCY} concurrent calls, medians of ${ROUNDS} rounds. The target is a ratio of at most 1.`)
+  console.log(`CPU microseconds a decision at ${CONCURRENCY} concurrent calls, medians of ${ROUNDS} rounds. The target is a ratio of at most 0.45 for a rule.`)
   console.table(Object.fromEntries(contenders.map(({ name, rounds }) => {
     const ratios = sorted(rounds.map((round, i) => round.total / contenders[0].rounds[i].total)).map(ratio => ratio.toFixed(2))
     const times = ['client', 'store', 'total'].map(part => [part, Number(median(rounds.map(round => round[part])).toFixed(1))])

@@ -1,5 +1,6 @@
 """One FastAPI route: without a limit, and with each limiter. No request reaches its limit."""
 
+import gc
 import os
 
 import slowapi
@@ -14,6 +15,8 @@ async def route(request: Request, response: Response):
 
 
 def application():
+    # A full collection of the imported modules would cost one turn as much as all its requests.
+    gc.freeze()
     app, contender, store = FastAPI(), os.environ["CONTENDER"], os.environ["STORE"]
     if contender.startswith("slowapi"):
         app.state.limiter = slowapi.Limiter(

@@ -56,6 +56,7 @@ type totals struct {
 // A source makes the calls of a workload, and works out their totals.
 type source struct {
 	usual, excessive template
+	brief            *template // nil: the form has none
 	distribution     Distribution
 	keys             uint32 // key numbers
 	refused          float64
@@ -75,6 +76,9 @@ func newSource(w Workload) *source {
 		distribution: w.Distribution, keys: uint32(w.Keys / max(1, w.Form.Limits)), refused: w.Refused,
 		random: rand.New(rand.NewPCG(1, 2)),
 	}
+	if w.Form.Brief != nil {
+		s.brief = new(newTemplate(w.Form.Brief.Words, w.Namespace))
+	}
 	if w.Form.LongLived {
 		s.left = slices.Repeat([]int32{int32(w.Form.Limit / w.Form.Quantity)}, int(s.keys))
 	}
@@ -87,6 +91,10 @@ func (s *source) append(dst []byte, n int) []byte {
 	for range n {
 		if s.unfilled == 0 && s.refused > 0 && s.random.Float64() < s.refused {
 			dst = s.excessive.append(dst, s.choose())
+			continue
+		}
+		if s.unfilled == 0 && s.brief != nil && s.random.Float64() < BriefShare {
+			dst = s.brief.append(dst, s.choose())
 			continue
 		}
 		key := s.choose()

@@ -1,8 +1,10 @@
 package loadgen
 
 import (
+	"bytes"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/resp"
@@ -28,23 +30,46 @@ func TestZipf(t *testing.T) {
 	}
 }
 
-// A reply is taken only when it is complete, wherever it is cut.
-func TestRepliesInParts(t *testing.T) {
-	three, err := FormNamed("three")
+func TestMixHasFewBudgets(t *testing.T) {
+	mix, err := FormNamed("mix")
 	if err != nil {
 		t.Fatal(err)
 	}
-	reply := resp.AppendThrottleAll(nil, false, 0, -1, 3)
+	s := newSource(Workload{Form: mix, Keys: 1000, Distribution: Uniform})
+	budgets := int64(bytes.Count(s.append(nil, 100_000), []byte("MONTH")))
+	if budgets < 4700 || budgets > 5300 || s.expected.allowed != budgets {
+		t.Errorf("%d of 100,000 calls are on budgets, and %d are expected", budgets, s.expected.allowed)
+	}
+}
+
+// A reply is taken only when it is complete, wherever it is cut.
+func TestRepliesInParts(t *testing.T) {
+	three := resp.AppendThrottleAll(nil, false, 0, -1, 3)
 	for range 3 {
-		reply = resp.AppendThrottle(reply, false, 10_000, 9998, -1, 7200)
+		three = resp.AppendThrottle(three, false, 10_000, 9998, -1, 7200)
 	}
-	c := checker{form: three}
-	for cut := range reply {
-		if n, err := c.next(reply[:cut]); n != 0 || err != nil {
-			t.Fatalf("%q: %d bytes taken, %v", reply[:cut], n, err)
+	check := "*4 :0 :0 :-1 *2 *12 $4 load $6 minute $4 rule $5 local :0 :0 :20 :19 :-1 :600 :0 :0 " +
+		"*12 $4 load $5 month $4 rule $5 local :0 :0 :10000 :9999 :-1 :86400 :0 :0 "
+	for name, test := range map[string]struct {
+		reply []byte
+		want  totals
+	}{
+		"three": {three, totals{1, 9998}},
+		"check": {[]byte(strings.ReplaceAll(check, " ", "\r\n")), totals{1, 0}},
+		"mix":   {resp.AppendThrottle(nil, false, 20, 19, -1, 1), totals{}},
+	} {
+		form, err := FormNamed(name)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if n, err := c.next(reply); n != len(reply) || err != nil || c.seen != (totals{1, 9998}) {
-		t.Errorf("%d of %d bytes taken, %v, totals %+v", n, len(reply), err, c.seen)
+		c, reply := checker{form: form}, test.reply
+		for cut := range reply {
+			if n, err := c.next(reply[:cut]); n != 0 || err != nil {
+				t.Fatalf("%q: %d bytes taken, %v", reply[:cut], n, err)
+			}
+		}
+		if n, err := c.next(reply); n != len(reply) || err != nil || c.seen != test.want {
+			t.Errorf("%s: %d of %d bytes taken, %v, totals %+v", name, n, len(reply), err, c.seen)
+		}
 	}
 }

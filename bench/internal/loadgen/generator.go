@@ -157,7 +157,7 @@ func (g *Generator) run(ctx context.Context, connections int, sleeps bool, next 
 	}
 	r := run{Generator: g, buffers: new(buffers)}
 	r.latencies = hdrhistogram.New(1, int64(time.Hour), 3)
-	allowed := g.replies.seen.allowed
+	refused := g.replies.refused
 	r.began = g.clock()
 	for active := true; active; {
 		if err := errors.Join(ctx.Err(), sockets.poll()); err != nil {
@@ -177,7 +177,7 @@ func (g *Generator) run(ctx context.Context, connections int, sleeps bool, next 
 			}
 		}
 	}
-	r.Refused = r.Calls - (g.replies.seen.allowed - allowed)
+	r.Refused = g.replies.refused - refused
 	return r.Result, g.checkTotals()
 }
 

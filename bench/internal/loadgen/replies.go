@@ -12,18 +12,27 @@ var (
 
 // A checker reads the replies to calls of one form, and adds them up.
 type checker struct {
-	form Form
-	seen totals
+	form    Form
+	seen    totals // without the calls of the form's Brief
+	refused int64
 }
 
 // next checks the reply that in begins with and returns its length, or 0 if it is not complete.
 func (c *checker) next(in []byte) (int, error) {
 	r := reader{in: in}
 	var limited, remaining int64
-	if c.form.Limits == 0 {
-		limited, remaining = c.decision(&r)
-	} else {
+	isBrief := false
+	switch {
+	case c.form.Policy != "":
+		limited = c.verdict(&r)
+	case c.form.Limits > 0:
 		limited, remaining = c.decisions(&r)
+	default:
+		var limit int64
+		r.require(r.integer('*') == 5)
+		limited, limit, remaining = r.decision()
+		isBrief = c.form.Brief != nil && limit == c.form.Brief.Limit
+		r.require(isBrief || limit == c.form.Limit)
 	}
 	switch r.err {
 	case errIncomplete:
@@ -31,7 +40,8 @@ func (c *checker) next(in []byte) (int, error) {
 	case errWrong:
 		return 0, fmt.Errorf("wrong reply to %s: %.200q", c.form.Words[0], in)
 	}
-	if limited == 0 {
+	c.refused += limited
+	if limited == 0 && !isBrief {
 		c.seen.allowed++
 		if c.form.Quantity > 1 {
 			remaining /= c.form.Quantity
@@ -41,14 +51,38 @@ func (c *checker) next(in []byte) (int, error) {
 	return r.at, nil
 }
 
-// decision reads a reply to CL.THROTTLE.
-func (c *checker) decision(r *reader) (limited, remaining int64) {
-	r.require(r.integer('*') == 5)
-	limited, limit, remaining := r.integer(':'), r.integer(':'), r.integer(':')
+// decision reads the five integers of a reply to CL.THROTTLE.
+func (r *reader) decision() (limited, limit, remaining int64) {
+	limited, limit, remaining = r.integer(':'), r.integer(':'), r.integer(':')
 	retryAfter, resetAfter := r.integer(':'), r.integer(':')
-	r.require(limit == c.form.Limit && remaining >= 0 && remaining <= limit && resetAfter >= 0)
+	r.require(remaining >= 0 && remaining <= limit && resetAfter >= 0)
 	r.require(limited == 0 && retryAfter == -1 || limited == 1 && retryAfter >= -1)
-	return limited, remaining
+	return limited, limit, remaining
+}
+
+// verdict reads a reply to CL.CHECK.
+func (c *checker) verdict(r *reader) (limited int64) {
+	r.require(r.integer('*') == 4)
+	limited = r.integer(':')
+	r.integer(':') // the limit to report
+	retryAfter := r.integer(':')
+	r.require(limited == 1 || retryAfter == -1)
+	r.require(r.integer('*') == 2)
+	var anyLimited int64
+	for _, want := range [...]int64{c.form.Limit, MonthLimit} {
+		r.require(r.integer('*') == 12)
+		for range 4 { // policy, name, rule and failure mode
+			r.skipText()
+		}
+		r.require(r.integer(':') == 0) // no shadow limit
+		one, limit, _ := r.decision()
+		r.require(limit == want)
+		r.require(r.integer(':') == 0) // no assignment
+		r.require(r.integer(':') == 0) // no ban
+		anyLimited |= one
+	}
+	r.require(limited == anyLimited)
+	return limited
 }
 
 // decisions reads a reply to CL.MTHROTTLE. The keys of a call are always used together, so they
@@ -60,8 +94,9 @@ func (c *checker) decisions(r *reader) (limited, remaining int64) {
 	r.require(r.integer('*') == int64(c.form.Limits))
 	var anyLimited int64
 	for i := range c.form.Limits {
-		one, left := c.decision(r)
-		r.require(i == 0 || left == remaining)
+		r.require(r.integer('*') == 5)
+		one, limit, left := r.decision()
+		r.require(limit == c.form.Limit && (i == 0 || left == remaining))
 		anyLimited, remaining = anyLimited|one, left
 	}
 	r.require(limited == anyLimited)
@@ -84,6 +119,19 @@ func (r *reader) fail(err error) {
 func (r *reader) require(ok bool) {
 	if !ok {
 		r.fail(errWrong)
+	}
+}
+
+// skipText reads a bulk string.
+func (r *reader) skipText() {
+	length := r.integer('$')
+	switch {
+	case length < 0:
+		r.fail(errWrong)
+	case length+2 > int64(len(r.in)-r.at):
+		r.fail(errIncomplete)
+	default:
+		r.at += int(length) + 2
 	}
 }
 

@@ -1,0 +1,123 @@
+package compat_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// numbersIn returns the numbers that the groups of a pattern match in a text.
+func numbersIn(t *testing.T, text, pattern string) (numbers []int) {
+	t.Helper()
+	match := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if match == nil {
+		t.Fatalf("nothing matches %s", pattern)
+	}
+	for _, digits := range match[1:] {
+		n, _ := strconv.Atoi(digits) // the groups match only digits
+		numbers = append(numbers, n)
+	}
+	return numbers
+}
+
+// diskMiB returns the size of the disk that the manual gives a server with the AOF.
+func diskMiB(t *testing.T, maxMemoryMiB, rewriteMinMiB int) int {
+	t.Helper()
+	page, err := os.ReadFile("../docs/operate/persistence.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	factors := numbersIn(t, string(page), "(\\d+) × `maxmemory` \\+ (\\d+) × `auto-aof-rewrite-min-size`")
+	return factors[0]*maxMemoryMiB + factors[1]*rewriteMinMiB
+}
+
+// TestVolumesFollowTheManual: each shipped volume holds what its pod can write.
+func TestVolumesFollowTheManual(t *testing.T) {
+	const defaultRewriteMinMiB = 64
+	paths, _ := filepath.Glob("../deploy/*.yaml")
+	volumes := 0
+	for _, path := range paths {
+		text := deployed(t, filepath.Base(path))
+		if strings.Contains(text, "appendonly") && !strings.Contains(text, "aof-min-ttl 5\n") {
+			t.Errorf("%s has the AOF without aof-min-ttl 5", path)
+		}
+		if !strings.Contains(text, "storage:") {
+			continue
+		}
+		volumes++
+		podMiB := numbersIn(t, text, `limits:\n +memory: (\d+)Mi # maxmemory is 75%`)[0]
+		got, want := 1024*numbersIn(t, text, `storage: (\d+)Gi`)[0], diskMiB(t, podMiB*3/4, defaultRewriteMinMiB)
+		if got < want {
+			t.Errorf("%s: the volume has %d MiB, and needs %d", path, got, want)
+		}
+	}
+	if volumes == 0 {
+		t.Error("no manifest has a volume")
+	}
+}
+
+// folderMiB adds up the files below a folder, except those that vanish meanwhile.
+func folderMiB(dir string) int {
+	var bytes int64
+	_ = filepath.Walk(dir, func(_ string, file os.FileInfo, err error) error {
+		if err == nil {
+			bytes += file.Size()
+		}
+		return nil
+	})
+	return int(bytes >> 20)
+}
+
+// TestFullServerFitsItsDisk floods a server with new keys, on a file system of the size that the manual
+// gives, while rewrites and snapshots follow one another.
+func TestFullServerFitsItsDisk(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	benchmark := realredis.Tool(t, "redis-benchmark")
+	maxMemoryMiB, rewriteMinMiB := testenv.Size(8, 176), testenv.Size(4, 64)
+	dir, capMiB := t.TempDir(), diskMiB(t, maxMemoryMiB, rewriteMinMiB)
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", capMiB)); err != nil {
+		t.Log("only the sizes of the files are checked, since no tmpfs can be mounted:", err)
+	} else {
+		t.Cleanup(func() {
+			if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	p := start(t, "--dir", dir, "--appendonly", "yes", "--shards", "1", "--save", "1 1", "--maxmemory-policy", "volatile-ttl",
+		"--maxmemory", fmt.Sprint(maxMemoryMiB, "mb"), "--auto-aof-rewrite-min-size", fmt.Sprint(rewriteMinMiB, "mb"))
+	const recordBytes = 90 // at least, so the calls append more than the disk holds
+	flood := testenv.Command(benchmark, "-p", p.address[len("127.0.0.1:"):], "-q", "-c", "20", "-P", "200", "-r", "1000000000",
+		"-n", fmt.Sprint(capMiB<<20/recordBytes), "CL.THROTTLE", "usr:__rand_int__", "15", "1", "3600")
+	flooded := make(chan error, 1)
+	go func() { flooded <- flood.Run() }()
+	peakMiB := 0
+	for len(flooded) == 0 {
+		peakMiB = max(peakMiB, folderMiB(dir))
+		time.Sleep(10 * time.Millisecond)
+	}
+	if err := <-flooded; err != nil {
+		t.Error("redis-benchmark:", err)
+	}
+	client := goRedis(t, p, nil)
+	rewrites, baseMiB := infoNumber(t, client, "aof_rewrites"), infoNumber(t, client, "aof_base_size")>>20
+	t.Logf("%d of %d MiB were used, with %d rewrites and a base of %d MiB", peakMiB, capMiB, rewrites, baseMiB)
+	if infoNumber(t, client, "evicted_keys") == 0 {
+		t.Error("the server was never full")
+	}
+	p.stop(unix.SIGTERM)
+	if peakMiB > capMiB || strings.Contains(p.stdout, unix.ENOSPC.Error()) {
+		t.Errorf("the disk was full:\n%s", p.stdout)
+	}
+}
