@@ -32,6 +32,18 @@ func (e *DamageError) place() string {
 
 func (e *DamageError) Unwrap() error { return ErrDamage }
 
+// An offsetError is damage in a stream, whose reader does not know the name of the file.
+type offsetError struct {
+	offset int64
+	reason error
+}
+
+func (e *offsetError) Error() string {
+	return fmt.Sprintf("%v at offset %d: %v", ErrDamage, e.offset, e.reason)
+}
+
+func (e *offsetError) Unwrap() []error { return []error{ErrDamage, e.reason} }
+
 const (
 	adviceDamage = "Restore it from a backup"
 	adviceClock  = "Start with accept-machine-clock yes to go on without such clocks"

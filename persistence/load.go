@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -51,9 +50,8 @@ func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink)
 		},
 	}, sink)
 	l.Found.add(&found)
-	if errors.Is(err, ErrDamage) {
-		reason := strings.TrimPrefix(err.Error(), fmt.Sprintf("%v at offset %d: ", ErrDamage, size))
-		damage := &DamageError{File: path, Offset: size, Reason: reason, Advice: adviceDamage}
+	if at, ok := errors.AsType[*offsetError](err); ok {
+		damage := &DamageError{File: path, Offset: at.offset, Reason: at.reason.Error(), Advice: adviceDamage}
 		switch {
 		case errors.Is(err, errUnknownKind):
 			damage.Advice, damage.later = adviceLater, true

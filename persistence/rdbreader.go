@@ -85,7 +85,7 @@ func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64
 	}
 	r.describeSource()
 	if err != nil && r.in.trouble == nil && !isRefusal(err) {
-		err = fmt.Errorf("%w at offset %d: %w", ErrDamage, r.in.consumed(), err)
+		err = &offsetError{r.in.consumed(), err}
 	}
 	return r.found, r.in.consumed(), err
 }
