@@ -55,7 +55,7 @@ export class Connection {
   #link: Link | undefined
   #ready = false
   /** How long calls wait for a new link, if that is more than their timeout. */
-  #patienceMs: number
+  #linkTimeoutMs: number
   #queue: Call[] = []
   #flushDue = false
   #waitedFor = 0
@@ -67,7 +67,7 @@ export class Connection {
   constructor(address: string, settings: Settings) {
     this.#address = address
     this.#settings = settings
-    this.#patienceMs = settings.connectTimeoutMs
+    this.#linkTimeoutMs = settings.connectTimeoutMs
   }
 
   /**
@@ -117,7 +117,7 @@ export class Connection {
     if (this.#ready && !this.#link?.socket.writable) this.#detach() // the server has just closed it
     if (!this.#link) this.#connect()
     if (!this.#link || !this.#ready) {
-      this.#watch(this.#queue.filter(call => !call.cancelDeadline), this.#patienceMs)
+      this.#watch(this.#queue.filter(call => !call.cancelDeadline), this.#linkTimeoutMs)
       return
     }
     const { socket, redis } = this.#link
@@ -200,7 +200,7 @@ export class Connection {
     if (!this.#link || !this.#ready || now - (this.#silentSince ??= now) <= MAX_SILENCE_MS) return
     const { socket } = this.#link
     setTimeout(() => socket.destroy(), LATE_REPLY_MS).unref()
-    this.#patienceMs = 0
+    this.#linkTimeoutMs = 0
     this.#detach()
   }
 
@@ -238,7 +238,7 @@ export class Connection {
       const wasReady = this.#ready
       this.#detach()
       if (wasReady) return // calls that are queued get a new link
-      this.#patienceMs = 0
+      this.#linkTimeoutMs = 0
       this.#breaker.open(performance.now(), error)
       this.#failQueue(error)
     }
@@ -247,7 +247,7 @@ export class Connection {
       if (this.#link !== link) return
       this.#ready = true
       // A distant server that closes this link needs as long for the next, and has not failed.
-      this.#patienceMs = Math.min(connectTimeoutMs, Math.round(timeoutMs + performance.now() - began))
+      this.#linkTimeoutMs = Math.min(connectTimeoutMs, Math.round(timeoutMs + performance.now() - began))
       this.#breaker.close()
       this.#flush()
     }

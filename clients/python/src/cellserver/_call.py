@@ -42,7 +42,7 @@ class Call:
     redirects = 0
     redirected_at = 0.0
     deadline = 0.0  # on its node's clock
-    patience = 0.0  # the seconds after which a thread stops waiting, whatever its node does
+    max_wait = 0.0  # the seconds after which a thread stops waiting, whatever its node does
     flush: Callable[[], None]  # has its node send what is queued
 
     _waiter: Any = None  # a lock to release or a future to complete
@@ -69,7 +69,7 @@ class Call:
                 self.flush()
                 # The node's thread ends the wait, unless it cannot run: at the interpreter's end,
                 # or if the garbage collector has made this call in that very thread.
-                if not lock.acquire(timeout=self.patience):
+                if not lock.acquire(timeout=self.max_wait):
                     self.tell(Unanswered("store: no reply within the timeout"))
         finally:
             self.left = True

@@ -76,7 +76,7 @@ class Node:
         if len(self._arrived) + len(self._unsent) + len(self._sent) >= _MAX_PENDING:
             return call.finish(store_error(self.address, "too many calls are waiting"))
         call.flush = self.flush
-        call.patience = 2 * self._timeout + CONNECT_TIMEOUT + _DEAD_AFTER
+        call.max_wait = 2 * self._timeout + CONNECT_TIMEOUT + _DEAD_AFTER
         self._arrived.append(call)
 
     def close(self) -> None:
