@@ -15,9 +15,7 @@ data:
     domain: api
     descriptors:
       - key: remote_address
-        rate_limit: {name: per-client, unit: minute, requests_per_unit: 600}
-        metadata:
-          cellserver: {burst: 100}
+        rate_limit: {name: per-client, rule: 600/1m burst 100}
     check:
       descriptors:
         - entries:

@@ -21,30 +21,21 @@ const (
 	Year  = CalendarPeriod(gcra.Year)
 )
 
-// calendarPeriods has each period's name, which is part of stored keys, and a length that it never
-// falls below in any zone. The store bounds a window's count by the same lengths.
-var calendarPeriods = [...]struct {
-	name     string
-	shortest time.Duration
-}{
-	Day:   {"day", 12 * time.Hour},
-	Week:  {"week", 6 * 24 * time.Hour},
-	Month: {"month", 27 * 24 * time.Hour},
-	Year:  {"year", 364 * 24 * time.Hour},
-}
+// calendarNames are part of stored keys.
+var calendarNames = [...]string{Day: "day", Week: "week", Month: "month", Year: "year"}
 
 // String returns "day", "week", "month" or "year", and "" for the zero value.
 func (p CalendarPeriod) String() string {
 	if p > Year {
 		return "CalendarPeriod(" + strconv.Itoa(int(p)) + ")"
 	}
-	return calendarPeriods[p].name
+	return calendarNames[p]
 }
 
 // shortestPeriod returns Period, or the least that a calendar period can last.
 func (lim *Limit) shortestPeriod() time.Duration {
 	if lim.Calendar != 0 {
-		return calendarPeriods[lim.Calendar].shortest
+		return calendar.Shortest(gcra.CalendarPeriod(lim.Calendar))
 	}
 	return lim.Period
 }

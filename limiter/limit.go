@@ -179,7 +179,7 @@ func (lim *Limit) setDefaults() {
 
 func (lim *Limit) validate() error {
 	if fault := lim.fault(); fault != "" {
-		return fmt.Errorf("%w %q: %s", ErrInvalidLimit, lim.Name, fault)
+		return fmt.Errorf("%w %q: %w", ErrInvalidLimit, lim.Name, keyrule.Fault(fault))
 	}
 	return nil
 }

@@ -29,7 +29,8 @@ func lacksAge(call *store.Call, err error) bool {
 // refund is left out once the longest limit's window has ended.
 func (r *remote) withoutAge(c charge) charge {
 	now, at := r.epoch.Add(r.now()+refundMargin), r.epoch.Add(c.At)
-	if c.Late = false; c.Tokens < 0 && now.UnixNano() >= c.Rule.WindowEndAt(at.UnixNano()) {
+	c.Late = false
+	if c.Tokens < 0 && now.UnixNano() >= c.Rule.WindowEndAt(at.UnixNano()) {
 		c.Tokens = 0
 	}
 	return c

@@ -19,7 +19,8 @@ func (l *Limiter) remember(hash uint64, lim *Limit, rule rule, answer reply, nee
 	last := lastanswer.Answer{Asked: asked, Used: rule.Capacity() - answer.remaining}
 	untilReset := answer.resetAfter
 	if answer.retryAfter > 0 {
-		if asked = l.now(); need == 0 { // only an overdrawn limit refuses a call without a cost
+		asked = l.now()
+		if need == 0 { // only an overdrawn limit refuses a call without a cost
 			last.Used++
 		}
 		last.RetryAt = asked + answer.retryAfter
@@ -44,7 +45,8 @@ func (l *Limiter) resume(wholeKey []byte, lim *Limit) {
 	}
 	l.answers.Take(l.hash(wholeKey), func(last lastanswer.Answer) {
 		plain := *lim
-		if plain.Headroom = 0; last.RetryAt == 0 {
+		plain.Headroom = 0
+		if last.RetryAt == 0 {
 			plain.Cost = 0 // a share grows to fit the cost, which must not undo a refusal
 		}
 		rule, now := plain.localRule(l.config.LocalShare), l.unixNanos(l.now())

@@ -1,10 +1,9 @@
 package server
 
 import (
-	"strconv"
-
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/keyrule"
 )
 
 // This file defines how a batch stores the calls with several limits, CL.MTHROTTLE and CL.MPROBE: their requests, one for each
@@ -40,15 +39,10 @@ func severalWords(cmd *operation, requests []engine.Request) [][]byte {
 
 // appendLimit appends the words of a limit and a quantity.
 func appendLimit(words [][]byte, limit *gcra.Limit, quantity int64) [][]byte {
-	burst := strconv.AppendInt(nil, limit.MaxBurst, 10)
-	if limit.Window {
-		burst = []byte(limit.Kind.String())
+	for _, word := range keyrule.AppendArguments(nil, nil, *limit, quantity)[1:] {
+		words = append(words, []byte(word))
 	}
-	period := strconv.AppendInt(nil, limit.Period, 10)
-	if limit.Window && limit.Calendar != nil {
-		period = []byte(limit.Calendar.String())
-	}
-	return append(words, burst, strconv.AppendInt(nil, limit.Count, 10), period, strconv.AppendInt(nil, quantity, 10))
+	return words
 }
 
 // forgetRequests makes the memory ready for other calls.

@@ -84,7 +84,7 @@ func explain(args, environ []string, out io.Writer) error {
 		reader = &usageReader{store, map[string]int64{}}
 	}
 
-	var req gate.Check
+	var req gate.CheckRequest
 	isHTTP := e.url != "" || e.method != "" || e.address.IsValid() || len(e.header) > 0
 	switch {
 	case isHTTP && e.json == "" && len(descriptors) == 0:
@@ -145,15 +145,15 @@ func (e *explainFlags) request(set *rules.Set, descriptors []string) (gate.Reque
 }
 
 // httpRequest returns the descriptors for /check. If there are none, it says why on out.
-func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.Check, error) {
+func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.CheckRequest, error) {
 	domain, err := set.CheckDomain(e.domain)
 	if err != nil {
-		return gate.Check{}, err
+		return gate.CheckRequest{}, err
 	}
 	withoutQuery, _, _ := strings.Cut(e.url, "?")
 	host, uri := check.SplitURL(withoutQuery)
 	if e.url != "" && e.url[0] != '/' && host == "" {
-		return gate.Check{}, errors.New("--url must be a path such as /login, or a URL such as https://example.com/login")
+		return gate.CheckRequest{}, errors.New("--url must be a path such as /login, or a URL such as https://example.com/login")
 	}
 	if e.method == "" {
 		e.method = http.MethodGet

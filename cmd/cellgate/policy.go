@@ -87,7 +87,7 @@ func (r *usageReader) policy(line func(label, text string), s *gate.Status) erro
 		if l.Unlimited {
 			line("usage", fmt.Sprintf("%d used", l.Used))
 		} else {
-			line("usage", usageText(l.Limit))
+			line("usage", usageText(l.LimitState))
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ func (r *usageReader) limit(u *gate.Use, charge gate.Charge) (string, error) {
 	return usageText(l), err
 }
 
-func usageText(l usage.Limit) string {
+func usageText(l usage.LimitState) string {
 	text := fmt.Sprintf("%d of %d used, %d remaining", l.Used, l.Size, l.Remaining)
 	if l.ResetAfter > 0 {
 		text += ", reset in " + waitText(l.ResetAfter)

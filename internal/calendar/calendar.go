@@ -21,6 +21,12 @@ var (
 	ErrZone   = errors.New("unknown time zone, want an IANA name such as Europe/Berlin")
 )
 
+var shortestHours = [...]time.Duration{gcra.Day: 12, gcra.Week: 6 * 24, gcra.Month: 27 * 24, gcra.Year: 364 * 24}
+
+// Shortest returns a length that a period never falls below in any zone. Package gcra bounds a
+// window's count by the same lengths.
+func Shortest(period gcra.CalendarPeriod) time.Duration { return shortestHours[period] * time.Hour }
+
 // maxZones bounds the zones that Parse keeps. The database has some 600, and only a file system
 // that ignores case accepts more names.
 const maxZones = 1024

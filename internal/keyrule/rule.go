@@ -19,6 +19,11 @@ const (
 	RoundingError = 1e-15
 )
 
+// A Fault says what is wrong with a limit, without naming it.
+type Fault string
+
+func (f Fault) Error() string { return string(f) }
+
 // A Rule is the arithmetic of one stored key: a limit, a part of a split one, or the local share.
 type Rule struct {
 	Window   bool // any algorithm but GCRA

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
@@ -15,11 +16,6 @@ const (
 	maxTokens = 1_000_000_000_000_000
 	maxPeriod = 100 * 365 * 24 * time.Hour
 )
-
-// shortestPeriods bounds each calendar period from below, as package gcra does.
-var shortestPeriods = [...]time.Duration{
-	gcra.Day: 12 * time.Hour, gcra.Week: 6 * 24 * time.Hour, gcra.Month: 27 * 24 * time.Hour, gcra.Year: 364 * 24 * time.Hour,
-}
 
 // A Rule is a limit without a name or a key.
 type Rule struct {
@@ -40,7 +36,7 @@ func (r Rule) MaxCount() int64 {
 	case r.Kind == gcra.Log:
 		return limitstate.MaxLogCount
 	case r.Calendar != nil:
-		return min(maxTokens, int64(shortestPeriods[r.Calendar.Period]))
+		return min(maxTokens, int64(calendar.Shortest(r.Calendar.Period)))
 	}
 	return min(maxTokens, int64(r.Period))
 }

@@ -70,7 +70,8 @@ func (b *Backlog) add(e *entry) error {
 
 func (b *Backlog) removeLocked(e *entry) {
 	delete(b.entries, e.id)
-	if b.bytes -= e.id.bytes(); len(b.entries) == 0 {
+	b.bytes -= e.id.bytes()
+	if len(b.entries) == 0 {
 		b.entries = nil // a map keeps its size
 	}
 }

@@ -96,7 +96,8 @@ func (e *entry) drain(now time.Duration) {
 	}
 	gained := float64(now-e.At) / float64(e.Rule.Period()) * float64(e.Rule.Count)
 	tokens := int64(min(gained, math.Abs(float64(e.Tokens))))
-	if e.At += e.Rule.TimeFor(tokens); e.Tokens < 0 {
+	e.At += e.Rule.TimeFor(tokens)
+	if e.Tokens < 0 {
 		tokens = -tokens
 	}
 	if e.Tokens -= tokens; e.Tokens == 0 {

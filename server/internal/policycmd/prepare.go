@@ -71,7 +71,8 @@ type chosen struct {
 // Prepare parses the words of CL.CHECK or CL.CHARGE, which must stay valid until the reply. It needs
 // no shard. An error is the reply.
 func (s *Service) Prepare(c *Check, db int, args [][]byte, isCharge bool) error {
-	if c.age = noAge; isCharge && len(args) > 4 {
+	c.age = noAge
+	if isCharge && len(args) > 4 {
 		if len(args) != 6 || !argv.Is(args[4], "AGO") {
 			return errChargeSyntax
 		}
@@ -214,7 +215,8 @@ func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) error {
 		return nil
 	}
 	stored := e.PeekString(&c.key)
-	if c.chosenAt = changes; c.isChosen && bytes.Equal(stored, c.chosenFor) {
+	c.chosenAt = changes
+	if c.isChosen && bytes.Equal(stored, c.chosenFor) {
 		return nil
 	}
 	as, err := w.decode(stored, e)

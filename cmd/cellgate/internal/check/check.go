@@ -61,7 +61,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // request returns the descriptors for what a proxy has said, or else answers with an error.
-func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() uint64) (req gate.Check, ok bool) {
+func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() uint64) (req gate.CheckRequest, ok bool) {
 	set := h.Gate.Rules()
 	if set == nil {
 		http.Error(w, gate.ErrNoRules.Error(), http.StatusServiceUnavailable)
@@ -83,9 +83,9 @@ func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() ui
 
 // Request returns the descriptors that a domain's check section makes of an HTTP request. It calls
 // cost once if any has "cost: header", and otherwise not at all.
-func Request(domain *rules.Domain, forwarded *rules.HTTPRequest, cost func() uint64) gate.Check {
+func Request(domain *rules.Domain, forwarded *rules.HTTPRequest, cost func() uint64) gate.CheckRequest {
 	certain, possible := domain.Descriptors(forwarded)
-	req := gate.Check{Request: gate.Request{Domain: domain.Name}, Possible: len(possible)}
+	req := gate.CheckRequest{Request: gate.Request{Domain: domain.Name}, Possible: len(possible)}
 	var (
 		sent  uint64
 		asked bool

@@ -11,8 +11,9 @@ import (
 // ErrAge is the error of a charge with an age that one of its rules cannot apply.
 var ErrAge = errors.New("only a rule that names a policy takes an age; nothing was charged")
 
-// A Check is a Request that is made from an HTTP request, which applications may read in several ways.
-type Check struct {
+// A CheckRequest is a Request that is made from an HTTP request, which applications may read in
+// several ways.
+type CheckRequest struct {
 	Request
 
 	// Possible is how many descriptors, at the end, apply in only some readings. A client can bring
@@ -22,13 +23,13 @@ type Check struct {
 }
 
 // Plan is like the function of that name.
-func (c *Check) Plan(set *rules.Set, prefix string, allQuota bool) ([]Status, error) {
+func (c *CheckRequest) Plan(set *rules.Set, prefix string, allQuota bool) ([]Status, error) {
 	statuses, err := c.planReadings(set, prefix, allQuota)
 	nameOwners(statuses)
 	return statuses, err
 }
 
-func (c *Check) planReadings(set *rules.Set, prefix string, allQuota bool) (statuses []Status, err error) {
+func (c *CheckRequest) planReadings(set *rules.Set, prefix string, allQuota bool) (statuses []Status, err error) {
 	if c.Possible == 0 {
 		return Plan(set, prefix, allQuota, &c.Request)
 	}
@@ -57,14 +58,14 @@ func (c *Check) planReadings(set *rules.Set, prefix string, allQuota bool) (stat
 }
 
 // ChargesResponse reports whether a descriptor has a cost that is known only afterwards.
-func (c *Check) ChargesResponse() bool {
+func (c *CheckRequest) ChargesResponse() bool {
 	return slices.ContainsFunc(c.Descriptors, func(d Descriptor) bool { return d.Known == Afterwards })
 }
 
 // ChargeResponse charges hits to the descriptors whose cost is known only afterwards. The others are
 // there for the rules that they replace. It is no decision, so only the metrics of hits count it. Unless
 // age is 0, the hits arose so long ago. Its errors are ErrAge and those of Decide.
-func (g *Gate) ChargeResponse(check *Check, hits uint64, age time.Duration) error {
+func (g *Gate) ChargeResponse(check *CheckRequest, hits uint64, age time.Duration) error {
 	for i := range check.Descriptors {
 		check.Descriptors[i].Hits = hits
 	}
@@ -86,8 +87,8 @@ func (g *Gate) ChargeResponse(check *Check, hits uint64, age time.Duration) erro
 	return nil
 }
 
-// keepTightest has headers and metrics show a rule once, although the possible descriptors of a Check
-// have met it again.
+// keepTightest has headers and metrics show a rule once, although the possible descriptors of a
+// CheckRequest have met it again.
 func (r *Result) keepTightest(possible int) {
 	for i := len(r.Statuses) - possible; i < len(r.Statuses); i++ {
 		s := &r.Statuses[i]

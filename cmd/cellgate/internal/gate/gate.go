@@ -48,10 +48,12 @@ func (g *Gate) Rules() *rules.Set { return g.rules.Load() }
 //
 // It takes no context. The store's timeout bounds it, and a proxy that stops waiting lets the
 // request pass, which must then count.
-func (g *Gate) Decide(req *Request) (Result, error) { return g.DecideCheck(&Check{Request: *req}) }
+func (g *Gate) Decide(req *Request) (Result, error) {
+	return g.DecideCheck(&CheckRequest{Request: *req})
+}
 
-// DecideCheck is Decide for a Check.
-func (g *Gate) DecideCheck(check *Check) (Result, error) {
+// DecideCheck is Decide for a CheckRequest.
+func (g *Gate) DecideCheck(check *CheckRequest) (Result, error) {
 	result, err := g.plan(check)
 	if err != nil {
 		return Result{}, err
@@ -70,7 +72,7 @@ func (g *Gate) DecideCheck(check *Check) (Result, error) {
 }
 
 // plan returns a Result in which nothing is counted yet.
-func (g *Gate) plan(check *Check) (Result, error) {
+func (g *Gate) plan(check *CheckRequest) (Result, error) {
 	set, m := g.Rules(), g.config.Metrics
 	if set == nil {
 		m.BadRequests.Inc()
@@ -88,7 +90,7 @@ func (g *Gate) plan(check *Check) (Result, error) {
 }
 
 // apply charges what was planned, and counts the hits in the metrics.
-func (g *Gate) apply(check *Check, r *Result) {
+func (g *Gate) apply(check *CheckRequest, r *Result) {
 	if g.charge(r) {
 		g.config.Metrics.StoreErrors.Inc()
 	}

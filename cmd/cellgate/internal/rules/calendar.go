@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
@@ -12,30 +11,14 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// calendarPeriod returns the period with a name such as "month", in any case, or 0 if there is none.
-func calendarPeriod(name string) limiter.CalendarPeriod {
-	for period := limiter.Day; period <= limiter.Year; period++ {
-		if strings.EqualFold(name, period.String()) {
-			return period
-		}
+// loadZone returns the time zone with an IANA name, or nil for UTC. It goes through calendar.Parse,
+// which keeps each zone, since loading one takes longer than reading a rule.
+func loadZone(name string) (*time.Location, error) {
+	c, err := calendar.Parse([]byte("day@" + name))
+	if err != nil || name == "UTC" {
+		return nil, err
 	}
-	return 0
-}
-
-// zone returns the time zone with an IANA name, or nil for UTC. The rules of a file share each zone,
-// since loading one takes longer than reading a rule.
-func (r *reader) zone(name string) (*time.Location, error) {
-	if name == "UTC" {
-		return nil, nil
-	}
-	if zone := r.zones[name]; zone != nil {
-		return zone, nil
-	}
-	zone, err := calendar.Zone(name)
-	if err == nil {
-		r.zones[name] = zone
-	}
-	return zone, err
+	return c.Zone, nil
 }
 
 // UntilWindowEnds returns how long the fixed window that contains now still lasts.

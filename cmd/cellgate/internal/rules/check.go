@@ -10,8 +10,8 @@ import (
 	"github.com/cellserver/cellserver/internal/caller"
 )
 
-// A Check makes descriptors from HTTP requests.
-type Check struct {
+// A CheckSection makes descriptors from HTTP requests.
+type CheckSection struct {
 	// Needs has each of "method", "host", "path" and "address" that the section looks at.
 	Needs map[string]bool
 
@@ -54,7 +54,7 @@ type entrySource struct {
 }
 
 // Exempts reports whether a client is never limited.
-func (c *Check) Exempts(addr netip.Addr) bool { return c.exempt.contain(addr) }
+func (c *CheckSection) Exempts(addr netip.Addr) bool { return c.exempt.contain(addr) }
 
 // Descriptors returns the descriptors that the domain's check section makes of a request, at most
 // MaxDescriptors. The certain ones apply however the application reads the request. The possible ones
@@ -126,7 +126,7 @@ func (m *mapping) apply(req *request) []Entry {
 
 // vary gives the last entries, those of sources, each combination of their values. It yields each with
 // the rule that it meets from this level down, or nil.
-func (c *Check) vary(sources []entrySource, l *level, req *request, entries []Entry, yield func([]Entry, *Rule)) {
+func (c *CheckSection) vary(sources []entrySource, l *level, req *request, entries []Entry, yield func([]Entry, *Rule)) {
 	e := &entries[len(entries)-len(sources)]
 	own := e.Value
 	for _, e.Value = range append(c.otherValues(&sources[0], l, req), own) {

@@ -16,10 +16,10 @@ const MaxDescriptors = 1000
 // headerName is a token of RFC 9110.
 var headerName = regexp.MustCompile("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
 
-func (r *reader) check(n *yaml.Node) *Check {
+func (r *reader) check(n *yaml.Node) *CheckSection {
 	var exempt, descriptors *yaml.Node
 	r.read(n, "check", schema{"exempt": &exempt, "descriptors": &descriptors})
-	c := &Check{position: position(r.file, n.Line)}
+	c := &CheckSection{position: position(r.file, n.Line)}
 	if exempt != nil {
 		c.exempt = r.networks(oneOrMany(exempt))
 	}
@@ -33,7 +33,7 @@ func (r *reader) check(n *yaml.Node) *Check {
 	return c
 }
 
-func (c *Check) needs() map[string]bool {
+func (c *CheckSection) needs() map[string]bool {
 	needs := map[string]bool{"address": len(c.exempt) > 0}
 	for _, m := range c.mappings {
 		for _, e := range m.entries {

@@ -11,7 +11,7 @@ import (
 // One is the value that all spellings have in common, so that they count together: /login for /LOGIN/.
 // It cannot replace the entry's own value, whose stored key must stay. The others lead to each further
 // descriptor that some reading meets.
-func (c *Check) otherValues(s *entrySource, l *level, req *request) []string {
+func (c *CheckSection) otherValues(s *entrySource, l *level, req *request) []string {
 	if !s.hasSpellings() {
 		return nil
 	}
@@ -55,7 +55,7 @@ type foldedLevel struct {
 }
 
 // fold returns the foldedLevel for an entry, which is made when it is first needed.
-func (c *Check) fold(l *level, s *entrySource) *foldedLevel {
+func (c *CheckSection) fold(l *level, s *entrySource) *foldedLevel {
 	type place struct {
 		*level
 		part

@@ -168,7 +168,7 @@ func (r *reader) rateLimit(n, inMetadata *yaml.Node, rule *Rule, hasPolicy bool)
 			count = 0
 		}
 		rule.unit, rule.byUnit = period, true
-		rule.monthly = calendarPeriod(unitName) == limiter.Month
+		rule.monthly = strings.EqualFold(unitName, "month")
 		rule.Limits = []Limit{rule.firstWindow(count, period)}
 	}
 	return nil

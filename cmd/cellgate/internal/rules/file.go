@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -32,7 +31,7 @@ type File struct {
 	position string // of the domain
 	domain   string
 	nodes    []*node
-	check    *Check
+	check    *CheckSection
 	warnings []string
 
 	// Estimates of the memory that the rules take, and that parsing them took besides.
@@ -126,12 +125,12 @@ func toNode(value any) *yaml.Node {
 }
 
 func fromNode(name string, root *yaml.Node) (*File, error) {
-	r := &reader{file: name, zones: map[string]*time.Location{}, repeats: newRepeats()}
+	r := &reader{file: name, repeats: newRepeats()}
 	f := &File{name: name, position: position(name, root.Line)}
 	if budget := maxExpandedBytes; !r.fits(root, 0, &budget) {
 		return nil, r.faults[0]
 	}
-	f.parseBytes = r.survey(root, false)
+	f.parseBytes = r.noteAliases(root, false)
 	var descriptors, check, metadata *yaml.Node
 	r.read(root, "the file", schema{
 		"domain": &f.domain, "descriptors": &descriptors, "check": &check,

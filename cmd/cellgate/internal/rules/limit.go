@@ -8,6 +8,7 @@ import (
 	"time"
 	"unique"
 
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -37,7 +38,7 @@ func (s *Set) Override(name string, count int64, unit string, multiplier uint32)
 	}
 	lim := window(name, count, times*length)
 	lim.OnFailure = s.failureMode
-	if s.calendarMonths && calendarPeriod(unit) == limiter.Month {
+	if s.calendarMonths && strings.EqualFold(unit, "month") {
 		switch times { // the store has no period of any other number of calendar months
 		case 1:
 			lim.setCalendar(limiter.Month)
@@ -72,11 +73,11 @@ func Scale(lim *limiter.Limit) int64 {
 func (lim *Limit) validate() error {
 	scaled := lim.Limit
 	scaled.Count, scaled.Burst = max(1, lim.Count/Scale(&scaled)), max(1, lim.Burst/Scale(&scaled))
-	if err := limiter.Validate(scaled); err != nil {
-		prefix := limiter.ErrInvalidLimit.Error() + " " + strconv.Quote(lim.Name) + ": "
-		return errors.New(strings.ToLower(strings.TrimPrefix(err.Error(), prefix)))
+	err := limiter.Validate(scaled)
+	if fault, ok := errors.AsType[keyrule.Fault](err); ok {
+		return errors.New(strings.ToLower(string(fault))) // Go's field names become the file's keys
 	}
-	return nil
+	return err
 }
 
 // setSuffix keeps the count out of a window's keys, so that a new count applies to the hits so far.
@@ -97,14 +98,7 @@ func (lim *Limit) PeriodName() string {
 	if lim.Calendar == 0 {
 		return notation.FormatDuration(lim.Period)
 	}
-	name := lim.Calendar.String()
-	if lim.FirstDay > 1 {
-		name += ":" + strconv.Itoa(lim.FirstDay)
-	}
-	if lim.Zone != nil {
-		name += "@" + lim.Zone.String()
-	}
-	return name
+	return string(keyrule.AppendCalendar(nil, lim.Calendar.String(), lim.FirstDay, lim.Zone))
 }
 
 // String describes the limit, as in "100 per 15m, gcra, burst 20".

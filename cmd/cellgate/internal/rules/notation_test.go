@@ -89,6 +89,7 @@ func TestFaultsOfTheNotation(t *testing.T) {
 		{"rule: 5/1m", "limits: [{rule: 9/1h, algorithm: log}]", whole + "count"},
 		{"rule: 5/1m", "rule: 5/1m", "rate_limit has a rule already"},
 		{"rule: 5/1m", "limits: [{rule: 5/60s burst 2}]", "the rule has another limit"},
+		{"unit: year, requests_per_unit: 1", "burst: 1000", "burst would take over 100 years to refill"},
 		{"rule: 5/1m log", "lease: true", "lease would make a log inexact"},
 		{"rule: 100", "", `rule "100": a rule begins with a count and a period: write 100/1m`},
 		{"rule: ''", "", `rule "": a rule begins`},

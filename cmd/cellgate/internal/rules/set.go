@@ -30,7 +30,7 @@ type Set struct {
 // A Domain is the rules that a request can name.
 type Domain struct {
 	Name  string
-	Check *Check // nil without a check section
+	Check *CheckSection // nil without a check section
 
 	file string // the first that has the domain
 	top  level

@@ -69,7 +69,7 @@ func (s *shape) keysWith(others schema) schema {
 func (r *reader) shaped(n *yaml.Node, lim Limit, s shape, defaultZone *time.Location) Limit {
 	err := s.setAlgorithm(&lim)
 	if err == nil {
-		err = r.setPeriod(&lim, s, defaultZone)
+		err = s.setPeriod(&lim, defaultZone)
 	}
 	if err == nil {
 		err = lim.validate()
@@ -113,7 +113,7 @@ func (s *shape) setAlgorithm(lim *Limit) error {
 }
 
 // setPeriod sets the period, or the calendar and zone, of a limit whose algorithm is set.
-func (r *reader) setPeriod(lim *Limit, s shape, defaultZone *time.Location) (err error) {
+func (s *shape) setPeriod(lim *Limit, defaultZone *time.Location) (err error) {
 	switch {
 	case s.calendar == "" && s.zone != "":
 		return errors.New("zone needs a calendar beside it, such as calendar: day")
@@ -138,7 +138,7 @@ func (r *reader) setPeriod(lim *Limit, s shape, defaultZone *time.Location) (err
 	}
 	lim.Period, lim.Calendar, lim.FirstDay, lim.Zone = 0, limiter.CalendarPeriod(c.Period), c.FirstDay, defaultZone
 	if s.zone != "" {
-		if lim.Zone, err = r.zone(s.zone); err != nil {
+		if lim.Zone, err = loadZone(s.zone); err != nil {
 			return fmt.Errorf("zone must be an IANA name such as Europe/Berlin, not %.60q", s.zone)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v4"
 
@@ -24,7 +23,6 @@ type reader struct {
 	file     string
 	faults   []error
 	warnings []string
-	zones    map[string]*time.Location // those loaded so far, by name
 	repeats
 	keptBytes int64 // an estimate of the memory that the rules take
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// A Limit is how one limit stands for one caller.
-type Limit struct {
+// A LimitState is how one limit stands for one caller.
+type LimitState struct {
 	Size, Used, Remaining int64         // Used exceeds Size in an overdraft
 	ResetAfter            time.Duration // until nothing is used
 
@@ -24,34 +24,34 @@ type Limit struct {
 var windowKinds = [...]gcra.WindowKind{limiter.Window: gcra.Fixed, limiter.Sliding: gcra.Sliding, limiter.Log: gcra.Log}
 
 // Limit returns how a limit of a rule stands under a stored key, for a call of so many hits.
-func (s *Store) Limit(key string, lim *rules.Limit, hits int64) (Limit, error) {
+func (s *Store) Limit(key string, lim *rules.Limit, hits int64) (LimitState, error) {
 	if lim.Count == 0 {
-		return Limit{Over: true}, nil
+		return LimitState{Over: true}, nil
 	}
 	scale := rules.Scale(&lim.Limit)
 	rule, err := keyRule(lim, scale)
 	if err != nil {
-		return Limit{}, err
+		return LimitState{}, err
 	}
 	reply, err := s.do("CL.INSPECT", key, keyrule.Words(rule.InSeconds())...)
 	if err != nil {
-		return Limit{}, err
+		return LimitState{}, err
 	}
 	var standing fields
 	if standing, err = reply.AsMap(); err != nil {
-		return Limit{}, err
+		return LimitState{}, err
 	}
-	l := Limit{Size: lim.Burst, Used: (standing.number("limit") - standing.number("remaining") + standing.number("owed")) * scale}
+	l := LimitState{Size: lim.Burst, Used: (standing.number("limit") - standing.number("remaining") + standing.number("owed")) * scale}
 	l.Remaining = max(l.Size-l.Used, 0)
 	l.ResetAfter, _ = time.ParseDuration(standing.text("full_in")) // 0 if it is nil
 
 	quantity := strconv.FormatInt((hits+scale-1)/scale+keyrule.Reserve(rule.Burst, lim.Headroom), 10)
 	if reply, err = s.do("CL.PPROBE", key, append(keyrule.Words(rule.InMilliseconds()), quantity)...); err != nil {
-		return Limit{}, err
+		return LimitState{}, err
 	}
 	probe, err := reply.AsIntSlice()
 	if err != nil || len(probe) < 5 {
-		return Limit{}, errors.New("CL.PPROBE: the reply is not five integers")
+		return LimitState{}, errors.New("CL.PPROBE: the reply is not five integers")
 	}
 	l.Over, l.RetryAfter = probe[0] != 0, milliseconds(probe[3])
 	return l, nil

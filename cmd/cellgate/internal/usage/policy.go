@@ -8,8 +8,8 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// A Policy is what CL.USAGE says about an identity in one policy. The words are those of its reply.
-type Policy struct {
+// A PolicyState is what CL.USAGE says about an identity in one policy. The words are those of its reply.
+type PolicyState struct {
 	ID             string // as the store knows it
 	Plan, PlanFrom string
 	Exempt         bool
@@ -29,14 +29,14 @@ type Assignment struct {
 
 // A PolicyLimit is one limit of a policy. Its Over and RetryAfter are not set.
 type PolicyLimit struct {
-	Limit
+	LimitState
 	Name, Rule, RuleFrom string
 	Extra                int64 // tokens of a top-up, which Size includes and Rule does not
 	Shadow, Unlimited    bool  // an Unlimited one has no Size or Remaining
 }
 
 // Policy returns how an identity stands in a policy.
-func (s *Store) Policy(id string, policy limiter.Policy) (Policy, error) {
+func (s *Store) Policy(id string, policy limiter.Policy) (PolicyState, error) {
 	id = caller.Identity(id)
 	argument := policy.Name
 	if policy.Plan != "" {
@@ -44,14 +44,14 @@ func (s *Store) Policy(id string, policy limiter.Policy) (Policy, error) {
 	}
 	reply, err := s.do("CL.USAGE", id, argument)
 	if err != nil {
-		return Policy{}, err
+		return PolicyState{}, err
 	}
 	var all fields
 	if all, err = reply.AsMap(); err != nil || len(all.list("policies")) != 1 {
-		return Policy{}, errors.New("CL.USAGE: the reply does not describe one policy")
+		return PolicyState{}, errors.New("CL.USAGE: the reply does not describe one policy")
 	}
 	one := all.list("policies")[0]
-	p := Policy{
+	p := PolicyState{
 		ID: id, Plan: one.text("plan"), PlanFrom: one.text("plan_from"), Exempt: all.number("exempt") != 0,
 		RefusedBy: one.text("refused_by"), Decisive: one.text("decisive"), RetryAfter: milliseconds(one.number("retry_after_ms")),
 	}
@@ -67,7 +67,7 @@ func (s *Store) Policy(id string, policy limiter.Policy) (Policy, error) {
 		p.Limits = append(p.Limits, PolicyLimit{
 			Name: l.text("name"), Rule: l.text("rule"), RuleFrom: l.text("rule_from"), Shadow: l.number("shadow") != 0,
 			Extra: l.number("extra"), Unlimited: l.number("unlimited") != 0,
-			Limit: Limit{
+			LimitState: LimitState{
 				Size: l.number("limit"), Used: l.number("used"), Remaining: l.number("remaining"),
 				ResetAfter: milliseconds(l.number("reset_after_ms")),
 			},
