@@ -60,12 +60,12 @@ for (const kind of ['rule', 'policy']) {
   test(`a store that stops for 3 seconds gets no charge to a ${kind} twice, and misses none uncounted`, async t => {
     const { server, used, open, closeAll } = await start(t, kind, 1_000_000)
     const before = await times(100, open)
-    server.signal('SIGSTOP')
+    await server.pause()
     const stopped = sleep(3000)
     const [early, during] = await Promise.all([finish(before.slice(0, 70)), times(100, i => open(100 + i))])
     const middle = await finish(during.slice(0, 70))
     await stopped
-    server.signal('SIGCONT')
+    server.resume()
     const costs = early + middle + await finish([...before.slice(70), ...during.slice(70)])
     await until(async () => (await used()) === costs)
     assert.deepEqual([await closeAll(), await used()], [0, costs])

@@ -80,10 +80,10 @@ describe('a failing store', { concurrency: true }, () => {
     const server = await startServer(t), limiter = newLimiter(t, server.url, { timeoutMs: 200 })
     await connected(limiter)
     await server.cli('CLIENT', 'KILL', 'TYPE', 'normal')
-    server.signal('SIGSTOP')
+    await server.pause()
     await limiter.check('notices the loss', limit)
     await until(async () => (await limiter.check('a', limit)).error.code === 'TIMEOUT')
-    server.signal('SIGCONT')
+    server.resume()
     await connected(limiter)
     assert.equal(await used(server, 'a'), 0)
   })
@@ -91,12 +91,12 @@ describe('a failing store', { concurrency: true }, () => {
   test('a stopped store costs a deadline, and then the breaker spares calls the wait', async t => {
     const server = await startServer(t), limiter = newLimiter(t, server.url, { timeoutMs: undefined })
     await connected(limiter)
-    server.signal('SIGSTOP')
+    await server.pause()
     const [usual, closed] = await times(2, i => limiter.check('a', { ...limit, fail: i ? 'closed' : 'local' }))
     assert.match(usual.error.message, /no reply within 100 ms/)
     assert.match(closed.error.message, /no reply within 500 ms/)
     await until(() => Promise.race([inTurn(100, () => limiter.check('b', limit)), nextTurn(false)]))
-    server.signal('SIGCONT')
+    server.resume()
     await connected(limiter)
   })
 
@@ -126,7 +126,7 @@ describe('a failing store', { concurrency: true }, () => {
 
   test('a process waits for its calls, and ends by itself', async t => {
     const [up, stopped] = await times(2, () => startServer(t))
-    stopped.signal('SIGSTOP')
+    await stopped.pause()
     const script = `const limiter = new (require('cellserver').Limiter)(process.argv[1], { timeoutMs: +process.argv[2] })
       const check = () => limiter.check('a', { name: 'n', rule: '1/1s' })
       check().then(check).then(decision => console.log(decision.source))`

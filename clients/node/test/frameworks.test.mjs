@@ -95,7 +95,7 @@ describe('frameworks', { concurrency: true }, () => {
 
     await t.test('serves an unlimited route while the store is stopped, and 503 when it is gone', async () => {
       await connected(limiter)
-      store.signal('SIGSTOP')
+      await store.pause()
       const limited = get('/closed')
       const first = await Promise.race([limited, inTurn(20, () => get('/free'))])
       assert.deepEqual(first.map(response => response.status), Array(20).fill(200))

@@ -1,7 +1,7 @@
 // Real servers for the tests. Everything listens on loopback, and ends with its test.
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
@@ -69,7 +69,15 @@ export async function startProcess(t, port, command, args, options) {
     return socket.destroy()
   })
   if (child.exitCode !== null) throw new Error(`${command} has exited: ${output}`)
-  return { kill, signal: name => child.kill(name), output: () => output }
+  return { kill, pause: () => pause(child), resume: () => child.kill('SIGCONT'), output: () => output }
+}
+
+/** Waits until all threads have stopped. On a busy machine, they answer calls for a while after the signal. */
+async function pause(child) {
+  child.kill('SIGSTOP')
+  if (process.platform !== 'linux') return
+  const threads = `/proc/${child.pid}/task`
+  await until(() => readdirSync(threads).every(id => readFileSync(`${threads}/${id}/stat`, 'utf8').includes(') T ')))
 }
 
 const cli = port => async (...words) =>

@@ -20,7 +20,7 @@ function script(url, timeoutMs, body) {
 describe('the life of a Limiter', { concurrency: 3 }, () => {
   test('a script that ends in an outage reports its charges as dropped', async t => {
     const stopped = await startServer(t)
-    stopped.signal('SIGSTOP')
+    await stopped.pause()
     const down = `redis://127.0.0.1:${await freePort()}`
     for (const [url, end] of [[down, ''], [down, 'process.exit()'], [stopped.url, '']]) {
       const { stdout, stderr } = await script(url, 100, `await make().charge('a', budget, 7); ${end}`)
@@ -74,7 +74,7 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
     const dropped = []
     const limiter = newLimiter(t, server.url, { timeoutMs: 1500, onChargeDropped: (name, tokens) => dropped.push(tokens) })
     await connected(limiter)
-    server.signal('SIGSTOP')
+    await server.pause()
     await (await limiter.reserve('a', budget, { cost: 20 })).settle(35)
     await server.kill()
     await startServer(t, [], server.port)

@@ -195,12 +195,12 @@ test('the packed package', { concurrency: 3 }, async t => {
       socket.destroy()
       await settlesAt('hangs-up', 2800) // with the part that the model was working on
 
-      store.signal('SIGSTOP')
+      await store.pause()
       const early = open('early')
       await until(() => app.output().includes('asking early'))
       early.destroy()
       await until(() => app.output().includes('closed early'))
-      store.signal('SIGCONT')
+      store.resume()
       await until(() => app.output().includes('reserved early'))
       await settlesAt('early', 0)
       assert.doesNotMatch(app.output(), /cellserver: /)

@@ -109,10 +109,10 @@ describe('stores', { concurrency: true }, () => {
     })
 
     await t.test('serves the other masters while one is stopped', async () => {
-      b.signal('SIGSTOP')
+      await b.pause()
       const stalled = limiter.check(idsOn(b).at(-1), limit)
       assert.equal((await Promise.race([stalled, limiter.check(idsOn(a).at(-1), limit)])).key, idsOn(a).at(-1))
-      b.signal('SIGCONT')
+      b.resume()
       await stalled
     })
   })
