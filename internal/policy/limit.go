@@ -1,0 +1,58 @@
+package policy
+
+import (
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/notation"
+)
+
+// A Limit is one line of the file, or what assignments make of one. What a decision reads comes first.
+type Limit struct {
+	Ban          time.Duration // 0: a refusal bans nobody
+	Shadow       bool
+	NeverRefuses bool // it is a shadow, or unlimited
+	IsAssigned   bool // an override, a billing day or an extra has changed it
+	IsOverride   bool
+	Index        int        // in Set.Names
+	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
+	KeySuffix    string     // follows an identity's prefix in the key of its counter
+	Reply        string     // what never changes in its part of a reply: the head, policy, name, rule, failure mode and shadow
+
+	Policy, Plan, Name string
+	Rule               notation.Rule
+	Extra              int64  // added to the count of Rule
+	Fail               string // local, open or closed
+}
+
+// complete sets the fields that follow from the rule. KeySuffix and Reply are one piece of memory.
+func (l *Limit) complete() {
+	rule := l.Rule
+	if l.Extra > 0 {
+		rule = rule.WithCount(rule.Count + l.Extra)
+	}
+	l.NeverRefuses, l.Arguments = l.Shadow || rule.Unlimited, rule.Limit()
+	l.Arguments.SolePeriod = true
+	suffix := ":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule)
+	both := string(l.appendReply([]byte(suffix), rule))
+	l.KeySuffix, l.Reply = both[:len(suffix)], both[len(suffix):]
+}
+
+// String returns the limit as a canonical line of the file.
+func (l *Limit) String() string {
+	words := []string{l.Policy, l.Name, l.Rule.Stored()}
+	if l.Plan != "" {
+		words[0] += ":" + l.Plan
+	}
+	if l.Ban > 0 {
+		words = append(words, "ban", notation.FormatDuration(l.Ban))
+	}
+	if l.Shadow {
+		words = append(words, "shadow")
+	}
+	if l.Fail != "local" {
+		words = append(words, "fail", l.Fail)
+	}
+	return strings.Join(words, " ")
+}
