@@ -27,6 +27,9 @@ func hasStrings() bool { return !isFirstRelease() && *releaseFlag != "09dd83c" }
 // hasPolicies reports whether the binary has policies.
 func hasPolicies() bool { return hasStrings() && *releaseFlag != "a24c71a" }
 
+// hasBilling reports whether the binary has billing days and top-ups.
+func hasBilling() bool { return hasPolicies() && *releaseFlag != withoutCycles }
+
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join("testdata", *releaseFlag), 0o755))
@@ -59,17 +62,30 @@ func TestRecord(t *testing.T) {
 	if hasPolicies() {
 		t.Run("policies", recordPolicies)
 	}
+	if hasBilling() {
+		t.Run("billing", recordBilling)
+	}
 }
 
 func recordPolicies(t *testing.T) {
-	check(t, os.WriteFile(filepath.Join(fixtureDir(t, "policies"), "policies.conf"), []byte(policyFile), 0o644))
-	c := startRelease(t, "policies", "--policy-file policies.conf --appendonly yes --appendfsync always")
-	c.fillPolicies()
+	recordCallers(t, "policies", policyFile, (*client).fillPolicies, (*client).checkPolicies)
+}
+
+func recordBilling(t *testing.T) {
+	setClock(t, fixtureDir(t, "billing"))
+	recordCallers(t, "billing", billingFile, func(c *client) { c.script(billingCommands...) }, (*client).checkBilling)
+}
+
+// recordCallers records a policy file, and what fill stores under it.
+func recordCallers(t *testing.T, name, policies string, fill, verify func(*client)) {
+	check(t, os.WriteFile(filepath.Join(fixtureDir(t, name), "policies.conf"), []byte(policies), 0o644))
+	c := startRelease(t, name, "--policy-file policies.conf --appendonly yes --appendfsync always")
+	fill(c)
 	c.do("SAVE")
-	write(t, "policies", "want.txt", c.policyKeys()...)
+	write(t, name, "want.txt", c.policyKeys()...)
 	// The release must give the answers that are asked of later ones. The files keep none of this.
 	c.script("CONFIG SET appendonly no")
-	c.checkPolicies()
+	verify(c)
 }
 
 func recordConfig(t *testing.T) {
