@@ -12,14 +12,14 @@ services:
   cellserver:
     <<: *hardened
     build: ..
-    image: cellserver:0.5.0
+    image: cellserver:0.6.0
     command: ["--requirepass", "${PASSWORD:?the server needs a password}"]
     volumes: ["data:/data"]
     stop_grace_period: 60s
   cellgate:
     <<: *hardened
     build: {context: .., target: cellgate}
-    image: cellgate:0.5.0
+    image: cellgate:0.6.0
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml
       # Unlike a URL in CELLGATE_STORE, these take any password without escaping.

@@ -4,7 +4,7 @@
 #     docker compose -f deploy/compose-cluster.yaml exec tools redis-cli -c -h node1 CL.THROTTLE user:1 15 30 60
 x-node: &node
   build: ..
-  image: cellserver:0.5.0
+  image: cellserver:0.6.0
   entrypoint:
     ["/cellserver", "/etc/cellserver.conf", "--bind", "*", "-::*", "--cluster-enabled", "yes",
      "--requirepass", "${PASSWORD:?the nodes need a password}", "--masterauth", "${PASSWORD}"]

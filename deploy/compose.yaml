@@ -4,7 +4,7 @@
 services:
   cellserver:
     build: ..
-    image: cellserver:0.5.0
+    image: cellserver:0.6.0
     command: ["--requirepass", "${PASSWORD:?the server needs a password}"]
     ports: ["127.0.0.1:6379:6379"]
     volumes: ["data:/data"]

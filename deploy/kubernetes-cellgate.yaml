@@ -72,7 +72,7 @@ spec:
                     app: cellgate
       containers:
         - name: cellgate
-          image: cellgate:0.5.0
+          image: cellgate:0.6.0
           env:
             - {name: CELLGATE_RULES, value: "/etc/cellgate"}
             - name: STORE_PASSWORD

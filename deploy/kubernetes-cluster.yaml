@@ -106,7 +106,7 @@ spec:
                   app: cellserver-cluster
       containers:
         - name: cellserver
-          image: cellserver:0.5.0
+          image: cellserver:0.6.0
           command:
             - /cellserver
             - /etc/cellserver/node.conf

@@ -101,7 +101,7 @@ spec:
                     app: cellserver
       containers:
         - name: cellserver
-          image: cellserver:0.5.0
+          image: cellserver:0.6.0
           command: ["/cellserver", "/etc/cellserver/$(POD_NAME).conf"]
           env:
             - name: POD_NAME

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
@@ -145,4 +146,15 @@ func TestBillingIsStoredAsBefore(t *testing.T) {
 		c.script(billingCommands...)
 		compare(t, c.policyKeys(), want)
 	})
+}
+
+func TestBillingOfOldMaster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	old := startBinary(t, oldrelease.Server(t, oldrelease.Last), setClock(t, dirWithPolicies(t, billingFile)), policyArgs)
+	c := start(t, dirWithPolicies(t, billingFile), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+old.port)...)
+	c.await("master_link_status:up", "INFO")
+	old.script(billingCommands...)
+	c.takeOver(old)
+	c.checkBilling()
 }

@@ -42,7 +42,13 @@ func (c *client) takeOver(master *client) {
 func TestPoliciesOfOldMaster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	old := startBinary(t, oldrelease.Server(t, oldrelease.Last), dirWithPolicies(t, policyFile), policyArgs)
+	for _, commit := range []string{withoutCycles, oldrelease.Last} {
+		t.Run(commit, func(t *testing.T) { testPoliciesOfOldMaster(t, oldrelease.Server(t, commit)) })
+	}
+}
+
+func testPoliciesOfOldMaster(t *testing.T, binary string) {
+	old := startBinary(t, binary, dirWithPolicies(t, policyFile), policyArgs)
 	c := start(t, dirWithPolicies(t, policyFile), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+old.port)...)
 	c.await("master_link_status:up", "INFO")
 	old.fillPolicies()
