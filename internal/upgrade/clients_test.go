@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +25,8 @@ api:off  month  0/month
 slow     n      10/100h30m
 trial    month  0/month        fail open
 login    tries  2/15minutes log  ban 1h  fail closed
+tokens   total  1000/36500d window
+tokens   day    500/1d log
 `
 
 var clientAssignments = []string{
@@ -82,37 +85,86 @@ var callsInOutage = []clientCall{
 	{"check both 30 api", "over for a while"},
 	{"check spelled 1500 api", "allowed"},
 	{"check max 5000 api", "allowed"},
-	{"check off 1 api", "failed"},
 	{"check plain 1 trial", "allowed"},
 	{"check blocked 1 api", "blocked"},
 	{"check guesser 1 login", "blocked for a while"},
 	{"check stranger 1 login", "failed"},
 }
 
-// TestClientsOfOldRelease runs the libraries of 0.4.0 against this server, and then without it.
+// callsSinceReservations need the libraries of 0.5.0. The verbs that end in -rule take a rule, and
+// charge-late corrects a call of two days ago.
+var callsSinceReservations = []clientCall{
+	{"reserve less 200 tokens", "allowed, tokens/total has 800, tokens/day has 300"},
+	{"settle less 50 tokens", "settled"},
+	{"check less 1 tokens", "allowed, tokens/total has 949, tokens/day has 449"},
+	{"reserve more 200 tokens", "allowed, tokens/total has 800, tokens/day has 300"},
+	{"settle more 350 tokens", "settled"},
+	{"check more 1 tokens", "allowed, tokens/total has 649, tokens/day has 149"},
+	{"reserve more 200 tokens", "over for a while, tokens/total has 649, tokens/day has 149"},
+	{"reserve both 30 api", "allowed, api/month has 10"},
+	{"settle both 9 api", "settled"},
+	{"check both 1 api", "allowed, api/month has 30"},
+	{"reserve-rule g 40 100/36500d window", "allowed, own has 60"},
+	{"settle g 10 own", "settled"},
+	{"reserve-rule g 40 100/36500d window", "allowed, own has 50"},
+	{"settle g 70 own", "settled"},
+	{"rule g 1 100/36500d window", "allowed, own has 19"},
+
+	{"charge-late less 100 tokens", "allowed, tokens/total has 849, tokens/day has 449"},
+	{"charge-late less -30 tokens", "allowed, tokens/total has 879, tokens/day has 449"},
+
+	{"check forgiven 2 login", "allowed, login/tries has 0"},
+	{"check forgiven 1 login", "over for a while, login/tries has 0"},
+	{"reset forgiven 0 login", "reset"},
+	{"check forgiven 1 login", "allowed, login/tries has 1"},
+
+	{"rule h 2 5/15minutes log", "allowed, own has 3"},
+	{"rule i 1 0/month", "over, own has 0"},
+}
+
+// clientReleases have the calls that only one release makes, or that it answers in its own way.
+var clientReleases = []struct {
+	number, commit       string
+	withServer, inOutage []clientCall
+}{
+	{"0.4.0", withoutCycles, nil, []clientCall{{"check off 1 api", "failed"}}},
+	{"0.5.0", "6c4dbd8", callsSinceReservations, []clientCall{{"check off 1 api", "over"}}},
+}
+
+// TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.
 func TestClientsOfOldRelease(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for language, program := range map[string]func(*testing.T) []string{"go": oldGo, "python": oldPython, "node": oldNode} {
-		t.Run(language, func(t *testing.T) {
-			t.Parallel()
-			port := testenv.FreePort(t)
-			ask := startClient(t, append(program(t), "redis://"+testenv.Address(port)))
-			t.Run("with the server", func(t *testing.T) {
-				start(t, dirWithPolicies(t, clientPolicies), port, "--policy-file", "policies.conf").script(clientAssignments...)
-				waitFor(t, "the client to connect", func() bool { return !strings.Contains(ask("check first 1 api"), "without") })
-				for _, call := range callsWithServer {
-					if got := ask(call.line); got != call.want {
-						t.Errorf("%s: got %q, want %q", call.line, got, call.want)
-					}
-				}
+	if clientReleases[len(clientReleases)-1].commit != oldrelease.Last {
+		t.Errorf("clientReleases lacks %s", oldrelease.Last)
+	}
+	for _, release := range clientReleases {
+		for language, program := range map[string]func(*testing.T, string) []string{"go": oldGo, "python": oldPython, "node": oldNode} {
+			t.Run(release.number+" "+language, func(t *testing.T) {
+				t.Parallel()
+				testClient(t, program(t, release.commit),
+					slices.Concat(callsWithServer, release.withServer), slices.Concat(callsInOutage, release.inOutage))
 			})
-			for _, call := range callsInOutage {
-				if got := ask(call.line); got != call.want+" without the server" {
-					t.Errorf("%s, in an outage: got %q, want %q", call.line, got, call.want)
-				}
+		}
+	}
+}
+
+func testClient(t *testing.T, program []string, withServer, inOutage []clientCall) {
+	port := testenv.FreePort(t)
+	ask := startClient(t, append(program, "redis://"+testenv.Address(port)))
+	t.Run("with the server", func(t *testing.T) {
+		start(t, dirWithPolicies(t, clientPolicies), port, "--policy-file", "policies.conf").script(clientAssignments...)
+		waitFor(t, "the client to connect", func() bool { return !strings.Contains(ask("check first 1 api"), "without") })
+		for _, call := range withServer {
+			if got := ask(call.line); got != call.want {
+				t.Errorf("%s: got %q, want %q", call.line, got, call.want)
 			}
-		})
+		}
+	})
+	for _, call := range inOutage {
+		if got := ask(call.line); got != call.want+" without the server" {
+			t.Errorf("%s, in an outage: got %q, want %q", call.line, got, call.want)
+		}
 	}
 }
 
@@ -151,24 +203,24 @@ func installed(t *testing.T, path, installer string) string {
 	return path
 }
 
-func oldGo(t *testing.T) []string {
+func oldGo(t *testing.T, commit string) []string {
 	main, err := filepath.Abs("testdata/clients/main.go")
 	check(t, err)
-	return []string{oldrelease.Build(t, withoutCycles, "client", main)}
+	return []string{oldrelease.Build(t, commit, "client", main)}
 }
 
-func oldPython(t *testing.T) []string {
+func oldPython(t *testing.T, commit string) []string {
 	cache, _ := os.UserCacheDir()
 	clients := cmp.Or(os.Getenv("CELLSERVER_CLIENTS"), filepath.Join(cache, "cellserver-clients"))
 	python := installed(t, filepath.Join(clients, "python/bin/python"), "compat_test/clients/install python")
-	source := filepath.Join(oldrelease.Source(t, withoutCycles), "clients/python/src")
+	source := filepath.Join(oldrelease.Source(t, commit), "clients/python/src")
 	return []string{"env", "PYTHONPATH=" + source, python, "testdata/clients/main.py"}
 }
 
-func oldNode(t *testing.T) []string {
+func oldNode(t *testing.T, commit string) []string {
 	node, modules := realredis.Tool(t, "node"), installed(t, "../../clients/node/node_modules", "clients/node/check")
-	source := filepath.Join(oldrelease.Source(t, withoutCycles), "clients/node")
-	testenv.Build(t, withoutCycles+"-node", func(string) error {
+	source := filepath.Join(oldrelease.Source(t, commit), "clients/node")
+	testenv.Build(t, commit+"-node", func(string) error {
 		if err := os.Symlink(modules, filepath.Join(source, "node_modules")); err != nil {
 			return err
 		}

@@ -12,13 +12,35 @@ function describe(decision) {
   return text + limits.map(status => `, ${status.name} has ${status.remaining}`).join('')
 }
 
+/** @type {import('cellserver').Reservation} */
+let reservation
+
+/** @param {import('cellserver').Limiter} limiter @param {string} line */
+async function answer(limiter, line) {
+  const [verb, id, digits, ...words] = line.split(' '), cost = Number(digits), name = words.join(' ')
+  const limit = verb.endsWith('rule') ? { name: 'own', rule: name } : { policy: name }
+  switch (verb) {
+    case 'charge':
+      return describe(await limiter.charge(id, name, cost))
+    case 'charge-late':
+      return describe(await limiter.charge(id, name, cost, { agoMs: 48 * 3_600_000 }))
+    case 'reserve':
+    case 'reserve-rule':
+      reservation = await limiter.reserve(id, limit, { cost })
+      return describe(reservation.decision)
+    case 'settle':
+      await reservation.settle(cost)
+      return 'settled'
+    case 'reset':
+      return await limiter.reset(id, limit) ? 'reset' : 'not reset'
+    default:
+      return describe(await limiter.check(id, { ...limit, cost }))
+  }
+}
+
 async function main() {
   const limiter = new Limiter(process.argv[3], { timeoutMs: 60_000 })
-  for await (const line of createInterface({ input: process.stdin })) {
-    const [verb, id, digits, ...words] = line.split(' '), cost = Number(digits), name = words.join(' ')
-    const limit = verb === 'check' ? { policy: name, cost } : { name: 'own', rule: name, cost }
-    console.log(describe(await (verb === 'charge' ? limiter.charge(id, name, cost) : limiter.check(id, limit))))
-  }
+  for await (const line of createInterface({ input: process.stdin })) console.log(await answer(limiter, line))
   await limiter.close()
 }
 

@@ -23,17 +23,46 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := strings.SplitN(lines.Text(), " ", 4)
 		cost, _ := strconv.ParseInt(words[2], 10, 64)
-		fmt.Println(describe(call(l, words[0], words[1], cost, words[3])))
+		fmt.Println(answer(l, words[0], words[1], cost, words[3]))
 	}
+}
+
+// since050 has the methods that 0.4.0 lacks, with which this file must compile too.
+type since050 interface {
+	ChargeAgo(context.Context, string, limiter.Policy, int64, time.Duration) limiter.Decision
+	ResetPolicies(context.Context, string, ...limiter.Policy) error
+}
+
+// reserved is the last decision, which settle corrects.
+var reserved limiter.Decision
+
+func answer(l *limiter.Limiter, verb, id string, cost int64, name string) string {
+	switch verb {
+	case "settle":
+		return outcome("settled", l.Settle(context.Background(), reserved, name, cost))
+	case "reset":
+		return outcome("reset", any(l).(since050).ResetPolicies(context.Background(), id, limiter.Policy{Name: name}))
+	}
+	reserved = call(l, verb, id, cost, name)
+	return describe(reserved)
+}
+
+func outcome(success string, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return success
 }
 
 func call(l *limiter.Limiter, verb, id string, cost int64, name string) limiter.Decision {
 	ctx := context.Background()
 	switch verb {
-	case "check":
+	case "check", "reserve":
 		return l.Check(ctx, id, limiter.Policy{Name: name, Cost: cost})
 	case "charge":
 		return l.Charge(ctx, id, limiter.Policy{Name: name}, cost)
+	case "charge-late":
+		return any(l).(since050).ChargeAgo(ctx, id, limiter.Policy{Name: name}, cost, 48*time.Hour)
 	}
 	limit, err := limiter.ParseRule(name)
 	if err != nil {

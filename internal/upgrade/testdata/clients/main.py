@@ -2,6 +2,7 @@
 
 import sys
 
+import cellserver
 from cellserver import Decision, Limit, Limiter, response_headers
 
 
@@ -19,10 +20,24 @@ def describe(decision: Decision) -> str:
 
 with Limiter(sys.argv[1], timeout=60) as limiter:
     for line in sys.stdin:
-        verb, key, cost, name = line.strip().split(" ", 3)
+        verb, key, digits, name = line.strip().split(" ", 3)
+        cost = int(digits)
+        limit = Limit("own", name) if verb.endswith("rule") else name
         if verb == "charge":
-            decision = limiter.charge(key, name, int(cost))
+            answer = describe(limiter.charge(key, name, cost))
+        elif verb == "charge-late":
+            answer = describe(limiter.charge(key, name, cost, ago=48 * 3600))
+        elif verb.startswith("reserve"):
+            reservation = limiter.reserve(key, limit, cost=cost)
+            try:
+                answer = describe(reservation.take().decision)
+            except cellserver.Refused as refused:  # not imported by name, since 0.4.0 lacks it
+                answer = describe(refused.decision)
+        elif verb == "settle":
+            reservation.settle(cost)
+            answer = "settled"
+        elif verb == "reset":
+            answer = "reset" if limiter.reset(key, name) else "not reset"
         else:
-            limit = name if verb == "check" else Limit("own", name)
-            decision = limiter.check(key, limit, cost=int(cost))
-        print(describe(decision), flush=True)
+            answer = describe(limiter.check(key, limit, cost=cost))
+        print(answer, flush=True)
