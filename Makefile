@@ -75,7 +75,7 @@ screenshot:
 	CELLSERVER_ALL=1 CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
 
 lint:
-	.ci/run format vet staticcheck
+	.ci/run format vet foreign_vet staticcheck
 
 ci:
 	.ci/run
