@@ -13,9 +13,11 @@ const (
 	// annotationBytes is the longest line that may begin with #: Redis 7 reads such a line into a buffer of that size plus a
 	// zero byte.
 	annotationBytes = 127
-	// blockBytes is the size at which a block is closed. One more command fits: a key of MaxKeyBytes
-	// with a value of MaxStringBytes.
+	// blockBytes is the size from which a block is closed between two steps.
 	blockBytes = 256 << 10
+	// splitBlockBytes is the size at which a block is closed within a step, of which a crash can then
+	// leave a part. One more command fits: a key of MaxKeyBytes with a value of MaxStringBytes.
+	splitBlockBytes = 2 * blockBytes
 	// maxBlockBytes is the longest block that a reader accepts.
 	maxBlockBytes = 1 << 20
 )
@@ -116,7 +118,9 @@ func (e *encoder) batch(b *Batch, from, to int) {
 		case deletes:
 			e.commands.Delete(int(r.db), b.key(r))
 		}
-		e.endFull()
+		if len(e.commands.Bytes) >= splitBlockBytes {
+			e.end()
+		}
 	}
 }
 

@@ -120,8 +120,14 @@ func (l *Log) tell(nowNanos int64) {
 func (l *Log) Append(b *Batch) (position uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.take(b, false)
+	return l.appended
+}
+
+// take queues the batch's effects, and leaves it empty. The caller holds mu.
+func (l *Log) take(b *Batch, continues bool) {
 	if len(b.records) == 0 {
-		return l.appended
+		return
 	}
 	taken := &Batch{}
 	if n := len(l.spare); n > 0 {
@@ -129,8 +135,7 @@ func (l *Log) Append(b *Batch) (position uint64) {
 	}
 	*taken, *b = *b, *taken
 	b.epoch = l.epoch.Load()
-	l.enqueue(item{batch: taken})
-	return l.appended
+	l.enqueue(item{batch: taken, continues: continues})
 }
 
 // flushDatabase and swapDatabases record changes that affect all shards: see ShardLog.

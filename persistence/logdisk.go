@@ -99,6 +99,9 @@ func (d *disk) write(items []item, offset int64) (records uint64, err error) {
 			records++
 			continue
 		}
+		if !i.continues {
+			e.endFull()
+		}
 		for from := 0; from < len(i.batch.records); from += recordsAtOnce {
 			to := min(from+recordsAtOnce, len(i.batch.records))
 			e.batch(i.batch, from, to)

@@ -6,6 +6,8 @@ type item struct {
 	db      int
 	with    int // swapped with this,
 	swapped bool
+
+	continues bool // the batch is of one step with the batch before it
 }
 
 // bytesOf is about how much memory the items take.

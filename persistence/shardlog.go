@@ -1,5 +1,7 @@
 package persistence
 
+import "slices"
+
 // A ShardLog carries one shard's effects to a log: it is a sink that collects them until the log wants them. It belongs to the
 // shard's owner.
 //
@@ -49,6 +51,24 @@ func (s *ShardLog) Swap(a, b int) {
 // give.
 func (s *ShardLog) Collect(nowNanos int64) (position uint64) {
 	return s.log.Collect(&s.batch, nowNanos)
+}
+
+// AppendTogether gives the log what several shards have collected in a step over all of them. It
+// is written as one block, so a crash leaves all of it or none, unless it exceeds 256 KiB.
+func AppendTogether(shards []*ShardLog, nowNanos int64) {
+	l := shards[0].log
+	if !slices.ContainsFunc(shards, func(s *ShardLog) bool { return s.batch.Len() > 0 }) {
+		return
+	}
+	l.tell(nowNanos)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before := l.appended
+	for _, s := range shards {
+		if s.log == l { // the others are about to change logs, and give theirs to Collect
+			l.take(&s.batch, l.appended > before)
+		}
+	}
 }
 
 // Append gives the log everything collected, at once.

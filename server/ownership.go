@@ -68,6 +68,7 @@ func (l *loop) takeShards(shards []int, step func()) {
 			set.At(i).Engine().Advance(l.now)
 		}
 		l.stepped.Include(shard.Position{Stream: set.AtOnce(shards, step)})
+		set.LogTogether(shards, l.now)
 		for _, i := range shards {
 			set.At(i).HandOver(l.now)
 			l.server.loops[i].publishShard(l.now)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 )
 
@@ -124,16 +125,28 @@ func (s *Set) AtOnce(shards []int, step func()) (offset int64) {
 	}
 	return replication.Step(feeds, func() {
 		step()
-		for _, i := range shards { // as in HandOver, the log gets changes before the stream does
-			if journal := s.shards[i].journal; journal != nil {
-				journal.Collect(s.shards[i].engine.Now())
-			}
-		}
+		// As in HandOver, the log gets changes before the stream does.
+		s.LogTogether(shards, s.shards[shards[0]].engine.Now())
 	})
+}
+
+// LogTogether gives the log the changes of the numbered shards, which the caller has, so that a crash
+// leaves all of them or none.
+func (s *Set) LogTogether(shards []int, nowNanos int64) {
+	journals := make([]*persistence.ShardLog, 0, 8)
+	for _, i := range shards {
+		if journal := s.shards[i].journal; journal != nil {
+			journals = append(journals, journal)
+		}
+	}
+	if len(journals) > 0 {
+		persistence.AppendTogether(journals, nowNanos)
+	}
 }
 
 // HandOver is Shard.HandOver for all shards. The caller must have them.
 func (s *Set) HandOver(nowNanos int64) {
+	s.LogTogether(s.all, nowNanos)
 	for _, shard := range s.shards {
 		shard.HandOver(nowNanos)
 	}
