@@ -19,7 +19,7 @@
 //
 //	63..48 shard (not here)   47..23 directory   22..7 home group   6..0 tag
 //
-// The first 16 are those of the key's hash tag, if it has one: see Hasher.ForShards. That tag is text, and has nothing to do with a slot's.
+// The first 16 stand for the key's hash slot: see Hasher.ForShards. That has nothing to do with the slots of a group.
 //
 // An entry is in its home group or, where that was full of live entries, in one further on. A group counts the entries
 // that have gone on past it (as F14 tables do), and a lookup ends at the first group with a count of 0: nearly always its

@@ -19,17 +19,25 @@ type Hasher struct {
 }
 
 // NewHasher returns a Hasher with a fresh seed, for a keyspace of one shard.
-func NewHasher() Hasher { return Hasher{seed: maphash.MakeSeed(), sum: maphash.Bytes} }
+func NewHasher() Hasher { return Hasher{seed: maphash.MakeSeed(), sum: sumAlone} }
 
-// ForShards returns the Hasher for a keyspace of several shards: it sends all keys with the same hash tag to the same shard. With
-// one shard they are together anyway, and nobody need search keys for tags.
+// sumAlone gives the keys of tickets the positions that they have in a cluster, as every Hasher does.
+func sumAlone(seed maphash.Seed, key []byte) uint64 {
+	if slot.IsTicket(key) {
+		return sumBySlot(seed, key)
+	}
+	return maphash.Bytes(seed, key)
+}
+
+// ForShards returns the Hasher for a keyspace of several shards: it sends all keys with the same hash slot, and so all with the same
+// hash tag, to the same shard. With one shard they are together anyway, and nobody need search keys for tags.
 func (h Hasher) ForShards() Hasher { return Hasher{h.seed, sumByTag, shardBits, 0} }
 
 // Sum returns the hash of key. All 64 bits are good.
 func (h Hasher) Sum(key []byte) uint64 { return h.sum(h.seed, key) }
 
 // SumBeside is Sum for a key with the same hash tag as the key whose hash is sibling. It does not have
-// to find the tag or to hash it.
+// to find the tag or to hash it. The key must not be a ticket's.
 func (h *Hasher) SumBeside(sibling uint64, key []byte) uint64 {
 	return sibling&h.tagBits | maphash.Bytes(h.seed, key)>>(h.keyShift%64)&^h.tagBits
 }
@@ -37,13 +45,12 @@ func (h *Hasher) SumBeside(sibling uint64, key []byte) uint64 {
 // shardBits are the bits of a hash that choose the shard.
 const shardBits = 0xFFFF << 48
 
-// sumByTag gives the hash of a key the shard of the key's hash tag, if there is one.
+// sumByTag gives the hash of a key the shard of the key's hash slot.
 func sumByTag(seed maphash.Seed, key []byte) uint64 {
-	hash := maphash.Bytes(seed, key)
-	if tag := slot.Tag(key); len(tag) < len(key) {
-		return hash&^shardBits | maphash.Bytes(seed, tag)&shardBits
+	if slot.IsTicket(key) {
+		return sumBySlot(seed, key)
 	}
-	return hash
+	return HashOfSlot(slot.Of(key))&shardBits | maphash.Bytes(seed, key)&^shardBits
 }
 
 // ForSlots returns the Hasher for a node of a cluster. The top 14 bits of its hashes are the slot, back to front: so the slots that a

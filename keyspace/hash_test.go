@@ -36,7 +36,7 @@ func TestHashTag(t *testing.T) {
 		"{}{x}": "{}{x}", "{": "{", "a{x": "a{x", "}x{": "}x{", "plain": "plain", "": "",
 	} {
 		sum, own := hasher.Sum([]byte(key)), maphash.Bytes(hasher.seed, []byte(key))
-		if got, want := sum>>48, maphash.String(hasher.seed, tag)>>48; got != want {
+		if got, want := sum>>48, HashOfSlot(slot.Of([]byte(tag)))>>48; got != want {
 			t.Errorf("%q: shard bits %x, those of %q are %x", key, got, tag, want)
 		}
 		if sum<<16 != own<<16 {

@@ -2,7 +2,7 @@
 // to the log, pieces into snapshots, and whole keyspaces in from files.
 //
 // A [Set] is the keyspace, cut into shards by the top bits of a key's hash, which are the same for all keys with the same hash
-// tag. A [Shard] has an engine, which only one goroutine may use at a time. The package knows engines and the log, but neither
+// slot. A [Shard] has an engine, which only one goroutine may use at a time. The package knows engines and the log, but neither
 // commands nor connections.
 //
 // # Owners, borrowers, takers
