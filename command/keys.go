@@ -31,6 +31,11 @@ func keysWithValues(access Access) Keys { return Keys{First: 1, Last: -1, Step: 
 // keysWithLimits is for keys that are each followed by the four words of a limit.
 func keysWithLimits(access Access) Keys { return Keys{First: 1, Last: -1, Step: 5, Access: access} }
 
+// callers is for keys that are each followed by a limit and a quantity, from the word first on.
+func callers(first int) Keys {
+	return Keys{First: first, Last: -1, Step: 3, Access: RW | Reads | Updates}
+}
+
 // twoKeys is for two keys that are used differently.
 func twoKeys(first, second Access) Keys {
 	return Keys{First: 1, Last: 2, Step: 1, Access: first, SecondAccess: second}

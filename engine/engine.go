@@ -44,6 +44,7 @@ type Engine struct {
 	recorder  Effects         // the sink that Record attached
 
 	suffixes policykey.Suffixes
+	tickets  tickets
 
 	packedTable int // where Pack continues: twice the database, and 1 more for its strings
 
@@ -65,6 +66,8 @@ type Stats struct {
 	Expired uint64 // entries reclaimed by Sweep
 	Evicted uint64 // live keys removed by Evict
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
+
+	EvictedTickets uint64 // those of Evicted that EvictTickets has removed
 }
 
 // Add adds the counters of another engine.
@@ -77,6 +80,7 @@ func (s *Stats) Add(other Stats) {
 	s.Expired += other.Expired
 	s.Evicted += other.Evicted
 	s.Skipped += other.Skipped
+	s.EvictedTickets += other.EvictedTickets
 }
 
 // Since returns what was counted after the counters were at an earlier state.
@@ -90,6 +94,8 @@ func (s Stats) Since(earlier Stats) Stats {
 		Expired: s.Expired - earlier.Expired,
 		Evicted: s.Evicted - earlier.Evicted,
 		Skipped: s.Skipped - earlier.Skipped,
+
+		EvictedTickets: s.EvictedTickets - earlier.EvictedTickets,
 	}
 }
 
@@ -252,6 +258,7 @@ func (e *Engine) Swap(a, b int) {
 	e.databases[a], e.databases[b] = e.databases[b], e.databases[a]
 	e.strings[a], e.strings[b] = e.strings[b], e.strings[a]
 	e.sweeps[a], e.sweeps[b] = e.sweeps[b], e.sweeps[a]
+	e.tickets.stored(e.tickets.untilMillis) // a round of EvictTickets may miss them
 	e.TellReclaimed(e.reclaimed)
 	e.stats.Changes++
 	e.swaps++
@@ -266,6 +273,7 @@ func (e *Engine) Adopt(other *Engine) {
 	e.databases, other.databases = other.databases, e.databases
 	e.strings, other.strings = other.strings, e.strings
 	e.suffixes.AddAll(&other.suffixes)
+	e.tickets, other.tickets = other.tickets, e.tickets
 	e.TellReclaimed(e.reclaimed)
 	other.TellReclaimed(other.reclaimed)
 	e.sweeps, e.eviction = [Databases]sweeps{}, eviction{}

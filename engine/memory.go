@@ -32,8 +32,8 @@ func (e *Engine) UsedBytes() int {
 }
 
 // SparedBytes estimates how much of UsedBytes belongs to the keys that Evict spares, which hold
-// permits or assignments, and to those that EvictExpiring spares, which also are the keys without an
-// expiry. Each is less than UsedBytes as long as that method has a key to remove.
+// permits, assignments or open tickets, and to those that EvictExpiring spares, which also are the keys
+// without an expiry. Each is less than UsedBytes as long as that method has a key to remove.
 func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
 	for _, strings := range e.strings {
 		if strings != nil {

@@ -35,6 +35,14 @@ func (e *Engine) SkipShortLived(sink StringEffects, minTTLNanos int64) {
 	e.setSinks(e.sinks)
 }
 
+// SkipNothing runs do, all of whose changes the sink of SkipShortLived gets.
+func (e *Engine) SkipNothing(do func()) {
+	minTTLNanos := e.skip.minTTLNanos
+	e.skip.minTTLNanos = 0
+	do()
+	e.skip.minTTLNanos = minTTLNanos
+}
+
 // chooseOthers must be called whenever the sinks change.
 func (s *skipping) chooseOthers(sinks []StringEffects) {
 	s.others = nil

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -92,8 +93,13 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 		}
 	}
 	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
-	// Permits without an expiry are not pinned, since nothing else would ever free them.
-	if expiryMillis != NoExpiry && limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
+	// Permits without an expiry are not pinned, since nothing else would ever free them. Open
+	// tickets are left to EvictTickets.
+	isTicket := expiryMillis != NoExpiry && slot.IsTicket(key.Bytes)
+	if isTicket {
+		e.tickets.stored(expiryMillis)
+	}
+	if isTicket || expiryMillis != NoExpiry && limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
 		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
 	} else {
 		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())

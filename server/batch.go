@@ -37,9 +37,11 @@ type call struct {
 	key     engine.Key       // the first key
 	args    [][]byte         // all words; nil for a usual CL.MTHROTTLE; not kept if the command has a decide function
 	several []engine.Request // of CL.MTHROTTLE and CL.MPROBE; otherwise nil
-	check   *policycmd.Check // of CL.CHECK and CL.CHARGE in a batch; otherwise nil
+	check   *policycmd.Check // of CL.CHECK and its kin in a batch; otherwise nil
 	shard   int
 	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
+
+	outOfMemory bool // of CL.SETTLE: judgeMemory has let it pass only in case its ticket is known
 
 	limit    gcra.Limit // if the command has decide
 	quantity int64

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
@@ -82,15 +81,6 @@ func (l *loop) addShortCheck(b *batch, c *conn, data []byte) (n int) {
 	call.shard = l.server.shards.OfHash(call.key.Hash)
 	b.furtherKeys += keysOfIdentity - 1
 	return n
-}
-
-// firstKey returns a name that has the shard and the slot of a command's first key. The keys of an
-// identity have the shard of their hash tag, which for some identities is not their own.
-func (c *operation) firstKey(words [][]byte) []byte {
-	if c.isOnIdentity {
-		return policy.Tag(words[c.Keys.First])
-	}
-	return words[c.Keys.First]
 }
 
 func policyList(l *loop, _ *session, _ [][]byte, w *resp.Writer) { l.server.policies.List(w) }

@@ -264,7 +264,7 @@ var dialogues = map[string]dialogue{
 		{"COMMAND INFO client|id", `[["client|id" 2 *]]`},
 		{"COMMAND DOCS cl.probe", `["cl.probe" ["summary" "*" "since" "0.1.0" "group" "module" "arguments" *]]`},
 		{"COMMAND DOCS foo", "[]"},
-		{"COMMAND LIST FILTERBY MODULE redis-cell", `["cl.throttle" "cl.probe" "cl.take" "cl.debit" "cl.pthrottle" "cl.pprobe" "cl.ptake" "cl.pdebit" "cl.mthrottle" "cl.mprobe" "cl.schedule" "cl.pschedule" "cl.acquire" "cl.renew" "cl.release" "cl.inspect" "cl.top" "cl.check" "cl.charge" "cl.usage" "cl.reset" "cl.assign" "cl.unassign" "cl.scan"]`},
+		{"COMMAND LIST FILTERBY MODULE redis-cell", `["cl.throttle" "cl.probe" "cl.take" "cl.debit" "cl.pthrottle" "cl.pprobe" "cl.ptake" "cl.pdebit" "cl.mthrottle" "cl.mprobe" "cl.schedule" "cl.pschedule" "cl.acquire" "cl.renew" "cl.release" "cl.inspect" "cl.top" "cl.check" "cl.charge" "cl.mcheck" "cl.reserve" "cl.settle" "cl.usage" "cl.reset" "cl.assign" "cl.unassign" "cl.scan"]`},
 		{"COMMAND LIST FILTERBY PATTERN expire*", `["expiretime" "expire" "expireat"]`},
 		{"COMMAND LIST FILTERBY ACLCAT dangerous", `["cl.top" "cl.reset" "cl.assign" "cl.unassign" "cl.policy|load" "restore" "keys" "flushdb" "flushall" *]`},
 		{"COMMAND LIST FILTERBY FOO x", "-ERR syntax error"},

@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
 
 // This file decides whether a command may run. Everything that can stop a command is in one list of gates, in Redis's order,
@@ -231,6 +232,8 @@ func judgeMemory(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 	case by == byScript && cmd.Has(command.DenyOOM) && l.fillsMemory(words):
 		return errOOM
 	case !l.outOfMemory || l.mayExceed:
+		return nil
+	case cmd.verb == policycmd.Settle && by == asGiven: // it frees memory unless its ticket is unknown, and then refuses itself
 		return nil
 	case c.does(cmd, command.DenyOOM), by == asQueued && !cmd.Has(command.NotQueued):
 		return errOOM

@@ -115,6 +115,9 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 		case s.evictsFrom(of, c):
 			of.evict(c)
 			evicted = true
+		case s.evictsTickets(of, c):
+			of.evictTickets()
+			evicted = true
 		default:
 			more = false
 		}
@@ -124,7 +127,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	}
 	excess := s.usedMemory() - c.MaxMemoryBytes
 	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
-	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes, more
+	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes && !s.mayEvictTickets(c), more
 }
 
 // pack frees some space that removed keys have left in the loop's shard, and returns false if there is none to look for. The
@@ -144,6 +147,24 @@ func (l *loop) evict(c *Config) {
 		e.Evict(evictionOrder(c))
 	}
 	l.weighShard()
+}
+
+// evictTickets is evict for open tickets.
+func (l *loop) evictTickets() {
+	l.shard.Engine().EvictTickets()
+	l.weighShard()
+}
+
+// evictsTickets reports whether to evict open tickets from a loop's shard now: only if it has no other
+// key to evict, and evicting those of all other shards would not be enough.
+func (s *Server) evictsTickets(l *loop, c *Config) bool {
+	return c.MaxMemoryPolicy != config.NoEviction && s.isOverLimit(c) && l.published.MayHaveTickets() &&
+		l.evictableBytes(c) == 0 && s.unevictableMemory(c) > c.MaxMemoryBytes
+}
+
+// mayEvictTickets reports whether unevictableMemory may include open tickets that can go after all.
+func (s *Server) mayEvictTickets(c *Config) bool {
+	return c.MaxMemoryPolicy != config.NoEviction && slices.ContainsFunc(s.loops, func(l *loop) bool { return l.published.MayHaveTickets() })
 }
 
 func evictsExpiringOnly(c *Config) bool { return strings.HasPrefix(c.MaxMemoryPolicy, "volatile-") }
@@ -209,10 +230,13 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
 			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
 		})
-		if !s.evictsFrom(fullest, c) {
+		if s.evictsFrom(fullest, c) {
+			fullest.evict(c)
+		} else if i := slices.IndexFunc(s.loops, func(l *loop) bool { return s.evictsTickets(l, c) }); i >= 0 {
+			s.loops[i].evictTickets()
+		} else {
 			return true // and so the next command is checked too
 		}
-		fullest.evict(c)
 	}
 	l.unweighedBytes = 0
 	return false
@@ -228,12 +252,12 @@ func (s *Server) lacksRoom(c *Config, bytes int64) bool {
 	return c.MaxMemoryBytes > 0 && s.usedMemory()+bytes > c.MaxMemoryBytes && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
 }
 
-// evictsFrom reports whether to evict keys from a loop's shard now. Shards with less than the average share of the entries are
-// spared. Otherwise a shard that is used more often than the others would lose all its keys.
+// evictsFrom reports whether to evict keys from a loop's shard now. Shards with less than an equal share of the entries that can
+// stay are spared. Otherwise a shard that is used more often than the others would lose all its keys.
 func (s *Server) evictsFrom(l *loop, c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
 		return false
 	}
 	bytes := l.evictableBytes(c)
-	return bytes > 0 && bytes*int64(len(s.loops)) >= s.evictableMemory(c)
+	return bytes > 0 && bytes*int64(len(s.loops)) >= s.evictableMemory(c)-(s.usedMemory()-c.MaxMemoryBytes)
 }

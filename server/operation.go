@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
 
 // A handler does the work of a command. Exactly one of its functions is set.
@@ -24,7 +25,8 @@ type handler struct {
 	// own is like local, for a command that acts on the connection itself or that scripts may not call for another reason.
 	own func(l *loop, c *conn, args [][]byte, w *resp.Writer)
 
-	isOnIdentity bool // the key is an identity, which stands for the keys that package policy derives
+	isOnIdentity bool           // the key is an identity, which stands for the keys that package policy derives
+	verb         policycmd.Verb // of a command of triples, whose keys may be identities; otherwise 0
 
 	unit      gcra.Unit // of the periods and waits of a command on a limit
 	arguments string    // of a CL. command, for the error that shows its usage; "": those of a limit and a quantity

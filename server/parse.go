@@ -99,7 +99,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		c.tracking.endCaching(cmd)
 	}
 	l.asked = c.asking || c.multi != nil && c.multi.asked || cmd != nil && cmd.Has(command.Asking)
-	if err == nil && !(short && (cmd == l.server.short[resp.ShortThrottle] || cmd == l.server.short[shortCheck]) && l.view == nil && c.user.Unrestricted()) {
+	if err == nil && !(short && l.server.short.passesOpenGates(cmd) && l.view == nil && c.user.Unrestricted()) {
 		by := asGiven
 		if c.multi != nil {
 			by = asQueued
@@ -130,7 +130,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		l.addDecision(b, c, cmd, words)
 		l.markLooking(b)
 	case cmd.keyed != nil:
-		key := l.server.shards.Key(c.db, cmd.firstKey(words))
+		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
 		if l.oneShard(cmd, words, key) {
 			l.addKeyed(b, c, cmd, words, key)
 			l.markLooking(b)

@@ -112,7 +112,7 @@ func TestCustomersLife(t *testing.T) {
 		"unlimited counts": `
 			CL.ASSIGN a PLAN max => OK
 			CL.CHECK a api 4000 => [0 -1 -1 [["api" "minute" "60000000000/1m" "local" 1 0 *] ["api" "month" "1000000000000000/month" "local" 1 0 *]]]
-			CL.USAGE a api => *"rule" "unlimited/month" "rule_from" "plan" "shadow" 0 "limit" -1 "used" 4000 "remaining" -1 * "unlimited" 1]*
+			CL.USAGE a api => *"rule" "unlimited/month" "rule_from" "plan" "shadow" 0 "limit" -1 "used" 4000 "remaining" -1 * "unlimited" 1 *
 			CL.ASSIGN a PLAN pro => OK
 			CL.CHECK a api 0 => *"5000/month" "local" 0 0 5000 1000 *
 			CL.CHECK b api:max 9223372036854775807 => [0 -1 -1 [[* "local" 1 0 *] [* "local" 1 0 *]]]

@@ -68,6 +68,9 @@ func appendStoredKeys(keys [][]byte, cmd *operation, words [][]byte) [][]byte {
 	if cmd.isOnIdentity {
 		return append(keys, policy.AppendPrefix(nil, words[cmd.Keys.First]))
 	}
+	if cmd.verb != 0 {
+		return appendKeysOfTriples(keys, cmd.verb, words)
+	}
 	return appendKeys(keys, cmd, words)
 }
 
@@ -176,8 +179,10 @@ func (b *batch) judgeAgain(s *Server, c *call) {
 
 // eachKey calls visit for all keys of the call.
 func (c *call) eachKey(s *Server, visit func(key engine.Key)) {
-	if c.command.isOnIdentity {
-		visit(s.shards.Key(c.key.DB, policy.AppendPrefix(nil, c.args[1])))
+	if c.command.isOnIdentity || c.command.verb != 0 {
+		for _, key := range appendStoredKeys(nil, c.command, c.args) {
+			visit(s.shards.Key(c.key.DB, key))
+		}
 		return
 	}
 	if c.several != nil {

@@ -33,6 +33,7 @@ func (l *loop) run() {
 		l.lookAround()
 		l.lookAtReplicas()
 		l.lookAfterClients()
+		l.closeRecords()
 		l.pass()
 		l.evictClients()
 		l.partWithReplicas()

@@ -28,6 +28,11 @@ func findShortCommands(commands *operations) (found shortCommands) {
 	return found
 }
 
+// passesOpenGates reports whether a command is a decision that every gate treats as it does CL.THROTTLE.
+func (s *shortCommands) passesOpenGates(cmd *operation) bool {
+	return cmd == s[resp.ShortThrottle] || cmd == s[shortCheck] || cmd.verb != 0
+}
+
 // takesShortCalls reports whether admit would add to the batch any CL.THROTTLE that the user may run on
 // a key of this node, which is true of nearly all connections nearly all the time.
 func (l *loop) takesShortCalls(c *conn) bool {

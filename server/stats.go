@@ -137,6 +137,9 @@ func (c *call) keys() int {
 		return keysOfIdentity
 	}
 	k := &c.command.Keys
+	if c.command.verb != 0 {
+		return len(c.args) - k.First // a triple has as many words as an identity has keys
+	}
 	return (k.End(len(c.args)) - k.First + k.Step - 1) / k.Step
 }
 

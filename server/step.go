@@ -40,7 +40,8 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 
 func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp.Writer) {
 	one := &l.single // one of its own would have to be allocated
-	*one = call{conn: l.client, command: cmd, key: l.server.shards.Key(s.db, cmd.firstKey(words)), args: words}
+	*one = call{conn: l.client, command: cmd, key: l.server.shards.Key(s.db, words[cmd.Keys.First]), args: words}
+	one.outOfMemory = l.outOfMemory && s == &l.client.session
 	if cmd.decide != nil {
 		one.limit, one.quantity, one.err = limitOfCall(cmd, words)
 	}
@@ -102,9 +103,6 @@ func (l *loop) answerError(c *conn, err error) {
 
 // shardsOf returns the shards of a command's keys, each once.
 func (l *loop) shardsOf(cmd *operation, words [][]byte) []int {
-	if cmd.isOnIdentity {
-		return []int{l.server.shards.OfKey(cmd.firstKey(words))}
-	}
 	k := &cmd.Keys
 	return l.shardsOfKeys(words[k.First:k.End(len(words))], k.Step)
 }

@@ -13,6 +13,11 @@
 //	permits   kind 'P' | 1 to 1,000 of (deadline | XXH64 of the holder's id), soonest first
 //	assigned  kind 'A' | 1 to 64 of (end in ms, uvarint, 0 for none | subject | value), by subject;
 //	          subject and value each follow a byte with their length
+//	ticket    kind 'T' | time of the reservation | four lists, each after its length:
+//	          1 or more triples (XXH64 of the caller | policy | estimate),
+//	          holds (index of the triple | counter | tokens taken | ns for which they count),
+//	          the keys of places, and the hash slots of the ticket's other records;
+//	          all numbers but the time and the hash are uvarints, and a text follows its length
 //
 // The first two bytes are not UTF-8, so no text is mistaken for a state. Clients can store any
 // bytes, so every call checks the whole value, and answers ErrWrongType unless it is a sound state
@@ -46,5 +51,6 @@
 //	late.go            charges and refunds that correct an earlier call
 //	permits.go         Acquire, Renew and Release
 //	assignments.go     what package policy keeps for an identity
+//	ticket.go          what a reservation has taken, and how much of it can be given back
 //	expiry.go          when the copy of a state may expire
 package limitstate

@@ -23,6 +23,7 @@ const (
 	Permits Kind = 'P'
 
 	Assignments Kind = 'A'
+	Ticket      Kind = 'T'
 )
 
 const (
@@ -62,6 +63,8 @@ func KindOf(value []byte) Kind {
 		_, err = decodePermits(value)
 	case Assignments:
 		_, err = DecodeAssignments(nil, value, Lasting)
+	case Ticket:
+		err = new(Record).Decode(value)
 	}
 	if err != nil {
 		return None
@@ -92,6 +95,8 @@ func PutBack(value []byte, nanos int64) []byte {
 	step := timeBytes
 	if kind == Permits {
 		step = permitBytes
+	} else if kind == Ticket { // its other times are relative to the first
+		step = len(value)
 	}
 	c.Value = append(c.Value, value...)
 	for at := headerBytes; at < len(value); at += step {

@@ -132,6 +132,12 @@ func Renew(value []byte, now, ttlMillis int64, id []byte, change *Change) (held 
 	return h.holds, err
 }
 
+// HasPermit reports whether the holder with that id has a permit in a value.
+func HasPermit(value []byte, now int64, id []byte) bool {
+	h, _ := openPermits(value, now, id)
+	return h.holds
+}
+
 // Release ends a permit, and reports whether the holder had one.
 func Release(value []byte, now int64, id []byte, change *Change) (held bool, err error) {
 	h, err := openPermits(value, now, id)

@@ -9,6 +9,8 @@
 // other rate limiters where they have one meaning, such as 200 per day, 10r/s, 1.5k/1h30m and
 // 1,000/1mo, and shows the right spelling where they have not. Letter case matters only for M.
 //
+// Only a policy can have a rule such as 5 concurrent, which ParseInPolicy reads.
+//
 // The clients for other languages read the same text, and clients/testdata/cases.json has the cases on
 // which all must agree.
 package notation

@@ -28,11 +28,16 @@ type Rule struct {
 
 	Unlimited bool // it counts, and refuses nothing
 	NamesDay  bool // it is a month with a first day, even the 1st, so a billing day does not move it
+
+	// Concurrent says that Count limits the requests in flight. Such a rule has no period.
+	Concurrent bool
 }
 
 // MaxCount returns the largest count that the rule's period and algorithm allow.
 func (r Rule) MaxCount() int64 {
 	switch {
+	case r.Concurrent:
+		return limitstate.MaxPermits
 	case r.Kind == gcra.Log:
 		return limitstate.MaxLogCount
 	case r.Calendar != nil:
@@ -68,7 +73,7 @@ func (r Rule) Limit() gcra.Limit {
 		MaxBurst: r.Burst - 1, Count: r.Count, Period: r.Period.Milliseconds(), Unit: gcra.Milliseconds,
 		Window: r.Window, Kind: r.Kind, Calendar: r.Calendar,
 	}
-	if r.Count == 0 && !r.Window { // a bucket needs a rate, and at the highest one a charge leaves no lasting key
+	if r.Count == 0 && !r.Window && !r.Concurrent { // a bucket needs a rate, and at the highest one a charge leaves no lasting key
 		limit.Count = r.MaxCount()
 	}
 	return limit
@@ -79,6 +84,9 @@ func (r Rule) String() string {
 	text := strconv.FormatInt(r.Count, 10)
 	if r.Unlimited {
 		text = "unlimited"
+	}
+	if r.Concurrent {
+		return text + " concurrent"
 	}
 	text += "/" + r.PeriodString()
 	switch {

@@ -23,6 +23,14 @@ func Costs(old, next *Set) []string {
 			c.add("the policy %s is gone, so calls that name it get an error", was.Name)
 			continue
 		}
+		if is.Concurrent && !was.Concurrent {
+			c.add("the policy %s now limits requests in flight, so CL.CHECK and cellgate get an error", was.Name)
+			continue
+		}
+		if was.Concurrent && !is.Concurrent {
+			c.add("the policy %s no longer limits requests in flight", was.Name)
+			continue
+		}
 		c.addGoneLimits(was, is)
 		c.addPlan("", was, is)
 		for _, plan := range plansOf(was, is) {

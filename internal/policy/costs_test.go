@@ -16,6 +16,7 @@ tokens month 7/month
 tokens:pro month 9/month
 login tries 5/15m log ban 1h
 search minute 60/1m sliding shadow
+streams open 5 concurrent
 `
 	// An edit is pairs of a text and its replacement, parted by |.
 	for edit, want := range map[string]string{
@@ -42,6 +43,11 @@ search minute 60/1m sliding shadow
 		"5000/month|5000/month fail open":                     "the limit api:pro month loses fail closed, so clients admit calls in an outage",
 		"burst 20|burst 20 shadow":                            "the limit api minute becomes a shadow limit, so it refuses nobody",
 		"500/1m|unlimited/1m":                                 "the limit api:team minute becomes unlimited, so it refuses nobody",
+
+		"5 concurrent|2 concurrent lease 5s": "",
+		"5 concurrent|unlimited concurrent":  "the limit streams open becomes unlimited, so it refuses nobody",
+		"5 concurrent|5/1m":                  "the policy streams no longer limits requests in flight",
+		"5/15m log|5 concurrent":             "the policy login now limits requests in flight, so CL.CHECK and cellgate get an error",
 
 		"100/1m|200/1m":                     "the limit api minute changes from 100/1m burst 20 to 200/1m burst 20, so it starts with a full bucket",
 		"500/1m|500/1m window":              "the limit api:team minute changes from 500/1m to 500/1m window, so it starts a new count",

@@ -16,6 +16,7 @@
 //	cl:{acme}                        the assignments, in the format of package limitstate
 //	cl:{acme}:api:minute:100/1m      a bucket, by its rate
 //	cl:{acme}:api:month:w/month      a window, by its period; s/ is a sliding counter, and l/ a log
+//	cl:{acme}:streams:open:c/places  the permits of a limit on requests in flight
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
 //
 // No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
@@ -24,4 +25,7 @@
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
 // has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,
 // cl:{tag}(hex). No such prefix begins with another, so no identity reaches another's keys.
+//
+// The key of a ticket is cl:{tag}name, with such a tag and a TicketName. It holds a record in the format
+// of package limitstate while the ticket is open, and a TAT, which is its end, once it is settled.
 package policy

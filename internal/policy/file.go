@@ -83,7 +83,7 @@ func parseLine(words []string) (l *Limit, warnings []string, err error) {
 		return nil, nil, err
 	}
 	rule, options := cutAtOption(words[2:])
-	if l.Rule, err = notation.Parse(rule); err != nil {
+	if l.Rule, err = notation.ParseInPolicy(rule); err != nil {
 		return nil, nil, err
 	}
 	warning, err := l.setOptions(options)
@@ -93,7 +93,7 @@ func parseLine(words []string) (l *Limit, warnings []string, err error) {
 // cutAtOption joins the words before the first option, and returns the others.
 func cutAtOption(words []string) (text string, options []string) {
 	end := 0
-	for end < len(words) && !slices.Contains([]string{"ban", "shadow", "fail"}, notation.Lower(words[end])) {
+	for end < len(words) && !slices.Contains([]string{"ban", "shadow", "fail", "lease"}, notation.Lower(words[end])) {
 		end++
 	}
 	return strings.Join(words[:end], " "), words[end:]
@@ -108,7 +108,7 @@ func lacksName(words []string) bool {
 		return false // which spares most lines the parser's search for a hint
 	}
 	text, _ := cutAtOption(words)
-	_, err := notation.Parse(text)
+	_, err := notation.ParseInPolicy(text)
 	return err == nil
 }
 
@@ -133,13 +133,21 @@ func (l *Limit) setOptions(words []string) (warning string, err error) {
 			if l.Ban, err = notation.ParseDuration(length); err != nil {
 				return "", fmt.Errorf("the length of a ban %w", err)
 			}
-			warning, used = notation.Warning(length), len(words)-len(rest)
+			warning, used = cmp.Or(warning, notation.Warning(length)), len(words)-len(rest)
+		case option == "lease" && !l.Rule.Concurrent:
+			return "", errors.New("only a limit such as 5 concurrent has a lease")
+		case option == "lease" && l.Lease == 0:
+			length, rest := cutAtOption(words[1:])
+			if l.Lease, err = notation.ParseDuration(length); err != nil {
+				return "", fmt.Errorf("the length of a lease %w", err)
+			}
+			warning, used = cmp.Or(warning, notation.Warning(length)), len(words)-len(rest)
 		case option == "fail" && l.Fail == "":
 			if l.Fail = notation.Lower(value); l.Fail != "local" && l.Fail != "open" && l.Fail != "closed" {
 				return "", fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
 			}
 		default:
-			return "", fmt.Errorf("unexpected %.40q: after the rule come ban, shadow and fail, once each", words[0])
+			return "", fmt.Errorf("unexpected %.40q: after the rule come ban, shadow, fail and lease, once each", words[0])
 		}
 		words = words[used:]
 	}
@@ -169,7 +177,7 @@ func (f *file) add(l *Limit, number int) error {
 	s := f.set
 	p := s.policies[l.Policy]
 	if p == nil {
-		p = &Policy{Name: l.Policy, plans: map[string][]*Limit{}}
+		p = &Policy{Name: l.Policy, NameBytes: []byte(l.Policy), Concurrent: l.Rule.Concurrent, plans: map[string][]*Limit{}}
 		s.policies[p.Name], s.Policies = p, append(s.Policies, p)
 	}
 	siblings := p.Limits
@@ -192,6 +200,9 @@ func (f *file) add(l *Limit, number int) error {
 	}
 	p.lines, f.numbers[l] = append(p.lines, l), number
 	switch {
+	case l.Rule.Concurrent != p.Concurrent:
+		return fmt.Errorf("the policy %s would limit both a rate and requests in flight, with line %d: give concurrent a policy of its own",
+			p.Name, f.numbers[p.lines[0]])
 	case len(f.numbers) > maxLines:
 		return errors.New("the file has more than 20,000 limits")
 	case p.names > maxLimits:
@@ -211,9 +222,11 @@ func (f *file) complete(p *Policy) error {
 	for _, l := range p.lines {
 		replaced, _ := Named(p.Limits, []byte(l.Name))
 		if replaced != nil {
-			l.Fail = cmp.Or(l.Fail, replaced.Fail)
+			l.Fail, l.Lease = cmp.Or(l.Fail, replaced.Fail), cmp.Or(l.Lease, replaced.Lease)
 		}
-		l.Fail = cmp.Or(l.Fail, "local")
+		if l.Fail = cmp.Or(l.Fail, "local"); p.Concurrent {
+			l.Lease = cmp.Or(l.Lease, defaultLease)
+		}
 		if l.Ban > 0 {
 			p.BanSuffix = ":" + p.Name + ":ban"
 		}

@@ -34,7 +34,7 @@ var slotTags = sync.OnceValue(func() *[slot.Count][3]byte {
 	return tags
 })
 
-// Tag returns the hash tag of an identity's keys. As a key it has their shard, and the identity's slot.
+// Tag returns the hash tag of an identity's keys, which has the identity's slot.
 func Tag(id []byte) []byte {
 	if isPlain(id) {
 		return id
@@ -106,10 +106,16 @@ func Ranked(key []byte) (r Rank, ok bool) {
 	return r, true
 }
 
+// PlacesShape is the shape of the key that has the places of a limit on requests in flight.
+const PlacesShape = "c/places"
+
 var kindLetters = [...]string{gcra.Fixed: "w", gcra.Sliding: "s", gcra.Log: "l"}
 
 // shapeOf returns the part of a counter's key that depends on its rule: what gives the state its meaning.
 func shapeOf(r notation.Rule) string {
+	if r.Concurrent {
+		return PlacesShape
+	}
 	if r.Window {
 		return kindLetters[r.Kind] + "/" + r.PeriodString()
 	}

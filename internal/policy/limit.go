@@ -15,16 +15,26 @@ type Limit struct {
 	NeverRefuses bool // it is a shadow, or unlimited
 	IsAssigned   bool // an override, a billing day or an extra has changed it
 	IsOverride   bool
-	Index        int        // in Set.Names
+	Concurrent   bool       // as in Rule
+	Index        int        // in Set.Names; NoIndex for a rule that a call has given
 	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
 	KeySuffix    string     // follows an identity's prefix in the key of its counter
-	Reply        string     // what never changes in its part of a reply: the head, policy, name, rule, failure mode and shadow
+	Reply        string     // what never changes in its part of a reply: the head, then policy, name, rule, failure mode and shadow
 
 	Policy, Plan, Name string
 	Rule               notation.Rule
 	Extra              int64  // added to the count of Rule
 	Fail               string // local, open or closed
+
+	Lease   time.Duration // of a place, if the limit is Concurrent
+	Counter []byte        // names the counter in a ticket: KeySuffix without the policy, or a call's rule
 }
+
+// NoIndex is the Index of a limit that is in no policy.
+const NoIndex = -1
+
+// defaultLease is that of a limit on requests in flight whose lines name none.
+const defaultLease = time.Minute
 
 // complete sets the fields that follow from the rule. KeySuffix and Reply are one piece of memory.
 func (l *Limit) complete() {
@@ -33,10 +43,11 @@ func (l *Limit) complete() {
 		rule = rule.WithCount(rule.Count + l.Extra)
 	}
 	l.NeverRefuses, l.Arguments = l.Shadow || rule.Unlimited, rule.Limit()
-	l.Arguments.SolePeriod = true
+	l.Arguments.SolePeriod, l.Concurrent = true, rule.Concurrent
 	suffix := ":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule)
 	both := string(l.appendReply([]byte(suffix), rule))
 	l.KeySuffix, l.Reply = both[:len(suffix)], both[len(suffix):]
+	l.Counter = []byte(suffix[len(":")+len(l.Policy):])
 }
 
 // String returns the limit as a canonical line of the file.
@@ -44,6 +55,9 @@ func (l *Limit) String() string {
 	words := []string{l.Policy, l.Name, l.Rule.Stored()}
 	if l.Plan != "" {
 		words[0] += ":" + l.Plan
+	}
+	if l.Concurrent {
+		words = append(words, "lease", notation.FormatDuration(l.Lease))
 	}
 	if l.Ban > 0 {
 		words = append(words, "ban", notation.FormatDuration(l.Ban))

@@ -30,12 +30,15 @@ type Policy struct {
 	Limits []*Limit // without a plan; there is at least one
 	// BanSuffix follows an identity's prefix in the key of a ban; "" if no plan has a limit that bans.
 	BanSuffix string
-	memory    []unsafe.Pointer // the cache lines that a decision by Limits reads
+	// Concurrent says that its limits are on requests in flight. Otherwise none is.
+	Concurrent bool
+	memory     []unsafe.Pointer // the cache lines that a decision by Limits reads
 
-	Name  string
-	plans map[string][]*Limit // each with the limits that it inherits
-	lines []*Limit            // of the policy and of all its plans
-	names int                 // that the lines have
+	Name      string
+	NameBytes []byte              // the same, for tickets
+	plans     map[string][]*Limit // each with the limits that it inherits
+	lines     []*Limit            // of the policy and of all its plans
+	names     int                 // that the lines have
 }
 
 // lookUp finds a name in any case. It allocates nothing for one in lower case.

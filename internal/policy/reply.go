@@ -5,8 +5,12 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// replyElements is the length of a limit's array in the reply to CL.CHECK.
-const replyElements = 12
+// The head of a limit's array in the reply to CL.CHECK, with which Reply begins, and the one for a call
+// of triples, whose index follows the other elements.
+const (
+	ReplyHead       = "*12\r\n"
+	TripleReplyHead = "*13\r\n"
+)
 
 // appendReply appends the limit's Reply. rule is its Rule with the extra.
 func (l *Limit) appendReply(b []byte, rule notation.Rule) []byte {
@@ -18,9 +22,12 @@ func (l *Limit) appendReply(b []byte, rule notation.Rule) []byte {
 			fail = "closed"
 		}
 	}
-	w := resp.Writer{Buf: b}
-	w.Array(replyElements)
-	for _, field := range []string{l.Policy, l.Name, rule.String(), fail} {
+	text := rule.String()
+	if rule.Concurrent { // a client must know how often to renew
+		text += " lease " + notation.FormatDuration(l.Lease)
+	}
+	w := resp.Writer{Buf: append(b, ReplyHead...)}
+	for _, field := range []string{l.Policy, l.Name, text, fail} {
 		w.BulkString(field)
 	}
 	if l.NeverRefuses {

@@ -112,7 +112,8 @@ func (r *Resolver) onCycle(c *Choice, l *Limit, cycle []byte) *Limit {
 }
 
 // Override returns the named limit with another rule. It keeps the options that it has among limits,
-// or else elsewhere in the policy. It returns nil if there is no such limit, or the rule is invalid.
+// or else elsewhere in the policy. It returns nil if there is no such limit, or the rule is invalid
+// or of the other kind: a rate in place of requests in flight, or the reverse.
 func (r *Resolver) Override(p *Policy, limits []*Limit, name, rule []byte) *Limit {
 	if of := p.Limit(limits, name); of != nil {
 		return r.derive(of, limitSubject, rule, (*Limit).setRule)
@@ -131,17 +132,21 @@ func (r *Resolver) derive(of *Limit, kind string, value []byte, set func(*Limit,
 	} else {
 		l = nil
 	}
+	return r.remember(derivation{of, kind[0], string(value)}, l)
+}
+
+func (r *Resolver) remember(d derivation, l *Limit) *Limit {
 	if r.derived == nil || len(r.derived) >= maxDerived {
 		r.derived = make(map[derivation]*Limit)
 	}
-	r.derived[derivation{of, kind[0], string(value)}] = l
+	r.derived[d] = l
 	return l
 }
 
 func (l *Limit) setRule(text string) bool {
-	rule, err := notation.Parse(text)
+	rule, err := notation.ParseInPolicy(text)
 	l.Rule, l.IsOverride = rule, true
-	return err == nil
+	return err == nil && rule.Concurrent == l.Concurrent
 }
 
 func (l *Limit) setCycle(cycle string) bool {

@@ -24,8 +24,9 @@ func (s *Suffixes) AddKey(key []byte) {
 }
 
 func (s *Suffixes) addKey(key []byte) {
-	suffix := key[len(Prefix(key)):]
-	if len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
+	prefix := Prefix(key)
+	suffix := key[len(prefix):]
+	if prefix == nil || len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
 		return
 	}
 	if _, _, _, ok := Split(suffix); ok {

@@ -68,7 +68,7 @@ var cellserver = house{
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp"}},
 		"script":      {row: 2, only: []string{"resp"}},
-		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/limitstate", "internal/policykey"}, pure: true},
+		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/limitstate", "internal/policykey", "internal/slot"}, pure: true},
 		"keyspace":    {row: 1, only: []string{"internal/*"}, pure: true},
 		"persistence": {row: 1, only: []string{"internal/*", "resp", "gcra"}},
 		"config":      {row: 1, only: []string{"internal/*", "resp", "netio"}},

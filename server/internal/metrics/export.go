@@ -47,6 +47,9 @@ func Handler(source *info.Source, state func() State, log *logging.Logger) http.
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newExporter(source, state), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(differingNodes(source))
+	if source.Policies != nil {
+		registry.MustRegister(ticketMetrics{source.Policies})
+	}
 	if source.HasPolicies() {
 		registry.MustRegister(policyMetrics{source.Policies})
 	}

@@ -18,9 +18,9 @@ var (
 	policyLoadOK = prometheus.NewDesc("cellserver_policy_last_load_ok",
 		"0 if the policy file was faulty when it was last read, so that older policies are in use.", nil, nil)
 	policyDecisions = prometheus.NewDesc("cellserver_policy_decisions_total",
-		"Calls of CL.CHECK, by limit: allowed, refused, shadow (it would have refused) or banned.", []string{"policy", "limit", "result"}, nil)
+		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE, by limit: allowed, refused, shadow (it would have refused) or banned.", []string{"policy", "limit", "result"}, nil)
 	policyBlocked = prometheus.NewDesc("cellserver_policy_blocked_total",
-		"Calls of CL.CHECK that were refused because the identity is blocked.", nil, nil)
+		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE that were refused because an identity is blocked.", nil, nil)
 	policyUnknown = prometheus.NewDesc("cellserver_policy_unknown_plans_total",
 		"Calls whose plan or override is not in the policy file, so that the policy's own limits applied.", nil, nil)
 )
@@ -39,6 +39,21 @@ func (p policyMetrics) Collect(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(policyUnknown, counter, float64(status.Unknown))
 	p.policies.EachCount(func(name policy.Name, result string, count uint64) {
 		to <- prometheus.MustNewConstMetric(policyDecisions, counter, float64(count), name.Policy, name.Limit, result)
+	})
+}
+
+// ticketMetrics is exported by every server, since a reservation by rules needs no policy file.
+type ticketMetrics struct{ policies *policycmd.Service }
+
+var ticketEvents = prometheus.NewDesc("cellserver_tickets_total",
+	"Calls of CL.RESERVE that have opened or renewed a ticket, or came late, after its settlement; and calls of CL.SETTLE that have "+
+		"settled an open ticket, charged the whole cost under an unknown one, or were repeated.", []string{"event"}, nil)
+
+func (t ticketMetrics) Describe(to chan<- *prometheus.Desc) { to <- ticketEvents }
+
+func (t ticketMetrics) Collect(to chan<- prometheus.Metric) {
+	t.policies.EachTicketCount(func(event string, count uint64) {
+		to <- prometheus.MustNewConstMetric(ticketEvents, counter, float64(count), event)
 	})
 }
 

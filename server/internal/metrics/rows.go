@@ -70,6 +70,7 @@ var limitMetrics = []metricRow{
 		byDatabase(func(t *stats.Totals, db int) int { return t.Lasting[db] })},
 	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit does when it is full again.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
 	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
+	one(counter, "cellserver_evicted_tickets_total", "Open tickets among the evicted keys: their settlements charge the whole cost on top of the estimate.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedTickets) }),
 }
 
 // byDatabase tells a number of keys for each database.

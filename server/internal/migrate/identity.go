@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -12,10 +13,11 @@ import (
 // policy needs all of them. MIGRATE takes them together, whichever it names. So the identity is at the
 // source as long as any of its keys is, and at the target otherwise.
 
-// unitOf returns the name under which a key moves: its identity's prefix, or else its own.
+// unitOf returns the name under which a key moves: one for its identity, or else its own. A ticket moves
+// with its first caller. Two identities that get the same name move together, which does no harm.
 func unitOf(key []byte) []byte {
-	if prefix := policykey.Prefix(key); prefix != nil {
-		return prefix
+	if owner, ok := policy.OwnerOf(key); ok {
+		return append([]byte(policykey.Start), owner[:]...)
 	}
 	return key
 }
@@ -24,30 +26,31 @@ func unitOf(key []byte) []byte {
 // the key's shard.
 func (g *Migrator) IsHere(key engine.Key) bool {
 	found := g.Shards.EngineOf(key).Live(key)
-	if prefix := policykey.Prefix(key.Bytes); prefix != nil && !found {
-		g.Shards.EachValueInSlot(slot.Of(prefix), func(other []byte, _ engine.Value) bool {
-			found = bytes.Equal(policykey.Prefix(other), prefix)
+	if owner, ok := policy.OwnerOf(key.Bytes); ok && !found {
+		g.Shards.EachValueInSlot(slot.Of(key.Bytes), func(other []byte, _ engine.Value) bool {
+			theirs, ok := policy.OwnerOf(other)
+			found = ok && theirs == owner
 			return !found
 		})
 	}
 	return found
 }
 
-// keysOfIdentities returns, by prefix, the live keys of those identities that one of the names belongs
+// keysOfIdentities returns, by unit, the live keys of those identities that one of the names belongs
 // to. The names are of one slot, and the caller must have its shard.
 func (g *Migrator) keysOfIdentities(names [][]byte) map[string][][]byte {
 	keys := make(map[string][][]byte)
 	for _, name := range names {
-		if prefix := policykey.Prefix(name); prefix != nil {
-			keys[string(prefix)] = [][]byte{}
+		if _, ok := policy.OwnerOf(name); ok {
+			keys[string(unitOf(name))] = [][]byte{}
 		}
 	}
 	if len(keys) == 0 {
 		return nil
 	}
 	g.Shards.EachValueInSlot(slot.Of(names[0]), func(key []byte, _ engine.Value) bool {
-		if prefix := policykey.Prefix(key); keys[string(prefix)] != nil {
-			keys[string(prefix)] = append(keys[string(prefix)], bytes.Clone(key))
+		if unit := string(unitOf(key)); keys[unit] != nil {
+			keys[unit] = append(keys[unit], bytes.Clone(key))
 		}
 		return true
 	})

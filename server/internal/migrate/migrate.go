@@ -1,6 +1,8 @@
 package migrate
 
 import (
+	"bytes"
+
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -81,7 +83,7 @@ func (g *Migrator) settle(of *shard.Shard, now int64, m *Migration, moving []*mo
 	}
 	for _, each := range moving {
 		if key := g.Shards.Key(0, []byte(each.name)); !kept[string(unitOf(key.Bytes))] {
-			if e.Delete(key); policykey.Prefix(key.Bytes) != nil {
+			if e.Delete(key); bytes.HasPrefix(key.Bytes, []byte(policykey.Start)) {
 				of.AtOnce() // a replica that takes over must have all keys of an identity or none
 			}
 		}

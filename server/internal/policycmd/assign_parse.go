@@ -95,9 +95,13 @@ func (ed *edit) parseOverride(policyName, name []byte, text string) (value []byt
 	if err != nil {
 		return nil, err
 	}
-	rule, err := notation.Parse(text)
+	rule, err := notation.ParseInPolicy(text)
 	if err != nil {
 		return nil, argv.ReplyError("ERR invalid rule: " + err.Error())
+	}
+	if rule.Concurrent != l.Concurrent {
+		return nil, argv.ReplyError(fmt.Sprintf("ERR the limit %s %s is %s, and an override cannot change between a rate and requests in flight",
+			l.Policy, l.Name, l.Rule))
 	}
 	if warning := notation.Warning(text); warning != "" {
 		ed.service.log.Warning("CL.ASSIGN %s, limit %s %s: %s", describeCall(ed.call), l.Policy, l.Name, warning)
@@ -121,6 +125,8 @@ func (ed *edit) parseExtra(a *limitstate.Assignment, policyName, name, digits []
 		return errExtraAmount
 	case amount == 0 || a.EndMillis <= nowMillis(ed.engine): // it only ends the extra that there is
 		a.EndMillis = 0
+	case l.Concurrent:
+		return refuse("which takes no extra: override it with LIMIT")
 	case !l.Rule.Window:
 		return refuse("a bucket, which takes no extra: override it with LIMIT")
 	case amount > room && !l.Rule.Unlimited:

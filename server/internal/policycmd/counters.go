@@ -6,7 +6,7 @@ import (
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
-// A result is what a limit has made of a call of CL.CHECK.
+// A result is what a limit has made of a call of CL.CHECK, CL.MCHECK or CL.RESERVE.
 type result int
 
 const (
@@ -21,6 +21,39 @@ var resultNames = [results]string{"allowed", "refused", "shadow", "banned"}
 
 // counters are those of one limit on one shard.
 type counters [results]atomic.Uint64
+
+// count counts a result of one of the Check's limits. A rule in a call has no counters.
+func (c *Check) count(l *chosen, r result) {
+	if l.Index != policy.NoIndex {
+		c.file.counters[c.shard][l.Index][r].Add(1)
+	}
+}
+
+// A ticketEvent is what a call of CL.RESERVE or CL.SETTLE has done with its ticket.
+type ticketEvent int
+
+const (
+	ticketOpened   ticketEvent = iota
+	ticketRenewed              // by a repeated reservation
+	ticketLate                 // a reservation came after its settlement
+	ticketSettled              // it was open
+	ticketCharged              // it was unknown, so a settlement has charged its whole cost
+	ticketRepeated             // a settlement was
+	ticketEvents
+)
+
+var ticketEventNames = [ticketEvents]string{"opened", "renewed", "late", "settled", "charged", "repeated"}
+
+// EachTicketCount tells how often each event has occurred.
+func (s *Service) EachTicketCount(tell func(event string, count uint64)) {
+	for event, name := range ticketEventNames {
+		var sum uint64
+		for i := range s.workers {
+			sum += s.workers[i].tickets[event].Load()
+		}
+		tell(name, sum)
+	}
+}
 
 // sums adds up a limit's counters over the shards.
 func (f *loaded) sums(index int) (sums [results]uint64) {

@@ -1,8 +1,8 @@
 package policycmd
 
 import (
+	"bytes"
 	"slices"
-	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
@@ -11,7 +11,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// The first element of the reply to CL.CHECK and CL.CHARGE.
+// The first element of the reply to CL.CHECK and its kin.
 const (
 	statusAllowed = iota
 	statusOverLimit
@@ -24,118 +24,155 @@ const never = limitstate.Lasting
 // A verdict is what the limits, bans and block make of a call together.
 type verdict struct {
 	status      int
-	decisive    int   // index of the limit to report, or -1
+	decisive    int   // index of the limit to report among all of the call, or -1
 	retryMillis int64 // 0 if the call is allowed; may be never
+	banMillis   int64 // of the longest ban that was there before the call
 	blocked     bool
 }
 
-// A Call is a command on an identity.
+// A Call is a command on an identity, or one of triples.
 type Call struct {
-	Key      engine.Key // any key with the database and the shard of the identity's keys
+	Key      engine.Key // any key with the database and the shard of the first caller's keys
 	Args     [][]byte
-	Prepared *Check // nil unless Prepare has been called for it
+	Prepared *Check // nil unless Prepare or PrepareTriples has been called for it
 	Client   Client
+	// Refusal, unless nil, is the reply to a settlement with an unknown ticket. Any other frees memory.
+	Refusal error
 }
 
 // Check answers CL.CHECK id policy quantity [policy quantity ...].
 func (s *Service) Check(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
 	before := e.ChangeCount()
-	c, v, err := s.open(e, w, &call, false)
-	switch {
-	case err != nil:
-	case c.isUsual && v.status == statusAllowed:
-		err = checkUsual(e, c, &v, out)
-	default:
-		err = s.checkEach(e, w, c, &v, out)
+	checks, v, err := s.openOne(w, &call, false)
+	if err == nil {
+		err = s.decide(w, checks, &v)
 	}
-	w.counterChanges += e.ChangeCount() - before
+	if w.counterChanges += e.ChangeCount() - before; err == nil {
+		writeReply(out, &v, checks)
+	}
 	return err
 }
 
-// checkUsual decides a call whose limits all count alike, which the engine does in one go.
-func checkUsual(e *engine.Engine, c *Check, v *verdict, out *resp.Writer) error {
-	decisions, err := e.ThrottleAll(c.requests)
-	if err != nil {
-		return err
+// decide takes the tokens of a call from all its limits or from none, and completes the verdict.
+func (s *Service) decide(w *worker, checks []*Check, v *verdict) error {
+	if c := checks[0]; len(checks) == 1 && c.isUsual && v.status == statusAllowed {
+		return c.decideUsual(v)
 	}
-	v.decisive = v.add(decisions)
-	counts := c.file.counters[c.shard]
-	for i := range c.limits {
-		if l := &c.limits[i]; v.status == statusAllowed {
-			counts[l.Index][resultAllowed].Add(1)
-		} else if decisions[i].Limited {
-			counts[l.Index][resultRefused].Add(1)
-			v.ban(e, &c.parts[l.part], l)
-		}
-	}
-	c.writeReply(out, v, decisions)
-	return nil
-}
-
-// checkEach decides any call, limit by limit.
-func (s *Service) checkEach(e *engine.Engine, w *worker, c *Check, v *verdict, out *resp.Writer) error {
-	if err := w.probe(e, c, v); err != nil {
+	if err := w.probe(checks, v); err != nil {
 		return err
 	}
 	if v.status == statusBarred {
-		s.countBarred(e, w, c, v)
-		c.writeReply(out, v, w.decisions)
+		s.countBarred(w, checks, v)
 		return nil
 	}
-	for i := range c.limits {
-		l, r, d := &c.limits[i], &c.requests[i], &w.decisions[i]
-		counts := &c.file.counters[c.shard][l.Index]
-		switch {
-		case !d.Limited:
-			if v.status == statusAllowed {
-				counts[resultAllowed].Add(1)
-				e.CarryOut(r, d)
-			}
-		case l.Rule.Unlimited: // more is used than its count can say
-			if v.status == statusAllowed {
-				counts[resultAllowed].Add(1)
-				debit(e, r, c.parts[l.part].quantity, noAge, d)
-			}
-		case l.Shadow:
-			counts[resultShadow].Add(1)
-			s.rank(e, c, ":", l.Policy, ":", l.Name, policy.ShadowSuffix)
-		default:
-			counts[resultRefused].Add(1)
-			e.CarryOut(r, d)
-			v.ban(e, &c.parts[l.part], l)
-		}
+	for _, c := range checks {
+		s.carryOut(c, v)
 	}
-	c.writeReply(out, v, w.decisions)
 	return nil
 }
 
-// countBarred counts a call that a block or a ban has refused.
-func (s *Service) countBarred(e *engine.Engine, w *worker, c *Check, v *verdict) {
+// decideUsual decides a call whose limits all count alike, which the engine does in one go.
+func (c *Check) decideUsual(v *verdict) (err error) {
+	if c.decisions, err = c.engine.ThrottleAll(c.requests); err != nil {
+		return err
+	}
+	v.decisive = v.add(c.decisions)
+	for i := range c.limits {
+		if l := &c.limits[i]; v.status == statusAllowed {
+			c.count(l, resultAllowed)
+		} else if c.decisions[i].Limited {
+			c.count(l, resultRefused)
+			v.ban(c.engine, &c.parts[l.part], l)
+		}
+	}
+	return nil
+}
+
+// carryOut stores and counts what probe has decided. Afterwards, a limit whose decision says Store has
+// taken its request's quantity.
+func (s *Service) carryOut(c *Check, v *verdict) {
+	for i := range c.limits {
+		switch l, r, d := &c.limits[i], &c.requests[i], &c.decisions[i]; {
+		case !d.Limited:
+			if v.status == statusAllowed {
+				c.count(l, resultAllowed)
+				c.carryOut(i)
+			}
+		case l.Rule.Unlimited: // more is used than its count can say
+			if v.status == statusAllowed {
+				if c.count(l, resultAllowed); !l.Concurrent {
+					r.Quantity = debit(c.engine, r, c.parts[l.part].quantity, noAge, d)
+				}
+			}
+		case l.Shadow:
+			c.count(l, resultShadow)
+			s.rank(c, ":", l.Policy, ":", l.Name, policy.ShadowSuffix)
+		default:
+			c.count(l, resultRefused)
+			c.carryOut(i)
+			v.ban(c.engine, &c.parts[l.part], l)
+		}
+	}
+}
+
+// decide, refuse and carryOut are the engine's steps for the i-th limit, of either kind.
+func (c *Check) decide(i int) error {
+	if c.limits[i].Concurrent {
+		return c.decidePlace(i, 1)
+	}
+	return c.engine.Decide(&c.requests[i], &c.decisions[i])
+}
+
+func (c *Check) refuse(i int) {
+	if !c.limits[i].Concurrent {
+		c.engine.Refuse(&c.requests[i], &c.decisions[i])
+	} else if !c.decisions[i].Limited {
+		_ = c.decidePlace(i, 0) // decide has found the key sound
+	}
+}
+
+func (c *Check) carryOut(i int) {
+	if c.limits[i].Concurrent {
+		c.carryOutPlace(i)
+	} else {
+		c.engine.CarryOut(&c.requests[i], &c.decisions[i])
+	}
+}
+
+// countBarred counts a call that blocks or bans have refused.
+func (s *Service) countBarred(w *worker, checks []*Check, v *verdict) {
 	if v.blocked {
 		w.blocked.Add(1)
-		s.rank(e, c, policy.BlockedSuffix)
-		return
 	}
-	if v.decisive >= 0 {
-		c.file.counters[c.shard][c.limits[v.decisive].Index][resultBanned].Add(1)
-	}
-	for i := range c.parts {
-		if p := &c.parts[i]; p.banEnd != 0 {
-			e.RankRefusal(&p.banKey)
+	for i, c := range checks {
+		sameCaller := func(other *Check) bool { return bytes.Equal(other.key.Bytes, c.key.Bytes) }
+		if c.blockEndMillis != 0 && !slices.ContainsFunc(checks[:i], sameCaller) {
+			s.rank(c, policy.BlockedSuffix)
+		}
+		if v.blocked {
+			continue
+		}
+		if own := v.decisive - c.first; 0 <= own && own < len(c.limits) {
+			c.count(&c.limits[own], resultBanned)
+		}
+		for j := range c.parts {
+			if p := &c.parts[j]; p.banEnd != 0 {
+				c.engine.RankRefusal(&p.banKey)
+			}
 		}
 	}
 }
 
 // rank counts a refusal for CL.TOP, under the identity's prefix and a suffix in pieces.
-func (s *Service) rank(e *engine.Engine, c *Check, suffix ...string) {
+func (s *Service) rank(c *Check, suffix ...string) {
 	start := len(c.keyBytes)
 	c.keyBytes = append(c.keyBytes, c.key.Bytes...)
 	for _, piece := range suffix {
 		c.keyBytes = append(c.keyBytes, piece...)
 	}
 	key := s.shards.Key(c.key.DB, c.keyBytes[start:])
-	e.RankRefusal(&key)
+	c.engine.RankRefusal(&key)
 }
 
 // ban bans the identity in a policy if the limit that has refused it says so, unless the call only looks.
@@ -152,152 +189,48 @@ func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
 	}
 }
 
-// Charge answers CL.CHARGE id policy quantity [AGO milliseconds].
-func (s *Service) Charge(call Call, out *resp.Writer) error {
-	e, w := s.on(&call.Key)
-	before := e.ChangeCount()
-	c, v, err := s.open(e, w, &call, true)
-	for i := 0; err == nil && i < len(c.requests); i++ { // a key of another type must fail the call before any is charged
-		r := &c.requests[i]
-		err = e.Probe(&r.Key, &r.Limit, 0, &w.decisions[i])
-	}
-	if err != nil {
-		return err
-	}
-	for i := range c.requests {
-		debit(e, &c.requests[i], c.requests[i].Quantity, c.age, &w.decisions[i])
-	}
-	w.counterChanges += e.ChangeCount() - before
-	w.conclude(c, &v)
-	c.writeReply(out, &v, w.decisions)
-	return nil
-}
-
-// debit charges a limit whose key is sound, so only a debt too large to record fails. That must not be
-// free, so most of what fits is charged.
-func debit(e *engine.Engine, r *engine.Request, quantity int64, age time.Duration, d *gcra.Decision) {
-	for ; ; quantity /= 2 {
-		var err error
-		if age == noAge {
-			err = e.Debit(&r.Key, &r.Limit, quantity, d)
-		} else {
-			err = e.DebitLate(&r.Key, &r.Limit, quantity, int64(age), d)
-		}
-		if err == nil || quantity == 0 {
-			return
+// probe decides on all limits of a call, completes the verdict, and stores nothing. In a policy, a
+// quantity of 0 is refused where one of 1 would be.
+func (w *worker) probe(checks []*Check, v *verdict) error {
+	passes := v.status == statusAllowed
+	for _, c := range checks {
+		for i := range c.requests {
+			if r := &c.requests[i]; c.rule == nil {
+				r.Quantity = max(1, r.Quantity)
+			}
+			if err := c.decide(i); err != nil {
+				return err
+			}
+			passes = passes && (!c.decisions[i].Limited || c.limits[i].NeverRefuses)
 		}
 	}
-}
-
-// open prepares a call, unless that is done, and applies the identity's assignments and bans.
-func (s *Service) open(e *engine.Engine, w *worker, call *Call, isCharge bool) (c *Check, v verdict, err error) {
-	if c = call.Prepared; c == nil {
-		c = &w.check
-		if err = s.Prepare(c, call.Key.DB, call.Args, isCharge); err != nil {
-			return nil, v, err
-		}
-	}
-	if err = s.resolve(e, w, c); err != nil {
-		return nil, v, err
-	}
-	if c.isExempt {
-		c.parts, c.limits, c.requests, c.isUsual = c.parts[:0], c.limits[:0], c.requests[:0], false
-	} else if c.hasUnknown {
-		w.unknown.Add(1)
-	}
-	w.noteSuffixes(e, c)
-	return c, w.bar(e, c), nil
-}
-
-func isExempt(as policy.Assignments) bool {
-	return as.Find(policy.ExemptSubject) != nil && as.Find(policy.BlockSubject) == nil
-}
-
-// bar begins a verdict with the block and the bans, and makes room for the decisions.
-func (w *worker) bar(e *engine.Engine, c *Check) (v verdict) {
-	w.decisions = slices.Grow(w.decisions[:0], len(c.limits))[:len(c.limits)]
-	v.decisive = -1
-	for i := range c.parts {
-		p := &c.parts[i]
-		if p.policy.BanSuffix == "" {
-			continue
-		}
-		if end, isBanned := e.Touch(p.banKey); isBanned {
-			p.banEnd, v.status = end, statusBarred
-			if wait := p.banMillisLeft(e); wait > v.retryMillis {
-				v.retryMillis, v.decisive = wait, c.banningLimit(i)
+	for _, c := range checks {
+		for i := range c.requests {
+			if !passes || c.parts[c.limits[i].part].quantity == 0 {
+				c.refuse(i)
 			}
 		}
 	}
-	if c.blockEndMillis != 0 {
-		v.status, v.blocked = statusBarred, true
-		v.retryMillis = max(v.retryMillis, untilEnd(e, limitstate.Assignment{EndMillis: c.blockEndMillis}))
-	}
-	return v
-}
-
-// banMillisLeft returns for how long a ban goes on, rounded up.
-func (p *part) banMillisLeft(e *engine.Engine) int64 { return (p.banEnd-e.Now()-1)/nanosPerMilli + 1 }
-
-// untilEnd returns the milliseconds for which an assignment goes on, or never.
-func untilEnd(e *engine.Engine, a limitstate.Assignment) int64 {
-	if a.EndMillis == limitstate.Lasting {
-		return never
-	}
-	return a.EndMillis - nowMillis(e)
-}
-
-// banningLimit returns the index of a part's first limit with a ban, or -1 if its plan has none.
-func (c *Check) banningLimit(part int) int {
-	return slices.IndexFunc(c.limits, func(l chosen) bool { return l.part == part && l.Ban > 0 })
-}
-
-// probe decides on all limits of a call, completes the verdict, and stores nothing. A quantity of 0
-// is refused where one of 1 would be.
-func (w *worker) probe(e *engine.Engine, c *Check, v *verdict) error {
-	passes := v.status == statusAllowed
-	for i := range c.requests {
-		r, d := &c.requests[i], &w.decisions[i]
-		r.Quantity = max(1, r.Quantity)
-		if err := e.Decide(r, d); err != nil {
-			return err
-		}
-		passes = passes && (!d.Limited || c.limits[i].NeverRefuses)
-	}
-	for i := range c.requests {
-		if !passes || c.parts[c.limits[i].part].quantity == 0 {
-			e.Refuse(&c.requests[i], &w.decisions[i])
-		}
-	}
-	w.conclude(c, v)
+	w.conclude(checks, v)
 	return nil
 }
 
 // conclude adds to a verdict the decisions of the limits that can refuse.
-func (w *worker) conclude(c *Check, v *verdict) {
-	enforced := w.decisions
-	if slices.ContainsFunc(c.limits, func(l chosen) bool { return l.NeverRefuses }) {
-		w.enforced = w.enforced[:0]
+func (w *worker) conclude(checks []*Check, v *verdict) {
+	w.enforced, w.indexes = w.enforced[:0], w.indexes[:0]
+	for _, c := range checks {
 		for i := range c.limits {
 			if !c.limits[i].NeverRefuses {
-				w.enforced = append(w.enforced, w.decisions[i])
+				w.enforced, w.indexes = append(w.enforced, c.decisions[i]), append(w.indexes, c.first+i)
 			}
 		}
-		enforced = w.enforced
 	}
-	if len(enforced) == 0 {
+	if len(w.enforced) == 0 {
 		return
 	}
-	index := v.add(enforced)
-	if v.status == statusBarred {
-		return
+	if index := v.add(w.enforced); v.status != statusBarred {
+		v.decisive = w.indexes[index]
 	}
-	for i := 0; i <= index; i++ { // from an index among the enforced limits to one among all
-		if c.limits[i].NeverRefuses {
-			index++
-		}
-	}
-	v.decisive = index
 }
 
 // add takes into account the decisions of limits that can refuse, and returns the decisive one's index.

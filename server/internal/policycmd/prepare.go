@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -24,13 +25,15 @@ const (
 	noAge time.Duration = -1
 )
 
-// A Check is a call of CL.CHECK or CL.CHARGE, from its parsing to its reply. It keeps its memory from
-// one call to the next.
+// A Check is a call of CL.CHECK or CL.CHARGE, or one triple of a Request, from its parsing to its reply.
+// It keeps its memory from one call to the next.
 type Check struct {
 	file  *loaded
 	parts []part
-	key   engine.Key // of the identity's assignments
+	key   engine.Key // of the identity's assignments, or the key of a rule
 	shard int
+	whole *Request      // nil unless it is a triple
+	rule  []byte        // of a triple that has one in place of a policy
 	age   time.Duration // of the call that a charge corrects, or noAge
 
 	isChosen  bool
@@ -44,10 +47,18 @@ type Check struct {
 	hasUnknown     bool  // as in policy.Choice, for any part
 
 	// These have an element for each limit of all parts.
-	limits   []chosen
-	requests []engine.Request
+	limits    []chosen
+	requests  []engine.Request
+	decisions []gcra.Decision
 
+	engine   *engine.Engine // of the shard, once the limits are chosen
+	first    int            // the index of its first limit among all of the call
 	keyBytes []byte
+
+	// Of a triple:
+	caller     []byte
+	callerHash uint64 // as tickets have it
+	record     int    // the index of its ticket's record
 }
 
 // A part is one of the policies that a call names.
@@ -85,27 +96,40 @@ func (s *Service) Prepare(c *Check, db int, args [][]byte, isCharge bool) error 
 	if len(args)%2 != 0 {
 		return errPairs
 	}
-	s.begin(c, db, args[1])
+	s.begin(c, s.current.Load(), db, args[1])
 	for pairs := args[2:]; len(pairs) > 0; pairs = pairs[2:] {
-		quantity, isInteger := resp.ParseInt(pairs[1])
-		switch {
-		case !isInteger && isCharge:
-			return argv.ErrNotInteger
-		case !isInteger, quantity < 0 && !isCharge:
-			return errQuantity
+		quantity, err := parseQuantity(pairs[1], isCharge)
+		if err == nil {
+			err = s.addPart(c, pairs[0], quantity)
 		}
-		if err := s.addPart(c, pairs[0], quantity); err != nil {
+		if err != nil {
 			return err
+		}
+		if p := c.parts[len(c.parts)-1].policy; p.Concurrent {
+			return errConcurrent(p)
 		}
 	}
 	return nil
 }
 
+// parseQuantity reads a quantity, which only in a charge may be negative.
+func parseQuantity(word []byte, isCharge bool) (int64, error) {
+	quantity, isInteger := resp.ParseInt(word)
+	switch {
+	case !isInteger && isCharge:
+		return 0, argv.ErrNotInteger
+	case !isInteger, quantity < 0 && !isCharge:
+		return 0, errQuantity
+	}
+	return quantity, nil
+}
+
 // begin makes c a call on an identity, without a policy yet.
-func (s *Service) begin(c *Check, db int, id []byte) {
+func (s *Service) begin(c *Check, file *loaded, db int, id []byte) {
 	c.keyBytes = policy.AppendPrefix(c.keyBytes[:0], id)
 	c.key = s.shards.Key(db, c.keyBytes)
-	c.file, c.parts, c.shard, c.isChosen = s.current.Load(), c.parts[:0], s.shards.OfHash(c.key.Hash), false
+	c.file, c.parts, c.shard, c.isChosen = file, c.parts[:0], s.shards.OfHash(c.key.Hash), false
+	c.whole, c.rule = nil, nil
 }
 
 // Key returns the key of the identity's assignments in a prepared call.
@@ -160,7 +184,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			r := &c.requests[len(c.requests)-1]
 			s.setKey(&r.Key, c, l.KeySuffix)
 			r.Limit, r.Quantity = l.Arguments, p.quantity
-			c.isUsual = c.isUsual && !l.NeverRefuses && p.quantity > 0
+			c.isUsual = c.isUsual && !l.NeverRefuses && !l.Concurrent && p.quantity > 0
 			c.hasAssigned = c.hasAssigned || l.IsAssigned
 		}
 		if p.policy.BanSuffix != "" {
@@ -177,39 +201,13 @@ func (s *Service) setKey(key *engine.Key, c *Check, suffix string) {
 	c.keyBytes, *key = all, engine.Key{DB: c.key.DB, Hash: s.shards.HashBeside(c.key.Hash, name), Bytes: name}
 }
 
-// Announce says that a prepared call will follow. The caller has its shard, and calls the engine's
-// Preload and then the Service's before it changes a key.
-func (s *Service) Announce(c *Check) {
-	w := &s.workers[c.shard]
-	w.announced = append(w.announced, c)
-	s.shards.At(c.shard).Engine().AnnounceString(&c.key)
-	for i := range c.parts {
-		c.parts[i].policy.Prefetch()
-	}
-}
-
-// Preload chooses the limits of the calls that were announced on a shard, and preloads their counters.
-func (s *Service) Preload(shard int) {
-	w := &s.workers[shard]
-	if len(w.announced) == 0 {
-		return
-	}
-	e := s.shards.At(shard).Engine()
-	for _, c := range w.announced {
-		if s.resolve(e, w, c) == nil { // the call itself finds an error again
-			for i := range c.requests {
-				e.Announce(&c.requests[i].Key)
-				c.file.counters[shard][c.limits[i].Index][resultAllowed].Load() // an atomic add would wait for it alone
-			}
-		}
-	}
-	w.announced = w.announced[:0]
-	e.Preload()
-}
-
 // resolve chooses the limits by the identity's assignments, unless that is done and no command has
-// changed them since.
-func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) error {
+// changed them since. w is the worker of the Check's shard.
+func (s *Service) resolve(w *worker, c *Check) error {
+	e := w.shard.Engine()
+	if c.engine = e; c.rule != nil {
+		return c.chooseRule(&w.resolver)
+	}
 	changes := w.otherChanges(e)
 	if c.isChosen && c.chosenAt == changes {
 		return nil
@@ -229,40 +227,3 @@ func (s *Service) resolve(e *engine.Engine, w *worker, c *Check) error {
 
 // otherChanges counts the changes to a shard that may have been to assignments.
 func (w *worker) otherChanges(e *engine.Engine) uint64 { return e.ChangeCount() - w.counterChanges }
-
-// A Batch has the memory for the prepared calls of one batch.
-type Batch struct {
-	checks []*Check
-	used   int
-}
-
-// keptKeyBytes is the most memory for keys that a Check keeps when its batch has ended.
-const keptKeyBytes = 1 << 10
-
-// Add returns a Check that is the caller's until Reset.
-func (b *Batch) Add() *Check {
-	if b.used == len(b.checks) {
-		b.checks = append(b.checks, new(Check))
-	}
-	b.used++
-	return b.checks[b.used-1]
-}
-
-// RemoveLast takes back the Check that Add has just returned.
-func (b *Batch) RemoveLast() { b.used-- }
-
-// IsEmpty reports whether Add has not been called since Reset.
-func (b *Batch) IsEmpty() bool { return b.used == 0 }
-
-// Reset makes the memory ready for other calls.
-func (b *Batch) Reset() {
-	for _, c := range b.checks[:b.used] {
-		for i := range c.parts {
-			c.parts[i].policy, c.parts[i].plan = nil, nil // a plan points into a connection's input
-		}
-		if cap(c.keyBytes)+cap(c.chosenFor) > keptKeyBytes {
-			*c = Check{}
-		}
-	}
-	b.used = 0
-}

@@ -40,6 +40,7 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	} else {
 		w.searchSuffixes(e, &c.key).Each(only, remove)
 	}
+	s.forgetHolds(e, &c.key, call.Args[1], only)
 	if slices.Sort(removed); len(removed) > 0 {
 		s.record("CL.RESET", call, removed)
 	}
@@ -49,7 +50,8 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 
 // noteSuffixes tells the engine under which suffixes a call may store keys. Those of the file are
 // told only once.
-func (w *worker) noteSuffixes(e *engine.Engine, c *Check) {
+func (w *worker) noteSuffixes(c *Check) {
+	e := w.shard.Engine()
 	if w.noted != c.file {
 		w.noted = c.file
 		for _, p := range c.file.Policies {
@@ -88,7 +90,11 @@ func describeUsage(e *engine.Engine, key *engine.Key, suffix string) string {
 		return fmt.Sprintf("ban %s: until %s", quoteOdd(policyName), describeTime(ban.ExpiryMillis))
 	}
 	counter := "usage " + quoteOdd(policyName) + " " + quoteOdd(name) + " " + quoteOdd(shape)
-	if limit, ok := policy.LimitOfShape(string(shape)); ok {
+	if string(shape) == policy.PlacesShape {
+		if standing, err := e.PermitStanding(key, 0); err == nil {
+			return fmt.Sprintf("%s: %d", counter, usedOf(standing))
+		}
+	} else if limit, ok := policy.LimitOfShape(string(shape)); ok {
 		if standing, _, err := e.Standing(key, &limit); err == nil {
 			return fmt.Sprintf("%s: %d", counter, usedOf(standing))
 		}

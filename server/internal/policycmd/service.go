@@ -29,22 +29,32 @@ type Service struct {
 	seen       fileState // of the last load; guarded by loading
 	loadFailed atomic.Bool
 	counting   sync.Mutex // held to read the counters, and to carry them over to a new file
+
+	closing     sync.Mutex
+	unclosed    []engine.Key // the records for CloseRecords; guarded by closing
+	hasUnclosed atomic.Bool
 }
 
 // A worker is the memory that commands use on one shard. Only the shard's holder may use it, except
 // that anyone may read the counters.
 type worker struct {
+	shard       *shard.Shard
 	announced   []*Check
 	resolver    policy.Resolver
 	assignments policy.Assignments
 	decisions   []gcra.Decision
 	enforced    []gcra.Decision
-	check       Check   // of a call outside a batch
-	noted       *loaded // the file whose suffixes the engine has been told
+	indexes     []int     // of enforced, among all limits of the call
+	one         [1]*Check // the list of a call that has only one
+	encoded     []byte    // the last record of a ticket
+	check       Check     // of a call outside a batch
+	request     Request   // the same, of triples
+	noted       *loaded   // the file whose suffixes the engine has been told
 
-	counterChanges uint64 // the engine's changes that CL.CHECK and CL.CHARGE have made
+	counterChanges uint64 // the engine's changes that decisions have made
 
 	blocked, unknown atomic.Uint64
+	tickets          [ticketEvents]atomic.Uint64
 	_                [cacheLineBytes]byte
 }
 
@@ -53,6 +63,9 @@ const cacheLineBytes = 64
 // New reads the policy file, unless path is empty.
 func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) {
 	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
+	for i := range s.workers {
+		s.workers[i].shard = shards.At(i)
+	}
 	s.current.Store(&loaded{Set: new(policy.Set)})
 	if path == "" {
 		return s, nil
@@ -62,8 +75,8 @@ func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) 
 
 // on returns the engine and the worker of a key's shard.
 func (s *Service) on(key *engine.Key) (*engine.Engine, *worker) {
-	index := s.shards.OfHash(key.Hash)
-	return s.shards.At(index).Engine(), &s.workers[index]
+	w := &s.workers[s.shards.OfHash(key.Hash)]
+	return w.shard.Engine(), w
 }
 
 const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else")

@@ -35,8 +35,9 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	}
 	out.BulkString("policies")
 	out.Array(len(parts))
+	reserved := reservations{id: call.Args[1]}
 	for _, p := range parts {
-		if err := s.writePolicy(out, e, w, p, as); err != nil {
+		if err := s.writePolicy(out, e, w, p, as, &reserved); err != nil {
 			return err
 		}
 	}
@@ -48,7 +49,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 // which stay valid, and a part for each policy that the call names, or for all if it names none.
 func (s *Service) openEach(e *engine.Engine, w *worker, call Call) (as policy.Assignments, parts []part, err error) {
 	c := &w.check
-	s.begin(c, call.Key.DB, call.Args[1])
+	s.begin(c, s.current.Load(), call.Key.DB, call.Args[1])
 	for _, word := range call.Args[2:] {
 		if err := s.addPart(c, word, 1); err != nil {
 			return nil, nil, err
@@ -107,14 +108,17 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 }
 
 // writePolicy describes how a call that costs 1 would fare in one policy.
-func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments) error {
+func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, reserved *reservations) error {
 	c := &w.check
 	c.parts = append(c.parts[:0], p)
 	if err := s.choose(c, &w.resolver, as); err != nil {
 		return err
 	}
-	v := w.bar(e, c)
-	if err := w.probe(e, c, &v); err != nil {
+	v := verdict{decisive: -1}
+	w.decisions, w.one[0] = slices.Grow(w.decisions[:0], len(c.limits)), c
+	c.engine, c.first, c.decisions = e, 0, w.decisions[:len(c.limits)]
+	v.bar(c)
+	if err := w.probe(w.one[:], &v); err != nil {
 		return err
 	}
 	banEnd := c.parts[0].banEnd
@@ -151,15 +155,15 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	out.Array(len(c.limits))
 	for i, l := range c.limits {
 		r := &c.requests[i]
-		standing, _, err := e.Standing(&r.Key, &r.Limit)
+		standing, err := standingOf(e, r, l.Concurrent)
 		if err != nil {
 			return err
 		}
 		used := usedOf(standing)
 		if l.Rule.Unlimited {
-			standing.Limit, standing.Remaining, w.decisions[i].RetryAfter = -1, -1, -1
+			standing.Limit, standing.Remaining, c.decisions[i].RetryAfter = -1, -1, -1
 		}
-		out.Map(11)
+		out.Map(13)
 		writeText(out, "name", l.Name)
 		writeText(out, "rule", l.Rule.String())
 		writeText(out, "rule_from", ruleSource(l.Limit))
@@ -167,10 +171,15 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		writeInt(out, "limit", standing.Limit)
 		writeInt(out, "used", used)
 		writeInt(out, "remaining", standing.Remaining)
-		writeInt(out, "retry_after_ms", w.decisions[i].RetryAfter)
-		writeInt(out, "reset_after_ms", int64((standing.FullNanos+nanosPerMilli-1)/nanosPerMilli))
+		writeInt(out, "retry_after_ms", c.decisions[i].RetryAfter)
+		writeInt(out, "reset_after_ms", millisOf(standing.FullNanos))
 		writeInt(out, "extra", l.Extra)
 		writeInt(out, "unlimited", flag(l.Rule.Unlimited))
+		if used > 0 && !l.Concurrent { // each place is a reservation
+			used = min(used, reserved.of(e, w, c.key.DB, l.KeySuffix))
+		}
+		writeInt(out, "reserved", used)
+		writeIntIf(out, "lease_ms", l.Lease.Milliseconds(), l.Concurrent)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type Published struct {
 	tableBytes  atomic.Int64 // used by the shard's tables; maxmemory needs it without waiting for mu
 	permitBytes atomic.Int64 // of those, by keys that no policy evicts
 	sparedBytes atomic.Int64 // by those, and by keys without an expiry
+	hasTickets  atomic.Bool
 }
 
 // Init prepares for a command table of that length.
@@ -51,11 +52,17 @@ func (p *Published) UpdateShard(e *engine.Engine, now int64) {
 // Weigh updates how much memory the shard's entries use. The caller must hold the shard.
 func (p *Published) Weigh(e *engine.Engine) {
 	p.tableBytes.Store(int64(e.UsedBytes()))
+	if has := e.MayHaveTickets(); has != p.hasTickets.Load() {
+		p.hasTickets.Store(has)
+	}
 	if permits, spared := e.SparedBytes(); int64(permits) != p.permitBytes.Load() || int64(spared) != p.sparedBytes.Load() {
 		p.permitBytes.Store(int64(permits))
 		p.sparedBytes.Store(int64(spared))
 	}
 }
+
+// MayHaveTickets is the engine's method, without taking the lock.
+func (p *Published) MayHaveTickets() bool { return p.hasTickets.Load() }
 
 // TableBytes returns that figure, without taking the lock.
 func (p *Published) TableBytes() int64 { return p.tableBytes.Load() }

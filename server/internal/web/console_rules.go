@@ -27,7 +27,7 @@ func refuseWarning(text string) error {
 
 // parseRule reads a rule that a person has typed.
 func parseRule(text string) (notation.Rule, error) {
-	rule, err := notation.Parse(text)
+	rule, err := notation.ParseInPolicy(text)
 	return rule, cmp.Or(err, refuseWarning(text))
 }
 
@@ -35,7 +35,7 @@ func parseRule(text string) (notation.Rule, error) {
 func doubled(rule notation.Rule) string {
 	twice := rule
 	twice.Count, twice.Burst = 2*rule.Count, 2*rule.Burst
-	if _, err := notation.Parse(twice.Stored()); err != nil {
+	if _, err := notation.ParseInPolicy(twice.Stored()); err != nil {
 		return rule.Stored()
 	}
 	return twice.Stored()
@@ -46,6 +46,9 @@ func ruleInWords(rule notation.Rule) string {
 	count := withCommas(rule.Count)
 	if rule.Unlimited {
 		count = "unlimited"
+	}
+	if rule.Concurrent {
+		return count + " in flight"
 	}
 	if c := rule.Calendar; c != nil {
 		text := count + " per " + notation.Lower(c.Period.String())
@@ -105,6 +108,9 @@ func inspectArguments(limit string) (arguments []string, understood string, err 
 	}
 	if rule.Count == 0 || rule.Unlimited {
 		return nil, "", errors.New("only a policy has rules of 0 and unlimited: find the customer instead")
+	}
+	if rule.Concurrent {
+		return []string{"PERMITS", strconv.FormatInt(rule.Count, 10)}, ruleInWords(rule), nil
 	}
 	stored := keyrule.Rule{
 		Window: rule.Window, Kind: rule.Kind, Calendar: rule.Calendar,

@@ -2,7 +2,7 @@
 // customer.js adds.
 import { block, changeBillingDay, changePlan, endTemporary, erase, remove, reset, unblock } from "./actions.js";
 import { button, el, name } from "./dom.js";
-import { exact, moment, until, wait } from "./format.js";
+import { exact, moment, plural, until, wait } from "./format.js";
 import { override, topUp } from "./raise.js";
 import { active, isInUse, isOff, verdict } from "./verdict.js";
 
@@ -64,9 +64,11 @@ function limitRow(customer, policy, limit) {
   const extra = limit.extra > 0 && own.find((a) => a.kind === "extra");
   const subject = `${policy.policy} ${limit.name}`, share = limit.used / limit.limit;
   const tone = limit.shadow ? "plain" : limit.remaining <= 0 ? "bad" : share >= 0.8 ? "warn" : "good";
-  let used = `${exact(limit.used)} of ${exact(limit.limit)} used`;
-  if (limit.unlimited) used = `${exact(limit.used)} used`;
-  if (limit.limit === 0) used = "Allows no calls" + (limit.used > 0 ? `; ${exact(limit.used)} used` : "");
+  const word = limit.lease_ms ? "in use" : "used";
+  let used = `${exact(limit.used)} of ${limit.lease_ms ? plural(limit.limit, "place") : exact(limit.limit)} ${word}`;
+  if (limit.unlimited) used = `${exact(limit.used)} ${word}`;
+  if (limit.limit === 0) used = "Allows no calls" + (limit.used > 0 ? `; ${exact(limit.used)} ${word}` : "");
+  if (limit.reserved > 0 && !limit.lease_ms) used += `, including ${exact(limit.reserved)} reserved`;
   let source = limit.rule_from === "plan" ? tag(`Plan ${policy.plan}`) : limit.rule_from === "override" && tag("Custom limit");
   if (temporary) source = tag(`Temporary, until ${moment(temporary.ends_at * 1000)}`, "warn");
   const mayRaise = !limit.shadow && !limit.unlimited && limit.doubled;
@@ -86,8 +88,9 @@ function limitRow(customer, policy, limit) {
         : mayRaise && !limit.takes_extra && action(customer, "Raise", () => override(customer, policy, limit), subject)));
 }
 
-function resetText({ now }, { used, resets, reset_after_ms: ms }) {
+function resetText({ now }, { used, resets, lease_ms, reset_after_ms: ms }) {
   if (used === 0 || ms <= 0) return "";
+  if (lease_ms) return `Lease of ${wait(lease_ms)}`;
   return `${resets ? "Resets" : "All free again"} ${ms < 3600e3 ? "in " + wait(ms) : "on " + moment(now + ms)}`;
 }
 
