@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/respclient"
@@ -24,6 +25,7 @@ type stepper struct {
 	random *rand.Rand
 
 	policies int32 // over how many the keys are spread, where a step has anyPolicy
+	atOnce   int   // so many keys take all steps before the next ones begin; 0: all
 }
 
 // newStepper connects to the server. The connections close when the context ends.
@@ -46,6 +48,17 @@ func newStepper(ctx context.Context, s *server, keys int) (*stepper, error) {
 // run takes the steps one after the other. Each visits the keys in a new order, so that neither
 // server finds a key next to the previous one in its memory.
 func (st *stepper) run(steps ...step) error {
+	if st.atOnce > 0 {
+		st.random.Shuffle(len(st.keys), func(i, j int) { st.keys[i], st.keys[j] = st.keys[j], st.keys[i] })
+		some := *st
+		some.atOnce = 0
+		for some.keys = range slices.Chunk(st.keys, st.atOnce) {
+			if err := some.run(steps...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	for _, s := range steps {
 		st.random.Shuffle(len(st.keys), func(i, j int) { st.keys[i], st.keys[j] = st.keys[j], st.keys[i] })
 		if err := st.take(s); err != nil {
@@ -79,7 +92,7 @@ func (st *stepper) take(s step) error {
 					putDigits(out[:start+end], key)
 				}
 				for _, end := range policyEnds {
-					putDigits(out[:start+end], key%st.policies)
+					putDigits(out[:start+end], key%max(1, st.policies))
 				}
 			}
 			unsent = unsent[due[i]:]

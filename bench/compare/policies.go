@@ -23,7 +23,9 @@ const (
 	anyPolicy = "policy0000"
 	// assignedShare says that one identity in so many has a plan.
 	assignedShare = 10
-	allowedReply  = "*4\r\n:0\r\n"
+	// openTickets is how many reservations are open at once.
+	openTickets  = 100_000
+	allowedReply = "*4\r\n:0\r\n"
 )
 
 func assigning(words ...string) step {
@@ -32,6 +34,16 @@ func assigning(words ...string) step {
 
 var assignPlan, assignCycle = assigning("PLAN", "pro"), assigning("CYCLE", "15")
 
+// reserving returns a reservation of 2 tokens in each triple, and its settlement at 1.
+func reserving(ticket string, callersAndLimits ...string) (reserve, settle step) {
+	reserve = step{[]string{"CL.RESERVE", ticket, "86400000"}, allowedReply}
+	settle = step{[]string{"CL.SETTLE", ticket, "60000", "0"}, allowedReply}
+	for pair := range slices.Chunk(callersAndLimits, 2) {
+		reserve.words, settle.words = append(reserve.words, pair[0], pair[1], "2"), append(settle.words, pair[0], pair[1], "1")
+	}
+	return reserve, settle
+}
+
 // A policyRow is a way to decide by two limits, with a server of its own.
 type policyRow struct {
 	name     string
@@ -39,6 +51,7 @@ type policyRow struct {
 	on       string // the contender; "": cellserver
 	assigns  []step // none: the caller knows the limits
 	call     []string
+	settles  bool // the call is a reservation's triples, and the cost is that with its settlement
 
 	trial   trial
 	stepper *stepper
@@ -54,6 +67,8 @@ func policyRows(hasBaseline bool) []*policyRow {
 		{name: "CL.CHECK, 10 policies", policies: 10, assigns: []step{assignPlan}, call: check},
 		{name: "CL.CHECK, 1,000 policies", policies: 1000, assigns: []step{assignPlan}, call: check},
 		{name: "CL.CHECK, 10 policies, plans with a billing day", policies: 10, assigns: []step{assignPlan, assignCycle}, call: check},
+		{name: "CL.MCHECK, one caller", policies: 10, assigns: []step{assignPlan}, call: append([]string{"CL.MCHECK"}, check[1:]...)},
+		{name: "CL.RESERVE and CL.SETTLE together", policies: 10, assigns: []step{assignPlan}, call: check[1:3], settles: true},
 		{name: "CL.MTHROTTLE", call: strings.Fields("CL.MTHROTTLE " + bucket + " 999 1 3600 1 " + window + " WINDOW 10000 MONTH 1")},
 		{name: "a script on Redis", on: redisLua, assigns: []step{{[]string{"SET", key, "pro"}, "+OK\r\n"}},
 			call: []string{"3", key, bucket, window, "1", monthEnd}},
@@ -64,7 +79,7 @@ func policyRows(hasBaseline bool) []*policyRow {
 	return rows
 }
 
-// measurePolicies measures the CPU time of CL.CHECK, the memory of assignments, and latency beside CL.SCAN.
+// measurePolicies measures the CPU time of CL.CHECK and its kin, the memory of assignments and tickets, and latency beside CL.SCAN.
 func measurePolicies(ctx context.Context, b bench) (string, error) {
 	if err := pinProcess(b.clientCores); err != nil {
 		return "", err
@@ -72,6 +87,10 @@ func measurePolicies(ctx context.Context, b bench) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	memory, err := b.measurePlans(ctx)
+	if err != nil {
+		return "", err
+	}
+	tickets, err := b.measureTickets(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -89,7 +108,7 @@ func measurePolicies(ctx context.Context, b bench) (string, error) {
 		fmt.Fprintf(b.progress, "round %d of %d\n", round+1, b.rounds)
 		for i := range rows {
 			row := rows[(round+i)%len(rows)]
-			c, err := row.trial.costOf(ctx, row.stepper, []step{{row.call, allowedReply}})
+			c, err := row.cost(ctx)
 			if err != nil {
 				return "", fmt.Errorf("%s: %w", row.name, err)
 			}
@@ -100,7 +119,7 @@ func measurePolicies(ctx context.Context, b bench) (string, error) {
 		row.trial.server.kill()
 	}
 	scans, err := b.measureScans(ctx, rows[0].trial.server)
-	return formatPolicies(b, rows) + memory + scans, err
+	return formatPolicies(b, rows) + memory + tickets + scans, err
 }
 
 func (b bench) startWithPolicies(ctx context.Context, policies int32, on string) (*server, error) {
@@ -148,8 +167,20 @@ func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 		}
 	}
 	r.stepper.policies = r.policies
-	_, err = r.trial.costOf(ctx, r.stepper, []step{{r.call, allowedReply}})
+	_, err = r.cost(ctx)
 	return err
+}
+
+// cost makes one call for each identity.
+func (r *policyRow) cost(ctx context.Context) (cost, error) {
+	if !r.settles {
+		return r.trial.costOf(ctx, r.stepper, []step{{r.call, allowedReply}})
+	}
+	r.stepper.atOnce = openTickets
+	reserve, settle := reserving(fmt.Sprintf("%022d", time.Now().UnixNano()), r.call...)
+	c, err := r.trial.costOf(ctx, r.stepper, []step{reserve, settle})
+	c.cpuMicros *= 2
+	return c, err
 }
 
 // measurePlans reports by how many bytes a server's resident memory grows for each identity with a plan.
@@ -177,17 +208,47 @@ func (b bench) measurePlans(ctx context.Context) (string, error) {
 	return text, nil
 }
 
+// measureTickets reports by how many bytes a server's resident memory grows for each ticket. The
+// counters exist beforehand.
+func (b bench) measureTickets(ctx context.Context) (string, error) {
+	text := "\n## Memory of a ticket\n\n| ticket | bytes | target |\n| --- | ---: | ---: |\n"
+	reserve, settle := reserving(strings.Repeat("t", 36), anyKey, anyPolicy)
+	settle.words[2] = "3600000"
+	for _, row := range []struct {
+		name, target string
+		step         step
+	}{{"settled", "48", settle}, {"open, with two limits", "160", reserve}} {
+		s, err := b.startWithPolicies(ctx, 1, "")
+		if err != nil {
+			return "", err
+		}
+		defer s.kill()
+		counters := policyRow{policies: 1, call: []string{"CL.CHECK", anyKey, anyPolicy, "1"}, trial: trial{server: s}}
+		if err := counters.fill(ctx, b.keys); err != nil {
+			return "", err
+		}
+		b.algorithms.memoryCalls = b.keys
+		sample, err := trial{algorithm: algorithm{creates: []step{row.step}}, server: s}.measureMemory(ctx, b)
+		if s.kill(); err != nil {
+			return "", err
+		}
+		text += fmt.Sprintf("| %s | %.1f | %s |\n", row.name, sample.bytesPerKey, row.target)
+	}
+	return text, nil
+}
+
 func formatPolicies(b bench, rows []*policyRow) string {
 	var text strings.Builder
 	writeHead(&text, b.setting, "Policies")
 	fmt.Fprintf(&text, "\n## CPU per call with two limits, %d clients at depth %d; median [range] of %d rounds\n\n",
 		algorithmsLoad.clients, algorithmsLoad.depth, b.rounds)
-	text.WriteString("| call | identities | µs | ratio of the first row to it |\n| --- | ---: | ---: | ---: |\n")
+	text.WriteString("| call | identities | µs | ratio to the first row |\n| --- | ---: | ---: | ---: |\n")
 	micros := func(c cost) float64 { return c.cpuMicros }
 	for _, row := range rows {
 		fmt.Fprintf(&text, "| %s | %d | %v | %v |\n",
-			row.name, len(row.stepper.keys), spreadOver(row.costs, micros), ratioOf(rows[0].costs, row.costs, micros))
+			row.name, len(row.stepper.keys), spreadOver(row.costs, micros), ratioOf(row.costs, rows[0].costs, micros))
 	}
-	text.WriteString("\nThe target for the ratio to CL.MTHROTTLE is 1.35. With 1,000 policies a call may take 1.15 times as long, which is 0.87 here.\n")
+	text.WriteString("\nThe targets are 1.15 for 1,000 policies, 1.2 for CL.MCHECK, and 3 for a reservation with its settlement.\n" +
+		"CL.CHECK may take 1.35 times as long as CL.MTHROTTLE, which is 0.74 here.\n")
 	return text.String()
 }
