@@ -70,6 +70,19 @@ func TestManualExamples(t *testing.T) {
 	}
 }
 
+// TestBudgetsPage runs the page's examples for redis-cli, which tell one story.
+func TestBudgetsPage(t *testing.T) {
+	page, err := os.ReadFile("../docs/how-to/budgets.md")
+	examples := manualExample.FindAllStringSubmatch(string(page), -1)
+	if err != nil || len(examples) < 4 {
+		t.Fatalf("%d examples: %v", len(examples), err)
+	}
+	c := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t)))
+	for _, example := range examples {
+		runExample(t, c, example[2])
+	}
+}
+
 func runExample(t *testing.T, c *client, example string) {
 	for _, step := range strings.Split(example, "\n> ")[1:] {
 		call, reply, _ := strings.Cut(step, "\n")

@@ -58,6 +58,14 @@ groups:
           why: A caller whose key is evicted has a full limit again, so more passes than the limits allow.
           todo: Raise maxmemory, or find out who sends so many different keys.
 
+      - alert: CellserverEvictsTickets
+        expr: increase(cellserver_evicted_tickets_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} forgets open reservations"
+          why: Their settlements charge the whole cost on top of the estimate, and all other counts were evicted first.
+          todo: Raise maxmemory, or find the application that reserves and does not settle.
+
       - alert: CellserverMemoryIsNearlyFull
         expr: cellserver_memory_used_bytes / (cellserver_memory_max_bytes > 0) > 0.9
         for: 5m
