@@ -23,6 +23,7 @@ export   all    0/18250d window
 export:pro  all  unlimited/18250d window
 tokens   long   1000/18250d window
 tokens   month  5000/month
+streams  open   5 concurrent
 `
 
 const gatePolicyRules = `domain: api
@@ -35,6 +36,7 @@ descriptors:
   - {key: tokens, metadata: {cellserver: {policy: tokens}}}
   - {key: login, metadata: {cellserver: {policy: login}}}
   - {key: typo, metadata: {cellserver: {policy: nope}}}
+  - {key: stream, metadata: {cellserver: {policy: streams}}}
   - {key: own, rate_limit: {unit: year, requests_per_unit: 1}}
 check:
   descriptors:
@@ -161,6 +163,13 @@ func TestCellgateChargesPoliciesAllOrNothing(t *testing.T) {
 	g.logs("reason=unknown_policy policy=nope")
 	client.wantVerdicts("+", "user=bob")
 	if got, code := explain(t, nil, append(flags[:2:2], "typo=a")...); code != 1 || !strings.Contains(got, "unknown policy") {
+		t.Errorf("exit code %d and %s", code, got)
+	}
+	client.wantVerdicts("-", "stream=a")
+	if n := g.metric(`cellgate_misconfigured_requests_total{reason="unknown_policy"`); n != 2 {
+		t.Errorf("%v requests were counted as misconfigured", n)
+	}
+	if got, code := explain(t, nil, append(flags[:2:2], "stream=a")...); code != 1 || !strings.Contains(got, "needs CL.RESERVE") {
 		t.Errorf("exit code %d and %s", code, got)
 	}
 

@@ -41,8 +41,8 @@ type Policy struct {
 	OnFailure FailureMode
 }
 
-// ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks. Such a
-// call is decided as if the store were down.
+// ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or one
+// on requests in flight. Such a call is decided as if the store were down.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
 // maxPolicyWord is longer than the name of any policy or plan, in bytes.

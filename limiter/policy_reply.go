@@ -46,9 +46,9 @@ func (r *request) checkInStore(ctx context.Context) error {
 	return policyError(err)
 }
 
-// policyError marks the store's error for a policy that it lacks.
+// policyError marks the store's error for a policy that it lacks, or that only CL.RESERVE can use.
 func policyError(err error) error {
-	if err != nil && store.Replied(err, "ERR unknown policy") {
+	if err != nil && (store.Replied(err, "ERR unknown policy") || store.Replied(err, "ERR the policy '")) {
 		return fmt.Errorf("%w (%w)", ErrUnknownPolicy, err)
 	}
 	return err

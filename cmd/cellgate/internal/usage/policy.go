@@ -64,6 +64,10 @@ func (s *Store) Policy(id string, policy limiter.Policy) (PolicyState, error) {
 		}
 	}
 	for _, l := range one.list("limits") {
+		if l.number("lease_ms") > 0 {
+			return PolicyState{}, errors.New("the policy " + policy.Name + " limits requests in flight, which needs CL.RESERVE: " +
+				"cellgate could never free a place, so the rule's failure mode decides")
+		}
 		p.Limits = append(p.Limits, PolicyLimit{
 			Name: l.text("name"), Rule: l.text("rule"), RuleFrom: l.text("rule_from"), Shadow: l.number("shadow") != 0,
 			Extra: l.number("extra"), Unlimited: l.number("unlimited") != 0,
