@@ -27,10 +27,10 @@ const (
 
 // argumentTypes has the types of the words that are not plain strings, by name. A name means the same in all commands.
 var argumentTypes = map[string]string{
-	"key": TypeKey, "identity": TypeKey, "newkey": TypeKey, "source": TypeKey, "destination": TypeKey, "pattern": "pattern",
+	"key": TypeKey, "identity": TypeKey, "caller": TypeKey, "newkey": TypeKey, "source": TypeKey, "destination": TypeKey, "pattern": "pattern",
 	"unix-time-seconds": "unix-time", "unix-time-milliseconds": "unix-time",
 	"max_burst": "integer", "count": "integer", "period": "integer", "period_ms": "integer", "quantity": "integer",
-	"limit": "integer", "ttl_ms": "integer", "max_wait_ms": "integer",
+	"limit": "integer", "ttl_ms": "integer", "max_wait_ms": "integer", "age_ms": "integer", "cost": "integer",
 	"increment": "integer", "decrement": "integer", "integer": "integer", "float": "double",
 	"seconds": "integer", "milliseconds": "integer", "ttl": "integer", "timeout": "integer", "frequency": "integer",
 	"start": "integer", "end": "integer", "cursor": "integer", "numkeys": "integer", "numreplicas": "integer", "numlocal": "integer", "offset": "integer",

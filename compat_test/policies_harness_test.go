@@ -3,6 +3,7 @@ package compat_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -129,6 +130,19 @@ func (a *account) check(client doer, policy string, quantity int) (allowed bool,
 	return true, nil
 }
 
+// reserveAndSettle makes a call of meter under a ticket, and repeats both commands.
+func (a *account) reserveAndSettle(client doer) error {
+	ticket := fmt.Sprint(rand.Uint64())
+	reserve, settle := []any{"CL.RESERVE", ticket, 3_600_000, a.id, "meter", 3}, []any{"CL.SETTLE", ticket, 3_600_000, 0, a.id, "meter", 1}
+	for i, words := range [][]any{reserve, reserve, settle, reserve, settle} {
+		if reply, err := client.Do(context.Background(), words...).Slice(); err != nil || i == 0 && reply[0] != int64(0) {
+			return err
+		}
+	}
+	a.metered.Add(1)
+	return nil
+}
+
 func (a *account) mustCheck(t testing.TB, client doer, policy string, quantity int) (allowed bool) {
 	t.Helper()
 	allowed, err := a.check(client, policy, quantity)
@@ -226,7 +240,11 @@ func (all accounts) callDuring(t testing.TB, client doer, change func()) {
 					if (round+i)%16 == 0 { // so that api is not used up before anything has changed
 						policy = "api"
 					}
-					if _, err := a.check(client, policy, 1); err != nil {
+					_, err := a.check(client, policy, 1)
+					if err == nil && (round+i)%4 == 1 {
+						err = a.reserveAndSettle(client)
+					}
+					if err != nil {
 						t.Errorf("%.30q: %v", a.id, err)
 						return
 					}
