@@ -71,9 +71,8 @@ func TestDeafStrangers(t *testing.T) {
 			}
 			return strings.Contains(admin.run("INFO stats"), fmt.Sprintf("client_output_buffer_limit_disconnections:%d", deaf))
 		})
-		if held := s.unsentMemory.Load(); held != 0 {
-			t.Errorf("%d bytes are held still", held)
-		}
+		// Another loop counts a connection just before it closes it.
+		eventually(t, "nothing is held any more", func() bool { return s.unsentMemory.Load() == 0 })
 	})
 }
 
