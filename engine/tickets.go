@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/keyspace"
 )
 
 // This file finds and evicts the records of open tickets, which are strings that Evict spares.
@@ -29,21 +28,12 @@ func (t *tickets) stored(expiryMillis int64) {
 // until it would have expired, or EvictTickets has found none.
 func (e *Engine) MayHaveTickets() bool { return e.tickets.untilMillis > e.stringClock() }
 
-// EachTicket calls visit for the open tickets of a hash slot, and for some others. It looks at a 512th
-// of the database's strings, and at least at a segment of up to a thousand.
+// EachTicket calls visit for the open tickets of a hash slot, and for some others. The bytes of key and
+// value are good until visit returns.
 func (e *Engine) EachTicket(db, inSlot int, visit func(key []byte, v Value)) {
-	cursor, end := keyspace.CursorsOfSlot(inSlot)
-	for more := e.MayHaveTickets(); more; more = cursor != 0 && cursor < end {
-		cursor = e.ticketsAt(db, cursor, visit)
+	if e.MayHaveTickets() && e.hasStrings(db) {
+		e.strings[db].EachTicket(inSlot, func(key []byte, deadline int64, data []byte) { e.visitLive(key, deadline, data, visit) })
 	}
-}
-
-func (e *Engine) ticketsAt(db int, cursor uint64, visit func(key []byte, v Value)) (next uint64) {
-	return e.ScanStrings(db, cursor, 0, func(key []byte, v Value) {
-		if slot.IsTicket(key) && v.ExpiryMillis != NoExpiry {
-			visit(key, v)
-		}
-	})
 }
 
 // EvictTickets removes an eighth of the open tickets of one segment, for a caller who has nothing else
@@ -56,9 +46,11 @@ func (e *Engine) EvictTickets() {
 	}
 	var found []ticket
 	t, db := &e.tickets, e.tickets.db
-	t.cursor = e.ticketsAt(db, t.cursor, func(key []byte, v Value) {
-		found = append(found, ticket{[slot.TicketKeyBytes]byte(key), v.ExpiryMillis})
-		t.seenMillis = max(t.seenMillis, v.ExpiryMillis)
+	t.cursor = e.ScanStrings(db, t.cursor, 0, func(key []byte, v Value) {
+		if slot.IsTicket(key) && v.ExpiryMillis != NoExpiry {
+			found = append(found, ticket{[slot.TicketKeyBytes]byte(key), v.ExpiryMillis})
+			t.seenMillis = max(t.seenMillis, v.ExpiryMillis)
+		}
 	})
 	slices.SortFunc(found, func(a, b ticket) int { return cmp.Compare(a.expiryMillis, b.expiryMillis) })
 	for i := range (len(found) + 7) / 8 {

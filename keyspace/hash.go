@@ -21,10 +21,9 @@ type Hasher struct {
 // NewHasher returns a Hasher with a fresh seed, for a keyspace of one shard.
 func NewHasher() Hasher { return Hasher{seed: maphash.MakeSeed(), sum: sumAlone} }
 
-// sumAlone gives the keys of tickets the positions that they have in a cluster, as every Hasher does.
 func sumAlone(seed maphash.Seed, key []byte) uint64 {
 	if slot.IsTicket(key) {
-		return sumBySlot(seed, key)
+		return sumOfTicket(seed, key)
 	}
 	return maphash.Bytes(seed, key)
 }
@@ -48,7 +47,7 @@ const shardBits = 0xFFFF << 48
 // sumByTag gives the hash of a key the shard of the key's hash slot.
 func sumByTag(seed maphash.Seed, key []byte) uint64 {
 	if slot.IsTicket(key) {
-		return sumBySlot(seed, key)
+		return sumOfTicket(seed, key)
 	}
 	return HashOfSlot(slot.Of(key))&shardBits | maphash.Bytes(seed, key)&^shardBits
 }
@@ -66,6 +65,9 @@ func (h Hasher) ForSlots() Hasher {
 const slotPositionBits = 9
 
 func sumBySlot(seed maphash.Seed, key []byte) uint64 {
+	if slot.IsTicket(key) {
+		return sumOfTicket(seed, key)
+	}
 	return HashOfSlot(slot.Of(key)) | maphash.Bytes(seed, key)>>(16+slotPositionBits)
 }
 

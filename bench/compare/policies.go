@@ -24,7 +24,9 @@ const (
 	// assignedShare says that one identity in so many has a plan.
 	assignedShare = 10
 	// openTickets is how many reservations are open at once.
-	openTickets  = 100_000
+	openTickets = 100_000
+	// settledFor is short, so that tickets expire as fast as they come, as they do in a running server.
+	settledFor   = 5 * time.Second
 	allowedReply = "*4\r\n:0\r\n"
 )
 
@@ -37,7 +39,7 @@ var assignPlan, assignCycle = assigning("PLAN", "pro"), assigning("CYCLE", "15")
 // reserving returns a reservation of 2 tokens in each triple, and its settlement at 1.
 func reserving(ticket string, callersAndLimits ...string) (reserve, settle step) {
 	reserve = step{[]string{"CL.RESERVE", ticket, "86400000"}, allowedReply}
-	settle = step{[]string{"CL.SETTLE", ticket, "60000", "0"}, allowedReply}
+	settle = step{[]string{"CL.SETTLE", ticket, fmt.Sprint(settledFor.Milliseconds()), "0"}, allowedReply}
 	for pair := range slices.Chunk(callersAndLimits, 2) {
 		reserve.words, settle.words = append(reserve.words, pair[0], pair[1], "2"), append(settle.words, pair[0], pair[1], "1")
 	}
@@ -180,7 +182,8 @@ func (r *policyRow) cost(ctx context.Context) (cost, error) {
 	reserve, settle := reserving(fmt.Sprintf("%022d", time.Now().UnixNano()), r.call...)
 	c, err := r.trial.costOf(ctx, r.stepper, []step{reserve, settle})
 	c.cpuMicros *= 2
-	return c, err
+	// Sweeping the last tickets would disturb the next row, whose server has the same core.
+	return c, cmp.Or(err, sleep(ctx, settledFor+2*time.Second))
 }
 
 // measurePlans reports by how many bytes a server's resident memory grows for each identity with a plan.

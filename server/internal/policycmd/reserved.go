@@ -27,30 +27,24 @@ func eachRecord(e *engine.Engine, db int, id []byte, visit func(key []byte, r *l
 	})
 }
 
-// reservations are what an identity's open tickets hold, read when it is first asked for.
-type reservations struct {
-	id     []byte
-	tokens map[string]int64 // that settlements can still give back, by the suffix of the counter
-}
-
-// of returns how many tokens are reserved in the counter with that suffix.
-func (rs *reservations) of(e *engine.Engine, w *worker, db int, suffix string) int64 {
-	if rs.tokens != nil || !e.MayHaveTickets() {
-		return rs.tokens[suffix]
-	}
-	rs.tokens = map[string]int64{}
-	caller := xxhash.Sum64(rs.id)
-	eachRecord(e, db, rs.id, func(_ []byte, r *limitstate.Record, _ int64) {
-		for i := range r.Holds {
-			h := &r.Holds[i]
-			t := &r.Triples[h.Triple]
-			if limit := w.resolver.OfCounter(h.Counter); limit != nil && t.Caller == caller && len(t.Policy) > 0 {
-				suffix, tokens := ":"+string(t.Policy)+string(h.Counter), h.Refundable(limit, r.AtNanos, e.Now())
-				rs.tokens[suffix] = min(rs.tokens[suffix], math.MaxInt64-tokens) + tokens
+// reservedIn returns, for each limit of a policy, how many tokens the settlements of an identity's open
+// tickets can still give back.
+func reservedIn(c *Check, id []byte) []int64 {
+	sums := make([]int64, len(c.limits))
+	caller, name := xxhash.Sum64(id), c.parts[0].policy.Name
+	eachRecord(c.engine, c.key.DB, id, func(_ []byte, r *limitstate.Record, _ int64) {
+		for j := range r.Holds {
+			h := &r.Holds[j]
+			if t := &r.Triples[h.Triple]; t.Caller != caller || string(t.Policy) != name {
+				continue
+			}
+			if i := c.limitOf(h); i >= 0 {
+				tokens := h.Refundable(&c.requests[i].Limit, r.AtNanos, c.engine.Now())
+				sums[i] = min(sums[i], math.MaxInt64-tokens) + tokens
 			}
 		}
 	})
-	return rs.tokens[suffix]
+	return sums
 }
 
 // forgetHolds takes out of the open tickets what an identity has reserved in one policy, or with "" in

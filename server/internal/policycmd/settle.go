@@ -2,6 +2,7 @@ package policycmd
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
@@ -76,10 +77,8 @@ func (s *Service) correctHold(w *worker, c *Check, h *limitstate.Hold, atNanos, 
 // counterOf returns the counter of a hold, and where to put a decision on it: the triple's own if that
 // limit still applies. It returns nil if this node cannot read the counter's name.
 func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Request, *gcra.Decision) {
-	for i := range c.limits {
-		if bytes.Equal(c.limits[i].Counter, h.Counter) {
-			return &c.requests[i], &c.decisions[i]
-		}
+	if i := c.limitOf(h); i >= 0 {
+		return &c.requests[i], &c.decisions[i]
 	}
 	limit := w.resolver.OfCounter(h.Counter)
 	if limit == nil {
@@ -91,6 +90,11 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 		c.engine.Suffixes().AddKey(req.Key.Bytes)
 	}
 	return req, new(gcra.Decision)
+}
+
+// limitOf returns the index of the limit that has a hold's counter, or -1 if none has it any more.
+func (c *Check) limitOf(h *limitstate.Hold) int {
+	return slices.IndexFunc(c.limits, func(l chosen) bool { return bytes.Equal(l.Counter, h.Counter) })
 }
 
 // closeTicket frees all places of a ticket, also those of triples that the call leaves out, and makes it

@@ -35,9 +35,8 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	}
 	out.BulkString("policies")
 	out.Array(len(parts))
-	reserved := reservations{id: call.Args[1]}
 	for _, p := range parts {
-		if err := s.writePolicy(out, e, w, p, as, &reserved); err != nil {
+		if err := s.writePolicy(out, e, w, p, as, call.Args[1]); err != nil {
 			return err
 		}
 	}
@@ -108,7 +107,7 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 }
 
 // writePolicy describes how a call that costs 1 would fare in one policy.
-func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, reserved *reservations) error {
+func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, id []byte) error {
 	c := &w.check
 	c.parts = append(c.parts[:0], p)
 	if err := s.choose(c, &w.resolver, as); err != nil {
@@ -153,6 +152,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	writeIntIf(out, "ban_ends_in_ms", c.parts[0].banMillisLeft(e), banEnd != 0)
 	out.BulkString("limits")
 	out.Array(len(c.limits))
+	var reserved []int64 // searched for only if anything is used
 	for i, l := range c.limits {
 		r := &c.requests[i]
 		standing, err := standingOf(e, r, l.Concurrent)
@@ -176,7 +176,10 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		writeInt(out, "extra", l.Extra)
 		writeInt(out, "unlimited", flag(l.Rule.Unlimited))
 		if used > 0 && !l.Concurrent { // each place is a reservation
-			used = min(used, reserved.of(e, w, c.key.DB, l.KeySuffix))
+			if reserved == nil {
+				reserved = reservedIn(c, id)
+			}
+			used = min(used, reserved[i])
 		}
 		writeInt(out, "reserved", used)
 		writeIntIf(out, "lease_ms", l.Lease.Milliseconds(), l.Concurrent)
