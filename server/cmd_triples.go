@@ -47,7 +47,7 @@ func appendKeysOfTriples(keys [][]byte, verb policycmd.Verb, words [][]byte) [][
 }
 
 // closeRecords finishes the settlements that have left out a caller on another shard. A loop calls it
-// before each pass, so a client that has the reply to one finds its places free.
+// before each pass and each batch, so a client that has the reply to one finds its places free.
 func (l *loop) closeRecords() {
 	if s := l.server; s.policies.HasUnclosed() {
 		l.exclusively(s.shards.All(), func() { s.policies.CloseRecords(!s.refusesWrites()) })

@@ -32,6 +32,7 @@ func (l *loop) pass() {
 func (l *loop) beginBatch() *batch {
 	l.shard.StepAside(l.pause)
 	l.drain()
+	l.closeRecords()
 	l.lookAround()
 	if l.misconfigured == errBehindReplica {
 		l.lookAtDisk() // a remedy applies to the very next command
