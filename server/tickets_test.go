@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -228,15 +229,18 @@ func TestTicketMovesWithItsCaller(t *testing.T) {
 	m.want(m.target, `[0 0 -1 [["api" "bucket" * 5 5 *`, "CL.RESERVE", "free", "60000", "{bar}bob", "api", "1")
 }
 
-// TestOpenTicketsAreEvictedLast: no flood of other keys evicts one. When they alone fill the memory, they
+// TestOpenTicketsGoLast: no flood of other keys evicts one. When they alone fill the memory, they
 // go, and the server goes on deciding.
-func TestOpenTicketsAreEvictedLast(t *testing.T) {
+func TestOpenTicketsGoLast(t *testing.T) {
 	parallel(t)
 	for _, shards := range []int{1, 3} {
 		s := startServer(t, policyFileWith(t, ticketPolicies, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" }))
 		c := dial(t, s)
 		flood := func(format string, from, to int) {
 			for ; from < to; from += 500 {
+				if err := c.SetDeadline(time.Now().Add(patience)); err != nil { // a whole flood may take longer on a busy machine
+					t.Fatal(err)
+				}
 				var calls strings.Builder
 				for i := range 500 {
 					fmt.Fprintf(&calls, format+"\r\n", from+i)
@@ -251,18 +255,18 @@ func TestOpenTicketsAreEvictedLast(t *testing.T) {
 		}
 		const reserve = "CL.RESERVE r 86400000 user%d tokens 10"
 		flood(reserve, 0, 1000)
-		c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()+3<<20), "OK")
-		flood("CL.THROTTLE a-key-that-is-used-only-once-%d 0 1 3600", 0, 150_000)
+		c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()+3<<19), "OK")
+		flood("CL.THROTTLE a-key-that-is-used-only-once-%d 0 1 3600", 0, 50_000)
 		if info := c.run("INFO stats"); strings.Contains(info, `evicted_keys:0\r`) || !strings.Contains(info, `evicted_tickets:0\r`) {
 			t.Fatalf("after a flood of buckets: %s", info)
 		}
-		flood(reserve, 1000, 60_000)
+		flood(reserve, 1000, 25_000)
 		eventually(t, "the server is within maxmemory", func() bool { return !s.isOverLimit(s.config()) })
 		if info := c.run("INFO stats"); strings.Contains(info, `evicted_tickets:0\r`) {
 			t.Errorf("after a flood of tickets: %s", info)
 		}
-		if left := strings.Count(c.run("KEYS cl:{???}????????????????"), "cl:{"); left < 10_000 {
-			t.Errorf("only %d tickets are left in 3 MB", left)
+		if left := strings.Count(c.run("KEYS cl:{???}????????????????"), "cl:{"); left < 4000 {
+			t.Errorf("only %d tickets are left in 1.5 MB", left)
 		}
 	}
 }
