@@ -1,5 +1,6 @@
 """Reads the store's URL."""
 
+import re
 import ssl
 from dataclasses import dataclass
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -8,6 +9,28 @@ from ._errors import Address
 from ._resp import Words
 
 _PARAMETERS = ("addr", "db", "master_set", "sentinel_username", "sentinel_password")
+
+# What to do in place of the parameters of other Redis clients, by a pattern for their names.
+_HINTS = {
+    "username|password": "write user:password@ before the host",
+    "(socket_|socket_connect_|dial_|read_|write_|pool_)?timeout|(command|connect)Timeout": (
+        "use Limiter(timeout=seconds)"
+    ),
+    "ssl|tls": "use the scheme rediss://",
+    "ssl_(cert_reqs|check_hostname)|skip_verify": (
+        "rediss:// verifies certificates; to change that, use Limiter(tls=an ssl.SSLContext)"
+    ),
+    "ssl_(ca_certs|ca_data|ca_path|certfile|keyfile|password|min_version|ciphers)": (
+        "use Limiter(tls=an ssl.SSLContext)"
+    ),
+    "master_name": "use master_set",
+    "max_connections|pool_(size|fifo)|(min_idle|max_idle|max_active)_conns"
+    "|conn_max_(idle_time|lifetime)|health_check_interval|socket_keepalive"
+    "|retry_on_(timeout|error)|max_(retries|redirects)|(min|max)_retry_backoff"
+    "|protocol|client_name|decode_responses|encoding": (
+        "remove it, since the Limiter manages its connections itself"
+    ),
+}
 
 
 @dataclass(frozen=True, repr=False)  # a repr would show the passwords
@@ -37,8 +60,9 @@ def parse_url(text: str, tls: ssl.SSLContext | None) -> Target:
             " with special characters percent-encoded"
         )
     query = parse_qs(url.query, keep_blank_values=True)
-    if not query.keys() <= set(_PARAMETERS):
-        raise ValueError(f"unknown parameter in the URL; there are {', '.join(_PARAMETERS)}")
+    for name in query:
+        if name not in _PARAMETERS and (name, url.scheme) != ("password", "unix"):
+            raise ValueError(_refusal(name))
     further = query.pop("addr", [])
     if any(len(values) > 1 or not values[0] for values in query.values()):
         raise ValueError("each parameter of the URL but addr needs exactly one value")
@@ -60,8 +84,19 @@ def parse_url(text: str, tls: ssl.SSLContext | None) -> Target:
         raise ValueError("the URL's database must be a number from 0")
     if url.scheme == "rediss" and not tls:
         tls = ssl.create_default_context()
-    login = _login(unquote(url.username or ""), unquote(url.password or ""), int(db or 0))
+    if url.password and "password" in query:
+        raise ValueError("the URL gives the password twice")
+    secret = query.get("password", [unquote(url.password or "")])[0]
+    login = _login(unquote(url.username or ""), secret, int(db or 0))
     return Target(tuple(addresses), tls, login, master_set, _login(user, password, 0))
+
+
+def _refusal(parameter: str) -> str:
+    """Only a name that is known is quoted: any other may be part of a password."""
+    for pattern, hint in _HINTS.items():
+        if re.fullmatch(pattern, parameter):
+            return f"the URL cannot have the parameter {parameter}: {hint}"
+    return f"unknown parameter in the URL; there are {', '.join(_PARAMETERS)}"
 
 
 def _login(user: str, password: str, db: int) -> list[Words]:
