@@ -1,6 +1,7 @@
 """The connection: its protocol, a store that is far away, and unusual processes."""
 
 import asyncio
+import re
 import socket
 import ssl
 import subprocess
@@ -64,10 +65,39 @@ def test_a_burst_that_fills_the_socket(limiter):
     assert asyncio.run(burst()) == [10**6 - i for i in range(3000)]
 
 
-def test_calls_beyond_the_bound_fail_at_once(limiter, monkeypatch):
+def test_a_healthy_server_decides_every_call_of_a_burst(limiter):
+    async def burst():
+        limit = Limit("burst", "100/36500d window")
+        return await asyncio.gather(*(limiter.acheck("a", limit) for _ in range(15_000)))
+
+    decisions = asyncio.run(burst())
+    assert {decision.error for decision in decisions} == {None}
+    assert sum(decision.allowed for decision in decisions) == 100
+
+
+def test_the_timeout_does_not_run_while_a_call_waits_for_its_turn(server, monkeypatch):
+    monkeypatch.setattr(_node, "_MAX_IN_FLIGHT", 1)
+    with (
+        ThreadPoolExecutor(2) as pool,
+        Proxy(server.port) as proxy,
+        Limiter(proxy.url, timeout=LONG) as limiter,
+    ):
+        limiter.check("a", PLENTY)
+        [node] = limiter._engine()._store._nodes.values()
+        proxy.open.clear()
+        calls = [pool.submit(limiter.check, "a", PLENTY) for _ in range(2)]
+        eventually(lambda: node._sent and node._unsent)
+        node._unsent[0].deadline, clock = 0, node._clock
+        eventually(lambda: node._clock > clock + 0.05)
+        proxy.open.set()
+        assert [call.result().error for call in calls] == [None] * 2
+
+
+def test_the_queue_of_a_stalled_server_is_bounded(limiter, monkeypatch):
     answer, lookup = threading.Event(), socket.getaddrinfo
     monkeypatch.setattr(socket, "getaddrinfo", lambda *query: answer.wait(LONG) and lookup(*query))
-    monkeypatch.setattr(_node, "_MAX_PENDING", 3)
+    monkeypatch.setattr(_node, "_MAX_STALLED_CALLS", 3)
+    monkeypatch.setattr(_node, "_STALLED_AFTER", 0)
     nodes, calls = limiter._engine()._store._nodes, []
     with ThreadPoolExecutor(3) as pool:
         for _ in range(3):
@@ -95,6 +125,39 @@ def test_a_first_call_waits_for_the_connection(server, monkeypatch):
 def test_a_password_for_a_server_without_one(server):
     with Limiter(server.url.replace("//", "//:secret@"), timeout=LONG) as limiter:
         assert limiter.check("a", PLENTY).error is None
+
+
+@pytest.mark.parametrize(
+    ("parameter", "hint"),
+    [
+        ("ssl_cert_reqs", "verifies certificates; to change that, use Limiter(tls="),
+        ("ssl_ca_certs", "use Limiter(tls="),
+        ("socket_timeout", "use Limiter(timeout="),
+        ("dial_timeout", "use Limiter(timeout="),
+        ("password", "user:password@"),
+        ("ssl", "rediss://"),
+        ("health_check_interval", "remove it"),
+    ],
+)
+def test_a_parameter_of_another_client_gets_a_hint(parameter, hint):
+    with pytest.raises(ValueError, match=f"parameter {parameter}: .*{re.escape(hint)}") as caught:
+        Limiter(f"redis://localhost?{parameter}=hunter2")
+    assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("url", "fault"),
+    [
+        ("unix://:hunter2@/s?password=hunter2", "twice"),
+        ("unix:///s?password=", "one value"),
+        ("unix:///s?password=hunter2&password=hunter2", "one value"),
+        ("redis://user:1?ssl_hunter2=@localhost", "unknown parameter"),
+    ],
+)
+def test_faulty_parameters(url, fault):
+    with pytest.raises(ValueError, match=fault) as caught:
+        Limiter(url)
+    assert "hunter2" not in str(caught.value)
 
 
 @pytest.fixture

@@ -1,9 +1,8 @@
 """The circuit breaker, which spares callers the timeout while a server is failing."""
 
-import time
-
 from ._call import Call
 from ._errors import NotRun, StoreError
+from ._process import uptime
 
 # It opens after so many failures in a row, which span so many seconds. A count alone would let one
 # short pause open it, by failing all calls in flight.
@@ -26,13 +25,13 @@ class Breaker:
         cause = self._cause
         if not cause or call.urgent:
             return None
-        if not call.may_probe or time.monotonic() < self._next_probe:
+        if not call.may_probe or uptime() < self._next_probe:
             return NotRun(str(cause))
-        self._next_probe = time.monotonic() + _PROBE_INTERVAL
+        self._next_probe = uptime() + _PROBE_INTERVAL
         return None
 
     def failed(self, cause: StoreError) -> None:
-        now = time.monotonic()
+        now = uptime()
         if not self.failures:
             self._first_failure = now
         self.failures += 1

@@ -1,61 +1,83 @@
 """Opens connections, and moves bytes over them."""
 
 import ipaddress
+import os
+import selectors
 import socket
 import ssl
-from contextlib import suppress
-from typing import Any
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, TypeVar
 
-from ._errors import Address
+from ._errors import Address, StoreError, store_error
+from ._process import park_if_forked, uptime
 from ._resp import ReplyError, Words, decode, encode
 from ._url import Target
 
 CONNECT_TIMEOUT = 1.0  # seconds that connecting may take, however short the Limiter's timeout
 
+_FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the next is asked
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _NO_PASSWORD = "without any password configured"  # in the reply to AUTH
 
+_Result = TypeVar("_Result")
+
 
 class Connection:
-    """A socket that is logged in, for one thread at a time.
+    """A socket for one of the package's threads at a time, in the process with the given ID.
 
-    `ask` needs a socket that blocks, as it does at first. `send` and `receive` need one that does
-    not.
+    The socket never blocks. So every read and write follows a look at the process ID, and a forked
+    child neither repeats its parent's commands nor takes their replies.
     """
 
-    def __init__(
-        self, target: Target, address: Address, timeout: float, *, sentinel: bool = False
-    ) -> None:
-        self.socket = _open(target, address, max(timeout, CONNECT_TIMEOUT))
+    def __init__(self, opened: socket.socket, timeout: float, pid: int) -> None:
+        opened.setblocking(False)
+        self.socket = opened
+        self.hello: dict[bytes, Any] = {}  # what the server said of itself, unless it is a Sentinel
         self.unsent = b""
         self._unread = b""
-        try:
-            for words in target.sentinel_login if sentinel else target.login:
-                self._log_in(words)
-        except BaseException:
-            self.close()
-            raise
+        self._timeout = timeout  # for the handshake and for each `ask`
+        self._pid = pid
 
-    def _log_in(self, words: Words) -> None:
-        try:
-            self.ask(*words)
-        except ReplyError as error:
-            if _NO_PASSWORD not in str(error):  # clients get a password before the server does
-                raise
+    def start_tls(self, context: ssl.SSLContext, name: str) -> None:
+        self.socket = secure = context.wrap_socket(
+            self.socket, server_hostname=name, do_handshake_on_connect=False
+        )
+        self._retry(secure.do_handshake, uptime() + self._timeout)
 
     def ask(self, *words: str | bytes | int) -> Any:
-        """Send a command and return its reply, or raise its error."""
-        self.socket.sendall(encode(words))
+        """Send a short command and return its reply, or raise its error."""
+        deadline = uptime() + self._timeout
+        self.send(encode(words))
         replies: list[Any] = []
         while not replies:
-            replies = self._read()
+            replies = self._retry(self._read, deadline)
         if isinstance(replies[0], ReplyError):
             raise replies[0]
         return replies[0]
 
+    def _retry(self, operation: Callable[[], _Result], deadline: float) -> _Result:
+        """Repeat an operation on the socket until it no longer has to wait."""
+        while True:
+            park_if_forked(self._pid)
+            left = deadline - uptime()  # before the attempt, so that a pause loses no reply
+            try:
+                return operation()
+            except _WOULD_BLOCK as blocked:
+                writing = isinstance(blocked, ssl.SSLWantWriteError)
+            if left <= 0:
+                raise TimeoutError("timed out")
+            with selectors.DefaultSelector() as selector:
+                event = selectors.EVENT_WRITE if writing else selectors.EVENT_READ
+                selector.register(self.socket, event)
+                selector.select(left)
+                park_if_forked(self._pid)
+
     def send(self, data: bytes) -> None:
         """Write what the socket takes, and keep the rest in `unsent`."""
+        park_if_forked(self._pid)
         self.unsent += data
         with suppress(*_WOULD_BLOCK):
             while self.unsent:
@@ -63,6 +85,7 @@ class Connection:
 
     def receive(self) -> list[Any]:
         """Return replies that have arrived. A readable socket may hold only TLS's own messages."""
+        park_if_forked(self._pid)
         try:
             return self._read()
         except _WOULD_BLOCK:
@@ -77,22 +100,102 @@ class Connection:
         return replies
 
     def close(self) -> None:
+        if os.getpid() == self._pid:  # a child's copy of the socket would keep the connection open
+            with suppress(OSError):
+                self.socket.shutdown(socket.SHUT_RDWR)
         self.socket.close()
 
 
-def _open(target: Target, address: Address, timeout: float) -> socket.socket:
-    if not target.tls:
-        return _dial(address, timeout)
-    host = address[0]
-    # Clusters and Sentinels mostly announce IP addresses, while certificates have names.
-    if _is_ip(host) and address not in target.addresses:
-        with suppress(ssl.SSLCertVerificationError):
-            name = target.addresses[0][0]
-            return target.tls.wrap_socket(_dial(address, timeout), server_hostname=name)
-    return target.tls.wrap_socket(_dial(address, timeout), server_hostname=host)
+class Connector:
+    """Opens the connections to one store, for the process that made it."""
+
+    def __init__(self, target: Target, timeout: float) -> None:
+        self._target = target
+        self._timeout = max(timeout, CONNECT_TIMEOUT)
+        self.pid = os.getpid()
+
+    def open(
+        self, address: Address, timeout: float | None = None, *, sentinel: bool = False
+    ) -> Connection:
+        """Return a connection that is logged in."""
+        connection = self._dial(address, timeout or self._timeout)
+        with _closed_on_error(connection):
+            for words in self._target.sentinel_login if sentinel else self._target.login:
+                _log_in(connection, words)
+            if not sentinel:
+                # A proxy accepts connections while its server is down, and what is written to it
+                # is in doubt. HELLO shows that the server is there, and needs no permission.
+                hello = connection.ask("HELLO", "2")
+                connection.hello = dict(zip(hello[::2], hello[1::2], strict=True))
+        return connection
+
+    def ask_in_turn(
+        self, addresses: Sequence[Address], ask: Callable[[Connection, Address], object]
+    ) -> tuple[Connection, Address]:
+        """Return the first of the URL's kind of servers for which `ask` raises nothing.
+
+        A silent server holds up the others only briefly. It may be merely far away, so it gets
+        further turns, each twice as long, up to the whole timeout.
+        """
+        first_timeout = _FIRST_TIMEOUT if len(addresses) > 1 else self._timeout
+        turns = deque((address, first_timeout) for address in addresses)
+        errors: list[StoreError] = []
+        while turns:
+            address, timeout = turns.popleft()
+            try:
+                connection = self.open(address, timeout, sentinel=bool(self._target.master_set))
+                with _closed_on_error(connection):
+                    ask(connection, address)
+                return connection, address
+            except Exception as cause:
+                if isinstance(cause, TimeoutError) and timeout < self._timeout:
+                    turns.append((address, min(2 * timeout, self._timeout)))
+                elif isinstance(cause, OSError):
+                    errors.append(store_error(address, cause))
+                else:  # a server's answer explains more than another's absence
+                    errors.insert(0, store_error(address, cause))
+        raise errors[0]
+
+    def _dial(self, address: Address, timeout: float) -> Connection:
+        host, given = address[0], self._target.addresses
+        # Clusters and Sentinels mostly announce IP addresses, while certificates have names.
+        if self._target.tls and _is_ip(host) and address not in given:
+            with suppress(ssl.SSLCertVerificationError):
+                return self._dial_as(given[0][0], address, timeout)
+        return self._dial_as(host, address, timeout)
+
+    def _dial_as(self, name: str, address: Address, timeout: float) -> Connection:
+        park_if_forked(self.pid)
+        connection = Connection(_open_socket(address, timeout), timeout, self.pid)
+        if self._target.tls:
+            with _closed_on_error(connection):
+                connection.start_tls(self._target.tls, name)
+        return connection
 
 
-def _dial(address: Address, timeout: float) -> socket.socket:
+def announced(host: str, port: Any, asked: Address) -> Address | None:
+    """Servers write no host for their own, and `?` for one that they do not know."""
+    return None if host == "?" else (host.strip("[]") or asked[0], int(port))
+
+
+@contextmanager
+def _closed_on_error(connection: Connection) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        connection.close()
+        raise
+
+
+def _log_in(connection: Connection, words: Words) -> None:
+    try:
+        connection.ask(*words)
+    except ReplyError as error:
+        if _NO_PASSWORD not in str(error):  # clients get a password before the server does
+            raise
+
+
+def _open_socket(address: Address, timeout: float) -> socket.socket:
     host, port = address
     opened = socket.create_connection(address, timeout) if port else socket.socket(socket.AF_UNIX)
     try:

@@ -5,9 +5,11 @@ is ever held up in DNS, a handshake or a socket. A caller only waits for its Cal
 
 A process that is short of CPU must not give up on a store that answers at once. So deadlines are on
 a clock that runs only while the thread waits for the store, and that takes a long pause for a short
-one.
+one. For the same reason a burst is written a part at a time, and a call's timeout starts when it
+is written.
 """
 
+import math
 import threading
 import time
 from collections import deque
@@ -19,12 +21,20 @@ from ._connect import CONNECT_TIMEOUT, Connection
 from ._dialer import Dialer
 from ._errors import Address, NotRun, Rejected, StoreError, Unanswered, store_error
 from ._poller import Poller
+from ._process import uptime
 from ._report import log
 from ._resp import ReplyError, encode
 
-_MAX_PENDING = 10_000  # calls that wait for one master
+_MAX_IN_FLIGHT = 2000  # calls; a server answers them in a few milliseconds
 _DEAD_AFTER = 5.0  # seconds of silence, past the timeout, after which a connection is replaced
+
+# Any number of calls may wait for a master that answers. The queue of one that has answered
+# nothing for so many seconds is bounded, since a long timeout would let it fill the memory.
+_STALLED_AFTER = 1.0
+_MAX_STALLED_CALLS = 10_000
+
 _TIMED_OUT = "no reply within the timeout"
+_CLOSED = "the limiter was closed"
 
 _REDIRECTIONS = ("MOVED", "ASK", "TRYAGAIN")
 _DEMOTIONS = ("READONLY", "CLUSTERDOWN")  # on a new connection, the name may lead to a new master
@@ -37,18 +47,20 @@ class Router(Protocol):
 
     def connect(self, node: "Node") -> Connection: ...
     def redirect(self, node: "Node", calls: list[tuple[Call, ReplyError]]) -> None: ...
+    def resubmit(self, call: Call) -> None: ...
     def suspect(self) -> None: ...
 
 
 class Node:
-    """One master's connection. `submit`, `flush` and `close` are for other threads."""
+    """One master's connection. `submit`, `flush`, `retire` and `close` are for other threads."""
 
-    def __init__(self, address: Address | None, timeout: float, router: Router) -> None:
+    def __init__(self, address: Address | None, timeout: float, router: Router, pid: int) -> None:
         self.address = address  # None until the store is discovered
         self._timeout = timeout
         self._router = router
         self._breaker = Breaker()
         self._clock = 0.0  # seconds
+        self._answered_at = 0.0  # on that clock
         self._tick = min(max(timeout / 10, 0.001), 0.01)
 
         # A call moves down through these, each of which has the oldest first.
@@ -57,13 +69,18 @@ class Node:
         self._sent: deque[Call] = deque()
         self._overdue: deque[Call] = deque()  # their callers were told of a timeout
         self._to_wake: list[Call] = []
+        # The uptime of the first timeout or the last reply since. The node's clock would not do:
+        # it hardly advances in a process that is frozen between requests.
+        self._silent_since = 0.0
 
         self._connection: Connection | None = None
         self._demoted = False  # the connection is replaced once it has answered all
         self._connect_by = 0.0  # until then, calls wait for the connection beyond their timeout
+        self._retired = False
         self._closed = False
+        self._close_by = math.inf  # the uptime at which the thread ends, whoever waits
 
-        self._poller = Poller()
+        self._poller = Poller(pid)
         self.flush = self._poller.wake
         self._dialer = Dialer(lambda: router.connect(self), self.flush)
         self.thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
@@ -73,14 +90,25 @@ class Node:
         """Queue the call until the next `flush`, or finish it at once."""
         if refusal := self._breaker.refusal(call):
             return call.finish(refusal)
-        if len(self._arrived) + len(self._unsent) + len(self._sent) >= _MAX_PENDING:
-            return call.finish(store_error(self.address, "too many calls are waiting"))
+        if (
+            self._clock - self._answered_at >= _STALLED_AFTER
+            and len(self._arrived) + len(self._unsent) >= _MAX_STALLED_CALLS
+        ):
+            return call.finish(
+                store_error(self.address, "no reply, and too many calls are waiting")
+            )
         call.flush = self.flush
         call.max_wait = 2 * self._timeout + CONNECT_TIMEOUT + _DEAD_AFTER
         self._arrived.append(call)
 
-    def close(self) -> None:
-        """End the thread once no caller waits for it."""
+    def retire(self) -> None:
+        """Close a node that is no longer a master, and return its unsent calls to the router."""
+        self._retired = True
+        self.close()
+
+    def close(self, by: float = math.inf) -> None:
+        """End the thread once no caller waits for it, or else at the given uptime."""
+        self._close_by = min(self._close_by, by)
         self._closed = True
         self.flush()
 
@@ -88,8 +116,13 @@ class Node:
         self._poller.start()
         while not self._closed or self._arrived or self._unsent or self._sent:
             try:
+                now = uptime()  # before the read, so that a pause is not taken for silence
                 if self._sleep():
                     self._read()
+                if now >= self._close_by:
+                    break
+                if self._overdue and now >= self._silent_since + _DEAD_AFTER:
+                    self._disconnect(_TIMED_OUT)
                 self._write()
                 self._expire()
             except Exception as cause:
@@ -97,6 +130,9 @@ class Node:
             wake(self._to_wake)
             self._to_wake.clear()
         self._disconnect("the connection was closed before the reply")
+        for call in (*self._unsent, *self._arrived):
+            self._finish(call, store_error(self.address, _CLOSED))
+        wake(self._to_wake)
         self._poller.close()
         self._dialer.close()
 
@@ -104,9 +140,9 @@ class Node:
         """Wait for something to do, and report whether the socket is ready."""
         if not (self._unsent or self._sent or self._overdue):
             return self._poller.sleep(None, lambda: self._has_work() or self._closed)
-        start = time.monotonic()
+        start = uptime()
         ready = self._poller.sleep(self._tick, self._has_work)
-        self._clock += min(time.monotonic() - start, 2 * self._tick)
+        self._clock += min(uptime() - start, 2 * self._tick)
         return ready
 
     def _has_work(self) -> bool:
@@ -116,6 +152,9 @@ class Node:
         while self._arrived:
             self._arrived[0].deadline = self._clock + self._timeout
             self._unsent.append(self._arrived.popleft())
+        while self._retired and self._unsent:
+            self._to_wake.append(self._unsent[0])
+            self._router.resubmit(self._unsent.popleft())
         if self._demoted and not (self._sent or self._overdue):
             self._disconnect("")
         if not self._connection:
@@ -123,8 +162,7 @@ class Node:
         if not self._connection:
             return
         commands = []
-        # A store that has fallen silent gets nothing more, since what it gets is in doubt.
-        while self._unsent and not (self._overdue or self._demoted):
+        while self._unsent and self._takes_calls() and len(self._sent) < _MAX_IN_FLIGHT:
             call = self._unsent.popleft()
             if (call.left and not call.keep) or time.time() >= call.send_by:
                 self._finish(call, store_error(self.address, "it was too late to send the call"))
@@ -137,11 +175,18 @@ class Node:
             self._connection.send(b"".join(commands))
             self._poller.watch(self._connection.socket, writing=bool(self._connection.unsent))
 
+    def _takes_calls(self) -> bool:
+        """A store that has fallen silent gets nothing more, since what it gets is in doubt."""
+        return bool(self._connection) and not (self._overdue or self._demoted)
+
     def _read(self) -> None:
         redirected = []
         try:
             # All that has arrived is read before any call expires, however long that takes.
             while self._connection and (replies := self._connection.receive()):
+                self._answered_at = self._clock
+                if self._overdue:
+                    self._silent_since = uptime()
                 for reply in replies:
                     if not (self._overdue or self._sent):
                         raise ConnectionError(f"it sent {reply!s:.100} unasked")
@@ -182,11 +227,13 @@ class Node:
             call = self._sent.popleft()
             call.tell(self._failure(_TIMED_OUT, Unanswered))
             self._to_wake.append(call)
+            if not self._overdue:
+                self._silent_since = uptime()
             self._overdue.append(call)
+        if self._takes_calls():  # the unsent ones wait only for their turn
+            return
         while self._unsent and max(self._unsent[0].deadline, self._connect_by) <= self._clock:
             self._finish(self._unsent.popleft(), self._failure(_TIMED_OUT))
-        if self._overdue and self._overdue[0].deadline + _DEAD_AFTER <= self._clock:
-            self._disconnect(_TIMED_OUT)
 
     def _connect(self) -> None:
         """Start an attempt if calls are waiting, and take its result if it has one."""
@@ -199,11 +246,11 @@ class Node:
         self._connect_by = 0.0
         if isinstance(result, Exception):
             error = self._failure(result)
-            while self._unsent:
+            while self._unsent and not self._retired:
                 self._finish(self._unsent.popleft(), error)
             return
         self._connection = result
-        result.socket.setblocking(False)
+        self._answered_at = self._clock
         self._poller.watch(result.socket)
 
     def _disconnect(self, cause: object) -> None:

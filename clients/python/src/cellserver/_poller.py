@@ -6,11 +6,14 @@ import threading
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 
+from ._process import park_if_forked
+
 
 class Poller:
     """Any thread may call `wake`. The rest is for the one that sleeps."""
 
-    def __init__(self) -> None:
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
         with ExitStack() as stack:
             self._selector = stack.enter_context(selectors.DefaultSelector())
             self._alarm, self._button = map(stack.enter_context, socket.socketpair())
@@ -43,6 +46,7 @@ class Poller:
         """Wait unless there is work, and report whether the socket is ready."""
         self._asleep = True  # before the look, or work that arrives in between would wake nobody
         ready = self._selector.select(0 if has_work() else seconds)
+        park_if_forked(self._pid)  # a child must not take the byte that wakes its parent
         self._asleep = False
         sockets = [key.fileobj for key, _ in ready]
         if self._alarm in sockets:

@@ -1,16 +1,20 @@
 """Finds the master for each call: a single server, the one that Sentinels name, or a cluster's."""
 
 import binascii
+import math
 import threading
 import time
+import weakref
 from contextlib import suppress
 from typing import Any
 
 from ._call import Call
-from ._connect import CONNECT_TIMEOUT, Connection
+from ._connect import Connection, Connector, announced
 from ._errors import Address, store_error
 from ._node import Node
+from ._process import uptime
 from ._resp import ReplyError
+from ._sentinel import Sentinels
 from ._url import Target
 
 _SLOTS = 16384
@@ -18,8 +22,13 @@ _SLOTS = 16384
 _PROMPT_REDIRECTS = 2  # MOVED and then ASK; more mean that the cluster is in flux
 _REDIRECT_PAUSE = 0.001  # seconds
 
-# The seconds between two looks at the masters: at least, and otherwise with Sentinel or a cluster.
-_REFRESH_PAUSE, _SENTINEL_REFRESH, _CLUSTER_REFRESH = 0.25, 0.25, 10.0
+_REFRESH_PAUSE = 0.25  # seconds between two looks at the masters
+_CLUSTER_REFRESH = 10.0  # further seconds between them, while a cluster's calls succeed
+
+_CLOSE_TIMEOUT = 1.0  # seconds that calls under way get by default
+_JOIN_TIMEOUT = 1.0  # further seconds for threads that are short of CPU
+
+_CLOSED = "the limiter was closed"
 
 
 class Store:
@@ -27,8 +36,11 @@ class Store:
 
     def __init__(self, target: Target, timeout: float) -> None:
         self._target, self._timeout = target, timeout
+        self._connector = Connector(target, timeout)
+        self._sentinels = Sentinels(target, self._connector) if target.master_set else None
         self._lock = threading.RLock()  # the garbage collector may call close at any point
         self._nodes: dict[Address | None, Node] = {}
+        self._running = weakref.WeakSet[Node]()  # with those that are retired, until they end
         self._master: Address | None = None  # of all keys, unless there are slots
         self._slots: list[Address] = []
         self._known = list(target.addresses)  # whom to ask about the masters, in this order
@@ -38,28 +50,41 @@ class Store:
     def submit(self, call: Call, address: Address | None = None) -> None:
         with self._lock:
             if self._closed:
-                return call.finish(store_error(None, "the limiter was closed"))
+                return call.finish(store_error(None, _CLOSED))
             if not address:
                 address = self._slots[key_slot(call.words[1])] if self._slots else self._master
             if address not in self._nodes:
                 try:
-                    self._nodes[address] = Node(address, self._timeout, self)
+                    self._nodes[address] = Node(address, self._timeout, self, self._connector.pid)
                 except (OSError, RuntimeError) as cause:  # no descriptor or thread is to be had
                     return call.finish(store_error(address, cause))
+                self._running.add(self._nodes[address])
             node = self._nodes[address]
             node.submit(call)
         if call.keep or call.redirects:  # any other is flushed by the caller that waits for it
             node.flush()
 
-    def close(self, *, wait: bool) -> None:
+    def close(self, *, wait: bool, timeout: float = _CLOSE_TIMEOUT) -> None:
+        """Refuse further calls, and end the threads once those under way are answered.
+
+        With `wait`, those calls get `timeout` seconds in all. Then each ends as NotRun or as
+        Unanswered, and nothing more is written. Without it, each keeps its own timeout.
+        """
         with self._lock:
-            self._closed, nodes = True, list(self._nodes.values())
+            self._closed, nodes = True, list(self._running)
             self._nodes.clear()
         self._failing.set()
+        deadline = uptime() + timeout if wait else math.inf
         for node in nodes:
-            node.close()
+            node.close(deadline)
         for node in nodes if wait else ():
-            node.thread.join(CONNECT_TIMEOUT)
+            node.thread.join(max(deadline + _JOIN_TIMEOUT - uptime(), 0))
+
+    def resubmit(self, call: Call) -> None:
+        """Find the present master for a call that a former one never got."""
+        call.redirects += 1
+        call.redirected_at = uptime()
+        self.submit(call)
 
     def suspect(self) -> None:
         """Have the masters looked up again soon."""
@@ -71,10 +96,10 @@ class Store:
             time.sleep(_REDIRECT_PAUSE)
         for call, reply in calls:
             if call.redirects <= _PROMPT_REDIRECTS:
-                call.redirected_at = time.monotonic()
+                call.redirected_at = uptime()
             call.redirects += 1
             try:
-                if call.done or time.monotonic() > call.redirected_at + self._timeout:
+                if call.done or uptime() > call.redirected_at + self._timeout:
                     raise reply
                 self.submit(call, self._destination(node, call, reply))
             except (ReplyError, RuntimeError, ValueError) as cause:
@@ -88,44 +113,42 @@ class Store:
         if reply.code == "TRYAGAIN" or not node.address:
             return None
         host, _, port = str(reply).rpartition(" ")[2].rpartition(":")
-        return _announced(host, port, node.address)
+        if not (address := announced(host, port, node.address)):
+            raise ValueError(f"it does not know the address of the slot's node: {reply}")
+        return address
 
     def connect(self, node: Node) -> Connection:
-        if not node.address:  # the first node becomes that of the master which is discovered
+        """The first node has no address, and becomes that of the master which is discovered."""
+        if self._sentinels:  # a lost connection may be the sign of a failover
+            connection, master = self._sentinels.connect(node.address)
+            with self._lock:
+                if self._nodes.get(node.address) is node:  # or else its answer is outdated
+                    self._route(master, [])
+                elif not node.address:
+                    node.address = master
+            if node.address == master:
+                return connection
+            connection.close()
+            raise store_error(node.address, "it is no longer the master")
+        if not node.address:
             connection, asked = self._discover()
-            if node.address == asked and not self._target.master_set:
+            if node.address == asked:
                 return connection
             connection.close()
         if not node.address:
-            raise store_error(None, "the limiter was closed")
-        return Connection(self._target, node.address, self._timeout)
+            raise store_error(None, _CLOSED)
+        return self._connector.open(node.address)
 
     def _discover(self) -> tuple[Connection, Address]:
         """Learn the masters from the first server that answers, and return the connection to it."""
-        errors = []
-        for address in list(self._known):
-            connection = None
-            with self._lock:  # if this one fails or its answer is stale, the next is asked first
-                self._known.sort(key=address.__eq__)
-            try:
-                sentinel = bool(self._target.master_set)
-                connection = Connection(self._target, address, self._timeout, sentinel=sentinel)
-                self._learn(connection, address)
-                return connection, address
-            except Exception as cause:
-                errors.append(store_error(address, cause))
-                if connection:
-                    connection.close()
-        raise errors[0]
+        connection, asked = self._connector.ask_in_turn(list(self._known), self._learn)
+        with self._lock:  # its answer may be stale, so the next one is asked first next time
+            after = self._known.index(asked) + 1 if asked in self._known else 0
+            self._known = self._known[after:] + self._known[:after]
+        return connection, asked
 
     def _learn(self, connection: Connection, asked: Address) -> None:
-        ask = connection.ask
-        if name := self._target.master_set:
-            if not (found := ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)):
-                raise ValueError("this Sentinel does not know the URL's master_set")
-            return self._route(_announced(found[0].decode(), found[1], asked), [])
-        hello = ask("HELLO", "2")  # it needs no permission, unlike INFO and CLUSTER
-        mode = hello[hello.index(b"mode") + 1]
+        mode = connection.hello.get(b"mode")
         if mode == b"sentinel":
             raise ValueError("this is a Sentinel: add master_set to the URL")
         if mode != b"cluster":
@@ -133,10 +156,10 @@ class Store:
                 raise ValueError("this server is not in a cluster, but others were named")
             return self._route(asked, [])
         slots, members = [asked] * _SLOTS, list(self._target.addresses)
-        for first, last, *servers in ask("CLUSTER", "SLOTS"):
-            found = [_announced((each[0] or b"").decode(), each[1], asked) for each in servers]
-            slots[first : last + 1] = [found[0]] * (last + 1 - first)
-            members += found
+        for first, last, *servers in connection.ask("CLUSTER", "SLOTS"):
+            found = [announced((each[0] or b"").decode(), each[1], asked) for each in servers]
+            slots[first : last + 1] = [found[0] or asked] * (last + 1 - first)
+            members += filter(None, found)
         with self._lock:
             self._known = list(dict.fromkeys([a for a in self._known if a in members] + members))
         self._route(asked if asked in slots else slots[0], slots)
@@ -148,21 +171,32 @@ class Store:
             if first := self._nodes.pop(None, None):
                 first.address, self._nodes[master] = master, first
             for address in self._nodes.keys() - in_use:
-                self._nodes.pop(address).close()
-        if slots or self._target.master_set:
+                self._nodes.pop(address).retire()
+        if slots or self._sentinels:
             self._watch()
 
     def _watch(self) -> None:
         with self._lock:
             if not self._watching:
-                threading.Thread(target=self._refresh, name="cellserver", daemon=True).start()
+                run = self._watch_sentinels if self._sentinels else self._watch_cluster
+                threading.Thread(target=run, name="cellserver", daemon=True).start()
                 self._watching = True
 
-    def _refresh(self) -> None:
-        interval = _SENTINEL_REFRESH if self._target.master_set else _CLUSTER_REFRESH
+    def _watch_sentinels(self) -> None:
+        assert self._sentinels
+        time.sleep(_REFRESH_PAUSE)
+        while not self._closed:
+            with suppress(Exception):  # calls report it themselves, if it matters to them
+                current = self._master
+                if (master := self._sentinels.poll(current)) != current:
+                    self._route(master, [])
+            time.sleep(_REFRESH_PAUSE)
+        self._sentinels.close()
+
+    def _watch_cluster(self) -> None:
         source: tuple[Connection, Address] | None = None
         while not self._closed:
-            failing = self._failing.wait(interval)
+            failing = self._failing.wait(_CLUSTER_REFRESH)
             self._failing.clear()
             if source and not failing:
                 with suppress(Exception):
@@ -178,11 +212,6 @@ class Store:
                 time.sleep(_REFRESH_PAUSE)
         if source:
             source[0].close()
-
-
-def _announced(host: str, port: Any, asked: Address) -> Address:
-    """Servers write no host for their own, and `?` for one that they do not know."""
-    return asked[0] if host in ("", "?") else host.strip("[]"), int(port)
 
 
 def key_slot(key: Any) -> int:
