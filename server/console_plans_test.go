@@ -75,6 +75,12 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.Eval(`document.querySelector('[aria-label="Remove: exports day: 20 per day"]').focus()`)
 	p.key("Enter")
 	p.shows("dialog-preview", "exports day: 30 per week becomes 10 per day")
+	// A slow refresh that begins during the change's own, as the periodic one can, must not cost the focus.
+	p.Eval(`document.addEventListener("customerchange", () => setTimeout(() => {
+		const real = fetch;
+		fetch = (...request) => (fetch = real, new Promise((go) => setTimeout(go, 500)).then(() => real(...request)));
+		document.getElementById("call-plan").dispatchEvent(new Event("change"));
+	}), { once: true })`)
 	p.confirm()
 	p.await(`document.activeElement.id === "customer-name"`) // since the button has gone
 

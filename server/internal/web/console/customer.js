@@ -14,6 +14,7 @@ const maxNamedPolicies = 64; // in one command
 
 let lookup = null; // { id, db, callPlan, shown, order, usage, isDenied }
 let requests = 0; // only the answer to the latest request is shown
+let latestRefresh;
 let planRequests = 0;
 let plans = [], lines = [], plansError; // of the policy file
 
@@ -96,7 +97,14 @@ async function askForUsage({ id, db, callPlan }) {
   return usage;
 }
 
+// refreshCustomer returns when the page shows the answer. If another refresh has begun meanwhile, that
+// is its answer, so that a caller can rely on the page, as to place the focus.
 export async function refreshCustomer() {
+  latestRefresh = loadCustomer();
+  for (let awaited; awaited !== latestRefresh;) await (awaited = latestRefresh);
+}
+
+async function loadCustomer() {
   if (!lookup || lookup.isDenied) return;
   const mine = ++requests;
   let usage, note;
