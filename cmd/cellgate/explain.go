@@ -164,7 +164,7 @@ func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.CheckReq
 	req := check.Request(domain, &forwarded, func() uint64 {
 		hits, ok := check.Cost(e.header)
 		if !ok {
-			fmt.Fprintf(out, "There is no whole number in %s, so cost: header charges 1.\n", rules.CostHeader)
+			fmt.Fprintf(out, "There is no number in %s, so cost: header charges 1.\n", rules.CostHeader)
 		}
 		return hits
 	})

@@ -16,7 +16,7 @@ const (
 	// maxAgeMillis is 10 years, the most that the Limiter takes. It keeps out Unix times in milliseconds.
 	maxAgeMillis = 10 * 365 * 24 * 3600 * 1000
 
-	costUsage = rules.CostHeader + ` must be one whole number from 0, which may be followed by the milliseconds ` +
+	costUsage = rules.CostHeader + ` must be one number from 0, which may be followed by the milliseconds ` +
 		`since the request, as in "600; ago=1500"; nothing was charged`
 )
 

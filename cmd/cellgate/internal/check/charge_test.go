@@ -104,16 +104,29 @@ func TestCostOfTheResponse(t *testing.T) {
 	})
 }
 
+func TestDecimalCostIsRoundedUp(t *testing.T) {
+	for cost, left := range map[string]string{"600.0": "400", "600.25": "399", "6.0E2": "400", "5e-05": "999", "0.0": "1000"} {
+		withCosts(t, func(t *testing.T, f fixture) {
+			f.charge(t, 204, ofAda("/chat", cost))
+			f.leaves(t, 200, `"calls";r=11, "tokens";r=`+left, ofAda("/chat"))
+		})
+	}
+	withCosts(t, func(t *testing.T, f fixture) {
+		f.leaves(t, 200, `"calls";r=11, "rows";r=39`, ofAda("/rows", "60.5"))
+		f.leaves(t, 429, `"calls";r=11, "rows";r=39`, ofAda("/rows", "1e999"))
+	})
+}
+
 func TestAgeOfACost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, gatetest.StoreDown(t))
 		f.gate.Load(t, strings.Replace(costs, "overdraw: false", "policy: ai", 1))
 		time.Sleep(time.Minute)
-		f.charge(t, 204, ofAda("/chat", "100; ago=60000"))
+		f.charge(t, 204, ofAda("/chat", "100.0; ago=59999.5"))
 		f.charge(t, 204, ofAda("/chat", "200;AGO=0"))
 		f.charge(t, 204, ofAda("/chat", "400; ago=60001")) // in the hour before
 		for _, cost := range []string{
-			"5;", "5; ago", "5; ago=", "5; ago=-1", "5; ago=1.5", "5; ago=1s", "5; age=1", "5; ago=1; ago=1", "; ago=1",
+			"5;", "5; ago", "5; ago=", "5; ago=-1", "5; ago=1,5", "5; ago=1s", "5; age=1", "5; ago=1; ago=1", "; ago=1",
 			"5; ago=1767268800000", "5; ago=" + strings.Repeat("9", 30),
 		} {
 			f.charge(t, 400, ofAda("/chat", cost))
@@ -133,7 +146,7 @@ func TestAgeOfACost(t *testing.T) {
 
 func TestBadCostIsReported(t *testing.T) {
 	for logged, lines := range map[string][]string{
-		"none": nil, `""`: {""}, "-5": {"-5"}, "+5": {"+5"}, "1.5": {"1.5"}, `"5, 5"`: {"5, 5"}, `"2 lines"`: {"0", "5"},
+		"none": nil, `""`: {""}, "-5": {"-5"}, "+5": {"+5"}, "1,5": {"1,5"}, "NaN": {"NaN"}, "0x10": {"0x10"}, `"5, 5"`: {"5, 5"}, `"2 lines"`: {"0", "5"},
 	} {
 		withCosts(t, func(t *testing.T, f fixture) {
 			f.leaves(t, 200, `"calls";r=11, "rows";r=99`, ofAda("/rows", lines...))

@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -27,14 +29,27 @@ const (
 	CostOfResponse            // CostHeader of a later request to /charge; /check only looks
 )
 
-// ParseCost reads decimal digits. A number that is too large counts as the largest, so that it is
-// still charged.
+// decimal is a number from 0 as programs print a float: 600.0, 1.0E7 or 5e-05.
+var decimal = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?([eE][+-]?[0-9]{1,3})?$`)
+
+// ParseCost reads a number in a header, and rounds it up. A number that is too large counts as the
+// largest, so that it is still charged.
 func ParseCost(text string) (hits uint64, ok bool) {
+	if hits, ok = parseDigits(text); ok || !decimal.MatchString(text) {
+		return hits, ok
+	}
+	if cost, _ := strconv.ParseFloat(text, 64); cost < math.MaxUint64 {
+		return uint64(math.Ceil(cost)), true
+	}
+	return math.MaxUint64, true
+}
+
+func parseDigits(text string) (n uint64, ok bool) {
 	if text == "" || strings.Trim(text, "0123456789") != "" {
 		return 0, false
 	}
-	hits, _ = strconv.ParseUint(text, 10, 64)
-	return hits, true
+	n, _ = strconv.ParseUint(text, 10, 64) // the largest, if it is out of range
+	return n, true
 }
 
 // cost reads the cost of a descriptor. n is nil if it has none.
@@ -48,7 +63,7 @@ func (r *reader) cost(n *yaml.Node) Cost {
 	case "response":
 		return Cost{From: CostOfResponse}
 	default:
-		hits, ok := ParseCost(strings.ReplaceAll(text, "_", ""))
+		hits, ok := parseDigits(strings.ReplaceAll(text, "_", ""))
 		if !ok {
 			r.fail(n, "cost must be a whole number from 0, header or response, not %.60q; the header is always %s", n.Value, CostHeader)
 		}
