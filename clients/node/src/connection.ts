@@ -1,12 +1,12 @@
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
-import { isReply, type LateReply, replyError, StoreError, storeError, Unanswered } from './error.js'
+import { isReply, replyError, StoreError, storeError, Unanswered } from './error.js'
 import { type Link, type Login, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
 
 /** A connection that has answered nothing for so long is replaced: its peer may be gone. */
 const MAX_SILENCE_MS = 3000
-/** How long a connection that was replaced is still read. Its replies tell what was charged. */
+/** How long a connection that was replaced is still read. Its replies tell the fate of plain charges. */
 const LATE_REPLY_MS = 30_000
 
 export interface Command {
@@ -15,15 +15,18 @@ export interface Command {
 }
 
 export interface Request extends Command {
+  /** Chooses the node of a cluster. By default it is the first argument. */
+  key?: string | Buffer
   timeoutMs: number
   /** Sends ASKING first. */
   asking?: boolean
   /** Nobody waits for it, so it keeps neither the process alive nor the connection open. */
   background?: boolean
-  /** Whether it tries a server whose breaker is open. By default, it does when a probe is due. */
+  /**
+   * Whether it tries a server whose breaker is open. By default, it does when a probe is due. With
+   * "never", it is also kept from a server that has not answered since a timeout.
+   */
   probes?: 'always' | 'never'
-  /** The Unix time in milliseconds from which it is no longer written. */
-  sendBy?: number
 }
 
 interface Call {
@@ -40,6 +43,8 @@ export interface Settings extends Login {
   /** The shortest timeout of any request. */
   timeoutMs: number
   connectTimeoutMs: number
+  /** Is called when a connection that was in use ends. */
+  onLost(): void
 }
 
 /**
@@ -77,6 +82,9 @@ export class Connection {
   send(request: Request): Promise<unknown> {
     const { cause } = this.#breaker
     if (cause && !this.#mayTry(request)) return Promise.reject(cause)
+    if (request.probes === 'never' && this.#silentSince !== undefined) {
+      return Promise.reject(new StoreError('TIMEOUT', `${this.#address}: no reply since the last timeout`))
+    }
     return new Promise((resolve, reject) => {
       if (!request.background) this.#waitedFor++
       this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, settled: false })
@@ -104,6 +112,12 @@ export class Connection {
     return this.#closed
   }
 
+  /** Closes the sockets at once. The commands in flight fail. */
+  abort(): void {
+    void this.close()
+    this.#finishClosing?.()
+  }
+
   /** Reports whether a request goes ahead although the breaker is open. */
   #mayTry({ timeoutMs, probes }: Request): boolean {
     // A server that is too slow for most calls may still do for one that waits longer.
@@ -125,10 +139,7 @@ export class Connection {
     const calls = this.#queue.splice(0)
     socket.cork()
     for (const call of calls) {
-      const { command, args, asking, sendBy } = call.request
-      if (sendBy !== undefined && Date.now() >= sendBy) {
-        this.#fail(call, new StoreError('TIMEOUT', `${this.#address}: the window ended before the call was sent`))
-      }
+      const { command, args, asking } = call.request
       if (call.settled) continue
       if (asking) redis.call('asking').catch(() => undefined) // the next reply tells
       this.#await(call, redis.call(command, args), sentAt)
@@ -207,10 +218,7 @@ export class Connection {
   /** Ends a call that has no reply. */
   #fail(call: Call, error: StoreError): void {
     if (!this.#settle(call)) return
-    const late = call.reply?.then(
-      (reply): LateReply => ({ reply }),
-      (cause: unknown) => (isReply(cause) ? { error: replyError(this.#address, cause) } : undefined))
-    call.reject(late ? new Unanswered(error, late) : error)
+    call.reject(call.reply ? new Unanswered(error, this.#address, call.reply) : error)
   }
 
   #failQueue(error: StoreError): void {
@@ -237,7 +245,10 @@ export class Connection {
       if (this.#link !== link) return
       const wasReady = this.#ready
       this.#detach()
-      if (wasReady) return // calls that are queued get a new link
+      if (wasReady) {
+        this.#settings.onLost()
+        return // calls that are queued get a new link
+      }
       this.#linkTimeoutMs = 0
       this.#breaker.open(performance.now(), error)
       this.#failQueue(error)

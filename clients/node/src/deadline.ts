@@ -30,3 +30,11 @@ export function deadline(ms: number, keepsProcessAlive: boolean, expire: () => v
     clearTimeout(timer)
   }
 }
+
+/** Waits for work that never rejects, but for no longer than ms. The wait keeps the process alive. */
+export function waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
+  return new Promise(resolve => {
+    const cancel = deadline(ms, true, resolve)
+    void work.then(cancel).then(resolve)
+  })
+}

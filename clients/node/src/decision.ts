@@ -7,6 +7,8 @@ export type Source = 'store' | 'local' | 'fail_open' | 'fail_closed'
 export interface Status {
   /** The limit's name; in a policy, "policy/limit". */
   name: string
+  /** The caller whose limit it is. */
+  key: string
   /** The rule in its canonical spelling. It is empty for a block, and for a policy of unknown limits. */
   rule: string
   cost: number
@@ -24,7 +26,7 @@ export interface Status {
 }
 
 export interface Decision {
-  /** The caller that was checked, for a later charge. */
+  /** The caller that the call named, for a later charge. A limit can have another. */
   key: string
   allowed: boolean
   /** Whether the caller is refused for a limit, a block or a ban, and not for a failed store. */
@@ -46,10 +48,11 @@ export interface Decision {
 export function decide(key: string, limits: Status[], error?: StoreError, decisive = mostPressing(limits)): Decision {
   const overLimit = decisive?.exceeded ?? false, allowed = !overLimit && decisive?.source !== 'fail_closed'
   const open = allowed && limits.some(status => status.source === 'fail_open')
+  const local = allowed && error && limits.some(status => status.source === 'local')
   return {
     key, allowed, overLimit, blocked: overLimit && decisive?.rule === '',
     retryAfterMs: decisive?.retryAfterMs ?? 0, limits, decisive,
-    source: open ? 'fail_open' : decisive?.source ?? (error ? 'local' : 'store'), error,
+    source: open ? 'fail_open' : local ? 'local' : decisive?.source ?? (error ? 'local' : 'store'), error,
   }
 }
 
@@ -57,7 +60,7 @@ export function hasFigures(status: Status): boolean {
   return status.rule !== '' && (status.source === 'store' || status.source === 'local')
 }
 
-function mostPressing(limits: Status[]): Status | undefined {
+export function mostPressing(limits: Status[]): Status | undefined {
   let most = limits[0]
   for (const status of limits) if (most && urgency(status) > urgency(most)) most = status
   return most

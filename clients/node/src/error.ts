@@ -23,23 +23,30 @@ export function storeError(address: string, cause: unknown): StoreError {
 /** The codes of replies that concern the command itself, and not the state of the server. */
 const REJECTIONS = ['ERR', 'Cell', 'WRONGTYPE', 'CROSSSLOT', 'NOPERM']
 
-/** An error reply that the same command would get again. */
-export class Rejection extends StoreError {}
+/** What a server has answered to a call. */
+export class ErrorReply extends StoreError {}
 
-/** What a server answered after the deadline, or undefined if the connection ended first. */
-export type LateReply = { reply: unknown; error?: undefined } | { error: StoreError } | undefined
+/** An error reply that the same command would get again. */
+export class Rejection extends ErrorReply {}
 
 /** The error of a command that was written, so that it may yet take effect. */
 export class Unanswered extends StoreError {
-  readonly #late: Promise<LateReply>
+  readonly #address: string
+  readonly #reply: Promise<unknown>
 
-  constructor({ code, message }: StoreError, late: Promise<LateReply>) {
+  constructor({ code, message }: StoreError, address: string, reply: Promise<unknown>) {
     super(code, message)
-    this.#late = late
+    this.#address = address
+    this.#reply = reply
   }
 
-  get late(): Promise<LateReply> {
-    return this.#late
+  /** Waits for the reply beyond the deadline. Its loss is a Rejection, since nothing can make up for it. */
+  late(): Promise<unknown> {
+    return this.#reply.catch((cause: unknown) => {
+      throw isReply(cause)
+        ? replyError(this.#address, cause)
+        : new Rejection('DISCONNECTED', 'a reply was lost, so the store may or may not have them')
+    })
   }
 }
 
@@ -50,7 +57,17 @@ export function isReply(cause: unknown): boolean {
 /** Returns the error for an error reply to a call, as opposed to one in a handshake. */
 export function replyError(address: string, cause: unknown): StoreError {
   const error = storeError(address, cause)
-  return REJECTIONS.includes(error.code) && !lacksAgo(error) ? new Rejection(error.code, error.message) : error
+  return new (REJECTIONS.includes(error.code) && !lacksAgo(error) ? Rejection : ErrorReply)(error.code, error.message)
+}
+
+/** Reports whether the server is too old for a command, or its ACL user may not run it. */
+export function lacksCommand(error: StoreError): boolean {
+  return error instanceof Rejection && /: (?:ERR unknown command|NOPERM .* permissions to run)/.test(error.message)
+}
+
+/** Reports whether a check or a charge has named a policy that limits requests in flight. */
+export function needsReserve(error: StoreError): boolean {
+  return error instanceof Rejection && error.message.includes(' limits requests in flight')
 }
 
 /** Reports whether this is what release 0.4.0 answers to a CL.CHARGE with AGO. */

@@ -2,7 +2,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { NextFunction, Request, RequestHandler, Response } from 'express'
 import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
-import { asError, decider, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import {
+  asError, cancelReservations, decider, PEER_GONE, type RateLimitOptions, type RequestLimits, type ReserveMiddlewareOptions,
+} from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
 
 export interface ExpressOptions<Req = Request> extends RateLimitOptions<Req> {
@@ -12,6 +14,8 @@ export interface ExpressOptions<Req = Request> extends RateLimitOptions<Req> {
    */
   onRefusal?: (req: Req, res: Response, decision: Decision) => unknown
 }
+
+export interface ExpressReserveOptions<Req = Request> extends ExpressOptions<Req>, ReserveMiddlewareOptions<Req> {}
 
 /**
  * It names neither Request nor Response, from which a route would infer the types of its parameters,
@@ -29,7 +33,23 @@ export function rateLimit<Req extends IncomingMessage = Request>(
 // Parameters<typeof rateLimit> and ReturnType<typeof rateLimit> are taken from the last signature.
 export function rateLimit(limiter: Limiter, limits: RequestLimits<Request>, options?: ExpressOptions): RequestHandler
 export function rateLimit(limiter: Limiter, limits: RequestLimits<Request>, options: ExpressOptions = {}): RequestHandler {
-  const decide = decider(limiter, limits, options, (req, name) => req.headers[name])
+  return middleware(limiter, limits, options, false)
+}
+
+/**
+ * Returns middleware like that of rateLimit, which reserves an estimate. The handler reports the
+ * cost to reservationOf(req). It is settled when the response ends, however it ends.
+ */
+export function reserve<Req extends IncomingMessage = Request>(
+  limiter: Limiter, limits: RequestLimits<Req>, options?: ExpressReserveOptions<Req>,
+): Middleware
+export function reserve(limiter: Limiter, limits: RequestLimits<Request>, options?: ExpressReserveOptions): RequestHandler
+export function reserve(limiter: Limiter, limits: RequestLimits<Request>, options: ExpressReserveOptions = {}): RequestHandler {
+  return middleware(limiter, limits, options, true)
+}
+
+function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: ExpressReserveOptions, reserving: boolean): RequestHandler {
+  const decide = decider(limiter, limits, options, reserving, (req, name) => req.headers[name])
   const { onRefusal } = options
 
   /** Answers the request, unless it may go on. */
@@ -58,6 +78,7 @@ export function rateLimit(limiter: Limiter, limits: RequestLimits<Request>, opti
     // Express 4 ignores a returned promise, so errors go to next.
     admit(req, res).then(admitted => {
       if (admitted) next()
+      else cancelReservations(req)
     }).catch((error: unknown) => { next(asError(error)) })
   }
 }

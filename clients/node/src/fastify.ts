@@ -1,7 +1,9 @@
 import type { FastifyReply, FastifyRequest, RouteGenericInterface } from 'fastify'
 import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
-import { asError, decider, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import {
+  asError, cancelReservations, decider, PEER_GONE, type RateLimitOptions, type RequestLimits, type ReserveMiddlewareOptions,
+} from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
 
 export interface FastifyOptions<Route extends RouteGenericInterface = RouteGenericInterface>
@@ -13,14 +15,35 @@ export interface FastifyOptions<Route extends RouteGenericInterface = RouteGener
   onRefusal?: (request: FastifyRequest<Route>, reply: FastifyReply, decision: Decision) => unknown
 }
 
+export interface FastifyReserveOptions<Route extends RouteGenericInterface = RouteGenericInterface>
+  extends FastifyOptions<Route>, ReserveMiddlewareOptions<FastifyRequest<Route>> {}
+
+export type Hook = (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void) => void
+
 /**
  * Returns a hook that sets the quota headers, and answers 429 or 503 to a refused request. Use it as
  * onRequest, or as preHandler if the key is in the body.
  */
 export function rateLimit<Route extends RouteGenericInterface = RouteGenericInterface>(
   limiter: Limiter, limits: RequestLimits<FastifyRequest<Route>>, options: FastifyOptions<Route> = {},
-): (request: FastifyRequest, reply: FastifyReply, done: (error?: Error) => void) => void {
-  const decide = decider(limiter, limits, options, (request, name) => (request as FastifyRequest).headers[name])
+): Hook {
+  return hook(limiter, limits, options, false)
+}
+
+/**
+ * Returns a hook like that of rateLimit, which reserves an estimate. The handler reports the cost to
+ * reservationOf(request). It is settled when the response ends, however it ends.
+ */
+export function reserve<Route extends RouteGenericInterface = RouteGenericInterface>(
+  limiter: Limiter, limits: RequestLimits<FastifyRequest<Route>>, options: FastifyReserveOptions<Route> = {},
+): Hook {
+  return hook(limiter, limits, options, true)
+}
+
+function hook<Route extends RouteGenericInterface>(
+  limiter: Limiter, limits: RequestLimits<FastifyRequest<Route>>, options: FastifyReserveOptions<Route>, reserving: boolean,
+): Hook {
+  const decide = decider(limiter, limits, options, reserving, (request, name) => (request as FastifyRequest).headers[name])
   const { onRefusal } = options
 
   /** Answers the request, unless it may go on. */
@@ -55,6 +78,7 @@ export function rateLimit<Route extends RouteGenericInterface = RouteGenericInte
   return (request, reply, done) => {
     admit(request as FastifyRequest<Route>, reply).then(admitted => {
       if (admitted) done()
+      else cancelReservations(request)
     }).catch((error: unknown) => { done(asError(error)) })
   }
 }

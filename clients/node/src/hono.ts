@@ -1,7 +1,10 @@
 import type { Context, Env, MiddlewareHandler } from 'hono' with { 'resolution-mode': 'import' }
 import type { Decision } from './decision.js'
+import { settleWithBody } from './ending.js'
 import type { Limiter } from './limiter.js'
-import { decider, type Exchange, PEER_GONE, type RateLimitOptions, type RequestLimits } from './middleware.js'
+import {
+  decider, type Exchange, PEER_GONE, type RateLimitOptions, type RequestLimits, reservationOf, type ReserveMiddlewareOptions,
+} from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
 
 export interface HonoOptions<E extends Env = Env> extends RateLimitOptions<Context<E>> {
@@ -11,6 +14,8 @@ export interface HonoOptions<E extends Env = Env> extends RateLimitOptions<Conte
    */
   onRefusal?: (c: Context<E>, decision: Decision) => Response | void | Promise<Response | void>
 }
+
+export interface HonoReserveOptions<E extends Env = Env> extends HonoOptions<E>, ReserveMiddlewareOptions<Context<E>> {}
 
 type Fields = Record<string, string>
 
@@ -26,12 +31,48 @@ const fieldsOf = new WeakMap<object, Fields>()
 export function rateLimit<E extends Env = any>(
   limiter: Limiter, limits: RequestLimits<Context<E>>, options: HonoOptions<E> = {},
 ): MiddlewareHandler<E> {
-  const decide = decider(limiter, limits, options, (c, name) => c.req.header(name))
+  return middleware(limiter, limits, options, false)
+}
+
+/**
+ * Returns middleware like that of rateLimit, which reserves an estimate. The handler reports the
+ * cost to reservationOf(c). It is settled when the response ends, however it ends.
+ */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+export function reserve<E extends Env = any>(
+  limiter: Limiter, limits: RequestLimits<Context<E>>, options: HonoReserveOptions<E> = {},
+): MiddlewareHandler<E> {
+  const admit = middleware(limiter, limits, options, true)
+  return (c, next) => admit(c, async () => {
+    if (exchangeOf(c).outgoing) return next()
+    // Without Node's response, only the body can tell when the response ends.
+    const reservation = reservationOf(c)
+    let body: ReadableStream<Uint8Array> | null = null
+    try {
+      await next()
+      if (c.finalized && c.req.method !== 'HEAD') body = c.res.body
+    } finally {
+      if (!body) await reservation.settle()
+    }
+    if (body) c.res = new Response(settleWithBody(body, reservation), c.res)
+  })
+}
+
+function exchangeOf(c: Pick<Context, 'env'>): Exchange {
+  const env = c.env as (Exchange & { server?: Exchange }) | undefined
+  const { incoming, outgoing } = (env?.server?.incoming ? env.server : env) ?? {}
+  return { incoming, outgoing }
+}
+
+function middleware<E extends Env>(
+  limiter: Limiter, limits: RequestLimits<Context<E>>, options: HonoReserveOptions<E>, reserving: boolean,
+): MiddlewareHandler<E> {
+  const decide = decider(limiter, limits, options, reserving, (c, name) => c.req.header(name))
   const { onRefusal } = options
 
   return async (c, next) => {
-    const env = c.env as (Exchange & { server?: Exchange }) | undefined
-    const exchange = (env?.server?.incoming ? env.server : env) ?? {}
+    const exchange = exchangeOf(c)
+    if (reserving && !exchange.outgoing) exchange.signal = c.req.raw.signal
     const decision = await decide(c, exchange)
     if (!decision) return c.body(null, PEER_GONE)
 

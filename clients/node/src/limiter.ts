@@ -1,14 +1,16 @@
 import type { ConnectionOptions } from 'node:tls'
+import { Accounts, isUnlimited, isZero } from './accounts.js'
 import { Backlog } from './backlog.js'
+import { type Cost, replaceCosts } from './costs.js'
+import { waitAtMost } from './deadline.js'
 import { decide, type Decision } from './decision.js'
 import { closedError, type StoreError } from './error.js'
 import { type Key, readKey } from './key.js'
-import { check, checkFields, type Items, type Limit, type Limits, type Policy, readLimits } from './limits.js'
-import { LocalCounts } from './local.js'
+import { check, checkFields, isPolicy, type Item, type Limits, readLimits } from './limits.js'
+import { LocalCounts, overZero } from './local.js'
 import { Log, type Logger } from './log.js'
-import { Policies } from './policies.js'
-import { type Reservation, reservation } from './reservation.js'
-import { Rules } from './rules.js'
+import { type Reservation, Reservations } from './reservation.js'
+import { combine, Steps } from './steps.js'
 import { CONNECT_TIMEOUT_MS, Store } from './store.js'
 import { parseUrl } from './url.js'
 import { Pacer, RefusedError } from './wait.js'
@@ -38,16 +40,21 @@ export interface ChargeOptions {
    * would still count, so a refund for last month leaves this month alone.
    */
   agoMs?: number
+  /**
+   * Makes the charge safe to repeat: for three days, each caller's limit takes this ID only once.
+   * It suits the ID of a webhook's event.
+   */
+  id?: string
 }
 
 export interface ReserveOptions {
-  /** The estimate. It replaces the cost of each limit. */
-  cost?: number
+  /** The estimate. A number replaces the cost of each limit, and an object those that it names. */
+  cost?: Cost
 }
 
 export interface WaitOptions {
-  /** Replaces the cost of each limit. */
-  cost?: number
+  /** A number replaces the cost of each limit, and an object those that it names. */
+  cost?: Cost
   /** The longest wait. By default there is no bound. */
   timeoutMs?: number
   signal?: AbortSignal
@@ -57,6 +64,8 @@ const OPTIONS = ['timeoutMs', 'tls', 'prefix', 'localShare', 'maxLocalKeys', 'lo
 
 /** The server's bound. A Unix time that is passed by mistake is larger. */
 const MAX_AGO_MS = 1e12
+/** The longest that close takes, whatever the timeout. */
+const CLOSE_TIMEOUT_MS = 2000
 
 const OUTCOMES = {
   store: 'charges have not reached the store', local: 'limits are counted in this process',
@@ -73,8 +82,9 @@ const dropped = new FinalizationRegistry<Store>(store => void store.close())
 export class Limiter {
   readonly #store: Store | undefined
   readonly #backlog: Backlog
-  readonly #rules: Rules
-  readonly #policies: Policies
+  readonly #accounts: Accounts
+  readonly #steps: Steps
+  readonly #reservations: Reservations
   readonly #pacer = new Pacer()
   readonly #timeoutMs: number
   readonly #closedTimeoutMs: number
@@ -115,8 +125,9 @@ export class Limiter {
     this.log = log
     this.#store = store
     this.#backlog = backlog
-    this.#rules = new Rules(parts, prefix)
-    this.#policies = new Policies(parts, maxLocalKeys)
+    this.#accounts = new Accounts(parts, prefix, maxLocalKeys)
+    this.#steps = new Steps(parts, this.#accounts)
+    this.#reservations = new Reservations(this.#accounts, backlog)
     this.#timeoutMs = timeoutMs
     this.#closedTimeoutMs = options.timeoutMs ?? 500
     this.#onDecision = onDecision
@@ -125,28 +136,28 @@ export class Limiter {
   }
 
   /**
-   * Takes each limit's cost from the caller that key identifies, all or nothing.
+   * Takes each limit's cost, all or nothing. key is the caller of those that name none.
    * If the store fails, the failure modes decide: it rejects only for invalid arguments.
    */
   async check(key: Key, limits: Limits): Promise<Decision> {
-    return this.#observe(this.#report(await this.#check(readKey(key), this.#read(limits))))
+    const id = readKey(key)
+    return this.#observe(this.#report(await this.#check(id, this.#read(id, limits))))
   }
 
   /**
-   * Checks an estimate, for work whose cost is known only afterwards. Look at the decision, and
-   * settle the reservation when the work ends, however it ends.
+   * Checks an estimate, for work whose cost is known only afterwards or that holds a place. Look at
+   * the decision, and settle the reservation when the work ends, however it ends.
    */
   async reserve(key: Key, limits: Limits, options: ReserveOptions = {}): Promise<Reservation> {
     checkOptions(options, ['cost'])
     const id = readKey(key)
-    const items = this.#read(limits, options.cost)
-    const askedAt = Date.now()
-    const decision = this.#report(await this.#check(id, items))
-    const estimates = items.rules.length > 0
-      ? this.#rules.estimates(id, items.rules, decision, askedAt, this.#timeoutMs)
-      : this.#policies.estimates(id, items.policies, askedAt, this.#timeoutMs)
-    const result = reservation(decision, estimates, this.#backlog)
-    this.#observe(decision)
+    const items = this.#read(id, limits, options.cost)
+    const timeoutMs = this.#prepare(items)
+    const deciding = items.some(isZero)
+      ? Promise.resolve({ decision: refuseZero(id, items), steps: [] })
+      : this.#steps.decide(id, items, true, timeoutMs, this.#closed && closedError())
+    const result = await this.#reservations.open(items, deciding)
+    this.#observe(this.#report(result.decision))
     return result
   }
 
@@ -160,8 +171,8 @@ export class Limiter {
     check(typeof timeoutMs === 'number' && timeoutMs >= 0, 'timeoutMs is a number from 0')
     check(signal === undefined || typeof signal.throwIfAborted === 'function', 'signal is an AbortSignal')
     const id = readKey(key)
-    const items = this.#read(limits, cost)
-    const name = JSON.stringify([id, limits, cost])
+    const items = this.#read(id, limits, cost)
+    const name = JSON.stringify([id, ...items.map(item => [item.id, item.argument ?? item.name, item.rule?.text, item.cost, item.fail])])
     const attempt = async () => this.#report(await this.#check(id, items))
     try {
       return this.#observe(await this.#pacer.wait(name, attempt, timeoutMs, signal))
@@ -173,24 +184,21 @@ export class Limiter {
 
   /**
    * Takes tokens even if that overdraws the limits, for a cost that is known only afterwards.
-   * Negative tokens are a refund. Do not repeat a charge that has an error: it is kept until the
-   * store is back, unless it may have arrived.
+   * Negative tokens are a refund. Without an ID, do not repeat a charge that has an error: it is
+   * kept until the store is back, unless it may have arrived.
    */
-  async charge(
-    key: Key, limits: Limit | readonly Limit[] | Policy | string, tokens: number, options: ChargeOptions = {},
-  ): Promise<Decision> {
+  async charge(key: Key, limits: Limits, tokens: number, options: ChargeOptions = {}): Promise<Decision> {
     const id = readKey(key)
-    const { rules, policies: [policy, ...others] } = this.#read(limits)
+    const items = this.#read(id, limits)
     check(Number.isSafeInteger(tokens), 'tokens is a whole number')
-    check(others.length === 0, 'a charge has only one policy')
-    checkOptions(options, ['agoMs'])
-    const { agoMs = 0 } = options
+    checkOptions(options, ['agoMs', 'id'])
+    const { agoMs = 0, id: chargeId } = options
+    // An ID that is missing by mistake would have each repetition charged.
+    check(!('id' in options) || (typeof chargeId === 'string' && chargeId), 'id is a string that is not empty')
     check(within(agoMs, 0, MAX_AGO_MS), 'agoMs is a number from 0 to 31 years, and not a Unix time')
-    check(rules.length === 0 || options.agoMs === undefined, 'only a charge to a policy can have agoMs')
-    const decision = await (policy
-      ? this.#policies.charge(id, policy, tokens, this.#timeoutMs, Math.round(agoMs))
-      : this.#rules.charge(id, rules, tokens, this.#timeoutMs))
-    return this.#report(decision, OUTCOMES.store)
+    check(items.every(isPolicy) || options.agoMs === undefined, 'only a charge to a policy can have agoMs')
+    const charges = items.map(item => this.#accounts.charge(item, tokens, this.#timeoutMs, Math.round(agoMs), chargeId))
+    return this.#report(combine(id, await Promise.all(charges)), OUTCOMES.store)
   }
 
   /**
@@ -198,9 +206,7 @@ export class Limiter {
    * Limiter has counted and kept. If the store fails, it logs that and resolves to false.
    */
   async reset(key: Key, limits: Limits): Promise<boolean> {
-    const id = readKey(key)
-    const { rules, policies } = this.#read(limits)
-    const commands = [...this.#rules.reset(id, rules), ...this.#policies.reset(id, policies)]
+    const commands = this.#read(readKey(key), limits).map(item => this.#accounts.reset(item))
     try {
       await Promise.all(commands.map(async command => this.#store?.send({ ...command, timeoutMs: this.#closedTimeoutMs })))
       return true
@@ -211,8 +217,9 @@ export class Limiter {
   }
 
   /**
-   * Waits for the calls in flight, tries once more to send the charges that are kept, and closes the
-   * connections. A process can exit without it.
+   * Settles the open reservations at what was reported, waits for the calls in flight, sends the
+   * charges that are kept, and closes the connections. It takes two seconds at most, and reports
+   * what it could not send as dropped. A process can exit without it.
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close())
@@ -220,27 +227,47 @@ export class Limiter {
 
   async #close(): Promise<void> {
     this.#pacer.close()
-    if (!this.#backlog.isEmpty) await this.#backlog.finish()
-    await this.#store?.close()
+    await waitAtMost(CLOSE_TIMEOUT_MS, this.#drain())
+    this.#store?.abort()
     this.#backlog.close()
+    await this.#reservations.close() // for the calls that have just been cut off
   }
 
-  #read(limits: Limits, cost?: number): Items {
-    const items = readLimits(limits, this.log)
-    if (cost !== undefined) {
-      check(Number.isSafeInteger(cost) && cost >= 0, 'a cost is a whole number from 0')
-      for (const item of [...items.rules, ...items.policies]) item.cost = cost
-    }
-    if (!this.#store && !this.#closed) for (const item of items.rules) item.fail = 'local'
+  async #drain(): Promise<void> {
+    await this.#reservations.close()
+    if (!this.#backlog.isEmpty) await this.#backlog.finish()
+    await this.#store?.close()
+  }
+
+  #read(id: string, limits: Limits, cost?: Cost): Item[] {
+    const items = readLimits(limits, id, this.log)
+    if (cost !== undefined) replaceCosts(items, cost)
+    if (!this.#store && !this.#closed) for (const item of items) if (item.rule) item.fail = 'local'
     return items
   }
 
-  #check(id: string, { rules, policies }: Items): Promise<Decision> {
-    if (rules.length + policies.length === 0) return Promise.resolve(decide(id, []))
-    const closed = rules.some(limit => limit.fail === 'closed' && !limit.rule.unlimited)
-      || this.#policies.failsClosed(id, policies)
-    const timeoutMs = closed ? this.#closedTimeoutMs : this.#timeoutMs
-    return rules.length > 0 ? this.#rules.check(id, rules, timeoutMs) : this.#policies.check(id, policies, timeoutMs)
+  /** Notes the limits of a call, and returns its timeout. */
+  #prepare(items: Item[]): number {
+    let closed = false
+    for (const item of items) {
+      if (!isPolicy(item)) this.#accounts.rules.noteWindow(item)
+      closed ||= isPolicy(item) ? this.#accounts.policies.failsClosed(item) : item.fail === 'closed' && !isUnlimited(item)
+    }
+    return closed ? this.#closedTimeoutMs : this.#timeoutMs
+  }
+
+  #check(id: string, items: Item[]): Promise<Decision> {
+    const first = items[0]
+    if (!first) return Promise.resolve(decide(id, []))
+    if (items.some(isZero)) return Promise.resolve(refuseZero(id, items))
+    const timeoutMs = this.#prepare(items)
+    if (!this.#store) return Promise.resolve(this.#accounts.decideLocally(id, items, false))
+    if (items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first))) {
+      return this.#accounts.ask(this.#store, id, items, timeoutMs)
+        .catch((error: unknown) => this.#accounts.decideLocally(id, items, false, error as StoreError))
+    }
+    const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError())
+    return this.#reservations.track(deciding).then(({ decision }) => decision)
   }
 
   #report(decision: Decision, outcome = OUTCOMES[decision.source]): Decision {
@@ -255,6 +282,10 @@ export class Limiter {
     if (hook) this.log.guard('onDecision', () => hook(decision))
     return decision
   }
+}
+
+function refuseZero(id: string, items: Item[]): Decision {
+  return decide(id, items.filter(isZero).map(overZero))
 }
 
 function within(n: number, least: number, most: number): boolean {

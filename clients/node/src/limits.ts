@@ -1,4 +1,5 @@
 // What callers pass to say which limits apply, and its validation.
+import { type Key, readKey } from './key.js'
 import type { Log } from './log.js'
 import { invalidRule, parseRule, type Rule } from './rule.js'
 
@@ -15,6 +16,8 @@ export interface Limit {
   cost?: number
   /** The default is "local". */
   fail?: FailureMode
+  /** The caller whose limit this is. By default it is the key of the call. */
+  key?: Key
 }
 
 /** Limits that the server keeps in its policy file. */
@@ -28,27 +31,36 @@ export interface Policy {
    * default), "open", or a rule to count by in this process.
    */
   fallback?: string
+  /**
+   * The failure mode of the fallback. With "closed", its rule counts only in a Limiter without a
+   * URL, as in tests, and an outage refuses the call.
+   */
+  fail?: FailureMode
+  /** The caller whose policy this is. By default it is the key of the call. */
+  key?: Key
 }
 
-/** One or more limits, or one or more policies. A string is the name of a policy. */
-export type Limits = Limit | Policy | string | readonly Limit[] | readonly (Policy | string)[]
+/** One or more limits and policies. A string is the name of a policy. */
+export type Limits = Limit | Policy | string | readonly (Limit | Policy | string)[]
 
-/** A valid Limit or Policy, with its defaults. */
-export interface Item {
+/** One caller's limit in one call. */
+export interface Limited {
   /** For a policy, in lower case and without the plan. */
   name: string
+  /** The caller. */
+  id: string
   /** For a policy, its fallback. */
   rule: Rule | undefined
   cost: number
   fail: FailureMode
 }
-export type LimitItem = Item & { rule: Rule }
-export type PolicyItem = Item & { argument: string }
+export type LimitItem = Limited & { rule: Rule; argument: undefined }
+export type PolicyItem = Limited & { argument: string }
+/** A valid Limit or Policy, with its defaults. */
+export type Item = LimitItem | PolicyItem
 
-/** The limits of one call. One of the two lists is empty. */
-export interface Items {
-  rules: LimitItem[]
-  policies: PolicyItem[]
+export function isPolicy(item: Item): item is PolicyItem {
+  return item.argument !== undefined
 }
 
 /** The server's bound for one command. */
@@ -56,41 +68,55 @@ const MAX_LIMITS = 64
 /** Longer than any policy with its plan, so a plan from a request stays unknown when it is cut. */
 const MAX_ARGUMENT_LENGTH = 256
 const WANT_ZONE = 'want a zone such as Europe/Berlin'
-const LIMIT_FIELDS = ['name', 'rule', 'cost', 'fail']
-const POLICY_FIELDS = ['policy', 'cost', 'fallback']
+const LIMIT_FIELDS = ['name', 'rule', 'cost', 'fail', 'key']
+const POLICY_FIELDS = ['policy', 'cost', 'fallback', 'fail', 'key']
 
-/** Throws a TypeError unless these can be the limits of one call. */
-export function readLimits(given: Limits, log?: Log): Items {
-  const rules: LimitItem[] = [], policies: PolicyItem[] = []
+/** Throws a TypeError unless these can be the limits of one call, whose caller is callId. */
+export function readLimits(given: Limits, callId: string, log?: Log): Item[] {
+  const items: Item[] = []
   for (const entry of (Array.isArray(given) ? given : [given]) as unknown[]) {
     const spec = (typeof entry === 'string' ? { policy: entry } : entry) as Partial<Limit & Policy> | null
     check(typeof spec === 'object' && spec, 'want a policy\'s name, { policy } or { name, rule }')
-    const { policy, name, rule, fallback = 'closed', cost = 1, fail = 'local' } = spec
+    const { cost = 1, fail, key } = spec
     checkFields(spec, 'policy' in spec ? POLICY_FIELDS : LIMIT_FIELDS)
-    check(Number.isSafeInteger(cost) && cost >= 0, 'a cost is a whole number from 0')
-    if ('policy' in spec) {
-      const [name] = typeof policy === 'string' ? /^[\w.-]{1,64}(?=:|$)/.exec(policy) ?? [] : []
-      check(policy && name, 'a policy has a name such as "api" or "api:pro"; a rule goes in { name, rule }')
-      const lower = name.toLowerCase()
-      check(!policies.some(other => other.name === lower), 'a call can have a policy only once')
-      const argument = lower + policy.slice(name.length, MAX_ARGUMENT_LENGTH)
-      const mode = fallback === 'open' || fallback === 'closed' ? fallback : 'local'
-      const rule = mode === 'local' ? readRule(fallback, log) : undefined
-      policies.push({ name: lower, rule, cost, fail: mode, argument })
-    } else {
-      check(typeof name === 'string' && name, 'a limit needs a name')
-      check(['local', 'open', 'closed'].includes(fail), 'fail is "local", "open" or "closed"')
-      const item = { name, rule: readRule(rule, log), cost, fail }
-      // A fallback never reaches the server, so its zone need not be exact.
-      if (item.rule.calendar?.zoneIsExact === false) throw invalidRule(item.rule.text, WANT_ZONE)
-      check(!rules.some(other => other.name === name && other.rule.keySuffix === item.rule.keySuffix),
-        'a call can have a limit only once')
-      rules.push(item)
+    checkCost(cost)
+    check(fail === undefined || fail === 'local' || fail === 'open' || fail === 'closed', 'fail is "local", "open" or "closed"')
+    check(typeof key !== 'function', 'the key of a limit is no function; in middleware, let a function return the limits')
+    const id = key === undefined ? callId : readKey(key)
+    const item = 'policy' in spec ? readPolicy(spec, id, cost, log) : readLimit(spec, id, cost, log)
+    for (const other of items) {
+      if (other.name !== item.name || other.id !== id) continue
+      if (isPolicy(item)) check(!isPolicy(other), 'a call can have a policy only once for a caller')
+      else check(isPolicy(other) || other.rule.keySuffix !== item.rule.keySuffix, 'a call can have a limit only once for a caller')
     }
+    check(items.push(item) <= MAX_LIMITS, 'a call can have only 64 limits')
   }
-  check(rules.length === 0 || policies.length === 0, 'a call has either rules or policies')
-  check(rules.length + policies.length <= MAX_LIMITS, 'a call can have only 64 limits')
-  return { rules, policies }
+  return items
+}
+
+function readLimit({ name, rule: text, fail = 'local' }: Partial<Limit>, id: string, cost: number, log?: Log): LimitItem {
+  check(typeof name === 'string' && name, 'a limit needs a name')
+  const rule = readRule(text, log)
+  // A fallback never reaches the server, so its zone need not be exact.
+  if (rule.calendar?.zoneIsExact === false) throw invalidRule(rule.text, WANT_ZONE)
+  if (rule.algorithm === 'concurrent') throw invalidRule(rule.text, 'only a policy or its fallback can limit requests in flight')
+  return { name, id, rule, cost, fail, argument: undefined }
+}
+
+function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cost: number, log?: Log): PolicyItem {
+  const [typed] = typeof policy === 'string' ? /^[\w.-]{1,64}(?=:|$)/.exec(policy) ?? [] : []
+  check(policy && typed, 'a policy has a name such as "api" or "api:pro"; a rule goes in { name, rule }')
+  const name = typed.toLowerCase()
+  // The server would take a plan with a slash for a rule. No plan has one, so it stays unknown.
+  const argument = name + policy.slice(name.length, MAX_ARGUMENT_LENGTH).replaceAll('/', '?')
+  if (fallback === undefined || fallback === 'open' || fallback === 'closed') {
+    check(fail !== 'local', 'a policy needs a rule as its fallback to fail "local"')
+    check(!fail || !fallback || fail === fallback, 'the fallback and fail of a policy contradict each other')
+    return { name, id, rule: undefined, cost, fail: fail ?? fallback ?? 'closed', argument }
+  }
+  const rule = readRule(fallback, log)
+  if (rule.text.includes(' lease ')) throw invalidRule(rule.text, 'a fallback has no lease')
+  return { name, id, rule, cost, fail: fail ?? 'local', argument }
 }
 
 function readRule(text: unknown, log: Log | undefined): Rule {
@@ -106,6 +132,10 @@ export function checkFields(options: object, known: readonly string[]): void {
   for (const field in options) {
     if (!known.includes(field)) check(false, `unknown option "${field}"; there are ${known.join(', ')}`)
   }
+}
+
+export function checkCost(cost: unknown): void {
+  check(Number.isSafeInteger(cost) && (cost as number) >= 0, 'a cost is a whole number from 0')
 }
 
 export function check(ok: unknown, fault: string): asserts ok {

@@ -1,12 +1,12 @@
 // Decisions in this process, for when the store makes none.
 import type { Source, Status } from './decision.js'
-import type { Item } from './limits.js'
+import type { Limited } from './limits.js'
 import type { Rule } from './rule.js'
 import { Table } from './table.js'
 import { type Answer, type Tally, tallyOf } from './tally.js'
 
 /** One limit of one identity, in one call. */
-export interface Counter extends Item {
+export interface Counter extends Limited {
   key: string
   /** The tokens that must be left for the call to pass, if that is more than its cost. */
   least: number
@@ -21,10 +21,14 @@ interface Usage extends Answer {
 
 /** Keeps sums of fractions from missing a whole token. */
 const ROUNDING = 1e-9
+/** The wait for a place. Requests mostly end long before their leases, but nobody knows when. */
+export const PLACE_RETRY_MS = 1000
 
 /** A count goes on from the store's last answer, so that an outage gives no caller a fresh allowance. */
 export class LocalCounts {
   readonly #usages: Table<Usage>
+  /** The open reservations of this process, by their caller and policy. */
+  readonly #places = new Map<string, Set<object>>()
   readonly #share: number
 
   /** share is the part of each limit that this process grants. */
@@ -65,6 +69,16 @@ export class LocalCounts {
 
   forget(key: string): void {
     this.#usages.delete(key)
+    this.#places.delete(key)
+  }
+
+  takePlace(key: string, holder: object): void {
+    this.#places.set(key, (this.#places.get(key) ?? new Set()).add(holder))
+  }
+
+  freePlace(key: string, holder: object): void {
+    const holders = this.#places.get(key)
+    if (holders?.delete(holder) && holders.size === 0) this.#places.delete(key)
   }
 
   /**
@@ -75,12 +89,23 @@ export class LocalCounts {
     const look = (take: boolean) => counters.map(counter => {
       const { rule, fail } = counter
       if (rule?.count === 0 && fail !== 'open') return overZero(counter)
+      if (rule?.algorithm === 'concurrent' && fail === 'local') return this.#countPlaces(counter, rule, take)
       if (rule && fail === 'local') return this.#count(counter, rule, take, overdraw, now, agoMs)
       return statusOf(counter, fail === 'open' ? 'fail_open' : 'fail_closed')
     }).filter((_, i) => !counters[i]?.rule?.unlimited)
     if (overdraw) return look(true)
     const statuses = look(false)
     return statuses.some(status => status.exceeded || status.source === 'fail_closed') ? statuses : look(true)
+  }
+
+  /** A reservation that passes takes its place itself. However small the share, there is one. */
+  #countPlaces(counter: Counter, rule: Rule, take: boolean): Status {
+    const places = Math.max(1, Math.floor(rule.count * this.#share + ROUNDING))
+    const free = Math.max(0, places - (this.#places.get(counter.key)?.size ?? 0))
+    return {
+      ...statusOf(counter, 'local'), exceeded: free === 0, remaining: take ? free - 1 : free,
+      retryAfterMs: free === 0 ? PLACE_RETRY_MS : 0,
+    }
   }
 
   #count(counter: Counter, rule: Rule, take: boolean, overdraw: boolean, now: number, agoMs: number): Status {
@@ -113,14 +138,14 @@ function unused(rule: Rule, now: number): Usage {
 }
 
 /** Returns a status without figures. */
-export function statusOf({ name, rule, cost }: Item, source: Source): Status {
+export function statusOf({ name, id, rule, cost }: Limited, source: Source): Status {
   return {
-    name, rule: rule?.text ?? '', cost, source, exceeded: false, limit: rule?.burst ?? 0,
+    name, key: id, rule: rule?.text ?? '', cost, source, exceeded: false, limit: rule?.burst ?? 0,
     remaining: 0, retryAfterMs: 0, resetAfterMs: 0,
   }
 }
 
 /** Returns the status of a rule of 0, which needs no count to know that a call is over it. */
-export function overZero(item: Item): Status {
+export function overZero(item: Limited): Status {
   return { ...statusOf(item, 'local'), exceeded: true }
 }

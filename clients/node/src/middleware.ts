@@ -1,11 +1,14 @@
 // What the middleware of all frameworks has in common.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { addressKey, type AddressOptions, withoutAddress } from './address.js'
+import { type Cost, replaceCosts } from './costs.js'
 import type { Decision } from './decision.js'
+import { isOver, whenOver } from './ending.js'
 import { fieldKey, firstValue } from './field.js'
 import type { Key } from './key.js'
 import type { Limiter } from './limiter.js'
 import { check, checkFields, type Limits, readLimits } from './limits.js'
+import { CANCEL, type Reservation } from './reservation.js'
 import { fieldText, type FieldValue } from './response.js'
 
 /** The limits of all requests, or a function for those of one. With an empty array it is exempt. */
@@ -23,8 +26,18 @@ export interface RateLimitOptions<Request> extends AddressOptions {
   header?: string
 }
 
+export interface ReserveMiddlewareOptions<Request> extends RateLimitOptions<Request> {
+  /**
+   * The estimate, or a function that returns that of a request. A number replaces the cost of each
+   * limit, and an object those that it names.
+   */
+  cost?: Cost | ((request: Request) => Cost | Promise<Cost>)
+}
+
 /** Node's request and response. A framework on another runtime has neither. */
 export interface Exchange {
+  /** Aborts when the peer hangs up, in a framework that has one. */
+  signal?: AbortSignal
   incoming?: Partial<Pick<IncomingMessage, 'rawHeaders' | 'socket'>>
   outgoing?: ServerResponse
 }
@@ -32,11 +45,28 @@ export interface Exchange {
 /** The status for a request whose peer is gone. Only the application's log sees it. */
 export const PEER_GONE = 400
 
+/** Decides on a request. Without a decision, its peer is gone, and it must not reach the handler. */
+export type Decide<Request> = (request: Request, exchange: Exchange) => Promise<Decision | undefined>
+
+const OPTIONS = ['key', 'header', 'trustedProxies', 'trustUnixSocket', 'ipv6Bits', 'onRefusal']
+
 const decisions = new WeakMap<object, Decision>()
+/** Those of a request, with the latest last. */
+const reservations = new WeakMap<object, Reservation[]>()
 
 /** Returns the latest decision on a request of Express or Fastify, or on a context of Hono. */
 export function decisionOf(request: object): Decision | undefined {
   return decisions.get(request)
+}
+
+/**
+ * Returns the latest reservation for a request of Express or Fastify, or for a context of Hono. It
+ * throws a TypeError if no reserve middleware has run for it.
+ */
+export function reservationOf(request: object): Reservation {
+  const reservation = reservations.get(request)?.at(-1)
+  check(reservation, 'reservationOf wants the request, or the context of Hono, of a route with the reserve middleware')
+  return reservation
 }
 
 /**
@@ -45,14 +75,18 @@ export function decisionOf(request: object): Decision | undefined {
  *
  * There is no decision if the peer is gone and its address with it. Such a request must not reach
  * the handler: a key that is made of the address, perhaps by the application, would be a new one.
+ * Nor is there one if the peer of a reservation has gone meanwhile, which then costs nothing.
  */
 export function decider<Request extends object>(
-  limiter: Limiter, limits: RequestLimits<Request>, options: RateLimitOptions<Request> & { onRefusal?: unknown },
-  headerOf: (request: Request, name: string) => FieldValue,
-): (request: Request, exchange: Exchange) => Promise<Decision | undefined> {
+  limiter: Limiter, limits: RequestLimits<Request>, options: ReserveMiddlewareOptions<Request> & { onRefusal?: unknown },
+  reserving: boolean, headerOf: (request: Request, name: string) => FieldValue,
+): Decide<Request> {
   check(typeof (limiter as Partial<Limiter> | undefined)?.check === 'function', 'the first argument is a Limiter')
-  checkFields(options, ['key', 'header', 'trustedProxies', 'trustUnixSocket', 'ipv6Bits', 'onRefusal'])
-  if (typeof limits !== 'function') readLimits(limits, limiter.log)
+  checkFields(options, reserving ? [...OPTIONS, 'cost'] : OPTIONS)
+  const { cost } = options
+  // No key is this text, so the limits for the request's caller differ from those that name one.
+  const items = typeof limits === 'function' ? [] : readLimits(limits, '\udc00', limiter.log)
+  if (cost !== undefined && typeof cost !== 'function') replaceCosts(items, cost)
   const { key, onRefusal } = options
   const header = options.header?.toLowerCase()
   const addressOf = addressKey(options)
@@ -76,14 +110,32 @@ export function decider<Request extends object>(
     return id
   }
 
+  const reserve = async (request: Request, exchange: Exchange, id: Key, chosen: Limits) => {
+    const reservation = await limiter.reserve(id, chosen, { cost: typeof cost === 'function' ? await cost(request) : cost })
+    reservations.set(request, [...(reservations.get(request) ?? []), reservation])
+    if (isOver(exchange)) return undefined
+    if (reservation.decision.allowed) whenOver(exchange, () => void reservation.settle())
+    return reservation.decision
+  }
+
   return async (request, exchange) => {
     const id = await identify(request, exchange)
     const chosen = typeof limits === 'function' ? await limits(request) : limits
     const exempt = Array.isArray(chosen) && chosen.length === 0
-    if (id === undefined && !exempt) return undefined
-    const decision = await limiter.check(id ?? 'unknown', chosen)
-    decisions.set(request, decision)
+    let decision: Decision | undefined
+    if (id !== undefined || exempt) {
+      decision = await (reserving ? reserve(request, exchange, id ?? 'unknown', chosen) : limiter.check(id ?? 'unknown', chosen))
+    }
+    if (decision) decisions.set(request, decision)
+    if (!decision?.allowed) cancelReservations(request)
     return decision
+  }
+}
+
+/** Gives back the estimates of a request that will not reach its handler. */
+export function cancelReservations(request: object): void {
+  for (const reservation of reservations.get(request) ?? []) {
+    void (reservation as unknown as Record<typeof CANCEL, () => Promise<void>>)[CANCEL]()
   }
 }
 

@@ -1,30 +1,32 @@
 // Calls that name the server's policies.
-import type { Charge, Delivery } from './backlog.js'
+import type { Kind } from './accounts.js'
+import type { Delivery } from './backlog.js'
 import { DAY_MS } from './calendar.js'
+import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { lacksAgo, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
-import type { FailureMode, PolicyItem } from './limits.js'
+import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
 import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
-import type { Estimate } from './reservation.js'
-import { parseRule, type Rule } from './rule.js'
+import { limitsPlaces, parseRule, type Rule } from './rule.js'
 import type { Store } from './store.js'
 import { stillCounting, windowAt } from './tally.js'
 
 type LimitReply = [
   policy: string, name: string, rule: string, fail: FailureMode, shadow: number,
-  ...figures: Figures, assigned: number, banMs?: number,
+  ...figures: Figures, assigned: number, banMs?: number, triple?: number,
 ]
 const LIMIT = 6
 const RETRY_AFTER = 8
 const ASSIGNED = 10
 const BAN_MS = 11
+const TRIPLE = 12
 
-type Reply = [status: number, decisive: number, retryAfterMs: number, limits: LimitReply[]]
+export type Reply = [status: number, decisive: number, retryAfterMs: number, limits: LimitReply[]]
 const OVER_LIMIT = 1
 const BLOCKED = 2
 
@@ -34,7 +36,7 @@ const BLOCKED = 2
  */
 const EXACT_PERIOD_MS = 3_600_000
 
-export class Policies {
+export class Policies implements Kind<PolicyItem> {
   readonly #parts: Parts
   readonly #plans: Plans
 
@@ -44,79 +46,83 @@ export class Policies {
   }
 
   /** Reports whether an outage would have the call refused. */
-  failsClosed(id: string, items: PolicyItem[]): boolean {
-    return items.some(item => (this.#plans.terms(id, item)?.limits ?? [item]).some(({ fail }) => fail === 'closed'))
+  failsClosed(item: PolicyItem): boolean {
+    return (this.#plans.terms(item.id, item)?.limits ?? [item]).some(({ fail }) => fail === 'closed')
   }
 
-  async check(id: string, items: PolicyItem[], timeoutMs: number): Promise<Decision> {
-    const { store } = this.#parts
-    if (!store) return decide(id, this.#decideLocally(id, items, false, 0), needsFallback(items))
-    const args = [policyIdentity(id)]
+  /** Reports whether it is a policy that limits requests in flight, as far as this process knows. */
+  hasPlaces(item: Item): boolean {
+    if (!isPolicy(item)) return false
+    const terms = this.#plans.terms(item.id, item)
+    return limitsPlaces(terms?.limits[0]?.rule.text ?? terms?.shadows[0] ?? item.rule?.text ?? '')
+  }
+
+  async ask(store: Store, id: string, items: PolicyItem[], timeoutMs: number): Promise<Decision> {
+    const args = [policyIdentity((items[0] as PolicyItem).id)]
     for (const { argument, cost } of items) args.push(argument, `${cost}`)
-    try {
-      return this.#read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
-    } catch (error) {
-      return decide(id, this.#decideLocally(id, items, false, 0), error as StoreError)
-    }
+    return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
   }
 
-  async charge(id: string, item: PolicyItem, tokens: number, timeoutMs: number, agoMs: number): Promise<Decision> {
-    const { store, backlog } = this.#parts
-    const items = [{ ...item, cost: tokens }]
-    if (!store) return decide(id, this.#decideLocally(id, items, true, agoMs), needsFallback(items))
-    try {
-      const charge = this.#chargeTo(store, id, item, tokens, Date.now() - agoMs)
-      return this.#read(id, items, await backlog.send(charge, agoMs, timeoutMs) as Reply, true)
-    } catch (error) {
-      return decide(id, this.#decideLocally(id, items, true, agoMs), error as StoreError)
-    }
+  account({ id, name }: PolicyItem): string {
+    return keyOf('{}', id, name)
   }
 
-  /**
-   * Returns how to correct a call. A refund has the age of the call. A further charge has none,
-   * since a full bucket would ignore it.
-   */
-  estimates(id: string, items: PolicyItem[], askedAt: number, timeoutMs: number): Estimate[] {
-    const { store, log } = this.#parts
-    const ageOf = (tokens: number) => (tokens < 0 ? Math.max(1, Date.now() - askedAt) : 0)
-    return items.map(item => ({
-      name: item.name,
-      tokens: item.cost,
-      inCheck: true,
-      correct: async tokens => {
-        const { error } = await this.charge(id, item, tokens, timeoutMs, ageOf(tokens))
-        if (error) log.failed(error, 'charges have not reached the store')
-      },
-      correctLocally: tokens => {
-        this.#decideLocally(id, [{ ...item, cost: tokens }], true, tokens < 0 ? Math.max(0, Date.now() - askedAt) : 0)
-      },
-      owed: (tokens, at) => store && this.#chargeTo(store, id, item, tokens, tokens < 0 ? askedAt : at),
-    }))
+  words({ id, argument }: PolicyItem): [string | Buffer, string] {
+    return [policyIdentity(id), argument]
   }
 
-  /** Forgets what this process has counted for the policies, and returns the commands for the store. */
-  reset(id: string, items: PolicyItem[]): Command[] {
-    return items.map(item => {
-      this.#plans.reset(id, item)
-      for (const limit of fallbackOf(item) ?? []) this.#parts.local.forget(localKey(id, limit))
-      this.#parts.backlog.forget(accountOf(id, item))
-      return { command: 'cl.reset', args: [policyIdentity(id), item.name] }
+  /** Outside a reservation, limits on requests in flight count as unknown. */
+  counters(item: PolicyItem, cost: number, reserving: boolean): Counter[] {
+    const { name, id, fail } = item
+    const limits = [this.#plans.terms(id, item)?.limits, fallbackOf(item)]
+      .find(some => some && (reserving || !some.some(({ rule }) => rule.algorithm === 'concurrent')))
+    if (!limits) return [{ name, id, rule: undefined, cost, fail: fail === 'open' ? fail : 'closed', key: '', least: 1 }]
+    return limits.map(limit => {
+      const counter = counterOf(id, limit, cost)
+      return limit.rule.algorithm === 'concurrent' ? { ...counter, key: this.account(item) } : counter
     })
   }
 
-  /** It counts for as long as one of the policy's limits would take it, or a day if those are not known. */
-  #chargeTo(store: Store, id: string, item: PolicyItem, tokens: number, at: number): Charge {
-    const terms = this.#plans.terms(id, item)
+  /** Returns the status of a block or ban that the store has told of, if it is still in force. */
+  blockOf(items: PolicyItem[], now: number): Status | undefined {
+    for (const item of items) {
+      const wait = Math.max(this.#plans.blockedUntil(item.id, item), this.#plans.groupBlockedUntil(items)) - now
+      if (wait > 0) return blockOf(item, 'local', wait === Infinity ? 0 : wait)
+    }
+    return undefined
+  }
+
+  /** Returns the error for policies that a Limiter without a URL cannot decide. */
+  needsFallback(items: PolicyItem[], reserving: boolean): StoreError | undefined {
+    const item = items.find(each => (each.rule ? !reserving && this.hasPlaces(each) : each.fail === 'closed'))
+    return item && new StoreError('MISCONFIGURED', item.rule
+      ? `the policy '${item.name}' limits requests in flight, so it needs reserve`
+      : `a Limiter without a URL needs a fallback for each policy, as in { policy: '${item.name}', fallback: '100/1m' }`)
+  }
+
+  reset(item: PolicyItem): Command {
+    this.#plans.reset(item.id, item)
+    for (const limit of fallbackOf(item) ?? []) this.#parts.local.forget(localKey(item.id, limit))
+    return { command: 'cl.reset', args: [policyIdentity(item.id), item.name] }
+  }
+
+  /**
+   * It counts for as long as one of the policy's limits would take it. If those are not known, it is
+   * kept for a day from now, whatever its age.
+   */
+  charge(store: Store, item: PolicyItem, tokens: number, at: number): Charge {
+    const terms = this.#plans.terms(item.id, item)
     const enforced = terms?.limits.map(limit => limit.rule) ?? []
     const rules = [...enforced, ...(terms?.shadows.map(parseRule) ?? [])].filter(rule => rule.count > 0)
-    const identity = policyIdentity(id)
+    const identity = policyIdentity(item.id)
+    const givenUpAt = Date.now() + DAY_MS
     const send = (delivery: Delivery, ...rest: string[]) =>
       store.send({ ...delivery, command: 'cl.charge', args: [identity, item.argument, ...rest] })
     return {
-      name: item.name, account: accountOf(id, item), group: `${groupEnd(rules, at)} ${item.argument}`,
-      tokens, most: Number.MAX_SAFE_INTEGER, at,
+      name: item.name, account: this.account(item), group: `${groupEnd(rules, at)} ${item.argument}`,
+      tokens, most: Number.MAX_SAFE_INTEGER, at, agesApart: true, guesses: rules.length === 0,
       left: (sum, since, now) => {
-        const counts = rules.length > 0 ? rules.some(rule => now < countsUntil(rule, sum, since)) : now < since + DAY_MS
+        const counts = rules.length > 0 ? rules.some(rule => now < countsUntil(rule, sum, since)) : now < givenUpAt
         return counts ? sum : 0
       },
       send: async (sum, agoMs, delivery) => {
@@ -134,7 +140,14 @@ export class Policies {
     }
   }
 
-  #read(id: string, items: PolicyItem[], reply: Reply, charge: boolean): Decision {
+  readCharge(item: PolicyItem, cost: number, reply: unknown): Decision {
+    return this.read(item.id, [{ ...item, cost }], reply as Reply, true)
+  }
+
+  /** Reads a reply, and remembers it for an outage. With readRule, it is one to a command of triples. */
+  read(
+    id: string, items: Item[], reply: Reply, charge: boolean, readRule?: (item: LimitItem, figures: Figures) => Status | undefined,
+  ): Decision {
     const [verdict, index, retryAfterMs, rows] = reply
     const now = Date.now()
     const wait = waitOf(retryAfterMs)
@@ -144,8 +157,20 @@ export class Policies {
     // that has refused may be the one that bans.
     const banBegins = verdict === OVER_LIMIT && !charge && retryAfterMs > (decisiveRow?.[RETRY_AFTER] ?? Infinity)
     let decisive: Status | undefined
-    for (const item of items) {
-      const own = rows.filter(row => row[0] === item.name)
+    let blocked: Item | undefined
+    // A block has no decisive limit, so among several callers it must not be laid on any one.
+    const inGroup = readRule && items.filter(isPolicy)
+    const ambiguous = verdict === BLOCKED && !decisiveRow && inGroup?.some(item => item.id !== inGroup[0]?.id)
+    if (inGroup) this.#plans.rememberGroup(inGroup, ambiguous ? now + (wait || Infinity) : 0)
+    for (let i = 0; i < items.length; i++) {
+      const item = items[i] as Item
+      const own = rows.filter(row => (readRule ? row[TRIPLE] === i : row[0] === item.name))
+      if (!isPolicy(item)) {
+        const status = own[0] && readRule?.(item, own[0].slice(5, 10) as Figures)
+        if (status) statuses.push(status)
+        if (own[0] === decisiveRow) decisive = status
+        continue
+      }
       const assigned = own.length === 0 || own.some(row => row[ASSIGNED])
       const terms: Terms = { policy: item.name, limits: [], shadows: [], assigned }
       let banMs = 0
@@ -159,50 +184,36 @@ export class Policies {
         // A count of 0 is sent as 1, which every client can read.
         const rule = parseRule(row[LIMIT] === 0 ? text.replace(/^\d+/, '0') : text)
         const limit = { name: `${policy}/${name}`, rule, fail }
-        const counter = counterOf(id, limit, item.cost)
+        const counter = counterOf(item.id, limit, item.cost)
         const status = readFigures(counter, row.slice(5, 10) as Figures, 1)
         this.#parts.local.remember(counter.key, limit.rule, status, charge ? 1 : Math.max(item.cost, 1), now)
         if (row === decisiveRow) decisive = status
         terms.limits.push(limit)
         statuses.push(status)
       }
-      const blocked = verdict === BLOCKED && (!decisiveRow || own.includes(decisiveRow))
-      const until = blocked ? now + (wait || Infinity) : banMs && now + banMs
-      this.#plans.remember(id, item, terms, until ? { until, isBan: !blocked || !!decisiveRow } : undefined)
+      const isBlocked = verdict === BLOCKED && (!decisiveRow || own.includes(decisiveRow))
+      if (isBlocked) blocked ??= item
+      if (ambiguous) continue
+      const until = isBlocked ? now + (wait || Infinity) : banMs && now + banMs
+      this.#plans.remember(item.id, item, terms, until ? { until, isBan: !isBlocked || !!decisiveRow } : undefined)
     }
-    if (verdict === BLOCKED) {
-      return decide(id, [blockOf(decisiveRow?.[0] ?? items[0]?.name ?? '', 'store', wait)])
-    }
+    if (blocked) return decide(id, [blockOf(blocked, 'store', wait)])
+    // The wait for a place is shorter than the store says, so another limit may have the longest.
+    if (decisive?.exceeded && limitsPlaces(decisive.rule)) return decide(id, statuses)
     const decision = decide(id, statuses, undefined, decisive)
     if (decision.overLimit) decision.retryAfterMs = wait
     return decision
   }
-
-  #decideLocally(id: string, items: PolicyItem[], charge: boolean, agoMs: number): Status[] {
-    const now = Date.now()
-    const counters: Counter[] = []
-    for (const item of items) {
-      const wait = this.#plans.blockedUntil(id, item) - now
-      if (wait > 0 && !charge) return [blockOf(item.name, 'local', wait === Infinity ? 0 : wait)]
-      const limits = this.#plans.terms(id, item)?.limits ?? fallbackOf(item)
-      counters.push(...(limits?.map(limit => counterOf(id, limit, item.cost)) ?? [{ ...item, key: '', least: 1 }]))
-    }
-    return this.#parts.local.decide(counters, charge, now, agoMs)
-  }
 }
 
+/** Returns the shortest lease of the places in a reply, or Infinity. A shadow limit has places too. */
+export function shortestLease([, , , rows]: Reply): number {
+  return Math.min(...rows.filter(([, , text]) => limitsPlaces(text)).map(([, , text]) => parseRule(text).periodMs))
+}
+
+/** A fallback's rule counts only in the failure mode local, which a Limiter without a URL always has. */
 function fallbackOf({ name, rule, fail }: PolicyItem): PolicyLimit[] | undefined {
-  return rule && [{ name: `${name}/fallback`, rule, fail }]
-}
-
-function needsFallback(items: PolicyItem[]): StoreError | undefined {
-  const item = items.find(({ fail }) => fail === 'closed')
-  return item && new StoreError('MISCONFIGURED',
-    `a Limiter without a URL needs a fallback for each policy, as in { policy: '${item.name}', fallback: '100/1m' }`)
-}
-
-function accountOf(id: string, item: PolicyItem): string {
-  return keyOf('{}', id, item.name)
+  return rule && fail === 'local' ? [{ name: `${name}/fallback`, rule, fail }] : undefined
 }
 
 /** Returns the instant from which a limit would no longer take tokens that were used at another. */
@@ -211,7 +222,7 @@ function countsUntil(rule: Rule, tokens: number, at: number): number {
   return at + (rule.algorithm === 'bucket' ? ((rule.burst + Math.abs(tokens)) * rule.periodMs) / rule.count : rule.periodMs)
 }
 
-/** Returns the end of the time whose kept charges are added up. Their sum has the age of the oldest. */
+/** Returns the end of the time whose kept charges can be added up. */
 function groupEnd(rules: Rule[], at: number): number {
   const spanOf = (rule: Rule) => Math.max(1000, Math.round((rule.burst * rule.periodMs) / rule.count))
   const longestMs = rules.length > 0 ? Math.max(...rules.map(spanOf)) : DAY_MS
@@ -221,9 +232,9 @@ function groupEnd(rules: Rule[], at: number): number {
 }
 
 function counterOf(id: string, limit: PolicyLimit, cost: number): Counter {
-  return { name: limit.name, rule: limit.rule, fail: limit.fail, cost, least: 1, key: localKey(id, limit) }
+  return { name: limit.name, id, rule: limit.rule, fail: limit.fail, cost, least: 1, key: localKey(id, limit) }
 }
 
-function blockOf(name: string, source: 'store' | 'local', retryAfterMs: number): Status {
-  return { ...statusOf({ name, rule: undefined, cost: 0, fail: 'closed' }, source), exceeded: true, retryAfterMs }
+function blockOf({ name, id }: Item, source: 'store' | 'local', retryAfterMs: number): Status {
+  return { ...statusOf({ name, id, rule: undefined, cost: 0, fail: 'closed' }, source), exceeded: true, retryAfterMs }
 }

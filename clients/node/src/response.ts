@@ -1,8 +1,8 @@
 // The headers and bodies of the Go package httplimit. The RateLimit fields follow draft 10 of the
 // IETF's specification.
-import { type Decision, hasFigures, type Status } from './decision.js'
+import { type Decision, hasFigures, mostPressing, type Status } from './decision.js'
 import { percentEncode } from './key.js'
-import { parseRule } from './rule.js'
+import { limitsPlaces, parseRule } from './rule.js'
 
 const PROBLEM_TYPES = 'https://iana.org/assignments/http-problem-types#'
 /** The largest integer of a structured field. */
@@ -25,7 +25,7 @@ export function responseHeaders(
   decision: Decision, read: (name: string) => FieldValue = () => undefined,
 ): Record<string, string> {
   const earlier = (name: string) => fieldText(read(name))
-  const headers: Record<string, string> = {}, now = Date.now(), { decisive, limits } = decision
+  const headers: Record<string, string> = {}, now = Date.now(), { decisive } = decision, limits = onePerName(decision.limits)
   if (!decision.allowed) headers['Cache-Control'] = 'no-store'
   if (decision.retryAfterMs > 0) {
     // The request may have taken the last token of an earlier decision's limit.
@@ -48,7 +48,7 @@ export function responseHeaders(
     const round = algorithm === 'window' || algorithm === 'sliding' ? Math.round : Math.ceil
     headers['X-RateLimit-Limit'] = `${decisive.limit}`
     headers['X-RateLimit-Remaining'] = `${decisive.remaining}`
-    if (decisive.limit > 0) headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
+    if (hasReset(decisive)) headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
   }
   return headers
 }
@@ -57,7 +57,7 @@ export interface Refusal {
   status: 429 | 503
   headers: Record<string, string>
   body: string
-  /** Fields of an earlier decision that must go. A rule of 0 has no reset to replace theirs. */
+  /** Fields of an earlier decision that must go. A rule of 0 or of places has no reset to replace theirs. */
   stale: string[]
 }
 
@@ -66,12 +66,12 @@ export function refusal({ overLimit, limits, decisive }: Decision, accept: strin
   const [status, type, title] = overLimit
     ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
     : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
-  const violated = limits.filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(publicName)
+  const violated = onePerName(limits).filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(publicName)
   const problem = { type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated }
   const [contentType, text] = acceptsJson(accept)
     ? ['application/problem+json', JSON.stringify(problem)]
     : ['text/plain; charset=utf-8', title]
-  const stale = decisive?.limit === 0 && hasFigures(decisive) ? ['X-RateLimit-Reset'] : []
+  const stale = decisive && hasFigures(decisive) && !hasReset(decisive) ? ['X-RateLimit-Reset'] : []
   return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n`, stale }
 }
 
@@ -86,11 +86,23 @@ function acceptsJson(accept: string | undefined): boolean {
   return accepts
 }
 
+/** A name must stand for one quota, and a caller's key may be a secret. So of several callers, the tightest shows. */
+function onePerName(limits: Status[]): Status[] {
+  if (limits.every(({ key }) => key === limits[0]?.key)) return limits
+  return limits.filter(({ name, key }) => mostPressing(limits.filter(other => other.name === name))?.key === key)
+}
+
+/** Places come back when requests end, and nobody knows when that is. */
+function hasReset({ limit, rule }: Status): boolean {
+  return limit > 0 && !limitsPlaces(rule)
+}
+
 function publicName({ name }: Status): string {
   return percentEncode(name, /[^ -~]+|%/g)
 }
 
 function policyItem(status: Status, now: number): string {
+  if (limitsPlaces(status.rule)) return `${JSON.stringify(publicName(status))};q=${status.limit};qu="concurrent-requests"`
   const { count, periodMs, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
   const ms = period ? period.end - period.start : periodMs
   const factor = 1000 / gcd(ms, 1000) // w is whole seconds, so 1 in 1.5 s becomes 2 in 3 s
@@ -114,7 +126,7 @@ function retryAfter({ retryAfterMs, limits }: Decision): number {
 function untilMoreTokens(status: Status): number {
   const { remaining, retryAfterMs, resetAfterMs } = status, { algorithm, count, periodMs } = parseRule(status.rule)
   const latest = retryAfterMs || resetAfterMs, missing = status.limit - remaining
-  if (count === 0) return 0
+  if (count === 0 || algorithm === 'concurrent') return 0
   if (retryAfterMs > 0 && remaining + 1 >= status.cost) return latest // the call waits for one token
   if (algorithm === 'bucket') {
     // All missing tokens but the next take a whole interval.

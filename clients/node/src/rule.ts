@@ -5,14 +5,15 @@ import { hintFor, readMilliseconds, readTokens, warningFor } from './spelling.js
 export interface Rule {
   /** The canonical spelling. */
   text: string
-  algorithm: 'bucket' | 'window' | 'sliding' | 'log'
+  /** Only a policy can have concurrent, which limits the requests in flight. */
+  algorithm: 'bucket' | 'window' | 'sliding' | 'log' | 'concurrent'
   count: number
   burst: number
   /** Whether it refuses nothing. count is then the most that can be counted. */
   unlimited: boolean
   /** Why it may not mean what its author thinks. */
   warning: string | undefined
-  /** With a calendar, the least that a period lasts. */
+  /** With a calendar, the least that a period lasts. For concurrent, the lease. */
   periodMs: number
   calendar: Calendar | undefined
   /** The end of a stored key, such as 100/1m or w/month. */
@@ -25,6 +26,8 @@ export interface Rule {
 const MAX_TOKENS = 1e15
 export const MAX_LOG_COUNT = 1000
 export const MAX_PERIOD_MS = 36_500 * DAY_MS
+const MAX_PLACES = 1000
+const DEFAULT_LEASE_MS = 60_000
 /** Bounds the cache, since rules may be made of users' data. */
 const MAX_CACHED_RULES = 1000
 
@@ -34,6 +37,7 @@ const RULE = new RegExp(
   '^([^ /]+?) ?(?:(?:r|reqs?|requests?|calls?|tokens?)?(?: ?/ ?| per )((?:[\\d.,_]+ )?[^ ]+)|[rqt]p([smh]))'
   + '(?: burst(?: |= ?)([^ ]+)| (window|sliding|log))?$', 'i')
 const CALENDAR = /^(?:1 ?)?(days?|weeks?|wk|years?|yr?|(?:months?|mo)(?::(0?[1-9]|[12]\d|3[01]))?)(?:@([\w/+-]+))?$/i
+const CONCURRENT = /^([^ /]+) concurrent(?: lease ([^ ]+))?$/i
 
 const cache = new Map<string, Rule>()
 
@@ -47,6 +51,11 @@ export function parseRule(text: string): Rule {
   return rule
 }
 
+/** Reports whether a rule in its canonical spelling limits the requests in flight. */
+export function limitsPlaces(text: string): boolean {
+  return text.includes(' concurrent')
+}
+
 export function invalidRule(text: string, fault: string): TypeError {
   return new TypeError(`cellserver: invalid rule ${JSON.stringify(text.slice(0, 80))}: ${fault}`)
 }
@@ -54,6 +63,8 @@ export function invalidRule(text: string, fault: string): TypeError {
 function parse(given: string): Rule {
   const text = given.replace(/[ \t]+/g, ' ').replace(/^ | $/g, ''), warning = warningFor(text)
   if (/[^ -~]/.test(text)) throw invalidRule(given, 'a rule has only printable ASCII')
+  const [, places, lease] = CONCURRENT.exec(text) ?? []
+  if (places) return parseConcurrent(given, places, lease)
   const check = (ok: unknown, fault: string) => {
     if (!ok) throw invalidRule(given, hintFor(text) ?? fault)
   }
@@ -91,6 +102,18 @@ function parse(given: string): Rule {
     inSeconds: periodMs % 1000 === 0
       ? [first, `${count}`, named ?? `${periodMs / 1000}`]
       : [first, `${count}000`, `${periodMs}`], // the same rate
+  }
+}
+
+function parseConcurrent(given: string, places: string, lease: string | undefined): Rule {
+  const unlimited = places.toLowerCase() === 'unlimited'
+  const count = unlimited ? MAX_PLACES : readTokens(places)
+  const periodMs = lease ? readMilliseconds(lease) : DEFAULT_LEASE_MS
+  if (!(count <= MAX_PLACES && periodMs >= 1)) throw invalidRule(given, 'want from 0 to 1000 places, as in "5 concurrent"')
+  return {
+    text: `${unlimited ? 'unlimited' : count} concurrent${lease ? ` lease ${lease}` : ''}`,
+    algorithm: 'concurrent', count, burst: count, unlimited, warning: undefined, periodMs, calendar: undefined,
+    keySuffix: 'c', inMilliseconds: [], inSeconds: [],
   }
 }
 

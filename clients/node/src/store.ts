@@ -4,7 +4,7 @@ import { Connection, type Request } from './connection.js'
 import { closedError, StoreError } from './error.js'
 import type { Log } from './log.js'
 import { performance, sleep } from './timers.js'
-import { announced, readTopology, slotOf, type Topology } from './topology.js'
+import { announced, type Ask, readRole, readTopology, slotOf, type Topology } from './topology.js'
 import { splitAddress, type Target } from './url.js'
 
 // How often the topology is read: while calls fail or are redirected, from Sentinels, and otherwise.
@@ -13,8 +13,12 @@ const SENTINEL_REFRESH_MS = 1000
 const SLOW_REFRESH_MS = 10_000
 /** How long a server may take to tell the topology before the next one is asked as well. */
 const NEXT_SERVER_DELAY_MS = 100
+/** The same for Sentinels. It is longer, since the next one may know an older master. */
+const NEXT_SENTINEL_DELAY_MS = 300
 export const CONNECT_TIMEOUT_MS = 1000
 const MAX_REDIRECTS = 16
+
+type Answer = Topology & { source: string }
 
 /** Routes commands to a server, to the master that Sentinels name, or within a cluster. */
 export class Store {
@@ -25,6 +29,8 @@ export class Store {
   /** The application's logger may refer to the Limiter, which a Store must not keep alive. */
   readonly #log: WeakRef<Log>
   readonly #connections = new Map<string, Connection>()
+  /** Those that are no longer used, but still wait for replies. */
+  readonly #closing = new Set<Connection>()
   /** The servers to ask for the topology. The one that answered last comes first. */
   #sources: string[]
   #masters: string[] = []
@@ -49,20 +55,21 @@ export class Store {
   }
 
   /**
-   * Sends a command whose first argument is its key. It is sent again only after a reply which says
+   * Sends a command to the master of its key. It is sent again only after a reply which says
    * that it was not executed. Calls wait for the first attempt to find the store.
    */
   async send(request: Request): Promise<unknown> {
     if (this.#starting) await this.#starting
-    const key = request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
+    const key = request.key ?? request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
     for (let address = this.#masterOf(key), redirects = 0; ;) {
       try {
         return await this.#connection(address).send(request)
       } catch (error) {
         const { code, message } = error as StoreError
-        if (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK') this.#stale = true
+        const nodeIsUnknown = / \?:\d+$/.test(message) // as a redirection says it
+        if (nodeIsUnknown || (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK')) this.#stale = true
         if (code === 'READONLY' || code === 'MASTERDOWN') this.#demoted = address
-        if ((code === 'MOVED' || code === 'ASK') && redirects++ < MAX_REDIRECTS) {
+        if ((code === 'MOVED' || code === 'ASK') && !nodeIsUnknown && redirects++ < MAX_REDIRECTS) {
           address = announced(message.slice(message.lastIndexOf(' ') + 1), address)
           if (code === 'MOVED' && this.#masters.length > 1) this.#masters[slotOf(key)] = address
         } else if (code === 'TRYAGAIN' && performance.now() < giveUpAt) {
@@ -77,10 +84,21 @@ export class Store {
     }
   }
 
+  async isCluster(): Promise<boolean> {
+    if (this.#starting) await this.#starting
+    return this.#masters.length > 1
+  }
+
   async close(): Promise<void> {
     if (this.#starting) await this.#starting // after the calls that wait for it
     this.#closed = true
     await Promise.all([...this.#connections.values()].map(connection => connection.close()))
+  }
+
+  /** Closes at once. The commands in flight fail. */
+  abort(): void {
+    this.#closed = true
+    for (const connection of [...this.#connections.values(), ...this.#closing]) connection.abort()
   }
 
   #masterOf(key: string | Buffer): string {
@@ -103,11 +121,14 @@ export class Store {
 
   /** Reads the topology, and closes the connections that it does not need. It never rejects. */
   async #refresh(background: boolean): Promise<void> {
+    const trusted = this.#stale ? undefined : this.#masters[0]
     this.#stale = false
     if (this.#demoted) this.#disconnect(this.#demoted)
     this.#demoted = undefined
     try {
-      const { source, masters, members } = await this.#askAny(background)
+      const { source, masters, members } = await (this.#target.masterSet
+        ? this.#askSentinels(trusted, background)
+        : this.#askAny(this.#sources, background))
       this.#masters = masters
       this.#sources = [...new Set([source, ...members, ...this.#target.addresses])]
       for (const address of this.#connections.keys()) {
@@ -115,7 +136,7 @@ export class Store {
       }
     } catch (error) {
       // Calls that fail with it were not sent, so it must not be an Unanswered or a Rejection.
-      const { code, message } = (error instanceof AggregateError ? error.errors[0] : error) as StoreError
+      const { code, message } = error as StoreError
       const failure = new StoreError(code, message)
       this.#failure = failure
       this.#stale = true
@@ -123,19 +144,53 @@ export class Store {
     }
   }
 
-  async #askAny(background: boolean): Promise<Topology & { source: string }> {
-    const answers: Promise<Topology & { source: string }>[] = []
-    for (const source of this.#sources) {
-      const ask = (command: string, ...args: string[]) =>
-        this.#connection(source).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
-      answers.push(readTopology(this.#target, source, ask).then(topology => ({ ...topology, source })))
+  /**
+   * A Sentinel can be out of date, so the server that it names must confirm that it is a master,
+   * unless it is the trusted one. If none does, the first answer stands that was not disproved.
+   */
+  async #askSentinels(trusted: string | undefined, background: boolean): Promise<Answer> {
+    let unproved: Answer | undefined
+    let failure: StoreError | undefined
+    for (let sources = this.#sources; sources.length > 0;) {
+      let answer: Answer
+      try {
+        answer = await this.#askAny(sources, background)
+      } catch (error) {
+        const { code, message } = error as StoreError
+        failure ??= new StoreError(code, `no Sentinel has named the master: ${message}`)
+        break
+      }
+      const { source, masters: [master = ''] } = answer
+      if (master === trusted) return answer
+      const role = await Promise.race([
+        readRole(this.#asker(master, background)).catch(() => undefined),
+        sleep(NEXT_SENTINEL_DELAY_MS, false).then(() => 'slow'),
+      ])
+      if (role === 'master' || role === 'slow') return answer
+      if (role) failure ??= new StoreError('READONLY', `${source}: this Sentinel names ${master}, which is not a master`)
+      else unproved ??= answer
+      sources = sources.filter(other => other !== source)
+    }
+    if (unproved) return unproved
+    throw failure as StoreError
+  }
+
+  /** Asks one server after the other, and rejects with the error of the first. */
+  async #askAny(sources: string[], background: boolean): Promise<Answer> {
+    const answers: Promise<Answer>[] = []
+    for (const source of sources) {
+      answers.push(readTopology(this.#target, source, this.#asker(source, background)).then(topology => ({ ...topology, source })))
       const answer = await Promise.race([
         Promise.any(answers).catch(() => undefined),
-        sleep(NEXT_SERVER_DELAY_MS, false),
+        sleep(this.#target.masterSet ? NEXT_SENTINEL_DELAY_MS : NEXT_SERVER_DELAY_MS, false),
       ])
       if (answer) return answer
     }
-    return Promise.any(answers)
+    return Promise.any(answers).catch((error: AggregateError) => { throw error.errors[0] })
+  }
+
+  #asker(address: string, background: boolean): Ask {
+    return (command, ...args) => this.#connection(address).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
   }
 
   #connection(address: string): Connection {
@@ -147,6 +202,7 @@ export class Store {
       connection = new Connection(address, {
         username, password, tls: this.#tlsFor(address),
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
+        onLost: () => { this.#stale = true }, // Sentinels disconnect the clients of a master that they demote
       })
       this.#connections.set(address, connection)
     }
@@ -154,8 +210,11 @@ export class Store {
   }
 
   #disconnect(address: string): void {
-    void this.#connections.get(address)?.close()
+    const connection = this.#connections.get(address)
+    if (!connection) return
     this.#connections.delete(address)
+    this.#closing.add(connection)
+    void connection.close().then(() => this.#closing.delete(connection))
   }
 
   /**

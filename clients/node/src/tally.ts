@@ -34,6 +34,7 @@ export function tallyOf(rule: Rule, answer: Answer): Tally {
     case 'window': return new Window(answer)
     case 'sliding': return new Sliding(answer, rule)
     case 'log': return new Log(answer, rule)
+    case 'concurrent': throw new TypeError('cellserver: places have no tally')
   }
 }
 
@@ -195,6 +196,12 @@ export function stillCounting(charge: number, agoMs: number, used: number, rule:
   // The tokens that may have drained before those of the call.
   const queue = charge < 0 ? Math.max(0, rule.burst - tokens) : used > 0 ? rule.burst : 0
   return Math.sign(charge) * Math.max(0, Math.min(queue + tokens - drained, tokens))
+}
+
+/** Returns from when a refund for a call would credit other calls, by this process's clock. */
+export function refundEnd(rule: Rule, at: number): number {
+  if (rule.algorithm === 'bucket') return Infinity
+  return rule.algorithm === 'log' ? at + rule.periodMs : windowAt(rule, at).end
 }
 
 export function windowAt({ calendar, periodMs }: Rule, now: number): { start: number; end: number } {

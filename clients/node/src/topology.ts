@@ -11,7 +11,7 @@ export interface Topology {
   members: string[]
 }
 
-type Ask = (command: string, ...args: string[]) => Promise<unknown>
+export type Ask = (command: string, ...args: string[]) => Promise<unknown>
 type Member = [host: string | null, port: number]
 type SlotRange = [first: number, last: number, master: Member, ...replicas: Member[]]
 
@@ -43,6 +43,12 @@ export async function readTopology(target: Target, address: string, ask: Ask): P
     })
   }
   return { masters, members: [...members] }
+}
+
+/** Returns "master" or "replica". HELLO tells that as ROLE does, and needs no permission. */
+export async function readRole(ask: Ask): Promise<unknown> {
+  const hello = (await ask('HELLO', '3')) as unknown[]
+  return hello[hello.indexOf('role') + 1]
 }
 
 /** Completes an address from the server at asked, which names no host for its own. */

@@ -142,7 +142,7 @@ test('hooks see each decision once, and their faults are logged', async t => {
     onChargeDropped: () => Promise.reject(new Error('no counter')),
   })
   assert.equal((await limiter.check('a', budget)).allowed, true)
-  await limiter.reserve('a', { ...budget, fail: 'open' })
+  await (await limiter.reserve('a', { ...budget, fail: 'open' })).settle(0)
   await assert.rejects(limiter.wait('a', { ...budget, fail: 'closed' }), /fails closed: .*ECONNREFUSED/)
   await limiter.charge('a', budget, 7)
   await limiter.close()

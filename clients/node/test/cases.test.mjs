@@ -4,22 +4,21 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { addressKey } from '../dist/address.js'
-import { Backlog } from '../dist/backlog.js'
 import { decide } from '../dist/decision.js'
 import { fieldKey } from '../dist/field.js'
 import { storedKey } from '../dist/key.js'
 import { readLimits } from '../dist/limits.js'
-import { LocalCounts } from '../dist/local.js'
 import { Log } from '../dist/log.js'
-import { Policies } from '../dist/policies.js'
 import { responseHeaders, refusal } from '../dist/response.js'
 import { parseRule } from '../dist/rule.js'
+import { Store } from '../dist/store.js'
 import { parseUrl } from '../dist/url.js'
+import { folder, newLimiter } from './harness.mjs'
 
 const read = path => readFileSync(new URL(path, import.meta.url), 'utf8')
 const cases = JSON.parse(read('../../testdata/cases.json'))
 const replies = JSON.parse(read('../../testdata/replies.json'))
-const ruleOf = rule => readLimits({ name: 'n', rule }).rules[0].rule
+const ruleOf = rule => readLimits({ name: 'n', rule }, 'id')[0].rule
 
 test('the version is that of the server', () => {
   const [, version] = /Number = "(.*)"/.exec(read('../../../internal/version/doc.go'))
@@ -30,7 +29,7 @@ test('the version is that of the server', () => {
 test('notation', () => {
   for (const { text, canonical, warning } of cases.notation.valid) {
     const lines = [], log = new Log({ warn: line => lines.push(line) })
-    for (const limits of [{ policy: 'p', fallback: text }, { name: 'n', rule: text }]) readLimits(limits, log)
+    for (const limits of [{ policy: 'p', fallback: text }, { name: 'n', rule: text }]) readLimits(limits, 'id', log)
     assert.equal(ruleOf(text).text, canonical, text)
     assert.deepEqual(lines, warning ? [`cellserver: rule ${JSON.stringify(text)}: ${warning}`] : [])
   }
@@ -45,7 +44,7 @@ test('notation', () => {
 test('every zone can be used, also by an alias', () => {
   const aliases = ['MST', 'EST5EDT', 'US/Eastern', 'Asia/Kolkata', 'Europe/Kyiv', 'Etc/GMT+0', 'America/Knox_IN', 'NZ-CHAT', 'Japan']
   for (const zone of [...Intl.supportedValuesOf('timeZone'), ...aliases]) assert.equal(ruleOf(`1/day@${zone}`).calendar.zone, zone)
-  assert.equal(readLimits({ policy: 'p', fallback: '1/day@Mst' }).policies[0].fail, 'local')
+  assert.equal(readLimits({ policy: 'p', fallback: '1/day@Mst' }, 'id')[0].fail, 'local')
 })
 
 test('stored keys and arguments', () => {
@@ -99,12 +98,13 @@ test('responses', t => {
 
 test('replies to CL.CHECK, and outages after them', async t => {
   t.mock.method(Date, 'now', () => replies.now_ms)
+  const send = t.mock.method(Store.prototype, 'send').mock
   for (const { about, calls } of replies.cases) {
-    const store = {}, policies = new Policies({ store, local: new LocalCounts(100, 1) }, 100)
+    const limiter = newLimiter(t, `unix://${folder()}/none`)
     for (const [i, { check: [id, ...words], reply, ...want }] of calls.entries()) {
-      store.send = async () => reply ?? Promise.reject(new Error('down'))
+      send.mockImplementation(async () => reply ?? Promise.reject(new Error('down')))
       const given = words.flatMap((policy, at) => (at % 2 ? [] : { policy, cost: words[at + 1] }))
-      const decision = await policies.check(id, readLimits(given).policies, 100)
+      const decision = await limiter.check(id, given)
       const fields = new Headers(responseHeaders(decision))
       assert.deepEqual([
         decision.allowed ? 'allowed' : decision.blocked ? 'blocked' : decision.overLimit ? 'over' : 'failed',
@@ -117,20 +117,19 @@ test('replies to CL.CHECK, and outages after them', async t => {
 
 test('a server without AGO gets a charge without its age, and no refund for last month', async t => {
   t.mock.method(Date, 'now', () => replies.now_ms)
-  const sent = [], lines = []
-  const send = async ({ args }) => {
+  const sent = []
+  t.mock.method(Store.prototype, 'send', async ({ args }) => {
     if (args.includes('AGO')) throw new Error(`host:6379: ${replies.ago_error}`)
     sent.push(args.join(' '))
     return replies.cases[0].calls[0].reply
-  }
-  const log = new Log({ warn: line => lines.push(line) })
-  const policies = new Policies({ store: { send }, backlog: new Backlog(100, assert.fail), local: new LocalCounts(100, 1), log }, 100)
+  })
+  const limiter = newLimiter(t, `unix://${folder()}/none`)
   for (const [cost, agoMs] of [[7, 1e10], [-5, 1e10], [-5, 1500]]) {
-    const { error } = await policies.charge('a', { name: 'tokens', argument: 'tokens' }, cost, 100, agoMs)
+    const { error } = await limiter.charge('a', 'tokens', cost, { agoMs })
     assert.equal(error, undefined)
   }
   assert.deepEqual(sent, ['a tokens 7', 'a tokens 0', 'a tokens -5'])
-  assert.match(lines.join('\n'), /^cellserver: the server lacks AGO.*$/)
+  assert.equal(limiter.lines.filter(line => line.startsWith('cellserver: the server lacks AGO')).length, 1)
 })
 
 test('the type of a refusal', () => {
@@ -162,6 +161,9 @@ test('URLs', () => {
       addresses: ['a:26379', 'b:1'], masterSet: 'm', sentinel: { username: undefined, password: 's' },
     },
     'unix:///run/c.sock?db=2': { addresses: ['/run/c.sock'], db: 2 },
+    'unix:///s?db=0&password=pw': { addresses: ['/s'], password: 'pw' },
+    'unix://app@/s?password=p%40': { addresses: ['/s'], username: 'app', password: 'p@' },
+    'unix://app:pw@/s': { addresses: ['/s'], username: 'app', password: 'pw' },
   })) {
     const target = parseUrl(url)
     assert.deepEqual(target, { ...target, ...want })
@@ -170,7 +172,12 @@ test('URLs', () => {
     undefined, '', 'secret', 'host:6379', 'http://secret', 'redis://', 'redis://:secret#x@h', 'redis://u:secret/x@h',
     'redis://:secret%@h', 'redis://h/secret', 'redis://h?secret=1', 'redis://h/1?db=2', 'redis://h:0', 'redis://a,secret',
     'redis://h?addr=', 'redis://h?master_set=', 'redis://h?sentinel_password=secret', 'unix://secret/path',
+    'unix://:secret@/s?password=secret', 'unix:///s?password=', 'unix://u@secret/s', 'redis://h?password=secret', 'redis://h?ssl_secret=1',
   ]) {
     assert.throws(() => parseUrl(url), error => /invalid URL/.test(error.message) && !inspect(error).includes('secret'), url)
   }
+  for (const [name, hint] of Object.entries({
+    ssl_cert_reqs: 'option tls', ssl_ca_certs: 'option tls', socket_timeout: 'timeoutMs', connectTimeout: 'timeoutMs', ssl: 'rediss://',
+    password: 'before the host', master_name: 'master_set', max_connections: 'remove it',
+  })) assert.throws(() => parseUrl(`redis://h?${name}=1`), new RegExp(`the parameter ${name} .*${hint}`))
 })

@@ -43,6 +43,27 @@ export async function until(condition) {
   }
 }
 
+/** Waits until the assertions hold. */
+export const eventually = assertions => until(async () => (await assertions(), true))
+
+/** Returns a server's arguments for a policy file with these lines. */
+export function policyFile(lines) {
+  const file = join(folder(), 'policies.conf')
+  writeFileSync(file, `${lines.join('\n')}\n`)
+  return ['--policy-file', file]
+}
+
+/** Returns what a caller has used of a policy's first limit, or a stored key of a rule. */
+export async function usedOf(server, caller, limit) {
+  const reply = async (...words) => (await server.cli(...words)).split('\n')
+  if (!limit.includes('/')) {
+    const words = await reply('CL.USAGE', caller, limit)
+    return Number(words[words.indexOf('used') + 1])
+  }
+  const words = await reply('CL.MCHECK', caller, limit, 0)
+  return words[9] - words[10]
+}
+
 /** Ports come from below the range of outgoing connections, which could take one meanwhile. */
 export async function freePort() {
   for (;;) {
@@ -59,9 +80,9 @@ export async function startProcess(t, port, command, args, options) {
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', data => { output += data })
   const exited = once(child, 'exit')
-  const kill = () => (child.kill('SIGKILL'), exited)
+  const kill = (signal = 'SIGKILL') => (child.kill(signal), exited)
   children.add(child)
-  t.after(kill)
+  t.after(() => kill())
   await until(async () => {
     if (child.exitCode !== null) return true
     const socket = net.connect(port, '127.0.0.1')

@@ -1,7 +1,7 @@
 // What a Limiter does to the process that it is in.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import { connected, freePort, newLimiter, PATIENT, root, run, startServer, until } from './harness.mjs'
+import { connected, freePort, newLimiter, PATIENT, policies, root, run, startServer, until, usedOf } from './harness.mjs'
 
 const budget = { name: 'budget', rule: '1000/36500d window', cost: 0 }
 const left = async (t, url) => (await newLimiter(t, url).check('a', budget)).decisive.remaining
@@ -53,6 +53,32 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
     assert.deepEqual([stdout, await left(t, server.url)], ['21\n', 993])
   })
 
+  test('a script that ends with an open reservation settles it, or reports it after process.exit', async t => {
+    const server = await startServer(t, policies)
+    for (const [key, end, printed, usage] of [['a', '', '', [70, 0]], ['b', 'process.exit()', 'dropped 20 CLOSED\n', [50, 1]]]) {
+      const { stdout } = await script(server.url, PATIENT, `
+        globalThis.reservation = await make().reserve('${key}', ['streams', { policy: 'tokens', cost: 50 }])
+        reservation.add(70)
+        ${end}`)
+      assert.deepEqual([stdout, await usedOf(server, key, 'tokens'), await usedOf(server, key, 'streams')], [printed, ...usage])
+    }
+  })
+
+  test('a forgotten reservation frees its place, but not while one of its methods is held', async t => {
+    const server = await startServer(t, policies)
+    const { stdout } = await script(server.url, PATIENT, `
+      const limiter = make()
+      const streams = async () => limiter.reserve('a', 'streams')
+      const { settle } = await streams()
+      await Promise.all([streams(), streams()]).then(() => {})
+      const free = () => streams().then(async probe => (await probe.settle(), probe.decision.decisive.remaining + 1))
+      while ((await free()) < 4) await new Promise(resolve => setTimeout(resolve, 20)).then(() => gc())
+      console.log(await free())
+      await settle()
+      console.log(await free())`)
+    assert.equal(stdout, '4\n5\n')
+  })
+
   test('fake timers hold up no call, also if they replace process.nextTick as those of Jest do', async t => {
     const server = await startServer(t)
     const { stdout } = await script(server.url, PATIENT, `
@@ -69,7 +95,7 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
     assert.equal(stdout, 'store\nstore\n')
   })
 
-  test('a reservation whose reply is lost with the server counts as dropped', async t => {
+  test('a reservation that is lost with the server is charged its whole cost', async t => {
     const server = await startServer(t)
     const dropped = []
     const limiter = newLimiter(t, server.url, { timeoutMs: 1500, onChargeDropped: (name, tokens) => dropped.push(tokens) })
@@ -78,7 +104,7 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
     await (await limiter.reserve('a', budget, { cost: 20 })).settle(35)
     await server.kill()
     await startServer(t, [], server.port)
-    await until(async () => (await left(t, server.url)) === 985)
-    assert.deepEqual(dropped, [20])
+    await until(async () => (await left(t, server.url)) === 965)
+    assert.deepEqual(dropped, [])
   })
 })

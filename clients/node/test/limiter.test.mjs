@@ -59,13 +59,15 @@ test('rules', async t => {
     const ok = { name: 'n', rule: '1/1m' }, many = n => Array.from({ length: n }, (_, i) => ({ ...ok, name: `n${i}` }))
     for (const limits of [
       undefined, null, '100/1m', { rule: '1/1m' }, { name: 'n' }, { ...ok, cost: -1 }, { ...ok, cost: NaN }, { ...ok, cost: '1' },
-      { ...ok, fail: 'close' }, { ...ok, onFailure: 'closed' }, [ok, ok], [ok, 'api'], ['api', 'API:pro'],
+      { ...ok, fail: 'close' }, { ...ok, onFailure: 'closed' }, [ok, ok], [ok, { ...ok, key: 'id' }], ['api', 'API:pro'],
+      { ...ok, key: null }, { ...ok, key: () => 'a' }, { ...ok, rule: '5 concurrent' }, { policy: 'api', fallback: '1001 concurrent' },
+      { policy: 'api', fallback: '5 concurrent lease 1s' }, { policy: 'api', fail: 'local' }, { policy: 'api', fallback: 'open', fail: 'closed' },
       { policy: undefined }, { policy: 'api', fallback: 'x' }, many(65),
     ]) await assert.rejects(limiter.check('id', limits), /^TypeError: cellserver: /, JSON.stringify(limits))
     for (const id of [undefined, null, {}, ['a'], NaN]) await assert.rejects(limiter.check(id, ok), /a key is/)
     await assert.rejects(limiter.charge('id', ok, 1.5), /whole number/)
     await assert.rejects(limiter.charge('id', ok, 1, { agoMs: 0 }), /only a charge to a policy/)
-    for (const options of [5, null, { ago: 5 }, { agoMs: -1 }, { agoMs: NaN }, { agoMs: '5' }, { agoMs: 1.8e12 }]) {
+    for (const options of [5, null, { ago: 5 }, { agoMs: -1 }, { agoMs: NaN }, { agoMs: '5' }, { agoMs: 1.8e12 }, { id: '' }, { id: 81 }, { id: undefined }]) {
       await assert.rejects(limiter.charge('id', 'api', 1, options), /^TypeError: cellserver: /)
     }
     assert.equal((await limiter.check('id', many(64))).source, 'store')

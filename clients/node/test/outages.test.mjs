@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Backlog, MAX_KEPT_CHARGES } from '../dist/backlog.js'
+import { keepCharge } from '../dist/charges.js'
 import { replyError, StoreError, Unanswered } from '../dist/error.js'
 import { Store } from '../dist/store.js'
 import { countAllowed, folder, inTurn, newLimiter, root } from './harness.mjs'
@@ -17,6 +18,7 @@ class FakeStore {
   /** The charges and resets that were answered without an error. */
   sent = []
   #unanswered = []
+  #tickets = new Set()
 
   constructor(replies) {
     this.replies = replies
@@ -25,25 +27,36 @@ class FakeStore {
   async send(request) {
     if (this.state.store === 'down') throw new StoreError('ECONNREFUSED', 'down')
     if (this.state.store === 'stopped') {
-      const late = new Promise(resolve => this.#unanswered.push({ request, resolve }))
-      throw new Unanswered(new StoreError('TIMEOUT', 'stopped'), late)
+      const late = new Promise((resolve, reject) => this.#unanswered.push({ request, resolve, reject }))
+      late.catch(() => {}) // only a plain charge waits for it
+      throw new Unanswered(new StoreError('TIMEOUT', 'stopped'), 'fake', late)
     }
-    const { reply, error } = this.#answer(request)
-    if (error) throw error
-    return reply
+    return this.#answer(request).catch(cause => { throw replyError('fake', cause) })
   }
 
   change(state) {
     this.state = state
     if (state.store === 'stopped') return
-    for (const { request, resolve } of this.#unanswered.splice(0)) resolve(state.store === 'up' ? this.#answer(request) : undefined)
+    for (const { request, resolve, reject } of this.#unanswered.splice(0)) {
+      if (state.store === 'up') resolve(this.#answer(request))
+      else reject(new Error('lost'))
+    }
   }
 
-  #answer({ command, args }) {
-    if (this.state.error) return { error: replyError('fake', { name: 'ReplyError', message: this.state.error }) }
+  async #answer({ command, args }) {
+    const ofTriples = /^cl\.(mcheck|reserve|settle)$/.test(command)
+    const error = ofTriples && this.state.no_tickets ? `ERR unknown command '${command}'` : this.state.error
+    if (error) throw { name: 'ReplyError', message: error }
     const [, words, ago] = /^(.*?)(?: ago (\d+))?$/.exec([command, ...args].join(' ').toLowerCase())
     if (/^(del|cl\.reset) /.test(words) || /^cl\.(pdebit|charge) .* -?[1-9]\d*$/.test(words)) this.sent.push({ words, ago })
-    return { reply: /^(del|cl\.reset)$/.test(command) ? 1 : this.replies[this.state.reply] }
+    if (command === 'cl.settle' && !this.#tickets.has(args[0])) {
+      this.#tickets.add(args[0])
+      this.sent.push({ words: [command, ...args.slice(3)].join(' ').toLowerCase(), ago: args[2] })
+    }
+    const reply = /^(del|cl\.reset)$/.test(command) ? 1 : this.replies[this.state.reply]
+    if (!ofTriples) return reply
+    if (reply.length === 4) return [...reply.slice(0, 3), reply[3].map(row => [...row, 0])]
+    return [reply[0], 0, reply[3], [['', '', args.at(-2), 'local', 0, ...reply, 0, 0, 0]]]
   }
 }
 
@@ -62,7 +75,7 @@ function assertDecision(decision, step) {
 function assertSent(sent, wanted) {
   assert.deepEqual(sent.map(({ words }) => words).sort(), wanted.map(({ command }) => command.toLowerCase()).sort())
   for (const { command, ago_ms } of wanted) {
-    const { ago } = sent.find(({ words }) => words === command.toLowerCase())
+    const [{ ago }] = sent.splice(sent.findIndex(({ words }) => words === command.toLowerCase()), 1)
     if (ago_ms === undefined) assert.equal(ago, undefined)
     else assertWithinSlack(Number(ago ?? 0), ago_ms, 'AGO')
   }
@@ -76,7 +89,7 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
   const store = new FakeStore(replies)
   t.mock.method(Date, 'now', () => now)
   t.mock.method(Store.prototype, 'send', request => store.send(request))
-  const uses = ['send', 'keep', 'awaitReply'].map(name => t.mock.method(Backlog.prototype, name).mock)
+  const uses = ['keep', 'await'].map(name => t.mock.method(Backlog.prototype, name).mock)
   const onChargeDropped = (name, tokens) => { dropped[name] = (dropped[name] ?? 0) + tokens }
   const limiter = newLimiter(t, `unix://${folder()}/none`, { localShare, onChargeDropped })
 
@@ -99,7 +112,7 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
       assertDecision(reservation.decision, step)
     },
     settle: step => reservation.settle(step.settle ?? undefined),
-    charge: (step, key, given) => limiter.charge(key, given, step.tokens),
+    charge: (step, key, given) => limiter.charge(key, given, step.tokens, step.options),
     async reset(step, key, given) {
       assert.equal(await limiter.reset(key, given), !step.fails)
     },
@@ -125,28 +138,72 @@ for (const { about, local_share, steps } of file.scenarios) {
   })
 }
 
-test('a late reply says nothing of an unlimited rule', async t => {
-  const play = player(t, 1, { ...file.limits, all: { name: 'all', rule: 'unlimited/day' } })
-  for (const step of [
-    { store: 'stopped' },
-    { reserve: ['window', 'all'], cost: 20 },
-    { settle: null },
-    { store: 'up', reply: 'window, 80 left' },
-    { sent: [{ command: 'CL.PDEBIT rl:{alice}:all:w/day WINDOW 43200000000000 DAY 20' }] },
-  ]) await play(step)
-})
+const DAY_MS = 86_400_000
+const limits = {
+  ...file.limits, all: { name: 'all', rule: 'unlimited/day' }, acme: { policy: 'tokens', key: 'acme' },
+}
+const tokensUp = { store: 'up', reply: 'tokens, 800 left' }
+const old = { store: 'up', reply: 'window, 80 left', no_tickets: true }
 
-test('a refund in the last second of a window asks whether it has ended, since the reply was rounded', async t => {
-  const limits = { first: { name: 'a', rule: '100/10m window' }, second: { name: 'b', rule: '100/1h window' } }
-  const replies = { both: [0, 0, -1, [[0, 100, 80, -1, 600], [0, 100, 80, -1, 3600]]], same: [0, 100, 80, -1, 300], next: [0, 100, 99, -1, 599_900] }
-  const play = player(t, 1, limits, replies)
-  const second = { command: 'CL.PDEBIT rl:{alice}:b:w/1h WINDOW 100 3600000 -8' }
-  for (const [reply, sent] of [['same', [{ command: 'CL.PDEBIT rl:{alice}:a:w/10m WINDOW 100 600000 -8' }, second]], ['next', [second]]]) {
-    for (const step of [
-      { store: 'up', reply: 'both' }, { reserve: ['first', 'second'], cost: 20 }, { advance_ms: 599_500 },
-      { store: 'up', reply }, { settle: 12 }, { sent },
-    ]) await play(step)
+for (const [about, steps] of Object.entries({
+  'a plain check without a reply leaves only the cost above its estimate certain': [
+    old, { reserve: ['window'], cost: 0 }, { store: 'stopped' }, { reserve: ['window', 'all'], cost: 20 }, { settle: 35 }, old,
+    {
+      sent: [
+        { command: 'CL.PDEBIT rl:{alice}:quota:w/10m WINDOW 100 600000 15' },
+        { command: 'CL.PDEBIT rl:{alice}:all:w/day WINDOW 43200000000000 DAY 35' },
+      ],
+      dropped: { quota: 20 },
+    },
+  ],
+  'fresh charges to a policy do not age with an old one': [
+    tokensUp, { check: ['tokens'] }, { store: 'down' }, { charge: ['tokens'], tokens: 1 }, { advance_ms: 600_000 },
+    { charge: ['tokens'], tokens: 900 }, tokensUp,
+    { sent: [{ command: 'CL.CHARGE alice tokens 1', ago_ms: 600_000 }, { command: 'CL.CHARGE alice tokens 900' }] },
+  ],
+  'an old charge to a policy of unknown limits is kept for a day, and then a refund is reported too': [
+    { store: 'down' }, { charge: ['tokens'], tokens: 7, options: { agoMs: 90_000_000 } }, tokensUp,
+    { sent: [{ command: 'CL.CHARGE alice tokens 7', ago_ms: 90_000_000 }] },
+    { store: 'down' }, { charge: ['tokens'], tokens: -5, options: { agoMs: 90_000_000 } }, { advance_ms: DAY_MS }, tokensUp,
+    { sent: [], dropped: { tokens: -5 } },
+  ],
+  'a settlement that outlives its ticket becomes a charge of the difference': [
+    { store: 'up', reply: 'window, 80 left' }, { reserve: ['window'], cost: 20 }, { advance_ms: DAY_MS - 120_000 }, { store: 'down' },
+    { settle: 35 }, { advance_ms: 90_000 }, { store: 'up', reply: 'window, 80 left' },
+    { sent: [{ command: 'CL.PDEBIT rl:{alice}:quota:w/10m WINDOW 100 600000 15' }] },
+  ],
+  'a reset forgets one caller\'s part of a kept settlement, or all of it': [
+    tokensUp, { reserve: ['tokens', 'acme'], cost: 200 }, { store: 'down' }, { settle: 350 }, { reset: ['tokens'], fails: true }, tokensUp,
+    { sent: [{ command: 'CL.SETTLE alice tokens 200 acme tokens 350', ago_ms: 0 }] },
+    { reserve: ['tokens', 'acme'], cost: 200 }, { store: 'down' }, { settle: 350 }, { reset: ['acme', 'tokens'], fails: true }, tokensUp,
+    { sent: [] },
+  ],
+  'a charge with an ID is kept once, counts locally once, and is sent again for a day': [
+    tokensUp, { check: ['tokens'] }, { store: 'stopped' }, { charge: ['tokens'], tokens: 50, options: { id: 'a' } }, { store: 'down' },
+    { charge: ['tokens'], tokens: 50, options: { id: 'a' } }, { check: ['tokens'], remaining: 749 }, { advance_ms: DAY_MS / 4 }, tokensUp,
+    { sent: [{ command: 'CL.SETTLE alice tokens 50', ago_ms: DAY_MS / 4 }] },
+    { store: 'down' }, { charge: ['tokens'], tokens: 9, options: { id: 'b' } }, { charge: ['tokens'], tokens: 9, options: { id: 'b' } },
+    { advance_ms: DAY_MS }, tokensUp, { sent: [], dropped: { tokens: 9 } },
+  ],
+})) {
+  test(about, async t => {
+    const play = player(t, 1, limits)
+    for (const step of steps) await play(step)
+  })
+}
+
+test('the parts of a key are bounded, and the latest keeps its age', async t => {
+  let now = 0
+  t.mock.method(Date, 'now', () => now)
+  const backlog = new Backlog(100, assert.fail)
+  const sent = []
+  const send = async (tokens, agoMs) => tokens && sent.push([tokens, agoMs])
+  for (let i = 0; i < 500; i++) {
+    now += 60_000
+    keepCharge(backlog, { name: 'n', account: 'a', group: '', tokens: 2, most: 1e9, at: now, agesApart: true, left: tokens => tokens, send })
   }
+  await backlog.flush()
+  assert.deepEqual([sent.length, sent.reduce((sum, [tokens]) => sum + tokens, 0), sent.at(-1)], [8, 1000, [2, 0]])
 })
 
 test('the backlog is bounded, and a key in it can still grow', async t => {
@@ -154,7 +211,7 @@ test('the backlog is bounded, and a key in it can still grow', async t => {
   const backlog = new Backlog(100, (name, tokens, cause) => dropped.push(`${name} ${tokens} ${cause.code}`))
   t.after(() => backlog.close())
   let total = 0
-  const keep = account => backlog.keep({
+  const keep = account => keepCharge(backlog, {
     name: account, account, group: '', tokens: 1, most: 9, at: 0, left: tokens => tokens, send: async tokens => { total += tokens },
   })
   for (let i = 0; i < MAX_KEPT_CHARGES; i++) keep(`${i}`)

@@ -6,7 +6,9 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSyn
 import net from 'node:net'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { folder, freePort, inTurn, PATIENT, policies, request, root, run, startProcess, startServer, until } from './harness.mjs'
+import {
+  eventually, folder, freePort, inTurn, PATIENT, policies, request, root, run, startProcess, startServer, until, usedOf,
+} from './harness.mjs'
 
 const source = join(root, 'clients/node')
 const read = path => readFileSync(join(root, path), 'utf8')
@@ -20,11 +22,12 @@ function examples(path, count) {
 const PAGE = 'docs/reference/node-frameworks.md'
 const [first] = examples('docs/start/node.md', 1)
 const [readme] = examples('clients/node/README.md', 1)
-const [express, fastify, hono, login, ownRefusal, answer, chat] = examples(PAGE, 7)
+const [express, fastify, hono, login, ownRefusal, chat, routeHandler] = examples(PAGE, 7)
+const shutdown = examples('docs/reference/node.md').find(text => text.includes('SIGTERM'))
 const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/, return\s`(.*?)`/g)].map(match => match[1])
 // These run to their end, and a comment after a console.log says what it prints.
 const scripts = ['docs/reference/node.md', ...readdirSync(join(root, 'docs/how-to')).map(name => `docs/how-to/${name}`)]
-  .flatMap(path => examples(path))
+  .flatMap(path => examples(path)).filter(text => text !== shutdown)
 
 /** Puts routes before the last line of an example, which listens. */
 const withRoutes = (example, routes) => example.replace(/.*\n$/, listen => `${routes}\n${listen}`)
@@ -32,42 +35,45 @@ const withRoutes = (example, routes) => example.replace(/.*\n$/, listen => `${ro
 // The test chooses what the model does by the customer's name, and sees on stdout how far it is.
 const MODEL = `
   let customer = ''
-  let closed: Promise<unknown>
-  function customerOf({ headers, socket }: import('node:http').IncomingMessage) {
+  function organisationOf({ headers, socket }: import('node:http').IncomingMessage) {
     customer = String(headers['x-customer'])
-    closed = new Promise(resolve => socket.on('close', resolve))
-    void closed.then(() => console.log('closed', headers['x-customer']))
+    socket.on('close', () => console.log('closed', headers['x-customer']))
     console.log('asking', customer)
     return customer
   }
-  async function* askModel() {
-    if (customer === 'fails-at-once') throw new Error('no model')
+  const userOf = ({ headers }: import('node:http').IncomingMessage) => '{' + headers['x-customer'] + '}user'
+  async function* askModel({ signal }: { signal: AbortSignal }) {
+    const asked = customer
+    console.log('running', asked)
+    if (asked === 'fails-at-once') throw new Error('no model')
     yield { text: 'a', tokens: 300 }
-    if (customer === 'fails') throw new Error('no more')
-    if (customer === 'hangs-up') await closed.then(() => new Promise(resolve => setTimeout(resolve, 20)))
+    if (asked === 'fails') throw new Error('no more')
+    if (asked.startsWith('pauses')) {
+      await (await import('node:timers/promises')).setTimeout(1e7, null, { signal }).finally(() => console.log('aborted', asked))
+    }
     yield { text: 'b', tokens: 2500 }
-    if (customer === 'hangs-up') yield { text: 'never asked for', tokens: 1 }
   }
 `
-const streaming = (example, route) => withRoutes(
-  example.replace(/.*rateLimit\(.*\n/, ''),
-  answer + MODEL + route.replace('2000 })', "$&; console.log('reserved', customer)"),
-)
+/** Ports the manual's stream to the framework of an example. raw is the name of Node's request there. */
+function streaming(example, framework, raw, route) {
+  const common = chat.slice(0, chat.indexOf('const app =')).replace("import express from 'express'", '')
+    .replace('cellserver/express', `cellserver/${framework}`).replaceAll('Of(req)', `Of(${raw})`)
+  return withRoutes(common + example.replace(/.*(cellserver'|rateLimit|new Limiter).*\n/g, ''), MODEL + route)
+}
 
 const programs = {
   first, readme, express, fastify, hono,
+  bundled: first,
+  next: `${routeHandler}
+    const userOf = async (request: Request) => request.url
+    for (let i = 0; i < 3; i++) console.log((await GET(new Request('http://host/'))).status)`,
   ...Object.fromEntries(scripts.map((text, i) => [`script-${i}`, text])),
   policy: first.replace(/\{ name: .*? \}/, "'api'"),
   routes: withRoutes(first, `const passwordIsRight = async (body: { password: string }) => body.password === 'right'\n${login}${ownRefusal}`),
-  'express-stream': streaming(express, chat),
-  'fastify-stream': streaming(fastify, `app.post('/chat', async (request, reply) => {
-    const reservation = await limiter.reserve(customerOf(request.raw), 'tokens', { cost: 2000 })
-    return reservation.decision.allowed ? ${fastifyBody} : reply.code(429).send()
-  })`),
-  'hono-stream': streaming(hono.replace('Hono()', "Hono<{ Bindings: import('@hono/node-server').HttpBindings }>()"), `app.post('/chat', async c => {
-    const reservation = await limiter.reserve(customerOf(c.env.incoming), 'tokens', { cost: 2000 })
-    return reservation.decision.allowed ? ${honoBody} : c.body(null, 429)
-  })`),
+  'express-stream': chat + MODEL,
+  shutdown: chat + shutdown + MODEL,
+  'fastify-stream': streaming(fastify, 'fastify', 'req.raw', `app.post('/chat', { preHandler: budget }, async request => ${fastifyBody})`),
+  'hono-stream': streaming(hono, 'hono', 'req.env.incoming', `app.post('/chat', budget, c => ${honoBody})`),
 }
 
 async function install() {
@@ -115,6 +121,16 @@ test('the packed package', { concurrency: 3 }, async t => {
     return { store, port, app: await startProcess(t, port, process.execPath, [file], { cwd }) }
   }
   const useUp = store => store.cli('CL.DEBIT', 'rl:{127.0.0.1}:api:100/1m', 19, 100, 60, 1000) // the key of the Go library
+  const open = (t, port, customer) => {
+    const socket = net.connect(port, '127.0.0.1').on('error', () => {})
+    socket.write(`POST /chat HTTP/1.1\r\nHost: h\r\nX-Customer: ${customer}\r\nContent-Length: 0\r\n\r\n`)
+    t.after(() => socket.destroy())
+    return socket
+  }
+  /** Returns a customer's tokens, and its user's places. */
+  const usage = (store, customer) => Promise.all([
+    usedOf(store, customer, 'tokens'), usedOf(store, `{${customer}}user`, 'streams'),
+  ])
 
   await Promise.all([
     ...scripts.map((text, i) => t.test(`runs script ${i + 1} of the manual`, async t => {
@@ -122,6 +138,10 @@ test('the packed package', { concurrency: 3 }, async t => {
       const printed = [...text.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(match => match[1]).join('')
       if (printed) assert.equal(stdout, printed)
     })),
+
+    t.test('runs the route handler for Next.js', async t => {
+      assert.equal((await run(process.execPath, [(await prepare(t, 'next')).file], { cwd })).stdout, '200\n200\n429\n')
+    }),
 
     t.test('loads with require', async () => {
       const script = "['express', 'fastify', 'hono'].map(name => require(`cellserver/${name}`).rateLimit(new (require('cellserver').Limiter)(), 'api')).length"
@@ -169,41 +189,61 @@ test('the packed package', { concurrency: 3 }, async t => {
 
     ...['express', 'fastify', 'hono'].map(name => t.test(`${name} settles a streamed response however it ends`, async t => {
       const { store, port, app } = await serve(t, `${name}-stream`)
-      const used = async customer => 1_000_000 - (await store.cli('CL.CHECK', customer, 'tokens', 0)).split('\n')[10]
-      const settlesAt = (customer, cost) => until(async () => assert.equal(await used(customer), cost) ?? true)
+      const settlesAt = (customer, cost) => eventually(async () => assert.deepEqual(await usage(store, customer), [cost, 0]))
       const post = customer => request(port, '/chat', { method: 'POST', headers: { 'x-customer': customer } })
-      const open = customer => {
-        const socket = net.connect(port, '127.0.0.1').on('error', () => {})
-        socket.write(`POST /chat HTTP/1.1\r\nHost: h\r\nX-Customer: ${customer}\r\nContent-Length: 0\r\n\r\n`)
-        t.after(() => socket.destroy())
-        return socket
-      }
+      const printed = text => until(() => app.output().includes(`${text}\n`))
 
-      assert.equal((await post('whole')).text, 'ab')
+      const { text, headers } = await post('whole')
+      assert.equal(text, 'ab')
+      assert.match(headers.ratelimit, /^"api\/minute";r=19;.*"streams\/open";r=4, "tokens\/month";r=998000;/)
       await settlesAt('whole', 2800)
       await store.cli('CL.CHARGE', 'poor', 'tokens', 999_000)
-      assert.deepEqual([(await post('poor')).status, await used('poor')], [429, 999_000])
+      assert.deepEqual([(await post('poor')).status, await usage(store, 'poor')], [429, [999_000, 0]])
 
       for (const [customer, cost] of [['fails', 300], ['fails-at-once', 0]]) {
-        open(customer)
-        await until(() => app.output().includes(`reserved ${customer}\n`))
+        open(t, port, customer)
+        await printed(`running ${customer}`)
         await settlesAt(customer, cost)
       }
 
-      const socket = open('hangs-up')
+      const socket = open(t, port, 'pauses')
       await once(socket, 'data')
+      assert.deepEqual(await usage(store, 'pauses'), [2000, 1])
       socket.destroy()
-      await settlesAt('hangs-up', 2800) // with the part that the model was working on
+      await settlesAt('pauses', 300)
+      await printed('aborted pauses')
 
       await store.pause()
-      const early = open('early')
-      await until(() => app.output().includes('asking early'))
+      const early = open(t, port, 'early')
+      await printed('asking early')
       early.destroy()
-      await until(() => app.output().includes('closed early'))
+      await printed('closed early')
       store.resume()
-      await until(() => app.output().includes('reserved early'))
+      await post('afterwards') // the same connection to the store has had the reservation before it
       await settlesAt('early', 0)
-      assert.doesNotMatch(app.output(), /cellserver: /)
+      assert.doesNotMatch(app.output(), /cellserver: |running early/)
     })),
+
+    t.test('SIGTERM in mid-stream settles at what was reported, and ends the process', async t => {
+      const { store, port, app } = await serve(t, 'shutdown')
+      await once(open(t, port, 'pauses'), 'data')
+      assert.deepEqual(await app.kill('SIGTERM'), [0, null])
+      assert.deepEqual(await usage(store, 'pauses'), [300, 0])
+      assert.doesNotMatch(app.output(), /cellserver: /)
+    }),
+
+    t.test('runs as an ESM bundle by esbuild', async t => {
+      const [command] = /esbuild app\.mjs.*\n.*/.exec(read('docs/reference/node.md'))
+      const env = { ...process.env, PATH: `${join(source, 'node_modules/.bin')}:${process.env.PATH}` }
+      const { store, port, file } = await prepare(t, 'bundled')
+      // The first bundle is run where it can find no package.
+      for (const [line, bundle] of [[command, join(folder(), 'b.mjs')], [command.replace(/\\\n.*/, '--packages=external'), join(cwd, 'b.mjs')]]) {
+        await run('sh', ['-c', line.replace('app.mjs', file).replace('bundle.mjs', bundle)], { cwd, env })
+        const app = await startProcess(t, port, process.execPath, [bundle])
+        assert.equal((await request(port)).text, 'hello')
+        assert.deepEqual([await store.cli('FLUSHALL'), app.output()], ['OK', ''])
+        await app.kill()
+      }
+    }),
   ])
 })

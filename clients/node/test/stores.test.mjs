@@ -1,14 +1,34 @@
 // The kinds of stores that a URL can name.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import net from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { slotOf } from '../dist/topology.js'
 import {
   connected, countAllowed, folder, freePort, inSync, newLimiter, policies, root, run, startSentinel, startServer, times, until,
+  usedOf,
 } from './harness.mjs'
 
 const limit = { name: 'api', rule: '10/1d log', fail: 'closed' }
+
+/** Starts a server that has the same reply in RESP for each command of a name, and answers HELLO by itself. */
+async function startFake(t, mode, replies) {
+  const fake = { commands: [] }
+  const all = { hello: `%1\r\n+mode\r\n+${mode}\r\n`, ...replies }
+  const listener = net.createServer(socket => socket.on('error', () => {}).on('data', data => {
+    for (const [, name] of data.toString().toLowerCase().matchAll(/\*\d+\r\n\$\d+\r\n(.*)\r\n/g)) {
+      fake.commands.push(name)
+      socket.write(all[name] ?? '')
+    }
+  }))
+  await once(listener.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => listener.close())
+  return Object.assign(fake, { address: `127.0.0.1:${listener.address().port}` })
+}
+
+const sentinelOf = (t, port) => startFake(t, 'sentinel', port && { sentinel: `*2\r\n+127.0.0.1\r\n+${port}\r\n` })
 
 describe('stores', { concurrency: true }, () => {
   test('a Unix socket, a database and a prefix', async t => {
@@ -26,6 +46,8 @@ describe('stores', { concurrency: true }, () => {
       await server.cli('ACL', 'SETUSER', user, 'on', '>p@ss/', ...permissions)
       const limiter = newLimiter(t, `redis://${user}:p%40ss%2F@${server.address}`)
       await Promise.all([limiter.check('a', one), limiter.check('a', several), limiter.charge('a', one, 1), limiter.reset('a', several)])
+      await (await limiter.reserve('a', several)).settle(2)
+      await limiter.check('a', several.map((each, key) => ({ ...(each.name ? each : { policy: each }), key })))
       assert.deepEqual(limiter.lines, [])
     }
   })
@@ -63,6 +85,32 @@ describe('stores', { concurrency: true }, () => {
     ]) assert.match((await newLimiter(t, wrong).check('a', limit)).error.message, message)
   })
 
+  test('Sentinels that are silent or out of date are passed over, and the one that is right is asked from then on', async t => {
+    const master = await startServer(t)
+    const replica = await startServer(t, ['--replicaof', '127.0.0.1', await freePort()])
+    for (const server of [master, replica]) await server.cli('ACL', 'SETUSER', 'app', 'on', '>pw', '~rl:*', '+cl.pthrottle') // without ROLE
+    const sentinels = await Promise.all([undefined, replica.port, await freePort(), master.port].map(port => sentinelOf(t, port)))
+    const urlOf = ([first, ...others]) => `redis://app:pw@${first.address}?master_set=m${others.map(({ address }) => `&addr=${address}`).join('')}`
+    const limiter = newLimiter(t, urlOf(sentinels))
+    await connected(limiter)
+    const asked = () => sentinels[3].commands.length
+    const before = asked()
+    await until(() => asked() >= before + 2)
+    assert.equal(countAllowed(await times(20, () => limiter.check('a', limit))), 10)
+    assert.equal(await master.cli('EXISTS', 'rl:{a}:api:l/24h'), '1')
+
+    const misled = newLimiter(t, urlOf([sentinels[1]]))
+    assert.equal((await misled.check('a', limit)).error.code, 'READONLY')
+    const { error } = await newLimiter(t, `redis://127.0.0.1:${await freePort()}?master_set=m`).check('a', limit)
+    assert.match(error.message, /^no Sentinel has named the master: .*ECONNREFUSED/)
+  })
+
+  test('a redirection to an unknown node is not followed', async t => {
+    const fake = await startFake(t, 'standalone', { 'cl.pthrottle': '-MOVED 1 ?:6379\r\n' })
+    const { error } = await newLimiter(t, `redis://${fake.address}`).check('a', limit)
+    assert.deepEqual([error.code, fake.commands.filter(name => name !== 'hello')], ['MOVED', ['cl.pthrottle']])
+  })
+
   test('a cluster', async t => {
     const nodes = await times(4, () => startServer(t, ['--cluster-enabled', 'yes', '--repl-diskless-sync-delay', 0, ...policies]))
     const [a, b, c, replica] = nodes
@@ -80,6 +128,15 @@ describe('stores', { concurrency: true }, () => {
         assert.equal(countAllowed(await times(7, () => limiter.check(id, 'login'))), 5, id)
       }
       for (const node of nodes) assert.doesNotMatch(await node.cli('INFO', 'errorstats'), /MOVED/)
+    })
+
+    await t.test('reserves and settles for callers on different masters', async () => {
+      const ids = [a, b, c].map(node => idsOn(node).at(-2))
+      const reservation = await limiter.reserve('', ids.map(key => ({ policy: 'tokens', key, cost: 500 })))
+      assert.deepEqual(reservation.decision.limits.map(({ key }) => key), ids)
+      await reservation.settle(70)
+      assert.deepEqual(await Promise.all([a, b, c].map((node, i) => usedOf(node, ids[i], 'tokens'))), [70, 70, 70])
+      for (const node of nodes) assert.doesNotMatch(await node.cli('INFO', 'errorstats'), /MOVED|CROSSSLOT/)
     })
 
     await t.test('keeps the count while a slot moves', async () => {

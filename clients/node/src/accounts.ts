@@ -1,0 +1,171 @@
+// Checks and charges, in the store or in this process, for rules and policies alike. An account is
+// one caller's usage of one rule or policy.
+import { createHash } from 'node:crypto'
+import { DAY_MS } from './calendar.js'
+import { type Charge, sendCharge } from './charges.js'
+import type { Command } from './connection.js'
+import { decide, type Decision, type Status } from './decision.js'
+import { lacksCommand, needsReserve, Rejection, type StoreError } from './error.js'
+import { isPolicy, type Item, type LimitItem } from './limits.js'
+import { type Counter, overZero } from './local.js'
+import type { Parts } from './parts.js'
+import { Policies, type Reply } from './policies.js'
+import { Rules } from './rules.js'
+import { Settlement } from './settlement.js'
+import type { Store } from './store.js'
+import { Table } from './table.js'
+
+/** How long the store remembers the ID of a charge. Senders of webhooks retry for as long. */
+const ID_TTL_MS = 3 * DAY_MS
+
+/** What rules and policies each do in their own way. */
+export interface Kind<I extends Item> {
+  /** Sends the plain check for one caller's limits, and rejects if the store fails. */
+  ask(store: Store, id: string, items: I[], timeoutMs: number): Promise<Decision>
+  account(item: I): string
+  /** The first two words of its triple. */
+  words(item: I): [caller: string | Buffer, limit: string]
+  /** What to count in this process. Only a reservation can take places. */
+  counters(item: I, tokens: number, reserving: boolean): Counter[]
+  /** A plain charge of tokens that were used at a time. */
+  charge(store: Store, item: I, tokens: number, at: number): Charge
+  readCharge(item: I, tokens: number, reply: unknown): Decision
+  /** Forgets what this process has counted, and returns the command for the store. */
+  reset(item: I): Command
+}
+
+export class Accounts {
+  readonly rules: Rules
+  readonly policies: Policies
+  readonly #parts: Parts
+  /** When the IDs of the latest charges were first seen. */
+  readonly #ids: Table<number>
+
+  constructor(parts: Parts, prefix: string, maxKeys: number) {
+    this.#parts = parts
+    this.rules = new Rules(parts, prefix)
+    this.policies = new Policies(parts, maxKeys)
+    this.#ids = new Table(maxKeys, seenAt => seenAt)
+  }
+
+  kindOf(item: Item): Kind<Item> {
+    return isPolicy(item) ? this.policies : this.rules
+  }
+
+  /** Sends the plain check for limits of one caller and kind, and rejects if the store fails. */
+  ask(store: Store, id: string, items: Item[], timeoutMs: number): Promise<Decision> {
+    return items.some(isUnlimited)
+      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs)
+      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs)
+  }
+
+  /** Reads the reply to a command of triples. */
+  readTriples(id: string, items: Item[], reply: Reply, charge: boolean): Decision {
+    return this.policies.read(id, items, reply, charge, (item, figures) => this.rules.read(item, figures, charge))
+  }
+
+  /** Decides by the failure modes. Without an error, there is no store. */
+  decideLocally(id: string, items: Item[], reserving: boolean, error?: StoreError): Decision {
+    const now = Date.now()
+    const policies = items.filter(isPolicy)
+    if (!reserving && policies.some(item => this.policies.hasPlaces(item) || (error && needsReserve(error)))) {
+      this.#warnOfPlaces()
+    }
+    const block = this.policies.blockOf(policies, now)
+    const counters = items.flatMap(item => this.kindOf(item).counters(item, item.cost, reserving))
+    const statuses = block ? [block] : this.#parts.local.decide(counters, false, now)
+    return decide(id, statuses, error ?? this.policies.needsFallback(policies, reserving))
+  }
+
+  chargeLocally(item: Item, tokens: number, agoMs: number): Status[] {
+    return this.#parts.local.decide(this.kindOf(item).counters(item, tokens, false), true, Date.now(), agoMs)
+  }
+
+  /** With an ID, the store and the local counts each take the charge only once. */
+  async charge(item: Item, tokens: number, timeoutMs: number, agoMs = 0, id?: string): Promise<Decision> {
+    const { store, backlog } = this.#parts
+    if (!isCounted(item)) return decide(item.id, [])
+    if (isZero(item)) return decide(item.id, [overZero(item)])
+    const kind = this.kindOf(item)
+    const at = Date.now() - agoMs
+    const ticket = id && createHash('sha256').update(`${item.name}\n${id}`).digest('hex').slice(0, 32)
+    let error: StoreError | undefined
+    try {
+      if (store && ticket) return await this.#chargeOnce(store, item, tokens, ticket, at, timeoutMs)
+      if (store) {
+        const reply = await sendCharge(backlog, kind.charge(store, item, tokens, at), agoMs, timeoutMs)
+        return kind.readCharge(item, tokens, reply)
+      }
+    } catch (cause) {
+      error = cause as StoreError
+    }
+    if (this.policies.hasPlaces(item) || (error && needsReserve(error))) this.#warnOfPlaces()
+    const counts = !ticket || (!(error && lacksCommand(error)) && this.#isNew(item, ticket))
+    const statuses = this.chargeLocally(item, counts ? tokens : 0, agoMs)
+    return decide(item.id, statuses, error ?? this.policies.needsFallback([item].filter(isPolicy), false))
+  }
+
+  /** Forgets what this process has counted and kept, and returns the command for the store. */
+  reset(item: Item): Command {
+    const kind = this.kindOf(item)
+    this.#parts.local.forget(kind.account(item))
+    this.#parts.backlog.forget(kind.account(item))
+    return kind.reset(item)
+  }
+
+  async #chargeOnce(store: Store, item: Item, cost: number, name: string, at: number, timeoutMs: number): Promise<Decision> {
+    const { backlog } = this.#parts
+    const kind = this.kindOf(item)
+    const account = kind.account(item)
+    const [caller, limit] = kind.words(item)
+    const entry = { name: item.name, account, caller, limit, cost, taken: 0, atStake: cost }
+    const ticket = { name, ttlMs: ID_TTL_MS, resendMs: DAY_MS, endsAt: Date.now() + DAY_MS }
+    const reply = await new Settlement(store, backlog, ticket, [entry], at).send(timeoutMs) as Reply
+    const decision = this.readTriples(item.id, [{ ...item, cost }], reply, true)
+    if (this.policies.hasPlaces(item)) { // CL.SETTLE accepts such a policy, and charges nothing
+      const error = new Rejection('ERR', `the policy '${item.name}' limits requests in flight`)
+      backlog.report(item.name, cost, error)
+      throw error
+    }
+    this.#isNew(item, name)
+    return decision
+  }
+
+  /** Remembers the ticket of a charge with an ID, and reports whether it was unknown. */
+  #isNew(item: Item, ticket: string): boolean {
+    const key = `${ticket} ${this.kindOf(item).account(item)}`
+    const now = Date.now()
+    if (now < (this.#ids.get(key) ?? -Infinity) + ID_TTL_MS) return false
+    this.#ids.set(key, now)
+    return true
+  }
+
+  /** CL.MTHROTTLE has no unlimited rules, so they are charged once the call is allowed. */
+  async #askWithUnlimited(store: Store, id: string, items: LimitItem[], timeoutMs: number): Promise<Decision> {
+    const limited = items.filter(item => !isUnlimited(item))
+    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs) : decide(id, [])
+    if (!decision.allowed) return decision
+    const unlimited = items.filter(item => isUnlimited(item) && item.cost > 0)
+    const charges = await Promise.all(unlimited.map(item => this.charge(item, item.cost, timeoutMs)))
+    return { ...decision, error: charges.find(charge => charge.error)?.error }
+  }
+
+  #warnOfPlaces(): void {
+    this.#parts.log.once('places', 'a policy that limits requests in flight needs reserve, '
+      + 'since check, wait, charge and rateLimit could never free a place')
+  }
+}
+
+/** A rule of 0 refuses without the store. */
+export function isZero(item: Item): boolean {
+  return !isPolicy(item) && item.rule.count === 0
+}
+
+export function isUnlimited(item: Item): boolean {
+  return !isPolicy(item) && item.rule.unlimited
+}
+
+/** A bucket's key has its rate, so no other rule could find the count of an unlimited one. */
+export function isCounted(item: Item): boolean {
+  return !isUnlimited(item) || item.rule?.algorithm !== 'bucket'
+}

@@ -1,0 +1,52 @@
+// Says to which limits of a call a cost belongs.
+import { check, checkCost, type Item } from './limits.js'
+
+/** A number of tokens, or such numbers by the name of a limit or of a policy without its plan. */
+export type Cost = number | Readonly<Record<string, number>>
+
+/** Has the option cost replace the estimates: all of them if it is a number. */
+export function replaceCosts(items: Item[], cost: Cost): void {
+  if (typeof cost === 'number') {
+    checkCost(cost)
+    for (const item of items) item.cost = cost
+  } else {
+    for (const [item, tokens] of byName(items, cost)) item.cost = tokens
+  }
+}
+
+/**
+ * Returns the limits that a reported cost is for, or throws a TypeError. Beside other estimates, one
+ * of 1 counts the call itself, so a bare number is not for it.
+ */
+export function assignCost(items: Item[], cost: Cost): Map<Item, number> {
+  if (typeof cost !== 'number') return byName(items, cost)
+  checkCost(cost)
+  const alike = (some: Item[]) => some.every(item => item.cost === some[0]?.cost)
+  const chosen = alike(items) ? items : items.filter(item => item.cost !== 1)
+  if (!alike(chosen)) {
+    const example = namesOf(chosen).map(name => `${name}: ${cost}`).join(', ')
+    check(false, `the limits have different estimates, so name those that the cost is for, as in { ${example} }`)
+  }
+  return new Map(chosen.map(item => [item, cost]))
+}
+
+function byName(items: Item[], cost: Exclude<Cost, number>): Map<Item, number> {
+  // A Map or a promise has no entries, and would pass for no cost at all.
+  check(Object.prototype.toString.call(cost) === '[object Object]',
+    'a cost is a whole number from 0, or such numbers by name, as in { tokens: 750 }')
+  const costs = new Map<Item, number>()
+  for (const [name, tokens] of Object.entries(cost)) {
+    checkCost(tokens)
+    const named = items.filter(item => item.name === (item.argument ? name.toLowerCase() : name))
+    // A request that is exempt has no limits, and runs the same code as the others.
+    if (named.length === 0 && items.length > 0) {
+      check(false, `a cost names ${JSON.stringify(name.slice(0, 80))}, but the call has only ${namesOf(items).join(', ')}`)
+    }
+    for (const item of named) costs.set(item, tokens)
+  }
+  return costs
+}
+
+function namesOf(items: Item[]): string[] {
+  return [...new Set(items.map(item => JSON.stringify(item.name)))]
+}

@@ -1,0 +1,289 @@
+// One command of a call, and what the process owes the store for it afterwards.
+import { randomUUID } from 'node:crypto'
+import { type Accounts, isUnlimited } from './accounts.js'
+import { DAY_MS } from './calendar.js'
+import { keepCharge, sendCharge } from './charges.js'
+import type { Request } from './connection.js'
+import type { Decision } from './decision.js'
+import { ErrorReply, lacksCommand, needsReserve, Rejection, StoreError, Unanswered } from './error.js'
+import { isPolicy, type Item } from './limits.js'
+import type { Parts } from './parts.js'
+import { type Reply, shortestLease } from './policies.js'
+import { MAX_LOG_COUNT } from './rule.js'
+import { type Entry, Settlement } from './settlement.js'
+import type { Store } from './store.js'
+import { refundEnd } from './tally.js'
+import { clearTimeout, setTimeout } from './timers.js'
+
+const RESERVATION_TTL_MS = DAY_MS
+/** That of a plain check's step, whose ticket is needed only until the later steps are decided. */
+const CHECK_TTL_MS = 5000
+const RESEND_MS = 60_000
+/** Twice RESEND_MS, so that the store still knows the ticket if the last resend stalls. */
+const SETTLED_TTL_MS = 2 * RESEND_MS
+/** The longest pause after a renewal that has failed. */
+const RENEW_RETRY_MS = 500
+/** The longest delay of a timer. */
+const MAX_DELAY_MS = 2 ** 31 - 1
+
+/**
+ * - open: the store has confirmed the ticket.
+ * - unconfirmed: CL.RESERVE was written, but got no reply or an error reply.
+ * - unsent: the store has nothing of it, so its whole cost becomes a kept charge.
+ * - plain: it was a plain check, since the store lacks the commands for tickets.
+ * - ended: it was refused, or is settled.
+ */
+type State = 'open' | 'unconfirmed' | 'unsent' | 'plain' | 'ended'
+
+/** What the steps of one call share. */
+export interface Call {
+  parts: Parts
+  accounts: Accounts
+  id: string
+  /** Whether the application will settle it. Otherwise it is a plain check. */
+  reserving: boolean
+  timeoutMs: number
+  /** Notes that the store lacks a command. */
+  lacks(command: string, error: StoreError): void
+}
+
+export class Step {
+  readonly #call: Call
+  readonly #items: Item[]
+  readonly #askedAt = Date.now()
+  #state: State = 'unsent'
+  #ticket = ''
+  /** From when a settlement could miss the ticket, and so count twice. */
+  #ticketEndsAt = 0
+  /** Whether the store has allowed it. */
+  #confirmed = false
+  /** Whether the failure modes have allowed it, so that the local counts have its estimates. */
+  #countedLocally = false
+  /** The accounts in which it counts as a request in flight. */
+  #places: string[] = []
+  #renewal: NodeJS.Timeout | undefined
+
+  constructor(call: Call, items: Item[]) {
+    this.#call = call
+    this.#items = items
+  }
+
+  /** Sends the plain check for one caller and kind. It rejects if the store fails. */
+  async check(store: Store): Promise<Decision> {
+    const { accounts, id, timeoutMs } = this.#call
+    try {
+      return this.#answered('plain', await accounts.ask(store, id, this.#items, timeoutMs))
+    } catch (error) {
+      if (error instanceof Unanswered) this.#state = 'plain'
+      throw error
+    }
+  }
+
+  /** Sends CL.MCHECK, which nothing can take back. It rejects if the store fails. */
+  async mcheck(store: Store): Promise<Decision> {
+    const { accounts, id, timeoutMs } = this.#call
+    const reply = await store.send({ command: 'cl.mcheck', args: this.#triples(), timeoutMs }) as Reply
+    return this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
+  }
+
+  /** Sends CL.RESERVE. It rejects if the store fails. */
+  async reserve(store: Store): Promise<Decision> {
+    const { accounts, id, reserving, timeoutMs } = this.#call
+    this.#ticket = randomUUID()
+    this.#ticketEndsAt = this.#askedAt + (reserving ? RESERVATION_TTL_MS - RESEND_MS : CHECK_TTL_MS)
+    let reply: Reply
+    try {
+      reply = await store.send(this.#reserveRequest(timeoutMs)) as Reply
+    } catch (error) {
+      // A rejected command has taken nothing, and its settlement would be rejected as well.
+      const inDoubt = error instanceof Unanswered || (error instanceof ErrorReply && !(error instanceof Rejection))
+      if (inDoubt) this.#state = 'unconfirmed'
+      throw error
+    }
+    this.#state = 'unconfirmed' // should the reply be unreadable
+    const decision = this.#answered('open', accounts.readTriples(id, this.#items, reply, false))
+    const leaseMs = shortestLease(reply)
+    if (leaseMs === Infinity) return decision
+    if (reserving) {
+      this.#renewIn(store, leaseMs / 3, leaseMs)
+      return decision
+    }
+    await this.cancel()
+    throw new Rejection('ERR', 'a policy of the call limits requests in flight')
+  }
+
+  /** Decides by the failure modes, after one of the commands has failed or if there is no store. */
+  decideLocally(error?: StoreError): Decision {
+    const { accounts, id, reserving } = this.#call
+    const decision = accounts.decideLocally(id, this.#items, reserving, error)
+    this.#countedLocally = decision.allowed
+    if (decision.allowed) this.#takePlaces()
+    return decision
+  }
+
+  /** Gives everything back. */
+  cancel(): Promise<void> {
+    return this.settle(() => 0)
+  }
+
+  /**
+   * Books what each limit has cost, and frees the places. The backlog has it before this returns
+   * the promise, which resolves after the first attempt to send it.
+   */
+  async settle(costOf: (item: Item) => number): Promise<void> {
+    const { store, local } = this.#call.parts
+    const state = this.#state
+    if (state === 'ended') return
+    this.#state = 'ended'
+    clearTimeout(this.#renewal)
+    for (const account of this.#places) local.freePlace(account, this)
+    if (this.#countedLocally) this.#correctLocally(costOf)
+    if (!store) return
+
+    const now = Date.now()
+    if (state === 'unsent') {
+      for (const item of this.#items) this.#keep(store, item, costOf(item), now)
+    } else if (state === 'plain' || now >= this.#ticketEndsAt) {
+      await Promise.all(this.#items.map(item => this.#settlePlainly(store, item, costOf(item), now)))
+    } else {
+      await this.#settleByTicket(store, costOf, now)
+    }
+  }
+
+  #answered(state: State, decision: Decision): Decision {
+    this.#state = decision.allowed ? state : 'ended'
+    this.#confirmed = decision.allowed
+    if (decision.allowed) this.#takePlaces()
+    return decision
+  }
+
+  /** Any policy can turn out to limit requests in flight, so each one counts the reservation. */
+  #takePlaces(): void {
+    const { parts, accounts, reserving } = this.#call
+    if (!reserving) return
+    this.#places = this.#items.filter(isPolicy).map(item => accounts.policies.account(item))
+    for (const account of this.#places) parts.local.takePlace(account, this)
+  }
+
+  #triples(): (string | Buffer)[] {
+    return this.#items.flatMap(item => [...this.#call.accounts.kindOf(item).words(item), `${item.cost}`])
+  }
+
+  #reserveRequest(timeoutMs: number): Request {
+    const triples = this.#triples()
+    const ttlMs = this.#call.reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS
+    return { command: 'cl.reserve', args: [this.#ticket, `${ttlMs}`, ...triples], key: triples[0], timeoutMs }
+  }
+
+  #renewIn(store: Store, delayMs: number, leaseMs: number): void {
+    if (this.#state !== 'open' || leaseMs === Infinity) return
+    this.#renewal = setTimeout(() => void this.#renew(store, leaseMs), Math.min(delayMs, MAX_DELAY_MS)).unref()
+  }
+
+  async #renew(store: Store, leaseMs: number): Promise<void> {
+    const { backlog, log } = this.#call.parts
+    const now = Date.now()
+    if (now >= this.#ticketEndsAt) return // it would take the estimates again
+    try {
+      const reply = await store.send({ ...this.#reserveRequest(backlog.timeoutMs), background: true }) as Reply
+      this.#ticketEndsAt = now + RESERVATION_TTL_MS - RESEND_MS
+      if (reply[0] !== 0) log.warn('renewal', 'a renewal was refused, so a request goes on without its place')
+      const newLeaseMs = shortestLease(reply)
+      this.#renewIn(store, newLeaseMs / 3, newLeaseMs)
+    } catch (error) {
+      if (this.#state === 'open') log.failed(error as StoreError, 'places have not been renewed')
+      this.#renewIn(store, Math.min(leaseMs / 6, RENEW_RETRY_MS), leaseMs)
+    }
+  }
+
+  async #settleByTicket(store: Store, costOf: (item: Item) => number, now: number): Promise<void> {
+    const { parts: { backlog, log }, accounts, id, timeoutMs } = this.#call
+    const entries = this.#items.map(item => this.#entry(store, item, costOf(item), now)) as [Entry, ...Entry[]]
+    const ticket = { name: this.#ticket, ttlMs: SETTLED_TTL_MS, resendMs: RESEND_MS, endsAt: this.#ticketEndsAt }
+    try {
+      const reply = await new Settlement(store, backlog, ticket, entries, now).send(timeoutMs) as Reply
+      accounts.readTriples(id, this.#items, reply, true)
+    } catch (error) {
+      if (!lacksCommand(error as StoreError)) log.failed(error as StoreError, 'charges have not reached the store')
+      if (this.#confirmed) this.#correctLocally(costOf)
+    }
+  }
+
+  #entry(store: Store, item: Item, cost: number, now: number): Entry {
+    const { accounts } = this.#call
+    const kind = accounts.kindOf(item)
+    const [caller, limit] = kind.words(item)
+    const taken = this.#confirmed ? item.cost : 0
+    const atStake = this.#confirmed ? cost - item.cost : cost || -item.cost
+    return {
+      name: item.name, account: kind.account(item), caller, limit, cost, taken,
+      atStake: accounts.policies.hasPlaces(item) ? 0 : atStake,
+      instead: cause => {
+        if (lacksCommand(cause)) this.#call.lacks('cl.settle', cause)
+        if (cause.code === 'EXPIRED' && !this.#confirmed) this.#settleInDoubt(store, item, cost, now)
+        else this.#keep(store, item, cost - taken, now)
+      },
+    }
+  }
+
+  /** Charges the difference from the estimate. */
+  async #settlePlainly(store: Store, item: Item, cost: number, now: number): Promise<void> {
+    const { parts: { backlog, log }, accounts, timeoutMs } = this.#call
+    if (!this.#confirmed) {
+      this.#settleInDoubt(store, item, cost, now)
+      return
+    }
+    const tokens = this.#bookable(item, cost - item.cost, now)
+    if (tokens === 0) return
+    const kind = accounts.kindOf(item)
+    const charge = kind.charge(store, item, tokens, this.#dateOf(item, tokens, now))
+    try {
+      kind.readCharge(item, tokens, await sendCharge(backlog, charge, tokens < 0 ? Math.max(1, now - charge.at) : 0, timeoutMs))
+    } catch (error) {
+      log.failed(error as StoreError, 'charges have not reached the store')
+      accounts.chargeLocally(item, tokens, now - charge.at)
+    }
+  }
+
+  /** Without a ticket or a reply, only what is above the estimate certainly has not been charged. */
+  #settleInDoubt(store: Store, item: Item, cost: number, now: number): void {
+    const { parts: { backlog }, accounts } = this.#call
+    if (accounts.policies.hasPlaces(item)) return
+    const inDoubt = this.#ticket === '' && isUnlimited(item) ? 0 : item.cost // no plain check has such a rule
+    this.#keep(store, item, Math.max(0, cost - inDoubt), now)
+    backlog.report(item.name, Math.min(cost, inDoubt) || -inDoubt,
+      new StoreError('DISCONNECTED', 'a check got no reply, so the store may or may not have them'))
+  }
+
+  #keep(store: Store, item: Item, difference: number, now: number): void {
+    const tokens = this.#bookable(item, difference, now)
+    const charge = this.#call.accounts.kindOf(item).charge(store, item, tokens, this.#dateOf(item, tokens, now))
+    // A policy that is not known yet may limit requests in flight. It then has no tokens to lose.
+    const send: typeof charge.send = (...args) => charge.send(...args).catch((error: unknown) => {
+      if (!needsReserve(error as StoreError)) throw error
+    })
+    keepCharge(this.#call.parts.backlog, { ...charge, send })
+  }
+
+  #correctLocally(costOf: (item: Item) => number): void {
+    const now = Date.now()
+    for (const item of this.#items) {
+      const tokens = this.#bookable(item, costOf(item) - item.cost, now)
+      if (tokens !== 0) this.#call.accounts.chargeLocally(item, tokens, now - this.#dateOf(item, tokens, now))
+    }
+  }
+
+  /** Returns the part of a difference from the estimate that a plain charge can book. */
+  #bookable(item: Item, tokens: number, now: number): number {
+    if (isPolicy(item)) return this.#call.accounts.policies.hasPlaces(item) ? 0 : tokens
+    if (tokens < 0) return now < refundEnd(item.rule, this.#askedAt) ? tokens : 0
+    // More would refuse no more calls, and would push other calls' tokens out of the log.
+    const room = MAX_LOG_COUNT - (this.#confirmed ? item.cost : 0)
+    return item.rule.algorithm === 'log' ? Math.min(tokens, Math.max(room, 0)) : tokens
+  }
+
+  /** A refund has the time of the call. A further charge has none, since a full bucket would ignore it. */
+  #dateOf(item: Item, tokens: number, now: number): number {
+    return tokens < 0 && (isPolicy(item) || item.rule.algorithm !== 'bucket') ? Math.min(this.#askedAt, now) : now
+  }
+}

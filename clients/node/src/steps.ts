@@ -1,0 +1,129 @@
+// Decides a reservation, or a check with several callers or kinds of limits. That takes one command
+// on a single server, and one for each hash slot in a cluster.
+import { type Accounts, isCounted } from './accounts.js'
+import { decide, type Decision, type Status } from './decision.js'
+import { lacksCommand, type StoreError } from './error.js'
+import { isPolicy, type Item } from './limits.js'
+import type { Parts } from './parts.js'
+import { limitsPlaces } from './rule.js'
+import { type Call, Step } from './step.js'
+import type { Store } from './store.js'
+import { slotOf } from './topology.js'
+
+/** How long a command that the store lacks is not tried. */
+const RETRY_COMMAND_MS = 10_000
+
+export interface Outcome {
+  decision: Decision
+  /** The steps to settle. A call that is refused has none. */
+  steps: Step[]
+}
+
+export class Steps {
+  readonly #parts: Parts
+  readonly #accounts: Accounts
+  /** When the store was last found to lack a command. */
+  readonly #lackedAt = new Map<string, number>()
+
+  constructor(parts: Parts, accounts: Accounts) {
+    this.#parts = parts
+    this.#accounts = accounts
+  }
+
+  /**
+   * Takes from all limits or from none: the first refusal stops the other steps, and the earlier
+   * ones are given back. With a failure, the store is not asked.
+   */
+  async decide(id: string, all: Item[], reserving: boolean, timeoutMs: number, failure?: StoreError): Promise<Outcome> {
+    const { store } = this.#parts
+    const items = all.filter(isCounted)
+    if (items.length === 0) return { decision: decide(id, []), steps: [] }
+    const call = { parts: this.#parts, accounts: this.#accounts, id, reserving, timeoutMs, lacks: this.#noteLack }
+    if (store && !failure) return this.#ask(store, call, items)
+    const step = new Step(call, items)
+    const decision = step.decideLocally(failure)
+    return { decision, steps: decision.allowed ? [step] : [] }
+  }
+
+  async #ask(store: Store, call: Call, items: Item[]): Promise<Outcome> {
+    const queue = (await store.isCluster()) ? this.#bySlot(items) : [items]
+    const steps: Step[] = []
+    const passed: Decision[] = []
+    let plain = false
+    for (let group = queue.shift(); group; group = queue.shift()) {
+      const hasTicket = call.reserving || queue.length > 0
+      plain ||= hasTicket ? this.#lacks('cl.reserve') || this.#lacks('cl.settle') : this.#lacks('cl.mcheck')
+      if (plain) {
+        const [first = group, ...others] = groupBy(group, item => `${isPolicy(item)} ${item.id}`)
+        group = first
+        queue.unshift(...others)
+      }
+      const step = new Step(call, group)
+      let decision: Decision
+      try {
+        decision = await (plain ? step.check(store) : hasTicket ? step.reserve(store) : step.mcheck(store))
+      } catch (cause) {
+        const error = cause as StoreError
+        const slots: Item[][] = error.code === 'CROSSSLOT' ? this.#bySlot(group) : [group]
+        const lacking: boolean = !plain && lacksCommand(error)
+        if (lacking) this.#noteLack(hasTicket ? 'cl.reserve' : 'cl.mcheck', error)
+        if (lacking || slots.length > 1) {
+          plain ||= lacking
+          queue.unshift(...slots)
+          continue
+        }
+        decision = step.decideLocally(error)
+      }
+      if (!decision.allowed) {
+        if (call.reserving || !plain) void step.cancel() // a store that was only slow may yet take it
+        await Promise.all(steps.map(earlier => earlier.cancel()))
+        return { decision: refusal(passed, decision), steps: [] }
+      }
+      steps.push(step)
+      passed.push(decision)
+    }
+    return { decision: combine(call.id, passed), steps }
+  }
+
+  #bySlot(items: Item[]): Item[][] {
+    return groupBy(items, item => slotOf(this.#accounts.kindOf(item).words(item)[0]))
+  }
+
+  #lacks(command: string): boolean {
+    return Math.abs(Date.now() - (this.#lackedAt.get(command) ?? Infinity)) < RETRY_COMMAND_MS
+  }
+
+  readonly #noteLack = (command: string, error: StoreError): void => {
+    this.#lackedAt.set(command, Date.now())
+    this.#parts.log.once('tickets', 'the store lacks CL.MCHECK, CL.RESERVE or CL.SETTLE, so calls use plain checks and '
+      + `charges, which are less exact. Upgrade it, or allow its ACL user these commands: ${error.message}`)
+  }
+}
+
+/** Returns one decision for the steps of a call, or for the charges of its limits. */
+export function combine(id: string, decisions: Decision[]): Decision {
+  const alone = decisions.length === 1 ? decisions[0] : decisions.find(decision => decision.blocked)
+  const error = decisions.find(decision => decision.error)?.error
+  return alone ? { ...alone, key: id, error } : decide(id, decisions.flatMap(decision => decision.limits), error)
+}
+
+/** Adds the limits of the earlier steps to a refusal, with the tokens that they have got back. */
+function refusal(passed: Decision[], refused: Decision): Decision {
+  if (refused.blocked) return refused
+  const restore = (status: Status): Status => {
+    if (status.source === 'fail_open') return status
+    const tokens = limitsPlaces(status.rule) ? 1 : status.cost
+    return { ...status, remaining: Math.min(status.limit, status.remaining + tokens) }
+  }
+  return { ...refused, limits: [...passed.flatMap(decision => decision.limits).map(restore), ...refused.limits] }
+}
+
+/** The groups are in the order in which their keys first appear. */
+function groupBy(items: Item[], keyOf: (item: Item) => unknown): Item[][] {
+  const groups = new Map<unknown, Item[]>()
+  for (const item of items) {
+    const key = keyOf(item)
+    groups.set(key, [...(groups.get(key) ?? []), item])
+  }
+  return [...groups.values()]
+}
