@@ -68,6 +68,13 @@ class Server:
         finally:
             connection.disconnect()
 
+    def used(self, caller, policy):
+        """Return the tokens or places that a caller has in use in a policy's first limit."""
+        reply = self.call("CL.USAGE", caller, policy)
+        for name in "policies", "limits":
+            reply = reply[reply.index(name) + 1][0]
+        return reply[reply.index("used") + 1]
+
     def request(self, path="/", method="GET", headers=None):
         with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=2 * LONG)) as http_:
             http_.request(method, path, headers=headers or {})
@@ -103,6 +110,7 @@ class Processes:
         server = Server(
             subprocess.Popen(map(str, command), start_new_session=True, **options), port
         )
+        server.command = command
         self.started.append(server)
 
         def listens():

@@ -5,11 +5,15 @@ import os
 import subprocess
 import sys
 import threading
+import time
 
 import pytest
 from servers import LONG, eventually, free_port
 
-from cellserver import Limit, Limiter, _backlog
+from cellserver import Limit, Limiter, Policy, _backlog
+from cellserver._charge import Charge
+from cellserver._policies import PolicyMemory
+from cellserver._triples import make_triples
 
 BUDGET = Limit("budget", "1000/36500d window")
 
@@ -78,6 +82,36 @@ def test_closing_drops_what_it_cannot_send(connect, dropped, caplog):
     closed = "the limiter was closed"
     assert sorted(dropped) == [("api", -2, closed), ("budget", 7, closed)]
     assert "charges were dropped" in caplog.text
+
+
+@pytest.mark.parametrize("rule", ["1000/1h log", "1000/1h sliding"])
+def test_fresh_tokens_do_not_expire_with_old_ones(rule):
+    [triple] = make_triples(b"rl:", "a", [Limit("a", rule)])
+    parts, start = [], 1_800_000_000
+    for second in range(0, 3 * 3600, 20):
+        Charge.of(triple, 1, PolicyMemory(1), start + second).add_to(parts, start + second)
+        parts = [part for part in parts if part.due(start + second)]  # as each flush does
+        assert len(parts) <= 16
+    now = start + 3 * 3600 + 1800
+    assert 89 <= sum(part.tokens for part in parts if part.due(now)) <= 120  # 89 still count
+
+
+@pytest.mark.usefixtures("no_thread")
+def test_a_policy_that_is_not_known_keeps_a_charge_for_a_day(
+    processes, port, connect, dropped, monkeypatch
+):
+    now = time.time() - 86400
+    monkeypatch.setattr(time, "time", lambda: now)
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    policies = processes.folder / "policies.conf"
+    policies.write_text("tokens all 1M/36500d window\n")
+    with connect() as limiter:
+        limiter.charge("refunded", Policy("tokens"), -5, ago=25 * 3600)
+        now += 86400
+        limiter.charge("a", Policy("tokens"), 7, ago=25 * 3600)
+        server = processes.server("--policy-file", policies, port=port)
+    assert server.used("a", "tokens") == 7
+    assert [(name, tokens) for name, tokens, _ in dropped] == [("tokens", -5)]
 
 
 @pytest.mark.parametrize("back", [True, False])

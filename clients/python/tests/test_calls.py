@@ -4,8 +4,10 @@ import asyncio
 import threading
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from proxy import Proxy
 from servers import LONG
 
 from cellserver import Limit, Limiter, Policy, Refused
@@ -54,6 +56,13 @@ def test_without_a_url_a_policy_needs_a_fallback(caplog):
         limiter.wait("a", "api")
 
 
+def test_a_policys_failure_mode_replaces_its_fallback_only_with_a_url(unreachable):
+    for fail, codes in ("local", [200, 429]), ("closed", [503, 503]), ("open", [200, 200]):
+        login = Policy("login", fallback="1/15m log", fail=fail)
+        for limiter, wanted in (unreachable, codes), (Limiter(), [200, 429]):
+            assert [limiter.check(fail, login).status_code for _ in range(2)] == wanted
+
+
 def test_an_id_is_its_text(limiter):
     key = uuid.uuid4()
     keys = key, str(key), str(key).encode(), 10**20, str(10**20)
@@ -97,6 +106,43 @@ def test_wait_with_a_store(limiter):
     start = time.monotonic()
     assert [(d.allowed, d.error) for d in asyncio.run(several())] == [(True, None)] * 5
     assert time.monotonic() - start >= 0.079
+
+
+def test_waiting_calls_take_turns_at_the_store(limiter, server):
+    async def several():
+        pace = Limit("pace", "200/1s burst 1")
+        return await asyncio.gather(*(far.wait_async("a", pace) for _ in range(100)))
+
+    with Proxy(server.port) as proxy, Limiter(proxy.url, timeout=LONG) as far:
+        assert all(asyncio.run(several()))
+        assert proxy.received.count(b"CL.PTHROTTLE") <= 400
+        assert not far._engine().lines
+
+
+def test_a_line_goes_on_without_those_who_leave():
+    async def several():
+        await limiter.acheck("a", pace)
+        first, hasty, last = (
+            asyncio.create_task(limiter.wait_async("a", pace, timeout=timeout))
+            for timeout in (None, 3601, None)
+        )
+        await asyncio.sleep(0)
+        limiter.charge("a", pace, 1)  # which the next in line learns when it is called
+        first.cancel()
+        with pytest.raises(Refused):
+            await hasty
+        limiter.close()
+        with pytest.raises(Refused, match="was closed"):
+            await last
+
+    limiter, pace = Limiter(), Limit("pace", "1/1h")
+    asyncio.run(asyncio.wait_for(several(), LONG))
+
+
+def test_threads_wait_in_a_line(limiter):
+    pace = Limit("pace", "100/1s burst 2")
+    with ThreadPoolExecutor(10) as pool:
+        assert all(pool.map(lambda _: limiter.wait("a", pace, timeout=LONG), range(30)))
 
 
 def test_wait_fails_at_once_if_it_cannot_succeed(limiter, server, clock):

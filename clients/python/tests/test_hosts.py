@@ -86,7 +86,7 @@ if {connected}:
     limiter.check("b", limit)
 call = Call(("CL.THROTTLE", b"queued", 999, 1, 86400, 100))
 call.keep = True
-limiter._engine()._store.submit(call)
+limiter._engine().store.submit(call)
 fork()
 call.wait()
 print(call.outcome[2])
@@ -145,7 +145,7 @@ def test_time_in_which_the_process_was_frozen_counts_against_a_silent_connection
     monkeypatch.setattr(_node, "_DEAD_AFTER", 100 * LONG)
     with Proxy(server.port) as proxy, Limiter(proxy.url, timeout=0.1) as limiter:
         eventually(lambda: not limiter.check("b", BUDGET, cost=0).error)
-        [node] = limiter._engine()._store._nodes.values()
+        [node] = limiter._engine().store._nodes.values()
         proxy.open.clear()
         assert limiter.check("b", BUDGET, cost=0).error
         eventually(lambda: node._overdue)
@@ -193,7 +193,7 @@ def test_charges_are_kept_behind_a_proxy_whose_server_is_down(processes):
         ) as limiter,
     ):
         assert limiter.check("a", BUDGET, cost=0).error is None
-        [node] = limiter._engine()._store._nodes.values()
+        [node] = limiter._engine().store._nodes.values()
         server.kill()
         eventually(lambda: not node._connection)
         assert all(limiter.charge("a", BUDGET, 100).error for _ in range(10))
@@ -265,7 +265,7 @@ def test_the_timeout_and_the_breaker_work_while_the_clock_is_stopped(
     stopped_clock()
     with Proxy(server.port) as proxy, Limiter(proxy.url, timeout=0.1) as limiter:
         check_until(lambda decision: not decision.error)
-        [node] = limiter._engine()._store._nodes.values()
+        [node] = limiter._engine().store._nodes.values()
         proxy.open.clear()
         check_until(lambda _: node._breaker._cause)
         proxy.open.set()

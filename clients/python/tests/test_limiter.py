@@ -106,7 +106,9 @@ def test_a_billing_day_a_top_up_and_a_late_charge(limiter, unreachable, server):
 
 def test_a_server_without_ago_gets_the_charge_without_its_age(limiter, monkeypatch, caplog):
     def as_for_0_4_0(charge, now, words=Charge.words):
-        return charge.head[:2] if "AGO" in words(charge, now) else words(charge, now)  # same error
+        return (
+            charge.target[:2] if "AGO" in words(charge, now) else words(charge, now)
+        )  # same error
 
     monkeypatch.setattr(Charge, "words", as_for_0_4_0)
     for left in 999_993, 999_986:
@@ -173,7 +175,19 @@ def test_threads_end_with_the_limiter(server):
         (lambda limiter: limiter.check("a"), "from 1 to 64"),
         (lambda limiter: limiter.check("a", *(f"p{i}" for i in range(65))), "from 1 to 64"),
         (lambda limiter: limiter.check("a", "100/1m"), r"Limit\(name, rule\)"),
-        (lambda limiter: limiter.check("a", DAILY, "api"), "not both"),
+        (lambda limiter: limiter.check(7, "api", Policy("api", key="7")), "name of its own"),
+        (lambda limiter: limiter.check("a", DAILY, cost={"dayly": 1}), "are 'daily'"),
+        (lambda limiter: limiter.reserve("a", "api:pro", cost={"api:pro": 1}), "are 'api'"),
+        (lambda limiter: limiter.reserve("a", "api", cost={"api": 1, "API": 2}), "two costs"),
+        (lambda limiter: limiter.reserve("a", "api", cost={"api": -1}), "from 0"),
+        (lambda limiter: limiter.charge("a", "api", 1, id=""), "must not be empty"),
+        (lambda limiter: limiter.charge("a", "api", 1, id=1.5), "an id must be"),
+        (lambda _: Limit("a", "1/1s", key=1.5), "a key must be"),
+        (lambda _: Policy("api", key=lambda request: "a"), "let a function return the limits"),
+        (lambda _: Policy("api", fail="close"), "fail must be"),
+        (lambda _: Limit("a", "5 concurrent"), "only a policy"),
+        (lambda _: Policy("api", fallback="1001 concurrent"), "at most 1000"),
+        (lambda _: Policy("api", fallback="5 concurrent burst 2"), "such as '5 concurrent'"),
         (lambda limiter: limiter.check("a", DAILY, DAILY), "name of its own"),
         (lambda limiter: limiter.check("a", "api", "API:pro"), "name of its own"),
         (lambda limiter: limiter.check("a", DAILY, cost=-1), "from 0"),

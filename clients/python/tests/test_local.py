@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from cellserver import Rule, Status, StoreError
-from cellserver._local import Local
+from cellserver._local import Local, Wanted
 
 NOON = datetime.fromisoformat("2026-01-01T12:00+00:00").timestamp()
 
@@ -15,7 +15,8 @@ def status(rule, cost=1, fail="local", name="api", **figures):
 
 
 def decide(local, *limits, at=0, key=b"a", least=0, charge=None, age=0):
-    return local.decide(key, limits, least, NOON + at, StoreError(), charge, age)
+    wanted = [Wanted(key, least, limit, charge or 0, age) for limit in limits]
+    return local.decide(wanted, NOON + at, StoreError(), charge is not None)
 
 
 def admitted(local, limit, **options):

@@ -1,8 +1,10 @@
 """Runs and type-checks the manual's Python examples, with the wheel and outside the checkout."""
 
+import http.client
 import re
 import subprocess
 import sys
+from contextlib import closing
 
 import pytest
 from servers import LONG, ROOT, eventually
@@ -76,7 +78,7 @@ def until_refused(app, *request):
 
 def test_every_example_has_a_test():
     assert len(EXAMPLES) == len(BLOCKS)
-    others = "readme app routes shop views throttles chat story".split()
+    others = "readme app routes shop views throttles chat story stream".split()
     assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
 
 
@@ -126,6 +128,24 @@ def test_a_streamed_budget(example, store, name, body, cost):
         )
         limiter.charge("acme", "tokens", 998_000)
     assert until_refused(app, "/chat", "POST") == 0
+
+
+def test_sigterm_in_the_middle_of_a_stream(example, processes, store, tmp_path):
+    command, path = EXAMPLES["stream.py"][0], tmp_path / "stream.py"
+    patient = f"from cellserver import _backlog\n_backlog._CLOSE_TIMEOUT = {LONG}\n"
+    path.write_text(patient + path.read_text().replace("range(100)", "range(10**6)"))
+    app = processes.application(command.replace("shutdown 5", "shutdown 1"), tmp_path)
+    with closing(http.client.HTTPConnection("127.0.0.1", app.port, timeout=LONG)) as client:
+        client.request("POST", "/chat")
+        response = client.getresponse()
+        assert response.read(5) == b"word\n"
+        assert (store.used("acme", "tokens"), store.used("{acme}alice", "streams")) == (2000, 1)
+        app.process.terminate()
+        with pytest.raises(http.client.IncompleteRead) as cut_off:
+            response.read()
+    app.process.wait()
+    words = 1 + cut_off.value.partial.count(b"word")
+    assert (store.used("acme", "tokens"), store.used("{acme}alice", "streams")) == (10 * words, 0)
 
 
 def test_django(example, tmp_path):

@@ -19,6 +19,7 @@ import pytest
 from servers import LONG, ROOT, eventually
 
 from cellserver import Limit, Limiter, Policy, Refused, _backlog, _breaker, _node
+from cellserver._call import run
 from cellserver._resp import decode
 
 FILE = json.loads((ROOT / "clients/testdata/outages.json").read_text())
@@ -55,6 +56,7 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
         super().__init__(f"{folder}/listening", Handler)
         self.path = Path(folder, "s")  # a link, which is there while the store takes connections
         self.connections, self.sent, self.step = [], [], {}
+        self.tickets = {"probe"}  # those that are not to be listed
         self.running = threading.Event()
         self.time_out = None
         threading.Thread(target=self.serve_forever, args=[0.002], daemon=True).start()
@@ -64,12 +66,26 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
             return resp(["mode", "standalone"])
         if "error" in self.step:
             return f"-{self.step['error']}\r\n".encode()
+        if words[0] in ("CL.MCHECK", "CL.RESERVE", "CL.SETTLE"):
+            return self.answer_triple(words)
         age = int(words[-1]) if words[-2] == "AGO" else None
         words = words if age is None else words[:-2]
         resets = words[0] in ("DEL", "CL.RESET")
         if resets or (words[0] in ("CL.PDEBIT", "CL.CHARGE") and words[-1] != "0"):
             self.sent.append((" ".join(words).lower(), age))
         return resp(1 if resets else FILE["replies"][self.step["reply"]])
+
+    def answer_triple(self, words):
+        if self.step.get("no_tickets"):
+            return f"-ERR unknown command '{words[0]}', with args beginning with: \r\n".encode()
+        if words[0] == "CL.SETTLE" and words[1] not in self.tickets:
+            self.tickets.add(words[1])
+            assert words[2] == "120000"
+            self.sent.append((" ".join([words[0], *words[4:]]).lower(), int(words[3])))
+        reply, limit = FILE["replies"][self.step["reply"]], words[-2]
+        if "/" in limit:
+            return resp([reply[0], 0, reply[3], [["", "", limit, "local", 0, *reply, 0, 0, 0]]])
+        return resp([*reply[:3], [[*each, 0] for each in reply[3]]])
 
     def set(self, step):
         self.path.unlink(missing_ok=True)
@@ -98,7 +114,7 @@ class Run:
         store.time_out = self.time_out
 
     def nodes(self):
-        return list(self.engine._store._nodes.values())
+        return list(self.engine.store._nodes.values())
 
     def time_out(self):
         for node in self.nodes():
@@ -130,16 +146,22 @@ class Run:
         elif verb == "reset":
             assert self.limiter.reset(key, *limits(step[verb])) != step.get("fails", False)
         else:
+            self.await_replies()
             self.compare_sent(step)
 
     def set_store(self, step):
         self.store.set(step)
         if step["store"] == "down":
             eventually(lambda: not any(node._connection for node in self.nodes()))
+            self.await_replies()
         elif step["store"] == "up":
-            eventually(lambda: all(call.ended for call, _ in self.engine.backlog._watched))
             eventually(lambda: not any(node._overdue for node in self.nodes()))
-            self.engine.backlog.flush()
+            for _ in range(3):  # a reply may call for another command
+                self.await_replies()
+                run(self.engine.backlog.flush())
+
+    def await_replies(self):
+        eventually(lambda: all(call.ended for call in list(self.engine.backlog._sent)))
 
     def compare_sent(self, step):
         wanted = sorted(step["sent"], key=lambda each: each["command"].lower())
@@ -149,7 +171,7 @@ class Run:
             if "ago_ms" in each:
                 assert 0 <= (age or 0) - each["ago_ms"] <= FILE["slack_ms"]
             else:
-                assert age is None
+                assert not age
         assert dict(self.dropped) == step.get("dropped", {})
         self.store.sent.clear()
         self.dropped.clear()
@@ -158,7 +180,7 @@ class Run:
 def limits(labels):
     for entry in (FILE["limits"][label] for label in labels):
         if "policy" in entry:
-            yield Policy(entry["policy"], fallback=entry.get("fallback", "closed"))
+            yield Policy(entry["policy"], **{k: v for k, v in entry.items() if k != "policy"})
         else:
             yield Limit(entry["name"], entry["rule"], fail=entry["fail"])
 
@@ -181,6 +203,7 @@ def compare(step, decisions):
 def test_scenario(scenario, monkeypatch):
     monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
     monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    monkeypatch.setattr(_backlog, "_POLL_INTERVAL", 0.001)
     monkeypatch.setattr(_breaker, "_TRIP_FAILURES", math.inf)
     monkeypatch.setattr(_node, "_DEAD_AFTER", 100 * LONG)
     # pytest's folder may be too long for a socket.

@@ -8,10 +8,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from network import Network
 from proxy import Proxy
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, _node
+from cellserver import Limit, Limiter, Policy, Refused, Rule, _backlog, _node
 
 BUDGET = Limit("budget", "1000/36500d window")
 RULES = ["1000/36500d", "1000/36500d window", "1000/18250d sliding", "1000/1d log", "1000/year"]
@@ -49,9 +50,21 @@ def test_the_difference_is_charged_or_refunded(either, limit):
 def test_each_limit_is_settled(either):
     others = Limit("other", "1000/year", cost=50), Limit("all", "unlimited/year", cost=70)
     with either.reserve("a", BUDGET, *others) as reservation:
-        reservation.add(20)
+        with pytest.raises(ValueError, match=r"name the cost, as in \{'other': 20\}"):
+            reservation.add(20)
+        reservation.add({"other": 20, "all": 5})
+        reservation.add({"all": 25})
     limits = BUDGET, others[0], Limit("all", "1000/year")
-    assert [used(either, limit) for limit in limits] == [20, 20, 20]
+    assert [used(either, limit) for limit in limits] == [1, 20, 30]
+
+
+def test_a_bare_cost_leaves_the_count_of_calls_alone(either):
+    tokens = Policy("tokens", fallback="1M/month")
+    with either.reserve("a", BUDGET, tokens, cost={"Tokens": 2000}) as reservation:
+        reservation.cost = 700
+        reservation.cost += 50
+        assert reservation.cost == 750
+    assert (used(either), used(either, tokens)) == (1, 750)
 
 
 def test_a_refusal_raises_and_settles_nothing(either):
@@ -170,13 +183,112 @@ def test_streams_that_are_dropped_settle(limiter):
 
 
 def test_a_refund_goes_by_the_stores_window(limiter, monkeypatch):
-    """This process's clock is 10 years behind, and the work lasts beyond the store's window."""
-    now = time.time() - 10 * 365 * 86400
+    """The window ends by this process's clock, as when the store was stalled across its end."""
+    end = Rule.parse("1000/year").window(time.time())[0]
+    now, yearly = end - 1, Limit("yearly", "1000/year")
     monkeypatch.setattr(time, "time", lambda: now)
-    with limiter.reserve("a", BUDGET, cost=200) as reservation:
-        reservation.cost = 0
-        now += reservation.decision.decisive.reset_after
-    assert used(limiter) == 200
+    with limiter.reserve("a", yearly, cost=900) as reservation:
+        reservation.cost = 10
+        now += 2
+    assert used(limiter, yearly) == 10
+
+
+@pytest.fixture
+def dropped():
+    return []
+
+
+@pytest.fixture
+def network(limiter, server):
+    with Network(server.port) as network:
+        yield network
+
+
+@pytest.fixture
+def far(network, dropped, monkeypatch):
+    """A limiter behind that network."""
+
+    def hook(name, tokens, _):
+        dropped.append((name, tokens))
+
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    with Limiter(network.url, timeout=LONG, max_local_keys=3, on_charge_dropped=hook) as far:
+        yield far
+        network.set("up")
+
+
+def go_down(network, limiter):
+    """Return once the limiter knows, so that it writes nothing more."""
+    network.set("down")
+    assert limiter.check("other", BUDGET, cost=0).error
+
+
+@pytest.mark.parametrize(("reset", "left"), [("a", (0, 750)), ("acme", (750, 0))])
+def test_a_reset_forgets_only_its_callers_part_of_a_settlement(server, network, far, reset, left):
+    both = far.reserve("a", "tokens", Policy("tokens", key="acme"), cost=100).take()
+    single = far.reserve(reset, "tokens", cost=100).take()
+    go_down(network, far)
+    both.settle(750)
+    single.settle(750)
+    assert not far.reset(reset, "tokens:pro")
+    server.call("CL.RESET", reset)
+    network.set("up")
+    far.close()
+    assert (server.used("a", "tokens"), server.used("acme", "tokens")) == left
+
+
+def test_kept_settlements_are_bounded(server, network, far, dropped):
+    reservations = [far.reserve("a", "tokens", "streams", cost=100).take() for _ in range(4)]
+    go_down(network, far)
+    for reservation in reservations:
+        reservation.settle(30)
+    assert dropped == [("tokens", -70)]
+    network.set("up")
+    far.close()
+    assert server.used("a", "tokens") == 190
+
+
+def test_a_settlement_that_outwaits_its_ticket_is_a_plain_charge(server, network, far, monkeypatch):
+    reservation = far.reserve("a", Limit("budget", BUDGET.rule), cost=100).take()
+    go_down(network, far)
+    reservation.settle(350)
+    server.call("DEL", *server.call("KEYS", "cl:*"))
+    later = time.time() + 86400
+    monkeypatch.setattr(time, "time", lambda: later)
+    network.set("up")
+    far.close()
+    assert used(far) == 350
+
+
+def test_an_outage_keeps_a_repeated_id_once(server, network, far, dropped):
+    tokens = Policy("tokens", fallback="1000/year")
+    go_down(network, far)
+    assert [far.charge("a", tokens, 70, id=81).decisive.remaining for _ in range(9)] == [930] * 9
+    network.set("up")
+    far.close()
+    assert (server.used("a", "tokens"), dropped) == (70, [])
+
+
+def test_an_unknown_policy_that_refuses_drops_nothing(far, dropped):
+    with pytest.raises(Refused, match="unknown policy"):
+        far.reserve("a", "nope", cost=100).take()
+    far.reserve("a", Policy("nope", fallback="open"), cost=100).take().settle(7)
+    far.close()
+    assert dropped == [("nope", 7)]
+
+
+def test_a_user_without_the_commands_is_told_once(server, limiter, caplog):
+    rules = "~* +cl.pthrottle +cl.mthrottle +cl.pdebit +cl.check +cl.charge".split()
+    server.call("ACL", "SETUSER", "old", "on", ">pw", *rules)
+    counted = Limit("budget", "unlimited/36500d window")
+    with Limiter(server.url.replace("//", "//old:pw@"), timeout=LONG) as old:
+        for _ in range(2):
+            with old.reserve("a", counted, Policy("tokens", key="acme"), cost=200) as reservation:
+                assert reservation.decision.error is None
+                reservation.add(70)
+            assert old.check("a", "api", Policy("tokens", key="acme")).error is None
+    assert (used(limiter), server.used("acme", "tokens")) == (140, 142)
+    assert ["the store lacks" in line for line in caplog.messages] == [True]
 
 
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")

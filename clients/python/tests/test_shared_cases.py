@@ -18,10 +18,11 @@ from cellserver import (
     StoreError,
     response_headers,
 )
-from cellserver._commands import PolicyCommand, RuleCommand
+from cellserver._commands import check_words, read
 from cellserver._http import refusal
 from cellserver._local import Local
 from cellserver._rule import _warn_once
+from cellserver._triples import make_triples
 
 CASES = json.loads((ROOT / "clients/testdata/cases.json").read_text())
 REPLIES = json.loads((ROOT / "clients/testdata/replies.json").read_text())
@@ -64,7 +65,7 @@ def test_invalid_rule(text):
 def test_stored_key(case, server):
     key, limit = case["key"].encode() * case.get("repeat", 1), Limit(case["name"], case["rule"])
     for limits, unit in ([limit], "milliseconds"), ([limit, Limit("b", "1/1s")], "seconds"):
-        words = RuleCommand(b"rl:", key, limits, None).words
+        words = check_words(make_triples(b"rl:", key, limits))
         assert words[1].decode() == case["stored"]
         assert " ".join(map(str, words[2:5])).upper() == case[unit].upper()
         assert server.call(*words)[0] in (0, 1)
@@ -138,11 +139,11 @@ def test_replies_and_outages_after_them(case, monkeypatch):
     for call in case["calls"]:
         key, *words = call["check"]
         policies = [Policy(words[i], cost=words[i + 1]) for i in range(0, len(words), 2)]
-        command = PolicyCommand(key.encode(), policies, None)
+        triples = make_triples(b"", key, policies)
         if call["reply"]:
-            decision = command.read(as_sent(call["reply"]), local, now)
+            decision = read("CL.CHECK", triples, as_sent(call["reply"]), False, local, now)
         else:
-            decision = command.fail(StoreError(), local, now)
+            decision = local.fail(triples, StoreError(), now)
         outcome = {200: "allowed", 429: "over", 503: "failed"}[decision.status_code]
         assert ("blocked" if decision.blocked else outcome) == call["outcome"], call
         assert decision.retry_after == seconds(call["retry_after_ms"]), call

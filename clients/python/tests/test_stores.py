@@ -147,7 +147,7 @@ def through(*sentinels, login="", timeout=LONG):
 
 
 def disconnect(limiter, server):
-    [node] = limiter._engine()._store._nodes.values()
+    [node] = limiter._engine().store._nodes.values()
     server.call("CLIENT", "KILL", "TYPE", "normal")
     eventually(lambda: not node._connection)
 
@@ -212,7 +212,7 @@ def test_a_call_that_waits_for_a_silent_master_goes_to_the_next(processes, scrip
     sentinel = scripted(naming(former.port))
     with through(sentinel, timeout=3600) as limiter, ThreadPoolExecutor() as pool:
         assert left(limiter, "a") == 49
-        [node] = limiter._engine()._store._nodes.values()
+        [node] = limiter._engine().store._nodes.values()
         disconnect(limiter, former)
         former.pause()
         call = pool.submit(left, limiter, "a")

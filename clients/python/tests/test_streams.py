@@ -2,7 +2,9 @@
 
 import asyncio
 import gc
-from contextlib import suppress
+import io
+import threading
+from contextlib import closing, suppress
 
 import fastapi
 import flask
@@ -12,7 +14,7 @@ from django.core.handlers.wsgi import WSGIHandler
 from django.http import HttpResponse, StreamingHttpResponse
 from django.utils.decorators import async_only_middleware
 from frameworks import PEER, call_asgi, call_wsgi, django_app, environ_for, exchange, scope_for
-from servers import eventually
+from servers import LONG, eventually
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
 from starlette.middleware.base import BaseHTTPMiddleware
@@ -22,7 +24,7 @@ from starlette.routing import Route
 import cellserver.django
 import cellserver.fastapi
 import cellserver.flask
-from cellserver import Limit, Refused, asgi
+from cellserver import Limit, Policy, Refused, asgi, wsgi
 
 BUDGET = Limit("budget", "1000/10000d")
 PROMPT, CHUNK, ESTIMATE = 7, 10, 600
@@ -116,8 +118,30 @@ def flask_app(work, *limit, **options):
     return app
 
 
+def drf_app(work, *limit, **options):
+    from rest_framework.views import APIView
+
+    class View(APIView):
+        @cellserver.django.reserve(*limit, **options)
+        def get(self, request, reservation):
+            work.begin(reservation)
+            return StreamingHttpResponse(work.chunks(reservation))
+
+    return django_app(WSGIHandler, View.as_view())
+
+
+def wsgi_app(work, *limit, **options):
+    def app(environ, start_response):
+        reservation = environ["cellserver.reservation"]
+        work.begin(reservation)
+        start_response("200 OK", [("Content-Type", "text/plain")])
+        return work.chunks(reservation)
+
+    return wsgi.ReserveMiddleware(app, *limit, **options)
+
+
 ASGI_APPS = [fastapi_app, starlette_app, django_asgi_app]
-WSGI_APPS = [flask_app, django_wsgi_app]
+WSGI_APPS = [flask_app, django_wsgi_app, drf_app, wsgi_app]
 APPS = [(app, call_asgi) for app in ASGI_APPS] + [(app, call_wsgi) for app in WSGI_APPS]
 
 
@@ -140,9 +164,9 @@ def used(limiter, limit=BUDGET):
         ("cancelled in the stream", 1),
     ],
 )
-def test_asgi_settles(limiter, make, limit, ending, chunks):
+def test_asgi_settles(limiter, server, make, limit, ending, chunks):
     work = Work(ending)
-    app = make(work, limiter, limit, cost=ESTIMATE)
+    app = make(work, limiter, [limit, "streams"], cost=ESTIMATE)
 
     async def on_send(_):
         await work.stall("hangs up before the first chunk")
@@ -160,6 +184,7 @@ def test_asgi_settles(limiter, make, limit, ending, chunks):
 
     asyncio.run(request())
     eventually(lambda: used(limiter, limit) == PROMPT + chunks * CHUNK)
+    assert server.used(PEER, "streams") == 0
 
 
 @pytest.mark.parametrize("make", WSGI_APPS)
@@ -167,14 +192,41 @@ def test_asgi_settles(limiter, make, limit, ending, chunks):
     ("ending", "asked", "chunks"),
     [(None, 9, 3), (None, 1, 1), (None, 0, 0), ("view raises", 9, 0), ("stream raises", 9, 1)],
 )
-def test_wsgi_settles(limiter, make, ending, asked, chunks):
-    work = Work(ending)
-    response = make(work, limiter, BUDGET, cost=ESTIMATE)(environ_for(), lambda *_: None)
+def test_wsgi_settles(limiter, server, make, ending, asked, chunks):
+    work, response = Work(ending), io.BytesIO()
+    app = make(work, limiter, [BUDGET, "streams"], cost={"budget": ESTIMATE})
+    with suppress(ZeroDivisionError):  # a framework answers it with 500
+        response = app(environ_for(), lambda *_: None)
+    assert server.used(PEER, "streams") == (ending != "view raises")
     assert used(limiter) == (PROMPT if ending == "view raises" else ESTIMATE)
     with suppress(ZeroDivisionError):
         list(zip(range(asked), response, strict=False))
     response.close()
-    assert used(limiter) == PROMPT + chunks * CHUNK
+    assert (used(limiter), server.used(PEER, "streams")) == (PROMPT + chunks * CHUNK, 0)
+
+
+@pytest.mark.parametrize(("make", "call"), APPS)
+def test_a_request_of_a_user_in_an_organisation(limiter, server, make, call):
+    def limits(_):
+        return "api", "streams", Policy("tokens", cost=2000, key="acme")
+
+    app = make(Work(), limiter, limits, key=lambda _: "{acme}alice")
+    assert '"streams/open";r=4,' in call(app)["RateLimit"]
+    usage = [server.used("{acme}alice", policy) for policy in ("streams", "tokens")]
+    assert (usage, server.used("acme", "tokens")) == ([0, 0], 37)
+    assert limiter.check("{acme}alice", "api", cost=0).limits[1].remaining == 9999
+
+    held = [limiter.reserve("{acme}alice", "streams").take() for _ in range(5)]
+    answer = call(app)
+    assert (answer.status, answer["Retry-After"] in ("1", "2")) == (429, True)
+    held.pop().settle()
+    assert call(app).status == 200
+
+
+@pytest.mark.parametrize(("make", "call"), APPS)
+def test_limits_with_keys_of_their_own_need_no_address(limiter, server, make, call):
+    app = make(Work(), limiter, Policy("tokens", cost=2000, key="acme"))
+    assert (call(app, peer=None).status, server.used("acme", "tokens")) == (200, 37)
 
 
 @pytest.mark.parametrize(("make", "call"), APPS)
@@ -192,12 +244,14 @@ def test_the_estimate_decides_before_the_response_starts(limiter, make, call):
 
 @pytest.mark.parametrize(("make", "call"), APPS)
 def test_an_exempt_request_can_report_its_cost(limiter, server, make, call):
-    answer = call(make(Work(), limiter, lambda _: [], cost=ESTIMATE))
+    work = Work()
+    work.begin = lambda reservation: reservation.add({"tokens": PROMPT})
+    answer = call(make(work, limiter, lambda _: [], cost={"tokens": ESTIMATE}))
     assert (answer.body, answer["RateLimit"], server.call("DBSIZE")) == (b"xxx", "", 0)
 
 
 @pytest.mark.parametrize("make", ASGI_APPS + WSGI_APPS)
-@pytest.mark.parametrize("cost", [-1, "5", lambda: 5])
+@pytest.mark.parametrize("cost", [-1, "5", lambda: 5, {"budget": -1}, {"bugdet": 5}])
 def test_a_wrong_estimate_is_refused_at_the_start(limiter, make, cost):
     with pytest.raises((TypeError, ValueError), match="cost"):
         make(Work(), limiter, BUDGET, cost=cost)
@@ -230,6 +284,34 @@ def test_django_settles_for_a_client_that_hangs_up_before_the_response_is_sent(l
         asyncio.run(exchange(django_app(ASGIHandler, view, slow), scope_for(), work.hang_up)) == []
     )
     assert used(limiter) == PROMPT
+
+
+def test_django_refunds_a_client_that_hangs_up_while_the_estimate_is_taken(limiter, server):
+    hang_up, cancelled = asyncio.Event(), threading.Event()
+
+    def estimate(request):
+        loop.call_soon_threadsafe(hang_up.set)
+        assert cancelled.wait(LONG)
+        return ESTIMATE
+
+    @cellserver.django.reserve(limiter, [BUDGET, "streams"], cost=estimate)
+    async def reserved(request, reservation):
+        pytest.fail("the view has run")
+
+    async def view(request):
+        try:
+            return await reserved(request)
+        finally:
+            cancelled.set()
+
+    server.call("CONFIG", "RESETSTAT")
+    with closing(asyncio.new_event_loop()) as loop:
+        assert (
+            loop.run_until_complete(exchange(django_app(ASGIHandler, view), scope_for(), hang_up))
+            == []
+        )
+    eventually(lambda: "cmdstat_cl.settle" in server.call("INFO", "commandstats"))
+    assert (used(limiter), server.used(PEER, "streams")) == (0, 0)
 
 
 def test_a_method_of_django_rest_framework_can_reserve(limiter):

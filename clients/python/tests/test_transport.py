@@ -83,7 +83,7 @@ def test_the_timeout_does_not_run_while_a_call_waits_for_its_turn(server, monkey
         Limiter(proxy.url, timeout=LONG) as limiter,
     ):
         limiter.check("a", PLENTY)
-        [node] = limiter._engine()._store._nodes.values()
+        [node] = limiter._engine().store._nodes.values()
         proxy.open.clear()
         calls = [pool.submit(limiter.check, "a", PLENTY) for _ in range(2)]
         eventually(lambda: node._sent and node._unsent)
@@ -98,7 +98,7 @@ def test_the_queue_of_a_stalled_server_is_bounded(limiter, monkeypatch):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *query: answer.wait(LONG) and lookup(*query))
     monkeypatch.setattr(_node, "_MAX_STALLED_CALLS", 3)
     monkeypatch.setattr(_node, "_STALLED_AFTER", 0)
-    nodes, calls = limiter._engine()._store._nodes, []
+    nodes, calls = limiter._engine().store._nodes, []
     with ThreadPoolExecutor(3) as pool:
         for _ in range(3):
             calls.append(pool.submit(limiter.check, "a", PLENTY))
@@ -179,7 +179,7 @@ def test_session_tickets_are_no_closed_connection(tls_server):
             assert [limiter.check("a", PLENTY).error for _ in range(2)] == [None, None]
             server.call("CLIENT", "KILL", "TYPE", "normal")
             eventually(
-                lambda: not any(n._connection for n in limiter._engine()._store._nodes.values())
+                lambda: not any(n._connection for n in limiter._engine().store._nodes.values())
             )
 
 

@@ -1,157 +1,255 @@
-"""Sends each charge at most once, and keeps those that the store has certainly not received.
+"""Sends charges and settlements, and keeps those that have yet to reach the store.
 
-A thread runs while there are charges to send or late replies to wait for. Every charge ends in one
-of three ways: the store confirms it, it is reported as dropped, or a reset removes it.
+A plain charge is written at most once, and a settlement until it has an answer. Each ends in one of
+three ways: the store confirms it, it is reported as dropped, or a reset removes it. A thread runs
+while any of them waits.
 """
 
+import os
 import threading
 import time
 from collections import OrderedDict, deque
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Iterable, Sequence
 from itertools import islice
-from typing import Any
+from typing import Any, NamedTuple
 
-from ._call import Call, Steps, run
+from ._call import Call, Steps
 from ._charge import Charge
-from ._errors import NotRun, Rejected, StoreError, Unanswered
+from ._commands import crosses_slots, lacks_age, lacks_command, needs_reserve
+from ._errors import NotRun, StoreError, Unanswered
+from ._policies import PolicyMemory
+from ._process import park_if_forked, uptime
 from ._report import Reporter
 from ._resp import Words
+from ._settlement import Settlement
 from ._store import Store
+from ._triples import Triple
 
 _FLUSH_INTERVAL = 0.25  # seconds
-_BATCH = 256  # charges
+_POLL_INTERVAL = 0.01  # seconds between two looks at commands that are under way
+_BATCH = 256  # keys and tickets
 _CLOSE_TIMEOUT = 1.0  # seconds for which closing goes on trying
-_CLOSE_INTERVAL = 0.05
 
-_LACKS_AGE = "Store error: Usage: cl.charge"  # in the reply of release 0.4.0 to AGO
 _CLOSED = "the limiter was closed"
 _FULL = "too many keys have charges that wait for the store"
+_EXPIRED = "its tokens had ceased to count before the store was back"
+_UNCONFIRMED = "the store did not confirm the settlement in time"
+_IN_DOUBT = "the store may or may not have taken the estimate"
 
-_Sum = tuple[Words, float]  # what the charges that are added up have in common
+Debt = Charge | Settlement
+
+
+class _Sent(NamedTuple):
+    debt: Debt
+    at: float
 
 
 class Backlog:
-    def __init__(self, store: Store, reporter: Reporter, size: int) -> None:
+    """No hook and no method of the store is called under its lock."""
+
+    def __init__(self, store: Store, policies: PolicyMemory, reporter: Reporter, size: int) -> None:
         self._store = store
+        self._policies = policies
         self._reporter = reporter
         self._size = size
+        self._pid = os.getpid()
         self._lock = threading.RLock()  # the garbage collector may settle at any point
-        self._kept: OrderedDict[_Sum, Charge] = OrderedDict()
-        self._watched: deque[tuple[Call, Callable[[Any], None]]] = deque()
+        # By target: the parts of a key's charges, or one settlement.
+        self._kept: OrderedDict[Words, list[Any]] = OrderedDict()
+        self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
+        self._unattended: deque[Call] = deque()  # those of them that no caller waits for
         self._thread: threading.Thread | None = None
-        self._flushing = threading.RLock()
-        self._closed = threading.Event()
-
-    def send(self, charges: Sequence[Charge], *, urgent: bool = False) -> Steps[list[Any]]:
-        """Return the outcome of each charge. All are on their way before the first step."""
-        sent = [(charge, self._start(charge, urgent)) for charge in charges]
-        try:
-            for i, (charge, call) in enumerate(sent):
-                yield call
-                if _lacks_age(call.outcome) and charge.late:
-                    self._reporter.warn(
-                        "the server lacks AGO, so late charges count as made now; upgrade it"
-                    )
-                    plain = charge.without_age(time.time())
-                    sent[i] = plain, self._start(plain, urgent)
-                    yield sent[i][1]
-        finally:
-            for charge, call in sent:
-                self.watch(call, partial(self._account, charge))
-        return [call.outcome for _, call in sent]
-
-    def _start(self, charge: Charge, urgent: bool) -> Call:
-        call = Call(charge.words(time.time()))
-        call.keep = True
-        call.may_probe = False  # it could not be repeated if it got no reply
-        call.urgent = urgent
-        call.send_by = charge.send_by
-        self._store.submit(call)
-        return call
-
-    def _account(self, charge: Charge, result: Any) -> None:
-        if isinstance(result, NotRun) or (_lacks_age(result) and charge.late):
-            self.keep(charge)
-        elif isinstance(result, StoreError):
-            self._reporter.dropped(charge.name, charge.tokens, result)
-
-    def watch(self, call: Call, then: Callable[[Any], None]) -> None:
-        """Pass the call's result to a function, at once or when it is known."""
-        with self._lock:
-            if not call.ended and not self._closed.is_set():
-                self._watched.append((call, then))
-                return self._start_thread()
-        then(call.result if call.ended else Unanswered(f"{_CLOSED} before the reply"))
-
-    def keep(self, charge: Charge) -> None:
-        """Have a charge sent when the store is back."""
-        if not charge.tokens:
-            return
-        charge = charge.kept()
-        which = charge.head, charge.interval_end()
-        with self._lock:
-            earlier = self._kept.get(which)
-            if not self._closed.is_set() and (earlier or len(self._kept) < self._size):
-                self._kept[which] = earlier.plus(charge, time.time()) if earlier else charge
-                return self._start_thread()
-        cause = _CLOSED if self._closed.is_set() else _FULL
-        self._reporter.dropped(charge.name, charge.tokens, StoreError(cause))
-
-    def forget(self, key: object, policy: str | None) -> None:
-        """Remove the charges to a stored key, or to an identity in a policy."""
-        with self._lock:
-            for which, charge in list(self._kept.items()):
-                if charge.head[1] == key and policy == (charge.name if charge.to_policy else None):
-                    self._kept.pop(which, None)
+        self._closed = False
 
     @property
     def busy(self) -> bool:
-        return bool(self._kept or self._watched)
+        return bool(self._kept or self._sent)
 
-    def flush(self) -> None:
-        """Act on late replies. Then send kept charges, until a batch of them gets nowhere."""
-        with self._flushing:
-            self._read_late_replies()
-            for _ in range(0, len(self._kept), _BATCH):
-                if not run(self._flush_batch()):
-                    break
+    def send(self, debts: Iterable[Debt]) -> Steps[list[tuple[Debt, Any]]]:
+        """Return what was sent in the end, with its outcome. All leave before the first step."""
+        waiting = deque(self._start(debts))
+        outcomes = []
+        try:
+            while waiting:
+                debt, call = waiting[0]
+                yield call
+                waiting.popleft()
+                if not call.ended:
+                    self._watch([call])
+                if call.ended and (instead := self._resolve(call)) is not None:
+                    waiting += self._start(instead)
+                else:
+                    outcomes.append((debt, call.outcome))
+        finally:
+            self._watch([call for _, call in waiting])
+        return outcomes
 
-    def _read_late_replies(self) -> None:
-        for _ in range(len(self._watched)):
-            self.watch(*self._watched.popleft())
+    def post(self, debts: Iterable[Debt]) -> None:
+        """Send without waiting."""
+        self._watch([call for _, call in self._start(debts)])
 
-    def _flush_batch(self) -> Steps[bool]:
-        """Try the store with charges of 0, which can be repeated, and send those that may pass."""
+    def _start(self, debts: Iterable[Debt]) -> list[tuple[Debt, Call]]:
+        started = []
+        for debt in debts:
+            if time.time() >= debt.send_by:
+                started += self._start(self._expire(debt))
+                continue
+            call = self._prepare(debt)
+            self._store.submit(call)
+            started.append((debt, call))
+        return started
+
+    def _prepare(self, debt: Debt) -> Call:
+        now = time.time()
+        call = Call(debt.words(now), debt.caller)
+        call.keep = True
+        call.may_probe = False  # a write to a store that is failing would leave it in doubt
+        call.send_by = debt.send_by
+        self._sent[call] = _Sent(debt, now)
+        return call
+
+    def _watch(self, calls: Sequence[Call]) -> None:
+        if calls:
+            with self._lock:
+                self._unattended += calls
+                self._start_thread()
+
+    def _resolve(self, call: Call) -> list[Debt] | None:
+        """Act on a call's result, once. Return what to send in its place, if it can be replaced."""
+        sent, result = self._sent.pop(call, None), call.result
+        if not sent or not isinstance(result, StoreError):
+            return None
+        debt = sent.debt
+        if isinstance(result, NotRun):
+            self.keep([debt])
+        elif isinstance(debt, Charge):
+            if lacks_age(result) and debt.late:
+                self._reporter.warn(
+                    "the server lacks AGO, so late charges count as made now; upgrade it"
+                )
+                return [debt.without_age(time.time())]
+            if not (debt.settles and needs_reserve(result)):  # a place has no tokens to lose
+                self._drop(debt, result)
+        elif isinstance(result, Unanswered):
+            debt.unanswered(sent.at)
+            self.keep([debt])
+        elif crosses_slots(result) and len(parts := debt.by_slot()) > 1:
+            return list(parts)
+        elif lacks_command(result) and not (debt.in_doubt or debt.has_id):
+            self._reporter.lacking(result)
+            return self.as_charges(debt)
+        else:
+            self._drop(debt, result)
+        return None
+
+    def as_charges(self, settlement: Settlement) -> list[Debt]:
+        """Return the plain charges for a settlement, and report what they must leave out."""
+        for name, tokens in settlement.doubts(self._policies):
+            self._reporter.dropped(name, tokens, StoreError(_IN_DOUBT))
+        return list(settlement.charges(self._policies))
+
+    def _expire(self, debt: Debt) -> list[Debt]:
+        """Give up what is no longer due. Return what to send in its place."""
+        if isinstance(debt, Charge):
+            if debt.is_loss(time.time()):
+                self._drop(debt, StoreError(_EXPIRED))
+        elif debt.in_doubt or debt.has_id:
+            self._drop(debt, StoreError(_UNCONFIRMED))
+        else:
+            return self.as_charges(debt)
+        return []
+
+    def _drop(self, debt: Debt, cause: StoreError) -> None:
+        if isinstance(debt, Charge):
+            return self._reporter.dropped(debt.triple.name, debt.tokens, cause)
+        for name, tokens in debt.losses(self._policies):
+            self._reporter.dropped(name, tokens, cause)
+
+    def keep(self, debts: Iterable[Debt]) -> None:
+        """Have them sent when the store is back."""
+        for debt in debts:
+            if isinstance(debt, Charge) and not debt.tokens:
+                continue
+            with self._lock:
+                if not self._closed and (debt.target in self._kept or len(self._kept) < self._size):
+                    parts = self._kept.setdefault(debt.target, [])
+                    if isinstance(debt, Charge):
+                        debt.add_to(parts, time.time())
+                    elif not parts:  # or else it repeats an ID
+                        parts.append(debt)
+                    self._start_thread()
+                    continue
+            self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
+
+    def forget(self, triple: Triple) -> None:
+        """Remove what waits for one caller's limit, or for its policy under any plan."""
         with self._lock:
-            batch = list(islice(self._kept, _BATCH))
-        probes = {which: Call((*which[0], 0)) for which in batch}
+            for sent in list(self._sent.values()):  # they may be sent again
+                if isinstance(sent.debt, Settlement):
+                    sent.debt.forget(triple)
+            for target, (debt, *_) in list(self._kept.items()):
+                if isinstance(debt, Settlement) and len(debt.lines) > 1:
+                    debt.forget(triple)
+                elif triple.same_count(debt.triple):
+                    self._kept.pop(target, None)
+
+    def flush(self) -> Steps[None]:
+        """Send what is kept, until a batch gets nowhere. It only sleeps, and holds no debt then."""
+        self._collect()
+        for _ in range(0, len(self._kept), _BATCH):
+            probes = self._probe()
+            progress = False
+            while probes:
+                yield _POLL_INTERVAL
+                for target in [target for target, probe in probes.items() if probe.done]:
+                    progress |= self._release(target, probes.pop(target).outcome)
+            if not progress:
+                break
+
+    def _collect(self) -> None:
+        """Act on the results that have come for calls without a caller."""
+        with self._lock:
+            calls, self._unattended = self._unattended, deque()
+            ended = {call: None for call in calls if call.ended}
+            self._unattended += [call for call in calls if call not in ended]
+        for call in ended:
+            self.keep(self._resolve(call) or ())
+
+    def _probe(self) -> dict[Words, Call]:
+        """Try the store for a batch of targets, with commands whose loss would do no harm."""
+        with self._lock:
+            batch = [parts[0] for parts in list(islice(self._kept.values(), _BATCH))]
+        probes = {debt.target: Call(debt.probe(), debt.caller) for debt in batch}
         for probe in probes.values():
+            probe.keep = True
             probe.urgent = True
             self._store.submit(probe)
-        yield from probes.values()
+        return probes
 
-        charges = []
-        progress = False
-        for which, probe in probes.items():
-            now = time.time()
-            with self._lock:
-                kept = self._kept.pop(which, None)  # a reset may have removed it
-                due = kept and kept.due(now)
-                if kept and due and isinstance(probe.outcome, NotRun | Unanswered):
-                    self._kept[which] = kept  # at the end, so that it holds up no other master's
-                    continue
-            progress = True
-            if due:
-                charges.append(due)
-            elif kept and kept.tokens > 0:
-                cause = StoreError("its tokens had ceased to count before the store was back")
-                self._reporter.dropped(kept.name, kept.tokens, cause)
-        yield from self.send(charges, urgent=True)
-        return progress
+    def _release(self, target: Words, probed: Any) -> bool:
+        """Send what waits for a target if its probe was answered. Report whether none is left."""
+        now = time.time()
+        calls = []
+        with self._lock:
+            parts = self._kept.pop(target, [])  # a reset may have removed it
+            expired = [part for part in parts if not part.due(now)]
+            parts = [part for part in parts if part.due(now)]
+            if parts and isinstance(probed, NotRun | Unanswered):
+                self._kept[target] = parts  # at the end, so that it holds up no other master's
+            else:
+                # A refund goes last, since it may be for the tokens of a part with a later time.
+                parts.sort(key=lambda part: isinstance(part, Charge) and part.tokens < 0)
+                calls = [self._prepare(part.due(now)) for part in parts]
+        for call in calls:
+            call.urgent = True
+            self._store.submit(call)
+        self._watch(calls)
+        for part in expired:
+            self.keep(self._expire(part))
+        return bool(calls or not parts)
 
     def _start_thread(self) -> None:
-        if self._thread:
+        if self._thread or self._closed:
             return
         self._thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
         try:
@@ -160,34 +258,45 @@ class Backlog:
             self._thread = None
 
     def _run(self) -> None:
-        while not self._closed.wait(_FLUSH_INTERVAL):
+        while True:
+            self._sleep(_FLUSH_INTERVAL)
             try:
-                self.flush()
+                for _ in self.flush():
+                    self._sleep(_POLL_INTERVAL)
             except Exception as error:
                 self._reporter.warn("sending kept charges raised %r", error)
             with self._lock:
-                if not self.busy:
+                if self._closed or not (self._kept or self._unattended):
                     self._thread = None
                     return
 
-    def close(self) -> None:
-        """Send what can be sent, close the store, and drop the rest."""
-        with self._flushing:
-            give_up = time.monotonic() + _CLOSE_TIMEOUT
-            self.flush()
-            while self.busy and time.monotonic() < give_up:
-                time.sleep(_CLOSE_INTERVAL)
-                self.flush()
-            self._store.close(wait=True)
+    def _sleep(self, seconds: float) -> None:
+        time.sleep(seconds)
+        park_if_forked(self._pid)
+
+    def close(self, since: float) -> Steps[None]:
+        """Send what can be sent within a second of that uptime, close the store, and drop the rest.
+
+        It waits for no reply and no other thread, so the store's timeout does not lengthen it.
+        """
+        try:
+            flushing = self.flush()
+            while self.busy and uptime() < since + _CLOSE_TIMEOUT:
+                if next(flushing, None) is None:
+                    flushing = self.flush()
+                yield _POLL_INTERVAL
+                # A caller may be unable to act on its result, since closing blocks its event loop.
+                for call in [call for call in list(self._sent) if call.ended]:
+                    self.keep(self._resolve(call) or ())
+        finally:
+            self._store.close(wait=True, timeout=0)
             with self._lock:
-                self._closed.set()
-                unsent = list(self._kept.values())
+                self._closed = True
+                kept = [part for parts in self._kept.values() for part in parts]
                 self._kept.clear()
-            self._read_late_replies()
-        for charge in unsent:
-            self._reporter.dropped(charge.name, charge.tokens, StoreError(_CLOSED))
-        self._reporter.closed()
-
-
-def _lacks_age(result: Any) -> bool:
-    return isinstance(result, Rejected) and _LACKS_AGE in str(result)
+            for call in list(self._sent):
+                if not call.ended:  # its node's thread cannot run, as at the interpreter's end
+                    call.finish(Unanswered(f"{_CLOSED} before the reply"))
+                kept += self._resolve(call) or ()
+            self.keep(kept)  # which now drops them
+            self._reporter.closed()

@@ -34,6 +34,7 @@ class Call:
     done = False  # it has an outcome
     ended = False  # it has a result
     left = False  # nobody waits for it any more
+    written = False  # to a connection
     outcome: Any = None
     result: Any = None
 
@@ -47,8 +48,9 @@ class Call:
 
     _waiter: Any = None  # a lock to release or a future to complete
 
-    def __init__(self, words: Words) -> None:
+    def __init__(self, words: Words, key: bytes = b"") -> None:
         self.words = words
+        self.key = key  # whose hash slot it goes to
 
     def finish(self, result: Any) -> None:
         self.result = result

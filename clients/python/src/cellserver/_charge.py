@@ -3,39 +3,72 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from ._counters import still_counting
+from ._policies import PolicyMemory
 from ._resp import Words
-from ._rule import MAX_TOKENS, Rule, read_rule
+from ._rule import MAX_TOKENS, Rule
+from ._triples import RuleTriple, Triple
 
 # Charges are never added up across the end of a window that is this long, in seconds. Keeping them
-# apart by the minute too would fill the backlog within a long outage.
+# apart by the minute too would fill the memory within a long outage.
 _EXACT_PERIOD = 3600
 
-_UNKNOWN_RULES = (read_rule("1/1d sliding"),)  # they have a policy's charge kept for a day
+_MAX_PARTS = 16  # of one key's kept tokens, besides those that such ends keep apart
+_DAY = 86400  # seconds for which a charge is kept if the policy's limits are not known
 
 
 @dataclass(frozen=True, slots=True)
 class Charge:
     """Tokens for one stored key, or for an identity in a policy. Times are Unix seconds."""
 
-    name: str  # of the limit or policy
-    head: Words  # its command, up to the tokens
+    triple: Triple
     rules: Sequence[Rule]  # those that count it; none for a policy that the store has not told
     tokens: int
     at: float  # when the tokens were used
     late: bool = False  # a policy is told how long ago that is
-    send_by: float = math.inf  # the end of the window that a rule's charge belongs to
+    send_by: float = math.inf  # from then on it must not be sent
+    settles: bool = False  # it ends a reservation
+
+    # These are set once it is kept.
+    since: float = 0.0  # when the oldest tokens of a sum were used
+    interval_end: float = 0.0  # of the time whose charges may be added up with this one
+
+    @staticmethod
+    def of(
+        triple: Triple, tokens: int, policies: PolicyMemory, now: float, age: float = 0.0
+    ) -> "Charge":
+        """Return a charge that is handed in now, for a call that was made `age` seconds ago."""
+        if isinstance(triple, RuleTriple):
+            return Charge(triple, [triple.rule], _bounded(tokens, triple), now - age)
+        rules = policies.recall(triple).rules
+        return Charge(triple, rules, tokens, now - age, age > 0, math.inf if rules else now + _DAY)
 
     @property
     def to_policy(self) -> bool:
-        return self.head[0] == "CL.CHARGE"
+        return not isinstance(self.triple, RuleTriple)
+
+    @property
+    def caller(self) -> bytes:
+        return self.triple.caller
+
+    @property
+    def target(self) -> Words:
+        """Its command, up to the tokens. The backlog keeps charges by this."""
+        if isinstance(self.triple, RuleTriple):
+            return "CL.PDEBIT", self.caller, *self.triple.rule.arguments(1)
+        return "CL.CHARGE", self.caller, self.triple.limit.name
 
     def words(self, now: float) -> Words:
         # Rounding up errs towards the period that has ended.
         age_ms = math.ceil(round((now - self.at) * 1000, 3))
         age = ("AGO", age_ms) if self.late and age_ms > 0 else ()
-        return *self.head, self.tokens, *age
+        return *self.target, self.tokens, *age
+
+    def probe(self) -> Words:
+        """Return a command that tries the store in its place, and can be repeated."""
+        return *self.target, 0
 
     def without_age(self, now: float) -> "Charge":
         """Return the charge for a server that lacks AGO, and takes it now in every limit.
@@ -47,45 +80,69 @@ class Charge:
             tokens = min(still_counting(tokens, now - self.at, 0, rule, now) for rule in self.rules)
         return replace(self, tokens=tokens, late=False)
 
-    def kept(self) -> "Charge":
-        """Return the charge as it waits in the backlog."""
-        if self.to_policy:
-            return replace(self, late=True)
-        if self.rules[0].algorithm != "window":
-            return self
-        return replace(self, send_by=min(self.send_by, self.rules[0].window(self.at)[1]))
+    def add_to(self, parts: list["Charge"], now: float) -> None:
+        """Add it to the tokens that wait for its key, which are in the order of their times.
 
-    def interval_end(self) -> float:
-        """Return the end of the time whose charges may be added up with this one."""
-        rules = self.rules or _UNKNOWN_RULES
-        longest = max(rules, key=_span)
-        if longest.algorithm != "bucket":
-            end = longest.window(self.at)[1]
-        elif self.to_policy:
-            span = max(_span(longest), 1)
-            end = (self.at // span + 1) * span
-        else:
-            return math.inf
-        exact = [r for r in rules if r.algorithm != "bucket" and r.period >= _EXACT_PERIOD]
-        return min([end, *(rule.window(self.at)[1] for rule in exact)])
+        Each part ages by itself. Beyond their bound, the two that are closest for their age become
+        one with the later time, so fresh tokens never expire with older ones.
+        """
+        parts.append(self._kept())
+        parts.sort(key=lambda part: part.at)
+        gaps = [
+            (first._gap(second, now), i)
+            for i, (first, second) in enumerate(pairwise(parts))
+            if first.interval_end == second.interval_end
+        ]
+        if gaps and (len(parts) > _MAX_PARTS or not min(gaps)[0]):
+            i = min(gaps)[1]
+            parts[i : i + 2] = [parts[i]._plus(parts[i + 1], now)]
 
-    def plus(self, other: "Charge", now: float) -> "Charge":
-        """Return the sum. A policy's has the age of the older, so a short limit may miss some."""
+    def _kept(self) -> "Charge":
+        send_by = self.send_by
+        if not self.to_policy and self.rules[0].algorithm == "window":
+            send_by = min(send_by, self.rules[0].window(self.at)[1])
+        since, end = self.since or self.at, self._interval_end()
+        return replace(self, late=self.to_policy, send_by=send_by, since=since, interval_end=end)
+
+    def _interval_end(self) -> float:
+        if not self.rules:
+            return (self.at // _DAY + 1) * _DAY
+        longest = max(self.rules, key=_span)
+        windows = [r for r in self.rules if r.algorithm in ("window", "sliding")]
+        exact = [r for r in windows if r is longest or r.period >= _EXACT_PERIOD]
+        return min((rule.window(self.at)[1] for rule in exact), default=math.inf)
+
+    def _gap(self, later: "Charge", now: float) -> float:
+        """Return how much younger a sum would make the tokens, or 0 if that does not matter."""
+        exact = not self.to_policy and self.rules[0].algorithm in ("bucket", "window")
+        if exact or later.at - self.since < 1:
+            return 0
+        return (later.at - self.since) / (max(now - later.at, 0) + 1)
+
+    def _plus(self, later: "Charge", now: float) -> "Charge":
         first = self._drained(now)
-        second = other._drained(now)
-        most = MAX_TOKENS if self.to_policy else self.rules[0].max_charge
-        return replace(
-            first,
-            tokens=max(-most, min(first.tokens + second.tokens, most)),
-            at=(min if self.to_policy else max)(first.at, second.at),
-            send_by=max(first.send_by, second.send_by),
-        )
+        second = later._drained(now)
+        tokens = _bounded(first.tokens + second.tokens, self.triple)
+        # A younger refund could reach a short window that was never charged.
+        at = (min if self.to_policy and tokens < 0 else max)(first.at, second.at)
+        send_by = max(first.send_by, second.send_by)
+        return replace(first, tokens=tokens, at=at, send_by=send_by)
 
     def due(self, now: float) -> "Charge | None":
         """Return what is left to send, or None if no limit would still count it."""
         charge = self._drained(now)
-        counts_until = max(self._counts_until(rule) for rule in self.rules or _UNKNOWN_RULES)
+        counts_until = max(map(self._counts_until, self.rules), default=math.inf)
         return charge if charge.tokens and now < min(counts_until, self.send_by) else None
+
+    def is_loss(self, now: float) -> bool:
+        """Report whether giving it up, now that it is not due, is to be reported.
+
+        A refund is a loss only while its tokens could still count, which in a sliding counter they
+        do throughout the next period.
+        """
+        sliding = [rule for rule in self.rules if rule.algorithm == "sliding"]
+        weighs = any(now < rule.window(self.at)[1] + rule.period for rule in sliding)
+        return self.tokens > 0 or not self.rules or weighs
 
     def _counts_until(self, rule: Rule) -> float:
         if rule.algorithm == "bucket":
@@ -100,6 +157,11 @@ class Charge:
         gained = min(int(max(now - self.at, 0) * rate), abs(self.tokens))
         tokens = self.tokens - gained if self.tokens > 0 else self.tokens + gained
         return replace(self, tokens=tokens, at=self.at + gained / rate if tokens else now)
+
+
+def _bounded(tokens: int, triple: Triple) -> int:
+    most = triple.rule.max_charge if isinstance(triple, RuleTriple) else MAX_TOKENS
+    return max(-most, min(tokens, most))
 
 
 def _span(rule: Rule) -> float:

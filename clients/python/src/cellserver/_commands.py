@@ -1,272 +1,211 @@
-"""The commands behind a check or a charge: how each is written, read, and decided in an outage."""
+"""How the commands that decide are written, and how their replies are read."""
 
-import base64
-import hashlib
 import math
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache
 from typing import Any
-from uuid import UUID
 
-from ._charge import Charge
-from ._decision import Decision, FailureMode, Limit, Policy, Status
-from ._errors import StoreError
-from ._local import Local
+from ._decision import Decision, FailureMode, Status
+from ._errors import Rejected
+from ._local import PLACE_RETRY, Local, blocked
 from ._policies import Terms
 from ._resp import Words
-from ._rule import Rule, read_rule
-
-Key = str | bytes | int | UUID
-
-_MAX_PLAIN_BYTES = 96  # the longest escaped key or name that is stored as text
-_MAX_IDENTITY_BYTES = 1024  # the longest that is sent as it is
-
-_SPECIAL_IN_KEY = re.compile(rb"[^!-~]|[%{}]")
-_SPECIAL_IN_NAME = re.compile(rb"[^!-~]|[%{}:]")
+from ._rule import Rule, read_policy_rule
+from ._triples import PolicyTriple, RuleTriple, Triple
 
 _FAILURE_MODES: dict[bytes, FailureMode] = {b"open": "open", b"closed": "closed"}
 _OVER_LIMIT, _BLOCKED = 1, 2
-_BAN_MS = 11  # its index in a limit of a reply
+_RULE, _ASSIGNED, _BAN_MS, _TRIPLE = 2, 10, 11, 12  # indexes in a limit of a reply
 
 
-def to_bytes(key: Key) -> bytes:
-    if isinstance(key, bytes):
-        return key
-    if not isinstance(key, str | int | UUID) or isinstance(key, bool):
-        raise TypeError(f"a key must be a str, bytes, an int or a UUID, not {type(key).__name__}")
-    return (key if isinstance(key, str) else str(key)).encode(errors="surrogatepass")
+def check_words(triples: Sequence[Any]) -> Words:
+    """Return the check that every release has, for one caller's rules or one caller's policies."""
+    first = triples[0]
+    words: Words
+    if isinstance(first, PolicyTriple):
+        words = "CL.CHECK", first.caller
+        for triple in triples:
+            words += triple.limit.name, triple.cost
+    elif len(triples) == 1:
+        words = "CL.PTHROTTLE", first.caller, *first.rule.arguments(1), first.quantity
+    else:
+        words = ("CL.MTHROTTLE",)
+        for triple in triples:
+            words += triple.caller, *triple.rule.arguments(1000), triple.quantity
+    return words
 
 
-def _hashed(text: bytes) -> bytes:
-    return b"%h" + base64.urlsafe_b64encode(hashlib.sha256(text).digest()[:24])
+def triple_words(triples: Sequence[Triple]) -> Words:
+    """Return the end of a CL.MCHECK or CL.RESERVE."""
+    return tuple(word for triple in triples for word in triple.words(triple.quantity))
 
 
-def _escaped(text: bytes, special: re.Pattern[bytes]) -> bytes:
-    if len(text) <= _MAX_PLAIN_BYTES:
-        escaped = special.sub(lambda byte: b"%%%02X" % byte[0][0], text) or b"%e"
-        if len(escaped) <= _MAX_PLAIN_BYTES:
-            return escaped
-    return _hashed(text)
+def lacks_command(outcome: Any) -> bool:
+    """Report whether the server is too old for the command, or the ACL user may not run it."""
+    return _is_rejected(outcome, "unknown command") or _is_rejected(outcome, "permissions to run")
 
 
-@lru_cache(maxsize=1024)
-def _key_end(name: str, rule: str) -> bytes:
-    escaped = _escaped(to_bytes(name), _SPECIAL_IN_NAME)
-    return b"}:%b:%b" % (escaped, read_rule(rule).key_suffix.encode())
+def lacks_age(outcome: Any) -> bool:
+    """Report whether this is the reply of release 0.4.0 to AGO."""
+    return _is_rejected(outcome, "Store error: Usage: cl.charge")
+
+
+def crosses_slots(outcome: Any) -> bool:
+    return _is_rejected(outcome, ": CROSSSLOT")
+
+
+def needs_reserve(outcome: Any) -> bool:
+    """Report whether a check or a charge has named a policy on requests in flight."""
+    return _is_rejected(outcome, "limits requests in flight")
+
+
+def _is_rejected(outcome: Any, text: str) -> bool:
+    return isinstance(outcome, Rejected) and text in str(outcome)
+
+
+def leases(reply: Any) -> dict[str, float]:
+    """Return the shortest lease, in seconds, of each policy in which a reply shows places."""
+    shortest: dict[str, float] = {}
+    with suppress(AttributeError, LookupError, TypeError, ValueError):  # it is an error, or garbled
+        for answer in reply[3]:
+            if b" concurrent" in answer[_RULE]:
+                policy, lease = answer[0].decode(), read_policy_rule(answer[_RULE].decode()).period
+                shortest[policy] = min(lease, shortest.get(policy, lease))
+    return shortest
+
+
+def read(
+    command: object, triples: Sequence[Any], reply: Any, charged: bool, local: Local, now: float
+) -> Decision:
+    """Return the decision in the reply to a command, and remember it for an outage."""
+    if command == "CL.PTHROTTLE" or command == "CL.PDEBIT":
+        status = _rule_status(triples[0], reply, charged, 1)
+        if triples[0].unlimited:
+            local.remember(triples[0].identity, [status], 0, now)
+            return Decision(True)
+        decision = Decision(not status.exceeded, (status,), status, status.retry_after)
+    elif command == "CL.MTHROTTLE":
+        refused, decisive, wait_ms, answers = reply
+        limits = [_rule_status(t, a, charged, 1000) for t, a in zip(triples, answers, strict=True)]
+        if refused:  # this wait is not rounded to seconds
+            limits[decisive] = replace(limits[decisive], retry_after=_seconds(wait_ms, 1))
+        decision = Decision(not refused, tuple(limits), limits[decisive], _seconds(wait_ms, 1))
+    else:
+        return _read_limits(triples, reply, charged, local, now)
+    local.remember(triples[0].identity, decision.limits, 0, now)
+    return decision
 
 
 def _seconds(wait: int, unit_ms: int) -> float | None:
     return None if wait < 0 else max(wait, 1) * unit_ms / 1000
 
 
-def _stored_key(prefix: bytes, escaped_key: bytes, limit: Limit) -> bytes:
-    return b"%b{%b%b" % (prefix, escaped_key, _key_end(limit.name, limit.rule))
-
-
-class RuleCommand:
-    """Checks limits, or charges one. Keys are the Go library's, so that services share limits."""
-
-    def __init__(
-        self,
-        prefix: bytes,
-        key: bytes,
-        limits: Sequence[Limit],
-        charge: int | None,
-        send_by: float = math.inf,
-    ) -> None:
-        self._prefix = prefix
-        self._key = _escaped(key, _SPECIAL_IN_KEY)
-        self.charge = charge
-        self._send_by = send_by  # for a refund, the end of the window that was charged
-        self._limits: list[Limit] = []  # those that the store is asked about
-        self._zeros: list[Status] = []
-        self.words: Words = ()  # empty if the store has no say
-        self.if_allowed: list[RuleCommand] = []
-        for limit in limits:
-            rule = read_rule(limit.rule)
-            if not rule.count:
-                self._zeros.append(Status(limit.name, rule, limit.cost, limit.fail, "local", True))
-            elif rule.unlimited and rule.algorithm == "bucket":
-                pass  # its key has its rate, so no other rule could find the count
-            elif not rule.unlimited or charge is not None:
-                self._limits.append(limit)
-            elif limit.cost:
-                self.if_allowed.append(RuleCommand(prefix, key, [limit], limit.cost))
-        if self._zeros or not self._limits:
-            return
-        self._unit_ms = 1000 if len(self._limits) > 1 else 1
-        name = "CL.MTHROTTLE" if len(self._limits) > 1 else "CL.PTHROTTLE"
-        self.words = (name if charge is None else "CL.PDEBIT",)
-        for limit in self._limits:
-            rule = read_rule(limit.rule)
-            # A huge quantity would get an error, and so the failure mode in place of a refusal.
-            if charge is None:
-                quantity = min(limit.cost, rule.burst + 1)
-            else:
-                quantity = max(-rule.max_charge, min(charge, rule.max_charge))
-            stored = _stored_key(prefix, self._key, limit)
-            self.words += (stored, *rule.arguments(self._unit_ms), quantity)
-
-    def read(self, reply: Any, local: Local, now: float) -> Decision:
-        if self._zeros:
-            return Decision(False, tuple(self._zeros), self._zeros[0])
-        if not self.words:
-            return Decision(True)
-        refused, decisive, wait_ms, answers = (
-            reply if len(self._limits) > 1 else (reply[0], 0, reply[3], [reply])
-        )
-        limits = []
-        for i, (limit, answer) in enumerate(zip(self._limits, answers, strict=True)):
-            limited, _, remaining, wait, reset = answer
-            limits.append(
-                Status(
-                    limit.name,
-                    read_rule(limit.rule),
-                    limit.cost if self.charge is None else 0,
-                    limit.fail,
-                    "store",
-                    bool(limited),
-                    max(remaining, 0),
-                    _seconds(wait_ms, 1) if i == decisive else _seconds(wait, self._unit_ms),
-                    reset * self._unit_ms / 1000,
-                )
-            )
-        local.remember(self._key, limits, 0, now)
-        if read_rule(self._limits[0].rule).unlimited:  # a charge, which has only this limit
-            return Decision(True)
-        return Decision(not refused, tuple(limits), limits[decisive], _seconds(wait_ms, 1))
-
-    def fail(self, error: StoreError | None, local: Local, now: float) -> Decision:
-        """Decide without the store. Without an error there is none, and all limits count here."""
-        limits = [
-            Status(each.name, read_rule(each.rule), each.cost, each.fail if error else "local")
-            for each in self._limits
-        ]
-        return local.decide(self._key, limits, 0, now, error, self.charge)
-
-    def as_charge(self, local: Local, now: float) -> Charge:
-        limit = self._limits[0]
-        rules = [read_rule(limit.rule)]
-        tokens = int(self.words[-1])
-        return Charge(limit.name, self.words[:-1], rules, tokens, now, send_by=self._send_by)
-
-    def reset(self, limit: Limit, local: Local) -> Words:
-        """Forget one of the limits here, and return the command that has the store do so."""
-        local.forget(self._key, [(limit.name, read_rule(limit.rule).key_suffix)], 0)
-        return "DEL", _stored_key(self._prefix, self._key, limit)
-
-
-class PolicyCommand:
-    """Checks policies, or charges one."""
-
-    if_allowed: Sequence[RuleCommand] = ()
-
-    def __init__(
-        self, key: bytes, policies: Sequence[Policy], charge: int | None, age_ms: int = 0
-    ) -> None:
-        self._key = key if len(key) <= _MAX_IDENTITY_BYTES else _hashed(key)
-        self._policies, self.charge, self._age = policies, charge, age_ms / 1000
-        self.words: Words = ("CL.CHECK" if charge is None else "CL.CHARGE", self._key)
-        for policy in policies:
-            self.words += (to_bytes(policy.name), policy.cost if charge is None else charge)
-
-    def as_charge(self, local: Local, now: float) -> Charge:
-        policy = self._policies[0]
-        rules = local.policies.recall(self._key, policy).rules
-        head = self.words[:-1]
-        return Charge(
-            policy.base_name, head, rules, self.charge or 0, now - self._age, self._age > 0
-        )
-
-    def reset(self, policy: Policy, local: Local) -> Words:
-        """Forget one of the policies here, and return the command that has the store do so."""
-        local.forget(self._key, local.policies.reset(self._key, policy), 1)
-        return "CL.RESET", self._key, policy.base_name
-
-    def exempts(self, policy: Policy, local: Local) -> bool:
-        terms = local.policies.recall(self._key, policy)
-        return terms.assigned and not terms.rules
-
-    def read(self, reply: Any, local: Local, now: float) -> Decision:
-        verdict, index, wait_ms, answers = reply[:4]
-        wait = _seconds(wait_ms, 1)
-        policies = {policy.base_name: policy for policy in self._policies}
-        by_policy: dict[str, list[Status]] = {name: [] for name in policies}
-        rules: dict[str, list[Rule]] = {name: [] for name in policies}
-        limits, decisive, deciding_policy, assigned = [], None, None, set()
-        bans = dict.fromkeys(policies, 0.0)  # the seconds of those that this call has started
-        for i, answer in enumerate(answers):
-            policy, name, text, fail, shadow, limited, limit, remaining, retry, reset = answer[:10]
-            policy = policy.decode().lower()
-            if answer[10]:
-                assigned.add(policy)
-            if shadow:
-                with suppress(ValueError):  # a rule of a later release must not spoil the decision
-                    rules[policy].append(read_rule(text.decode()))
-                continue
-            rule = read_rule(text.decode())
-            rules[policy].append(rule)
-            if not limit:  # a count of 0 is sent as 1, which every client can read
-                rule, reset = replace(rule, count=0, burst=0), 0
-            status = Status(
-                f"{policy}/{name.decode()}",
-                rule,
-                policies[policy].cost if self.charge is None else 0,
-                _FAILURE_MODES.get(fail, "local"),
-                "store",
-                bool(limited),
-                max(remaining, 0),
-                _seconds(retry, 1),
-                reset / 1000,
-            )
-            limits.append(status)
-            by_policy[policy].append(status)
-            if i == index:
-                decisive, deciding_policy = status, policy
-            if len(answer) > _BAN_MS:
-                bans[policy] = max(bans[policy], answer[_BAN_MS] / 1000)
-            elif i == index and verdict == _OVER_LIMIT and status.cost and wait_ms > retry:
-                # Release 0.4.0 does not say, but only a ban makes the wait longer than the limit's.
-                bans[policy] = wait_ms / 1000
-
-        local.remember(self._key, limits, 1, now)
-        for name, policy in policies.items():
-            end = now + bans[name] if bans[name] else 0.0
-            banned = bool(end)
-            if verdict == _BLOCKED and deciding_policy in (name, None):
-                end = now + (wait or math.inf)
-                banned = deciding_policy == name
-            own = not answers or name in assigned
-            terms = Terms(by_policy[name], rules[name], own, end, banned)
-            local.policies.remember(self._key, policy, terms)
-        if verdict == _BLOCKED:
-            return _blocked(policies[deciding_policy or next(iter(policies))], wait, None)
-        return Decision(verdict == 0, tuple(limits), decisive, wait)
-
-    def fail(self, error: StoreError | None, local: Local, now: float) -> Decision:
-        """Decide without the store. Without an error there is none, and only fallbacks decide."""
-        limits = []
-        for policy in self._policies:
-            terms = local.policies.recall(self._key, policy)
-            until = terms.blocked_until
-            if until > now and self.charge is None:
-                return _blocked(policy, until - now if until < math.inf else None, error)
-            limits += [Status(s.name, s.rule, policy.cost, s.fail) for s in terms.limits]
-            if not error and policy.fallback == "closed":
-                error = StoreError(
-                    f"a Limiter without a URL has no policies: give {policy.base_name!r} a fallback"
-                )
-        return local.decide(self._key, limits, 1, now, error, self.charge, self._age)
-
-
-Command = RuleCommand | PolicyCommand
-
-
-def _blocked(policy: Policy, wait: float | None, error: StoreError | None) -> Decision:
-    status = Status(
-        policy.base_name, None, policy.cost, "local", "local" if error else "store", True, 0, wait
+def _rule_status(triple: RuleTriple, answer: Any, charged: bool, unit_ms: int) -> Status:
+    limited, _, remaining, wait, reset = answer
+    return Status(
+        triple.name,
+        triple.rule,
+        0 if charged else triple.cost,
+        triple.limit.fail,
+        "store",
+        bool(limited),
+        max(remaining, 0),
+        _seconds(wait, unit_ms),
+        reset * unit_ms / 1000,
+        triple.key,
     )
-    return Decision(False, (status,), status, wait, blocked=True, error=error)
+
+
+def _policy_status(triple: PolicyTriple, rule: Rule, answer: Any, charged: bool) -> Status:
+    _, name, _, fail, _, limited, limit, remaining, retry, reset = answer[:10]
+    cost, wait = triple.cost, _seconds(retry, 1)
+    if not limit:  # a count of 0 is sent as 1, which every client can read
+        rule, reset = replace(rule, count=0, burst=0), 0
+    if rule.algorithm == "concurrent":  # the reply has the ends of leases, which tell nothing
+        cost, wait, reset = 1, wait and min(wait, PLACE_RETRY), 0
+    return Status(
+        f"{triple.name}/{name.decode()}",
+        rule,
+        0 if charged else cost,
+        _FAILURE_MODES.get(fail, "local"),
+        "store",
+        bool(limited),
+        max(remaining, 0),
+        wait,
+        reset / 1000,
+        triple.key,
+    )
+
+
+class _Standing:
+    """What a reply says of one policy and its caller."""
+
+    __slots__ = ("assigned", "ban", "limits", "rules")
+
+    def __init__(self) -> None:
+        self.limits: list[Status] = []
+        self.rules: list[Rule] = []
+        self.assigned = False
+        self.ban = 0.0  # the seconds of one that this call has started
+
+
+def _read_limits(
+    triples: Sequence[Triple], reply: Any, charged: bool, local: Local, now: float
+) -> Decision:
+    """Read the reply of CL.CHECK, which CL.CHARGE and the commands with triples share."""
+    verdict, index, wait_ms, answers = reply[:4]
+    wait = _seconds(wait_ms, 1)
+    standings = {triple: _Standing() for triple in triples if isinstance(triple, PolicyTriple)}
+    by_name = {triple.name: triple for triple in standings}
+    limits, decisive, deciding = [], None, None
+    for i, answer in enumerate(answers):
+        has_index = len(answer) > _TRIPLE
+        triple = triples[answer[_TRIPLE]] if has_index else by_name[answer[0].decode().lower()]
+        shadow = answer[4]
+        if isinstance(triple, RuleTriple):
+            status = _rule_status(triple, answer[5:10], charged, 1)
+            local.remember(triple.identity, [status], 0, now)
+        elif shadow:
+            standing = standings[triple]
+            standing.assigned |= bool(answer[_ASSIGNED])
+            with suppress(ValueError):  # a rule of a later release must not spoil the decision
+                standing.rules.append(read_policy_rule(answer[_RULE].decode()))
+        else:
+            standing, rule = standings[triple], read_policy_rule(answer[_RULE].decode())
+            status = _policy_status(triple, rule, answer, charged)
+            standing.assigned |= bool(answer[_ASSIGNED])
+            standing.rules.append(rule)
+            standing.limits.append(status)
+            if len(answer) > _BAN_MS:
+                standing.ban = max(standing.ban, answer[_BAN_MS] / 1000)
+            elif i == index and verdict == _OVER_LIMIT and status.cost and wait_ms > answer[8]:
+                # Release 0.4.0 does not say, but only a ban makes the wait longer than the limit's.
+                standing.ban = wait_ms / 1000
+        if not shadow:
+            limits.append(status)
+            if i == index:
+                decisive, deciding = status, triple
+
+    blocked_until = now + (wait or math.inf) if verdict == _BLOCKED else 0.0
+    # A ban names its limit. A block does not say whose it is, so it is remembered for the group.
+    several = len(standings) > 1 and len({triple.identity for triple in standings}) > 1
+    if several:
+        local.policies.remember_group(standings, 0.0 if deciding else blocked_until)
+        if blocked_until and not deciding:
+            return blocked(next(iter(standings)), wait, None, known=False)
+    for triple, standing in standings.items():
+        end, banned = (now + standing.ban, True) if standing.ban else (0.0, False)
+        if blocked_until and deciding in (triple, None):
+            end, banned = blocked_until, deciding is triple
+        own = standing.assigned or not standing.rules  # an exempt caller has none
+        local.remember(triple.identity, standing.limits, 1, now)
+        terms = Terms(standing.limits, standing.rules, own, end, banned)
+        local.policies.remember(triple.identity, triple.limit, terms)
+    if blocked_until:
+        return blocked(deciding or next(iter(standings)), wait, None)
+    if wait and decisive and decisive.rule and decisive.rule.algorithm == "concurrent":
+        # Its wait was shortened, so another limit's may be the longest now.
+        decisive = max((s for s in limits if s.exceeded), key=lambda s: s.retry_after or math.inf)
+        wait = max(decisive.retry_after or 0, *(each.ban for each in standings.values())) or None
+    return Decision(verdict == 0, tuple(limits), decisive, wait)

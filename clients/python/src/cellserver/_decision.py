@@ -5,10 +5,12 @@ from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import Literal
+from uuid import UUID
 
 from ._errors import StoreError
-from ._rule import MAX_TOKENS, Rule
+from ._rule import MAX_TOKENS, Rule, is_concurrent, read_policy_rule
 
+Key = str | bytes | int | UUID
 FailureMode = Literal["local", "open", "closed"]
 Source = Literal["store", "local", "fail_open", "fail_closed"]
 
@@ -21,7 +23,8 @@ class Limit:
     """A rule, such as `100/1m burst 20`, under a name that keys and headers show.
 
     A call takes `cost` tokens. With a cost of 0 it is refused only while the limit is overdrawn.
-    `fail` decides when the store does not: count in this process, allow, or refuse.
+    `fail` decides when the store does not: count in this process, allow, or refuse. `key` is the
+    caller that it counts for, in place of the call's.
     """
 
     name: str
@@ -29,14 +32,13 @@ class Limit:
     _: KW_ONLY
     cost: int = 1
     fail: FailureMode = "local"
+    key: Key | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.name, str) or not self.name:
             raise ValueError("a limit needs a name")
-        if self.fail not in ("local", "open", "closed"):
-            raise ValueError(f"fail must be 'local', 'open' or 'closed', not {self.fail!r}")
         Rule.parse(self.rule)
-        validate_cost(self.cost)
+        _validate_options(self)
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,25 +47,55 @@ class Policy:
 
     A call takes `cost` tokens. With a cost of 0 it is refused only when a limit has nothing left.
     `fallback` decides if the store fails before it has told this process the policy's limits.
-    It is `closed`, `open`, or a rule to count by in this process.
+    It is `closed`, `open`, or a rule to count by in this process, which may be `5 concurrent`.
+    With `fail="closed"` or `"open"`, only a Limiter without a URL uses the fallback, as in tests.
+    `key` is the caller that it counts for, in place of the call's.
     """
 
     name: str
     _: KW_ONLY
     cost: int = 1
     fallback: str = "closed"
+    fail: FailureMode = "local"
+    key: Key | None = None
 
     def __post_init__(self) -> None:
         if not isinstance(self.name, str) or not self.base_name or "/" in self.base_name:
             raise ValueError(f"{self.name!r} is no policy's name; a rule goes in Limit(name, rule)")
         if self.fallback not in ("open", "closed"):
-            Rule.parse(self.fallback)
-        validate_cost(self.cost)
+            (read_policy_rule if is_concurrent(self.fallback) else Rule.parse)(self.fallback)
+        _validate_options(self)
 
     @property
     def base_name(self) -> str:
         """The name as the server reports it: in lower case, and without a plan."""
         return self.name.partition(":")[0].lower()
+
+
+def _validate_options(limit: Limit | Policy) -> None:
+    if limit.fail not in ("local", "open", "closed"):
+        raise ValueError(f"fail must be 'local', 'open' or 'closed', not {limit.fail!r}")
+    validate_cost(limit.cost)
+    if callable(limit.key):
+        raise TypeError("a limit's key is a value: in middleware, let a function return the limits")
+    if limit.key is not None:
+        to_bytes(limit.key)
+
+
+def to_bytes(key: Key, what: str = "a key") -> bytes:
+    if isinstance(key, str):
+        return key.encode(errors="surrogatepass")
+    if isinstance(key, bytes):
+        return key
+    if not isinstance(key, int | UUID) or isinstance(key, bool):
+        raise TypeError(f"{what} must be a str, bytes, an int or a UUID, not {type(key).__name__}")
+    return str(key).encode()
+
+
+def validate_id(id_: Key) -> bytes:
+    if not (text := to_bytes(id_, "an id")):
+        raise ValueError("an id must not be empty")
+    return text
 
 
 def validate_cost(cost: int, least: int = 0) -> None:
@@ -83,21 +115,22 @@ def validate_age(ago: float | timedelta) -> int:
     return round(seconds * 1000)
 
 
-def validate_limits(given: Sequence[Limit | Policy | str]) -> tuple[list[Limit], list[Policy]]:
-    """Return the limits and the policies of one call, of which one list is empty."""
-    limits = [each for each in given if isinstance(each, Limit)]
-    policies = [
-        each if isinstance(each, Policy) else Policy(each)
-        for each in given
-        if not isinstance(each, Limit)
-    ]
-    if limits and policies:
-        raise ValueError("one call can have limits or policies, but not both")
-    if not 1 <= len(given) <= _MAX_LIMITS:
+def validate_limits(
+    given: Sequence[Limit | Policy | str], key: Key | None = None
+) -> list[Limit | Policy]:
+    """Return the limits and policies of one call. `key` is the call's, once that is known."""
+    limits = [each if isinstance(each, (Limit, Policy)) else Policy(each) for each in given]
+    if not 1 <= len(limits) <= _MAX_LIMITS:
         raise ValueError(f"a call needs from 1 to {_MAX_LIMITS} limits or policies")
-    if len({each.name for each in limits} | {each.base_name for each in policies}) < len(given):
-        raise ValueError("each limit or policy of a call needs a name of its own")
-    return limits, policies
+    if len(limits) > 1 and len({_count_of(each, key) for each in limits}) < len(limits):
+        raise ValueError("each limit or policy of one caller needs a name of its own")
+    return limits
+
+
+def _count_of(limit: Limit | Policy, key: Key | None) -> object:
+    key = key if limit.key is None else limit.key
+    name = limit.name if isinstance(limit, Limit) else limit.base_name
+    return None if key is None else to_bytes(key), isinstance(limit, Limit), name
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +138,8 @@ class Status:
     """One limit after a call. A policy's limits are named like `api/minute`.
 
     `rule` is None for a policy that is blocked, or unknown in an outage. Times are in seconds.
+    `key` is its caller, or that key's hash above 1,024 bytes. It is None if one of several callers
+    is blocked, since the store does not say which.
     """
 
     name: str
@@ -116,6 +151,7 @@ class Status:
     remaining: int = 0
     retry_after: float | None = None  # None unless the limit is exceeded and waiting helps
     reset_after: float = 0.0
+    key: Key | None = None
 
     @property
     def counted(self) -> bool:

@@ -1,125 +1,179 @@
 """One process's part of a Limiter: asks the store, and falls back on the local counts."""
 
-import random
 import threading
 import time
-from collections.abc import Sequence
-from dataclasses import replace
-from typing import Any
+from collections.abc import Hashable, Sequence
+from typing import Any, Protocol
+from weakref import WeakValueDictionary
 
-from ._backlog import Backlog
-from ._call import Call, Steps
-from ._commands import Command
-from ._decision import Decision, Refused
-from ._errors import StoreError, store_error
+from ._backlog import Backlog, Debt
+from ._call import Call, Steps, run
+from ._charge import Charge
+from ._commands import lacks_command, leases, needs_reserve, read
+from ._decision import Decision, Status
+from ._errors import StoreError, concurrent_error, store_error
 from ._local import Local
+from ._process import uptime
+from ._renewals import Renewals
 from ._report import Reporter, log
 from ._resp import Words
+from ._settlement import Settlement
 from ._store import Store
+from ._triples import RuleTriple, Triple
 
-_LONGEST_SLEEP = 0.25  # seconds, after which a wait looks whether the limiter was closed
-_MAX_JITTER = 0.05  # seconds, which keep callers that wait for the same token apart
+_RETRY_COMMAND = 10.0  # seconds after which a command that the store lacked is tried again
+
+
+class Open(Protocol):
+    """What closing needs of a reservation."""
+
+    def _close(self) -> None: ...
 
 
 class Engine:
     """Without a store, and so without a backlog, all is decided in this process."""
 
     def __init__(self, store: Store | None, local: Local, reporter: Reporter, size: int) -> None:
-        self._store = store
+        self.store = store
         self.local = local
         self.reporter = reporter
-        self.backlog = Backlog(store, reporter, size) if store else None
-        self._closed = False
+        self.backlog = Backlog(store, local.policies, reporter, size) if store else None
+        self.renewals = Renewals(store, reporter) if store else None
+        self.reservations: WeakValueDictionary[int, Open] = WeakValueDictionary()  # by id()
+        self.lines: dict[Hashable, Any] = {}  # of the calls that wait for tokens
+        self.lines_lock = threading.RLock()  # the garbage collector may end a wait at any point
+        self.closed = False
+        self.clustered = False  # the store has answered CROSSSLOT
+        self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
-    def start(self, command: Command) -> Call | None:
-        """Queue a check, if the store has a say in it."""
-        if not self._store or not command.words:
-            return None
-        call = Call(command.words)
-        self._store.submit(call)
-        return call
+    def lacks(self, command: object) -> bool:
+        return 0 <= time.time() - self._lacking.get(command, 0) < _RETRY_COMMAND
 
-    def check(self, command: Command, call: Call | None) -> Steps[Decision]:
-        """Decide on a check that was started."""
-        if call:
+    def note_lack(self, command: object, error: StoreError) -> None:
+        self._lacking[command] = time.time()
+        self.reporter.lacking(error)
+
+    def ask(
+        self, words: Words, triples: Sequence[Triple], holder: str = ""
+    ) -> Steps[tuple[Decision, Any]]:
+        """Send a check for one caller. Return the decision, and the store's reply or error."""
+        call = Call(words, triples[0].caller)
+        if self.store:
+            self.store.submit(call)
             yield call
-        decision = self._conclude(command, call.outcome if call else None)
-        if command.if_allowed and decision.allowed:
-            for charged in (yield from self.charge(command.if_allowed)):
-                decision = replace(decision, error=decision.error or charged.error)
+        return self.conclude(words[0], triples, call.outcome, holder), call.outcome
+
+    def conclude(
+        self,
+        command: object,
+        triples: Sequence[Triple],
+        outcome: Any,
+        holder: str = "",
+        charges: Sequence[tuple[int, float]] | None = None,
+    ) -> Decision:
+        """Decide by the store's reply, or else as Local.fail does."""
+        now = time.time()
+        if self.store and not isinstance(outcome, StoreError):
+            try:
+                return read(command, triples, outcome, charges is not None, self.local, now)
+            except (AttributeError, LookupError, TypeError, ValueError):
+                outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
+        decision = self.local.fail(triples, outcome, now, holder, charges)
+        if self.store:
+            self.reporter.failed(outcome, charge=charges is not None)
+        else:
+            self.reporter.without_url()
+        if needs_reserve(decision.error):
+            self.reporter.warn("only reserve() can take a place: %r", str(decision.error))
+        elif decision.error is not outcome:
+            self.reporter.warn("%s", decision.error)
         return decision
 
-    def charge(self, commands: Sequence[Command]) -> Steps[list[Decision]]:
-        """Make charges, which go on if the caller leaves."""
-        outcomes = {}
-        if self.backlog:
-            sent = [command for command in commands if command.words]
-            charges = [command.as_charge(self.local, time.time()) for command in sent]
-            outcomes = dict(zip(sent, (yield from self.backlog.send(charges)), strict=True))
-        return [self._conclude(command, outcomes.get(command)) for command in commands]
-
-    def _conclude(self, command: Command, outcome: Any) -> Decision:
+    def charge(self, triple: Triple, tokens: int, age: float, id_: bytes | None) -> Steps[Decision]:
+        """Make a charge, which goes on if the caller leaves."""
+        if not triple.stored:
+            refusal = switched_off([triple])
+            return Decision(True) if refusal is None else refusal
         now = time.time()
-        if not self._store and command.words:
-            decision = command.fail(None, self.local, now)
-            self.reporter.without_url()
-            if decision.error:
-                self.reporter.warn("%s", decision.error)
-            return decision
-        if not isinstance(outcome, StoreError):
-            try:
-                return command.read(outcome, self.local, now)
-            except (AttributeError, LookupError, TypeError, ValueError):
-                outcome = store_error(None, f"unexpected reply to {command.words[0]!s}", StoreError)
-        self.reporter.failed(outcome, charge=command.charge is not None)
-        return command.fail(outcome, self.local, now)
+        debt: Debt = Charge.of(triple, tokens, self.local.policies, now, age)
+        if id_ is not None:
+            debt = Settlement.of_id(triple, id_, tokens, now, age)
+        outcome = None
+        if self.backlog:
+            [(debt, outcome)] = yield from self.backlog.send([debt])
+        if isinstance(debt, Settlement):
+            if leases(outcome):  # unlike CL.CHARGE, CL.SETTLE takes such a policy and does nothing
+                outcome = concurrent_error(triple.name)
+                self.reporter.dropped(triple.name, tokens, outcome)
+            if lacks_command(outcome) or not self.local.is_new(debt.target):
+                tokens = 0
+        return self.conclude(debt.target[0], [triple], outcome, charges=[(tokens, age)])
 
-    def wait(self, command: Command, timeout: float) -> Steps[Decision]:
-        deadline = time.monotonic() + timeout
-        while True:
-            decision = yield from self.check(command, self.start(command))
-            if decision.allowed:
-                return self.reporter.decided(decision)
-            pause = decision.retry_after if decision.status_code == 429 else None
-            if pause is None or time.monotonic() + pause > deadline:
-                break
-            jitter = random.random() * min(pause / 10, _MAX_JITTER)
-            end = min(time.monotonic() + pause + jitter, deadline)
-            while not self._closed and (left := end - time.monotonic()) > 0:
-                yield min(left, _LONGEST_SLEEP)
-            if self._closed:
-                decision = replace(decision, error=StoreError("the limiter was closed"))
-                break
-        raise Refused(self.reporter.decided(decision))
+    def pay(self, debts: Sequence[Debt]) -> Steps[list[Decision]]:
+        """Settle what the store has granted. That goes on if the caller leaves."""
+        decisions = []
+        for debt, outcome in (yield from self.backlog.send(debts)) if self.backlog else ():
+            if isinstance(debt, Charge):
+                triples = [debt.triple]
+                charges = [(debt.tokens, max(time.time() - debt.at, 0) if debt.tokens < 0 else 0)]
+            else:
+                triples = [line.triple for line in debt.lines]
+                charges = [line.difference(debt.at - debt.asked) for line in debt.lines]
+            decisions.append(self.conclude(debt.target[0], triples, outcome, "settled", charges))
+        return decisions
 
-    def reset(self, commands: Sequence[Words]) -> Steps[bool]:
-        """Send commands DEL or CL.RESET, and forget the charges that wait for their keys."""
-        if not self._store or not self.backlog:
+    def reset(self, triples: Sequence[Triple]) -> Steps[bool]:
+        """Forget the callers' counts and what waits for them, and have the store do so too."""
+        for triple in triples:
+            self.local.reset(triple)
+        if not self.store or not self.backlog:
             return True
-        calls = [Call(words) for words in commands]
-        for call in calls:
-            _, key, *policy = call.words
-            self.backlog.forget(key, str(policy[0]) if policy else None)
+        calls = []
+        for triple in triples:
+            self.backlog.forget(triple)
+            words: Words = "CL.RESET", triple.caller, triple.name
+            if isinstance(triple, RuleTriple):
+                words = "DEL", triple.caller
+            call = Call(words, triple.caller)
             call.keep = True
-            self._store.submit(call)
+            self.store.submit(call)
+            calls.append(call)
         yield from calls
         errors = [call.outcome for call in calls if isinstance(call.outcome, StoreError)]
         if errors:
             self.reporter.warn("the store did not confirm a reset: %r", str(errors[0]))
         return not errors
 
-    def close(self, *, wait: bool) -> None:
-        """End the threads. The garbage collector must not `wait`: it may run in one of them."""
-        self._closed = True
-        if not self._store or not self.backlog:
+    def close(self) -> Steps[None]:
+        """Settle the open reservations, send what is kept, and end the threads."""
+        since = uptime()
+        self.closed = True
+        for reference in self.reservations.valuerefs():
+            if reservation := reference():
+                reservation._close()
+        if self.backlog:
+            yield from self.backlog.close(since)
+
+    def abandon(self) -> None:
+        """Close without waiting, since the garbage collector may run in one of the threads."""
+        self.closed = True
+        if not self.store or not self.backlog:
             return
-        if wait:
-            self.backlog.close()
-        elif not self.backlog.busy:
-            self._store.close(wait=False)
-        else:
-            try:
-                # It is no daemon, so that the program's exit waits for the charges.
-                threading.Thread(target=self.backlog.close, name="cellserver", daemon=False).start()
-            except RuntimeError as error:
-                log.warning("the charges that a dropped Limiter has kept are lost: %r", error)
+        if not self.backlog.busy:
+            return self.store.close(wait=False)
+        try:
+            # It is no daemon, so that the program's exit waits for the charges.
+            closing = self.close()
+            threading.Thread(target=run, args=[closing], name="cellserver", daemon=False).start()
+        except RuntimeError as error:
+            log.warning("the charges that a dropped Limiter has kept are lost: %r", error)
+
+
+def switched_off(triples: Sequence[Triple]) -> Decision | None:
+    """Return the refusal if a rule has a count of 0, which needs no store."""
+    zeros = tuple(
+        Status(t.name, t.rule, t.cost, t.limit.fail, "local", True, key=t.key)
+        for t in triples
+        if isinstance(t, RuleTriple) and t.zero
+    )
+    return Decision(False, zeros, zeros[0]) if zeros else None

@@ -19,6 +19,11 @@ class Unanswered(StoreError):
     """The command was sent, and the store may or may not have run it."""
 
 
+def concurrent_error(policy: str) -> StoreError:
+    """Return the error for a check or a charge on such a policy, which the server words alike."""
+    return Rejected(f"the policy {policy!r} limits requests in flight, so it needs reserve()")
+
+
 def store_error(
     address: Address | None, cause: object, kind: type[StoreError] = NotRun
 ) -> StoreError:

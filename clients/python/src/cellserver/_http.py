@@ -9,8 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
-from ._commands import to_bytes
-from ._decision import Decision, Status
+from ._decision import Decision, Status, to_bytes
+from ._local import rank
 from ._rule import Rule
 
 # The headers that a script in a browser can read only if CORS exposes them.
@@ -42,7 +42,7 @@ def response_headers(*decisions: Decision) -> dict[str, str]:
     policies, quotas, exhausted_for = [], [], 0
     shown: Status | None = None
     for decision in decisions:
-        for status in decision.limits:
+        for status in _one_for_each_name(decision):
             if not status.rule:
                 continue
             name = _quoted(status.name)
@@ -72,9 +72,22 @@ def response_headers(*decisions: Decision) -> dict[str, str]:
         full, aligned = now + shown.reset_after, shown.rule.algorithm in ("window", "sliding")
         headers["X-RateLimit-Limit"] = str(shown.rule.burst)
         headers["X-RateLimit-Remaining"] = str(shown.remaining)
-        if shown.rule.count:  # no reset brings a token to a rule of 0
+        # No reset brings a token to a rule of 0, and nobody knows when a place will be free.
+        if shown.rule.count and shown.rule.algorithm != "concurrent":
             headers["X-RateLimit-Reset"] = str(int(full + 0.5) if aligned else math.ceil(full))
     return headers
+
+
+def _one_for_each_name(decision: Decision) -> Iterable[Status]:
+    """Of a limit that counts for several callers, show the tightest. Their keys stay private."""
+    if len(decision.limits) < 2:
+        return decision.limits
+    tightest: dict[str, Status] = {}
+    for status in decision.limits:
+        other = tightest.setdefault(status.name, status)
+        if other is not status:
+            tightest[status.name] = max(other, status, key=rank)
+    return tightest.values()
 
 
 def header_changes(
@@ -174,6 +187,8 @@ def _quoted(name: str) -> str:
 
 
 def _policy_parameters(rule: Rule, now: float) -> str:
+    if rule.algorithm == "concurrent":
+        return f';q={rule.count};qu="concurrent-requests"'
     period_ms = rule.period_ms
     if rule.calendar:
         start, end = rule.window(now)
@@ -189,7 +204,7 @@ def _quota_and_window(count: int, period_ms: int) -> str:
 
 def _until_more(status: Status, rule: Rule) -> float:
     """Return the seconds until `remaining` grows, or an upper bound; 0 if the limit is full."""
-    if not rule.count:
+    if not rule.count or rule.algorithm == "concurrent":
         return 0
     latest, missing = status.retry_after or status.reset_after, rule.burst - status.remaining
     if status.retry_after and status.remaining + 1 >= status.cost:
@@ -220,7 +235,7 @@ def refusal(decision: Decision, accept: list[str]) -> tuple[dict[str, str], byte
             "status": code,
             "violated-policies": [
                 _printable(status.name)
-                for status in decision.limits
+                for status in _one_for_each_name(decision)
                 if status.exceeded or (code == 503 and status.source == "fail_closed")
             ],
         }

@@ -1,27 +1,33 @@
 """The Limiter."""
 
+import asyncio
 import atexit
 import math
 import os
 import ssl
 import sys
 import weakref
+from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from datetime import timedelta
+from typing import Any
 
 from ._call import Steps, run, run_async
-from ._commands import Command, PolicyCommand, RuleCommand, to_bytes
-from ._commands import Key as Key
-from ._decision import Decision, Limit, Policy, validate_age, validate_cost, validate_limits
+from ._decision import Decision, Limit, Policy, validate_age, validate_cost, validate_id
+from ._decision import Key as Key
 from ._engine import Engine
 from ._errors import StoreError
 from ._local import Local
 from ._report import Hooks, Reporter
-from ._reservation import Reservation, settle_all
+from ._request import Request, check
+from ._reservation import Reservation
 from ._rule import MAX_TOKENS
 from ._store import Store
+from ._triples import Cost, RuleTriple, Triple, make_triples
 from ._url import parse_url
+from ._waiting import wait
+
+_MAX_UNPICKLED = 16  # Limiters that a pool's worker keeps between its tasks
 
 
 class Limiter:
@@ -71,19 +77,29 @@ class Limiter:
         self._prefix = prefix.encode()
         self._local_share = local_share if self._target else 1.0
         self._max_local_keys = max_local_keys
-        self._engines: dict[int, Engine] = {}  # by process ID, since not all servers run fork hooks
-        weakref.finalize(self, _close, self._engines, wait=False).atexit = False
-        _limiters.add(self)
+        self._id = os.urandom(16)  # which its copies in other processes share
+        self._register()
 
-    def check(self, key: Key, *limits: Limit | Policy | str, cost: int | None = None) -> Decision:
+    def _register(self) -> None:
+        self._engines: dict[int, Engine] = {}  # by process ID, since not all servers run fork hooks
+        weakref.finalize(self, _abandon, self._engines).atexit = False
+        _limiters[self._id] = self
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the settings. All copies that reach one process are one Limiter there."""
+        settings = {name: value for name, value in vars(self).items() if name != "_engines"}
+        return _unpickle, (type(self), settings)
+
+    def check(self, key: Key, *limits: Limit | Policy | str, cost: Cost | None = None) -> Decision:
         """Take tokens from all of the limits, or from none. A str is the name of a policy.
 
-        `key` identifies the caller. `cost`, if given, replaces that of each limit.
+        `key` identifies the caller, for each limit that has no key of its own. `cost`, if given,
+        replaces that of each limit, or of those that it names, as in `{"tokens": 600}`.
         """
         return run(self._check(key, limits, cost))
 
     async def acheck(
-        self, key: Key, *limits: Limit | Policy | str, cost: int | None = None
+        self, key: Key, *limits: Limit | Policy | str, cost: Cost | None = None
     ) -> Decision:
         """`check` for asyncio. If it is cancelled, the tokens may have been taken."""
         return await run_async(self._check(key, limits, cost))
@@ -95,14 +111,18 @@ class Limiter:
         cost: int,
         *,
         ago: float | timedelta | None = None,
+        id: Key | None = None,
     ) -> Decision:
         """Take a cost that is known only afterwards, even if that overdraws the limit.
 
         A negative cost is a refund. Do not repeat a charge that has an error: it is sent later.
         For a policy, `ago` is the seconds since the call that the charge corrects. Each limit then
         takes only what would still count, so a refund for last month leaves this month alone.
+
+        With an `id`, such as that of a webhook's event, it is safe to repeat: for three days, a
+        caller's limit takes each ID once.
         """
-        return run(self._charge(key, limit, cost, ago))
+        return run(self._charge(key, limit, cost, ago, id))
 
     async def acharge(
         self,
@@ -111,25 +131,26 @@ class Limiter:
         cost: int,
         *,
         ago: float | timedelta | None = None,
+        id: Key | None = None,
     ) -> Decision:
         """`charge` for asyncio. Once it has begun, cancelling it does not stop the charge."""
-        return await run_async(self._charge(key, limit, cost, ago))
+        return await run_async(self._charge(key, limit, cost, ago, id))
 
     def reserve(
-        self, key: Key, *limits: Limit | Policy | str, cost: int | None = None
+        self, key: Key, *limits: Limit | Policy | str, cost: Cost | None = None
     ) -> Reservation:
         """Return a Reservation for work whose cost is known afterwards. `cost` is the estimate.
 
         Nothing is taken until its `with` block is entered, or its `take` or `atake` is called.
+        In a policy on requests in flight, it holds a place until it is settled.
         """
-        rules, policies = _with_cost(limits, cost)
-        return Reservation(self._engine, self._prefix, to_bytes(key), rules, policies)
+        return Reservation(self._engine, make_triples(self._prefix, key, limits, cost))
 
     def wait(
         self,
         key: Key,
         *limits: Limit | Policy | str,
-        cost: int | None = None,
+        cost: Cost | None = None,
         timeout: float | None = None,
     ) -> Decision:
         """`check`, but sleep until the call is allowed. Waiting callers are served in no order.
@@ -137,17 +158,17 @@ class Limiter:
         It raises Refused as soon as it is clear that the call cannot pass within `timeout` seconds,
         or at all, when a limit fails closed, and when the limiter is closed.
         """
-        return run(self._wait(key, limits, cost, timeout))
+        return run(self._wait(key, limits, cost, timeout, None))
 
     async def wait_async(
         self,
         key: Key,
         *limits: Limit | Policy | str,
-        cost: int | None = None,
+        cost: Cost | None = None,
         timeout: float | None = None,
     ) -> Decision:
         """`wait` for asyncio."""
-        return await run_async(self._wait(key, limits, cost, timeout))
+        return await run_async(self._wait(key, limits, cost, timeout, asyncio.get_running_loop()))
 
     def reset(self, key: Key, *limits: Limit | Policy | str) -> bool:
         """Forget what one caller has used of the limits, its bans and its unsent charges.
@@ -161,11 +182,16 @@ class Limiter:
         return await run_async(self._reset(key, limits))
 
     def close(self) -> None:
-        """Send the charges that wait, and end this process's threads and connections.
+        """Settle the open reservations, send the charges that wait, and end the connections.
 
-        A normal exit does so too. A later call starts afresh.
+        It tries for a second, and reports the rest as dropped. A normal exit closes too. A later
+        call starts afresh.
         """
-        _close(self._engines, wait=True)
+        run(self._close())
+
+    async def aclose(self) -> None:
+        """`close` for asyncio. If it is cancelled, what still waits is dropped at once."""
+        await run_async(self._close())
 
     def __enter__(self) -> "Limiter":
         return self
@@ -173,60 +199,69 @@ class Limiter:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _command(
-        self, engine: Engine, key: Key, given: Sequence[Limit | Policy | str], cost: int | None
-    ) -> Command:
-        limits, policies = _with_cost(given, cost)
-        if policies:
-            return PolicyCommand(to_bytes(key), policies, None)
-        engine.reporter.compare(limits)
-        return RuleCommand(self._prefix, to_bytes(key), limits, None)
+    async def __aenter__(self) -> "Limiter":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def _begin(
+        self, key: Key, given: Sequence[Limit | Policy | str], cost: Cost | None
+    ) -> tuple[Engine, list[Triple]]:
+        triples = make_triples(self._prefix, key, given, cost)
+        engine = self._engine()
+        engine.reporter.compare(triples)
+        return engine, triples
 
     def _check(
-        self, key: Key, given: Sequence[Limit | Policy | str], cost: int | None
+        self, key: Key, given: Sequence[Limit | Policy | str], cost: Cost | None
     ) -> Steps[Decision]:
-        engine = self._engine()
-        command = self._command(engine, key, given, cost)
-        decision = yield from engine.check(command, engine.start(command))
-        return engine.reporter.decided(decision)
+        engine, triples = self._begin(key, given, cost)
+        return engine.reporter.decided((yield from check(engine, triples)))
+
+    def _check_undoable(
+        self, key: Key, given: Sequence[Limit | Policy | str]
+    ) -> tuple[Decision, Callable[[], list[Decision]]]:
+        """`check`, with a function that gives its tokens back and returns how the limits stand."""
+        engine, triples = self._begin(key, given, None)
+        request = Request(engine, triples, reserving=False)
+        decision = engine.reporter.decided(run(request.take(undoable=True)))
+        return decision, lambda: run(request.cancel())
 
     def _wait(
         self,
         key: Key,
         given: Sequence[Limit | Policy | str],
-        cost: int | None,
+        cost: Cost | None,
         timeout: float | None,
+        loop: asyncio.AbstractEventLoop | None,
     ) -> Steps[Decision]:
         if timeout is not None and not timeout >= 0:
             raise ValueError("timeout must be seconds from 0, or None")
-        engine = self._engine()
-        command = self._command(engine, key, given, cost)
-        return engine.wait(command, math.inf if timeout is None else timeout)
+        engine, triples = self._begin(key, given, cost)
+        return wait(engine, triples, math.inf if timeout is None else timeout, loop)
 
     def _charge(
-        self, key: Key, given: Limit | Policy | str, cost: int, ago: float | timedelta | None
+        self,
+        key: Key,
+        given: Limit | Policy | str,
+        cost: int,
+        ago: float | timedelta | None,
+        id_: Key | None,
     ) -> Steps[Decision]:
         validate_cost(cost, -MAX_TOKENS)
-        limits, policies = validate_limits([given])
-        command: Command
-        if policies:
-            age_ms = 0 if ago is None else validate_age(ago)
-            command = PolicyCommand(to_bytes(key), policies, cost, age_ms)
-        elif ago is None:
-            command = RuleCommand(self._prefix, to_bytes(key), limits, cost)
-        else:
+        [triple] = make_triples(self._prefix, key, [given])
+        if ago is not None and isinstance(triple, RuleTriple):
             raise ValueError("only a charge to a policy can have ago")
-        decisions = yield from self._engine().charge([command])
-        return decisions[0]
+        age = 0 if ago is None else validate_age(ago) / 1000
+        return self._engine().charge(triple, cost, age, None if id_ is None else validate_id(id_))
 
     def _reset(self, key: Key, given: Sequence[Limit | Policy | str]) -> Steps[bool]:
-        limits, policies = validate_limits(given)
-        engine = self._engine()
-        by_rule = RuleCommand(self._prefix, to_bytes(key), limits, None)
-        by_policy = PolicyCommand(to_bytes(key), policies, None)
-        commands = [by_rule.reset(limit, engine.local) for limit in limits]
-        commands += [by_policy.reset(policy, engine.local) for policy in policies]
-        return engine.reset(commands)
+        return self._engine().reset(make_triples(self._prefix, key, given))
+
+    def _close(self) -> Steps[None]:
+        if engine := self._engines.pop(os.getpid(), None):
+            yield from engine.close()
 
     def _engine(self) -> Engine:
         """Return this process's. A forked child must not send its parent's charges."""
@@ -239,30 +274,42 @@ class Limiter:
         local = Local(self._local_share, self._max_local_keys)
         engine = Engine(store, local, Reporter(self._hooks), self._max_local_keys)
         if sys.is_finalizing():  # starting a thread would hang
-            engine.close(wait=True)
+            run(engine.close())
+        else:
+            _close_with_child(pid)
         return self._engines.setdefault(pid, engine)
 
 
-def _with_cost(
-    given: Sequence[Limit | Policy | str], cost: int | None
-) -> tuple[list[Limit], list[Policy]]:
-    limits, policies = validate_limits(given)
-    if cost is None:
-        return limits, policies
-    limits = [replace(limit, cost=cost) for limit in limits]
-    return limits, [replace(policy, cost=cost) for policy in policies]
+_limiters = weakref.WeakValueDictionary[bytes, Limiter]()  # by their IDs
+_unpickled = deque[Limiter](maxlen=_MAX_UNPICKLED)
 
 
-def _close(engines: dict[int, Engine], *, wait: bool) -> None:
+def _unpickle(kind: type[Limiter], settings: dict[str, Any]) -> Limiter:
+    if (limiter := _limiters.get(settings["_id"])) is None:
+        limiter = kind.__new__(kind)
+        vars(limiter).update(settings)
+        limiter._register()
+        _unpickled.append(limiter)
+    return limiter
+
+
+def _abandon(engines: dict[int, Engine]) -> None:
     if engine := engines.pop(os.getpid(), None):
-        engine.close(wait=wait)
-
-
-_limiters = weakref.WeakSet[Limiter]()
+        engine.abandon()
 
 
 @atexit.register
 def _close_all() -> None:
-    settle_all()
-    for limiter in list(_limiters):
+    for limiter in list(_limiters.values()):
         limiter.close()
+
+
+_finalizers: dict[int, Any] = {}  # by process ID
+
+
+def _close_with_child(pid: int) -> None:
+    """A child of multiprocessing ends by os._exit, and runs its finalizers in place of atexit."""
+    util: Any = sys.modules.get("multiprocessing.util")
+    if util and util.process.parent_process() and pid not in _finalizers:
+        # This priority is above that of queues, so a hook can still use one.
+        _finalizers[pid] = util.Finalize(None, _close_all, exitpriority=20)

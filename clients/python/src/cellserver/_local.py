@@ -2,18 +2,32 @@
 
 import math
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from ._counters import ROUNDING, Answer, Counter, new_counter, still_counting
-from ._decision import Decision, Status
-from ._errors import StoreError
+from ._decision import Decision, Source, Status
+from ._errors import StoreError, concurrent_error
 from ._policies import PolicyMemory
 from ._rule import Rule
 from ._table import Table
+from ._triples import PolicyTriple, RuleTriple, Triple
+
+PLACE_RETRY = 1.0  # seconds to wait for a place: one may be freed at any moment
 
 # The caller, the limit's name, the rule's key suffix, and `least`, which keeps policies apart.
 _CounterID = tuple[bytes, str, str, int]
+
+
+class Wanted(NamedTuple):
+    """One limit that is to be decided here."""
+
+    key: bytes
+    least: int
+    status: Status
+    charge: int = 0  # the tokens that a charge takes, or gives back
+    age: float = 0.0  # the seconds since the call that it corrects
 
 
 class Local:
@@ -27,69 +41,154 @@ class Local:
         self._lock = threading.RLock()  # the garbage collector may settle at any point
         # Answers are apart from local counts, so that a store which answers now and then does not
         # undo what was counted here in between.
-        self._answers = Table[_CounterID, Answer](size)
-        self._counts = Table[_CounterID, Counter](size)
+        self._answers: Table[_CounterID, Answer] = Table(size)
+        self._counts: Table[_CounterID, Counter] = Table(size)
+        self._holders: dict[tuple[bytes, str], set[str]] = {}  # of places, by caller and policy
+        self._ids: Table[Hashable, None] = Table(size)  # of the latest charges that had one
         self.policies = PolicyMemory(size)
 
     def remember(self, key: bytes, limits: Sequence[Status], least: int, now: float) -> None:
         with self._lock:
             for status in limits:
-                if status.fail == "local" and (rule := status.rule) and rule.count:
+                if status.fail == "local" and (rule := status.rule) and _counts_tokens(rule):
                     answer = Answer(status, rule, max(status.cost, least), now)
                     self._answers.put((key, status.name, rule.key_suffix, least), answer)
 
-    def forget(self, key: bytes, counters: Iterable[tuple[str, str]], least: int) -> None:
-        """Forget the counts with these names and key suffixes."""
+    def reset(self, triple: Triple) -> None:
+        """Forget a caller's counts, ban and places."""
+        key = triple.identity
+        if isinstance(triple, RuleTriple):
+            least, counters = 0, [(triple.name, triple.rule.key_suffix)]
+        else:
+            least, counters = 1, self.policies.reset(key, triple.limit)
+            self._holders.pop((key, triple.name), None)
         with self._lock:
             for name, suffix in counters:
                 self._answers.entries.pop((key, name, suffix, least), None)
                 self._counts.entries.pop((key, name, suffix, least), None)
 
-    def decide(
-        self,
-        key: bytes,
-        limits: Sequence[Status],
-        least: int,
-        now: float,
-        error: StoreError | None,
-        charge: int | None = None,
-        age: float = 0.0,
-    ) -> Decision:
-        """Take the limits' costs, all or nothing, or else a `charge`, which may overdraw them.
-
-        The charge corrects a call that was made `age` seconds ago.
-        """
-        results = [_uncounted(status) for status in limits]
-        enforced = [i for i, s in enumerate(limits) if not (s.rule and s.rule.unlimited)]
+    def is_new(self, charge: Hashable) -> bool:
+        """Report whether this process has yet to see a charge with an ID, and note that it has."""
         with self._lock:
-            counters = {
-                i: self._counter((key, s.name, s.rule.key_suffix, least), s.rule, now)
-                for i, s in enumerate(limits)
-                if s.fail == "local" and s.rule and s.rule.count
-            }
-            for i, counter in counters.items():
-                need = max(limits[i].cost, least)
-                if charge is not None:
+            new = charge not in self._ids.entries
+            self._ids.put(charge, None)
+        return new
+
+    def hold(self, holder: str, triples: Iterable[Triple]) -> None:
+        """Count an open reservation in each of its policies."""
+        with self._lock:
+            for triple in triples:
+                if isinstance(triple, PolicyTriple):
+                    self._holders.setdefault((triple.identity, triple.name), set()).add(holder)
+
+    def release(self, holder: str, triples: Iterable[Triple]) -> None:
+        with self._lock:
+            for which in [(triple.identity, triple.name) for triple in triples]:
+                holders = self._holders.get(which, set())
+                holders.discard(holder)
+                if not holders:
+                    self._holders.pop(which, None)
+
+    def fail(
+        self,
+        triples: Sequence[Triple],
+        error: StoreError | None,
+        now: float,
+        holder: str = "",
+        charges: Sequence[tuple[int, float]] | None = None,
+    ) -> Decision:
+        """Decide without the store. Without an error there is none, and all limits count here.
+
+        `holder` names a reservation, which may take places. With `charges`, each triple takes so
+        many tokens in place of its cost, for a call that was made so many seconds ago.
+        """
+        has_url = error is not None
+        if charges is None and (refusal := self._blocked(triples, error, now)) is not None:
+            return refusal
+        wanted = []
+        for triple, charge in zip(triples, charges or [(0, 0.0)] * len(triples), strict=True):
+            if isinstance(triple, RuleTriple):
+                fail = triple.limit.fail if has_url else "local"
+                status = Status(triple.name, triple.rule, triple.cost, fail, key=triple.key)
+                wanted.append(Wanted(triple.identity, 0, status, *charge))
+                continue
+            for each in self.policies.limits(triple, places=bool(holder), has_url=has_url):
+                cost = 1 if each.rule and each.rule.algorithm == "concurrent" else triple.cost
+                status = Status(each.name, each.rule, cost, each.fail, key=triple.key)
+                wanted.append(Wanted(triple.identity, 1, status, *charge))
+            if not holder and self.policies.has_places(triple):
+                error = concurrent_error(triple.name)
+            elif not error and triple.limit.fallback == "closed":
+                error = StoreError(
+                    f"a Limiter without a URL has no policies: give {triple.name!r} a fallback"
+                )
+        with self._lock:
+            decision = self.decide(wanted, now, error, charges is not None)
+            if holder and decision.allowed and charges is None:
+                self.hold(holder, triples)
+        return decision
+
+    def _blocked(
+        self, triples: Sequence[Triple], error: StoreError | None, now: float
+    ) -> Decision | None:
+        policies = [triple for triple in triples if isinstance(triple, PolicyTriple)]
+        for triple in policies:
+            if (until := self.policies.recall(triple, places=True).blocked_until) > now:
+                return blocked(triple, until - now if until < math.inf else None, error)
+        if (until := self.policies.group_blocked_until(policies)) > now:
+            wait = until - now if until < math.inf else None
+            return blocked(policies[0], wait, error, known=False)
+        return None
+
+    def decide(
+        self, limits: Sequence[Wanted], now: float, error: StoreError | None, charging: bool = False
+    ) -> Decision:
+        """Take the limits' costs, all or nothing, or else their charges, which may overdraw."""
+        results = [_uncounted(each.status) for each in limits]
+        enforced = [i for i, s in enumerate(results) if not (s.rule and s.rule.unlimited)]
+        counters, places = {}, []
+        with self._lock:
+            for i, (key, least, status, charge, age) in enumerate(limits):
+                if status.fail != "local" or not (rule := status.rule) or not rule.count:
+                    continue
+                if rule.algorithm == "concurrent":
+                    results[i] = self._judge_place(key, status, rule, charging)
+                    places.append(i)
+                    continue
+                counter = self._counter((key, status.name, rule.key_suffix, least), rule, now)
+                need = max(status.cost, least)
+                if charging:
                     tokens = still_counting(charge, age, counter.used, counter.rule, now)
                     counter.charge(tokens / self._share)
                     need = 0
-                results[i] = self._judge(limits[i], counter, need)
+                results[i] = self._judge(status, counter, need)
+                counters[i] = counter
             allowed = not any(
                 results[i].exceeded or results[i].source == "fail_closed" for i in enforced
             )
             for i, counter in counters.items():
-                if allowed and charge is None:
-                    counter.charge(self._scale(limits[i].cost, counter.rule))
+                if allowed and not charging:
+                    counter.charge(self._scale(results[i].cost, counter.rule))
                 left = (counter.rule.burst - counter.used) * self._share
                 results[i] = replace(
                     results[i],
                     remaining=max(0, math.floor(left + ROUNDING)),
                     reset_after=_time_until(counter, 0),
                 )
+        for i in places if allowed and not charging else ():
+            results[i] = replace(results[i], remaining=results[i].remaining - 1)
         shown = tuple(results[i] for i in enforced)
-        decisive = max(shown, key=_rank, default=None)
+        decisive = max(shown, key=rank, default=None)
         wait = decisive.retry_after if decisive else None
         return Decision(allowed, shown, decisive, wait, error=error)
+
+    def _judge_place(self, key: bytes, status: Status, rule: Rule, charging: bool) -> Status:
+        """A share never rounds down to no place at all."""
+        held = len(self._holders.get((key, status.name.partition("/")[0]), ()))
+        free = max(max(math.floor(rule.count * self._share + ROUNDING), 1) - held, 0)
+        full = not free and not charging
+        wait = PLACE_RETRY if full else None
+        return replace(status, source="local", exceeded=full, remaining=free, retry_after=wait)
 
     def _judge(self, status: Status, counter: Counter, need: int) -> Status:
         room = counter.rule.burst - self._scale(need, counter.rule)
@@ -115,6 +214,20 @@ class Local:
         return counter
 
 
+def blocked(
+    triple: Triple, wait: float | None, error: StoreError | None, *, known: bool = True
+) -> Decision:
+    """Return the refusal of a caller that is blocked or banned. It may not be `known` which."""
+    source: Source = "local" if error else "store"
+    key = triple.key if known else None
+    status = Status(triple.name, None, triple.cost, "local", source, True, 0, wait, key=key)
+    return Decision(False, (status,), status, wait, blocked=True, error=error)
+
+
+def _counts_tokens(rule: Rule) -> bool:
+    return rule.count > 0 and rule.algorithm != "concurrent"
+
+
 def _uncounted(status: Status) -> Status:
     """Apply a failure mode. A rule of 0 needs no count to know that a call is over it."""
     if status.fail == "open":
@@ -129,7 +242,7 @@ def _time_until(counter: Counter, tokens: float) -> float:
     return math.ceil(round(seconds * 1000, 3)) / 1000
 
 
-def _rank(status: Status) -> tuple[int, float]:
+def rank(status: Status) -> tuple[int, float]:
     """Order limits as the server does. An exceeded one would refuse with a working store too."""
     if status.exceeded:
         return 2, math.inf if status.retry_after is None else status.retry_after

@@ -3,19 +3,22 @@
 import asyncio
 import inspect
 import logging
-from collections.abc import Awaitable, Callable, Iterable, MutableMapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import Any
+from uuid import uuid4
 from weakref import WeakKeyDictionary
 
-from ._decision import Decision, Limit, Policy, Refused, validate_cost, validate_limits
+from ._decision import Decision, Limit, Policy, Refused, validate_limits
 from ._keys import UNKNOWN, ClientAddress, Header, peer_is_gone
 from ._limiter import Key, Limiter
 from ._reservation import Reservation
+from ._triples import EXEMPT, make_triples
+from ._triples import Cost as Estimate
 
 Limits = Limit | Policy | str | Sequence[Limit | Policy | str]
 RequestLimits = Limits | Callable[[Any], Limits | Awaitable[Limits]]
 KeyFunction = Callable[[Any], Key | Awaitable[Key | None] | None]
-Cost = int | Callable[[Any], int | Awaitable[int]]
+Cost = Estimate | Callable[[Any], Estimate | Awaitable[Estimate | None] | None] | None
 OnRefusal = Callable[[Any, Decision], Any]
 
 # The same as class attributes, where a type checker would take the first parameter for self.
@@ -26,12 +29,12 @@ OnRefusalAttribute = Callable[..., Any]
 # The entry of a request's scope or environ that lists its decisions, from the outermost.
 DECISIONS = "cellserver.decisions"
 
+# The entry that has its reservation.
+RESERVATION = "cellserver.reservation"
+
 # The decision on a request that has to be counted by its address, and has lost it. Under a key of
 # their own, such requests would give a client that resets its connections a second allowance.
 GONE = Decision(allowed=False)
-
-# An exempt request has a reservation too, under a limit that counts nothing.
-_EXEMPT = Limit("exempt", "unlimited/1s")
 
 # The default of arguments that Django's MIDDLEWARE leaves out, so that the error can give advice.
 REQUIRED: Any = object()
@@ -79,8 +82,7 @@ class Settings:
         if on_refusal is not None and not takes(on_refusal, 2):
             raise TypeError("on_refusal must be a function of the request and the decision")
         if not callable(limits):
-            rules, policies = validate_limits(as_sequence(limits))
-            limits = rules or policies
+            limits = validate_limits(as_sequence(limits))
         elif not takes(limits, 1):
             raise TypeError("a function for limits must take the request")
         self.limiter = limiter
@@ -100,15 +102,20 @@ class Settings:
     def key(self, request: Any) -> Any:
         return self._key(request) if self._key else None
 
-    def caller(self, request: Any, key: Key | None) -> Key | None:
-        """Return the key, or else the address. None means that the request is to get GONE."""
-        return countable(request, self.address(request) if key is None else key)
+    def validate_estimate(self, cost: Cost) -> None:
+        if callable(cost):
+            if not takes(cost, 1):
+                raise TypeError("a function for the cost must take the request")
+        elif callable(self._limits) or not isinstance(cost, Mapping):
+            make_triples(b"", "", [EXEMPT], cost)
+        else:  # no request has this key, so it is no limit's own
+            make_triples(b"", uuid4(), as_sequence(self._limits), cost)
 
     def check(self, request: Any) -> Decision | None:
         """Decide on a request, or return None if it is exempt."""
         if not (limits := as_sequence(self.resolved(self.limits(request)))):
             return None
-        key = self.caller(request, self.resolved(self.key(request)))
+        key = caller(request, limits, self.resolved(self.key(request)), self.address)
         return GONE if key is None else self.limiter.check(key, *limits)
 
     async def acheck(self, request: Any, key_of: KeyFunction | None = None) -> Decision | None:
@@ -118,18 +125,19 @@ class Settings:
         if not (limits := as_sequence(limits)):
             return None
         key_of = key_of or self._key
-        key = self.caller(request, await awaited(key_of(request)) if key_of else None)
+        given = await awaited(key_of(request)) if key_of else None
+        key = caller(request, limits, given, self.address)
         return GONE if key is None else await self.limiter.acheck(key, *limits)
 
     def reserve(self, request: Any, cost: Cost) -> tuple[Decision, Reservation | None]:
         """Take the estimate for a request. There is no reservation if it is refused."""
         limits = as_sequence(self.resolved(self.limits(request)))
-        key = self.caller(request, self.resolved(self.key(request))) if limits else ""
-        if key is None:
+        given = self.resolved(self.key(request)) if limits else ""
+        if (key := caller(request, limits, given, self.address)) is None:
             return GONE, None
         estimate = self.resolved(cost(request)) if callable(cost) else cost
         try:
-            reservation = self.limiter.reserve(key, *limits or [_EXEMPT], cost=estimate).take()
+            reservation = self.limiter.reserve(key, *limits or [EXEMPT], cost=estimate).take()
         except Refused as refused:
             return refused.decision, None
         return reservation.decision, reservation
@@ -138,11 +146,11 @@ class Settings:
         self, request: Any, cost: Cost, key_of: KeyFunction | None = None
     ) -> tuple[Decision, Reservation | None]:
         limits = as_sequence(await awaited(self.limits(request)))
-        key = self.caller(request, await awaited((key_of or self.key)(request))) if limits else ""
-        if key is None:
+        given = await awaited((key_of or self.key)(request)) if limits else ""
+        if (key := caller(request, limits, given, self.address)) is None:
             return GONE, None
         estimate = await awaited(cost(request)) if callable(cost) else cost
-        reservation = self.limiter.reserve(key, *limits or [_EXEMPT], cost=estimate)
+        reservation = self.limiter.reserve(key, *limits or [EXEMPT], cost=estimate)
         try:
             await reservation.atake()
         except Refused as refused:
@@ -166,9 +174,25 @@ class Settings:
             )
 
 
-def countable(request: Any, key: Key) -> Key | None:
-    """Return the key, unless it holds the address of a peer that is gone."""
-    return None if isinstance(key, str) and UNKNOWN in key and peer_is_gone(request) else key
+def caller(
+    request: Any, limits: Sequence[Limit | Policy | str], key: Key | None, address: ClientAddress
+) -> Key | None:
+    """Return the call's key, or else the address. None means that the request is to get GONE."""
+    needed = False
+    for limit in limits:
+        if (own := getattr(limit, "key", None)) is None:
+            needed = True
+        elif _is_gone(request, own):
+            return None
+    if not needed:
+        return ""
+    key = address(request) if key is None else key
+    return None if _is_gone(request, key) else key
+
+
+def _is_gone(request: Any, key: Key) -> bool:
+    """Report whether the key holds the address of a peer that is gone."""
+    return isinstance(key, str) and UNKNOWN in key and peer_is_gone(request)
 
 
 def with_address(key: KeyFunction | None, address: ClientAddress) -> KeyFunction | None:
@@ -183,13 +207,6 @@ def as_sequence(limits: Limits) -> Sequence[Limit | Policy | str]:
     if not isinstance(limits, Sequence):  # a function that forgets to return must exempt nobody
         raise TypeError(f"want a Limit, a Policy or a list, not {type(limits).__name__}")
     return limits
-
-
-def validate_estimate(cost: Cost) -> None:
-    if not callable(cost):
-        validate_cost(cost)
-    elif not takes(cost, 1):
-        raise TypeError("a function for the cost must take the request")
 
 
 def takes(function: Any, arguments: int) -> bool:

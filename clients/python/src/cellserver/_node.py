@@ -169,6 +169,7 @@ class Node:
                 continue
             for each in (call.asking, call) if call.asking else (call,):
                 each.deadline = self._clock + self._timeout
+                each.written = True
                 self._sent.append(each)
                 commands.append(encode(each.words))
         if commands or self._connection.unsent:

@@ -1,12 +1,13 @@
 """Remembers what the store has said about policies, for an outage to go on from."""
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ._decision import Policy, Status
-from ._rule import Rule, read_rule
+from ._rule import Rule, is_concurrent, read_policy_rule
 from ._table import Table
+from ._triples import PolicyTriple, Triple
 
 _MAX_COUNTERS = 4096  # the limits of all policies, under all plans and assignments
 
@@ -20,13 +21,23 @@ class Terms(NamedTuple):
     blocked_until: float = 0.0
     banned: bool = False  # that is the end of a ban
 
+    @property
+    def has_places(self) -> bool:
+        return any(rule.algorithm == "concurrent" for rule in self.rules)
+
+
+_UNKNOWN = Terms((), (), False)
+
 
 class PolicyMemory:
     def __init__(self, size: int) -> None:
         self._lock = threading.RLock()
-        self._identities = Table[tuple[bytes, str], Terms](size)
-        self._plans = Table[bytes, Terms](size)
-        self._counters = Table[tuple[str, str], None](_MAX_COUNTERS)
+        self._identities: Table[tuple[bytes, str], Terms] = Table(size)
+        self._plans: Table[bytes, Terms] = Table(size)
+        self._groups: Table[frozenset[bytes], float] = Table(
+            size
+        )  # when the block of one of them ends
+        self._counters: Table[tuple[str, str], None] = Table(_MAX_COUNTERS)
 
     def remember(self, key: bytes, policy: Policy, terms: Terms) -> None:
         with self._lock:
@@ -35,20 +46,57 @@ class PolicyMemory:
                 self._plans.put(_with_plan(policy), terms)
             self._note(terms.limits)
 
-    def recall(self, key: bytes, policy: Policy) -> Terms:
-        """Return the identity's assigned terms, or else its plan's, its last, or the fallback."""
+    def remember_group(self, triples: Iterable[PolicyTriple], blocked_until: float) -> None:
+        """Note whether one of a call's several callers is blocked."""
+        group = frozenset(triple.identity for triple in triples)
         with self._lock:
-            own = self._identities.entries.get((key, policy.base_name))
-            plan = self._plans.entries.get(_with_plan(policy))
-        if own and (own.assigned or not plan):
-            return own
-        if own and plan:
-            return own._replace(limits=plan.limits, rules=plan.rules)
-        if plan:
-            return Terms(plan.limits, plan.rules, False)
-        fallback = [_fallback(policy)]
-        self._note(fallback)
-        return Terms(fallback, (), False)
+            if blocked_until:
+                self._groups.put(group, blocked_until)
+            else:
+                self._groups.entries.pop(group, None)
+
+    def group_blocked_until(self, triples: Iterable[PolicyTriple]) -> float:
+        return self._groups.entries.get(frozenset(triple.identity for triple in triples), 0.0)
+
+    def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
+        """Return the identity's assigned terms, or else its plan's, its last, or empty ones.
+
+        Unless the call can take `places`, a policy on requests in flight is as good as unknown.
+        """
+        with self._lock:
+            terms = self._identities.entries.get((triple.identity, triple.name))
+            plan = self._plans.entries.get(_with_plan(triple.limit))
+        if plan and not terms:
+            terms = Terms(plan.limits, plan.rules, False)
+        elif plan and terms and not terms.assigned:
+            terms = terms._replace(limits=plan.limits, rules=plan.rules)
+        return terms if terms and (places or not terms.has_places) else _UNKNOWN
+
+    def limits(self, triple: PolicyTriple, *, places: bool, has_url: bool) -> Sequence[Status]:
+        """Return the limits to decide by in this process, which may be the fallback."""
+        if (terms := self.recall(triple, places=places)) is not _UNKNOWN:
+            return terms.limits
+        policy = triple.limit
+        fallback = policy.fail if has_url and policy.fail != "local" else policy.fallback
+        if fallback == "open":
+            return [Status(triple.name, None, 0, "open")]
+        if fallback == "closed" or (is_concurrent(fallback) and not places):
+            return [Status(triple.name, None, 0, "closed")]
+        limits = [Status(f"{triple.name}/fallback", read_policy_rule(fallback), 0, "local")]
+        self._note(limits)
+        return limits
+
+    def has_places(self, triple: PolicyTriple) -> bool:
+        terms = self.recall(triple, places=True)
+        return is_concurrent(triple.limit.fallback) if terms is _UNKNOWN else terms.has_places
+
+    def counts_tokens(self, triple: Triple) -> bool:
+        """Report whether a cost means anything to it, as far as this process knows."""
+        if not isinstance(triple, PolicyTriple):
+            return triple.stored
+        terms = self.recall(triple)
+        exempt = terms.assigned and not terms.rules
+        return not exempt and not self.has_places(triple)
 
     def reset(self, key: bytes, policy: Policy) -> list[tuple[str, str]]:
         """End the identity's ban. Return the name and key suffix of each count that it may have."""
@@ -66,13 +114,6 @@ class PolicyMemory:
             for status in limits:
                 if status.rule:
                     self._counters.put((status.name, status.rule.key_suffix), None)
-
-
-def _fallback(policy: Policy) -> Status:
-    if policy.fallback in ("open", "closed"):
-        allow = policy.fallback == "open"
-        return Status(policy.base_name, None, policy.cost, "open" if allow else "closed")
-    return Status(f"{policy.base_name}/fallback", read_rule(policy.fallback), policy.cost, "local")
 
 
 def _with_plan(policy: Policy) -> bytes:

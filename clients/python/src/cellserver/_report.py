@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from ._decision import Decision, Limit
+from ._decision import Decision
 from ._errors import StoreError
-from ._rule import read_rule
+from ._triples import RuleTriple, Triple
 
 log = logging.getLogger("cellserver")
 
@@ -80,13 +80,23 @@ class Reporter:
     def without_url(self) -> None:
         self.warn("this Limiter has no URL, so each process counts by itself", every=math.inf)
 
-    def compare(self, limits: Sequence[Limit]) -> None:
+    def lacking(self, error: StoreError) -> None:
+        self.warn(
+            "the store lacks CL.MCHECK, CL.RESERVE or CL.SETTLE, so plain checks and charges take"
+            " their place, which are less exact; upgrade it, or let its ACL user run them: %r",
+            str(error),
+            every=math.inf,
+        )
+
+    def compare(self, triples: Sequence[Triple]) -> None:
         """Warn once of windows with one name and period but two counts, which share a counter."""
-        for limit in limits:
+        for triple in triples:
+            if not isinstance(triple, RuleTriple):
+                continue
+            limit, rule = triple.limit, triple.rule
             if (limit.name, limit.rule) in self._seen or len(self._seen) >= _MAX_LIMITS:
                 continue
             self._seen.add((limit.name, limit.rule))
-            rule = read_rule(limit.rule)
             if rule.unlimited or not rule.count:
                 continue
             counter = limit.name, rule.key_suffix

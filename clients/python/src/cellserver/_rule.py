@@ -12,6 +12,8 @@ from ._spelling import hint, read_milliseconds, read_tokens, warning
 
 MAX_TOKENS = 10**15
 _MAX_LOG_COUNT = 1000
+_MAX_PLACES = 1000
+_DEFAULT_LEASE_MS = 60_000
 _HOUR_MS = 3_600_000
 _MAX_PERIOD_MS = 100 * 365 * 24 * _HOUR_MS
 
@@ -30,6 +32,7 @@ _CALENDAR = re.compile(
     r"(?::(?P<day>\d\d?))?(?:@(?P<zone>[\w+/-]+))?",
     re.IGNORECASE,
 )
+_CONCURRENT = re.compile(r"([^ ]+) concurrent(?: lease (.+))?", re.IGNORECASE)
 _ZONE = re.compile(r"[A-Z][\w+-]{0,31}(/[A-Z][\w+-]{0,31}){0,2}")
 
 
@@ -39,8 +42,8 @@ class Rule:
 
     count: int
     burst: int
-    algorithm: str  # bucket, window, sliding or log
-    period_ms: int  # with a calendar, the least that a period lasts
+    algorithm: str  # bucket, window, sliding or log, or concurrent for requests in flight
+    period_ms: int  # with a calendar, the least that a period lasts; for concurrent, the lease
     calendar: str = ""  # day, week, month or year
     first_day: int = 1
     zone: str = "UTC"
@@ -59,7 +62,10 @@ class Rule:
         return rule
 
     def __str__(self) -> str:
-        text = f"{'unlimited' if self.unlimited else self.count}/{self._period_text('d')}"
+        count = "unlimited" if self.unlimited else self.count
+        if self.algorithm == "concurrent":
+            return f"{count} concurrent"
+        text = f"{count}/{self._period_text('d')}"
         if self.algorithm != "bucket" and not self.calendar:
             return f"{text} {self.algorithm}"
         return text if self.burst == self.count else f"{text} burst {self.burst}"
@@ -148,10 +154,35 @@ def read_rule(text: str) -> Rule:
     words = re.sub(r"[ \t]+", " ", text).strip(" ")
     if not (words.isascii() and words.isprintable()):
         raise ValueError(f"rule {text!r}: a rule has only printable ASCII")
+    if is_concurrent(words):
+        raise ValueError(f"rule {text!r}: only a policy can limit requests in flight")
     try:
         return _read(words)
     except ValueError as fault:
         raise ValueError(f"rule {text!r}: {hint(words) or fault}") from None
+
+
+def is_concurrent(text: str) -> bool:
+    return text.lower().split()[1:2] == ["concurrent"]
+
+
+@lru_cache(maxsize=1024)
+def read_policy_rule(text: str) -> Rule:
+    """read_rule for a policy's limit, which may also be `5 concurrent lease 30s`."""
+    if not is_concurrent(text):
+        return read_rule(text)
+    try:
+        if not (match := _CONCURRENT.fullmatch(" ".join(text.split()))):
+            raise ValueError("want a rule such as '5 concurrent'")
+        unlimited = match[1].lower() == "unlimited"
+        count = _MAX_PLACES if unlimited else read_tokens(match[1])
+        _require(count <= _MAX_PLACES, "at most 1000 requests can be in flight")
+        lease_ms = _DEFAULT_LEASE_MS
+        if match[2]:
+            lease_ms = read_milliseconds(match[2], allow_capital_m=False)
+    except ValueError as fault:
+        raise ValueError(f"rule {text!r}: {fault}") from None
+    return Rule(count, count, "concurrent", lease_ms, unlimited=unlimited)
 
 
 def _require(condition: object, fault: str) -> None:

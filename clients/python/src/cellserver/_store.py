@@ -40,19 +40,26 @@ class Store:
         self._sentinels = Sentinels(target, self._connector) if target.master_set else None
         self._lock = threading.RLock()  # the garbage collector may call close at any point
         self._nodes: dict[Address | None, Node] = {}
-        self._running = weakref.WeakSet[Node]()  # with those that are retired, until they end
+        self._running: weakref.WeakSet[Node] = (
+            weakref.WeakSet()
+        )  # with retired ones, until they end
         self._master: Address | None = None  # of all keys, unless there are slots
         self._slots: list[Address] = []
         self._known = list(target.addresses)  # whom to ask about the masters, in this order
         self._failing = threading.Event()
         self._watching = self._closed = False
 
+    @property
+    def clustered(self) -> bool:
+        """Whether the store is known to be a cluster."""
+        return bool(self._slots)
+
     def submit(self, call: Call, address: Address | None = None) -> None:
         with self._lock:
             if self._closed:
                 return call.finish(store_error(None, _CLOSED))
             if not address:
-                address = self._slots[key_slot(call.words[1])] if self._slots else self._master
+                address = self._slots[key_slot(call.key)] if self._slots else self._master
             if address not in self._nodes:
                 try:
                     self._nodes[address] = Node(address, self._timeout, self, self._connector.pid)

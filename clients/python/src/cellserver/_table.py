@@ -8,7 +8,11 @@ _Value = TypeVar("_Value")
 
 
 class Table(Generic[_Key, _Value]):
-    """It forgets the entry which was written longest ago. Its owner has the lock."""
+    """It forgets the entry which was written longest ago. Its owner has the lock.
+
+    Give its types in an annotation. From Python 3.12 on, `Table[...]()` imports a module, which
+    fails in a `__del__` at the interpreter's end.
+    """
 
     def __init__(self, size: int) -> None:
         self.entries: OrderedDict[_Key, _Value] = OrderedDict()

@@ -12,6 +12,7 @@ from ._limiter import Limiter
 from ._middleware import (
     DECISIONS,
     REQUIRED,
+    RESERVATION,
     Cost,
     KeyFunction,
     OnRefusal,
@@ -19,7 +20,6 @@ from ._middleware import (
     Settings,
     awaited,
     decisions_in,
-    validate_estimate,
 )
 
 __all__ = ["RateLimitMiddleware", "ReserveMiddleware", "refusal_response"]
@@ -30,7 +30,6 @@ _Send = Callable[[_Message], Awaitable[None]]
 _Application = Callable[..., Awaitable[None]]
 _Respond = Callable[[Decision | None], Awaitable[None]]
 
-_RESERVATION = "cellserver.reservation"
 _DENIAL = "websocket.http.response"  # the extension that answers a handshake with any status
 _STARTS = ("http.response.start", "websocket.accept", _DENIAL + ".start")
 
@@ -106,10 +105,11 @@ class RateLimitMiddleware:
 
 
 class ReserveMiddleware(RateLimitMiddleware):
-    """Takes the estimate `cost` before the application runs, and settles when it has ended.
+    """Takes estimates and places before the application runs, and settles when it has ended.
 
-    The application reports the cost to `scope["cellserver.reservation"]`. `cost` may be a function
-    of the scope. The other arguments are those of RateLimitMiddleware.
+    The application reports the cost to `scope["cellserver.reservation"]`. `cost` replaces the
+    limits' estimates, and may be a function of the scope. The other arguments are those of
+    RateLimitMiddleware.
     """
 
     def __init__(
@@ -118,19 +118,19 @@ class ReserveMiddleware(RateLimitMiddleware):
         limiter: Limiter,
         limits: RequestLimits,
         *,
-        cost: Cost,
+        cost: Cost = None,
         key: KeyFunction | None = None,
         address: ClientAddress | None = None,
         on_refusal: OnRefusal | None = None,
     ) -> None:
         super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
-        validate_estimate(cost)
+        self._settings.validate_estimate(cost)
         self._cost = cost
 
     async def _limit(self, scope: _Message, respond: _Respond) -> None:
         decision, reservation = await self._settings.areserve(scope, self._cost)
         async with reservation or nullcontext():
-            scope[_RESERVATION] = reservation
+            scope[RESERVATION] = reservation
             await respond(decision)
 
 
@@ -146,7 +146,7 @@ def _pass_up(inner: _Message, scope: _Message) -> None:
     """Let outer middleware see what the application put in the scope, such as its route."""
     theirs = dict(inner)
     theirs.pop(DECISIONS, None)
-    theirs.pop(_RESERVATION, None)
+    theirs.pop(RESERVATION, None)
     scope.update(theirs)
 
 

@@ -30,7 +30,6 @@ from ._middleware import (
     Settings,
     awaited,
     decisions_in,
-    validate_estimate,
 )
 from ._reservation import Reservation
 
@@ -62,18 +61,18 @@ def reserve(
     limiter: Limiter,
     limits: RequestLimits,
     *,
-    cost: Cost,
+    cost: Cost = None,
     key: KeyFunction | None = None,
     address: ClientAddress | None = None,
     on_refusal: OnRefusal | None = None,
 ) -> Callable[[Callable[..., _Result]], Callable[..., _Result]]:
-    """Return a decorator that takes the estimate `cost`, and gives the view `reservation`.
+    """Return a decorator that takes estimates and places, and gives the view `reservation`.
 
-    It is settled when the response has ended, in whatever way. `cost` may be a function of the
-    request. The other arguments are those of rate_limit.
+    It is settled when the response has ended, in whatever way. `cost` replaces the limits'
+    estimates, and may be a function of the request. The other arguments are those of rate_limit.
     """
     settings = Settings(limiter, limits, key, address, on_refusal, run)
-    validate_estimate(cost)
+    settings.validate_estimate(cost)
     return partial(_decorated, start=partial(_Reserved, settings, cost))
 
 
@@ -158,20 +157,31 @@ class _Limited:
             add_headers(response.headers, self._decisions, refused=False)
         return None
 
+    def abandon(self) -> None:
+        """Note that the view will not run. `before` may still be running in its thread."""
+
 
 class _Reserved(_Limited):
     def __init__(self, settings: Settings, cost: Cost, request: HttpRequest) -> None:
         super().__init__(settings, request)
         self._cost = cost
         self._reservation: Reservation | None = None
+        self._abandoned = False
 
     def before(self, kwargs: dict[str, Any]) -> HttpResponseBase | None:
         decision, self._reservation = self._settings.reserve(self._request, self._cost)
         if self._reservation is not None:
+            if self._abandoned:
+                self.abandon()
             kwargs["reservation"] = self._reservation
             if hasattr(self._request, "scope"):
                 _thread.reservations.add(self._reservation)
         return self._enforce(decision)
+
+    def abandon(self) -> None:
+        self._abandoned = True
+        if self._reservation is not None:
+            self._reservation._cancel()
 
     def after(self, response: object) -> Reservation | None:
         super().after(response)
@@ -247,7 +257,12 @@ def _decorated(view: Any, start: Callable[[HttpRequest], _Limited]) -> Any:
     @wraps(view)
     async def limited_async(*args: Any, **kwargs: Any) -> Any:
         call = start(_request_in(args, kwargs))
-        if (response := await sync_to_async(call.before)(kwargs)) is None:
+        try:
+            response = await sync_to_async(call.before)(kwargs)
+        except BaseException:  # Django cancels the view of a client that hangs up
+            call.abandon()
+            raise
+        if response is None:
             try:
                 response = await view(*args, **kwargs)
             finally:

@@ -3,7 +3,6 @@
 import inspect
 import math
 from collections.abc import Callable, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from rest_framework.exceptions import APIException
@@ -22,7 +21,7 @@ from ._middleware import (
     OnRefusalAttribute,
     Settings,
     as_sequence,
-    countable,
+    caller,
     with_address,
 )
 from .django import decisions_of, run
@@ -74,14 +73,14 @@ class RateLimitThrottle(BaseThrottle):
     def get_key(self, request: "Request", view: "APIView") -> Key | None:
         key = type(self).key
         function = None if key is _DEFAULT_ADDRESS else with_address(key, self.address)
-        caller: Key | None = _resolved((function or self.address)(request))
-        return caller
+        given: Key | None = _resolved((function or self.address)(request))
+        return given
 
     def allow_request(self, request: "Request", view: "APIView") -> bool:
         if not (limits := as_sequence(_resolved(self.get_limits(request, view)))):
             return True
         given = _resolved(self.get_key(request, view))
-        key = countable(request, self.address(request) if given is None else given)
+        key = caller(request, limits, given, self.address)
         dispatch = _Dispatch.of(view, request, (type(self), key, *limits))
         if key is None:
             dispatch.refuse(GONE, None)
@@ -115,8 +114,10 @@ class _Dispatch:
         self.refusal: Decision | None = None
         self._on_refusal: OnRefusal | None = None
         self._asked: set[object] = set()
-        self._taken: list[tuple[Decision, Sequence[Callable[[], Decision]]]] = []  # with refunds
+        self._taken: list[tuple[Decision, Callable[[], list[Decision]]]] = []  # with refunds
         self._view = view
+        # A throttle that no other can refuse needs no ticket for a refund.
+        self._alone = sum(isinstance(t, RateLimitThrottle) for t in view.get_throttles()) == 1
         self._finalize = view.finalize_response
         # Throttles have no other say in the response.
         vars(view)["finalize_response"] = self._finalize_response
@@ -140,32 +141,31 @@ class _Dispatch:
         limits: Sequence[Limit | Policy | str],
         on_refusal: OnRefusal | None,
     ) -> None:
-        rules, policies = validate_limits(limits)
-        wanted: list[Limit | Policy] = [*rules, *policies]
+        wanted = validate_limits(limits)
+        if self._alone:
+            if decision := limiter.check(key, *wanted):
+                return self.decisions.append(decision)
+            return self.refuse(decision, on_refusal)
         if self.refusal is not None:
             # Only the wait is of interest now, so leave alone the limits that have enough.
             look = limiter.check(key, *wanted, cost=0)
             most = max(each.cost for each in wanted)
             if look and all(each.remaining >= most for each in look.limits if each.counted):
                 return
-        decision = limiter.check(key, *wanted)
+        decision, refund = limiter._check_undoable(key, wanted)
         if not decision.allowed:
-            return self.refuse(decision, on_refusal)
-        # What a failure mode allowed may never have reached the store, so it gets no refund.
-        taken = [] if decision.error else [each for each in wanted if each.cost]
-        refunds = [partial(limiter.charge, key, each, -each.cost) for each in taken]
-        if self.refusal is not None:
-            for refund in refunds:
-                refund()
-            return
-        self.decisions.append(decision)
-        if refunds:
-            self._taken.append((decision, refunds))
+            self.refuse(decision, on_refusal)
+        elif self.refusal is not None:
+            refund()
+        else:
+            self.decisions.append(decision)
+            self._taken.append((decision, refund))
 
     def refuse(self, decision: Decision, on_refusal: OnRefusal | None) -> None:
-        for allowed, refunds in self._taken:
-            self.decisions.remove(allowed)
-            self.decisions.extend(refund() for refund in refunds)
+        for allowed, refund in self._taken:
+            if refunded := refund():
+                self.decisions.remove(allowed)
+                self.decisions.extend(refunded)
         self._taken.clear()
         if self.refusal is None or _wait_of(decision) > _wait_of(self.refusal):
             self.refusal = decision

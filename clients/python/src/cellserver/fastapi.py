@@ -22,14 +22,16 @@ from ._decision import Decision
 from ._http import add_headers, header_changes, with_changes
 from ._keys import ClientAddress
 from ._limiter import Key, Limiter
-from ._middleware import Limits, Settings, awaited, decisions_in, validate_estimate
+from ._middleware import Limits, Settings, awaited, decisions_in
 from ._reservation import Reservation
+from ._triples import Cost
 from .asgi import _send_refusal
 
 __all__ = ["rate_limit", "reserve"]
 
 _Limits = Limits | Callable[[Request], Limits | Awaitable[Limits]]
 _Key = Callable[[Request], Key | Awaitable[Key | None] | None] | params.Depends | None
+_Cost = Cost | Callable[[Request], Cost | Awaitable[Cost | None] | None] | params.Depends | None
 _OnRefusal = Callable[[Request, Decision], Response | Awaitable[Response | None] | None] | None
 
 
@@ -66,22 +68,23 @@ def reserve(
     limiter: Limiter,
     limits: _Limits,
     *,
-    cost: int | Callable[[Request], int | Awaitable[int]] | params.Depends,
+    cost: _Cost = None,
     key: _Key = None,
     address: ClientAddress | None = None,
     on_refusal: _OnRefusal = None,
 ) -> Any:
-    """Return a dependency that takes the estimate `cost`, and gives the Reservation.
+    """Return a dependency that takes estimates and places, and gives the Reservation.
 
-    It is settled when the response has ended, in whatever way. `cost` may be a function of the
-    request, or `Depends(...)`. The other arguments are those of rate_limit.
+    It is settled when the response has ended, in whatever way. `cost` replaces the limits'
+    estimates, and may be a function of the request, or `Depends(...)`. The other arguments are
+    those of rate_limit.
     """
     if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
         raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
     function = None if isinstance(key, params.Depends) else key
     settings = Settings(limiter, limits, function, address, on_refusal)
     if not isinstance(cost, params.Depends):
-        validate_estimate(cost)
+        settings.validate_estimate(cost)
 
     async def take(
         request: HTTPConnection,

@@ -20,7 +20,6 @@ from ._middleware import (
     RequestLimits,
     Settings,
     decisions_in,
-    validate_estimate,
 )
 
 __all__ = ["limit_requests", "rate_limit", "refusal_response", "reserve"]
@@ -88,18 +87,18 @@ def reserve(
     limiter: Limiter,
     limits: RequestLimits,
     *,
-    cost: Cost,
+    cost: Cost = None,
     key: KeyFunction | None = None,
     address: ClientAddress | None = None,
     on_refusal: OnRefusal | None = None,
 ) -> Callable[[Callable[..., Any]], Callable[..., AnyResponse]]:
-    """Return a decorator that takes the estimate `cost`, and gives the view `reservation`.
+    """Return a decorator that takes estimates and places, and gives the view `reservation`.
 
-    It is settled when the response has ended, in whatever way. `cost` may be a function of the
-    request. The other arguments are those of rate_limit.
+    It is settled when the response has ended, in whatever way. `cost` replaces the limits'
+    estimates, and may be a function of the request. The other arguments are those of rate_limit.
     """
     settings = Settings(limiter, limits, key, address, on_refusal)
-    validate_estimate(cost)
+    settings.validate_estimate(cost)
 
     def decorate(view: Callable[..., Any]) -> Callable[..., AnyResponse]:
         _require_function(view)

@@ -1,15 +1,26 @@
 """WSGI middleware, for any application. Flask and Django have modules of their own."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack
 from http import HTTPStatus
 from typing import Any
 
+from ._decision import Decision
 from ._http import header_changes, refusal, with_changes
 from ._keys import ClientAddress, header_lines
 from ._limiter import Limiter
-from ._middleware import REQUIRED, KeyFunction, OnRefusal, RequestLimits, Settings, decisions_in
+from ._middleware import (
+    REQUIRED,
+    RESERVATION,
+    Cost,
+    KeyFunction,
+    OnRefusal,
+    RequestLimits,
+    Settings,
+    decisions_in,
+)
 
-__all__ = ["RateLimitMiddleware"]
+__all__ = ["RateLimitMiddleware", "ReserveMiddleware"]
 
 _Application = Callable[..., Iterable[bytes]]
 
@@ -39,8 +50,12 @@ class RateLimitMiddleware:
     def __call__(
         self, environ: dict[str, Any], start_response: Callable[..., Any]
     ) -> Iterable[bytes]:
+        return self._respond(environ, start_response, self._settings.check(environ))
+
+    def _respond(
+        self, environ: dict[str, Any], start_response: Callable[..., Any], decision: Decision | None
+    ) -> Iterable[bytes]:
         settings = self._settings
-        decision = settings.check(environ)
         decisions = decisions_in(environ)
         if decision is not None:
             decisions.append(decision)
@@ -67,3 +82,51 @@ class RateLimitMiddleware:
         headers, body = refusal(decision, header_lines(environ, "accept"))
         start_with_headers(f"{status.value} {status.phrase}", headers.items())
         return [] if environ["REQUEST_METHOD"] == "HEAD" else [body]
+
+
+class ReserveMiddleware(RateLimitMiddleware):
+    """Takes estimates and places before the application runs, and settles when its response ends.
+
+    The application reports the cost to `environ["cellserver.reservation"]`. `cost` replaces the
+    limits' estimates, and may be a function of the environ. The other arguments are those of
+    RateLimitMiddleware.
+    """
+
+    def __init__(
+        self,
+        app: _Application,
+        limiter: Limiter,
+        limits: RequestLimits,
+        *,
+        cost: Cost = None,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
+    ) -> None:
+        super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
+        self._settings.validate_estimate(cost)
+        self._cost = cost
+
+    def __call__(
+        self, environ: dict[str, Any], start_response: Callable[..., Any]
+    ) -> Iterable[bytes]:
+        decision, reservation = self._settings.reserve(environ, self._cost)
+        if reservation is None:
+            return self._respond(environ, start_response, decision)
+        with ExitStack() as unsettled:
+            environ[RESERVATION] = unsettled.enter_context(reservation)
+            chunks = self._respond(environ, start_response, decision)
+            if hasattr(chunks, "close"):  # first, since the application may report a cost then
+                unsettled.callback(chunks.close)
+            return _Closing(chunks, unsettled.pop_all().close)
+
+
+class _Closing:
+    """A response with a function that the server calls however it ends, even before any chunk."""
+
+    def __init__(self, chunks: Iterable[bytes], close: Callable[[], None]) -> None:
+        self._chunks = chunks
+        self.close = close
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._chunks)

@@ -1,0 +1,257 @@
+"""Decides on a call, and settles it if it is a reservation.
+
+A call takes one step, or in a cluster one for each hash slot. The first refusal stops the rest, and
+the earlier steps are settled at 0.
+"""
+
+import os
+import time
+from collections import deque
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from ._backlog import Debt
+from ._call import Call, Steps, run_without_waiting
+from ._commands import (
+    check_words,
+    crosses_slots,
+    lacks_command,
+    leases,
+    triple_words,
+)
+from ._decision import Decision
+from ._engine import Engine, switched_off
+from ._errors import NotRun, Rejected, concurrent_error
+from ._renewals import Ticket
+from ._resp import Words
+from ._settlement import Line, Settlement
+from ._store import key_slot
+from ._triples import RuleTriple, Triple
+
+_RESERVATION_TTL_MS = 86_400_000
+_CHECK_TTL_MS = 5000  # of the steps of a plain check that may have to be undone
+_MAX_MARGIN = 60.0  # seconds before its end from which a ticket is taken to have ended
+
+# open:        the store has confirmed the ticket. It is settled by that.
+# unconfirmed: the command was written, but got no reply or an error. It is settled by its ticket.
+# unsent:      it was never written, or there is no URL. Its cost becomes a kept charge.
+# plain:       it was a check without a ticket. It is settled by a charge of the difference.
+# ended:       the store has refused it, or it was settled.
+State = Literal["open", "unconfirmed", "unsent", "plain", "ended"]
+
+
+@dataclass(eq=False, slots=True)
+class _Step:
+    """The triples of a call that go in one command."""
+
+    triples: list[Triple]
+    state: State = "unsent"
+    name: str = field(default_factory=lambda: os.urandom(16).hex())  # of its ticket
+    asked: float = 0.0  # Unix seconds
+    decision: Decision | None = None
+    ticket: Ticket | None = None
+
+
+def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
+    """Take tokens from all of the limits, or from none."""
+    identity, kind = triples[0].identity, type(triples[0])
+    for t in triples:
+        if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
+            return (yield from Request(engine, triples, reserving=False).take())
+    decision, _ = yield from engine.ask(check_words(triples), triples)
+    return decision
+
+
+def _caller_and_kind(triple: Triple) -> Hashable:
+    return triple.identity, isinstance(triple, RuleTriple)
+
+
+def _slot(triple: Triple) -> Hashable:
+    return key_slot(triple.caller)
+
+
+def _split(
+    triples: Sequence[Triple], by: Callable[[Triple], Hashable], state: State
+) -> list[_Step]:
+    steps: dict[Hashable, _Step] = {}
+    for triple in triples:
+        steps.setdefault(by(triple), _Step([], state)).triples.append(triple)
+    return list(steps.values())
+
+
+class Request:
+    """One call. Its owner takes it once and settles it at most once, and has the lock for that."""
+
+    def __init__(self, engine: Engine, triples: Sequence[Triple], *, reserving: bool) -> None:
+        self.engine = engine
+        self._triples = triples
+        self._reserving = reserving
+        self._steps: list[_Step] = []  # those that were begun
+
+    def take(self, *, undoable: bool = False) -> Steps[Decision]:
+        """Decide. A plain check that is `undoable` can be cancelled exactly for a few seconds."""
+        if (refusal := switched_off(self._triples)) is not None:
+            return refusal
+        # An unlimited rule has no say in a check, and is charged afterwards.
+        asked = [t for t in self._triples if t.stored and (self._reserving or not t.unlimited)]
+        pending = deque(self._plan(asked, undoable))
+        decisions = []
+        try:
+            while pending:
+                step = pending.popleft()
+                self._steps.append(step)
+                if step.state == "plain":
+                    yield from self._take_plain(step)
+                elif instead := (yield from self._take(step, undoable or bool(pending))):
+                    self._steps.pop()
+                    pending.extendleft(reversed(instead))
+                    continue
+                assert step.decision is not None
+                if not step.decision.allowed:
+                    yield from self.cancel()
+                    return step.decision
+                decisions.append(step.decision)
+        except BaseException:  # the caller was cancelled, so no work will be done
+            run_without_waiting(self.cancel())
+            raise
+        for triple in () if self._reserving else self._triples:
+            if triple.unlimited and triple.cost:
+                charged = yield from self.engine.charge(triple, triple.cost, 0, None)
+                decisions.append(Decision(True, error=charged.error))
+        return _joined(decisions)
+
+    def _plan(self, triples: list[Triple], undoable: bool) -> list[_Step]:
+        engine = self.engine
+        if not (self._reserving or undoable) and len(set(map(_caller_and_kind, triples))) == 1:
+            return [_Step(triples, "plain")]
+        if engine.clustered or (engine.store and engine.store.clustered):
+            return _split(triples, _slot, "unsent")
+        return [_Step(triples)] if triples else []
+
+    def _take(self, step: _Step, undoable: bool) -> Steps[list[_Step] | None]:
+        """Decide on a step by CL.RESERVE or CL.MCHECK, or return the steps to take in its place."""
+        engine = self.engine
+        step.asked = time.time()
+        words: Words = "CL.MCHECK", *triple_words(step.triples)
+        if self._reserving or undoable:
+            ttl_ms = _RESERVATION_TTL_MS if self._reserving else _CHECK_TTL_MS
+            words = "CL.RESERVE", step.name, ttl_ms, *words[1:]
+            lifetime = ttl_ms / 1000 - min(ttl_ms / 10_000, _MAX_MARGIN)
+            step.ticket = Ticket(words, step.triples[0].caller, lifetime, step.asked + lifetime)
+        if engine.lacks(words[0]):
+            return _split(step.triples, _caller_and_kind, "plain")
+        call = Call(words, step.triples[0].caller)
+        if engine.store:
+            engine.store.submit(call)
+            step.state = "unconfirmed" if step.ticket else "unsent"
+            yield call
+        outcome = call.outcome
+        if lacks_command(outcome):
+            engine.note_lack(words[0], outcome)
+            return _split(step.triples, _caller_and_kind, "plain")
+        if crosses_slots(outcome) and len(by_slot := _split(step.triples, _slot, "unsent")) > 1:
+            engine.clustered = True
+            return by_slot
+
+        places = leases(outcome)
+        if places and not self._reserving:  # nothing would free them, and CL.MCHECK would reject it
+            step.state = "open" if outcome[0] == 0 else "ended"
+            yield from engine.pay(self._debts(step, dict.fromkeys(step.triples, 0)))
+            outcome, step.ticket = concurrent_error(next(iter(places))), None
+        step.decision = engine.conclude(words[0], step.triples, outcome, self._holder(step))
+        if not engine.store or (step.decision.error and not (step.ticket and call.written)):
+            step.state = "unsent"
+        elif step.decision.error:
+            # An error reply changes nothing, so there is nothing to give back after one.
+            declined = isinstance(outcome, NotRun | Rejected)
+            step.state = "ended" if declined and not step.decision.allowed else "unconfirmed"
+        elif not step.decision.allowed:
+            step.state = "ended"
+        else:
+            step.state = "open" if step.ticket else "plain"
+            if places and step.ticket and engine.renewals:
+                engine.local.hold(step.name, step.triples)
+                engine.renewals.add(step.ticket, min(places.values()))
+        return None
+
+    def _take_plain(self, step: _Step) -> Steps[None]:
+        """Decide on one caller's rules or policies by a command that every release has."""
+        step.asked = time.time()
+        if not (triples := [triple for triple in step.triples if not triple.unlimited]):
+            step.decision = Decision(True)
+            return
+        if not self._reserving:
+            step.state = "unsent"  # until it passes: a check that times out may still be charged
+        step.decision, outcome = yield from self.engine.ask(
+            check_words(triples), triples, self._holder(step)
+        )
+        if not self.engine.store or isinstance(outcome, NotRun | Rejected):
+            step.state = "unsent"
+        elif not step.decision.error:
+            step.state = "plain" if step.decision.allowed else "ended"
+
+    def _holder(self, step: _Step) -> str:
+        return step.name if self._reserving else ""
+
+    def cancel(self) -> Steps[list[Decision]]:
+        """Give everything back."""
+        return self.settle(dict.fromkeys(self._triples, 0))
+
+    def settle(self, costs: Mapping[Triple, int]) -> Steps[list[Decision]]:
+        """Book what the request has cost, and free its places. It goes on if the caller leaves."""
+        here, debts = [], []
+        for step in self._steps:
+            if step.state != "ended":
+                here += self._settle_here(step, costs)
+                debts += self._debts(step, costs)
+        return here + (yield from self.engine.pay(debts))
+
+    def _settle_here(self, step: _Step, costs: Mapping[Triple, int]) -> list[Decision]:
+        """Free the step's places, and correct the local counts if they have allowed it."""
+        engine, decision, now = self.engine, step.decision, time.time()
+        engine.local.release(step.name, step.triples)
+        if step.ticket and engine.renewals:
+            engine.renewals.remove(step.ticket)
+        if not decision or (engine.store and not decision.error):
+            return []
+        charges = [line.difference(now - step.asked) for line in _lines(step, costs)]
+        return [engine.local.fail(step.triples, decision.error, now, step.name, charges)]
+
+    def _debts(self, step: _Step, costs: Mapping[Triple, int]) -> list[Debt]:
+        """End a step. Return what to send and wait for; the rest is left to the backlog."""
+        state, step.state = step.state, "ended"
+        if not (backlog := self.engine.backlog):
+            return []
+        confirmed = step.decision is not None and not step.decision.error
+        taken = False if state == "unsent" else state == "open" or confirmed or None
+        ends = step.ticket.ends if step.ticket else 0
+        settlement = Settlement(
+            step.name, _lines(step, costs), taken, step.asked, time.time(), ends
+        )
+        if state == "open":
+            return [settlement]
+        if state == "unconfirmed":  # its caller has waited for this store once already
+            backlog.post([settlement])
+        elif taken:
+            return backlog.as_charges(settlement)
+        else:
+            backlog.keep(backlog.as_charges(settlement))
+        return []
+
+
+def _lines(step: _Step, costs: Mapping[Triple, int]) -> list[Line]:
+    """A check without a ticket has left out the unlimited rules."""
+    return [
+        Line(t, 0 if t.unlimited and not step.ticket else t.cost, costs[t]) for t in step.triples
+    ]
+
+
+def _joined(decisions: Sequence[Decision]) -> Decision:
+    """Return one decision for the steps of a call that has passed."""
+    if len(decisions) == 1:
+        return decisions[0]
+    limits = tuple(status for decision in decisions for status in decision.limits)
+    decisive = min(limits, key=lambda status: status.share_left, default=None)
+    error = next((decision.error for decision in decisions if decision.error), None)
+    return Decision(True, limits, decisive, error=error)

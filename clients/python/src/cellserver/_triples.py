@@ -1,0 +1,170 @@
+"""The parts of a call: each is a caller, one limit or policy, and a cost."""
+
+import base64
+import hashlib
+import re
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+
+from ._decision import Key, Limit, Policy, to_bytes, validate_cost, validate_limits
+from ._resp import Words
+from ._rule import read_rule
+
+Cost = int | Mapping[str, int]  # a bare number, or numbers by the name of a limit or policy
+
+_MAX_PLAIN_BYTES = 96  # the longest escaped key or name that is stored as text
+_MAX_IDENTITY_BYTES = 1024  # the longest that is sent as it is, and that is kept in memory
+
+_SPECIAL_IN_KEY = re.compile(rb"[^!-~]|[%{}]")
+_SPECIAL_IN_NAME = re.compile(rb"[^!-~]|[%{}:]")
+
+
+def _hashed(text: bytes) -> bytes:
+    return b"%h" + base64.urlsafe_b64encode(hashlib.sha256(text).digest()[:24])
+
+
+def _escaped(text: bytes, special: re.Pattern[bytes]) -> bytes:
+    if len(text) <= _MAX_PLAIN_BYTES:
+        escaped = special.sub(lambda byte: b"%%%02X" % byte[0][0], text) or b"%e"
+        if len(escaped) <= _MAX_PLAIN_BYTES:
+            return escaped
+    return _hashed(text)
+
+
+@lru_cache(maxsize=1024)
+def _key_end(name: str, rule: str) -> bytes:
+    escaped = _escaped(to_bytes(name), _SPECIAL_IN_NAME)
+    return b"}:%b:%b" % (escaped, read_rule(rule).key_suffix.encode())
+
+
+class RuleTriple:
+    """A Limit for one caller. Stored keys are the Go library's, so that services share limits."""
+
+    __slots__ = ("caller", "cost", "identity", "key", "limit", "name", "rule", "unlimited", "zero")
+
+    def __init__(self, prefix: bytes, key: Key, limit: Limit) -> None:
+        text = to_bytes(key)
+        self.limit = limit
+        self.name = limit.name
+        self.cost = limit.cost
+        self.rule = read_rule(limit.rule)
+        self.unlimited = self.rule.unlimited
+        self.zero = not self.rule.count
+        self.identity = _escaped(text, _SPECIAL_IN_KEY)  # the caller in this process's counts
+        self.key = key if len(text) <= _MAX_IDENTITY_BYTES else self.identity.decode()
+        self.caller = b"%b{%b%b" % (prefix, self.identity, _key_end(limit.name, limit.rule))
+
+    @property
+    def stored(self) -> bool:
+        """Whether the store counts it. No other rule could find an unlimited bucket's key."""
+        return not self.zero and not (self.unlimited and self.rule.algorithm == "bucket")
+
+    @property
+    def quantity(self) -> int:
+        """A huge cost would get an error, and so the failure mode in place of a refusal."""
+        return min(self.cost, self.rule.burst + 1)
+
+    def words(self, tokens: int) -> Words:
+        return self.caller, str(self.rule), tokens
+
+    def has_name(self, name: str) -> bool:
+        return name == self.name
+
+    def same_count(self, other: "Triple") -> bool:
+        return isinstance(other, RuleTriple) and other.caller == self.caller
+
+
+class PolicyTriple:
+    """A Policy for one caller."""
+
+    __slots__ = ("caller", "cost", "identity", "key", "limit", "name")
+
+    unlimited = False
+    zero = False
+    stored = True
+
+    def __init__(self, key: Key, policy: Policy) -> None:
+        text = to_bytes(key)
+        if len(text) > _MAX_IDENTITY_BYTES:
+            text = _hashed(text)
+            key = text.decode()
+        self.limit = policy
+        self.name = policy.base_name
+        self.cost = policy.cost
+        self.identity = text
+        self.key = key
+        self.caller = text
+
+    @property
+    def quantity(self) -> int:
+        return self.cost
+
+    def words(self, tokens: int) -> Words:
+        return self.caller, to_bytes(self.limit.name), tokens
+
+    def has_name(self, name: str) -> bool:
+        return name.lower() == self.name
+
+    def same_count(self, other: "Triple") -> bool:
+        """A caller's count in a policy is the same under every plan."""
+        same_policy = isinstance(other, PolicyTriple) and other.name == self.name
+        return same_policy and other.caller == self.caller
+
+
+Triple = RuleTriple | PolicyTriple
+
+# A request that middleware exempts has a reservation too, which counts nothing and takes any name.
+EXEMPT = Limit("exempt", "unlimited/1s")
+
+
+def make_triples(
+    prefix: bytes, key: Key, given: Sequence[Limit | Policy | str], cost: Cost | None = None
+) -> list[Triple]:
+    """Return the parts of a call, or raise for a mistake in it. `cost` replaces the limits' own."""
+    triples: list[Triple] = []
+    for limit in validate_limits(given, key):
+        caller = key if limit.key is None else limit.key
+        if isinstance(limit, Limit):
+            triples.append(RuleTriple(prefix, caller, limit))
+        else:
+            triples.append(PolicyTriple(caller, limit))
+    if isinstance(cost, Mapping):
+        for i, tokens in by_name(triples, cost).items():
+            triples[i].cost = tokens
+    elif cost is not None:
+        validate_cost(cost)
+        for triple in triples:
+            triple.cost = cost
+    return triples
+
+
+def by_name(triples: Sequence[Triple], costs: Mapping[str, int]) -> dict[int, int]:
+    """Return named costs by the index of their triple. A name covers each caller that has it."""
+    found: dict[int, int] = {}
+    for name, tokens in costs.items():
+        validate_cost(tokens)
+        named = [i for i, t in enumerate(triples) if isinstance(name, str) and t.has_name(name)]
+        if not named and triples[0].limit is not EXEMPT:
+            known = ", ".join(dict.fromkeys(repr(triple.name) for triple in triples))
+            raise ValueError(f"a cost names {name!r}, but the limits of this call are {known}")
+        if found.keys() & named:
+            raise ValueError(f"two costs name the policy {name!r}")
+        found |= dict.fromkeys(named, tokens)
+    return found
+
+
+def variable(triples: Sequence[Triple]) -> list[int]:
+    """Return the indexes of the triples that are not just counting calls beside the others."""
+    return [i for i, t in enumerate(triples) if t.cost != 1] or list(range(len(triples)))
+
+
+def by_triple(triples: Sequence[Triple], cost: Cost) -> dict[int, int]:
+    """Return a cost that is reported to a reservation by the index of its triple."""
+    if isinstance(cost, Mapping):
+        return by_name(triples, cost)
+    validate_cost(cost)
+    indexes = variable(triples)
+    if len({triples[i].cost for i in indexes}) > 1:
+        example = {triples[indexes[0]].name: cost}
+        raise ValueError(f"the limits have different estimates, so name the cost, as in {example}")
+    return dict.fromkeys(indexes, cost)
