@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -37,9 +38,10 @@ func longLimit(algorithm limiter.Algorithm, name, key string, count int64) limit
 type watchedLimiter struct {
 	*limiter.Limiter
 
-	mu     sync.Mutex
-	log    strings.Builder
-	health []healthReport
+	mu      sync.Mutex
+	log     strings.Builder
+	health  []healthReport
+	dropped map[string]int64
 
 	chargesDropped atomic.Int64 // tokens, without those of refunds
 }
@@ -52,7 +54,7 @@ type healthReport struct {
 // openLimiter returns a Limiter that is closed with the test. Timeouts default to patience.
 func openLimiter(t testing.TB, config limiter.Config) *watchedLimiter {
 	t.Helper()
-	l := &watchedLimiter{}
+	l := &watchedLimiter{dropped: map[string]int64{}}
 	if config.Timeout == 0 {
 		config.Timeout = patience
 	}
@@ -88,8 +90,17 @@ func (l *watchedLimiter) ObserveHealth(addr string, err error) {
 	l.health = append(l.health, healthReport{addr, err})
 }
 
-func (l *watchedLimiter) ObserveChargeDropped(_ string, tokens int64) {
+func (l *watchedLimiter) ObserveChargeDropped(name string, tokens int64) {
 	l.chargesDropped.Add(max(tokens, 0))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dropped[name] += tokens
+}
+
+func (l *watchedLimiter) droppedByName() map[string]int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.dropped)
 }
 
 func (l *watchedLimiter) logged() string {

@@ -11,7 +11,10 @@ import (
 	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
-// Settle corrects an estimate once the real cost is known. For the limits of d that have this name,
+// Settle corrects an estimate once the real cost is known. Prefer [Limiter.Reserve], which leaves that to
+// the store, and so is exact across stalls, failovers and the end of a window.
+//
+// For the limits of d that have this name,
 // it charges or refunds the difference between cost and what d has paid so far. A charge may
 // overdraw the limit, which then refuses calls until the debt is paid off or the window ends. A
 // refund is dropped if the window that was charged has ended, or for a Log after one Period.
@@ -19,7 +22,7 @@ import (
 // A Log gives back its latest tokens. If those are of calls made since d, these stop counting when d
 // would have, which is early by at most the time between d and the refund.
 //
-// For a Decision of Check, name is that of a policy, and all of its limits are corrected. A charge counts
+// If name is that of a policy, all of its limits are corrected, for each caller that has it. A charge counts
 // from now, and a refund has the age of the call, as in [Limiter.ChargeAgo].
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
@@ -35,23 +38,25 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 	if cost < 0 {
 		return fmt.Errorf("limiter: the cost for %q is negative", name)
 	}
+	if d.reserved {
+		return errors.New("limiter: the decision is that of a Reservation, so report the cost there")
+	}
 	if l.closed.Load() {
+		l.dropCorrection(d, name, cost)
 		return ErrClosed
 	}
 	var errs []error
 	found, deadline := false, l.now()+l.config.Timeout
 	for i := range d.policies {
 		if p := &d.policies[i]; strings.EqualFold(p.Name, name) {
-			if !d.Allowed {
-				return nil
+			if found = true; d.Allowed {
+				errs = append(errs, l.settlePolicy(d.Limits, p, cost, deadline))
 			}
-			return l.settlePolicy(d, p, cost, deadline)
 		}
 	}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency && s.Policy == "" {
-			found = true
-			if d.Allowed && (s.Source.Counted() || s.Source == SourceFailOpen || s.Unlimited && s.Algorithm != GCRA) {
+			if found = true; d.Allowed && s.takesTokens() {
 				errs = append(errs, l.settle(s, cost, deadline))
 			}
 		}
@@ -60,6 +65,11 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 		return fmt.Errorf("limiter: the decision has no rate limit or policy named %q", name)
 	}
 	return errors.Join(errs...)
+}
+
+// takesTokens reports whether a Limit of an allowed call has a cost to correct.
+func (s *Status) takesTokens() bool {
+	return s.Algorithm != Concurrency && (s.Source.Counted() || s.Source == SourceFailOpen || s.Unlimited && s.Algorithm != GCRA)
 }
 
 func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {

@@ -30,6 +30,7 @@ var errNoReply = errors.New("its reply was lost, so the store may or may not hav
 type charger struct {
 	*remote
 	backlog     *backlog.Backlog
+	settlements *backlog.Settlements
 	longTimeout time.Duration
 	refunded    func(charge) // is told of each refund to a key
 	observer    ChargeObserver
@@ -42,6 +43,7 @@ type charger struct {
 func newCharger(l *Limiter) *charger {
 	r := &charger{remote: l.remote, longTimeout: l.longTimeout()}
 	r.backlog = backlog.New(l.epoch, l.config.backlogBytes(), r.dropped)
+	r.settlements = backlog.NewSettlements(l.epoch, r.dropped)
 	r.refunded = func(c charge) { l.refunded(l.hash([]byte(c.Key)), c.Rule) }
 	r.observer, _ = l.config.Observer.(ChargeObserver)
 	return r
@@ -56,6 +58,12 @@ func (r *charger) dropped(c charge, cause error) {
 	if r.observer != nil {
 		r.observer.ObserveChargeDropped(c.Name, c.Tokens)
 	}
+}
+
+// forget removes the charges that match from all that is kept.
+func (r *charger) forget(match func(*charge) bool) {
+	r.settlements.Forget(match)
+	r.backlog.Forget(match)
 }
 
 // chargeCommand returns a call that charges so many tokens in place of the charge's own.
@@ -102,7 +110,7 @@ func (r *charger) finish(c charge, call *store.Call, deadline time.Duration) (an
 // await passes the store's reply to a charge to read, unless there is an error or its window
 // ends first. It releases the call.
 func (r *charger) await(c charge, call *store.Call, deadline time.Duration, read func(*store.Call, []int64)) error {
-	ctx := context.Background()
+	ctx := r.lifetime
 	if c.SendBy != 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, r.epoch.Add(c.SendBy))
@@ -115,7 +123,7 @@ func (r *charger) await(c charge, call *store.Call, deadline time.Duration, read
 	switch {
 	case call.InFlight():
 		r.awaitLate(func() {
-			_, err := r.waitForCharge(context.Background(), call, r.now()+lateReplyTimeout)
+			_, err := r.waitForCharge(r.lifetime, call, r.now()+lateReplyTimeout)
 			r.accountFor(c, call, err)
 		})
 	case lacksAge(call, err):
@@ -138,7 +146,7 @@ func (r *charger) await(c charge, call *store.Call, deadline time.Duration, read
 	switch {
 	case err == nil:
 		read(call, integers)
-	case err == ctx.Err():
+	case err == ctx.Err() && r.lifetime.Err() == nil:
 		return nil
 	}
 	return err
@@ -195,7 +203,7 @@ func (r *remote) refundBy(c charge, windowEnd, deadline time.Duration) (time.Dur
 	if asked >= nextEnd || c.Rule.Kind == gcra.Log { // a log's windowEnd is not rounded
 		return 0, nil
 	}
-	current, err := r.do(context.Background(), r.limitCommand("CL.PPROBE", []byte(c.Key), c.Rule, 0), deadline)
+	current, err := r.do(r.lifetime, r.limitCommand("CL.PPROBE", []byte(c.Key), c.Rule, 0), deadline)
 	now := r.now()
 	windowEnd = current.windowEnd(c.Rule, asked)
 	if err != nil || now+current.windowLeft(c.Rule) >= nextEnd || now+refundMargin >= windowEnd {

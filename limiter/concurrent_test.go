@@ -13,8 +13,8 @@ import (
 )
 
 // Callers use every feature at once while the cluster stalls, loses connections and moves its
-// masters, and the Limiter is closed under them. No call takes longer than the timeout, and none
-// that must fail closed is allowed without the store's tokens.
+// masters, and the Limiter is closed under them. No call takes longer than a timeout for each slot
+// and one for its refunds, and none that must fail closed is allowed without the store's tokens.
 func TestCallsAmidFaults(t *testing.T) {
 	const timeout = 5 * time.Millisecond
 	rules := []Limit{
@@ -39,7 +39,7 @@ func TestCallsAmidFaults(t *testing.T) {
 						}
 						ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(30_000))*time.Microsecond)
 						start := time.Now()
-						if d = l.Allow(ctx, limits...); time.Since(start) > timeout {
+						if d = l.Allow(ctx, limits...); time.Since(start) > time.Duration(2*len(limits)-1)*timeout {
 							t.Errorf("seed %d: %s took %v", seed, summary(d), time.Since(start))
 						}
 						for _, s := range d.Limits {

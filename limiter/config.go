@@ -74,8 +74,8 @@ type Config struct {
 //
 // Its methods are called concurrently. They must return quickly and must not call the Limiter.
 type Observer interface {
-	// ObserveDecision is called before Allow, Check, Acquire or Wait returns d. For Wait, elapsed covers
-	// only the last attempt, and no sleep.
+	// ObserveDecision is called before Allow, Check, Decide, Reserve, Acquire or Wait returns d. For
+	// Wait, elapsed covers only the last attempt, and no sleep.
 	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
 
 	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, or that
@@ -84,12 +84,13 @@ type Observer interface {
 	ObserveHealth(addr string, err error)
 }
 
-// A PermitObserver is an Observer that is also told about the places of Concurrency limits.
+// A PermitObserver is an Observer that is also told about the places of Concurrency limits, and of
+// policies on requests in flight.
 type PermitObserver interface {
 	Observer
 
 	// ObservePermits is called with 1 when the Limiter takes a place in the limit of that name, and
-	// with -1 when its Permit is released.
+	// with -1 when its Permit is released or its Reservation is settled.
 	ObservePermits(name string, change int)
 
 	// ObservePermitLost is called when such a place has expired, or the store has forgotten it.
@@ -100,7 +101,7 @@ type PermitObserver interface {
 type ChargeObserver interface {
 	Observer
 
-	// ObserveChargeDropped is called for tokens of Debit, Credit, Charge or Settle that the store may
+	// ObserveChargeDropped is called for tokens of a charge, a refund or a settlement that the store may
 	// never have received: it rejected them, their reply was lost, or they waited for it until their
 	// window had ended, their room had run out or the Limiter was closed. A refund's tokens are
 	// negative. The name is that of the limit or policy.

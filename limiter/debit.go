@@ -32,6 +32,9 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 	r := l.newRequest(l.now(), len(limits))
 	defer r.release()
 	if r.Err = r.prepare(context.WithoutCancel(ctx), limits); r.Err != nil {
+		for i := 0; i < len(r.Limits) && r.Err == ErrClosed; i++ {
+			l.dropAfterEnd(charge{Name: r.Limits[i].Name, Tokens: sign * r.Limits[i].Cost}, ErrClosed)
+		}
 		return r.Decision
 	}
 	for i := range r.Limits {

@@ -11,9 +11,12 @@ type Decision struct {
 	Allowed bool
 
 	// Blocked reports whether a policy refused the call because its identity is blocked or banned.
-	// Such a call is also OverLimit. Its only Status is named after the policy, and has no rule and no
-	// figures but RetryAfter.
+	// Such a call is also OverLimit. The decisive Status is named after the policy, and has no rule and
+	// no figures but RetryAfter. If the call has one caller and only policies, there is no other. The
+	// store does not say which of several callers it has blocked, so that Status is then the first's.
 	Blocked bool
+
+	reserved bool // it is a Reservation's, which alone may settle it
 
 	// RetryAfter is how long a call that is over a limit must wait before it can pass. It is 0 for
 	// all other decisions, for a call that can never pass because it costs too much, and for a block
@@ -36,7 +39,7 @@ type Decision struct {
 	// ended or the Limiter is closed. Allowed is valid either way.
 	Err error
 
-	policies []policyCall // of Check
+	policies []policyCall // of Check and Decide
 }
 
 // OverLimit reports whether the call was refused for exceeding a limit, or is Blocked. A call that is
@@ -52,7 +55,7 @@ type Status struct {
 	Limit
 
 	// Policy is the name of the policy that the limit belongs to, in lower case, and Rule the text of
-	// its rule on the server, such as "100/1m burst 20". Both are empty for a call without policies. A
+	// its rule on the server, such as "100/1m burst 20". Both are empty for a Limit of the call. A
 	// Fallback limit has no Rule. A Status that stands for a whole policy has no period either.
 	Policy, Rule string
 
@@ -61,6 +64,8 @@ type Status struct {
 
 	// Exceeded reports whether this limit had too few tokens for the call.
 	Exceeded bool
+
+	position uint8 // of its Limit or Policy in a call of Decide or Reserve
 
 	// Remaining is the number of tokens left, less the Headroom. It is an estimate for limits with
 	// Lease or Split, and for refusals from the deny cache. For Concurrency it is the free places.

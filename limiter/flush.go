@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"context"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
@@ -14,8 +13,14 @@ const (
 	flushBatch    = 256 // charges
 )
 
-// flush sends the backlog, until it is empty or a batch of it gets nowhere.
+// flush sends what is kept. Settlements go first, since they may turn into charges.
 func (r *charger) flush() {
+	r.flushSettlements()
+	r.flushCharges()
+}
+
+// flushCharges sends the backlog, until it is empty or a batch of it gets nowhere.
+func (r *charger) flushCharges() {
 	for more := true; more; {
 		charges := r.takeReachable(r.backlog.Peek(flushBatch))
 		calls := make([]*store.Call, len(charges))
@@ -25,7 +30,7 @@ func (r *charger) flush() {
 		more = false
 		deadline := r.now() + r.longTimeout
 		for i, c := range charges {
-			err := r.await(c, calls[i], deadline, func(*store.Call, []int64) {})
+			err := r.await(c, calls[i], deadline, ignoreReply)
 			more = more || err == nil
 		}
 	}
@@ -42,47 +47,40 @@ func (r *charger) takeReachable(waiting []charge) (ready []charge) {
 	}
 	deadline := r.now() + r.longTimeout
 	for i, c := range waiting {
-		_, err := r.waitForCharge(context.Background(), probes[i], deadline)
+		_, err := r.waitForCharge(r.lifetime, probes[i], deadline)
 		probes[i].Release()
 		if err != nil && !store.Permanent(err) {
 			continue
 		}
-		if c, ok := r.backlog.Take(c); ok && err == nil {
-			ready = append(ready, c)
-		} else if ok {
-			r.dropped(c, err)
+		for _, c := range r.backlog.Take(c) {
+			if err == nil {
+				ready = append(ready, c)
+			} else {
+				r.dropped(c, err)
+			}
 		}
 	}
 	return ready
 }
 
-// awaitLate runs work, which waits for a late reply and may then keep a charge.
+// awaitLate runs work, which waits for a late reply and may then keep a charge. Once the Limiter is
+// closing it runs at once, so that Close can report that charge.
 func (r *charger) awaitLate(work func()) {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closing {
-		go work()
-	} else {
+	closing := r.closing
+	if !closing {
 		r.late.Go(work)
+	}
+	r.mu.Unlock()
+	if closing {
+		work()
 	}
 }
 
-// close sends what it can, and drops the rest. The channel is closed when no late reply is awaited
-// any more, which the end of the connections brings about.
-func (r *charger) close() <-chan struct{} {
+// stopAwaiting returns once no late reply is awaited in the background any more.
+func (r *charger) stopAwaiting() {
 	r.mu.Lock()
 	r.closing = true
 	r.mu.Unlock()
-	answered := make(chan struct{})
-	go func() {
-		r.late.Wait()
-		close(answered)
-	}()
-	select {
-	case <-answered:
-	case <-time.After(r.longTimeout):
-	}
-	r.flush()
-	r.backlog.Close(ErrClosed)
-	return answered
+	r.late.Wait()
 }

@@ -61,7 +61,7 @@ func (l *Limiter) bucket(lim Limit, key []byte, wholeHash uint64, rule rule) lea
 			asked := l.now()
 			call := l.remote.limitCommand("CL.PTAKE", key, rule, tokens)
 			call.Optional = true
-			answer, err := l.remote.do(context.Background(), call, asked+l.longTimeout())
+			answer, err := l.remote.do(l.remote.lifetime, call, asked+l.longTimeout())
 			if err == nil {
 				l.remember(wholeHash, &lim, rule, answer, 1, asked)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/storeconn"
+	"github.com/cellserver/cellserver/limiter/internal/backlog"
 	"github.com/cellserver/cellserver/limiter/internal/denycache"
 	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
@@ -26,8 +27,8 @@ var (
 
 	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command or an
 	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
-	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency, and 0.3.0
-	// lacks policies and FirstDay.
+	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency, 0.3.0
+	// lacks policies and FirstDay, and 0.5.0 lacks ChargeOnce.
 	ErrUnsupported = store.ErrUnsupported
 )
 
@@ -47,6 +48,8 @@ type Limiter struct {
 	log      *logger
 	recounts recountWatch
 
+	reservations   reservationTable
+	chargeIDs      backlog.IDs
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
 
@@ -118,35 +121,19 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 			OnHealth:       l.healthChanged,
 			Dial:           dial,
 		})}
+		l.remote.lifetime, l.remote.abort = context.WithCancel(context.Background())
 		l.charges = newCharger(l)
 		l.background.Go(func() { l.every(flushInterval, l.charges.flush) })
 	}
-	l.background.Go(func() { l.every(sweepInterval, func() { l.local.Sweep(l.unixNanos(l.now())) }) })
+	l.background.Go(func() { l.every(sweepInterval, l.sweep) })
 	return l, nil
 }
 
-// Close gives leased tokens and the places of permits back, tries once more to send the charges that
-// it has kept, and closes the connections. Permits that are still held are lost, so let their calls
-// end first. Later calls are refused with ErrClosed. Close may be called more than once, and always
-// returns nil.
-func (l *Limiter) Close() error {
-	l.closeOnce.Do(func() {
-		l.closed.Store(true)
-		close(l.stop)
-		l.permits.close()
-		l.background.Wait()
-		if l.remote != nil {
-			var closing sync.WaitGroup
-			closing.Go(l.leases.Close)
-			answered := l.charges.close()
-			closing.Wait()
-			l.remote.client.Close()
-			<-answered
-		}
-		l.local.Clear()
-		l.log.close()
-	})
-	return nil
+func (l *Limiter) sweep() {
+	l.local.Sweep(l.unixNanos(l.now()))
+	if n := l.reservations.settleLost(); n > 0 {
+		l.log.lostReservations(n)
+	}
 }
 
 // Allow takes each limit's Cost from all of the limits, or from none if one refuses. There may be
@@ -156,8 +143,9 @@ func (l *Limiter) Close() error {
 // The store may still charge a call that timed out, once. A call with an invalid limit, or whose
 // context ends before the store has answered, is refused.
 //
-// In a cluster, limits with different Keys, and limits with Split, are checked separately, and
-// refunded if another refuses. That is not atomic: a concurrent call may miss those tokens.
+// In a cluster, limits with different Keys, and limits with Split, are checked one after the other, each
+// with the whole timeout. The first refusal stops the rest, and the earlier ones are refunded. A
+// concurrent call may miss those tokens, so list the narrowest caller first.
 func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
 	start := l.now()
 	d := l.decide(ctx, start, limits)

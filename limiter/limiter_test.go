@@ -82,7 +82,11 @@ func TestSeveralLimitsAreAllOrNothing(t *testing.T) {
 		for _, s := range d.Limits {
 			remaining = append(remaining, s.Remaining)
 		}
-		if d.Decisive != 3 || !slices.Equal(remaining, []int64{95, 45, 95, 0}) {
+		want := []int64{95, 45, 95, 0}
+		if l.remote != nil && l.remote.client.Clustered() { // the first slot has refused, so no other is asked
+			want = []int64{95, 0, 0, 0}
+		}
+		if d.Decisive != 3 || !slices.Equal(remaining, want) {
 			t.Errorf("limit %d is decisive, and %d are left", d.Decisive, remaining)
 		}
 		if d := l.Allow(t.Context(), limits[:3]...); d.Decisive != 1 || d.Limits[1].Remaining != 44 {
@@ -358,7 +362,8 @@ func TestModesAgreeOnRandomHistories(t *testing.T) {
 						last[i] = l.Allow(t.Context(), limits...)
 						got, want := last[i], last[0]
 						exact := got.Source != SourceCache
-						if got.Allowed != want.Allowed || exact && got.RetryAfter != want.RetryAfter ||
+						stopped := slices.ContainsFunc(got.Limits, func(s Status) bool { return s.Source == SourceNone })
+						if got.Allowed != want.Allowed || exact && !stopped && got.RetryAfter != want.RetryAfter ||
 							exact && got.Limits[0].Remaining != want.Limits[0].Remaining {
 							t.Fatalf("seed %d, step %d, limiter %d:\n got %+v\nwant %+v", seed, step, i, got, want)
 						}

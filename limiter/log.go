@@ -25,7 +25,9 @@ type logger struct {
 	queue         chan slog.Record
 	stop, stopped chan struct{}
 
-	nextInvalid, nextRejected, nextDropped atomic.Int64 // instants before which these are not logged again
+	nextInvalid, nextRejected, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
+
+	toldOfTriples, toldOfLost atomic.Bool
 }
 
 func newLogger(to *slog.Logger) *logger {
@@ -67,6 +69,12 @@ func (l *logger) log(level slog.Level, message string, args ...any) {
 	record := slog.NewRecord(time.Now(), level, message, 0)
 	record.Add(args...)
 	select {
+	case <-l.stopped: // as for tokens that come after Close
+		_ = l.handler.Handle(context.Background(), record)
+		return
+	default:
+	}
+	select {
 	case l.queue <- record:
 	default:
 	}
@@ -95,6 +103,25 @@ func (l *logger) rejected(now time.Duration, err error) {
 func (l *logger) dropped(now time.Duration, name string, tokens int64, cause error) {
 	if due(&l.nextDropped, now) {
 		l.log(slog.LevelWarn, "limiter: dropping a charge", "limit", name, "tokens", tokens, "error", cause)
+	}
+}
+
+func (l *logger) placeLost(now time.Duration, name string) {
+	if due(&l.nextPlaceLost, now) {
+		l.log(slog.LevelWarn, "limiter: a request goes on without its place, since the store has refused to renew it", "limit", name)
+	}
+}
+
+func (l *logger) lostReservations(n int) {
+	if !l.toldOfLost.Swap(true) {
+		l.log(slog.LevelWarn, "limiter: settling reservations that the program has lost; defer their Settle", "count", n)
+	}
+}
+
+func (l *logger) lacksTriples(err error) {
+	if !l.toldOfTriples.Swap(true) {
+		l.log(slog.LevelWarn, "limiter: using plain checks and charges, since the store lacks "+
+			"CL.MCHECK, CL.RESERVE or CL.SETTLE, or the ACL user may not run them", "error", err)
 	}
 }
 

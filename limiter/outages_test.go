@@ -31,6 +31,7 @@ type outageFile struct {
 
 type outageStep struct {
 	Store, Reply, Error           string
+	NoTickets                     bool  `json:"no_tickets"`
 	AdvanceMs                     int64 `json:"advance_ms"`
 	Check, Reserve, Charge, Reset []string
 	Settle                        json.RawMessage
@@ -61,9 +62,8 @@ type outageRun struct {
 	limiter *Limiter
 	step    int
 
-	reserved Decision
-	name     string
-	estimate int64
+	reserved *Reservation
+	tickets  map[string]bool // that have been settled
 	sent     []sentCommand
 	dropped  map[string]int64
 }
@@ -85,7 +85,7 @@ func TestSharedOutages(t *testing.T) {
 		t.Run(scenario.About, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.UnixMilli(file.NowMs)))
-				r := &outageRun{t: t, file: &file, store: newFakeStore(), dropped: map[string]int64{}}
+				r := &outageRun{t: t, file: &file, store: newFakeStore(), dropped: map[string]int64{}, tickets: map[string]bool{}}
 				r.limiter, err = newLimiter(Config{
 					URL: "redis://" + fakeAddr, LocalShare: scenario.LocalShare, MaxLocalBytes: minLocalBytes,
 					Logger: slog.New(slog.DiscardHandler), Observer: r,
@@ -133,15 +133,17 @@ func (r *outageRun) do(step outageStep) {
 		}
 		r.wantDecision(step, d, allowed)
 	case step.Reserve != nil:
-		r.reserved, r.estimate = decide(), step.Cost
-		r.name = cmp.Or(r.reserved.Limits[0].Policy, r.reserved.Limits[0].Name)
-		r.wantDecision(step, r.reserved, 0)
+		r.reserved = l.Reserve(ctx, key, slices.Concat(mixed(limits), mixed(policies))...)
+		r.wantDecision(step, r.reserved.Decision, 0)
 	case step.Settle != nil:
-		cost := r.estimate
+		var cost *int64
 		if err := json.Unmarshal(step.Settle, &cost); err != nil {
 			r.t.Fatal(err)
 		}
-		l.Settle(ctx, r.reserved, r.name, cost)
+		if cost != nil {
+			r.reserved.Set(*cost)
+		}
+		r.reserved.Settle()
 	case step.Charge != nil && policies != nil:
 		l.Charge(ctx, key, policies[0], step.Tokens)
 	case step.Charge != nil && step.Tokens < 0:
@@ -160,6 +162,13 @@ func (r *outageRun) do(step outageStep) {
 	synctest.Wait()
 }
 
+func mixed[T LimitOrPolicy](list []T) (limits []LimitOrPolicy) {
+	for _, lim := range list {
+		limits = append(limits, lim)
+	}
+	return limits
+}
+
 func (r *outageRun) resolve(key string, cost int64, labels []string) (limits []Limit, policies []Policy) {
 	for _, label := range labels {
 		entry := r.file.Limits[label]
@@ -170,7 +179,7 @@ func (r *outageRun) resolve(key string, cost int64, labels []string) (limits []L
 			limits = append(limits, lim)
 			continue
 		}
-		policy := Policy{Cost: cost}
+		policy := Policy{Cost: cost, OnFailure: FailureMode(max(0, slices.Index(failureModeWords, entry.Fail)))}
 		policy.Name, policy.Plan, _ = strings.Cut(entry.Policy, ":")
 		if entry.Fallback == "open" {
 			policy.OnFailure = FailOpen
@@ -204,6 +213,13 @@ func (r *outageRun) answer(step outageStep, args []string) string {
 	if step.Error != "" {
 		return "-" + step.Error
 	}
+	switch {
+	case args[0] != "CL.RESERVE" && args[0] != "CL.SETTLE":
+	case step.NoTickets:
+		return "-ERR unknown command '" + args[0] + "'"
+	default:
+		return r.answerTriple(step, args)
+	}
 	var sent sentCommand
 	if n := len(args); args[n-2] == "AGO" {
 		age, _ := strconv.ParseInt(args[n-1], 10, 64)
@@ -220,6 +236,24 @@ func (r *outageRun) answer(step outageStep, args []string) string {
 		}
 	}
 	return respOf(r.file.Replies[step.Reply]...)
+}
+
+func (r *outageRun) answerTriple(step outageStep, args []string) string {
+	triple := args[len(args)-3:]
+	if args[0] == "CL.SETTLE" && args[1] != probeTicket && !r.tickets[args[1]] {
+		age, _ := strconv.ParseInt(args[3], 10, 64)
+		r.tickets[args[1]] = true
+		r.sent = append(r.sent, sentCommand{"CL.SETTLE " + strings.Join(triple, " "), &age})
+	}
+	reply := r.file.Replies[step.Reply]
+	if len(reply) == replyIntegers {
+		return respOf(reply[0], 0, reply[3], []any{slices.Concat([]any{"", "", triple[1], "local", 0}, reply, []any{0, 0, 0})})
+	}
+	var limits []any
+	for _, limit := range reply[3].([]any) {
+		limits = append(limits, append(slices.Clone(limit.([]any)), 0))
+	}
+	return respOf(reply[0], reply[1], reply[2], limits)
 }
 
 func (r *outageRun) wantDecision(step outageStep, d Decision, allowed int) {

@@ -55,14 +55,14 @@ func lateReplyTo(call *store.Call, asked time.Duration) *lateReply {
 	return nil
 }
 
-// wait returns once the reply has come or its connection has failed.
-func (r *lateReply) wait() verdict {
+// wait returns once the reply has come or its connection has failed, or ctx has ended.
+func (r *lateReply) wait(ctx context.Context) verdict {
 	r.once.Do(func() {
 		if r.call == nil {
 			return
 		}
 		// Every reply to a decision begins with 0 if the call has passed.
-		integers, err := r.call.Wait(context.Background(), time.Now().Add(lateReplyTimeout))
+		integers, err := r.call.Wait(ctx, time.Now().Add(lateReplyTimeout))
 		if err == nil && len(integers) > 0 && integers[0] == 0 {
 			r.verdict = taken
 		} else if err == nil || !r.call.Unanswered() {
@@ -100,7 +100,7 @@ func (r *charger) owe(d *debt, estimate, cost int64, chargeOf func(tokens int64)
 	if before.late == nil {
 		pay(notTaken)
 	} else {
-		r.awaitLate(func() { pay(before.late.wait()) })
+		r.awaitLate(func() { pay(before.late.wait(r.lifetime)) })
 	}
 }
 
@@ -112,7 +112,7 @@ func (r *request) refundLate() {
 	}
 	for i := range r.policies {
 		if p := &r.policies[i]; p.debt.late != nil && p.Cost > 1 {
-			refund := p.charge(-p.Cost, p.paidAt, true)
+			refund := p.charge(-p.Cost, p.paidAt, r.now(), true)
 			r.charges.owe(&p.debt, p.Cost, 0, func(int64) charge { return refund })
 		}
 	}

@@ -20,6 +20,10 @@ type Policy struct {
 	// Name is the policy's name, in any case, without a plan.
 	Name string
 
+	// Key is the caller in this policy, such as the organisation of a user. It defaults to the id of the
+	// call. A call may have a policy twice, for two callers.
+	Key string
+
 	// Plan is the caller's plan, if the program knows it. It may hold any bytes. A plan that is
 	// assigned on the server comes first, and one that the policy lacks means the policy itself.
 	Plan string
@@ -33,16 +37,18 @@ type Policy struct {
 
 	// Fallback stands in for the policy's limits if the store fails before it has told this Limiter of
 	// them, and always in a Limiter without a URL. Their Key, Cost and Free are those of the call, an
-	// empty Name is "fallback", and each one's OnFailure applies. None may be Concurrency or Verbatim.
+	// empty Name is "fallback", and each one's OnFailure applies. None may be Verbatim. A Concurrency
+	// limit stands in for a policy on requests in flight.
 	Fallback []Limit
 
 	// OnFailure decides if there is no Fallback either. FailOpen allows the call. FailLocal, the
-	// default, has nothing to count by, and so refuses it as FailClosed does.
+	// default, has nothing to count by, and so refuses it. FailClosed refuses it in spite of a Fallback,
+	// which then counts only in a Limiter without a URL, as in tests.
 	OnFailure FailureMode
 }
 
-// ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or one
-// on requests in flight. Such a call is decided as if the store were down.
+// ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or, except
+// in Reserve, one on requests in flight. Such a call is decided as if the store were down.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
 // maxPolicyWord is longer than the name of any policy or plan, in bytes.
@@ -50,19 +56,21 @@ const maxPolicyWord = 256
 
 // A policyCall is what a request, and then its Decision, knows about one of its policies.
 type policyCall struct {
-	Policy        // with its defaults, and Name in lower case
-	id     string // as the store gets it
+	Policy // with its defaults, Name in lower case, and Key as the store gets it
 	last   policyAnswer
 
+	position uint8 // as in a Status
+
 	// These are for Settle.
-	exempt bool
-	paid   int64         // tokens that the store has, or will get from the backlog
-	paidAt time.Duration // when the first of them were taken
-	debt   debt          // takes the place of paid if the store has not decided
+	exempt  bool
+	inStore bool          // the store has decided
+	paid    int64         // tokens that the store has, or will get from the backlog
+	paidAt  time.Duration // when the first of them were taken
+	debt    debt          // takes the place of paid if the store has not decided
 }
 
 func (p *policyCall) caller() policymemory.Caller {
-	return policymemory.Caller{ID: p.id, Policy: p.Name, Plan: p.Plan}
+	return policymemory.Caller{ID: p.Key, Policy: p.Name, Plan: p.Plan}
 }
 
 // argument returns the policy and plan as a command has them.
@@ -76,7 +84,8 @@ func (p *Policy) argument() string {
 // Check is [Limiter.Allow] for policies: it takes each one's Cost from all of its limits for the
 // identity id, or takes nothing if one limit refuses. The identity may hold any bytes. It is sent
 // without [Config.Prefix], so that the server's plans, overrides and blocks for it apply, and as a
-// hash if it is longer than 1,024 bytes.
+// hash if it is longer than 1,024 bytes. If [Policy.Key] gives the call several callers, it is decided
+// as by [Limiter.Decide].
 //
 // The Decision has a Status for each limit, named "policy/limit". Shadow limits are left out, and an
 // exempt identity has none. No refusal is cached, so a change on the server applies at once.
@@ -86,6 +95,13 @@ func (p *Policy) argument() string {
 // file gives it. An identity without assignments gets the limits that the store last applied for this
 // Plan, so a change of Plan takes effect. If no limits are known, [Policy.Fallback] decides.
 func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Decision {
+	if hasSeveralCallers(id, policies) {
+		limits := make([]LimitOrPolicy, len(policies))
+		for i, p := range policies {
+			limits[i] = p
+		}
+		return l.Decide(ctx, id, limits...)
+	}
 	start := l.now()
 	r := l.newRequest(start, 0)
 	defer r.release()
@@ -95,6 +111,15 @@ func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Deci
 	}
 	l.observe(ctx, r.Decision, l.since(start))
 	return r.Decision
+}
+
+func hasSeveralCallers(id string, policies []Policy) bool {
+	for i := 1; i < len(policies); i++ {
+		if cmp.Or(policies[i].Key, id) != cmp.Or(policies[0].Key, id) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *request) check(ctx context.Context) {
@@ -111,14 +136,7 @@ func (r *request) check(ctx context.Context) {
 			return
 		}
 	}
-	if r.repeatBlock() || !r.addStandIns() {
-		return
-	}
-	if !r.refused() {
-		r.askLocal()
-	}
-	r.concludeWithoutStore()
-	r.countUnlimited()
+	r.checkWithoutStore()
 }
 
 // ValidatePolicies is [Validate] for the policies of one call. It cannot tell whether the store has
@@ -154,22 +172,21 @@ func (r *request) preparePolicies(ctx context.Context, id string, policies []Pol
 
 // addPolicies stops after the first policy that is invalid.
 func (r *request) addPolicies(id string, policies []Policy) error {
-	id = caller.Identity(id)
 	r.policies = make([]policyCall, 0, min(len(policies), engine.MaxLimits))
-	defer func() { r.items, r.keys = r.items[:0], r.keys[:0] }()
+	defer func(items, keys int) { r.items, r.keys = r.items[:items], r.keys[:keys] }(len(r.items), len(r.keys))
 	for _, policy := range policies {
 		fault := policy.fault()
-		policy.Name = strings.ToLower(policy.Name)
+		policy.Name, policy.Key = strings.ToLower(policy.Name), caller.Identity(cmp.Or(policy.Key, id))
 		policy.Plan = policy.Plan[:min(len(policy.Plan), maxPolicyWord)] // it stays unknown
 		if policy.Cost == 0 && !policy.Free {
 			policy.Cost = 1
 		}
 		if len(r.policies) == engine.MaxLimits {
 			fault = fmt.Sprintf("a call can have only %d policies", engine.MaxLimits)
-		} else if slices.ContainsFunc(r.policies, func(p policyCall) bool { return p.Name == policy.Name }) {
-			fault = cmp.Or(fault, "the call has the policy twice")
+		} else if slices.ContainsFunc(r.policies, func(p policyCall) bool { return p.Name == policy.Name && p.Key == policy.Key }) {
+			fault = cmp.Or(fault, "the call has the policy twice for one caller")
 		}
-		if r.policies = append(r.policies, policyCall{Policy: policy, id: id}); fault != "" {
+		if r.policies = append(r.policies, policyCall{Policy: policy}); fault != "" {
 			return fmt.Errorf("%w: policy %.80q: %s", ErrInvalidLimit, policy.Name, fault)
 		}
 		for _, lim := range policy.Fallback { // a fault must show before an outage does
@@ -197,23 +214,26 @@ func (p *Policy) fault() string {
 		return "a Free call has no Cost"
 	case p.OnFailure > FailClosed:
 		return "unknown OnFailure"
-	case slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm == Concurrency || lim.Verbatim }):
-		return "a Fallback limit cannot be Concurrency or Verbatim"
+	case slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Verbatim }):
+		return "a Fallback limit cannot be Verbatim"
 	}
 	return ""
 }
 
 // status returns the Status, as yet without figures, of one of the policy's limits in this call.
 func (p *policyCall) status(lim Limit, rule string) Status {
-	lim.Key, lim.Cost, lim.Free = p.id, p.Cost, p.Free
+	lim.Key, lim.Cost, lim.Free = p.Key, p.Cost, p.Free
+	if lim.Algorithm == Concurrency {
+		lim.Cost, lim.Free = 1, false
+	}
 	lim.setDefaults()
-	return Status{Limit: lim, Policy: p.Name, Rule: rule}
+	return Status{Limit: lim, Policy: p.Name, Rule: rule, position: p.position}
 }
 
-// reportOnly gives the Decision a single Status, which stands for a whole policy and has no rule.
+// reportOnly gives the Decision a single Status for its policies, which stands for p and has no rule.
 func (r *request) reportOnly(p *policyCall) *Status {
-	r.Limits, r.Decisive = []Status{p.status(Limit{Name: p.Name}, "")}, 0
-	return &r.Limits[0]
+	r.Limits, r.Decisive = append(r.Limits[:r.rules:r.rules], p.status(Limit{Name: p.Name}, "")), r.rules
+	return &r.Limits[r.rules]
 }
 
 // block refuses the call for a block or ban that ends after wait, or never if that is 0.

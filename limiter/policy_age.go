@@ -11,8 +11,8 @@ import (
 // This file has the charges to a policy that say their age, by which the store decides how far each
 // limit takes them.
 
-// unknownRules stand in for those of a policy that the store has not told. They have the backlog keep a
-// charge for a day.
+// unknownRules stand in for those of a policy that the store has not told. The backlog keeps a charge to
+// it for their period, a day, from when it was handed in.
 var unknownRules = []rule{{Window: true, Kind: gcra.Sliding, PeriodMs: (24 * time.Hour).Milliseconds()}}
 
 // appendAge adds AGO to a CL.CHARGE. Rounding up errs towards the period that has ended.

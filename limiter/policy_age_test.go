@@ -82,7 +82,7 @@ func TestBacklogSaysItsAge(t *testing.T) {
 		want    []string
 		dropped int64
 	}{
-		"an unlimited month keeps a charge": {unlimitedMonth, []string{"12 AGO 300250"}, 0},
+		"an unlimited month keeps a charge": {unlimitedMonth, []string{"5 AGO 250", "7 AGO 300250"}, 0},
 		"days stay apart":                   {monthAndDay, []string{"5 AGO 250", "7 AGO 300250"}, 0},
 		"a bucket has refilled":             {bucket, []string{"5 AGO 250"}, 7},
 	} {

@@ -34,6 +34,8 @@ func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, token
 	r := l.newRequest(l.now(), 0)
 	defer r.release()
 	switch r.Err = r.preparePolicies(context.WithoutCancel(ctx), id, []Policy{policy}); {
+	case r.Err == ErrClosed:
+		l.dropAfterEnd(charge{Name: r.policies[0].Name, Tokens: tokens}, ErrClosed)
 	case r.Err != nil:
 	case age < 0 || age > maxAge:
 		r.Err = fmt.Errorf("%w: policy %q: the age must be from 0 to 10 years, not %v", ErrInvalidLimit, policy.Name, age)
@@ -48,11 +50,17 @@ func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, token
 
 func (r *request) charge(tokens int64, age time.Duration) {
 	if r.remote != nil {
-		c := r.policies[0].charge(tokens, r.start-age, age > 0)
+		c := r.policies[0].charge(tokens, r.start-age, r.start, age > 0)
 		if r.Err = r.chargeInStore(c, r.start+r.config.Timeout); r.Err == nil {
 			return
 		}
 	}
+	r.chargeWithoutStore(tokens, age)
+}
+
+// chargeWithoutStore applies the failure modes to a charge. Only the sign of tokens counts, since the
+// limits have their number as Cost.
+func (r *request) chargeWithoutStore(tokens int64, age time.Duration) {
 	if !r.addStandIns() {
 		return
 	}
@@ -68,58 +76,66 @@ func (r *request) chargeInStore(c charge, deadline time.Duration) error {
 	return policyError(r.charges.await(c, r.charges.start(c), deadline, r.readPolicyReply))
 }
 
-// charge returns a charge to the policy for a call that was made at that instant.
-func (p *policyCall) charge(tokens int64, at time.Duration, late bool) charge {
-	c := charge{Name: p.Name, Key: p.id, Policy: p.argument(), Rules: unknownRules, Tokens: tokens, At: at, Late: late}
+// charge returns a charge to the policy for a call that was made at that instant, and is
+// handed in now.
+func (p *policyCall) charge(tokens int64, at, now time.Duration, late bool) charge {
+	c := charge{Name: p.Name, Key: p.Key, Policy: p.argument(), Rules: unknownRules, Tokens: tokens, At: at, Late: late}
 	if rules := p.last.Rules; rules != nil && len(rules.counted) > 0 {
 		c.Rules = rules.counted
+	} else {
+		c.KeepUntil = now + unknownRules[0].Period()
 	}
 	c.Rule = c.Rules[0]
 	return c
 }
 
-// settlePolicy is Settle for a policy of a call that was allowed.
-func (l *Limiter) settlePolicy(d Decision, p *policyCall, cost int64, deadline time.Duration) error {
-	if p.exempt {
+// settlePolicy is Settle for a policy of a call that was allowed, and that has these statuses.
+func (l *Limiter) settlePolicy(statuses []Status, p *policyCall, cost int64, deadline time.Duration) (err error) {
+	if p.exempt || p.limitsPlaces() {
 		return nil
 	}
 	cost = min(cost, maxTokens)
-	var errs []error
 	if l.remote != nil {
-		errs = append(errs, l.settleInStore(d, p, cost, deadline))
+		err = l.settleInStore(p, cost, deadline)
 	}
-	for i := range d.Limits {
-		s := &d.Limits[i]
-		if s.Policy != p.Name {
-			continue
+	errs := []error{err}
+	for i := range statuses {
+		if s := &statuses[i]; s.Policy == p.Name && s.Key == p.Key {
+			errs = append(errs, l.settleLocally(s, cost, err != nil && p.last.Rules != nil))
 		}
-		tokens := cost - s.charged
-		unsent := s.Source == SourceStore && errs[0] != nil && tokens > 0 && s.OnFailure == FailLocal && p.last.Rules != nil
-		if tokens != 0 && (s.Source == SourceLocal || s.Unlimited || unsent) {
-			if s.charged == 0 {
-				s.windowEnd = l.localWindowEnd(s, l.now())
-			}
-			errs = append(errs, l.debitLocal(s, tokens))
-		}
-		s.charged = cost
 	}
 	return errors.Join(errs...)
 }
 
-func (l *Limiter) settleInStore(d Decision, p *policyCall, cost int64, deadline time.Duration) error {
+// settleLocally brings a count in process to cost. A limit that the store has decided gets only further
+// tokens, and only if the store has failed to take them.
+func (l *Limiter) settleLocally(s *Status, cost int64, storeFailed bool) error {
+	first, tokens := s.charged == 0, cost-s.charged
+	s.charged = cost
+	unsent := s.Source == SourceStore && storeFailed && tokens > 0 && s.OnFailure == FailLocal
+	if tokens == 0 || s.Algorithm == Concurrency || s.Source != SourceLocal && !s.Unlimited && !unsent {
+		return nil
+	}
+	if first {
+		s.windowEnd = l.localWindowEnd(s, l.now())
+	}
+	return l.debitLocal(s, tokens)
+}
+
+func (l *Limiter) settleInStore(p *policyCall, cost int64, deadline time.Duration) error {
 	now := l.now()
-	if d.Source == SourceStore && p.paid == 0 || d.Source != SourceStore && p.debt.cost == 0 && p.debt.late == nil {
+	if p.inStore && p.paid == 0 || !p.inStore && p.debt.cost == 0 && p.debt.late == nil {
 		p.paidAt = now
 	}
 	// Further tokens count from now, since they were used after the call. A refund undoes earlier ones.
-	further, refund := p.charge(0, now, false), p.charge(0, p.paidAt, true)
+	further, refund := p.charge(0, now, now, false), p.charge(0, p.paidAt, now, true)
 	chargeOf := func(tokens int64) charge {
 		if further.Tokens, refund.Tokens = tokens, tokens; tokens < 0 {
 			return refund
 		}
 		return further
 	}
-	if d.Source != SourceStore {
+	if !p.inStore {
 		l.charges.owe(&p.debt, p.Cost, cost, chargeOf)
 		return nil
 	}

@@ -2,8 +2,10 @@ package limiter
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
@@ -16,21 +18,65 @@ func (p *policyCall) failsClosed() bool {
 	switch {
 	case p.last.Rules != nil:
 		return slices.ContainsFunc(p.last.Rules.limits, func(lim policyLimit) bool { return lim.OnFailure == FailClosed })
-	case len(p.Fallback) > 0:
+	case len(p.Fallback) > 0 && p.OnFailure != FailClosed:
 		return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.OnFailure == FailClosed && !lim.Unlimited })
 	}
 	return p.OnFailure != FailOpen
 }
 
-// repeatBlock refuses the call for the remembered block or ban that ends last, if there is one.
-func (r *request) repeatBlock() (blocked bool) {
-	longest := &r.policies[0]
-	for i := range r.policies {
-		if p := &r.policies[i]; p.last.BlockedUntil > longest.last.BlockedUntil {
-			longest = p
+// checkWithoutStore decides on the request's rules and policies, all or nothing.
+func (r *request) checkWithoutStore() {
+	if r.repeatBlock() || !r.addStandIns() {
+		return
+	}
+	if r.acquiring && !r.refused() && !r.takePlacesLocally() {
+		r.Err, r.Decisive = ErrClosed, max(r.Decisive, 0)
+		return
+	}
+	if !r.refused() {
+		r.askLocal()
+	}
+	r.concludeWithoutStore()
+	r.countUnlimited()
+}
+
+// hasOneCaller reports whether the request's policies are all for the same caller.
+func (r *request) hasOneCaller() bool {
+	for i := 1; i < len(r.policies); i++ {
+		if r.policies[i].Key != r.policies[0].Key {
+			return false
 		}
 	}
-	switch until, now := longest.last.BlockedUntil, r.now(); {
+	return true
+}
+
+// jointCaller stands for the callers of the request's policies together, if there are several. The
+// store does not say which of them a block is for, so that is remembered for this one.
+func (r *request) jointCaller() (joint policymemory.Caller, several bool) {
+	if r.hasOneCaller() {
+		return joint, false
+	}
+	id := make([]byte, 0, 128)
+	for i := range r.policies {
+		key := r.policies[i].Key
+		id = append(binary.AppendUvarint(id, uint64(len(key))), key...)
+	}
+	return policymemory.Caller{ID: string(id)}, true
+}
+
+// repeatBlock refuses the call for the remembered block or ban that ends last, if there is one.
+func (r *request) repeatBlock() (blocked bool) {
+	var longest *policyCall
+	var until time.Duration
+	if joint, several := r.jointCaller(); several && r.remote != nil {
+		longest, until = &r.policies[0], r.policyMemory().Recall(joint).BlockedUntil
+	}
+	for i := range r.policies {
+		if p := &r.policies[i]; p.last.BlockedUntil > until {
+			longest, until = p, p.last.BlockedUntil
+		}
+	}
+	switch now := r.now(); {
 	case until == policymemory.Forever:
 		r.block(longest, SourceLocal, 0)
 	case until > now:
@@ -44,17 +90,17 @@ func (p *policyCall) fallbackStatus(lim Limit) Status {
 	return p.status(lim, "")
 }
 
-// addStandIns gives the request the limits that stand in for its policies, and applies their failure
-// modes. It reports false, and refuses the call, if they are more than a call can have.
+// addStandIns gives the request the limits that stand in for its policies, and applies the failure
+// modes of all. It reports false, and refuses the call, if they are more than a call can have.
 func (r *request) addStandIns() (ok bool) {
 	for i := range r.policies {
 		p := &r.policies[i]
 		switch {
-		case p.last.Rules != nil:
+		case p.last.Rules != nil && (r.acquiring || !p.last.Rules.places):
 			for _, lim := range p.last.Rules.limits {
 				r.Limits = append(r.Limits, p.status(lim.Limit, lim.text))
 			}
-		case len(p.Fallback) > 0:
+		case len(p.Fallback) > 0 && (r.acquiring || !p.fallsBackOnPlaces()) && (r.remote == nil || p.OnFailure != FailClosed):
 			for _, lim := range p.Fallback {
 				r.Limits = append(r.Limits, p.fallbackStatus(lim))
 			}
@@ -63,7 +109,10 @@ func (r *request) addStandIns() (ok bool) {
 			if p.OnFailure == FailOpen {
 				r.Limits[len(r.Limits)-1].OnFailure = FailOpen
 			}
-			if r.remote == nil {
+			if !r.acquiring && p.fallsBackOnPlaces() {
+				r.Err = cmp.Or(r.Err, errNeedsReserve(p.Name))
+				r.log.invalid(r.start, errNeedsReserve(p.Name))
+			} else if r.remote == nil {
 				r.Err = fmt.Errorf("%w %q: a Limiter without a URL needs its Fallback", ErrUnknownPolicy, p.Name)
 				r.log.invalid(r.start, r.Err)
 			}
@@ -71,13 +120,17 @@ func (r *request) addStandIns() (ok bool) {
 	}
 	for i := range r.Limits {
 		s := &r.Limits[i]
-		if s.Count == 0 {
+		switch {
+		case i < r.rules: // it has its item
+		case s.Count == 0:
 			r.items = append(r.items, item{})
-		} else if err := r.addItem(s); err != nil {
-			r.Err = err
-			r.reportOnly(&r.policies[0])
-			r.log.invalid(r.start, err)
-			return false
+		default:
+			if err := r.addItem(s); err != nil {
+				r.Err = err
+				r.reportOnly(&r.policies[0])
+				r.log.invalid(r.start, err)
+				return false
+			}
 		}
 		switch {
 		case (r.remote == nil || s.OnFailure != FailOpen) && r.refuseIfZero(i):

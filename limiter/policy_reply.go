@@ -12,7 +12,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
-// This file sends CL.CHECK, and turns its reply and that of CL.CHARGE into a Decision.
+// This file sends CL.CHECK, and turns its reply and those of its kin into a Decision.
 
 // The statuses of a reply. Any other refuses the call as a block does.
 const (
@@ -27,7 +27,7 @@ func (r *remote) policyCommand(name, id string) *store.Call {
 }
 
 func (r *request) checkInStore(ctx context.Context) error {
-	call := r.remote.policyCommand("CL.CHECK", r.policies[0].id)
+	call := r.remote.policyCommand("CL.CHECK", r.policies[0].Key)
 	defer call.Release()
 	for i := range r.policies {
 		p := &r.policies[i]
@@ -35,15 +35,30 @@ func (r *request) checkInStore(ctx context.Context) error {
 	}
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
-	late := lateReplyTo(call, r.start)
-	for i := range r.policies {
-		p := &r.policies[i]
-		p.paid, p.paidAt, p.debt.late = p.Cost, r.start, late
-	}
+	r.noteAsked(lateReplyTo(call, r.start), err == nil)
 	if err == nil {
 		r.readPolicyReply(call, integers)
 	}
 	return policyError(err)
+}
+
+// noteAsked records what Settle needs to know of the command that was to decide on the request.
+func (r *request) noteAsked(late *lateReply, answered bool) {
+	for i := range r.rules {
+		r.Limits[i].debt.late = late
+	}
+	for i := range r.policies {
+		p := &r.policies[i]
+		p.paid, p.paidAt, p.debt.late, p.inStore = p.Cost, r.start, late, answered
+	}
+}
+
+// belongsTo reports whether a limit of a reply is one of p's.
+func (r *request) belongsTo(p *policyCall, limit *store.PolicyLimit) bool {
+	if limit.Triple >= 0 {
+		return limit.Triple == r.tripleAt(p.position)
+	}
+	return strings.EqualFold(limit.Policy, p.Name)
 }
 
 // policyError marks the store's error for a policy that it lacks, or that only CL.RESERVE can use.
@@ -56,30 +71,39 @@ func policyError(err error) error {
 
 // readPolicyReply concludes the call from the store's reply, and remembers that for an outage.
 func (r *request) readPolicyReply(call *store.Call, integers []int64) {
-	status, limits, checking := integers[0], call.Limits(), call.Args[0] == "CL.CHECK"
+	status, limits, checking := integers[0], call.Limits(), call.Args[0] != "CL.CHARGE" && call.Args[0] != "CL.SETTLE"
 	wait := waitOf(integers[2], time.Millisecond)
 	var decisive *store.PolicyLimit
 	if i := integers[1]; i >= 0 && i < int64(len(limits)) {
 		decisive = &limits[i]
 	}
-	r.Limits = make([]Status, 0, len(limits))
+	r.Limits = append(make([]Status, 0, len(limits)), r.Limits[:r.rules]...)
+	if status == statusAllowed || status == statusOver {
+		r.readRules(limits, decisive, checking, status == statusAllowed)
+	}
 	for i := range r.policies {
 		r.readLimits(&r.policies[i], limits, decisive, checking)
 	}
 
 	blocked := status != statusAllowed && (status != statusOver || r.Decisive < 0)
-	until, reported := policymemory.Forever, &r.policies[0]
+	until, reported := policymemory.Forever, 0
 	if wait > 0 {
 		until = r.now() + wait
 	}
+	joint, several := r.jointCaller()
+	if several && blocked && decisive == nil {
+		r.policyMemory().Remember(joint, policyAnswer{Asked: r.start, BlockedUntil: until, Assigned: true})
+	} else if several && !blocked && r.policyMemory().Recall(joint).BlockedUntil != 0 {
+		r.policyMemory().Remember(joint, policyAnswer{Asked: r.start, Assigned: true})
+	}
 	for i := range r.policies {
 		p := &r.policies[i]
-		named := decisive != nil && strings.EqualFold(decisive.Policy, p.Name)
+		named := decisive != nil && r.belongsTo(p, decisive)
 		if named {
-			reported = p
+			reported = i
 		}
 		switch {
-		case blocked && (named || decisive == nil):
+		case blocked && (named || decisive == nil && !several):
 			p.last.BlockedUntil, p.last.Banned = until, named
 		case !blocked && status == statusOver && checking:
 			p.last.BlockedUntil, p.last.Banned = r.endOfNewBan(p, limits, wait), true
@@ -92,10 +116,14 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 
 	r.Source = SourceStore
 	switch {
-	case blocked:
-		r.block(reported, SourceStore, wait)
-	case status == statusOver:
+	case blocked && len(r.policies) > 0:
+		r.block(&r.policies[reported], SourceStore, wait)
+	case status != statusAllowed:
+		r.Decisive = max(r.Decisive, 0)
 		r.Limits[r.Decisive].Exceeded, r.RetryAfter = true, wait
+		if r.Limits[r.Decisive].Algorithm == Concurrency {
+			r.shortenWaitForPlace(limits)
+		}
 	default:
 		r.Allowed = true
 	}
@@ -105,7 +133,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 func (r *request) endOfNewBan(p *policyCall, limits []store.PolicyLimit, wait time.Duration) (end time.Duration) {
 	for i := range limits {
 		switch limit := &limits[i]; {
-		case !strings.EqualFold(limit.Policy, p.Name):
+		case !r.belongsTo(p, limit):
 		case limit.BanMillis > 0:
 			end = max(end, r.now()+waitOf(limit.BanMillis, time.Millisecond))
 		case limit.BanMillis < 0 && limit.Figures[0] != 0 && !limit.Shadow && wait > r.Limits[r.Decisive].RetryAfter:
@@ -121,7 +149,7 @@ func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive
 	own := make([]*store.PolicyLimit, 0, 8)
 	p.last.Assigned = false
 	for i := range limits {
-		if limit := &limits[i]; strings.EqualFold(limit.Policy, p.Name) {
+		if limit := &limits[i]; r.belongsTo(p, limit) {
 			own, p.last.Assigned = append(own, limit), p.last.Assigned || limit.Assigned
 		}
 	}
@@ -152,7 +180,10 @@ func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive
 		if s.isZero() { // no reset brings it a token
 			s.ResetAfter = 0
 		}
-		if rules.unreadable || s.isZero() {
+		if s.Algorithm == Concurrency {
+			s.RetryAfter, s.ResetAfter = min(s.RetryAfter, permitRetryAfter), 0
+		}
+		if rules.unreadable || s.isZero() || s.Algorithm == Concurrency {
 			continue
 		}
 		r.remember(r.hash(r.addKey(s)), &s.Limit, known.rule, answer, need, r.start)

@@ -24,6 +24,7 @@ type policyRules struct {
 	limits     []policyLimit // those that are enforced
 	counted    []rule        // also of shadow and unlimited ones; first that whose tokens count longest
 	unreadable bool          // an enforced one has a rule that only a later version knows, and so no Count
+	places     bool          // they are on requests in flight
 }
 
 type policyLimit struct {
@@ -48,11 +49,13 @@ func rulesOf(m *policyMemory, policy string, limits []*store.PolicyLimit) *polic
 func parsePolicyRules(policy string, limits []*store.PolicyLimit) *policyRules {
 	rules := new(policyRules)
 	for _, limit := range limits {
-		lim, err := ParseRule(limit.Rule)
+		lim, err := parseReplyRule(limit.Rule)
 		lim.Name = policy + "/" + limit.Name
 		lim.OnFailure = FailureMode(max(slices.Index(failureModeWords, limit.Fail), 0))
 		known := policyLimit{Limit: lim, text: limit.Rule, unreadable: err != nil}
-		if err == nil {
+		if lim.Algorithm == Concurrency {
+			rules.places = true
+		} else if err == nil {
 			lim.setDefaults()
 			known.rule = lim.storeRule(whole)
 			rules.counted = append(rules.counted, known.rule)

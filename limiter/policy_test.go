@@ -106,7 +106,7 @@ func TestInvalidPolicies(t *testing.T) {
 		"64 policies":    many,
 		"Period":         {{Name: "api", Fallback: []Limit{{Count: 1}}}},
 		"has it twice":   {{Name: "api", Fallback: []Limit{hourly, hourly}}},
-		"Concurrency":    {{Name: "api", Fallback: []Limit{{Count: 1, Algorithm: Concurrency}}}},
+		"Verbatim":       {{Name: "api", Fallback: []Limit{with(hourly, func(l *Limit) { l.Verbatim = true })}}},
 	} {
 		d := l.Check(t.Context(), "alice", policies...)
 		wantDecision(t, d, "failed by none, error")

@@ -24,6 +24,12 @@ type remote struct {
 	basicUntil atomic.Int64
 
 	noScheduleUntil atomic.Int64 // the store is believed not to know CL.PSCHEDULE
+
+	noTriplesUntil atomic.Int64 // nor CL.MCHECK, CL.RESERVE and CL.SETTLE
+
+	// lifetime ends when Close has run out of time. It bounds the waits that no caller's context does.
+	lifetime context.Context
+	abort    context.CancelFunc
 }
 
 // A reply is the five integers that the store answers for one limit.
@@ -74,6 +80,9 @@ func (r *remote) now() time.Duration { return time.Since(r.epoch) }
 // basic reports whether the store is believed to know only CL.THROTTLE.
 func (r *remote) basic(now time.Duration) bool { return int64(now) < r.basicUntil.Load() }
 
+// lacksTriples reports whether the store is believed to refuse CL.MCHECK, CL.RESERVE or CL.SETTLE.
+func (r *remote) lacksTriples() bool { return int64(r.now()) < r.noTriplesUntil.Load() }
+
 // command returns a call that needs only its limits.
 func (r *remote) command(name string) *store.Call {
 	call := r.client.NewCall()
@@ -88,6 +97,10 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	case err == nil && len(integers) != want:
 		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
 		r.log.rejected(r.now(), err)
+	case call.Triples > 0 && errors.Is(err, ErrUnsupported):
+		r.noTriplesUntil.Store(int64(r.now() + basicInterval))
+		r.log.lacksTriples(err)
+	case store.Replied(err, "CROSSSLOT"): // the caller splits the command
 	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
 	case call.Args[0] == "CL.PDEBIT" && isSaturated(err), lacksAge(call, err):

@@ -78,7 +78,7 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 // releaseInStore reports whether the store has answered, so that another try would not help.
 func (p *Permit) releaseInStore(key string) (done bool) {
 	l := p.limiter
-	_, err := l.remote.onPermit(context.Background(), l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
+	_, err := l.remote.onPermit(l.remote.lifetime, l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
 	return err == nil || store.Permanent(err)
 }
 

@@ -24,6 +24,10 @@ type request struct {
 	items   []item // one for each of Limits
 	keys    []byte // holds the items' keys
 
+	// In a request with policies, the Limits that the call itself has come first.
+	rules   int    // their number
+	members uint64 // of a step: a bit for the position of each of its limits and policies
+
 	acquiring bool    // the call may have Concurrency limits
 	permit    *Permit // has the places taken of those
 
@@ -97,7 +101,7 @@ func (r *request) ask(ctx context.Context) {
 
 func (r *request) release() {
 	clear(r.items)
-	r.Decision, r.acquiring, r.permit = Decision{}, false, nil
+	r.Decision, r.acquiring, r.permit, r.rules = Decision{}, false, nil, 0
 	r.items, r.keys, r.inLocal = r.items[:0], r.keys[:0], r.inLocal[:0]
 	r.requests.Put(r)
 }
@@ -186,12 +190,13 @@ func (r *request) decideAllLocally() {
 	}
 }
 
-// askLocal decides on the limits of inLocal in process, all or nothing.
+// askLocal decides on the limits of inLocal in process, all or nothing, and empties that list.
 func (r *request) askLocal() {
 	r.inLocal = slices.DeleteFunc(r.inLocal, func(i int) bool { return r.Limits[i].Unlimited })
 	if len(r.inLocal) == 0 {
 		return
 	}
+	defer func() { r.inLocal = r.inLocal[:0] }()
 	r.locals = r.locals[:0]
 	for _, i := range r.inLocal {
 		s := &r.Limits[i]
@@ -208,7 +213,8 @@ func (r *request) askLocal() {
 	}
 	var err error
 	if len(r.policies) > 0 {
-		r.decisions, err = r.local.Check(r.unixNanos(now), r.locals, r.decisions[:0])
+		rules, _ := slices.BinarySearch(r.inLocal, r.rules)
+		r.decisions, err = r.local.Check(r.unixNanos(now), r.locals, rules, r.decisions[:0])
 	} else {
 		r.decisions, err = r.local.Throttle(r.unixNanos(now), r.locals, r.decisions[:0])
 	}
@@ -253,7 +259,7 @@ func (s *Status) setRemaining(tokens int64) {
 	s.Remaining = min(max(tokens, 0), s.Burst)
 }
 
-// refund gives back what a refused call has taken from leases and from the store. It waits for the
+// refund gives back what a refused call has taken here and in the store. It waits for the
 // store within the call's timeout, so that the caller's next call finds the tokens.
 func (r *request) refund() {
 	var refunds *sync.WaitGroup
@@ -266,11 +272,16 @@ func (r *request) refund() {
 		if s.Source == SourceLease && it.lease.Undo(it.spent, s.Cost) {
 			continue
 		}
+		if s.Source == SourceLocal {
+			_ = r.debitLocal(s, -s.Cost) // it has just taken them under this rule
+			continue
+		}
 		if refunds == nil {
 			refunds = new(sync.WaitGroup)
 		}
-		l, key, rule, tokens, windowEnd := r.Limiter, bytes.Clone(it.key), it.rule, s.Cost, s.windowEnd
-		refunds.Go(func() { l.giveBack(key, rule, tokens, windowEnd) })
+		l, windowEnd := r.Limiter, s.windowEnd
+		c := charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: -s.Cost}
+		refunds.Go(func() { _, _ = l.charges.correct(c, windowEnd, l.now()+l.longTimeout()) }) // kept if it fails
 	}
 	if refunds == nil {
 		return

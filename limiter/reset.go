@@ -47,7 +47,7 @@ func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
 	if l.remote == nil {
 		return nil
 	}
-	l.charges.backlog.Forget(func(c *charge) bool {
+	l.charges.forget(func(c *charge) bool {
 		return c.Policy == "" && slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == c.Key })
 	})
 	commands := make([][]string, len(keys))
@@ -81,11 +81,11 @@ func (l *Limiter) ResetPolicies(ctx context.Context, id string, policies ...Poli
 			continue
 		}
 		l.policyMemory().EndBan(p.caller(), r.start)
-		l.charges.backlog.Forget(func(c *charge) bool {
+		l.charges.forget(func(c *charge) bool {
 			name, _, _ := strings.Cut(c.Policy, ":")
-			return name == p.Name && c.Key == p.id
+			return name == p.Name && c.Key == p.Key
 		})
-		commands = append(commands, []string{"CL.RESET", p.id, p.Name})
+		commands = append(commands, []string{"CL.RESET", p.Key, p.Name})
 	}
 	if commands == nil {
 		return nil

@@ -26,12 +26,17 @@ var errNoLeases = fmt.Errorf("%w: it does not know CL.PTAKE, so Lease has no eff
 
 // askStore sends the limits that no lease has decided to the store, and applies the failure mode
 // of those that it does not answer. It reports whether ctx ended first.
+//
+// The groups go one after the other, and none after a refusal. So a caller whose own limit is spent
+// never holds tokens of the limits that come after it.
 func (r *request) askStore(ctx context.Context) (cancelled bool) {
-	r.formGroups()
-	for g := range r.groups {
+	bySlot := len(r.items) > 1 && r.remote.client.Clustered()
+	r.formGroups(bySlot)
+	for g := 0; g < len(r.groups) && !r.refused(); g++ {
+		if g > 0 {
+			r.start = r.now() // each has the whole timeout
+		}
 		r.send(g)
-	}
-	for g := range r.groups {
 		err := r.receive(ctx, g)
 		if r.groups[g].unit == time.Millisecond && errors.Is(err, ErrUnsupported) {
 			err = r.tryBasic(ctx, g, err)
@@ -39,17 +44,22 @@ func (r *request) askStore(ctx context.Context) (cancelled bool) {
 		switch {
 		case err == nil:
 		case err == ctx.Err():
-			r.Err, cancelled = err, true
+			r.Err = err
+			return true
+		case !bySlot && store.Replied(err, "CROSSSLOT"): // a single server has become a cluster
+			bySlot, g = true, -1
+			r.formGroups(bySlot)
 		default:
-			r.fail(g, err)
+			if r.fail(g, err); !r.refused() {
+				r.askLocal()
+			}
 		}
 	}
-	return cancelled
+	return false
 }
 
-func (r *request) formGroups() {
+func (r *request) formGroups(bySlot bool) {
 	r.groups = r.groups[:0]
-	bySlot := len(r.items) > 1 && r.remote.client.Clustered()
 	for i := range r.items {
 		it, inSlot := &r.items[i], 0
 		if r.Limits[i].Source != SourceNone || r.Limits[i].Unlimited {

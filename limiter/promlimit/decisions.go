@@ -65,7 +65,7 @@ func (c *decisionCounters) count(d limiter.Decision, shadow bool) {
 		switch {
 		case d.Allowed:
 			l.result = allowed
-		case d.Blocked:
+		case d.Blocked && s.Exceeded:
 			l.result = blocked
 		case s.Exceeded:
 			l.result = limited

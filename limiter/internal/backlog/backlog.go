@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// entryBytes is about what the backlog takes for a charge besides its key.
-const entryBytes = 288
+const (
+	entryBytes = 320 // about what the backlog takes for a sum besides its key
+	partBytes  = 32  // and for each further part, with the room that a slice leaves
+)
 
 var (
 	errFull        = errors.New("too many keys have charges that wait for the store")
@@ -32,14 +34,12 @@ func New(epoch time.Time, maxBytes int, dropped func(c Charge, cause error)) *Ba
 	return &Backlog{epoch: epoch, maxBytes: maxBytes, dropped: dropped}
 }
 
-func (i id) bytes() int { return entryBytes + len(i.key) + len(i.policy) }
-
 // Keep adds a charge, or puts back one from Take that has not reached the store.
 func (b *Backlog) Keep(c Charge) {
 	e := c.kept
 	if e == nil {
 		now := time.Since(b.epoch)
-		if c.SendBy != 0 && now >= c.SendBy {
+		if c.Tokens == 0 || c.SendBy != 0 && now >= c.SendBy {
 			return
 		}
 		e = newEntry(c, b.epoch.UnixNano(), now)
@@ -56,64 +56,81 @@ func (b *Backlog) add(e *entry) error {
 	case b.closed != nil:
 		return b.closed
 	case sum != nil:
-		sum.add(e, time.Since(b.epoch))
-	case b.bytes+e.id.bytes() > b.maxBytes:
+		parts := maxParts
+		if b.bytes+partBytes*len(e.parts) > b.maxBytes {
+			parts = len(sum.parts)
+		}
+		b.bytes -= sum.bytes()
+		sum.add(e, parts, time.Since(b.epoch))
+		b.bytes += sum.bytes()
+	case b.bytes+e.bytes() > b.maxBytes:
 		return errFull
 	default:
 		if b.entries == nil {
 			b.entries = map[id]*entry{}
 		}
-		b.entries[e.id], b.bytes = e, b.bytes+e.id.bytes()
+		b.entries[e.id], b.bytes = e, b.bytes+e.bytes()
 	}
 	return nil
 }
 
 func (b *Backlog) removeLocked(e *entry) {
 	delete(b.entries, e.id)
-	b.bytes -= e.id.bytes()
+	b.bytes -= e.bytes()
 	if len(b.entries) == 0 {
 		b.entries = nil // a map keeps its size
 	}
 }
 
-// Peek returns up to n charges, chosen at random. They stay in the backlog, where Forget finds them.
-// On its way it drops those whose tokens no longer count.
+// expireLocked takes off the entry's tokens that no longer count, and adds those to report to lost. It
+// reports whether the entry is still there.
+func (b *Backlog) expireLocked(e *entry, lost *[]Charge) (remains bool) {
+	b.bytes -= e.bytes()
+	if c := e.expire(b.epoch.UnixNano(), time.Since(b.epoch)); c.Tokens != 0 {
+		*lost = append(*lost, c)
+	}
+	if b.bytes += e.bytes(); e.isEmpty() {
+		b.removeLocked(e)
+	}
+	return !e.isEmpty()
+}
+
+func (b *Backlog) dropExpired(lost []Charge) {
+	for _, c := range lost {
+		b.dropped(c, errWindowEnded)
+	}
+}
+
+// Peek returns up to n sums, chosen at random. They stay in the backlog, where Forget finds them.
+// On its way it drops the tokens that no longer count.
 func (b *Backlog) Peek(n int) (waiting []Charge) {
-	var ended []Charge
+	var lost []Charge
 	b.mu.Lock()
-	now := time.Since(b.epoch)
 	for _, e := range b.entries {
 		if len(waiting) == n {
 			break
 		}
-		before := e.Charge
-		if c, ok := e.due(b.epoch.UnixNano(), now); ok {
-			waiting = append(waiting, c)
-		} else {
-			b.removeLocked(e)
-			ended = append(ended, before)
+		if b.expireLocked(e, &lost) {
+			waiting = append(waiting, e.sum())
 		}
 	}
 	b.mu.Unlock()
-	for _, c := range ended {
-		if c.Tokens > 0 {
-			b.dropped(c, errWindowEnded)
-		}
-	}
+	b.dropExpired(lost)
 	return waiting
 }
 
-// Take removes a charge that Peek has returned, and returns it as it is now. It reports false if
-// the charge has been forgotten since, or nothing is left to send.
-func (b *Backlog) Take(peeked Charge) (c Charge, ok bool) {
+// Take removes a sum that Peek has returned, and returns the charges that it is now. There are none if
+// it has been forgotten since, or nothing is left to send.
+func (b *Backlog) Take(peeked Charge) (charges []Charge) {
+	var lost []Charge
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	if e := b.entries[peeked.kept.id]; e != nil {
-		if c, ok = e.due(b.epoch.UnixNano(), time.Since(b.epoch)); ok {
-			b.removeLocked(e)
-		}
+	if e := b.entries[peeked.kept.id]; e != nil && b.expireLocked(e, &lost) {
+		b.removeLocked(e)
+		charges = e.charges()
 	}
-	return c, ok
+	b.mu.Unlock()
+	b.dropExpired(lost)
+	return charges
 }
 
 // Forget removes the charges that match, and does not report them as dropped.

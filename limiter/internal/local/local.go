@@ -53,15 +53,15 @@ func (t *Table) Throttle(now int64, requests []engine.Request, out []gcra.Decisi
 	return t.throttleLocked(requests, out)
 }
 
-// Check is Throttle as a policy has it: a quantity of 0 takes nothing, but is refused whenever one of
-// 1 would be.
-func (t *Table) Check(now int64, requests []engine.Request, out []gcra.Decision) ([]gcra.Decision, error) {
+// Check is Throttle for requests that belong to policies, except for the first so many rules. In a
+// policy, a quantity of 0 takes nothing, but is refused whenever one of 1 would be.
+func (t *Table) Check(now int64, requests []engine.Request, rules int, out []gcra.Decision) ([]gcra.Decision, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.engine.Advance(now)
-	if slices.ContainsFunc(requests, func(r engine.Request) bool { return r.Quantity == 0 }) {
+	if slices.ContainsFunc(requests[rules:], func(r engine.Request) bool { return r.Quantity == 0 }) {
 		probes := slices.Clone(requests)
-		for i := range probes {
+		for i := rules; i < len(probes); i++ {
 			probes[i].Quantity = max(probes[i].Quantity, 1)
 		}
 		decisions, err := t.engine.ProbeAll(probes)

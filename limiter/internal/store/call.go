@@ -31,6 +31,10 @@ const (
 	// IfClosed is never a probe. It is for a command that had better not be sent than go unanswered.
 	IfClosed
 
+	// IfAnswering is IfClosed, and is not sent to a master that has answered nothing for
+	// Options.LongTimeout either.
+	IfAnswering
+
 	// UnlessSilent is for a call that waits long. It passes a breaker that shorter calls have opened,
 	// unless the master has answered nothing for Options.LongTimeout.
 	UnlessSilent
@@ -43,8 +47,12 @@ const (
 // A Call is one command and its reply. Get one from NewCall, fill in Args, then call Start, Wait
 // and Release, each once.
 type Call struct {
-	// Args is the command. Args[1] is a key, and all other keys are in its slot.
+	// Args is the command. Args[1] is a key unless Triples is set, and all keys are in one slot.
 	Args []string
+
+	// Triples is the index in Args of the first caller of CL.MCHECK, CL.RESERVE or CL.SETTLE, and
+	// otherwise 0. These are Optional, and a user who may not run one gets ErrUnsupported too.
+	Triples int
 
 	// Keep has the command sent even if Wait gives up first.
 	Keep bool
@@ -55,7 +63,7 @@ type Call struct {
 	// Optional says that the caller can do without the command if the server does not know it.
 	Optional bool
 
-	// Policy says that the reply is that of CL.CHECK or CL.CHARGE, which has Limits.
+	// Policy says that the reply is like that of CL.CHECK, which has Limits.
 	Policy bool
 
 	client     *Client
@@ -64,6 +72,7 @@ type Call struct {
 	asking     bool
 	abandoned  bool // a sender may still use the call, so it cannot be reused
 	unanswered bool
+	errorReply bool // the last master that got the command has answered with an error
 	inFlight   bool // Wait has given up, and a sender will still finish the call
 	timer      *time.Timer
 	refusal    error // why the call was not queued
@@ -92,6 +101,7 @@ func (c *Call) Release() {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
 		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
+		c.Triples, c.errorReply = 0, false
 		c.client.calls.Put(c)
 	}
 }
@@ -103,11 +113,13 @@ func (c *Call) Start() {
 		c.refusal = routes.err
 		return
 	}
-	c.startAt(routes.nodeFor(c.Args[1]))
+	c.startAt(routes.nodeFor(c.key()))
 }
 
+func (c *Call) key() string { return c.Args[max(c.Triples, 1)] }
+
 func (c *Call) startAt(n *node) {
-	c.node, c.unanswered = n, false
+	c.node, c.unanswered, c.errorReply = n, false, false
 	if c.report, c.refusal = n.admit(c.Admission); c.refusal != nil {
 		return
 	}
@@ -122,8 +134,10 @@ func (n *node) admit(admission Admission) (report func(error), err error) {
 	switch {
 	case admission == Always:
 		return noReport, nil
-	case admission == IfClosed && n.breaker.open.Load():
+	case (admission == IfClosed || admission == IfAnswering) && n.breaker.open.Load():
 		return nil, *n.breaker.cause.Load()
+	case admission == IfAnswering && n.isSilent():
+		return nil, n.errTimeout
 	}
 	if report, err = n.breaker.admit(); err != nil && admission == UnlessSilent && !n.isSilent() {
 		return noReport, nil
@@ -151,7 +165,11 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		}
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
-		c.unanswered = !isReply && !c.unwritten
+		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
+		if c.Triples > 0 && forbidden(err) {
+			c.report(nil)
+			return nil, fmt.Errorf("%w: the user may not run %s (%w)", ErrUnsupported, c.Args[0], err)
+		}
 		if !isReply || reply.isFailure() {
 			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
 				c.node.demoted.Store(true)
@@ -177,7 +195,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		case (fields[0] == "MOVED" || fields[0] == "ASK") && len(fields) == 3 && redirects < maxRedirects:
 			redirects++
 			c.asking = fields[0] == "ASK"
-			next := c.client.redirect(c.node, fields[2], slot.Of([]byte(c.Args[1])), !c.asking)
+			next := c.client.redirect(c.node, fields[2], slot.Of([]byte(c.key())), !c.asking)
 			if next == nil {
 				return nil, err
 			}
@@ -193,6 +211,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 
 // Unanswered reports whether the server may execute a command for which Wait has returned an error.
 func (c *Call) Unanswered() bool { return c.unanswered }
+
+// Written reports whether a command for which Wait has returned an error has left this process.
+func (c *Call) Written() bool { return c.unanswered || c.errorReply }
 
 // InFlight reports whether Wait has given up on a command that was written, or will be.
 func (c *Call) InFlight() bool { return c.inFlight }
@@ -217,7 +238,7 @@ func (c *Call) unsupported(reply ReplyError) (err error) {
 		c.node.refusals.add("algorithm", err) // the same command succeeds with other words
 	} else if strings.HasPrefix(string(reply), "ERR unknown command") {
 		err = fmt.Errorf("%w: %s does not know %s", ErrUnsupported, c.node.addr, c.Args[0])
-		if !c.Optional {
+		if !c.Optional && c.Triples == 0 {
 			c.node.refusals.add(c.Args[0], err)
 		}
 	}

@@ -6,7 +6,7 @@ import "github.com/redis/rueidis"
 // index of the decisive limit, and the wait in milliseconds.
 const PolicyIntegers = 3
 
-// A PolicyLimit is one limit in the reply to CL.CHECK or CL.CHARGE.
+// A PolicyLimit is one limit in the reply to CL.CHECK or one of its kin.
 type PolicyLimit struct {
 	Policy, Name, Rule, Fail string
 	Shadow                   bool
@@ -16,6 +16,9 @@ type PolicyLimit struct {
 	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 from
 	// cellserver 0.4.0, which does not say.
 	BanMillis int64
+
+	// Triple is the index of the limit's triple, or -1 if the command has none.
+	Triple int
 }
 
 // IsZero reports whether the count is 0. Rule then has a count of 1, which every client can read.
@@ -39,6 +42,9 @@ func (c *Call) readPolicyReply(message *rueidis.RedisMessage) error {
 		}
 		if limit.Assigned, limit.BanMillis = e.integer() != 0, -1; len(e.rest) > 0 {
 			limit.BanMillis = e.integer()
+		}
+		if limit.Triple = -1; c.Triples > 0 {
+			limit.Triple = int(e.integer())
 		}
 		if e.faulty {
 			return errReply

@@ -1,0 +1,82 @@
+package compat_test
+
+import (
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// A faultyNetwork is a proxy with the states that clients/testdata/reservations.json describes.
+type faultyNetwork struct {
+	address, target string
+
+	mu      sync.Mutex
+	changed *sync.Cond
+	state   string
+	clients map[net.Conn]bool
+}
+
+func startFaultyNetwork(t *testing.T, target string) *faultyNetwork {
+	n := &faultyNetwork{target: target, state: "up", clients: map[net.Conn]bool{}}
+	n.changed = sync.NewCond(&n.mu)
+	n.address = testenv.ServeOnLoopback(t, n.relay).String()
+	t.Cleanup(func() { n.set("down") })
+	return n
+}
+
+func (n *faultyNetwork) set(state string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if state == "down" || n.state == "replies lost" || n.state == "commands lost" {
+		for client := range n.clients {
+			client.Close()
+		}
+		clear(n.clients)
+	}
+	n.state = state
+	n.changed.Broadcast()
+}
+
+// passes waits out a stall if asked to, and reports whether the client's data gets through.
+func (n *faultyNetwork) passes(client net.Conn, lostIn string, stalls bool) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for stalls && n.state == "stalled" {
+		n.changed.Wait()
+	}
+	return n.clients[client] && n.state != lostIn
+}
+
+func (n *faultyNetwork) relay(client net.Conn) {
+	defer client.Close()
+	n.mu.Lock()
+	accepted := n.state != "down"
+	n.clients[client] = accepted
+	n.mu.Unlock()
+	if !accepted {
+		return
+	}
+	server, err := net.Dial("tcp", n.target)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	forward := func(from, to net.Conn, lostIn string) {
+		for buffer := make([]byte, 64<<10); ; {
+			size, err := from.Read(buffer)
+			if err != nil {
+				return
+			}
+			if n.passes(client, lostIn, from == client) {
+				_, _ = to.Write(buffer[:size]) // a side that has gone shows in its own reads
+			}
+		}
+	}
+	go func() {
+		forward(client, server, "commands lost")
+		_ = server.(*net.TCPConn).CloseWrite() // the server still runs what it has got
+	}()
+	forward(server, client, "replies lost")
+}

@@ -1,0 +1,264 @@
+package compat_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// A reservationFile is clients/testdata/reservations.json, which explains its fields.
+type reservationFile struct {
+	About      []string
+	TimeoutMs  int      `json:"timeout_ms"`
+	PolicyFile []string `json:"policy_file"`
+	Scenarios  []reservationScenario
+}
+
+type reservationScenario struct {
+	About, ACL        string
+	TimeoutMs         int `json:"timeout_ms"`
+	Cluster           bool
+	NoURL             bool `json:"no_url"`
+	AlsoWithoutFaults bool `json:"also_without_faults"`
+	Steps             []reservationStep
+}
+
+type reservationStep struct {
+	Check, Reserve, Charge   []sharedLimit
+	Key, As, Outcome, Source string
+	Add, Settle              string
+	Cost                     json.RawMessage
+	Fails                    bool
+	Tokens                   int64
+	ID                       string
+	Close, Restart           bool
+	Network                  string
+	Redis                    []any
+	Used, Dropped            map[string]int64
+}
+
+type sharedLimit struct {
+	Name, Rule, Policy, Key, Fallback string
+	Fail                              limiter.FailureMode
+	Cost                              *int64
+}
+
+// The Python and Node packages pass the same scenarios.
+func TestLimiterSharedReservations(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	data, err := os.Open("../clients/testdata/reservations.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer data.Close()
+	var file reservationFile
+	decoder := json.NewDecoder(data)
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&file); err != nil || len(file.Scenarios) == 0 {
+		t.Fatalf("no scenarios: %v", err)
+	}
+	for _, scenario := range file.Scenarios {
+		t.Run(scenario.About, func(t *testing.T) { runReservations(t, &file, scenario) })
+		if scenario.AlsoWithoutFaults {
+			calm := scenario
+			calm.Steps = slices.DeleteFunc(slices.Clone(calm.Steps), func(s reservationStep) bool { return s.Network != "" || s.Restart })
+			t.Run(calm.About+", without faults", func(t *testing.T) { runReservations(t, &file, calm) })
+		}
+	}
+}
+
+// A reservationRun is one scenario under way.
+type reservationRun struct {
+	t            *testing.T
+	node         *storeNode
+	network      *faultyNetwork
+	limiter      *watchedLimiter
+	reservations map[string]*limiter.Reservation
+	dropped      map[string]int64 // as the steps have announced it
+}
+
+func runReservations(t *testing.T, file *reservationFile, scenario reservationScenario) {
+	t.Parallel()
+	r := &reservationRun{t: t, reservations: map[string]*limiter.Reservation{}, dropped: map[string]int64{}}
+	config := limiter.Config{Timeout: time.Duration(cmp.Or(scenario.TimeoutMs, file.TimeoutMs)) * time.Millisecond}
+	if !slices.ContainsFunc(scenario.Steps, func(s reservationStep) bool { return s.Network != "" }) {
+		config.Timeout = patience // nothing is meant to time out, however busy the machine is
+	}
+	if !scenario.NoURL {
+		config.URL = r.startStore(file.PolicyFile, scenario)
+	}
+	r.limiter = openLimiter(t, config)
+	for i, step := range scenario.Steps {
+		if err := r.do(step); err != nil {
+			t.Fatalf("step %d: %v", i+1, err)
+		}
+	}
+	r.limiter.Close()
+	if got := r.limiter.droppedByName(); !maps.Equal(got, r.dropped) {
+		t.Errorf("dropped %v, want %v", got, r.dropped)
+	}
+}
+
+func (r *reservationRun) startStore(policies []string, scenario reservationScenario) (url string) {
+	t, directory := r.t, r.t.TempDir()
+	path := filepath.Join(directory, "policies.conf")
+	writeText(t, path, strings.Join(policies, "\n")+"\n")
+	arguments := []string{"--policy-file", path, "--dir", directory, "--appendonly", "yes", "--appendfsync", "always"}
+	if scenario.Cluster {
+		r.node = startClusterNode(t, testenv.FreePort(t), arguments...)
+		r.node.await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+		r.node.await(t, "0", "EXISTS", "any")
+		return r.node.url()
+	}
+	r.node = startStoreNode(t, testenv.FreePort(t), arguments...)
+	r.network = startFaultyNetwork(t, r.node.address)
+	if scenario.ACL == "" {
+		return "redis://" + r.network.address
+	}
+	return strings.Replace(limiterStore{r.node}.addUser(t, scenario.ACL), r.node.address, r.network.address, 1)
+}
+
+func (r *reservationRun) do(step reservationStep) error {
+	t, l, ctx, key := r.t, r.limiter, r.t.Context(), cmp.Or(step.Key, "alice")
+	var limits []limiter.LimitOrPolicy
+	for _, lim := range slices.Concat(step.Check, step.Reserve, step.Charge) {
+		limits = append(limits, lim.resolve(t, key))
+	}
+	switch {
+	case step.Check != nil:
+		return step.compare(l.Decide(ctx, key, limits...))
+	case step.Reserve != nil:
+		r.reservations[step.As] = l.Reserve(ctx, key, limits...)
+		return step.compare(r.reservations[step.As].Decision)
+	case step.Charge != nil:
+		return step.compare(r.charge(key, limits[0], step))
+	case step.Add != "":
+		return step.report(r.reservations[step.Add].Add)
+	case step.Settle != "":
+		if err := step.report(r.reservations[step.Settle].Set); err != nil || step.Fails {
+			return err
+		}
+		_ = r.reservations[step.Settle].Settle() // the steps used and dropped show what became of it
+	case step.Close:
+		l.Close()
+	case step.Network != "":
+		if r.network.set(step.Network); step.Network == "up" {
+			l.awaitStore(t)
+		}
+	case step.Restart:
+		r.node.kill()
+		r.node.start(t)
+		l.awaitStore(t)
+	case step.Redis != nil:
+		r.node.do(t, step.Redis...)
+	case step.Used != nil:
+		for what, want := range step.Used {
+			eventually(t, fmt.Sprint(what, " has used ", want), patience, func() bool { return r.node.used(t, what) == want })
+		}
+	case step.Dropped != nil:
+		maps.Copy(r.dropped, step.Dropped)
+		eventually(t, fmt.Sprint("dropped ", r.dropped), patience, func() bool { return maps.Equal(l.droppedByName(), r.dropped) })
+	default:
+		t.Fatal("a step does nothing")
+	}
+	return nil
+}
+
+func (r *reservationRun) charge(key string, limit limiter.LimitOrPolicy, step reservationStep) limiter.Decision {
+	l, ctx := r.limiter, r.t.Context()
+	if step.ID != "" {
+		return l.ChargeOnce(ctx, key, limit, step.Tokens, step.ID)
+	}
+	lim, isLimit := limit.(limiter.Limit)
+	switch lim.Cost = max(step.Tokens, -step.Tokens); {
+	case !isLimit:
+		return l.Charge(ctx, key, limit.(limiter.Policy), step.Tokens)
+	case step.Tokens < 0:
+		return l.Credit(ctx, lim)
+	}
+	return l.Debit(ctx, lim)
+}
+
+func (s sharedLimit) resolve(t *testing.T, key string) limiter.LimitOrPolicy {
+	parse := func(text string) limiter.Limit {
+		if count, ok := strings.CutSuffix(text, " concurrent"); ok {
+			places, _ := strconv.ParseInt(count, 10, 64)
+			return limiter.Limit{Algorithm: limiter.Concurrency, Count: places}
+		}
+		lim, err := limiter.ParseRule(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return lim
+	}
+	cost := *cmp.Or(s.Cost, new(int64(1)))
+	if s.Policy == "" {
+		lim := parse(s.Rule)
+		lim.Name, lim.Key, lim.Cost, lim.Free, lim.OnFailure = s.Name, cmp.Or(s.Key, key), cost, cost == 0, s.Fail
+		return lim
+	}
+	policy := limiter.Policy{Key: s.Key, Cost: cost, Free: cost == 0, OnFailure: s.Fail}
+	if policy.Name, policy.Plan, _ = strings.Cut(s.Policy, ":"); s.Fallback != "" {
+		policy.Fallback = []limiter.Limit{parse(s.Fallback)}
+	}
+	return policy
+}
+
+func (s reservationStep) compare(d limiter.Decision) error {
+	outcome, _, _ := strings.Cut(policyOutcome(d), " ")
+	if outcome != cmp.Or(s.Outcome, "allowed") || s.Source != "" && d.Source.String() != s.Source {
+		return fmt.Errorf("the call is %s, with the error %v", policyOutcome(d), d.Err)
+	}
+	return nil
+}
+
+// report passes on the step's cost. Go takes one number at a time, so a step that is to fail gives all
+// its names the same.
+func (s reservationStep) report(to func(int64, ...string) error) (err error) {
+	var bare int64
+	var named map[string]int64
+	if json.Unmarshal(s.Cost, &bare) == nil {
+		err = to(bare)
+	} else if json.Unmarshal(s.Cost, &named) == nil && s.Fails {
+		err = to(0, slices.Collect(maps.Keys(named))...)
+	} else {
+		for name, tokens := range named {
+			err = cmp.Or(err, to(tokens, name))
+		}
+	}
+	if (err != nil) != s.Fails {
+		return fmt.Errorf("the error is %v", err)
+	}
+	return nil
+}
+
+// used returns what a caller has used of a policy's first limit, or a key of a rule. what is the two with
+// a space between them.
+func (n *storeNode) used(t *testing.T, what string) int64 {
+	caller, limit, _ := strings.Cut(what, " ")
+	if strings.Contains(limit, "/") {
+		reply, err := n.client.Do(t.Context(), "CL.MCHECK", caller, limit, 0).Slice()
+		if err != nil {
+			return -1
+		}
+		figures := reply[3].([]any)[0].([]any)
+		return figures[6].(int64) - figures[7].(int64)
+	}
+	usage, err := n.client.Do(t.Context(), "CL.USAGE", caller, limit).Result()
+	if err != nil {
+		return -1
+	}
+	return mapsIn(mapsIn(usage.(map[any]any), "policies")[0], "limits")[0]["used"].(int64)
+}

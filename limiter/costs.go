@@ -1,0 +1,82 @@
+package limiter
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A costSheet has what a Reservation has been told, in a line for each position in its call.
+type costSheet []costLine
+
+type costLine struct {
+	name     string
+	isPolicy bool
+	estimate int64
+	cost     int64 // the estimate, until something is reported
+	reported bool
+}
+
+func newCostSheet(c *mixedCall) costSheet {
+	sheet := make(costSheet, len(c.isPolicy))
+	for i := range c.all.Limits {
+		s := &c.all.Limits[i]
+		sheet[s.position] = costLine{name: s.Name, estimate: s.Cost, cost: s.Cost}
+	}
+	for i := range c.all.policies {
+		p := &c.all.policies[i]
+		sheet[p.position] = costLine{name: p.Name, isPolicy: true, estimate: p.Cost, cost: p.Cost}
+	}
+	return sheet
+}
+
+// positionsOf returns the lines that a cost goes to.
+func (sheet costSheet) positionsOf(tokens int64, names []string) (positions []int, err error) {
+	if tokens < 0 {
+		return nil, fmt.Errorf("limiter: the cost %d is negative", tokens)
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(sheet, func(line costLine) bool { return line.isNamed(name) }) {
+			return nil, fmt.Errorf("limiter: the reservation has no limit or policy named %.80q", name)
+		}
+	}
+	allAreOne := !slices.ContainsFunc(sheet, func(line costLine) bool { return line.estimate != 1 })
+	for i, line := range sheet {
+		switch {
+		case len(names) > 0 && !slices.ContainsFunc(names, line.isNamed):
+		case len(names) == 0 && line.estimate == 1 && !allAreOne:
+		case len(names) == 0 && len(positions) > 0 && line.estimate != sheet[positions[0]].estimate:
+			first := sheet[positions[0]].name
+			return nil, fmt.Errorf("limiter: the estimates for %q and %q differ, so name the limit, as in Add(%d, %[1]q)",
+				first, line.name, tokens)
+		default:
+			positions = append(positions, i)
+		}
+	}
+	return positions, nil
+}
+
+func (line costLine) isNamed(name string) bool {
+	return line.name == name || line.isPolicy && strings.EqualFold(line.name, name)
+}
+
+// report returns the tokens that were added, or else by how much the line's cost has changed.
+func (sheet costSheet) report(position int, tokens int64, adding bool) (change int64) {
+	line, tokens := &sheet[position], min(tokens, maxTokens)
+	if adding && !line.reported {
+		line.cost = 0
+	}
+	if change = tokens - line.cost; adding {
+		change = tokens
+	}
+	line.cost, line.reported = min(line.cost+change, maxTokens), true
+	return change
+}
+
+func (sheet costSheet) totals() []int64 {
+	costs := make([]int64, len(sheet))
+	for i := range sheet {
+		costs[i] = sheet[i].cost
+	}
+	return costs
+}

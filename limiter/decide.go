@@ -1,0 +1,310 @@
+package limiter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// A LimitOrPolicy is a [Limit] or a [Policy].
+type LimitOrPolicy interface{ addTo(*mixedCall) }
+
+func (lim Limit) addTo(c *mixedCall) {
+	lim.Key = cmp.Or(lim.Key, c.id)
+	c.limits, c.isPolicy = append(c.limits, lim), append(c.isPolicy, false)
+}
+
+func (p Policy) addTo(c *mixedCall) {
+	c.policies, c.isPolicy = append(c.policies, p), append(c.isPolicy, true)
+}
+
+// Decide is [Limiter.Allow] and [Limiter.Check] in one call, for up to 64 limits and policies. It takes
+// from all or from none. Each is for its own Key or, if that is empty, for id:
+//
+//	d := l.Decide(ctx, "{acme}alice", limiter.Policy{Name: "api"}, limiter.Policy{Name: "tokens", Key: "acme", Cost: 600})
+//
+// The Decision has a Status for each Limit, and those of a Policy in its place. Their Policy and Key say
+// whose they are. After a refusal, a Policy that was not asked has none.
+//
+// On a single server the call is one command. In a cluster it takes a step for each hash slot, in the
+// order of the call, and each step has the whole timeout. The first refusal stops the rest, and the earlier
+// steps are undone, so list the narrowest caller first. A Limit with Lease or Split is a step of its own.
+// So is each caller if the store lacks CL.MCHECK, as cellserver 0.5.0 does.
+func (l *Limiter) Decide(ctx context.Context, id string, limits ...LimitOrPolicy) Decision {
+	start := l.now()
+	c := l.newMixedCall(id, limits)
+	switch {
+	case len(c.policies) == 0:
+		return l.Allow(ctx, c.limits...)
+	case len(c.limits) == 0 && !hasSeveralCallers(id, c.policies):
+		return l.Check(ctx, id, c.policies...)
+	}
+	d := c.decide(ctx, start)
+	for _, s := range c.steps {
+		s.release()
+	}
+	c.all.release()
+	l.observe(ctx, d, l.since(start))
+	return d
+}
+
+// A mixedCall is a call of Decide or Reserve. Its limits and policies are known by their position in
+// the call, and a set of them has a bit for each position.
+type mixedCall struct {
+	limiter   *Limiter
+	id        string
+	reserving bool
+	limits    []Limit
+	policies  []Policy
+	isPolicy  []bool // by position
+
+	all   *request // has checked the whole call, and holds the keys of its steps
+	steps []*step  // those that were asked
+}
+
+func (l *Limiter) newMixedCall(id string, limits []LimitOrPolicy) *mixedCall {
+	c := &mixedCall{limiter: l, id: id, isPolicy: make([]bool, 0, len(limits))}
+	for _, lim := range limits {
+		if lim == nil {
+			lim = Limit{} // which is invalid
+		}
+		lim.addTo(c)
+	}
+	return c
+}
+
+func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
+	r := c.limiter.newRequest(start, len(c.limits))
+	c.all, r.rules, r.acquiring = r, len(c.limits), c.reserving
+	if r.Err = c.prepare(ctx); r.Err == nil {
+		for i := range r.Limits {
+			r.refuseIfZero(i)
+		}
+		if r.askDenyCache(); !r.refused() {
+			c.askInSteps(ctx)
+			return c.merge()
+		}
+		r.conclude()
+	}
+	return c.inOrder(r.Decision)
+}
+
+// prepare checks the call, and gives its limits and policies their positions.
+func (c *mixedCall) prepare(ctx context.Context) error {
+	r := c.all
+	err := r.prepare(ctx, c.limits)
+	if err == nil {
+		err = r.preparePolicies(ctx, c.id, c.policies)
+	}
+	if err == nil && len(c.isPolicy) > engine.MaxLimits {
+		err, r.Decisive = fmt.Errorf("%w: a call can have only %d limits and policies", ErrInvalidLimit, engine.MaxLimits), 0
+		r.log.invalid(r.start, err)
+	}
+	limits, policies := r.Limits[:r.rules], r.policies
+	for position, isPolicy := range c.isPolicy {
+		at := uint8(min(position, engine.MaxLimits))
+		if !isPolicy {
+			limits[0].position, limits = at, limits[1:]
+		} else if len(policies) > 0 {
+			if s := r.Limits[r.rules:]; len(s) > 0 && s[0].Policy == policies[0].Name && s[0].Key == policies[0].Key {
+				s[0].position = at // of the policy at fault
+			}
+			policies[0].position, policies = at, policies[1:]
+		}
+	}
+	return err
+}
+
+// A stepKey is the same for the limits and policies that one step decides.
+type stepKey struct {
+	plain  bool // the step uses the commands of Allow, Acquire or Check
+	last   bool
+	number int // a hash slot, or what else tells steps apart
+	caller string
+}
+
+type plannedStep struct {
+	stepKey
+	members uint64
+}
+
+// plan divides members into steps, in the order in which their keys first appear. Each call of keyOf gets
+// either a Limit with its item, or a policy.
+func (c *mixedCall) plan(members uint64, keyOf func(*Status, *item, *policyCall) stepKey) (steps []plannedStep) {
+	var last uint64
+	rule, policy := -1, -1
+	for position, isPolicy := range c.isPolicy {
+		if isPolicy {
+			policy++
+		} else {
+			rule++
+		}
+		var key stepKey
+		switch bit := uint64(1) << position; {
+		case members&bit == 0:
+			continue
+		case isPolicy:
+			key = keyOf(nil, nil, &c.all.policies[policy])
+		case c.all.Limits[rule].Unlimited: // it counts only a call that has passed
+			last |= bit
+			continue
+		default:
+			key = keyOf(&c.all.Limits[rule], &c.all.items[rule], nil)
+		}
+		at := slices.IndexFunc(steps, func(s plannedStep) bool { return s.stepKey == key })
+		if at < 0 {
+			at, steps = len(steps), append(steps, plannedStep{stepKey: key})
+		}
+		steps[at].members |= 1 << position
+	}
+	if last != 0 {
+		steps = append(steps, plannedStep{stepKey{plain: true, last: true}, last})
+	}
+	return steps
+}
+
+// planTriples plans a command of triples for each hash slot, or one for all.
+func (c *mixedCall) planTriples(members uint64, bySlot bool) []plannedStep {
+	return c.plan(members, func(s *Status, it *item, p *policyCall) stepKey {
+		switch {
+		case s != nil && (s.Algorithm == Concurrency || c.limiter.remote != nil && !fitsTriple(s, it)):
+			return stepKey{plain: true, number: int(s.position)}
+		case !bySlot:
+			return stepKey{number: -1}
+		case s != nil:
+			return stepKey{number: slot.Of(it.key)}
+		}
+		return stepKey{number: slot.Of([]byte(p.Key))}
+	})
+}
+
+// planPlain plans for a store without triples: a step for each caller's policies, and one for each run of
+// Limits.
+func (c *mixedCall) planPlain(members uint64) []plannedStep {
+	run := 0
+	return c.plan(members, func(s *Status, _ *item, p *policyCall) stepKey {
+		if s != nil {
+			return stepKey{plain: true, number: run}
+		}
+		run++
+		return stepKey{plain: true, number: -1, caller: p.Key}
+	})
+}
+
+// askInSteps stops at the first step that does not allow the call, and then undoes all.
+func (c *mixedCall) askInSteps(ctx context.Context) {
+	remote := c.limiter.remote
+	pending := c.planTriples(1<<len(c.isPolicy)-1, remote != nil && remote.client.Clustered())
+	for len(pending) > 0 {
+		next := pending[0]
+		pending = pending[1:]
+		if !next.plain && remote != nil && remote.lacksTriples() {
+			pending = append(c.planPlain(next.members), pending...)
+			continue
+		}
+		s := c.newStep(next.members)
+		var err error
+		switch mayBeUndone := len(pending) > 0 && !pending[0].last; {
+		case next.plain || remote == nil:
+			s.askPlainly(ctx)
+		case c.reserving:
+			err = s.askTriples(ctx, reservationTTL)
+		case mayBeUndone:
+			err = s.askTriples(ctx, stepTTL)
+		case len(s.policies) == 0 || s.rules == 0 && s.hasOneCaller():
+			s.askPlainly(ctx)
+		default:
+			err = s.askTriples(ctx, 0)
+		}
+		switch {
+		case errors.Is(err, ErrUnsupported):
+			pending = append(c.planPlain(next.members), pending...)
+			continue
+		case store.Replied(err, "CROSSSLOT") && next.number < 0: // the server has become a cluster
+			pending = append(c.planTriples(next.members, true), pending...)
+			continue
+		case err != nil:
+			s.failWith(ctx, err)
+		}
+		if c.steps = append(c.steps, s); !s.Allowed {
+			c.undo()
+			return
+		}
+	}
+}
+
+func (c *mixedCall) undo() {
+	for _, s := range c.steps {
+		s.undo()
+	}
+}
+
+func (c *mixedCall) newStep(members uint64) *step {
+	all := c.all
+	r := c.limiter.newRequest(c.limiter.now(), 0)
+	r.members, r.timeout, r.acquiring = members, all.timeout, c.reserving
+	for i := range all.Limits {
+		if r.has(all.Limits[i].position) {
+			r.Limits, r.items = append(r.Limits, all.Limits[i]), append(r.items, all.items[i])
+		}
+	}
+	r.rules = len(r.Limits)
+	r.policies = make([]policyCall, 0, bits.OnesCount64(members)-r.rules)
+	for i := range all.policies {
+		if r.has(all.policies[i].position) {
+			r.policies = append(r.policies, all.policies[i])
+		}
+	}
+	return &step{request: r}
+}
+
+// merge makes one Decision of those of the steps. Only the last can be a refusal.
+func (c *mixedCall) merge() Decision {
+	d := Decision{Allowed: true, Decisive: -1}
+	var asked uint64
+	for _, s := range c.steps {
+		first := len(d.Limits)
+		d.Limits, d.policies = append(d.Limits, s.Limits...), append(d.policies, s.policies...)
+		if asked |= s.members; !s.Allowed {
+			d.Allowed, d.Blocked, d.RetryAfter, d.Source = false, s.Blocked, s.RetryAfter, s.Source
+			d.Decisive, d.Err = first+s.Decisive, cmp.Or(s.Err, d.Err)
+			break
+		}
+		if d.Source, d.Err = max(d.Source, s.Source), cmp.Or(d.Err, s.Err); s.Decisive >= 0 {
+			d.consider(first + s.Decisive)
+		}
+	}
+	for i := range c.all.Limits {
+		if s := &c.all.Limits[i]; asked&(1<<s.position) == 0 {
+			d.Limits = append(d.Limits, *s)
+		}
+	}
+	if !d.Allowed {
+		d.policies = c.all.policies // Settle knows their names, and does nothing
+	}
+	return c.inOrder(d)
+}
+
+// inOrder sorts the statuses of d by their position.
+func (c *mixedCall) inOrder(d Decision) Decision {
+	if d.Decisive >= 0 {
+		before, at := 0, d.Limits[d.Decisive].position
+		for i := range d.Limits {
+			if other := d.Limits[i].position; other < at || other == at && i < d.Decisive {
+				before++
+			}
+		}
+		d.Decisive = before
+	}
+	slices.SortStableFunc(d.Limits, func(a, b Status) int { return cmp.Compare(a.position, b.position) })
+	d.reserved = c.reserving
+	return d
+}

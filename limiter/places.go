@@ -1,0 +1,172 @@
+package limiter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// This file has the policies on requests in flight. The store ties their places to a ticket. This process
+// counts them too, in a Permit that the store does not know, so that it can decide in an outage.
+
+// defaultLease is that of a rule in a reply which names none.
+const defaultLease = time.Minute
+
+func errNeedsReserve(policy string) error {
+	return fmt.Errorf("%w %q: it limits requests in flight, so only Reserve can use it", ErrUnknownPolicy, policy)
+}
+
+// parseReplyRule is ParseRule for a policy's limit, which may be "5 concurrent" or "5 concurrent lease 30s".
+func parseReplyRule(text string) (Limit, error) {
+	if !strings.Contains(text, " concurrent") {
+		return ParseRule(text)
+	}
+	text, lease, hasLease := strings.Cut(text, " lease ")
+	rule, err := notation.ParseInPolicy(text)
+	lim := Limit{Algorithm: Concurrency, Count: rule.Count, TTL: defaultLease}
+	if err == nil && hasLease {
+		lim.TTL, err = notation.ParseDuration(lease)
+		lim.TTL = min(max(lim.TTL, minTTL), maxTTL) // as in any Limit; it only sets the pace of renewals
+	}
+	if err != nil {
+		return Limit{}, err
+	}
+	return lim, nil
+}
+
+// leaseOf returns the shortest lease in a reply, or 0 if none of its limits is on requests in flight.
+func leaseOf(limits []store.PolicyLimit) (lease time.Duration) {
+	for i := range limits {
+		if text := limits[i].Rule; strings.Contains(text, " concurrent") {
+			if lim, err := parseReplyRule(text); err == nil {
+				lease = min(cmp.Or(lease, lim.TTL), lim.TTL)
+			}
+		}
+	}
+	return lease
+}
+
+func (p *Policy) fallsBackOnPlaces() bool {
+	return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm == Concurrency })
+}
+
+// limitsPlaces reports whether the policy is on requests in flight, as far as this process knows.
+func (p *policyCall) limitsPlaces() bool {
+	if p.last.Rules != nil {
+		return p.last.Rules.places
+	}
+	return !p.inStore && len(p.Fallback) > 0 &&
+		!slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm != Concurrency })
+}
+
+// takePlacesLocally counts a place in each policy on requests in flight. Such limits of inLocal leave that
+// list, and refuse the call if this process has its share of them. It reports false if the Limiter is closed.
+func (r *request) takePlacesLocally() bool {
+	for i := range r.policies {
+		p := &r.policies[i]
+		isPlace := func(s Status) bool { return s.position == p.position && s.Algorithm == Concurrency }
+		first := slices.IndexFunc(r.Limits, isPlace)
+		if first < 0 || r.refused() {
+			continue
+		}
+		if r.permit == nil {
+			if r.permit = r.newPermit(); r.permit == nil {
+				return false
+			}
+			r.permits.running.Done()
+		}
+		capacityOf := func(i int) int64 { return r.Limits[i].localRule(r.config.LocalShare).Capacity() }
+		capacity := int64(unlimited)
+		for _, i := range r.inLocal {
+			if isPlace(r.Limits[i]) {
+				capacity = min(capacity, capacityOf(i))
+			}
+		}
+		// The key has no limit's name, which differs between the plans and the Fallback.
+		key := appendKey(nil, "{}", &Limit{Name: p.Name, Key: p.Key, Algorithm: Concurrency}, whole)
+		held, ok := r.permit.count(r.Limits[first].Name, string(key), capacity)
+		r.inLocal = slices.DeleteFunc(r.inLocal, func(i int) bool {
+			if !isPlace(r.Limits[i]) {
+				return false
+			}
+			r.Limits[i].setPlaces(SourceLocal, !ok && held >= capacityOf(i), capacityOf(i), held)
+			r.consider(i)
+			return true
+		})
+	}
+	return true
+}
+
+// renewPlaces has the places of the call's steps renewed, until endRenewal.
+func (h *heldCall) renewPlaces() {
+	var ctx context.Context
+	for _, s := range h.steps {
+		if s.lease == 0 {
+			continue
+		}
+		if ctx == nil {
+			ctx, h.stopRenewal = context.WithCancel(context.Background())
+		}
+		place := slices.IndexFunc(s.Limits, func(lim Status) bool { return lim.Algorithm == Concurrency })
+		name := "" // of a shadow limit, whose place nobody misses
+		if place >= 0 {
+			name = s.Limits[place].Name
+		}
+		go s.renew(ctx, name)
+	}
+}
+
+func (h *heldCall) endRenewal() {
+	if h.stopRenewal != nil {
+		h.stopRenewal()
+	}
+}
+
+// renew repeats the step's CL.RESERVE until ctx ends. One that arrives after the settlement does nothing.
+// Like a Permit's renewal, it ignores the breaker.
+func (s *step) renew(ctx context.Context, name string) {
+	lease, lost := s.lease, false
+	for next := s.start + lease/renewalsPerTTL; s.sleepUntil(ctx, next) == nil && ctx.Err() == nil; {
+		asked := s.now()
+		if int64(asked) >= s.usable.Load() { // the ticket may have ended, and would take the estimates again
+			return
+		}
+		call := s.remote.triplesCommand(s.triples, "CL.RESERVE", s.ticket, millis(reservationTTL))
+		call.Admission = store.Always
+		call.Start()
+		integers, err := s.remote.wait(ctx, call, asked+s.longTimeout(), store.PolicyIntegers)
+		next = s.now() + lease/triesPerTTL
+		switch {
+		case err != nil:
+		case integers[0] == statusAllowed:
+			s.confirm(asked, reservationTTL)
+			lease, lost = cmp.Or(leaseOf(call.Limits()), lease), false // the plan may have changed
+			next = asked + lease/renewalsPerTTL
+		case !lost:
+			lost = true
+			s.log.placeLost(s.now(), name)
+			if o := s.permitObserver; o != nil && name != "" {
+				o.ObservePermitLost(name)
+			}
+		}
+		call.Release()
+	}
+}
+
+// shortenWaitForPlace corrects a refusal whose wait is that until a lease ends, since nearly all places
+// are freed long before. Another limit may then have the longest wait, or a ban that has just begun.
+func (r *request) shortenWaitForPlace(limits []store.PolicyLimit) {
+	for i := range r.Limits {
+		r.consider(i)
+	}
+	r.RetryAfter = r.Limits[r.Decisive].RetryAfter
+	for i := 0; i < len(limits) && r.RetryAfter > 0; i++ {
+		r.RetryAfter = max(r.RetryAfter, time.Duration(limits[i].BanMillis)*time.Millisecond)
+	}
+}

@@ -1,0 +1,89 @@
+package limiter
+
+import (
+	"bytes"
+	"errors"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+// This file turns a request's rules and policies into the triples of CL.MCHECK, CL.RESERVE and CL.SETTLE,
+// and reads what their replies say of the rules.
+
+var errMissingRule = errors.New("limiter: the store's reply lacks a limit of the call")
+
+// fitsTriple reports whether a triple can express the limit. The store keeps keys that begin with "cl:{"
+// for policies.
+func fitsTriple(s *Status, it *item) bool {
+	return !s.Lease && s.Split <= 1 && it.rule.Capacity() > 0 && !bytes.HasPrefix(it.key, []byte("cl:{"))
+}
+
+// notationOf returns the text of the rule that CL.PTHROTTLE would get, so without its reserve.
+func notationOf(r rule) string {
+	n := notation.Rule{Count: r.Count, Burst: r.Capacity(), Period: r.Period(), Calendar: r.Calendar, Window: r.Window, Kind: r.Kind}
+	if r.Window {
+		n.Count = n.Burst
+	}
+	return n.String()
+}
+
+func (r *request) has(position uint8) bool { return r.members&(1<<position) != 0 }
+
+// tripleAt returns the index among the request's triples of the limit or policy at a position.
+func (r *request) tripleAt(position uint8) int {
+	return bits.OnesCount64(r.members & (1<<position - 1))
+}
+
+// newTriples returns the request's triples in the order of the call, each at its Cost.
+func (r *request) newTriples() []triple {
+	triples := make([]triple, r.rules+len(r.policies))
+	for i := range r.rules {
+		s, it := &r.Limits[i], &r.items[i]
+		c := charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: s.Cost}
+		triples[r.tripleAt(s.position)] = triple{Charge: c, Limit: notationOf(it.rule), Estimate: s.Cost}
+	}
+	for i := range r.policies {
+		p := &r.policies[i]
+		c := p.charge(p.Cost, r.start, r.start, true)
+		triples[r.tripleAt(p.position)] = triple{Charge: c, Limit: c.Policy, Estimate: p.Cost}
+	}
+	return triples
+}
+
+// limitOfRule returns the limit in a reply that belongs to the request's rule i, or nil.
+func (r *request) limitOfRule(i int, limits []store.PolicyLimit) *store.PolicyLimit {
+	index := r.tripleAt(r.Limits[i].position)
+	if at := slices.IndexFunc(limits, func(limit store.PolicyLimit) bool { return limit.Triple == index }); at >= 0 {
+		return &limits[at]
+	}
+	return nil
+}
+
+// readRules fills in the status of the request's rules. checking says that the command was no settlement.
+func (r *request) readRules(limits []store.PolicyLimit, decisive *store.PolicyLimit, checking, allowed bool) {
+	for i := range r.rules {
+		s, it, limit := &r.Limits[i], &r.items[i], r.limitOfRule(i, limits)
+		if limit == nil {
+			continue
+		}
+		if limit == decisive {
+			r.Decisive = i
+		}
+		answer, need := parseReply(limit.Figures[:], time.Millisecond), int64(0)
+		s.Source, s.Exceeded = SourceStore, answer.first != 0
+		s.setRemaining(answer.remaining)
+		s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
+		if checking {
+			if need = s.Cost; allowed {
+				s.charged = s.Cost
+			} else if s.Exceeded {
+				r.rememberRefusal(i, answer)
+			}
+		}
+		r.remember(it.wholeHash, &s.Limit, it.rule, answer, need, r.start)
+	}
+}
