@@ -185,14 +185,22 @@ export class Connection {
     }
   }
 
-  /** Returns a function that puts a call under the deadline. */
+  /**
+   * Returns a function that puts a call under the deadline. A burst of thousands can take longer than
+   * that on a healthy server, so the time starts again if some of its calls have been answered.
+   */
   #startDeadline(ms: number, keepsProcessAlive: boolean): (call: Call) => void {
     const calls: Call[] = []
     let open = 0
-    const cancel = deadline(ms, keepsProcessAlive, () => {
-      for (const call of calls) if (!call.settled && call.cancelDeadline === leave) this.#expire(call, ms)
-    })
+    let progress = false
+    const expire = () => {
+      if (progress) cancel = deadline(ms, keepsProcessAlive, expire)
+      else for (const call of calls) if (!call.settled && call.cancelDeadline === leave) this.#expire(call, ms)
+      progress = false
+    }
+    let cancel = deadline(ms, keepsProcessAlive, expire)
     const leave = () => {
+      progress = true
       if (--open === 0) cancel()
     }
     return call => {

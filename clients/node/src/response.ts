@@ -126,7 +126,8 @@ function retryAfter({ retryAfterMs, limits }: Decision): number {
 function untilMoreTokens(status: Status): number {
   const { remaining, retryAfterMs, resetAfterMs } = status, { algorithm, count, periodMs } = parseRule(status.rule)
   const latest = retryAfterMs || resetAfterMs, missing = status.limit - remaining
-  if (count === 0 || algorithm === 'concurrent') return 0
+  if (count === 0) return 0
+  if (algorithm === 'concurrent') return retryAfterMs
   if (retryAfterMs > 0 && remaining + 1 >= status.cost) return latest // the call waits for one token
   if (algorithm === 'bucket') {
     // All missing tokens but the next take a whole interval.

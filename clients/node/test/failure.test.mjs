@@ -100,6 +100,16 @@ describe('a failing store', { concurrency: true }, () => {
     await connected(limiter)
   })
 
+  test('a burst that is being answered does not time out', async t => {
+    const server = await startServer(t), proxy = await startProxy(t, server), limiter = newLimiter(t, proxy.url, { timeoutMs: 1500 })
+    await connected(limiter)
+    let replies = 0
+    proxy.onReply = (data, client) => {
+      for (const reply of data.split(/(?=\*5\r\n)/)) setTimeout(() => client.write(reply), 300 * replies++)
+    }
+    assert.deepEqual((await times(8, () => limiter.check('a', limit))).filter(({ error }) => error), [])
+  })
+
   test('close waits for the calls in flight', async t => {
     const server = await startServer(t), limiter = newLimiter(t, server.url)
     const charge = limiter.charge('a', limit, 7)

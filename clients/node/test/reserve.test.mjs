@@ -208,7 +208,7 @@ describe('the reserve middleware', { concurrency: 2 }, () => {
     assert.deepEqual([status, headers['x-ratelimit-limit'], headers['x-ratelimit-reset']], [429, '4', undefined])
     assert.match(headers['retry-after'], /^[12]$/)
     assert.match(headers['ratelimit-policy'], /^"streams\/open";q=4;qu="concurrent-requests", /)
-    assert.match(headers.ratelimit, /^"streams\/open";r=0, /)
+    assert.match(headers.ratelimit, /^"streams\/open";r=0;t=1, /)
     socket.destroy()
     await endsAt('waits', [40, 0])
     assert.deepEqual(dropped, [])

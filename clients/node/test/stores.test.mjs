@@ -93,9 +93,12 @@ describe('stores', { concurrency: true }, () => {
     const urlOf = ([first, ...others]) => `redis://app:pw@${first.address}?master_set=m${others.map(({ address }) => `&addr=${address}`).join('')}`
     const limiter = newLimiter(t, urlOf(sentinels))
     await connected(limiter)
-    const asked = () => sentinels[3].commands.length
-    const before = asked()
-    await until(() => asked() >= before + 2)
+    await until(async () => {
+      const asked = () => sentinels.map(({ commands }) => commands.length)
+      const before = asked()
+      await until(() => asked()[3] >= before[3] + 2)
+      return asked().slice(0, 3).join() === before.slice(0, 3).join()
+    })
     assert.equal(countAllowed(await times(20, () => limiter.check('a', limit))), 10)
     assert.equal(await master.cli('EXISTS', 'rl:{a}:api:l/24h'), '1')
 
