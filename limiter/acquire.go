@@ -78,7 +78,7 @@ func (lim *Limit) concurrencyFault() string {
 }
 
 func errNeedsAcquire(name string) error {
-	return fmt.Errorf("%w %q: only Acquire takes a Concurrency limit", ErrInvalidLimit, name)
+	return fmt.Errorf("%w %q: only Acquire and Reserve take a Concurrency limit", ErrInvalidLimit, name)
 }
 
 // askPermits decides on the Concurrency limits, and puts the places that it gets into r.permit. It

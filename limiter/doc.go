@@ -20,9 +20,10 @@
 // refusing them.
 //
 // [Limiter.Check] names a policy in place of numbers, so that the server's plans, overrides and bans
-// apply.
+// apply. [Limiter.Decide] mixes limits and policies, each for a caller of its own, and
+// [Limiter.Reserve] does so for a cost that is known only when the call ends.
 //
-// Concurrent calls share pipelines on one connection to each master. A charge is never sent
+// Concurrent calls share pipelines on one connection to each master. A charge never counts
 // twice. A refusal is repeated locally for up to a second, and
 // [Limit.Lease] and [Limit.Split] take load off a single busy key.
 //

@@ -21,7 +21,8 @@ type Limit struct {
 	Name string
 
 	// Key identifies the caller: a user, an API key, an address. It may hold any bytes. The empty
-	// Key is a caller like any other, and suits a limit that all callers share.
+	// Key is a caller like any other, and suits a limit that all callers share. In a call that has
+	// an id, such as [Limiter.Decide], it stands for that.
 	Key string
 
 	// Count tokens are granted every Period. Period is a whole number of milliseconds for GCRA,
@@ -111,8 +112,8 @@ const (
 	// Period. Count is at most 1,000.
 	Log
 
-	// Concurrency limits the calls in flight to Count, at most 1,000. Only [Limiter.Acquire] takes
-	// it. It has no Period, Cost, Lease or Split.
+	// Concurrency limits the calls in flight to Count, at most 1,000. Only [Limiter.Acquire] and
+	// [Limiter.Reserve] take it. It has no Period, Cost, Lease or Split.
 	Concurrency
 )
 

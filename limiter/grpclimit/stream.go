@@ -2,13 +2,12 @@ package grpclimit
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/cellserver/cellserver/limiter/internal/middleware"
+	"github.com/cellserver/cellserver/limiter"
 )
 
 // Stream is a [grpc.StreamServerInterceptor]. It charges a stream when it opens, and its messages
@@ -18,8 +17,9 @@ func (in *Interceptor) Stream(
 ) error {
 	s := &stream{ServerStream: ss, ctx: ss.Context(), interceptor: in, info: info}
 	if call := in.call(s.ctx, info.FullMethod, nil); !call.Exempt() {
-		permit, d := call.Decide(s.ctx, in.limiter, in.config.Shadow)
-		defer permit.Release()
+		outcome := call.Decide(s.ctx, in.limiter, in.config.Shadow, in.config.Reserve)
+		defer outcome.End()
+		d := outcome.Decision
 		if in.refuses(d) {
 			return newRefusal(s.ctx, d).end(ss)
 		}
@@ -28,7 +28,7 @@ func (in *Interceptor) Stream(
 			s.quota.Store(&quota)
 			defer s.quotaToTrailer()
 		}
-		s.ctx = call.NewContext(s.ctx, d, permit)
+		s.ctx, s.opening = call.NewContext(s.ctx, outcome), d
 	}
 	err := handler(server, s)
 	if r := s.refusal.Load(); r != nil {
@@ -44,6 +44,7 @@ type stream struct {
 	ctx         context.Context
 	interceptor *Interceptor
 	info        *grpc.StreamServerInfo
+	opening     limiter.Decision
 	refusal     atomic.Pointer[refusal]     // a handler may receive in another goroutine
 	quota       atomic.Pointer[metadata.MD] // until it is in the header or the trailer
 }
@@ -85,11 +86,11 @@ func (s *stream) RecvMsg(message any) error {
 	if err != nil || !in.config.PerMessage || !s.info.IsClientStream {
 		return err
 	}
-	call := in.call(s.ctx, s.info.FullMethod, message)
-	if call.Limits = slices.DeleteFunc(call.Limits, middleware.IsConcurrency); call.Exempt() {
+	call := in.call(s.ctx, s.info.FullMethod, message).WithoutPlaces(s.opening)
+	if call.Exempt() {
 		return nil
 	}
-	if _, d := call.Decide(s.ctx, in.limiter, in.config.Shadow); in.refuses(d) {
+	if d := call.Decide(s.ctx, in.limiter, in.config.Shadow, false).Decision; in.refuses(d) {
 		r := newRefusal(s.ctx, d)
 		s.refusal.Store(r)
 		return r.err

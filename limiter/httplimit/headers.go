@@ -40,8 +40,9 @@ var (
 // a name that are not printable ASCII, and "%", are percent-encoded. Retry-After adds random jitter,
 // whose bound is a fifth of the wait, but from 1 to 30 seconds.
 //
-// A policy's limits are named "policy/limit". A Blocked call gets only Retry-After, if the block or
-// ban has an end, and Cache-Control.
+// A policy's limits are named "policy/limit". A limit that the call has for several callers appears once,
+// with the tightest figures. A Blocked call gets only Retry-After, if the block or ban has an end, and
+// Cache-Control.
 //
 // If h has the fields of an earlier decision, the two lists are extended, and the X-RateLimit
 // fields show the limit that is exceeded or else has the smaller share of its tokens left.

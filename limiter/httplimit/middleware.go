@@ -11,8 +11,8 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
 
-// Config configures the middleware. Exactly one of Limits, LimitsFunc, Policies and PoliciesFunc is
-// required.
+// Config configures the middleware. Exactly one of Limits, LimitsFunc, Policies, PoliciesFunc and
+// MixedFunc is required.
 type Config struct {
 	// Limits apply to every request, all or nothing. A limit with an empty Key gets the request's
 	// key. One with a Key keeps it, and so is shared by all callers. A request holds its
@@ -30,8 +30,19 @@ type Config struct {
 	// without policies is exempt.
 	PoliciesFunc func(*http.Request) []limiter.Policy
 
-	// Key identifies the caller. The default is ClientAddress{}.Key. For policies it is the identity
-	// that plans and overrides are assigned to, so let it return the customer's ID.
+	// MixedFunc returns limits and policies of one request, which are decided together as by
+	// [limiter.Limiter.Decide]. A Concurrency limit among them needs Reserve. A request without any is exempt.
+	MixedFunc func(*http.Request) []limiter.LimitOrPolicy
+
+	// Reserve makes each Cost an estimate, as in [limiter.Limiter.Reserve], and is needed for a policy on
+	// requests in flight. The handler reports the real cost to [ReservationFromContext]. The request is
+	// settled when the handler returns or panics, also if the client has hung up. Until then its cost can
+	// grow and it keeps its places, so let the handler stop when the request's context ends.
+	Reserve bool
+
+	// Key identifies the caller of each limit and policy that has no Key of its own, as an organisation
+	// has beside its user. The default is ClientAddress{}.Key. For policies it is the identity that plans
+	// and overrides are assigned to, so let it return the customer's ID.
 	Key KeyFunc
 
 	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
@@ -53,7 +64,11 @@ type Config struct {
 // Handlers that are wrapped with the same limits share them, unless the key includes [Route].
 // Middleware may be nested; a request that the inner one refuses still counts for the outer one.
 func New(l *limiter.Limiter, config Config) (func(http.Handler) http.Handler, error) {
-	err := middleware.ValidateWithPolicies(l, config.Limits, config.LimitsFunc != nil, config.Policies, config.PoliciesFunc != nil)
+	err := middleware.Settings{
+		Limits: config.Limits, LimitsFunc: config.LimitsFunc != nil,
+		Policies: config.Policies, PoliciesFunc: config.PoliciesFunc != nil,
+		MixedFunc: config.MixedFunc != nil, Reserve: config.Reserve,
+	}.Validate(l)
 	if err = errors.Join(err, config.Responder.validate()); err != nil {
 		return nil, fmt.Errorf("httplimit: %w", err)
 	}
@@ -64,6 +79,9 @@ func New(l *limiter.Limiter, config Config) (func(http.Handler) http.Handler, er
 	if config.PoliciesFunc == nil {
 		fixed := slices.Clone(config.Policies)
 		config.PoliciesFunc = func(*http.Request) []limiter.Policy { return fixed }
+	}
+	if config.MixedFunc == nil {
+		config.MixedFunc = func(*http.Request) []limiter.LimitOrPolicy { return nil }
 	}
 	if config.Key == nil {
 		config.Key = ClientAddress{}.Key
@@ -82,7 +100,8 @@ type handler struct {
 
 // ServeHTTP passes w on unwrapped, so that flushing and hijacking keep working.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	call := middleware.NewCall(h.config.LimitsFunc(r), h.config.PoliciesFunc(r), func() string { return h.config.Key(r) })
+	call := middleware.NewCall(h.config.LimitsFunc(r), h.config.PoliciesFunc(r), h.config.MixedFunc(r),
+		func() string { return h.config.Key(r) })
 	if call.Exempt() {
 		h.next.ServeHTTP(w, r)
 		return
@@ -95,26 +114,33 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
-	permit, d := call.Decide(ctx, h.limiter, h.config.Shadow)
-	defer permit.Release()
-	if !h.config.Shadow {
+	outcome := call.Decide(ctx, h.limiter, h.config.Shadow, h.config.Reserve)
+	defer outcome.End()
+	if d := outcome.Decision; !h.config.Shadow {
 		h.config.Responder.SetHeaders(w.Header(), d)
 		if !d.Allowed {
 			h.config.OnRefusal(w, r, d)
 			return
 		}
 	}
-	h.next.ServeHTTP(w, r.WithContext(call.NewContext(r.Context(), d, permit)))
+	h.next.ServeHTTP(w, r.WithContext(call.NewContext(r.Context(), outcome)))
 }
 
 // FromContext returns the decision that applied the limit or policy called name to a request, given
 // the request's context. It reports false if there is none, as for an exempt request. In shadow mode
 // the decision may be a refusal.
 //
-// Pass the decision to [limiter.Limiter.Settle] once the real cost of the request is known.
+// Without Config.Reserve, the decision can be passed to [limiter.Limiter.Settle].
 func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
 	d, _, ok := middleware.FromContext(ctx, name)
 	return d, ok
+}
+
+// ReservationFromContext returns the Reservation that the innermost Config with Reserve has made for a
+// request, given the handler's context. Report the cost to it. Without one, as for an exempt request, it
+// returns nil, whose methods do nothing.
+func ReservationFromContext(ctx context.Context) *limiter.Reservation {
+	return middleware.ReservationFromContext(ctx)
 }
 
 // PermitFromContext returns the Permit that came with the decision that FromContext returns, or nil.

@@ -15,7 +15,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/httplimit"
 )
 
-// A request reserves an estimate from the customer's budget, and its handler settles the cost.
+// A request reserves an estimate from the customer's budget, and its handler reports the cost.
 func ExampleConfig_policies() {
 	l, err := limiter.New(limiter.Config{}) // with a URL, the server's policy replaces Fallback
 	if err != nil {
@@ -25,17 +25,16 @@ func ExampleConfig_policies() {
 	fallback := []limiter.Limit{{Count: 1000, Period: 1000 * time.Hour}}
 	limit, err := httplimit.New(l, httplimit.Config{
 		Policies: []limiter.Policy{{Name: "tokens", Cost: 500, Fallback: fallback}},
+		Reserve:  true,
 		Key:      func(*http.Request) string { return "acme" }, // the customer that has signed in
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var used int64
-		d, _ := httplimit.FromContext(r.Context(), "tokens")
-		defer func() { l.Settle(r.Context(), d, "tokens", used) }() // also after a panic or a hang-up
+		reservation := httplimit.ReservationFromContext(r.Context()) // it is settled when the handler ends
 		for _, word := range []string{"a", "streamed", "answer"} {
-			used += 100
+			reservation.Add(100)
 			fmt.Fprintln(w, word)
 			http.NewResponseController(w).Flush()
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -59,7 +60,9 @@ func (p Responder) problem(d limiter.Decision) problem {
 	}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Exceeded || !over && s.Source == limiter.SourceFailClosed {
-			body.ViolatedPolicies = append(body.ViolatedPolicies, middleware.PolicyName(s.Name))
+			if name := middleware.PolicyName(s.Name); !slices.Contains(body.ViolatedPolicies, name) {
+				body.ViolatedPolicies = append(body.ViolatedPolicies, name)
+			}
 		}
 	}
 	return body

@@ -30,7 +30,7 @@ func Policy(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if d.Blocked || s.Unlimited || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
+		if d.Blocked || s.Unlimited || hasTighterNamesake(d, i) || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
 			continue
 		}
 		if s.Algorithm == limiter.Concurrency {
@@ -51,6 +51,33 @@ func Policy(d limiter.Decision) string {
 		b = appendParameter(b, "w", ms*factor/1000)
 	}
 	return string(b)
+}
+
+// hasTighterNamesake reports whether the call has limit i for another caller too, who is shown in its
+// place. A client could not tell two items of one name apart, and keys must stay private.
+func hasTighterNamesake(d limiter.Decision, i int) bool {
+	s := &d.Limits[i]
+	for j := range d.Limits {
+		if other := &d.Limits[j]; other.Name == s.Name && other.Key != s.Key && !other.Unlimited {
+			if isTighter(other, s) || j < i && !isTighter(s, other) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isTighter orders limits as the Limiter does when it picks the decisive one.
+func isTighter(a, b *limiter.Status) bool {
+	switch {
+	case a.Exceeded != b.Exceeded:
+		return a.Exceeded
+	case a.Exceeded:
+		return uint64(a.RetryAfter-1) > uint64(b.RetryAfter-1) // 0, for never, is the longest
+	case a.Source.Counted() != b.Source.Counted():
+		return a.Source.Counted()
+	}
+	return float64(a.Remaining)*float64(b.Burst) < float64(b.Remaining)*float64(a.Burst)
 }
 
 // currentPeriod returns the Period of a valid limit, or the length of the present day, week, month
@@ -81,7 +108,7 @@ func Quota(d limiter.Decision) string {
 	var b []byte
 	for i := range d.Limits {
 		s := &d.Limits[i]
-		if d.Blocked || !s.Source.Counted() {
+		if d.Blocked || !s.Source.Counted() || hasTighterNamesake(d, i) {
 			continue
 		}
 		b = appendItem(b, s.Name)
