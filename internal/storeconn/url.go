@@ -24,6 +24,8 @@ type Target struct {
 	SentinelUsername, SentinelPassword string
 }
 
+var singleParameters = []string{"db", "master_set", "sentinel_username", "sentinel_password"}
+
 // ParseURL reads a URL as limiter.Config describes it. Its errors quote nothing from the URL: a
 // password that was not escaped can end up in any part.
 func ParseURL(text string) (t Target, err error) {
@@ -36,18 +38,20 @@ func ParseURL(text string) (t Target, err error) {
 		return t, errors.New("malformed parameters")
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		switch name {
-		case "addr":
-		case "db", "master_set", "sentinel_username", "sentinel_password":
-			if len(query[name]) > 1 || query.Get(name) == "" {
-				return t, fmt.Errorf("parameter %s needs exactly one value", name)
-			}
-		default:
-			return t, errors.New("unknown parameter; there are addr, db, master_set, sentinel_username and sentinel_password")
+		switch {
+		case name == "addr":
+		case !slices.Contains(singleParameters, name) && (name != "password" || u.Scheme != "unix"):
+			return t, refuse(name)
+		case len(query[name]) > 1 || query.Get(name) == "":
+			return t, fmt.Errorf("parameter %s needs exactly one value", name)
 		}
 	}
 	t.Username = u.User.Username()
 	t.Password, _ = u.User.Password()
+	if t.Password != "" && query.Has("password") {
+		return t, errors.New("the password is given twice")
+	}
+	t.Password = cmp.Or(t.Password, query.Get("password"))
 	t.MasterSet = query.Get("master_set")
 	t.SentinelUsername, t.SentinelPassword = query.Get("sentinel_username"), query.Get("sentinel_password")
 	if t.MasterSet == "" && t.SentinelUsername+t.SentinelPassword != "" {

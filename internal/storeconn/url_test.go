@@ -1,6 +1,7 @@
 package storeconn
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,7 +18,8 @@ func TestParseURL(t *testing.T) {
 		"redis://a?addr=b&master_set=m&sentinel_username=u&sentinel_password=p": {
 			Network: "tcp", Addrs: []string{"a:26379", "b:26379"}, MasterSet: "m", SentinelUsername: "u", SentinelPassword: "p",
 		},
-		"unix://:p@/run/cell.sock?db=2": {Network: "unix", Addrs: []string{"/run/cell.sock"}, Password: "p", DB: 2},
+		"unix://:p@/run/cell.sock?db=2":  {Network: "unix", Addrs: []string{"/run/cell.sock"}, Password: "p", DB: 2},
+		"unix://u@/s?db=0&password=p%40": {Network: "unix", Addrs: []string{"/s"}, Username: "u", Password: "p@"},
 	} {
 		if got, err := ParseURL(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", text, got, err)
@@ -33,10 +35,25 @@ func TestMalformedURLs(t *testing.T) {
 		"redis://host?skip_verify=true", "redis://host?sentinel_password=secret", "unix://host/path", "unix://",
 		"unix:///path?addr=host", " redis://host", "redis://host\n",
 		"redis://u:secret%zz@host", "redis://u:secret/@host", "redis://u:1/secret@host", "redis://u:1?secret@host",
-		"redis://u:1#secret@host", "secret://host",
+		"redis://u:1#secret@host", "secret://host", "redis://u:1?ssl_secret=@host", "unix://:secret@/s?password=secret",
+		"unix:///s?password=", "unix:///s?password=secret&password=secret",
 	} {
 		if _, err := ParseURL(text); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: got %v", text, err)
+		}
+	}
+}
+
+func TestParametersOfOtherClientsGetAHint(t *testing.T) {
+	for parameter, hint := range map[string]string{
+		"password": "user:password@", "read_timeout": "Config.Timeout", "socket_timeout": "--store-timeout",
+		"dial_timeout": "Config.ConnectTimeout", "ssl": "rediss://", "ssl_cert_reqs": "verifies certificates",
+		"ssl_ca_certs": "Config.TLS", "master_name": "master_set", "pool_size": "remove it",
+	} {
+		_, err := ParseURL("redis://host?" + parameter + "=secret")
+		text := fmt.Sprint(err)
+		if !strings.Contains(text, "parameter "+parameter) || !strings.Contains(text, hint) || strings.Contains(text, "secret") {
+			t.Errorf("%s: got %v", parameter, err)
 		}
 	}
 }
