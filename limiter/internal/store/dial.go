@@ -12,37 +12,47 @@ import (
 const (
 	bufferBytes = 64 << 10 // for reading and for writing; a full batch nearly fits
 
-	// sentinelRefresh is how often the Sentinels are asked for the master, in case the
-	// announcement of a failover was missed.
-	sentinelRefresh = time.Second
-
-	// keepAlive is how often rueidis looks whether a connection still answers. Without it, rueidis
-	// would wait for a silent Sentinel forever.
+	// keepAlive is how often rueidis looks whether a connection still answers.
 	keepAlive = time.Second
 )
 
-// connect returns a connection to the server at addr, or to the master that the Sentinels name.
-// Once made, it connects again by itself whenever it is used after a failure. Its sockets join the
-// set, except for those to Sentinels.
+// connect returns a connection to the server at addr. Once made, it connects again by itself whenever
+// it is used after a failure. Its sockets join the set.
 func (c *Client) connect(addr string, sockets *socketSet) (rueidis.Client, error) {
-	o := &c.options
-	toSentinel := new(tls.Config) // a marker, which rueidis passes to dial
-	dial := func(ctx context.Context, addr string, dialer *net.Dialer, marker *tls.Config) (net.Conn, error) {
-		conn, err := c.dial(ctx, addr, dialer)
-		if err != nil || marker == toSentinel {
-			return conn, err
+	return c.connectTo(func() (string, error) { return addr, nil }, sockets)
+}
+
+// connectTo is connect for a server that may move: find is asked before each attempt.
+func (c *Client) connectTo(find func() (addr string, err error), sockets *socketSet) (rueidis.Client, error) {
+	option := c.clientOption(find, sockets)
+	option.Username, option.Password, option.SelectDB = c.options.Username, c.options.Password, c.options.DB
+	return newConnection(option)
+}
+
+func (c *Client) connectToSentinel(addr string) (rueidis.Client, error) {
+	option := c.clientOption(func() (string, error) { return addr, nil }, new(socketSet))
+	option.Username, option.Password = c.options.SentinelUsername, c.options.SentinelPassword
+	return newConnection(option)
+}
+
+func (c *Client) clientOption(find func() (string, error), sockets *socketSet) rueidis.ClientOption {
+	dial := func(ctx context.Context, _ string, dialer *net.Dialer, _ *tls.Config) (net.Conn, error) {
+		addr, err := find()
+		if err != nil {
+			return nil, err
 		}
-		return sockets.add(conn), nil
+		conn, err := c.dial(ctx, addr, dialer)
+		if err != nil {
+			return nil, err
+		}
+		return sockets.add(conn, addr), nil
 	}
-	option := rueidis.ClientOption{
-		InitAddress:         []string{addr},
+	return rueidis.ClientOption{
+		InitAddress:         []string{"unused"}, // dial has the address
 		ForceSingleClient:   true,
-		Username:            o.Username,
-		Password:            o.Password,
-		SelectDB:            o.DB,
-		Dialer:              net.Dialer{Timeout: o.ConnectTimeout, KeepAlive: keepAlive},
+		Dialer:              net.Dialer{Timeout: c.options.ConnectTimeout, KeepAlive: keepAlive},
 		DialCtxFn:           dial,
-		ConnWriteTimeout:    o.DeadTimeout,
+		ConnWriteTimeout:    c.options.DeadTimeout,
 		ClientSetInfo:       rueidis.DisableClientSetInfo,
 		DisableCache:        true,
 		DisableRetry:        true,
@@ -52,17 +62,9 @@ func (c *Client) connect(addr string, sockets *socketSet) (rueidis.Client, error
 		ReadBufferEachConn:  bufferBytes,
 		WriteBufferEachConn: bufferBytes,
 	}
-	if o.MasterSet != "" {
-		option.InitAddress = o.Addrs
-		option.Sentinel = rueidis.SentinelOption{
-			MasterSet:               o.MasterSet,
-			Username:                o.SentinelUsername,
-			Password:                o.SentinelPassword,
-			Dialer:                  option.Dialer,
-			TLSConfig:               toSentinel,
-			TopologyRefreshInterval: sentinelRefresh,
-		}
-	}
+}
+
+func newConnection(option rueidis.ClientOption) (rueidis.Client, error) {
 	conn, err := rueidis.NewClient(option)
 	if err != nil {
 		if conn != nil {

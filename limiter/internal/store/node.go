@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,8 @@ const (
 // A node is one master.
 type node struct {
 	client     *Client
-	addr       string
+	addr       string     // or the name by which Sentinels know the master
+	sentinels  *sentinels // nil without them
 	breaker    *breaker
 	errTimeout error
 	tried      chan struct{} // closed after the first attempt to connect
@@ -58,6 +60,9 @@ func (c *Client) startNode(addr string) *node {
 		idle:       make(chan struct{}, 1),
 		stop:       make(chan struct{}),
 	}
+	if c.options.MasterSet != "" {
+		n.sentinels = &sentinels{client: c, addrs: slices.Clone(c.options.Addrs)}
+	}
 	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) })
 	n.refusals.changed = func(cause error) { c.health.setRefusal(n, cause) }
 	c.health.add(n)
@@ -71,6 +76,9 @@ func (n *node) run() {
 	close(n.tried)
 	var working sync.WaitGroup
 	working.Go(n.keepConnected)
+	if n.sentinels != nil {
+		working.Go(func() { n.sentinels.watch(n) })
+	}
 	for range senders {
 		working.Go(n.send)
 	}
@@ -122,7 +130,7 @@ func (n *node) sleep(d time.Duration) bool {
 
 // connect makes a connection, which replaces the present one if there is one.
 func (n *node) connect() {
-	conn, err := n.client.connect(n.addr, &n.sockets)
+	conn, err := n.client.connectTo(n.find, &n.sockets)
 	if err != nil {
 		err = errorAt(n.addr, translate(err))
 	}
@@ -139,6 +147,14 @@ func (n *node) connect() {
 	if first && (err != nil || !n.breaker.open.Load()) {
 		n.client.health.set(n, err)
 	}
+}
+
+// find returns the address to dial. With Sentinels, a lost connection may be the sign of a failover.
+func (n *node) find() (addr string, err error) {
+	if n.sentinels != nil {
+		return n.sentinels.findMaster(n.sentinels.verify)
+	}
+	return n.addr, nil
 }
 
 func (n *node) connection() rueidis.Client {

@@ -13,6 +13,14 @@ const (
 	// deep on a fast network, and on a slow one no call has to wait for two round trips.
 	senders  = 16
 	maxBatch = 512 // commands
+
+	// defaultMaxPending is the value of Options.MaxPending that spares a master which keeps up. It
+	// is the default of limiter.Config.
+	defaultMaxPending = 10_000
+
+	// stalledAfter is how long a master may answer nothing before it no longer counts as keeping up,
+	// however long the calls' timeouts are.
+	stalledAfter = time.Second
 )
 
 func (n *node) enqueue(call *Call) error {
@@ -21,7 +29,7 @@ func (n *node) enqueue(call *Call) error {
 	if n.down != nil {
 		return n.down
 	}
-	if n.pending >= n.client.options.MaxPending {
+	if n.fullLocked() {
 		return errorAt(n.addr, errQueueFull)
 	}
 	n.pending++
@@ -31,6 +39,20 @@ func (n *node) enqueue(call *Call) error {
 		n.wake <- struct{}{}
 	}
 	return nil
+}
+
+// fullLocked reports whether a further call must be refused. By default, a burst of any size may wait
+// for a master that keeps up, since failure modes would allow calls that the master refuses. The
+// bound is for calls that stay in the queue after their callers have left.
+func (n *node) fullLocked() bool {
+	bound := n.client.options.MaxPending
+	if n.pending < bound {
+		return false
+	}
+	if bound != defaultMaxPending || n.breaker.open.Load() {
+		return true
+	}
+	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= stalledAfter
 }
 
 // send writes batches until the node is closed and its queue is empty.

@@ -8,10 +8,13 @@ import (
 	"time"
 )
 
+// ping is what rueidis writes before it closes a connection, even one whose handshake was refused.
+const ping = "*1\r\n$4\r\nPING\r\n"
+
 // A socketSet is the connections that rueidis has open to one master. It tells what rueidis does
 // not: whether a command that failed was written, and whether a reply waits for this process.
 type socketSet struct {
-	writes    atomic.Int64 // that were begun after a handshake
+	writes    atomic.Int64 // that were begun after a handshake, and are more than a ping
 	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
 
 	mu   sync.Mutex
@@ -20,14 +23,15 @@ type socketSet struct {
 
 type socket struct {
 	net.Conn
+	addr    string // that was dialed
 	set     *socketSet
 	greeted atomic.Bool // the server has answered the handshake, which precedes all commands
 	opened  time.Time
 }
 
 // add returns conn as a member of the set, until it is closed.
-func (set *socketSet) add(conn net.Conn) net.Conn {
-	s := &socket{Conn: conn, set: set, opened: time.Now()}
+func (set *socketSet) add(conn net.Conn, addr string) net.Conn {
+	s := &socket{Conn: conn, addr: addr, set: set, opened: time.Now()}
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if set.open == nil {
@@ -35,6 +39,18 @@ func (set *socketSet) add(conn net.Conn) net.Conn {
 	}
 	set.open[s] = struct{}{}
 	return s
+}
+
+// leadElsewhere reports whether a socket is open to another server than the one at addr.
+func (set *socketSet) leadElsewhere(addr string) bool {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	for s := range set.open {
+		if s.addr != addr {
+			return true
+		}
+	}
+	return false
 }
 
 // noteRoundTrip keeps the shortest, since a pause of either process lengthens some.
@@ -69,7 +85,7 @@ func (s *socket) Read(b []byte) (int, error) {
 }
 
 func (s *socket) Write(b []byte) (int, error) {
-	if s.greeted.Load() {
+	if s.greeted.Load() && string(b) != ping {
 		s.set.writes.Add(1)
 	}
 	return s.Conn.Write(b)

@@ -16,8 +16,10 @@ const (
 	// timerSlack is how late a timer may be in a process that has CPU to spare.
 	timerSlack = 2 * time.Millisecond
 
-	// recheckInterval is how soon a call that is overdue looks again.
+	// recheckInterval is how soon a call that is overdue looks again, or recheckPerCall for each pending
+	// call if that is longer. Otherwise the looks of a burst would take the CPU that its replies need.
 	recheckInterval = time.Millisecond
+	recheckPerCall  = 20 * time.Microsecond
 
 	// maxLateTimers is how often a late timer alone moves a deadline. A command and its reply pass
 	// through that many goroutines, each of which may wait for a turn.
@@ -51,14 +53,14 @@ func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
 		}
 
 		now = time.Now()
-		unsent, sendDelay := c.node.progressOf(c)
+		unsent, sendDelay, pending := c.node.progressOf(c)
 		switch {
 		case !now.Before(latest):
 			return c.timeOut()
 		case now.Before(deadline.Add(sendDelay)):
 			due = deadline.Add(sendDelay)
 		case unsent || c.node.sockets.hasUnread():
-			due = now.Add(recheckInterval)
+			due = now.Add(max(recheckInterval, time.Duration(pending)*recheckPerCall))
 		case now.Sub(due) > timerSlack && lateTimers < maxLateTimers:
 			// Whatever held up the timer may hold up the goroutines that write and read, or a store on
 			// the same host.
@@ -103,12 +105,12 @@ func (c *Call) giveUp(err, verdict error) error {
 }
 
 // progressOf reports whether a call is queued although a sender could take it, or else by how much
-// the process was late in sending it.
-func (n *node) progressOf(call *Call) (unsent bool, sendDelay time.Duration) {
+// the process was late in sending it. It also returns the number of the node's pending calls.
+func (n *node) progressOf(call *Call) (unsent bool, sendDelay time.Duration, pending int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if call.taken.Load() {
-		return false, call.sendDelay
+		return false, call.sendDelay, n.pending
 	}
-	return n.inFlight < senders && n.conn != nil, 0
+	return n.inFlight < senders && n.conn != nil, 0, n.pending
 }

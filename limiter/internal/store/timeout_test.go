@@ -48,6 +48,19 @@ func TestTimeoutCountsFromSending(t *testing.T) {
 	}
 }
 
+func TestCallsOfABurstLookLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		call, n := queuedCall(t)
+		n.pending = 10_000
+		defer time.AfterFunc(2*testTimeout, func() { n.collect(new(batch)) }).Stop()
+		start := time.Now()
+		err := call.await(t.Context(), start.Add(testTimeout), start.Add(testTimeout+maxExtension))
+		if took, want := time.Since(start), testTimeout+200*time.Millisecond; err != errNoReply || took != want {
+			t.Errorf("got %v after %v, want a timeout after %v", err, took, want)
+		}
+	})
+}
+
 func TestUnreadReplyIsNoTimeout(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("only Unix systems tell whether a socket has bytes to read")
@@ -69,7 +82,7 @@ func TestUnreadReplyIsNoTimeout(t *testing.T) {
 
 	for _, replied := range []bool{false, true} {
 		call, n := queuedCall(t)
-		defer n.sockets.add(conn).Close()
+		defer n.sockets.add(conn, "").Close()
 		var b batch
 		n.collect(&b)
 		if replied {

@@ -110,40 +110,51 @@ func (c *Client) askAny(known topology) (topology, error) {
 	}
 	servers = append(servers, others...)
 
-	type answer struct {
-		topology
-		err error
+	t, errs := firstAnswer(c, servers, nextServerDelay, func(s server) (topology, error) {
+		return c.ask(s.addr, s.conn)
+	})
+	if errs != nil {
+		return t, translate(errs[0])
 	}
-	answers := make(chan answer, len(servers))
-	var firstErr error
-	for asked, failed := 0, 0; failed < len(servers); {
+	return t, nil
+}
+
+// firstAnswer asks the servers in turn, and returns the first answer, or else at least one error. It
+// asks the next server when one has failed or has taken delay, but goes on waiting for a slow one.
+func firstAnswer[Server, Answer any](
+	c *Client, servers []Server, delay time.Duration, ask func(Server) (Answer, error),
+) (none Answer, errs []error) {
+	type result struct {
+		answer Answer
+		err    error
+	}
+	results := make(chan result, len(servers))
+	for asked := 0; len(errs) < len(servers); {
 		var askNext <-chan time.Time
 		if asked < len(servers) {
-			s := servers[asked]
+			server := servers[asked]
 			c.running.Go(func() {
-				t, err := c.ask(s.addr, s.conn)
-				answers <- answer{t, err}
+				answer, err := ask(server)
+				results <- result{answer, err}
 			})
 			asked++
-			askNext = time.After(nextServerDelay)
+			askNext = time.After(delay)
 		}
 		select {
-		case a := <-answers:
-			if a.err == nil {
-				return a.topology, nil
+		case r := <-results:
+			if r.err == nil {
+				return r.answer, nil
 			}
-			if failed++; firstErr == nil {
-				firstErr = translate(a.err)
-			}
+			errs = append(errs, r.err)
 		case <-askNext:
 		case <-c.stop:
-			return topology{}, errClosed
+			return none, []error{errClosed}
 		}
 	}
-	if firstErr == nil {
-		firstErr = errClosed
+	if errs == nil {
+		errs = []error{errClosed}
 	}
-	return topology{}, firstErr
+	return none, errs
 }
 
 // ask asks one server for the topology.

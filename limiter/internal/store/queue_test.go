@@ -1,0 +1,36 @@
+package store
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestDefaultBoundAppliesOnlyToAFailingMaster(t *testing.T) {
+	for name, test := range map[string]struct {
+		silence     time.Duration
+		breakerOpen bool
+		full        bool
+	}{
+		"busy":    {stalledAfter - 1, false, false},
+		"stalled": {stalledAfter, false, true},
+		"failing": {0, true, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, n := queuedCall(t)
+			n.client.options.MaxPending, n.breaker = defaultMaxPending, new(breaker)
+			n.breaker.open.Store(test.breakerOpen)
+			<-n.wake
+			n.collect(new(batch))
+			time.Sleep(test.silence)
+			n.pending = defaultMaxPending - 1
+			if err := n.enqueue(n.client.NewCall()); err != nil {
+				t.Errorf("%s: the last call within the bound got %v", name, err)
+			}
+			if err := n.enqueue(n.client.NewCall()); errors.Is(err, errQueueFull) != test.full {
+				t.Errorf("%s: the call past the bound got %v", name, err)
+			}
+		})
+	}
+}
