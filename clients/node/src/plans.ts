@@ -29,8 +29,6 @@ export interface Block {
 
 /** Bounds the plans that are remembered, since a plan may come from a request. */
 const MAX_PLANS = 1000
-/** Bounds the blocked groups of callers that are remembered. */
-const MAX_GROUPS = 10_000
 /** Begins the keys of local counts. No prefix of stored keys has braces. */
 const LOCAL_PREFIX = '{}'
 
@@ -40,8 +38,6 @@ export class Plans {
   readonly #byIdentity: Table<{ terms: Terms; block: Block | undefined }>
   /** For other identities, by the policy with its plan. */
   readonly #byPlan = new Table<Terms>(MAX_PLANS, () => 0)
-  /** When the blocks on several callers end. A reply does not say which of them is blocked. */
-  readonly #groupBlocks = new Table<number>(MAX_GROUPS, (until, now) => Number(until > now))
 
   constructor(local: LocalCounts, maxKeys: number) {
     this.#local = local
@@ -62,16 +58,6 @@ export class Plans {
 
   blockedUntil(id: string, item: PolicyItem): number {
     return this.#own(id, item)?.block?.until ?? 0
-  }
-
-  /** Notes that one of the callers is blocked until a time, or with 0 that none is. */
-  rememberGroup(items: PolicyItem[], until: number): void {
-    if (until) this.#groupBlocks.set(groupOf(items), until)
-    else if (!this.#groupBlocks.isEmpty) this.#groupBlocks.delete(groupOf(items))
-  }
-
-  groupBlockedUntil(items: PolicyItem[]): number {
-    return this.#groupBlocks.isEmpty ? 0 : this.#groupBlocks.get(groupOf(items)) ?? 0
   }
 
   /** Forgets a caller's ban, and its counts under every plan. */
@@ -102,10 +88,6 @@ export class Plans {
     }
     return last
   }
-}
-
-function groupOf(items: PolicyItem[]): string {
-  return [...new Set(items.map(item => keyOf('', item.id, '')))].sort().join()
 }
 
 export function localKey(id: string, { name, rule }: PolicyLimit): string {

@@ -86,7 +86,7 @@ export class Policies implements Kind<PolicyItem> {
   /** Returns the status of a block or ban that the store has told of, if it is still in force. */
   blockOf(items: PolicyItem[], now: number): Status | undefined {
     for (const item of items) {
-      const wait = Math.max(this.#plans.blockedUntil(item.id, item), this.#plans.groupBlockedUntil(items)) - now
+      const wait = this.#plans.blockedUntil(item.id, item) - now
       if (wait > 0) return blockOf(item, 'local', wait === Infinity ? 0 : wait)
     }
     return undefined
@@ -158,10 +158,7 @@ export class Policies implements Kind<PolicyItem> {
     const banBegins = verdict === OVER_LIMIT && !charge && retryAfterMs > (decisiveRow?.[RETRY_AFTER] ?? Infinity)
     let decisive: Status | undefined
     let blocked: Item | undefined
-    // A block has no decisive limit, so among several callers it must not be laid on any one.
-    const inGroup = readRule && items.filter(isPolicy)
-    const ambiguous = verdict === BLOCKED && !decisiveRow && inGroup?.some(item => item.id !== inGroup[0]?.id)
-    if (inGroup) this.#plans.rememberGroup(inGroup, ambiguous ? now + (wait || Infinity) : 0)
+    const namesBlocked = verdict === BLOCKED && rows.some(hasBlockedCaller)
     for (let i = 0; i < items.length; i++) {
       const item = items[i] as Item
       const own = rows.filter(row => (readRule ? row[TRIPLE] === i : row[0] === item.name))
@@ -191,11 +188,11 @@ export class Policies implements Kind<PolicyItem> {
         terms.limits.push(limit)
         statuses.push(status)
       }
-      const isBlocked = verdict === BLOCKED && (!decisiveRow || own.includes(decisiveRow))
+      const isBanned = verdict === BLOCKED && !!decisiveRow && own.includes(decisiveRow) && !own.some(hasBlockedCaller)
+      const isBlocked = isBanned || (namesBlocked ? own.some(hasBlockedCaller) : verdict === BLOCKED && !decisiveRow)
       if (isBlocked) blocked ??= item
-      if (ambiguous) continue
       const until = isBlocked ? now + (wait || Infinity) : banMs && now + banMs
-      this.#plans.remember(item.id, item, terms, until ? { until, isBan: !isBlocked || !!decisiveRow } : undefined)
+      this.#plans.remember(item.id, item, terms, until ? { until, isBan: isBanned || !isBlocked } : undefined)
     }
     if (blocked) return decide(id, [blockOf(blocked, 'store', wait)])
     // The wait for a place is shorter than the store says, so another limit may have the longest.
@@ -204,6 +201,11 @@ export class Policies implements Kind<PolicyItem> {
     if (decision.overLimit) decision.retryAfterMs = wait
     return decision
   }
+}
+
+/** Only a reply to a command of triples says so. CL.CHECK has a single caller. */
+function hasBlockedCaller(row: LimitReply): boolean {
+  return row[BAN_MS] === -1
 }
 
 /** Returns the shortest lease of the places in a reply, or Infinity. A shadow limit has places too. */

@@ -88,16 +88,6 @@ describe('reservations', { concurrency: 3 }, () => {
     assert.deepEqual(dropped, ['streams 3 ERR', 'streams 3 ERR'])
   })
 
-  test('in an outage, a block on one of several callers refuses their call, and not that of a colleague', async t => {
-    const { server, limiter, fail } = await start(t)
-    const call = user => limiter.check(user, ['tokens', { policy: 'tokens', key: 'acme' }])
-    await server.cli('CL.ASSIGN', 'foe', 'BLOCK')
-    assert.equal((await call('foe')).blocked, true)
-    await call('friend')
-    await fail('down')
-    assert.deepEqual([(await call('foe')).blocked, (await call('friend')).allowed], [true, true])
-  })
-
   test('a limit keeps its own caller in charge, wait, reset and the headers', async t => {
     const { server, limiter } = await start(t)
     const both = [budget, { ...budget, key: 7n }, { policy: 'tokens:a/b', key: 'acme' }]

@@ -18,9 +18,11 @@ func writeReply(out *resp.Writer, v *verdict, checks []*Check) {
 		b = append(strconv.AppendInt(append(b, '*'), int64(n), 10), "\r\n"...)
 	}
 	for triple, c := range checks {
+		// A reply with several callers must say who is blocked, or a client could not tell in an outage.
+		marksBlock := v.blocked && c.whole != nil && c.blockEndMillis != 0
 		for i := range c.limits {
 			start := len(b)
-			if b = appendLimit(b, &c.limits[i], &c.decisions[i]); c.whole != nil {
+			if b = appendLimit(b, &c.limits[i], &c.decisions[i], marksBlock); c.whole != nil {
 				copy(b[start:], policy.TripleReplyHead)
 				b = resp.AppendIntegers(b, int64(triple))
 			}
@@ -31,11 +33,14 @@ func writeReply(out *resp.Writer, v *verdict, checks []*Check) {
 
 // appendLimit appends a limit's fixed part, then limited, limit, remaining, retry_ms, reset_ms, assigned
 // and ban_ms.
-func appendLimit(b []byte, l *chosen, d *gcra.Decision) []byte {
+func appendLimit(b []byte, l *chosen, d *gcra.Decision, marksBlock bool) []byte {
 	if d.Limited && l.Rule.Unlimited {
 		d.Limited, d.RetryAfter = false, -1
 	}
 	b = resp.AppendIntegers(append(b, l.Reply...), flag(d.Limited), d.Limit, d.Remaining, d.RetryAfter, d.ResetAfter)
+	if marksBlock {
+		return resp.AppendIntegers(b, flag(l.assigned), -1)
+	}
 	if l.startsBan {
 		return resp.AppendIntegers(b, flag(l.assigned), l.Ban.Milliseconds())
 	}
