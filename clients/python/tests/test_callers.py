@@ -1,5 +1,6 @@
 """Calls that name several callers, or mix rules and policies."""
 
+import asyncio
 import json
 from dataclasses import replace
 
@@ -81,6 +82,23 @@ def test_a_block_holds_in_an_outage_and_spares_colleagues(limiter, server):
         assert far.check("blocked", ACME, "api").blocked
         assert far.check("banned", "login").blocked
         assert far.check("colleague", ACME, "api").allowed
+
+
+def test_a_settlement_is_split_for_a_store_that_turns_out_to_be_a_cluster(processes):
+    async def cancel():
+        task = asyncio.create_task(limiter.reserve("a", TOKENS, ACME, cost=2000).atake())
+        await asyncio.sleep(0)
+        task.cancel()
+
+    server, dropped = processes.server("--cluster-enabled", "yes"), []
+    server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    eventually(lambda: "cluster_state:ok" in server.call("CLUSTER", "INFO"))
+    with Limiter(
+        server.url, timeout=LONG, on_charge_dropped=lambda *r: dropped.append(r)
+    ) as limiter:
+        asyncio.run(cancel())
+        eventually(lambda: server.call("DBSIZE") == 2)  # a settled ticket in each slot
+    assert (server.used("acme", "tokens"), dropped) == (0, [])
 
 
 def test_callers_on_different_masters(processes, monkeypatch):

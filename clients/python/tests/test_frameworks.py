@@ -363,6 +363,16 @@ def test_a_refused_request_keeps_no_tokens_of_an_earlier_throttle(limiter, first
     assert [limiter.check("192.0.2.1", first).allowed for _ in range(2)] == [True, False]
 
 
+def test_a_throttles_shadow_limit_is_not_refunded_what_it_never_took(limiter, server):
+    server.call("CL.ASSIGN", "acme", "LIMIT", "search", "minute", "60/year")
+    limiter.charge("acme", "search", 50)
+    limits = [[Policy("search", cost=20, key="acme"), OUTER], OFF]
+    view = throttled_view(*({"limiter": limiter, "limits": each} for each in limits))
+    assert call_wsgi(django_app(WSGIHandler, view)).status == 429
+    assert server.used("acme", "search") == 50
+    assert limiter.check("192.0.2.1", OUTER, cost=0).decisive.remaining == 9
+
+
 def test_the_longer_wait_of_another_kind_of_throttle_stands(limiter):
     class Other:
         def allow_request(self, request, view):

@@ -78,6 +78,24 @@ def test_closing_waits_for_neither_the_timeout_nor_a_stopped_clock(
     assert sorted(dropped) == [("budget", 7), ("tokens", 7000)]
 
 
+def test_closing_waits_for_a_reservation_that_is_being_taken(
+    server, network, far, dropped, monkeypatch
+):
+    async def main():
+        await far.acheck("b", "api")
+        network.set("stalled")
+        taking = asyncio.create_task(far.reserve("a", "streams", "tokens", cost=2000).atake())
+        closing = asyncio.create_task(far.aclose())
+        await asyncio.sleep(0)
+        network.set("up")
+        await closing
+        assert (await taking).decision.error is None
+
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    asyncio.run(main())
+    assert (server.used("a", "tokens"), server.used("a", "streams"), dropped) == (2000, 0, [])
+
+
 def test_closing_in_an_event_loop_finishes_the_charges_of_its_tasks(
     limiter, far, dropped, monkeypatch
 ):

@@ -9,7 +9,7 @@ import os
 import threading
 import time
 from collections import OrderedDict, deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -274,14 +274,14 @@ class Backlog:
         time.sleep(seconds)
         park_if_forked(self._pid)
 
-    def close(self, since: float) -> Steps[None]:
+    def close(self, since: float, expects_more: Callable[[], bool]) -> Steps[None]:
         """Send what can be sent within a second of that uptime, close the store, and drop the rest.
 
         It waits for no reply and no other thread, so the store's timeout does not lengthen it.
         """
         try:
             flushing = self.flush()
-            while self.busy and uptime() < since + _CLOSE_TIMEOUT:
+            while (expects_more() or self.busy) and uptime() < since + _CLOSE_TIMEOUT:
                 if next(flushing, None) is None:
                     flushing = self.flush()
                 yield _POLL_INTERVAL

@@ -62,6 +62,8 @@ class Policy:
     def __post_init__(self) -> None:
         if not isinstance(self.name, str) or not self.base_name or "/" in self.base_name:
             raise ValueError(f"{self.name!r} is no policy's name; a rule goes in Limit(name, rule)")
+        if not isinstance(self.fallback, str):
+            raise TypeError("fallback must be 'closed', 'open' or a rule's text")
         if self.fallback not in ("open", "closed"):
             (read_policy_rule if is_concurrent(self.fallback) else Rule.parse)(self.fallback)
         _validate_options(self)
@@ -122,15 +124,16 @@ def validate_limits(
     limits = [each if isinstance(each, (Limit, Policy)) else Policy(each) for each in given]
     if not 1 <= len(limits) <= _MAX_LIMITS:
         raise ValueError(f"a call needs from 1 to {_MAX_LIMITS} limits or policies")
-    if len(limits) > 1 and len({_count_of(each, key) for each in limits}) < len(limits):
-        raise ValueError("each limit or policy of one caller needs a name of its own")
+    if len(limits) == 1:
+        return limits
+    names = [each.name if isinstance(each, Limit) else each.base_name for each in limits]
+    if len(set(names)) < len(names):
+        keys = [key if each.key is None else each.key for each in limits]
+        callers = [None if each is None else to_bytes(each) for each in keys]
+        kinds = [isinstance(each, Limit) for each in limits]
+        if len(set(zip(names, callers, kinds, strict=True))) < len(names):
+            raise ValueError("each limit or policy of one caller needs a name of its own")
     return limits
-
-
-def _count_of(limit: Limit | Policy, key: Key | None) -> object:
-    key = key if limit.key is None else limit.key
-    name = limit.name if isinstance(limit, Limit) else limit.base_name
-    return None if key is None else to_bytes(key), isinstance(limit, Limit), name
 
 
 @dataclass(frozen=True, slots=True)

@@ -152,7 +152,7 @@ class Engine:
             if reservation := reference():
                 reservation._close()
         if self.backlog:
-            yield from self.backlog.close(since)
+            yield from self.backlog.close(since, lambda: bool(self.reservations))
 
     def abandon(self) -> None:
         """Close without waiting, since the garbage collector may run in one of the threads."""

@@ -153,7 +153,7 @@ class Limiter:
         cost: Cost | None = None,
         timeout: float | None = None,
     ) -> Decision:
-        """`check`, but sleep until the call is allowed. Waiting callers are served in no order.
+        """`check`, but sleep until the call is allowed. Equal calls take turns at the store.
 
         It raises Refused as soon as it is clear that the call cannot pass within `timeout` seconds,
         or at all, when a limit fails closed, and when the limiter is closed.

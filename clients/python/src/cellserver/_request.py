@@ -1,7 +1,7 @@
 """Decides on a call, and settles it if it is a reservation.
 
 A call takes one step, or in a cluster one for each hash slot. The first refusal stops the rest, and
-the earlier steps are settled at 0.
+the earlier steps are settled at 0. (`Steps` is another thing: the type of generators that wait.)
 """
 
 import os
@@ -223,8 +223,11 @@ class Request:
         state, step.state = step.state, "ended"
         if not (backlog := self.engine.backlog):
             return []
-        confirmed = step.decision is not None and not step.decision.error
-        taken = False if state == "unsent" else state == "open" or confirmed or None
+        taken = None  # the command got no reply, or the caller did not wait for one
+        if state == "open" or (step.decision is not None and not step.decision.error):
+            taken = True
+        if state == "unsent":
+            taken = False
         ends = step.ticket.ends if step.ticket else 0
         settlement = Settlement(
             step.name, _lines(step, costs), taken, step.asked, time.time(), ends

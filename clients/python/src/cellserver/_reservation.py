@@ -106,7 +106,7 @@ class Reservation:
 
     def _close(self) -> None:
         with self._lock:
-            if not self._settled:
+            if self._decision and not self._settled:
                 run_without_waiting(self._settle(None))
                 self._closed = True
 
@@ -142,14 +142,15 @@ class Reservation:
             engine = self._engine()
             engine.reporter.compare(self._triples)
             self._request = Request(engine, self._triples, reserving=True)
+            engine.reservations[id(self)] = self  # so that closing waits for the decision
             try:
                 self._decision = yield from self._request.take()
             finally:
-                self._settled = not self._decision
-            if self._decision.allowed:
-                engine.reservations[id(self)] = self
-                if engine.closed:  # meanwhile
-                    self._close()
+                if not self._decision:
+                    self._settled = True
+                    del engine.reservations[id(self)]
+            if engine.closed:
+                self._close()
             engine.reporter.decided(self._decision)
         if self._decision is not None and not self._decision.allowed:
             raise Refused(self._decision)
@@ -169,5 +170,7 @@ class Reservation:
                 raise RuntimeError("only the process that has taken a reservation can settle it")
             self._report(costs)
             self._settled = True
-        self._request.engine.reservations.pop(id(self), None)
-        yield from self._request.settle(self._costs())
+        try:
+            yield from self._request.settle(self._costs())
+        finally:  # only now, or closing could end before the settlement has reached the backlog
+            self._request.engine.reservations.pop(id(self), None)

@@ -25,6 +25,8 @@ def _hashed(text: bytes) -> bytes:
 
 def _escaped(text: bytes, special: re.Pattern[bytes]) -> bytes:
     if len(text) <= _MAX_PLAIN_BYTES:
+        if text and not special.search(text):
+            return text
         escaped = special.sub(lambda byte: b"%%%02X" % byte[0][0], text) or b"%e"
         if len(escaped) <= _MAX_PLAIN_BYTES:
             return escaped
@@ -128,10 +130,12 @@ def make_triples(
             triples.append(RuleTriple(prefix, caller, limit))
         else:
             triples.append(PolicyTriple(caller, limit))
+    if cost is None:
+        return triples
     if isinstance(cost, Mapping):
         for i, tokens in by_name(triples, cost).items():
             triples[i].cost = tokens
-    elif cost is not None:
+    else:
         validate_cost(cost)
         for triple in triples:
             triple.cost = cost
