@@ -75,7 +75,7 @@ def test_a_block_holds_in_an_outage_and_spares_colleagues(limiter, server):
     with Network(server.port) as network, Limiter(network.url, timeout=LONG) as far:
         assert far.check("colleague", ACME, "api")
         decision = far.check("blocked", ACME, "api")
-        assert (decision.blocked, decision.decisive.key) == (True, None)
+        assert (decision.blocked, decision.decisive.key) == (True, "blocked")
         assert [bool(far.check("banned", ACME, "login", cost=6)) for _ in range(2)] == [0, 0]
         assert far.check("banned", ACME, "login").decisive.key == "banned"
         network.set("down")

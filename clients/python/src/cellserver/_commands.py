@@ -141,12 +141,13 @@ def _policy_status(triple: PolicyTriple, rule: Rule, answer: Any, charged: bool)
 class _Standing:
     """What a reply says of one policy and its caller."""
 
-    __slots__ = ("assigned", "ban", "limits", "rules")
+    __slots__ = ("assigned", "ban", "blocked", "limits", "rules")
 
     def __init__(self) -> None:
         self.limits: list[Status] = []
         self.rules: list[Rule] = []
         self.assigned = False
+        self.blocked = False
         self.ban = 0.0  # the seconds of one that this call has started
 
 
@@ -169,12 +170,14 @@ def _read_limits(
         elif shadow:
             standing = standings[triple]
             standing.assigned |= bool(answer[_ASSIGNED])
+            standing.blocked |= has_index and answer[_BAN_MS] < 0
             with suppress(ValueError):  # a rule of a later release must not spoil the decision
                 standing.rules.append(read_policy_rule(answer[_RULE].decode()))
         else:
             standing, rule = standings[triple], read_policy_rule(answer[_RULE].decode())
             status = _policy_status(triple, rule, answer, charged)
             standing.assigned |= bool(answer[_ASSIGNED])
+            standing.blocked |= has_index and answer[_BAN_MS] < 0
             standing.rules.append(rule)
             standing.limits.append(status)
             if len(answer) > _BAN_MS:
@@ -188,22 +191,20 @@ def _read_limits(
                 decisive, deciding = status, triple
 
     blocked_until = now + (wait or math.inf) if verdict == _BLOCKED else 0.0
-    # A ban names its limit. A block does not say whose it is, so it is remembered for the group.
-    several = len(standings) > 1 and len({triple.identity for triple in standings}) > 1
-    if several:
-        local.policies.remember_group(standings, 0.0 if deciding else blocked_until)
-        if blocked_until and not deciding:
-            return blocked(next(iter(standings)), wait, None, known=False)
+    barred = []
+    if blocked_until:  # a ban names its limit, and only a reply with triples marks a block
+        marked = [triple for triple, standing in standings.items() if standing.blocked]
+        barred = ([deciding] if deciding else []) + marked or list(standings)
     for triple, standing in standings.items():
         end, banned = (now + standing.ban, True) if standing.ban else (0.0, False)
-        if blocked_until and deciding in (triple, None):
-            end, banned = blocked_until, deciding is triple
+        if triple in barred:
+            end, banned = blocked_until, deciding is triple and not standing.blocked
         own = standing.assigned or not standing.rules  # an exempt caller has none
         local.remember(triple.identity, standing.limits, 1, now)
         terms = Terms(standing.limits, standing.rules, own, end, banned)
         local.policies.remember(triple.identity, triple.limit, terms)
     if blocked_until:
-        return blocked(deciding or next(iter(standings)), wait, None)
+        return blocked(barred[0], wait, None)
     if wait and decisive and decisive.rule and decisive.rule.algorithm == "concurrent":
         # Its wait was shortened, so another limit's may be the longest now.
         decisive = max((s for s in limits if s.exceeded), key=lambda s: s.retry_after or math.inf)

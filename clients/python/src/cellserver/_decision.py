@@ -141,8 +141,7 @@ class Status:
     """One limit after a call. A policy's limits are named like `api/minute`.
 
     `rule` is None for a policy that is blocked, or unknown in an outage. Times are in seconds.
-    `key` is its caller, or that key's hash above 1,024 bytes. It is None if one of several callers
-    is blocked, since the store does not say which.
+    `key` is its caller, or that key's hash above 1,024 bytes.
     """
 
     name: str

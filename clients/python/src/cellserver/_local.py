@@ -131,13 +131,11 @@ class Local:
     def _blocked(
         self, triples: Sequence[Triple], error: StoreError | None, now: float
     ) -> Decision | None:
-        policies = [triple for triple in triples if isinstance(triple, PolicyTriple)]
-        for triple in policies:
-            if (until := self.policies.recall(triple, places=True).blocked_until) > now:
-                return blocked(triple, until - now if until < math.inf else None, error)
-        if (until := self.policies.group_blocked_until(policies)) > now:
-            wait = until - now if until < math.inf else None
-            return blocked(policies[0], wait, error, known=False)
+        for triple in triples:
+            if isinstance(triple, PolicyTriple):
+                until = self.policies.recall(triple, places=True).blocked_until
+                if until > now:
+                    return blocked(triple, until - now if until < math.inf else None, error)
         return None
 
     def decide(
@@ -214,13 +212,10 @@ class Local:
         return counter
 
 
-def blocked(
-    triple: Triple, wait: float | None, error: StoreError | None, *, known: bool = True
-) -> Decision:
-    """Return the refusal of a caller that is blocked or banned. It may not be `known` which."""
+def blocked(triple: Triple, wait: float | None, error: StoreError | None) -> Decision:
+    """Return the refusal of a caller that is blocked or banned."""
     source: Source = "local" if error else "store"
-    key = triple.key if known else None
-    status = Status(triple.name, None, triple.cost, "local", source, True, 0, wait, key=key)
+    status = Status(triple.name, None, triple.cost, "local", source, True, 0, wait, key=triple.key)
     return Decision(False, (status,), status, wait, blocked=True, error=error)
 
 

@@ -1,7 +1,7 @@
 """Remembers what the store has said about policies, for an outage to go on from."""
 
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from ._decision import Policy, Status
@@ -34,9 +34,6 @@ class PolicyMemory:
         self._lock = threading.RLock()
         self._identities: Table[tuple[bytes, str], Terms] = Table(size)
         self._plans: Table[bytes, Terms] = Table(size)
-        self._groups: Table[frozenset[bytes], float] = Table(
-            size
-        )  # when the block of one of them ends
         self._counters: Table[tuple[str, str], None] = Table(_MAX_COUNTERS)
 
     def remember(self, key: bytes, policy: Policy, terms: Terms) -> None:
@@ -45,18 +42,6 @@ class PolicyMemory:
             if not terms.assigned:
                 self._plans.put(_with_plan(policy), terms)
             self._note(terms.limits)
-
-    def remember_group(self, triples: Iterable[PolicyTriple], blocked_until: float) -> None:
-        """Note whether one of a call's several callers is blocked."""
-        group = frozenset(triple.identity for triple in triples)
-        with self._lock:
-            if blocked_until:
-                self._groups.put(group, blocked_until)
-            else:
-                self._groups.entries.pop(group, None)
-
-    def group_blocked_until(self, triples: Iterable[PolicyTriple]) -> float:
-        return self._groups.entries.get(frozenset(triple.identity for triple in triples), 0.0)
 
     def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
         """Return the identity's assigned terms, or else its plan's, its last, or empty ones.
