@@ -101,7 +101,7 @@ func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
 func (c *mixedCall) prepare(ctx context.Context) error {
 	r := c.all
 	err := r.prepare(ctx, c.limits)
-	if err == nil {
+	if err == nil || len(c.limits) == 0 { // the Decision must name something
 		err = r.preparePolicies(ctx, c.id, c.policies)
 	}
 	if err == nil && len(c.isPolicy) > engine.MaxLimits {

@@ -29,12 +29,11 @@ type heldCall struct {
 	owner       weak.Pointer[Reservation]
 	steps       []*step
 	stopRenewal context.CancelFunc // nil without places in the store
-	settling    sync.Once
+	ended       chan struct{}      // closed when the settling is over
 
 	mu      sync.Mutex
 	costs   costSheet
 	settled bool
-	closed  bool // it was settled by Close
 }
 
 // Reserve is [Limiter.Decide] for a call whose cost is known only afterwards. Each Cost is an estimate.
@@ -57,17 +56,19 @@ type heldCall struct {
 func (l *Limiter) Reserve(ctx context.Context, id string, limits ...LimitOrPolicy) *Reservation {
 	start := l.now()
 	c := l.newMixedCall(id, limits)
-	c.reserving = true
+	if c.reserving = true; l.reservations.begin() {
+		defer l.reservations.deciding.Done()
+	}
 	r := &Reservation{Decision: c.decide(ctx, start)}
 	if r.Allowed {
-		h := &heldCall{limiter: l, owner: weak.Make(r), steps: c.steps, costs: newCostSheet(c)}
+		h := &heldCall{limiter: l, owner: weak.Make(r), steps: c.steps, costs: newCostSheet(c), ended: make(chan struct{})}
 		h.renewPlaces()
 		if l.reservations.add(h) {
 			r.held = h
 		} else {
 			h.endRenewal()
 			c.undo()
-			r.Allowed, r.Err, r.Decisive = false, ErrClosed, min(0, len(r.Limits)-1)
+			r.Allowed, r.Err, r.Source = false, ErrClosed, SourceNone
 		}
 	}
 	l.observe(ctx, r.Decision, l.since(start))
@@ -103,10 +104,9 @@ func (r *Reservation) report(tokens int64, names []string, adding bool) error {
 			lost = append(lost, charge{Name: h.costs[i].name, Tokens: change})
 		}
 	}
-	closed := h.closed
 	h.mu.Unlock()
 	for _, c := range lost {
-		if closed {
+		if h.limiter.closed.Load() {
 			h.limiter.dropAfterEnd(c, ErrClosed)
 		} else if c.Tokens != 0 {
 			err = ErrSettled
@@ -126,30 +126,46 @@ func (r *Reservation) Settle() error {
 	if r == nil || r.held == nil {
 		return nil
 	}
+	defer runtime.KeepAlive(r)
 	return r.held.settle()
 }
 
 // settle returns once the call is settled, also if another goroutine does that.
 func (h *heldCall) settle() (err error) {
-	h.settling.Do(func() {
-		h.mu.Lock()
-		h.settled, h.closed = true, h.limiter.closed.Load()
-		costs := h.costs.totals()
-		h.mu.Unlock()
-		h.endRenewal()
-		for _, s := range h.steps {
-			err = errors.Join(err, s.settleAt(costs))
-		}
-		h.limiter.reservations.remove(h)
-	})
+	h.mu.Lock()
+	again, costs := h.settled, h.costs.totals()
+	h.settled = true
+	h.mu.Unlock()
+	if again {
+		<-h.ended
+		return nil
+	}
+	defer close(h.ended)
+	h.endRenewal()
+	for _, s := range h.steps {
+		err = errors.Join(err, s.settleAt(costs))
+	}
+	h.limiter.reservations.remove(h)
 	return err
 }
 
 // A reservationTable has the calls that are not settled yet.
 type reservationTable struct {
+	deciding sync.WaitGroup // calls of Reserve, which undo themselves if Close overtakes them
+
 	mu     sync.Mutex
 	closed bool
 	open   map[*heldCall]struct{}
+}
+
+// begin counts a call in deciding. It reports false if the Limiter is closed.
+func (t *reservationTable) begin() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.closed {
+		t.deciding.Add(1)
+	}
+	return !t.closed
 }
 
 // add reports false if the Limiter is closed.
@@ -184,7 +200,7 @@ func (t *reservationTable) settleLost() int {
 		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		return h.settled // its owner is in Settle
+		return h.settled // since the list was made
 	})
 	settleAll(calls)
 	return len(calls)
@@ -197,6 +213,7 @@ func (t *reservationTable) close() {
 	calls := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	settleAll(calls)
+	t.deciding.Wait()
 }
 
 func settleAll(calls []*heldCall) {

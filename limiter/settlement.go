@@ -75,7 +75,7 @@ func (r *charger) awaitSettlement(s *settlement, call *store.Call, sent, deadlin
 	switch {
 	case err == nil:
 		read(call, integers)
-	case errors.Is(err, ErrUnsupported) && !s.HasID:
+	case errors.Is(err, ErrUnsupported) && !s.HasID && !s.InDoubt:
 		for _, t := range s.Triples {
 			r.backlog.Keep(s.Difference(t))
 		}

@@ -27,8 +27,7 @@ type Settlement struct {
 	HasID     bool          // it is a charge with an ID, and nothing was reserved
 	EndedAt   time.Duration // when the request ended
 	SendBy    time.Duration // from then on it could count twice
-
-	inDoubt bool
+	InDoubt   bool          // it may have arrived
 }
 
 // A Triple is the cost of one caller in one limit.
@@ -45,7 +44,7 @@ type Triple struct {
 
 // MayHaveArrived records a write of unknown fate, after which the store knows a repetition until resendBy.
 func (s *Settlement) MayHaveArrived(resendBy time.Duration) {
-	s.inDoubt, s.SendBy = true, min(s.SendBy, resendBy)
+	s.InDoubt, s.SendBy = true, min(s.SendBy, resendBy)
 }
 
 // Difference returns the plain charge that takes the place of a triple in a store without CL.SETTLE.
@@ -134,7 +133,7 @@ func (q *Settlements) Peek(n int) (peeked []Settlement) {
 	}
 	q.mu.Unlock()
 	for _, s := range late {
-		if s.inDoubt {
+		if s.InDoubt {
 			q.Drop(s, errUnanswered)
 		} else {
 			q.Drop(s, errExpired)
