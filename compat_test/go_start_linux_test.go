@@ -1,10 +1,13 @@
 package compat_test
 
 import (
+	"errors"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -17,25 +20,12 @@ func TestGoStartPage(t *testing.T) {
 	withLimit := codeBlocks(t, "start/go.md", "Limit requests", 1)[0]
 	withPolicy := regexp.MustCompile(`Limits: .*\n`).ReplaceAllLiteralString(
 		strings.Replace(withLimit, "\t\"time\"\n", "", 1), codeBlocks(t, "start/go.md", "Use a policy", 1)[0])
-	policies, err := filepath.Abs("../deploy/policies.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for name, source := range map[string]string{"api": withLimit, "api/minute": withPolicy} {
 		t.Run(name, func(t *testing.T) {
-			server, address := start(t, "--save", "", "--policy-file", policies), testenv.Address(testenv.FreePort(t))
+			server, address := startSingleStore(t, shippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
 			// A busy machine can miss the default timeout. 60e9 is a minute, without package time.
 			source = strings.NewReplacer(`127.0.0.1:6379"`, server.address+`", Timeout: 60e9`, "127.0.0.1:8080", address).Replace(source)
-			main, program := filepath.Join(t.TempDir(), "main.go"), filepath.Join(t.TempDir(), "app")
-			writeText(t, main, source)
-			if output, err := testenv.Command("go", "build", "-o", program, main).CombinedOutput(); err != nil {
-				t.Fatalf("%v\n%s", err, output)
-			}
-			app := testenv.CommandContext(t.Context(), program)
-			if err := app.Start(); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { app.Wait() })
+			startGoProgram(t, source)
 
 			var response *http.Response
 			get := func() bool {
@@ -52,4 +42,59 @@ func TestGoStartPage(t *testing.T) {
 			waitFor(t, "a refusal", func() bool { return get() && response.StatusCode == http.StatusTooManyRequests })
 		})
 	}
+}
+
+// TestGoStartPageShutsDown runs the page's stream, with a model that pauses after its first word.
+func TestGoStartPageShutsDown(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	n, address := startSingleStore(t, shippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
+	app := startGoProgram(t, strings.NewReplacer(
+		`127.0.0.1:6379"`, n.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
+		"After(time.Second)", "After(time.Hour)", "10*time.Second", "time.Millisecond",
+	).Replace(codeBlocks(t, "start/go.md", "Reserve tokens, and shut down", 1)[0]))
+	stream := func() (response *http.Response) {
+		waitFor(t, "the first word", func() bool {
+			var err error
+			response, err = http.Get("http://" + address)
+			return err == nil
+		})
+		return response
+	}
+	has := func(tokens, places int64) bool {
+		return n.used(t, "acme tokens") == tokens && n.used(t, "{acme}alice streams") == places
+	}
+	stream().Body.Close()
+	waitFor(t, "a hang-up is settled", func() bool { return has(100, 0) })
+	defer stream().Body.Close()
+	if !has(2100, 1) {
+		t.Error("the stream does not hold its estimate and a place")
+	}
+	if err := errors.Join(app.Process.Signal(syscall.SIGTERM), app.Wait()); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the stream is settled", func() bool { return has(200, 0) })
+}
+
+func shippedPolicyArguments(t *testing.T) []string {
+	policies, err := filepath.Abs("../deploy/policies.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{"--policy-file", policies}
+}
+
+// startGoProgram builds and starts a program, which is killed when the test ends.
+func startGoProgram(t *testing.T, source string) *exec.Cmd {
+	main, program := filepath.Join(t.TempDir(), "main.go"), filepath.Join(t.TempDir(), "app")
+	writeText(t, main, source)
+	if output, err := testenv.Command("go", "build", "-o", program, main).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	app := testenv.CommandContext(t.Context(), program)
+	if err := app.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { app.Wait() })
+	return app
 }

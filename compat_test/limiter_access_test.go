@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
@@ -56,6 +57,8 @@ func useEveryFeature(t *testing.T, config limiter.Config) {
 		l.mustRefuse(t, other, bucket)
 		must(l.Reset(t.Context(), bucket, split))
 		must(l.Wait(t.Context(), bucket).Err)
+		r := l.Reserve(t.Context(), id, other, longLimit(limiter.Window, "reserved", id, 3))
+		must(errors.Join(r.Err, r.Add(2), r.Settle(), l.ChargeOnce(t.Context(), id, other, 1, "event").Err))
 		fast := limiter.Limit{Name: "fast", Key: id, Count: 1, Period: 1500 * time.Millisecond}
 		l.mustAllow(t, fast)
 		// A refund in a window's last second first asks whether it has ended.
@@ -118,7 +121,8 @@ func TestLimiterPasswords(t *testing.T) {
 
 // The least ACL rules with which every feature works.
 const (
-	limiterRules = "~rl:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +cl.pschedule +cl.acquire +cl.renew +cl.release +del +ping"
+	limiterRules = "~rl:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +cl.pschedule +cl.acquire +cl.renew +cl.release +del +ping" +
+		" +cl.mcheck +cl.reserve +cl.settle"
 
 	limiterClusterRules  = limiterRules + " +cluster|slots +asking"
 	limiterSentinelRules = limiterRules + " +role"

@@ -101,3 +101,43 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 		t.Errorf("the server has %d of the two keys", n)
 	}
 }
+
+// budgetProgram runs the library page's blocks on several callers and on costs.
+const budgetProgram = `package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter"
+)
+
+func main() {
+	ctx := context.Background()
+	l, _ := limiter.New(limiter.Config{URL: %q, Timeout: time.Minute, ConnectTimeout: time.Minute})
+	defer l.Close()
+	func() {
+%s}()
+	func() {
+%s}()
+	for range 2 {
+%s
+		fmt.Println(d.Err)
+	}
+}
+`
+
+func TestLimiterBudgetsInTheManual(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	n := startSingleStore(t, shippedPolicyArguments(t)...)[0]
+	costs := codeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 2)
+	decide := codeBlocks(t, "reference/go-library.md", "A user and an organisation", 1)[0]
+	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.url(), decide, costs[0], costs[1])).Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if tokens, places := n.used(t, "acme tokens"), n.used(t, "{acme}alice streams"); tokens != 600+750+500 || places != 0 {
+		t.Errorf("%d tokens and %d places are used", tokens, places)
+	}
+}

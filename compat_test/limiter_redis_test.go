@@ -51,6 +51,7 @@ func startRedisCell(t *testing.T) string {
 	var arguments []string
 	for _, name := range []string{
 		"PROBE", "TAKE", "DEBIT", "MTHROTTLE", "MPROBE", "PTHROTTLE", "PPROBE", "PTAKE", "PDEBIT", "INSPECT", "TOP",
+		"MCHECK", "RESERVE", "SETTLE",
 	} {
 		arguments = append(arguments, "--rename-command", "CL."+name, "")
 	}
@@ -108,4 +109,18 @@ func TestLimiterOnRedisCell(t *testing.T) {
 			t.Fatalf("call %d with Lease has %s", i, verdictOf(d))
 		}
 	}
+}
+
+func TestLimiterReservesOnRedisCell(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	l := openLimiter(t, limiter.Config{URL: startRedisCell(t)})
+	lim := longLimit(limiter.GCRA, "bucket", "", 2)
+	r := l.Reserve(t.Context(), "alice", lim)
+	wantPolicyOutcome(t, r.Decision, "allowed by store bucket=1")
+	if err := r.Settle(); err != nil {
+		t.Error(err)
+	}
+	wantPolicyOutcome(t, l.Decide(t.Context(), "alice", lim), "allowed by store bucket=0")
+	wantPolicyOutcome(t, l.Reserve(t.Context(), "alice", lim).Decision, "over by store bucket=0")
 }

@@ -28,6 +28,7 @@ type streamService struct {
 	t         *testing.T
 	store     limiterStore
 	byPolicy  bool
+	byTicket  bool // it uses Config.Reserve, and not Limiter.Settle
 	instances []*watchedLimiter
 	urls      []string
 
@@ -38,13 +39,13 @@ type streamService struct {
 	costs    atomic.Int64 // of the admitted requests
 }
 
-func startStreamService(t *testing.T, byPolicy bool, config limiter.Config) *streamService {
-	s := &streamService{t: t, byPolicy: byPolicy, finish: make(chan struct{})}
+func startStreamService(t *testing.T, byPolicy, byTicket bool, config limiter.Config) *streamService {
+	s := &streamService{t: t, byPolicy: byPolicy, byTicket: byTicket, finish: make(chan struct{})}
 	s.store = startSingleStore(t, limiterPolicyArguments(t)...)
 	config.URL = s.store.url()
 	rule := longLimit(limiter.Window, "tokens", "", streamBudget)
 	rule.Cost, rule.OnFailure = streamEstimate, limiter.FailLocal
-	limits := httplimit.Config{Key: func(r *http.Request) string { return r.FormValue("customer") }}
+	limits := httplimit.Config{Reserve: byTicket, Key: func(r *http.Request) string { return r.FormValue("customer") }}
 	if byPolicy {
 		limits.Policies = []limiter.Policy{{Name: "tokens", Cost: streamEstimate, Fallback: []limiter.Limit{rule}}}
 	} else {
@@ -57,7 +58,11 @@ func startStreamService(t *testing.T, byPolicy bool, config limiter.Config) *str
 		if err != nil {
 			t.Fatal(err)
 		}
-		server := httptest.NewServer(limit(s.handler(l)))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s.handlers.Add(1)
+			defer s.handlers.Done()
+			limit(s.handler(l)).ServeHTTP(w, r)
+		}))
 		t.Cleanup(server.Close)
 		s.instances, s.urls = append(s.instances, l), append(s.urls, server.URL)
 	}
@@ -66,13 +71,14 @@ func startStreamService(t *testing.T, byPolicy bool, config limiter.Config) *str
 
 func (s *streamService) handler(l *watchedLimiter) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.handlers.Add(1)
-		defer s.handlers.Done()
 		cost, _ := strconv.ParseInt(r.FormValue("cost"), 10, 64)
 		s.admitted.Add(1)
 		s.costs.Add(cost)
-		d, _ := httplimit.FromContext(r.Context(), "tokens")
-		defer l.Settle(r.Context(), d, "tokens", cost) // after an error the Limiter keeps the charge
+		if d, _ := httplimit.FromContext(r.Context(), "tokens"); !s.byTicket {
+			defer l.Settle(r.Context(), d, "tokens", cost) // after an error the Limiter keeps the charge
+		} else if err := httplimit.ReservationFromContext(r.Context()).Add(cost); err != nil {
+			s.t.Error(err)
+		}
 
 		fmt.Fprintln(w, "the first token")
 		w.(http.Flusher).Flush()
@@ -148,7 +154,7 @@ func TestReservationsNeverOverdraw(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	forRulesAndPolicies(t, func(t *testing.T, byPolicy bool) {
-		s := startStreamService(t, byPolicy, limiter.Config{})
+		s := startStreamService(t, byPolicy, true, limiter.Config{})
 		s.begin(0, streamedRequests, func(i int) (string, int64) { return "acme", int64(i % (streamEstimate + 1)) })
 		if n := s.admitted.Load(); n != streamBudget/streamEstimate {
 			t.Errorf("%d requests are in flight, want as many as the budget has estimates", n)
@@ -174,7 +180,7 @@ func TestReservationsOutlastAStoppedStore(t *testing.T) {
 				if repliesAreLost {
 					config.ConnectTimeout = time.Second // the default, which gives a connection up after 3 s
 				}
-				s := startStreamService(t, byPolicy, config)
+				s := startStreamService(t, byPolicy, false, config)
 				s.begin(0, streamedRequests/2, describe)
 				s.store[0].suspend(t)
 				s.begin(streamedRequests/2, streamedRequests, describe)
@@ -203,5 +209,53 @@ func TestReservationsOutlastAStoppedStore(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// With tickets nothing is dropped, although no reply comes in time.
+func TestTicketsOutlastAStoppedStore(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	describe := func(i int) (string, int64) { return fmt.Sprint("customer", i), int64(i % (2 * streamEstimate)) }
+	forRulesAndPolicies(t, func(t *testing.T, byPolicy bool) {
+		s := startStreamService(t, byPolicy, true, limiter.Config{Timeout: 100 * time.Millisecond})
+		s.begin(0, streamedRequests/2, describe)
+		s.store[0].suspend(t)
+		s.begin(streamedRequests/2, streamedRequests, describe)
+		s.end()
+		s.store[0].resume(t)
+		for i := range streamedRequests {
+			customer, cost := describe(i)
+			waitFor(t, fmt.Sprint(customer, " is charged ", cost), func() bool { return s.usage(customer) == cost })
+		}
+		if s.dropped() != 0 {
+			t.Errorf("%d tokens are dropped", s.dropped())
+		}
+	})
+}
+
+// The store takes the estimate when it goes on, in a later window than that of the call.
+func TestStallAcrossAWindowsEndLosesNoRefund(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for _, mode := range []limiter.FailureMode{limiter.FailLocal, limiter.FailClosed} {
+		n := startSingleStore(t)[0]
+		l := openLimiter(t, limiter.Config{URL: n.url(), Timeout: 200 * time.Millisecond})
+		l.awaitStore(t)
+		// A window's tokens would be gone before a busy machine has looked. In a sliding counter they count on.
+		lim := limiter.Limit{Name: "t", Count: 1000, Period: 2 * time.Second, Algorithm: limiter.Sliding, Cost: 900, OnFailure: mode}
+		n.suspend(t)
+		r := l.Reserve(t.Context(), "acme", lim)
+		time.Sleep(time.Until(time.Now().Truncate(lim.Period).Add(lim.Period + 50*time.Millisecond)))
+		n.resume(t)
+		if err := r.Add(10); err != nil || r.Allowed != (mode == limiter.FailLocal) {
+			t.Fatalf("%v: %s, %v", mode, verdictOf(r.Decision), err)
+		}
+		_ = r.Settle() // it may be kept
+		l.awaitStore(t)
+		l.Close()
+		if used := n.used(t, "rl:{acme}:t:s/2s 1000/2s sliding"); used > 10 || len(l.droppedByName()) > 0 {
+			t.Errorf("%v: %d tokens are used, and %v dropped", mode, used, l.droppedByName())
+		}
 	}
 }

@@ -2,7 +2,10 @@ package limiter
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,6 +103,38 @@ func TestChargeWithALostReplyIsCountedAndNotRepeated(t *testing.T) {
 		f.recover()
 		if f.used(daily) != 30 || r.tokensDropped.Load() != 30 || r.logged("dropping a charge") != 1 {
 			t.Errorf("%d tokens are charged and %d dropped, and the log is:\n%s", f.used(daily), r.tokensDropped.Load(), &r.log)
+		}
+	})
+}
+
+// A proxy in front of a store that is down accepts connections, and closes them.
+func TestChargesOutlastAProxyThatCloses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, r := newFakeStore(), &recorder{}
+		var closing atomic.Bool
+		l, err := newLimiter(Config{URL: "redis://" + fakeAddr, Logger: slog.New(slog.DiscardHandler), Observer: r},
+			func(addr string) (net.Conn, error) {
+				if !closing.Load() {
+					return f.dial(addr)
+				}
+				client, server := net.Pipe()
+				go func() { server.Read(make([]byte, 1024)); server.Close() }()
+				return client, nil
+			})
+		if err != nil {
+			t.Fatal(err)
+		}
+		closing.Store(true)
+		f.set(f.cutConnections)
+		for range 10 {
+			time.Sleep(100 * time.Millisecond)
+			l.Debit(t.Context(), costing(daily, 5))
+		}
+		closing.Store(false)
+		f.recover()
+		l.Close()
+		if time.Sleep(time.Minute); f.used(daily) != 50 || r.tokensDropped.Load() != 0 {
+			t.Errorf("%d tokens are charged and %d dropped", f.used(daily), r.tokensDropped.Load())
 		}
 	})
 }

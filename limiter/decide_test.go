@@ -194,7 +194,7 @@ func TestBlockOfOneOfSeveralCallers(t *testing.T) {
 		f.blocked = []string{"alice"}
 		l, _ := f.limiter(t, Config{})
 		call := []LimitOrPolicy{perUser, orgTokens, apiPolicy}
-		if d := l.Decide(ctx, "alice", call...); !d.Blocked || !d.OverLimit() || owners(d) != "calls@alice:none *tokens@acme:store" {
+		if d := l.Decide(ctx, "alice", call...); !d.Blocked || !d.OverLimit() || owners(d) != "calls@alice:none *api@alice:store" {
 			t.Errorf("got %s", owners(d))
 		}
 		f.answerAll(storeFails)

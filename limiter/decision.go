@@ -11,9 +11,9 @@ type Decision struct {
 	Allowed bool
 
 	// Blocked reports whether a policy refused the call because its identity is blocked or banned.
-	// Such a call is also OverLimit. The decisive Status is named after the policy, and has no rule and
-	// no figures but RetryAfter. If the call has one caller and only policies, there is no other. The
-	// store does not say which of several callers it has blocked, so that Status is then the first's.
+	// Such a call is also OverLimit. The decisive Status is named after the policy, has that caller's Key,
+	// and has no rule and no figures but RetryAfter. If the call has one caller and only policies, there is
+	// no other.
 	Blocked bool
 
 	reserved bool // it is a Reservation's, which alone may settle it

@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
@@ -50,27 +49,10 @@ func (r *request) hasOneCaller() bool {
 	return true
 }
 
-// jointCaller stands for the callers of the request's policies together, if there are several. The
-// store does not say which of them a block is for, so that is remembered for this one.
-func (r *request) jointCaller() (joint policymemory.Caller, several bool) {
-	if r.hasOneCaller() {
-		return joint, false
-	}
-	id := make([]byte, 0, 128)
-	for i := range r.policies {
-		key := r.policies[i].Key
-		id = append(binary.AppendUvarint(id, uint64(len(key))), key...)
-	}
-	return policymemory.Caller{ID: string(id)}, true
-}
-
 // repeatBlock refuses the call for the remembered block or ban that ends last, if there is one.
 func (r *request) repeatBlock() (blocked bool) {
 	var longest *policyCall
 	var until time.Duration
-	if joint, several := r.jointCaller(); several && r.remote != nil {
-		longest, until = &r.policies[0], r.policyMemory().Recall(joint).BlockedUntil
-	}
 	for i := range r.policies {
 		if p := &r.policies[i]; p.last.BlockedUntil > until {
 			longest, until = p, p.last.BlockedUntil

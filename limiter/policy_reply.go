@@ -86,24 +86,19 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	}
 
 	blocked := status != statusAllowed && (status != statusOver || r.Decisive < 0)
-	until, reported := policymemory.Forever, 0
+	until, reported := policymemory.Forever, -1
 	if wait > 0 {
 		until = r.now() + wait
-	}
-	joint, several := r.jointCaller()
-	if several && blocked && decisive == nil {
-		r.policyMemory().Remember(joint, policyAnswer{Asked: r.start, BlockedUntil: until, Assigned: true})
-	} else if several && !blocked && r.policyMemory().Recall(joint).BlockedUntil != 0 {
-		r.policyMemory().Remember(joint, policyAnswer{Asked: r.start, Assigned: true})
 	}
 	for i := range r.policies {
 		p := &r.policies[i]
 		named := decisive != nil && r.belongsTo(p, decisive)
-		if named {
+		barred := blocked && (named || decisive == nil && r.hasOneCaller() || r.isMarkedBlocked(p, limits))
+		if barred && reported < 0 {
 			reported = i
 		}
 		switch {
-		case blocked && (named || decisive == nil && !several):
+		case barred:
 			p.last.BlockedUntil, p.last.Banned = until, named
 		case !blocked && status == statusOver && checking:
 			p.last.BlockedUntil, p.last.Banned = r.endOfNewBan(p, limits, wait), true
@@ -117,7 +112,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	r.Source = SourceStore
 	switch {
 	case blocked && len(r.policies) > 0:
-		r.block(&r.policies[reported], SourceStore, wait)
+		r.block(&r.policies[max(reported, 0)], SourceStore, wait)
 	case status != statusAllowed:
 		r.Decisive = max(r.Decisive, 0)
 		r.Limits[r.Decisive].Exceeded, r.RetryAfter = true, wait
@@ -127,6 +122,13 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 	default:
 		r.Allowed = true
 	}
+}
+
+// isMarkedBlocked reports whether a reply to triples says that p's caller is blocked.
+func (r *request) isMarkedBlocked(p *policyCall, limits []store.PolicyLimit) bool {
+	return slices.ContainsFunc(limits, func(limit store.PolicyLimit) bool {
+		return limit.Triple >= 0 && limit.BanMillis < 0 && r.belongsTo(p, &limit)
+	})
 }
 
 // endOfNewBan returns the end of the ban that a refusal with this wait has started in p, or 0.

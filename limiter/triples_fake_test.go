@@ -51,12 +51,13 @@ func (f *ticketStore) answerTriples(_ string, args []string) string {
 		} else if policy == "streams" {
 			rule = "2 concurrent lease 30s"
 		}
+		ban := 0
 		if slices.Contains(f.blocked, triple[0]) {
-			status = 2
+			status, ban = 2, -1
 		} else if slices.Contains(f.refused, triple[0]) && args[0] != "CL.SETTLE" {
 			status, decisive, wait, limited = 1, len(limits), 30_000, 1
 		}
-		limits = append(limits, []any{policy, name, rule, "local", 0, limited, 100, 50 - 50*limited, 30_001*limited - 1, 60_000, 0, 0, len(limits)})
+		limits = append(limits, []any{policy, name, rule, "local", 0, limited, 100, 50 - 50*limited, 30_001*limited - 1, 60_000, 0, ban, len(limits)})
 	}
 	if status == 0 {
 		decisive = 0

@@ -14,7 +14,7 @@ type PolicyLimit struct {
 	Assigned                 bool     // it comes from the identity's own assignments
 
 	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 from
-	// cellserver 0.4.0, which does not say.
+	// cellserver 0.4.0, which does not say, and in a reply to triples for a blocked caller.
 	BanMillis int64
 
 	// Triple is the index of the limit's triple, or -1 if the command has none.
