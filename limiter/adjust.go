@@ -14,10 +14,10 @@ import (
 // Settle corrects an estimate once the real cost is known. Prefer [Limiter.Reserve], which leaves that to
 // the store, and so is exact across stalls, failovers and the end of a window.
 //
-// For the limits of d that have this name,
-// it charges or refunds the difference between cost and what d has paid so far. A charge may
-// overdraw the limit, which then refuses calls until the debt is paid off or the window ends. A
-// refund is dropped if the window that was charged has ended, or for a Log after one Period.
+// For the limits of d that have this name, it charges or refunds the difference between cost and what d
+// has paid so far. A charge may overdraw the limit, which then refuses calls until the debt is paid off
+// or the window ends. A refund is dropped if the window that was charged has ended, or for a Log after one
+// Period.
 //
 // A Log gives back its latest tokens. If those are of calls made since d, these stop counting when d
 // would have, which is early by at most the time between d and the refund.

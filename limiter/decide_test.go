@@ -32,6 +32,9 @@ func TestDecideIsOneCommandOnOneServer(t *testing.T) {
 		if r.decisions != 4 {
 			t.Errorf("%d decisions are observed, want 4", r.decisions)
 		}
+
+		l.Decide(ctx, "alice", Policy{Name: "5/1h"}, orgTokens)
+		f.want(t, "CL.MCHECK alice 5 1h 1 acme tokens 20") // a policy, and no rule on the key alice
 	})
 }
 

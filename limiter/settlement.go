@@ -64,7 +64,9 @@ func (r *charger) settle(s *settlement, timeout time.Duration, read func(*store.
 }
 
 // awaitSettlement waits for a call that was started after sent, and releases it.
-func (r *charger) awaitSettlement(s *settlement, call *store.Call, sent, deadline time.Duration, read func(*store.Call, []int64)) error {
+func (r *charger) awaitSettlement(
+	s *settlement, call *store.Call, sent, deadline time.Duration, read func(*store.Call, []int64),
+) error {
 	defer call.Release()
 	integers, err := r.wait(r.lifetime, call, deadline, store.PolicyIntegers)
 	for i := range s.Triples {

@@ -29,7 +29,7 @@ const (
 	plain       stepState = iota // it has no ticket: a plain charge of the difference
 	unsent                       // its command never took effect, or there is no URL: a kept charge
 	open                         // the store has confirmed its ticket: by that
-	unconfirmed                  // its command got no reply, or an error: by its ticket
+	unconfirmed                  // its command got no reply, or an error that may pass: by its ticket
 	ended                        // the store has refused it, or it is settled: not at all
 )
 
@@ -71,16 +71,19 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	s.startCall(call)
 	integers, err := s.remote.wait(ctx, call, s.deadline(), store.PolicyIntegers)
 	s.noteAsked(lateReplyTo(call, s.start), false)
-	if err != nil {
-		if s.state = unsent; ttl > 0 && call.Written() && !store.Permanent(err) {
-			s.state = unconfirmed
-		}
-		return policyError(err)
+	switch {
+	case ttl == 0:
+	case err == nil && integers[0] == statusAllowed:
+		s.state = open
+	case err == nil:
+		s.state = ended
+	case call.Written() && !store.Permanent(err):
+		s.state = unconfirmed
+	default:
+		s.state = unsent
 	}
-	if ttl > 0 {
-		if s.state = ended; integers[0] == statusAllowed {
-			s.state = open
-		}
+	if err != nil {
+		return policyError(err)
 	}
 	if err := s.faultOf(call.Limits(), integers[0]); err != nil {
 		if s.log.rejected(s.now(), err); s.state == open {

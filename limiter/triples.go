@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/notation"
@@ -49,7 +50,8 @@ func (r *request) newTriples() []triple {
 	for i := range r.policies {
 		p := &r.policies[i]
 		c := p.charge(p.Cost, r.start, r.start, true)
-		triples[r.tripleAt(p.position)] = triple{Charge: c, Limit: c.Policy, Estimate: p.Cost}
+		// A slash would make it a rule. No policy or plan has a slash or a space, so it stays unknown.
+		triples[r.tripleAt(p.position)] = triple{Charge: c, Limit: strings.ReplaceAll(c.Policy, "/", " "), Estimate: p.Cost}
 	}
 	return triples
 }
