@@ -363,6 +363,14 @@ def test_a_refused_request_keeps_no_tokens_of_an_earlier_throttle(limiter, first
     assert [limiter.check("192.0.2.1", first).allowed for _ in range(2)] == [True, False]
 
 
+def test_a_refused_request_is_not_counted_by_an_earlier_unlimited_throttle(limiter):
+    limits = [Limit("all", "unlimited/year"), Limit("hour", "2/1h log")]
+    view = throttled_view(*({"limiter": limiter, "limits": limit} for limit in limits))
+    app = django_app(WSGIHandler, view)
+    assert [call_wsgi(app).status for _ in range(4)] == [200, 200, 429, 429]
+    assert limiter.check("192.0.2.1", Limit("all", "9/year"), cost=0).decisive.remaining == 7
+
+
 def test_a_throttles_shadow_limit_is_not_refunded_what_it_never_took(limiter, server):
     server.call("CL.ASSIGN", "acme", "LIMIT", "search", "minute", "60/year")
     limiter.charge("acme", "search", 50)

@@ -234,7 +234,7 @@ def test_closing_ends_each_call_whatever_the_timeout_and_the_clock(
         eventually(lambda: (b"last" if connected else b"HELLO") in proxy.received)
         [node] = store._nodes.values()
         stopped_clock()
-        store.close(wait=True, timeout=0.05)
+        store.close(abort=True)
         node.thread.join(LONG)
         assert type(call.result) is (Unanswered if connected else NotRun)
         assert not node.thread.is_alive()
@@ -246,7 +246,8 @@ def test_closing_waits_for_a_reply(server):
         store = Store(parse_url(proxy.url, None), LONG)
         submit(store, b"first").wait()
         call = submit(store, b"last")
-        store.close(wait=True, timeout=LONG)
+        store.close()
+        eventually(lambda: call.ended)
     assert call.result[:2] == [0, 1000]
 
 

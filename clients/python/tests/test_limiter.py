@@ -106,9 +106,8 @@ def test_a_billing_day_a_top_up_and_a_late_charge(limiter, unreachable, server):
 
 def test_a_server_without_ago_gets_the_charge_without_its_age(limiter, monkeypatch, caplog):
     def as_for_0_4_0(charge, now, words=Charge.words):
-        return (
-            charge.target[:2] if "AGO" in words(charge, now) else words(charge, now)
-        )  # same error
+        sent = words(charge, now)
+        return sent[:2] if "AGO" in sent else sent  # which gets the same error
 
     monkeypatch.setattr(Charge, "words", as_for_0_4_0)
     for left in 999_993, 999_986:

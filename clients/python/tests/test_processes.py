@@ -209,3 +209,17 @@ os.read(0, 1)
         finally:
             program.kill()
     assert (server.used("a", "tokens"), server.used("a", "streams")) == (100, 0)
+
+
+def test_a_reservation_that_closing_has_cut_short_is_reported(network, far, dropped, monkeypatch):
+    async def main():
+        await far.acheck("b", BUDGET)
+        network.set("stalled")
+        taking = asyncio.create_task(far.reserve("a", BUDGET, cost=200).atake())
+        await asyncio.to_thread(eventually, lambda: b"CL.RESERVE" in network.received)
+        far.close()
+        assert (await taking).decision.error
+
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    asyncio.run(main())
+    assert dropped == [("budget", 200)]

@@ -4,8 +4,10 @@ import asyncio
 import gc
 import os
 import pickle
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
 from network import Network
@@ -13,6 +15,8 @@ from proxy import Proxy
 from servers import LONG, eventually
 
 from cellserver import Limit, Limiter, Policy, Refused, Rule, _backlog, _node
+from cellserver._call import run
+from cellserver._charge import Charge
 
 BUDGET = Limit("budget", "1000/36500d window")
 RULES = ["1000/36500d", "1000/36500d window", "1000/18250d sliding", "1000/1d log", "1000/year"]
@@ -306,3 +310,79 @@ def test_a_forked_child_does_not_settle(limiter):
                 os._exit(1)
         assert os.waitpid(child, 0)[1] == 0
     assert used(limiter) == 300
+
+
+@pytest.mark.parametrize("plan", ["a/b", "pro/", "1/1s", "x" * 100_000], ids=lambda plan: plan[:4])
+def test_a_plan_from_a_request_is_no_error(server, network, far, dropped, plan):
+    tokens = Policy(f"tokens:{plan}", fallback="open")
+    with far.reserve("a", tokens, f"streams:{plan}", cost=2000) as reservation:
+        assert reservation.decision.decisive.source == "store"
+        reservation.add(750)
+    assert far.charge("a", tokens, 5, id="e1").decisive.rule.count == 10**6
+    assert len(network.received) < 10_000
+    go_down(network, far)
+    far.charge("a", tokens, 20, id="e2")
+    network.set("up")
+    far.close()
+    assert (server.used("a", "tokens"), dropped) == (775, [])
+
+
+def test_a_policy_that_the_store_lacks_takes_no_other_cost_with_it(server, far, dropped):
+    limits = Policy("nope", fallback="open"), Policy("tokens", fallback="open", key="acme")
+    far.reserve("a", *limits, cost=100).take().settle(750)
+    far.close()
+    assert (server.used("acme", "tokens"), dropped) == (750, [("nope", 750)])
+
+
+@pytest.mark.parametrize(("fail", "cost"), [("local", 70), ("closed", 0)])
+def test_a_store_without_tickets_gets_the_whole_cost_after_a_lost_reply(
+    server, limiter, network, dropped, monkeypatch, fail, cost
+):
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    server.call("ACL", "SETUSER", "old", "on", ">pw", "~*", "+cl.pthrottle", "+cl.pdebit")
+    url = network.url.replace("//", "//old:pw@")
+    with Limiter(url, timeout=LONG, on_charge_dropped=lambda *r: dropped.append(r)) as old:
+        used(old)
+        network.set("replies lost")
+        reservation = old.reserve("a", replace(BUDGET, fail=fail), cost=200)
+        with ThreadPoolExecutor() as pool:
+            pool.submit(reservation.take)
+            eventually(lambda: b"CL.RESERVE" in network.received)
+            network.set("up")
+        reservation.settle(70)
+    assert (used(limiter), dropped) == (cost, [])
+
+
+def test_a_reservation_that_is_collected_with_its_limiter_is_settled(limiter, server, monkeypatch):
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    before = set(threading.enumerate())
+    cycle = [Limiter(server.url, timeout=LONG).reserve("a", "tokens", cost=2000).take()]
+    cycle[0].add(7)
+    cycle.append(cycle)
+    del cycle
+    gc.collect()
+    eventually(lambda: server.used("a", "tokens") == 7)
+    eventually(lambda: set(threading.enumerate()) <= before)
+
+
+@pytest.mark.parametrize("method", ["_plus", "due"])
+def test_a_collection_amid_the_backlogs_work_loses_nothing(
+    limiter, network, far, monkeypatch, method
+):
+    """The garbage collector may settle a reservation while its thread changes the same key."""
+
+    def interrupted(*arguments):
+        forgotten.clear()
+        return original(*arguments)
+
+    monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
+    go_down(network, far)
+    forgotten = [far.reserve("a", BUDGET, cost=100).take()]
+    far.charge("a", BUDGET, 1)
+    original = getattr(Charge, method)
+    monkeypatch.setattr(Charge, method, interrupted)
+    far.charge("a", BUDGET, 20)
+    run(far._engine().backlog.flush())
+    network.set("up")
+    far.close()
+    assert used(limiter) == 121

@@ -10,6 +10,7 @@ import threading
 import time
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -63,7 +64,8 @@ class Backlog:
 
     @property
     def busy(self) -> bool:
-        return bool(self._kept or self._sent)
+        with self._lock:
+            return bool(self._kept or self._sent)
 
     def send(self, debts: Iterable[Debt]) -> Steps[list[tuple[Debt, Any]]]:
         """Return what was sent in the end, with its outcome. All leave before the first step."""
@@ -83,10 +85,6 @@ class Backlog:
         finally:
             self._watch([call for _, call in waiting])
         return outcomes
-
-    def post(self, debts: Iterable[Debt]) -> None:
-        """Send without waiting."""
-        self._watch([call for _, call in self._start(debts)])
 
     def _start(self, debts: Iterable[Debt]) -> list[tuple[Debt, Call]]:
         started = []
@@ -137,7 +135,8 @@ class Backlog:
             return list(parts)
         elif lacks_command(result) and not (debt.in_doubt or debt.has_id):
             self._reporter.lacking(result)
-            return self.as_charges(debt)
+            # Such a store has rejected a reservation that it did not confirm, too.
+            return self.as_charges(replace(debt, taken=bool(debt.taken)))
         else:
             self._drop(debt, result)
         return None
@@ -172,14 +171,19 @@ class Backlog:
                 continue
             with self._lock:
                 if not self._closed and (debt.target in self._kept or len(self._kept) < self._size):
-                    parts = self._kept.setdefault(debt.target, [])
+                    parts = self._kept.pop(debt.target, [])
                     if isinstance(debt, Charge):
                         debt.add_to(parts, time.time())
                     elif not parts:  # or else it repeats an ID
                         parts.append(debt)
+                    self._put_back(debt.target, parts)
                     self._start_thread()
                     continue
             self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
+
+    def _put_back(self, target: Words, parts: list[Any]) -> None:
+        """Keep also what the garbage collector has settled since the parts were taken out."""
+        self._kept.setdefault(target, []).extend(parts)
 
     def forget(self, triple: Triple) -> None:
         """Remove what waits for one caller's limit, or for its policy under any plan."""
@@ -235,7 +239,7 @@ class Backlog:
             expired = [part for part in parts if not part.due(now)]
             parts = [part for part in parts if part.due(now)]
             if parts and isinstance(probed, NotRun | Unanswered):
-                self._kept[target] = parts  # at the end, so that it holds up no other master's
+                self._put_back(target, parts)  # at the end, so that it holds up no other master's
             else:
                 # A refund goes last, since it may be for the tokens of a part with a later time.
                 parts.sort(key=lambda part: isinstance(part, Charge) and part.tokens < 0)
@@ -289,7 +293,7 @@ class Backlog:
                 for call in [call for call in list(self._sent) if call.ended]:
                     self.keep(self._resolve(call) or ())
         finally:
-            self._store.close(wait=True, timeout=0)
+            self._store.close(abort=True)
             with self._lock:
                 self._closed = True
                 kept = [part for parts in self._kept.values() for part in parts]

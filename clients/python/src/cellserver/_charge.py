@@ -58,7 +58,7 @@ class Charge:
         """Its command, up to the tokens. The backlog keeps charges by this."""
         if isinstance(self.triple, RuleTriple):
             return "CL.PDEBIT", self.caller, *self.triple.rule.arguments(1)
-        return "CL.CHARGE", self.caller, self.triple.limit.name
+        return "CL.CHARGE", self.caller, self.triple.argument
 
     def words(self, now: float) -> Words:
         # Rounding up errs towards the period that has ended.

@@ -26,7 +26,7 @@ def check_words(triples: Sequence[Any]) -> Words:
     if isinstance(first, PolicyTriple):
         words = "CL.CHECK", first.caller
         for triple in triples:
-            words += triple.limit.name, triple.cost
+            words += triple.argument, triple.cost
     elif len(triples) == 1:
         words = "CL.PTHROTTLE", first.caller, *first.rule.arguments(1), first.quantity
     else:
@@ -167,17 +167,16 @@ def _read_limits(
         if isinstance(triple, RuleTriple):
             status = _rule_status(triple, answer[5:10], charged, 1)
             local.remember(triple.identity, [status], 0, now)
-        elif shadow:
+        else:
             standing = standings[triple]
             standing.assigned |= bool(answer[_ASSIGNED])
             standing.blocked |= has_index and answer[_BAN_MS] < 0
-            with suppress(ValueError):  # a rule of a later release must not spoil the decision
-                standing.rules.append(read_policy_rule(answer[_RULE].decode()))
-        else:
-            standing, rule = standings[triple], read_policy_rule(answer[_RULE].decode())
+            if shadow:
+                with suppress(ValueError):  # a rule of a later release must not spoil the decision
+                    standing.rules.append(read_policy_rule(answer[_RULE].decode()))
+                continue
+            rule = read_policy_rule(answer[_RULE].decode())
             status = _policy_status(triple, rule, answer, charged)
-            standing.assigned |= bool(answer[_ASSIGNED])
-            standing.blocked |= has_index and answer[_BAN_MS] < 0
             standing.rules.append(rule)
             standing.limits.append(status)
             if len(answer) > _BAN_MS:
@@ -202,7 +201,7 @@ def _read_limits(
         own = standing.assigned or not standing.rules  # an exempt caller has none
         local.remember(triple.identity, standing.limits, 1, now)
         terms = Terms(standing.limits, standing.rules, own, end, banned)
-        local.policies.remember(triple.identity, triple.limit, terms)
+        local.policies.remember(triple, terms)
     if blocked_until:
         return blocked(barred[0], wait, None)
     if wait and decisive and decisive.rule and decisive.rule.algorithm == "concurrent":

@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Hashable, Sequence
 from typing import Any, Protocol
-from weakref import WeakValueDictionary
+from weakref import ReferenceType
 
 from ._backlog import Backlog, Debt
 from ._call import Call, Steps, run
@@ -39,11 +39,11 @@ class Engine:
         self.reporter = reporter
         self.backlog = Backlog(store, local.policies, reporter, size) if store else None
         self.renewals = Renewals(store, reporter) if store else None
-        self.reservations: WeakValueDictionary[int, Open] = WeakValueDictionary()  # by id()
+        # By id(). Each stays until it is settled, also once the garbage collector has found it.
+        self.reservations: dict[int, ReferenceType[Open]] = {}
         self.lines: dict[Hashable, Any] = {}  # of the calls that wait for tokens
         self.lines_lock = threading.RLock()  # the garbage collector may end a wait at any point
         self.closed = False
-        self.clustered = False  # the store has answered CROSSSLOT
         self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
     def lacks(self, command: object) -> bool:
@@ -148,7 +148,7 @@ class Engine:
         """Settle the open reservations, send what is kept, and end the threads."""
         since = uptime()
         self.closed = True
-        for reference in self.reservations.valuerefs():
+        for reference in self.reservations.copy().values():
             if reservation := reference():
                 reservation._close()
         if self.backlog:
@@ -159,8 +159,8 @@ class Engine:
         self.closed = True
         if not self.store or not self.backlog:
             return
-        if not self.backlog.busy:
-            return self.store.close(wait=False)
+        if not (self.backlog.busy or self.reservations):
+            return self.store.close()
         try:
             # It is no daemon, so that the program's exit waits for the charges.
             closing = self.close()

@@ -226,7 +226,7 @@ class Limiter:
         engine, triples = self._begin(key, given, None)
         request = Request(engine, triples, reserving=False)
         decision = engine.reporter.decided(run(request.take(undoable=True)))
-        return decision, lambda: run(request.cancel())
+        return decision, lambda: run(request.undo())
 
     def _wait(
         self,

@@ -9,7 +9,6 @@ one. For the same reason a burst is written a part at a time, and a call's timeo
 is written.
 """
 
-import math
 import threading
 import time
 from collections import deque
@@ -78,7 +77,7 @@ class Node:
         self._connect_by = 0.0  # until then, calls wait for the connection beyond their timeout
         self._retired = False
         self._closed = False
-        self._close_by = math.inf  # the uptime at which the thread ends, whoever waits
+        self._aborted = False
 
         self._poller = Poller(pid)
         self.flush = self._poller.wake
@@ -106,9 +105,10 @@ class Node:
         self._retired = True
         self.close()
 
-    def close(self, by: float = math.inf) -> None:
-        """End the thread once no caller waits for it, or else at the given uptime."""
-        self._close_by = min(self._close_by, by)
+    def close(self, *, abort: bool = False) -> None:
+        """End the thread once no caller waits for it, or with `abort` at once."""
+        if abort:
+            self._aborted = True
         self._closed = True
         self.flush()
 
@@ -119,7 +119,7 @@ class Node:
                 now = uptime()  # before the read, so that a pause is not taken for silence
                 if self._sleep():
                     self._read()
-                if now >= self._close_by:
+                if self._aborted:
                     break
                 if self._overdue and now >= self._silent_since + _DEAD_AFTER:
                     self._disconnect(_TIMED_OUT)

@@ -33,14 +33,14 @@ class PolicyMemory:
     def __init__(self, size: int) -> None:
         self._lock = threading.RLock()
         self._identities: Table[tuple[bytes, str], Terms] = Table(size)
-        self._plans: Table[bytes, Terms] = Table(size)
+        self._plans: Table[str, Terms] = Table(size)
         self._counters: Table[tuple[str, str], None] = Table(_MAX_COUNTERS)
 
-    def remember(self, key: bytes, policy: Policy, terms: Terms) -> None:
+    def remember(self, triple: PolicyTriple, terms: Terms) -> None:
         with self._lock:
-            self._identities.put((key, policy.base_name), terms)
+            self._identities.put((triple.identity, triple.name), terms)
             if not terms.assigned:
-                self._plans.put(_with_plan(policy), terms)
+                self._plans.put(triple.argument.lower(), terms)
             self._note(terms.limits)
 
     def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
@@ -50,7 +50,7 @@ class PolicyMemory:
         """
         with self._lock:
             terms = self._identities.entries.get((triple.identity, triple.name))
-            plan = self._plans.entries.get(_with_plan(triple.limit))
+            plan = self._plans.entries.get(triple.argument.lower())
         if plan and not terms:
             terms = Terms(plan.limits, plan.rules, False)
         elif plan and terms and not terms.assigned:
@@ -99,8 +99,3 @@ class PolicyMemory:
             for status in limits:
                 if status.rule:
                     self._counters.put((status.name, status.rule.key_suffix), None)
-
-
-def _with_plan(policy: Policy) -> bytes:
-    """A plan may come from a request, so it is cut to a length that no known one reaches."""
-    return policy.name[:256].encode(errors="replace").lower()

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 
 from ._call import Call
 from ._commands import leases
-from ._errors import StoreError
 from ._process import park_if_forked, uptime
 from ._report import Reporter
 from ._resp import Words
@@ -98,7 +97,7 @@ class Renewals:
 
     def _read(self, ticket: Ticket, reply: object, now: float) -> None:
         """Schedule the next renewal. After a failure it stays due."""
-        if isinstance(reply, StoreError) or not isinstance(reply, list) or not reply:
+        if not isinstance(reply, list) or not reply:
             self._reporter.warn("a place could not be renewed: %r", str(reply))
             return
         if reply[0] == 0:

@@ -13,13 +13,7 @@ from typing import Literal
 
 from ._backlog import Debt
 from ._call import Call, Steps, run_without_waiting
-from ._commands import (
-    check_words,
-    crosses_slots,
-    lacks_command,
-    leases,
-    triple_words,
-)
+from ._commands import check_words, crosses_slots, lacks_command, leases, triple_words
 from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NotRun, Rejected, concurrent_error
@@ -35,7 +29,7 @@ _MAX_MARGIN = 60.0  # seconds before its end from which a ticket is taken to hav
 
 # open:        the store has confirmed the ticket. It is settled by that.
 # unconfirmed: the command was written, but got no reply or an error. It is settled by its ticket.
-# unsent:      it was never written, or there is no URL. Its cost becomes a kept charge.
+# unsent:      it was never written, or rejected, or there is no URL. Its cost is a kept charge.
 # plain:       it was a check without a ticket. It is settled by a charge of the difference.
 # ended:       the store has refused it, or it was settled.
 State = Literal["open", "unconfirmed", "unsent", "plain", "ended"]
@@ -115,17 +109,23 @@ class Request:
         except BaseException:  # the caller was cancelled, so no work will be done
             run_without_waiting(self.cancel())
             raise
-        for triple in () if self._reserving else self._triples:
-            if triple.unlimited and triple.cost:
-                charged = yield from self.engine.charge(triple, triple.cost, 0, None)
-                decisions.append(Decision(True, error=charged.error))
+        if not self._reserving:
+            decisions += yield from self._charge_unlimited(1)
         return _joined(decisions)
 
+    def _charge_unlimited(self, sign: int) -> Steps[list[Decision]]:
+        decisions = []
+        for triple in self._triples:
+            if triple.unlimited and triple.cost:
+                charged = yield from self.engine.charge(triple, sign * triple.cost, 0, None)
+                decisions.append(Decision(True, error=charged.error))
+        return decisions
+
     def _plan(self, triples: list[Triple], undoable: bool) -> list[_Step]:
-        engine = self.engine
+        store = self.engine.store
         if not (self._reserving or undoable) and len(set(map(_caller_and_kind, triples))) == 1:
             return [_Step(triples, "plain")]
-        if engine.clustered or (engine.store and engine.store.clustered):
+        if store and store.clustered:
             return _split(triples, _slot, "unsent")
         return [_Step(triples)] if triples else []
 
@@ -151,21 +151,21 @@ class Request:
             engine.note_lack(words[0], outcome)
             return _split(step.triples, _caller_and_kind, "plain")
         if crosses_slots(outcome) and len(by_slot := _split(step.triples, _slot, "unsent")) > 1:
-            engine.clustered = True
-            return by_slot
+            return by_slot  # the first call is planned before the store is known to be a cluster
 
         places = leases(outcome)
         if places and not self._reserving:  # nothing would free them, and CL.MCHECK would reject it
             step.state = "open" if outcome[0] == 0 else "ended"
             yield from engine.pay(self._debts(step, dict.fromkeys(step.triples, 0)))
-            outcome, step.ticket = concurrent_error(next(iter(places))), None
+            outcome = concurrent_error(next(iter(places)))
         step.decision = engine.conclude(words[0], step.triples, outcome, self._holder(step))
-        if not engine.store or (step.decision.error and not (step.ticket and call.written)):
+        if not call.written or isinstance(outcome, Rejected):
+            # The store would reject a settlement as a whole, but takes the charges that it can.
             step.state = "unsent"
         elif step.decision.error:
             # An error reply changes nothing, so there is nothing to give back after one.
-            declined = isinstance(outcome, NotRun | Rejected)
-            step.state = "ended" if declined and not step.decision.allowed else "unconfirmed"
+            untouched = isinstance(outcome, NotRun) and not step.decision.allowed
+            step.state = "unconfirmed" if step.ticket and not untouched else "unsent"
         elif not step.decision.allowed:
             step.state = "ended"
         else:
@@ -197,6 +197,12 @@ class Request:
     def cancel(self) -> Steps[list[Decision]]:
         """Give everything back."""
         return self.settle(dict.fromkeys(self._triples, 0))
+
+    def undo(self) -> Steps[list[Decision]]:
+        """Cancel a plain check that has passed, and so has charged its unlimited rules too."""
+        decisions = yield from self.cancel()
+        yield from self._charge_unlimited(-1)
+        return decisions
 
     def settle(self, costs: Mapping[Triple, int]) -> Steps[list[Decision]]:
         """Book what the request has cost, and free its places. It goes on if the caller leaves."""
@@ -235,7 +241,7 @@ class Request:
         if state == "open":
             return [settlement]
         if state == "unconfirmed":  # its caller has waited for this store once already
-            backlog.post([settlement])
+            run_without_waiting(backlog.send([settlement]))
         elif taken:
             return backlog.as_charges(settlement)
         else:

@@ -2,6 +2,7 @@
 
 import os
 import threading
+import weakref
 from collections.abc import Callable, Sequence
 
 from ._call import Steps, run, run_async, run_without_waiting
@@ -142,7 +143,7 @@ class Reservation:
             engine = self._engine()
             engine.reporter.compare(self._triples)
             self._request = Request(engine, self._triples, reserving=True)
-            engine.reservations[id(self)] = self  # so that closing waits for the decision
+            engine.reservations[id(self)] = weakref.ref(self)  # closing waits for the decision
             try:
                 self._decision = yield from self._request.take()
             finally:

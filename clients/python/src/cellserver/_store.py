@@ -1,7 +1,6 @@
 """Finds the master for each call: a single server, the one that Sentinels name, or a cluster's."""
 
 import binascii
-import math
 import threading
 import time
 import weakref
@@ -25,8 +24,7 @@ _REDIRECT_PAUSE = 0.001  # seconds
 _REFRESH_PAUSE = 0.25  # seconds between two looks at the masters
 _CLUSTER_REFRESH = 10.0  # further seconds between them, while a cluster's calls succeed
 
-_CLOSE_TIMEOUT = 1.0  # seconds that calls under way get by default
-_JOIN_TIMEOUT = 1.0  # further seconds for threads that are short of CPU
+_JOIN_TIMEOUT = 1.0  # seconds for which closing waits for threads that are short of CPU
 
 _CLOSED = "the limiter was closed"
 
@@ -40,9 +38,7 @@ class Store:
         self._sentinels = Sentinels(target, self._connector) if target.master_set else None
         self._lock = threading.RLock()  # the garbage collector may call close at any point
         self._nodes: dict[Address | None, Node] = {}
-        self._running: weakref.WeakSet[Node] = (
-            weakref.WeakSet()
-        )  # with retired ones, until they end
+        self._running = weakref.WeakSet[Node]()  # with retired ones, until they end
         self._master: Address | None = None  # of all keys, unless there are slots
         self._slots: list[Address] = []
         self._known = list(target.addresses)  # whom to ask about the masters, in this order
@@ -71,21 +67,20 @@ class Store:
         if call.keep or call.redirects:  # any other is flushed by the caller that waits for it
             node.flush()
 
-    def close(self, *, wait: bool, timeout: float = _CLOSE_TIMEOUT) -> None:
-        """Refuse further calls, and end the threads once those under way are answered.
+    def close(self, *, abort: bool = False) -> None:
+        """Refuse further calls, and let the threads end once those under way are answered.
 
-        With `wait`, those calls get `timeout` seconds in all. Then each ends as NotRun or as
-        Unanswered, and nothing more is written. Without it, each keeps its own timeout.
+        With `abort`, each of those ends at once, as NotRun or Unanswered, and so do the threads.
         """
         with self._lock:
             self._closed, nodes = True, list(self._running)
             self._nodes.clear()
         self._failing.set()
-        deadline = uptime() + timeout if wait else math.inf
         for node in nodes:
-            node.close(deadline)
-        for node in nodes if wait else ():
-            node.thread.join(max(deadline + _JOIN_TIMEOUT - uptime(), 0))
+            node.close(abort=abort)
+        deadline = uptime() + _JOIN_TIMEOUT
+        for node in nodes if abort else ():
+            node.thread.join(max(deadline - uptime(), 0))
 
     def resubmit(self, call: Call) -> None:
         """Find the present master for a call that a former one never got."""

@@ -14,6 +14,7 @@ Cost = int | Mapping[str, int]  # a bare number, or numbers by the name of a lim
 
 _MAX_PLAIN_BYTES = 96  # the longest escaped key or name that is stored as text
 _MAX_IDENTITY_BYTES = 1024  # the longest that is sent as it is, and that is kept in memory
+_MAX_POLICY_LENGTH = 256  # with its plan
 
 _SPECIAL_IN_KEY = re.compile(rb"[^!-~]|[%{}]")
 _SPECIAL_IN_NAME = re.compile(rb"[^!-~]|[%{}:]")
@@ -79,7 +80,7 @@ class RuleTriple:
 class PolicyTriple:
     """A Policy for one caller."""
 
-    __slots__ = ("caller", "cost", "identity", "key", "limit", "name")
+    __slots__ = ("argument", "caller", "cost", "identity", "key", "limit", "name")
 
     unlimited = False
     zero = False
@@ -92,6 +93,9 @@ class PolicyTriple:
             key = text.decode()
         self.limit = policy
         self.name = policy.base_name
+        # A plan may come from a request. The server would take one with a slash for a rule. No
+        # plan has either character or that length, so an unknown one stays unknown.
+        self.argument = policy.name[:_MAX_POLICY_LENGTH].replace("/", "?")
         self.cost = policy.cost
         self.identity = text
         self.key = key
@@ -102,7 +106,7 @@ class PolicyTriple:
         return self.cost
 
     def words(self, tokens: int) -> Words:
-        return self.caller, to_bytes(self.limit.name), tokens
+        return self.caller, self.argument, tokens
 
     def has_name(self, name: str) -> bool:
         return name.lower() == self.name
