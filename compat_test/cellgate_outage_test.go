@@ -12,6 +12,9 @@ import (
 // cellgateUser is the ACL user that docs/operate/cellgate.md asks for.
 const cellgateUser = "~gate:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +ping"
 
+// cellgatePolicyUser is what the manual adds for rules with a policy.
+const cellgatePolicyUser = "~* +cl.check +cl.charge +cl.mcheck +cl.reserve +cl.settle"
+
 const budgetRules = `domain: api
 descriptors:
   - {key: user, rate_limit: {unit: year, requests_per_unit: 1000}, metadata: {cellserver: {period: 18250d}}}

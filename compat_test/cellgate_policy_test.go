@@ -56,7 +56,7 @@ func startPolicyGate(t *testing.T) (*storeNode, *gateProcess, []string) {
 		t.Fatal(err)
 	}
 	store, rules := startSingleStore(t, "--policy-file", path), "--rules="+writeGateRules(t, gatePolicyRules)
-	store.addUser(t, cellgateUser+" ~* +cl.check +cl.charge")
+	store.addUser(t, cellgateUser+" "+cellgatePolicyUser)
 	g := startCellgate(t, rules, "--store="+storeURL("redis", appUser, appPassword, store[0].address),
 		longStoreTimeout, "--log-refusals=values", "--headers=quota")
 	return store[0], g, []string{rules, "--store=" + store[0].url()}

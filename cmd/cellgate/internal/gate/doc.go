@@ -1,15 +1,15 @@
 // Package gate decides on a request's descriptors, whichever protocol brought them.
 //
-// [Plan] finds the rules and keys, and [Gate.Decide] charges them in up to four steps:
+// [Plan] finds the rules and keys, and [Gate.Decide] charges them in up to three steps:
 //
 //  1. Hits that a descriptor brings itself are a cost that has arisen already. They are charged, or
 //     given back, whatever the answer, and may overdraw a limit.
-//  2. The ordinary rules are charged all or nothing.
-//  3. The store's policies that rules name are charged, all or nothing for each identity.
-//  4. Each rule in shadow or quota mode is charged by itself, since it may be over without refusing
+//  2. The ordinary rules, and the store's policies that rules name, are charged all or nothing.
+//  3. Each rule in shadow or quota mode is charged by itself, since it may be over without refusing
 //     the request.
 //
-// Once a request is refused, the later steps only read their limits, and step 3 is left out, since
-// asking can start a ban. If step 3 or 4 refuses it, what steps 2 to 4 have taken is given back. The
-// usual request has only step 2 or 3, which is one call to the store.
+// Step 3 comes before step 2 if the first descriptor is in quota mode, so that a caller who is refused
+// never holds the tokens of those listed later. Once a request is refused, the later steps only read
+// their limits, and leave out policies, since asking can start a ban. What steps 2 and 3 have taken is
+// then given back. The usual request has only step 2, which is one command for each hash slot.
 package gate

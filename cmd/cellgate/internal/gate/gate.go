@@ -1,9 +1,9 @@
 package gate
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,7 +91,7 @@ func (g *Gate) plan(check *CheckRequest) (Result, error) {
 
 // apply charges what was planned, and counts the hits in the metrics.
 func (g *Gate) apply(check *CheckRequest, r *Result) {
-	if g.charge(r) {
+	if g.charge(r) != nil {
 		g.config.Metrics.StoreErrors.Inc()
 	}
 	r.keepTightest(check.Possible)
@@ -99,52 +99,49 @@ func (g *Gate) apply(check *CheckRequest, r *Result) {
 	g.count(&check.Request, r)
 }
 
-// charge takes the steps that the package's documentation lists. It reports whether the store failed.
-func (g *Gate) charge(r *Result) (failed bool) {
+// charge takes the steps that the package's documentation lists. It returns the store's failure, if any.
+func (g *Gate) charge(r *Result) error {
 	var (
-		byCharge [Credit + 1]batch
-		apart    []batch
+		byCharge   [Credit + 1]batch
+		apart      []batch
+		quotaFirst bool
 	)
+	l, ordinary := g.config.Limiter, &byCharge[Take]
 	for i := range r.Statuses {
 		switch s := &r.Statuses[i]; {
-		case len(s.Uses) == 0:
+		case len(s.Uses) == 0 && s.Call == nil:
 		case s.Charge == Take && (s.Shadow || s.Quota):
+			quotaFirst = quotaFirst || s.Quota && len(ordinary.statuses) == 0
 			apart = append(apart, batch{})
 			apart[len(apart)-1].add(s)
 		default:
 			byCharge[s.Charge].add(s)
 		}
 	}
-	l, ordinary := g.config.Limiter, &byCharge[Take]
-	for _, charge := range [...]Charge{Credit, Debit} {
-		byCharge[charge].transfer(l, charge)
-		_, policyFailed := g.askPolicies(r.Statuses, charge)
-		failed = failed || policyFailed
-	}
-	ordinary.take(l, r.verdict() != Allowed)
-
-	var policies []*storeCall
-	if slices.ContainsFunc(r.Statuses, func(s Status) bool { return s.Call != nil }) && r.verdict() == Allowed {
-		var policyFailed bool
-		policies, policyFailed = g.askPolicies(r.Statuses, Take)
-		failed = failed || policyFailed
-	}
-	if len(apart) > 0 {
+	byCharge[Credit].transfer(l, Credit)
+	byCharge[Debit].transfer(l, Debit)
+	if quotaFirst {
 		takeEach(l, apart, r.verdict() != Allowed)
 	}
-	if len(apart)+len(policies) > 0 && r.verdict() != Allowed {
+	ordinary.take(l, r.verdict() != Allowed)
+	if len(apart) > 0 && !quotaFirst {
+		takeEach(l, apart, r.verdict() != Allowed)
+	}
+	if len(apart) > 0 && r.verdict() != Allowed {
 		ordinary.giveBack(l)
 		for i := range apart {
 			apart[i].giveBack(l)
 		}
-		for _, call := range policies {
-			failed = call.giveBack(l) || failed
-		}
+	}
+	var err error
+	for i := range byCharge {
+		g.reportUnknownPolicies(&byCharge[i])
+		err = cmp.Or(err, byCharge[i].err)
 	}
 	for i := range apart {
-		failed = failed || apart[i].failed
+		err = cmp.Or(err, apart[i].err)
 	}
-	return failed || ordinary.failed || byCharge[Debit].failed || byCharge[Credit].failed
+	return err
 }
 
 // takeEach charges batches at the same time, so that they share a round trip and a timeout. Those
@@ -152,9 +149,8 @@ func (g *Gate) charge(r *Result) (failed bool) {
 func takeEach(l *limiter.Limiter, batches []batch, refused bool) {
 	byKey := map[string][]*batch{}
 	for i := range batches {
-		if b := &batches[i]; len(b.uses) > 0 {
-			byKey[b.uses[0].Key] = append(byKey[b.uses[0].Key], b)
-		}
+		key := batches[i].statuses[0].Uses[0].Key
+		byKey[key] = append(byKey[key], &batches[i])
 	}
 	var all sync.WaitGroup
 	for _, equal := range byKey {

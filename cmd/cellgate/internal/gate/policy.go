@@ -6,14 +6,17 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/caller"
 	"github.com/cellserver/cellserver/limiter"
 )
+
+// maxPolicyLimits is how many limits the store lets a policy have.
+const maxPolicyLimits = 16
 
 // A PolicyCall is the policy that a descriptor's rule names. Only the store knows its limits, so the
 // descriptor has no Uses before the store has answered.
@@ -43,125 +46,110 @@ func nameOwners(statuses []Status) {
 	}
 }
 
-// A storeCall is the policies of one identity, which the store charges together.
-type storeCall struct {
-	id       string
-	policies []limiter.Policy // each once, with the sum of its descriptors' hits
+// A policyCounter is the descriptors that name one policy for one identity.
+type policyCounter struct {
+	policy   limiter.Policy // its Cost is the sum of their hits
 	statuses []*Status
-	decision limiter.Decision
+	err      error
 }
 
-// storeCalls returns the calls for the descriptors that have a policy and this kind of charge. Each
-// has at most size policies.
-func storeCalls(statuses []Status, charge Charge, size int) (calls []*storeCall) {
-	for i := range statuses {
-		s := &statuses[i]
-		if s.Call == nil || s.Charge != charge {
-			continue
-		}
-		same := func(p limiter.Policy) bool { return p.Name == s.Call.Policy.Name }
-		at := slices.IndexFunc(calls, func(c *storeCall) bool {
-			return c.id == s.Call.ID && (len(c.policies) < size || slices.ContainsFunc(c.policies, same))
-		})
-		if at < 0 {
-			at, calls = len(calls), append(calls, &storeCall{id: s.Call.ID})
-		}
-		c := calls[at]
-		if at = slices.IndexFunc(c.policies, same); at < 0 {
-			at, c.policies = len(c.policies), append(c.policies, s.Call.Policy)
-		}
-		p := &c.policies[at]
-		p.Plan, p.Cost = cmp.Or(p.Plan, s.Call.Policy.Plan), p.Cost+s.Call.Hits
-		p.Free = p.Cost == 0
-		c.statuses = append(c.statuses, s)
+func (c counter) isPolicy() bool { return c.named != nil }
+
+func (b *batch) mergePolicy(s *Status) {
+	policy := s.Call.Policy
+	policy.Key = caller.Identity(s.Call.ID) // as a Decision has it
+	at := slices.IndexFunc(b.counters, func(c counter) bool {
+		return c.isPolicy() && c.named.policy.Name == policy.Name && c.named.policy.Key == policy.Key
+	})
+	if at < 0 {
+		at, b.counters = len(b.counters), append(b.counters, counter{named: &policyCounter{policy: policy}})
 	}
-	return calls
+	c := b.counters[at].named
+	c.policy.Plan, c.policy.Cost = cmp.Or(c.policy.Plan, policy.Plan), c.policy.Cost+s.Call.Hits
+	c.policy.Free = c.policy.Cost == 0
+	c.statuses = append(c.statuses, s)
 }
 
-// askPolicies charges the policies of the descriptors with this kind of charge. The calls are made at
-// the same time, so that they share a timeout. It reports whether the store failed.
-func (g *Gate) askPolicies(statuses []Status, charge Charge) (calls []*storeCall, failed bool) {
-	size := 1
-	if charge == Take {
-		size = engine.MaxLimits
-	}
-	if calls = storeCalls(statuses, charge, size); len(calls) == 0 {
-		return nil, false
-	}
-	var others sync.WaitGroup
-	for _, c := range calls[1:] {
-		others.Go(func() { c.ask(g.config.Limiter, charge) })
-	}
-	calls[0].ask(g.config.Limiter, charge)
-	others.Wait()
-	for _, c := range calls {
-		err := c.decision.Err
-		if failed = failed || err != nil; errors.Is(err, limiter.ErrUnknownPolicy) {
-			var names []string // of which the Limiter's own log line tells the one
-			for _, p := range c.policies {
-				names = append(names, p.Name)
-			}
-			g.Report(metrics.UnknownPolicy, strings.Join(names, " or "))
+// oneCall returns how many of the first counters are certain to fit one call of the store. Policies of
+// a single identity go together in any case.
+func oneCall(counters []counter) int {
+	limits, oneIdentity := 0, true
+	for i, c := range counters {
+		if limits++; c.isPolicy() {
+			limits += maxPolicyLimits - 1
+		}
+		oneIdentity = oneIdentity && c.isPolicy() && c.named.policy.Key == counters[0].named.policy.Key
+		if limits > engine.MaxLimits && !oneIdentity || i == engine.MaxLimits {
+			return i
 		}
 	}
-	return calls, failed
+	return len(counters)
 }
 
-func (c *storeCall) ask(l *limiter.Limiter, charge Charge) {
-	switch p := c.policies[0]; charge {
-	case Take:
-		c.decision = l.Check(context.Background(), c.id, c.policies...)
-	case Debit:
-		c.decision = l.ChargeAgo(context.Background(), c.id, p, p.Cost, c.statuses[0].Call.age)
-	case Credit:
-		c.decision = l.Charge(context.Background(), c.id, p, -p.Cost)
+func (c *policyCounter) transfer(l *limiter.Limiter, charge Charge) {
+	tokens, age := c.policy.Cost, c.statuses[0].Call.age
+	if charge == Credit {
+		tokens, age = -tokens, 0
 	}
+	d := l.ChargeAgo(context.Background(), c.policy.Key, c.policy, tokens, age)
+	c.record(&d)
+}
+
+// record gives each descriptor a Use for each limit of the policy in the decision.
+func (c *policyCounter) record(d *limiter.Decision) {
+	c.err = d.Err
 	for _, s := range c.statuses {
-		s.recordPolicy(&c.decision)
+		s.Call.allowed = d.Allowed
+		for i := range d.Limits {
+			if lim := &d.Limits[i]; lim.Policy == c.policy.Name && lim.Key == c.policy.Key {
+				s.Uses = append(s.Uses, s.policyUse(d, i))
+			}
+		}
 	}
 }
 
-// recordPolicy gives the descriptor a Use for each limit of its policy in the decision.
-func (s *Status) recordPolicy(d *limiter.Decision) {
-	s.Call.allowed = d.Allowed
-	for i := range d.Limits {
-		lim := &d.Limits[i]
-		if lim.Policy != s.Call.Policy.Name {
-			continue
-		}
-		u := Use{
-			Limit: &rules.Limit{Limit: lim.Limit, Label: lim.Name}, Hits: s.Call.Hits,
-			Source: lim.Source, Over: lim.Exceeded, Blocked: d.Blocked,
-			Room: lim.Remaining, Remaining: lim.Remaining, RetryAfter: lim.RetryAfter, ResetAfter: lim.ResetAfter,
-		}
-		if u.Limit.Name = s.Call.Owner + lim.Name; d.Allowed || s.Charge == Debit && !u.Over {
-			u.Room += u.Hits
-		}
-		switch {
-		case d.Allowed || i != d.Decisive:
-		case u.Over:
-			u.RetryAfter = d.RetryAfter // longer than the limit's own if the call starts a ban
-		default:
-			u.Source = limiter.SourceFailClosed // also for a call that the Limiter could not make
-		}
-		s.Uses = append(s.Uses, u)
+func (s *Status) policyUse(d *limiter.Decision, i int) Use {
+	lim := &d.Limits[i]
+	u := Use{
+		Limit: &rules.Limit{Limit: lim.Limit, Label: lim.Name}, Hits: s.Call.Hits,
+		Source: lim.Source, Over: lim.Exceeded, Blocked: d.Blocked && i == d.Decisive,
+		Room: lim.Remaining, Remaining: lim.Remaining, RetryAfter: lim.RetryAfter, ResetAfter: lim.ResetAfter,
 	}
+	if u.Limit.Name = s.Call.Owner + lim.Name; d.Allowed || s.Charge == Debit && !u.Over {
+		u.Room += u.Hits
+	}
+	switch {
+	case d.Allowed || i != d.Decisive:
+	case u.Over:
+		u.RetryAfter = d.RetryAfter // longer than the limit's own if the call starts a ban
+	default:
+		u.Source = limiter.SourceFailClosed // also for a call that the Limiter could not make
+	}
+	return u
 }
 
-// giveBack undoes a call of the kind Take. It reports whether the store failed.
-func (c *storeCall) giveBack(l *limiter.Limiter) (failed bool) {
-	if !c.decision.Allowed {
-		return false
-	}
-	for _, p := range c.policies {
-		failed = l.Settle(context.Background(), c.decision, p.Name, 0) != nil || failed
-	}
+// uses returns those of the descriptors that have figures.
+func (c *policyCounter) uses() (uses []*Use) {
 	for _, s := range c.statuses {
 		for i := range s.Uses {
 			if u := &s.Uses[i]; u.Source.Counted() {
-				u.Remaining = u.Room
+				uses = append(uses, u)
 			}
 		}
 	}
-	return failed
+	return uses
+}
+
+// reportUnknownPolicies reports the policies of calls that named one which the store lacks. The Limiter's
+// own log line tells which it is.
+func (g *Gate) reportUnknownPolicies(b *batch) {
+	var names []string
+	for _, c := range b.counters {
+		if c.isPolicy() && errors.Is(c.named.err, limiter.ErrUnknownPolicy) && !slices.Contains(names, c.named.policy.Name) {
+			names = append(names, c.named.policy.Name)
+		}
+	}
+	if len(names) > 0 {
+		g.Report(metrics.UnknownPolicy, strings.Join(names, " or "))
+	}
 }

@@ -27,7 +27,7 @@ descriptors:
 		api=a staff -> ok: - -
 		own=a api=b api=a -> refused: 5 2 over
 		own=a api=b -> ok: 4 1
-		own=a api=b *5 -> refused: over -
+		own=a api=b *5 -> refused: over over
 		api=b -> ok: 0
 		tokens=a+7 -> refused: over
 		tokens=a+0 -> refused: over
