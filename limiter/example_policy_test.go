@@ -42,6 +42,31 @@ func ExampleLimiter_Charge() {
 	// 0
 }
 
+// Each request counts as one call of its user, and draws on the organisation's budget.
+func ExampleLimiter_Reserve() {
+	l, _ := limiter.New(limiter.Config{})
+	defer l.Close()
+
+	calls := limiter.Limit{Name: "calls", Count: 60, Period: 1000 * time.Hour}
+	tokens := limiter.Policy{
+		Name: "tokens", Key: "acme", Cost: 2000, Fallback: []limiter.Limit{{Count: 3000, Period: 100_000 * time.Hour}},
+	}
+	request := func() {
+		r := l.Reserve(context.Background(), "{acme}alice", calls, tokens)
+		defer r.Settle()
+		if fmt.Println(r.Allowed, r.Limits[0].Remaining, r.Limits[1].Remaining); r.Allowed {
+			r.Add(750)
+		}
+	}
+	for range 3 {
+		request()
+	}
+	// Output:
+	// true 59 1000
+	// true 58 250
+	// false 58 1500
+}
+
 func ExampleParseRule() {
 	quota, err := limiter.ParseRule("10000/month:15@Europe/Berlin")
 	if err != nil {

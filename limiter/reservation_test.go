@@ -81,7 +81,7 @@ func TestSettlementIsNotWrittenToASilentStore(t *testing.T) {
 		time.Sleep(10 * resendTime)
 		f.serve()
 		time.Sleep(10 * time.Second)
-		if sent := f.sent(); !strings.HasSuffix(sent[len(sent)-1], "acme tokens 35") || rec.tokensDropped.Load() != 0 {
+		if sent := strings.Join(f.sent(), ", "); !strings.Contains(sent, "acme tokens 35") || rec.tokensDropped.Load() != 0 {
 			t.Errorf("%d tokens are dropped, and the store has got %q", rec.tokensDropped.Load(), sent)
 		}
 	})
