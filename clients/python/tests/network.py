@@ -50,9 +50,8 @@ class _Handler(socketserver.BaseRequestHandler):
             threading.Thread(target=self.forward, args=[upstream], daemon=True).start()
             while data := upstream.recv(65536):
                 if network.mode != "replies lost":
-                    with suppress(
-                        OSError
-                    ):  # what was held is delivered also for a client that left
+                    # What was held is delivered also for a client that left.
+                    with suppress(OSError):
                         self.request.sendall(data)
 
     def forward(self, upstream):

@@ -44,6 +44,8 @@ class Site:
             Path(__file__).parent,
             STORE=store.url,
             LEDGER=str(self.ledger),
+            # A busy machine could reach the default before the kill. Costs would then be plain
+            # charges, and those under way at the kill would rightly be dropped.
             TIMEOUT=str(LONG),
         )
         eventually(lambda: self.sums()["started"] == 4)

@@ -223,3 +223,17 @@ def test_a_reservation_that_closing_has_cut_short_is_reported(network, far, drop
     monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
     asyncio.run(main())
     assert dropped == [("budget", 200)]
+
+
+def test_a_dropped_settlement_says_if_the_store_may_have_it(network, monkeypatch):
+    causes = []
+    far = Limiter(network.url, timeout=3600, on_charge_dropped=lambda *r: causes.append(str(r[2])))
+    reservation = far.reserve("a", "tokens", cost=2000).take()
+    network.set("replies lost")
+    settling = threading.Thread(target=reservation.settle, args=[750])
+    settling.start()
+    eventually(lambda: b"CL.SETTLE" in network.received)
+    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    far.close()
+    settling.join()
+    assert causes == ["the limiter was closed; it was sent, so the store may have booked it"]

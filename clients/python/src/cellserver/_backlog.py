@@ -161,6 +161,8 @@ class Backlog:
     def _drop(self, debt: Debt, cause: StoreError) -> None:
         if isinstance(debt, Charge):
             return self._reporter.dropped(debt.triple.name, debt.tokens, cause)
+        if debt.in_doubt:  # whoever books dropped tokens by hand must know that
+            cause = Unanswered(f"{cause}; it was sent, so the store may have booked it")
         for name, tokens in debt.losses(self._policies):
             self._reporter.dropped(name, tokens, cause)
 

@@ -9,7 +9,7 @@ from weakref import ReferenceType
 from ._backlog import Backlog, Debt
 from ._call import Call, Steps, run
 from ._charge import Charge
-from ._commands import lacks_command, leases, needs_reserve, read
+from ._commands import check_words, lacks_command, leases, needs_reserve, read
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
 from ._local import Local
@@ -53,15 +53,13 @@ class Engine:
         self._lacking[command] = time.time()
         self.reporter.lacking(error)
 
-    def ask(
-        self, words: Words, triples: Sequence[Triple], holder: str = ""
-    ) -> Steps[tuple[Decision, Any]]:
-        """Send a check for one caller. Return the decision, and the store's reply or error."""
-        call = Call(words, triples[0].caller)
+    def ask(self, triples: Sequence[Triple], holder: str = "") -> Steps[Decision]:
+        """Decide on one caller's rules or policies by a command that every release has."""
+        call = Call(check_words(triples), triples[0].caller)
         if self.store:
             self.store.submit(call)
             yield call
-        return self.conclude(words[0], triples, call.outcome, holder), call.outcome
+        return self.conclude(call.words[0], triples, call.outcome, holder)
 
     def conclude(
         self,

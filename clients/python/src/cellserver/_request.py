@@ -13,7 +13,7 @@ from typing import Literal
 
 from ._backlog import Debt
 from ._call import Call, Steps, run_without_waiting
-from ._commands import check_words, crosses_slots, lacks_command, leases, triple_words
+from ._commands import crosses_slots, lacks_command, leases, triple_words
 from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NotRun, Rejected, concurrent_error
@@ -53,8 +53,7 @@ def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
     for t in triples:
         if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
             return (yield from Request(engine, triples, reserving=False).take())
-    decision, _ = yield from engine.ask(check_words(triples), triples)
-    return decision
+    return (yield from engine.ask(triples))
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:
@@ -176,17 +175,15 @@ class Request:
         return None
 
     def _take_plain(self, step: _Step) -> Steps[None]:
-        """Decide on one caller's rules or policies by a command that every release has."""
+        """Decide on a step without a ticket."""
         step.asked = time.time()
         if not (triples := [triple for triple in step.triples if not triple.unlimited]):
             step.decision = Decision(True)
             return
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
-        step.decision, outcome = yield from self.engine.ask(
-            check_words(triples), triples, self._holder(step)
-        )
-        if not self.engine.store or isinstance(outcome, NotRun | Rejected):
+        step.decision = yield from self.engine.ask(triples, self._holder(step))
+        if not self.engine.store or isinstance(step.decision.error, NotRun | Rejected):
             step.state = "unsent"
         elif not step.decision.error:
             step.state = "plain" if step.decision.allowed else "ended"
