@@ -78,7 +78,7 @@ def until_refused(app, *request):
 
 def test_every_example_has_a_test():
     assert len(EXAMPLES) == len(BLOCKS)
-    others = "readme app routes shop views throttles chat story stream".split()
+    others = "readme app routes shop views throttles story stream".split()
     assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
 
 
@@ -114,12 +114,8 @@ def test_a_view_within_a_limited_application_with_cors(example, name):
     assert "Retry-After" in refusal.headers["Access-Control-Expose-Headers"]
 
 
-@pytest.mark.parametrize(
-    ("name", "body", "cost"),
-    [("chat.py", b"These stand for your model's words ", 600), ("story.py", b"Hello world", 52)],
-)
-def test_a_streamed_budget(example, store, name, body, cost):
-    app = example(name)
+def test_a_streamed_budget(example, store):
+    app, body, cost = example("story.py"), b"Hello world", 52
     response = app.request("/chat", "POST")
     assert (response.body, response.headers["X-RateLimit-Remaining"]) == (body, "998000")
     with cellserver.Limiter(store.url, timeout=LONG) as limiter:
