@@ -43,8 +43,11 @@ export interface Settings extends Login {
   /** The shortest timeout of any request. */
   timeoutMs: number
   connectTimeoutMs: number
-  /** Is called when a connection that was in use ends. */
-  onLost(): void
+  /**
+   * Is called when a connection that was in use ends. The calls that are not written yet fail with
+   * the error that it returns, and otherwise get a new connection.
+   */
+  onLost(): StoreError | undefined
 }
 
 /**
@@ -127,8 +130,8 @@ export class Connection {
   }
 
   #flush(): void {
+    if (this.#ready && !this.#link?.socket.writable) this.#lose() // the server has just closed it
     if (this.#queue.length === 0) return
-    if (this.#ready && !this.#link?.socket.writable) this.#detach() // the server has just closed it
     if (!this.#link) this.#connect()
     if (!this.#link || !this.#ready) {
       this.#watch(this.#queue.filter(call => !call.cancelDeadline), this.#linkTimeoutMs)
@@ -251,12 +254,11 @@ export class Connection {
       link?.socket.destroy() // and ioredis rejects the commands that were written
       if (link) this.#links.delete(link)
       if (this.#link !== link) return
-      const wasReady = this.#ready
-      this.#detach()
-      if (wasReady) {
-        this.#settings.onLost()
-        return // calls that are queued get a new link
+      if (this.#ready) {
+        this.#lose()
+        return
       }
+      this.#detach()
       this.#linkTimeoutMs = 0
       this.#breaker.open(performance.now(), error)
       this.#failQueue(error)
@@ -278,6 +280,12 @@ export class Connection {
     } catch (error) { // as for a TLS key that cannot be read
       fail(storeError(this.#address, error))
     }
+  }
+
+  #lose(): void {
+    this.#detach()
+    const error = this.#settings.onLost()
+    if (error) this.#failQueue(error)
   }
 
   /** Has further calls use a new link. */

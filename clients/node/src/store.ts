@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
+import { waitAtMost } from './deadline.js'
 import { closedError, StoreError } from './error.js'
 import type { Log } from './log.js'
 import { performance, sleep } from './timers.js'
@@ -17,6 +18,9 @@ const NEXT_SERVER_DELAY_MS = 100
 const NEXT_SENTINEL_DELAY_MS = 300
 export const CONNECT_TIMEOUT_MS = 1000
 const MAX_REDIRECTS = 16
+
+/** Fails the commands that were about to go to a master which may have been replaced. */
+class MasterLost extends StoreError {}
 
 type Answer = Topology & { source: string }
 
@@ -36,6 +40,9 @@ export class Store {
   #masters: string[] = []
   #failure: unknown
   #starting: Promise<void> | undefined
+  /** Set while the Sentinels are asked because the connection to the master was lost. */
+  #relocating: Promise<void> | undefined
+  #refreshes = 0
   #stale = false
   /** A server that has answered as a replica does. By now its name may lead to the master. */
   #demoted: string | undefined
@@ -60,12 +67,18 @@ export class Store {
    */
   async send(request: Request): Promise<unknown> {
     if (this.#starting) await this.#starting
+    if (this.#relocating) await this.#awaitMaster(request)
     const key = request.key ?? request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
     for (let address = this.#masterOf(key), redirects = 0; ;) {
       try {
         return await this.#connection(address).send(request)
       } catch (error) {
         const { code, message } = error as StoreError
+        if (error instanceof MasterLost && redirects++ < MAX_REDIRECTS) {
+          await this.#awaitMaster(request)
+          address = this.#masterOf(key)
+          continue
+        }
         const nodeIsUnknown = / \?:\d+$/.test(message) // as a redirection says it
         if (nodeIsUnknown || (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK')) this.#stale = true
         if (code === 'READONLY' || code === 'MASTERDOWN') this.#demoted = address
@@ -108,12 +121,28 @@ export class Store {
     return address
   }
 
+  /**
+   * A master that was replaced can go on taking writes for a while, which are then lost. So no
+   * command goes over a new connection until the Sentinels have been asked.
+   */
+  #onLost(address: string): StoreError | undefined {
+    this.#stale = true
+    if (!this.#target.masterSet || address !== this.#masters[0]) return undefined
+    this.#relocating ??= this.#refresh(true).then(() => { this.#relocating = undefined })
+    return new MasterLost('DISCONNECTED', `${address}: the connection was lost`)
+  }
+
+  async #awaitMaster({ timeoutMs }: Request): Promise<void> {
+    if (this.#relocating) await waitAtMost(timeoutMs, this.#relocating)
+    if (this.#relocating) throw new StoreError('TIMEOUT', `no Sentinel has named the master within ${timeoutMs} ms`)
+  }
+
   async #keepFresh(): Promise<void> {
     const interval = this.#target.masterSet ? SENTINEL_REFRESH_MS : SLOW_REFRESH_MS
     for (let due = performance.now() + interval; ;) {
       await sleep(FAST_REFRESH_MS, false)
       if (this.#closed) return
-      if (!this.#stale && performance.now() < due) continue
+      if (this.#relocating || (!this.#stale && performance.now() < due)) continue
       due = performance.now() + interval
       await this.#refresh(true)
     }
@@ -121,6 +150,7 @@ export class Store {
 
   /** Reads the topology, and closes the connections that it does not need. It never rejects. */
   async #refresh(background: boolean): Promise<void> {
+    const turn = ++this.#refreshes
     const trusted = this.#stale ? undefined : this.#masters[0]
     this.#stale = false
     if (this.#demoted) this.#disconnect(this.#demoted)
@@ -129,6 +159,7 @@ export class Store {
       const { source, masters, members } = await (this.#target.masterSet
         ? this.#askSentinels(trusted, background)
         : this.#askAny(this.#sources, background))
+      if (turn !== this.#refreshes) return // the master was lost meanwhile, so this may be out of date
       this.#masters = masters
       this.#sources = [...new Set([source, ...members, ...this.#target.addresses])]
       for (const address of this.#connections.keys()) {
@@ -202,7 +233,7 @@ export class Store {
       connection = new Connection(address, {
         username, password, tls: this.#tlsFor(address),
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
-        onLost: () => { this.#stale = true }, // Sentinels disconnect the clients of a master that they demote
+        onLost: () => this.#onLost(address),
       })
       this.#connections.set(address, connection)
     }

@@ -1,5 +1,6 @@
 // The kinds of stores that a URL can name.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import net from 'node:net'
@@ -16,11 +17,11 @@ const limit = { name: 'api', rule: '10/1d log', fail: 'closed' }
 /** Starts a server that has the same reply in RESP for each command of a name, and answers HELLO by itself. */
 async function startFake(t, mode, replies) {
   const fake = { commands: [] }
-  const all = { hello: `%1\r\n+mode\r\n+${mode}\r\n`, ...replies }
+  fake.replies = { hello: `%1\r\n+mode\r\n+${mode}\r\n`, ...replies }
   const listener = net.createServer(socket => socket.on('error', () => {}).on('data', data => {
     for (const [, name] of data.toString().toLowerCase().matchAll(/\*\d+\r\n\$\d+\r\n(.*)\r\n/g)) {
       fake.commands.push(name)
-      socket.write(all[name] ?? '')
+      socket.write(fake.replies[name] ?? '')
     }
   }))
   await once(listener.listen(0, '127.0.0.1'), 'listening')
@@ -106,6 +107,35 @@ describe('stores', { concurrency: true }, () => {
     assert.equal((await misled.check('a', limit)).error.code, 'READONLY')
     const { error } = await newLimiter(t, `redis://127.0.0.1:${await freePort()}?master_set=m`).check('a', limit)
     assert.match(error.message, /^no Sentinel has named the master: .*ECONNREFUSED/)
+  })
+
+  test('after a lost connection, no command goes to the old master before the Sentinels are asked', async t => {
+    const masters = await times(2, () => startServer(t))
+    const sentinel = await sentinelOf(t, masters[0].port)
+    const limiter = newLimiter(t, `redis://${sentinel.address}?master_set=m`)
+    await connected(limiter)
+    for (const [key, from, to] of [['queued', ...masters], ['later', ...masters.toReversed()]]) {
+      // The loop stands still meanwhile, so the first charge is made before the loss is noticed.
+      await new Promise(resolve => setTimeout(resolve))
+      sentinel.replies.sentinel = `*2\r\n+127.0.0.1\r\n+${to.port}\r\n`
+      execFileSync('redis-cli', ['-p', `${from.port}`, 'CLIENT', 'KILL', 'TYPE', 'normal'])
+      if (key === 'later') await new Promise(setImmediate)
+      await limiter.charge(key, limit, 3, { id: 'e' })
+      const used = server => usedOf(server, `rl:{${key}}:api:l/24h`, limit.rule)
+      await until(async () => (await used(from)) + (await used(to)) > 0)
+      assert.deepEqual([await used(from), await used(to)], [0, 3], key)
+    }
+  })
+
+  test('after a lost connection, the master is used again although the Sentinels are silent', async t => {
+    const master = await startServer(t)
+    const sentinel = await sentinelOf(t, master.port)
+    const limiter = newLimiter(t, `redis://${sentinel.address}?master_set=m`, { timeoutMs: 300 })
+    await connected(limiter)
+    delete sentinel.replies.sentinel
+    await master.cli('CLIENT', 'KILL', 'TYPE', 'normal')
+    await until(() => limiter.lines.some(line => line.includes('no Sentinel has named the master')))
+    await connected(limiter)
   })
 
   test('a redirection to an unknown node is not followed', async t => {
