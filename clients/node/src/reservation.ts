@@ -159,8 +159,10 @@ export class Reservations implements ExitWatcher {
     if (isCounted(item) && !this.#accounts.policies.hasPlaces(item)) this.#backlog.report(item.name, tokens, cause)
   }
 
+  /** A cost that is only kept starts no work, so the backlog would get no turn of its own. */
   beforeExit(): void {
     this.#settleAll()
+    this.#backlog.beforeExit()
   }
 
   /** The backlog then reports the settlements as dropped. */

@@ -51,10 +51,7 @@ export class Settlement implements Debt {
 
   /** HELLO needs no permission. */
   probe(delivery: Delivery): Promise<unknown> {
-    const key = this.#entries[0].caller
-    return this.#store.send({ ...delivery, command: 'hello', args: ['3'], key }).catch((error: unknown) => {
-      if (!(error instanceof Rejection)) throw error
-    })
+    return this.#store.send({ ...delivery, command: 'hello', args: ['3'], key: this.#entries[0].caller })
   }
 
   prune(now: number): boolean {
@@ -80,7 +77,8 @@ export class Settlement implements Debt {
     const reply = this.#store.send({ command: 'cl.settle', args, key: args[3], timeoutMs, probes: 'never' })
     this.#backlog.await(this, reply, error => {
       if (error instanceof Unanswered) this.#writtenAt ??= now
-      if (lacksCommand(error) || error.code === 'CROSSSLOT') this.#giveUpTicket(error)
+      // If an earlier write may have arrived, booking it in another way could count it twice.
+      if (this.#writtenAt === undefined && (lacksCommand(error) || error.code === 'CROSSSLOT')) this.#giveUpTicket(error)
       else if (error instanceof Rejection) this.drop(error)
       else this.#keep()
     })

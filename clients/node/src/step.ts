@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { type Accounts, isUnlimited } from './accounts.js'
 import { DAY_MS } from './calendar.js'
-import { keepCharge, sendCharge } from './charges.js'
+import { keepCharge } from './charges.js'
 import type { Request } from './connection.js'
 import type { Decision } from './decision.js'
 import { ErrorReply, lacksCommand, needsReserve, Rejection, StoreError, Unanswered } from './error.js'
@@ -23,8 +23,6 @@ const RESEND_MS = 60_000
 const SETTLED_TTL_MS = 2 * RESEND_MS
 /** The longest pause after a renewal that has failed. */
 const RENEW_RETRY_MS = 500
-/** The longest delay of a timer. */
-const MAX_DELAY_MS = 2 ** 31 - 1
 
 /**
  * - open: the store has confirmed the ticket.
@@ -105,7 +103,7 @@ export class Step {
     const leaseMs = shortestLease(reply)
     if (leaseMs === Infinity) return decision
     if (reserving) {
-      this.#renewIn(store, leaseMs / 3, leaseMs)
+      this.#renewLater(store, leaseMs)
       return decision
     }
     await this.cancel()
@@ -175,9 +173,9 @@ export class Step {
     return { command: 'cl.reserve', args: [this.#ticket, `${ttlMs}`, ...triples], key: triples[0], timeoutMs }
   }
 
-  #renewIn(store: Store, delayMs: number, leaseMs: number): void {
-    if (this.#state !== 'open' || leaseMs === Infinity) return
-    this.#renewal = setTimeout(() => void this.#renew(store, leaseMs), Math.min(delayMs, MAX_DELAY_MS)).unref()
+  #renewLater(store: Store, leaseMs: number, delayMs = leaseMs / 3): void {
+    if (this.#state !== 'open' || delayMs >= RESERVATION_TTL_MS) return
+    this.#renewal = setTimeout(() => void this.#renew(store, leaseMs), delayMs).unref()
   }
 
   async #renew(store: Store, leaseMs: number): Promise<void> {
@@ -188,11 +186,10 @@ export class Step {
       const reply = await store.send({ ...this.#reserveRequest(backlog.timeoutMs), background: true }) as Reply
       this.#ticketEndsAt = now + RESERVATION_TTL_MS - RESEND_MS
       if (reply[0] !== 0) log.warn('renewal', 'a renewal was refused, so a request goes on without its place')
-      const newLeaseMs = shortestLease(reply)
-      this.#renewIn(store, newLeaseMs / 3, newLeaseMs)
+      this.#renewLater(store, shortestLease(reply))
     } catch (error) {
       if (this.#state === 'open') log.failed(error as StoreError, 'places have not been renewed')
-      this.#renewIn(store, Math.min(leaseMs / 6, RENEW_RETRY_MS), leaseMs)
+      this.#renewLater(store, leaseMs, Math.min(leaseMs / 6, RENEW_RETRY_MS))
     }
   }
 
@@ -228,21 +225,16 @@ export class Step {
 
   /** Charges the difference from the estimate. */
   async #settlePlainly(store: Store, item: Item, cost: number, now: number): Promise<void> {
-    const { parts: { backlog, log }, accounts, timeoutMs } = this.#call
+    const { parts: { log }, accounts, timeoutMs } = this.#call
     if (!this.#confirmed) {
       this.#settleInDoubt(store, item, cost, now)
       return
     }
     const tokens = this.#bookable(item, cost - item.cost, now)
     if (tokens === 0) return
-    const kind = accounts.kindOf(item)
-    const charge = kind.charge(store, item, tokens, this.#dateOf(item, tokens, now))
-    try {
-      kind.readCharge(item, tokens, await sendCharge(backlog, charge, tokens < 0 ? Math.max(1, now - charge.at) : 0, timeoutMs))
-    } catch (error) {
-      log.failed(error as StoreError, 'charges have not reached the store')
-      accounts.chargeLocally(item, tokens, now - charge.at)
-    }
+    const leastMs = tokens < 0 && isPolicy(item) ? 1 : 0 // so that a policy's refund has AGO
+    const { error } = await accounts.charge(item, tokens, timeoutMs, Math.max(leastMs, now - this.#dateOf(item, tokens, now)))
+    if (error) log.failed(error, 'charges have not reached the store')
   }
 
   /** Without a ticket or a reply, only what is above the estimate certainly has not been charged. */

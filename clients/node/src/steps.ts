@@ -54,7 +54,7 @@ export class Steps {
       const hasTicket = call.reserving || queue.length > 0
       plain ||= hasTicket ? this.#lacks('cl.reserve') || this.#lacks('cl.settle') : this.#lacks('cl.mcheck')
       if (plain) {
-        const [first = group, ...others] = groupBy(group, item => `${isPolicy(item)} ${item.id}`)
+        const [first = group, ...others] = this.#byPlainCheck(group)
         group = first
         queue.unshift(...others)
       }
@@ -87,6 +87,11 @@ export class Steps {
 
   #bySlot(items: Item[]): Item[][] {
     return groupBy(items, item => slotOf(this.#accounts.kindOf(item).words(item)[0]))
+  }
+
+  /** A check of a policy on requests in flight fails, which must not keep the others from the store. */
+  #byPlainCheck(items: Item[]): Item[][] {
+    return groupBy(items, item => `${isPolicy(item)} ${this.#accounts.policies.hasPlaces(item)} ${item.id}`)
   }
 
   #lacks(command: string): boolean {

@@ -64,6 +64,17 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
     }
   })
 
+  test('a script that ends with a reservation from an outage sends its cost', async t => {
+    const server = await startServer(t)
+    await server.cli('ACL', 'SETUSER', 'default', 'resetkeys')
+    const { stdout } = await script(server.url, PATIENT, `
+      globalThis.reservation = await make().reserve('a', budget, { cost: 50 })
+      reservation.add(70)
+      console.log(reservation.decision.source)
+      require('node:child_process').execFileSync('redis-cli', ['-p', '${server.port}', 'ACL', 'SETUSER', 'default', 'allkeys'])`)
+    assert.deepEqual([stdout, await left(t, server.url)], ['local\n', 930])
+  })
+
   test('a forgotten reservation frees its place, but not while one of its methods is held', async t => {
     const server = await startServer(t, policies)
     const { stdout } = await script(server.url, PATIENT, `

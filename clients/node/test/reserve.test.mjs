@@ -82,6 +82,30 @@ describe('reservations', { concurrency: 3 }, () => {
     assert.deepEqual(dropped, [])
   })
 
+  test('without the commands for tickets, a fallback counts the places and the store the tokens', async t => {
+    const { server, limiter, endsAt } = await start(t)
+    await server.cli('ACL', 'SETUSER', 'default', '-cl.reserve')
+    const limits = [{ policy: 'streams', fallback: '1 concurrent' }, tokens]
+    const reservation = await limiter.reserve('a', limits)
+    assert.deepEqual(reservation.decision.limits.map(({ source }) => source), ['local', 'store'])
+    assert.equal((await limiter.reserve('a', limits)).decision.overLimit, true)
+    await reservation.settle(5)
+    await endsAt('a', [5, 0])
+  })
+
+  test('a settlement that may have arrived is not charged again by a store that lacks the command', async t => {
+    const { server, network, limiter, dropped, endsAt } = await start(t)
+    const reservation = await limiter.reserve('a', tokens)
+    await network.set('replies lost')
+    const settled = reservation.settle(2500)
+    await endsAt('a', [2500, 0])
+    await server.cli('ACL', 'SETUSER', 'default', '-cl.settle')
+    await network.set('up')
+    await settled
+    await limiter.close()
+    assert.deepEqual([await usedOf(server, 'a', 'tokens'), dropped], [2500, ['tokens 500 NOPERM']])
+  })
+
   test('a charge to places is dropped, with an ID too', async t => {
     const { limiter, dropped } = await start(t)
     for (const options of [{}, { id: 'e' }]) assert.match((await limiter.charge('a', 'streams', 3, options)).error.message, /in flight/)
