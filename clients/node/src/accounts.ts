@@ -18,10 +18,16 @@ import { Table } from './table.js'
 /** How long the store remembers the ID of a charge. Senders of webhooks retry for as long. */
 const ID_TTL_MS = 3 * DAY_MS
 
+/**
+ * Decides a plain check that the store has failed, or throws. It is an argument because a catch on
+ * the result would cost each check another promise.
+ */
+export type OnFailure = (id: string, items: Item[], error: StoreError) => Decision
+
 /** What rules and policies each do in their own way. */
 export interface Kind<I extends Item> {
-  /** Sends the plain check for one caller's limits, and rejects if the store fails. */
-  ask(store: Store, id: string, items: I[], timeoutMs: number): Promise<Decision>
+  /** Sends the plain check for one caller's limits. */
+  ask(store: Store, id: string, items: I[], timeoutMs: number, onFailure: OnFailure): Promise<Decision>
   account(item: I): string
   /** The first two words of its triple. */
   words(item: I): [caller: string | Buffer, limit: string]
@@ -52,11 +58,12 @@ export class Accounts {
     return isPolicy(item) ? this.policies : this.rules
   }
 
-  /** Sends the plain check for limits of one caller and kind, and rejects if the store fails. */
-  ask(store: Store, id: string, items: Item[], timeoutMs: number): Promise<Decision> {
+  /** Sends the plain check for limits of one caller and kind. */
+  ask(store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow): Promise<Decision> {
     return items.some(isUnlimited)
       ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs)
-      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs)
+        .catch((error: unknown) => onFailure(id, items, error as StoreError))
+      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure)
   }
 
   /** Reads the reply to a command of triples. */
@@ -143,7 +150,7 @@ export class Accounts {
   /** CL.MTHROTTLE has no unlimited rules, so they are charged once the call is allowed. */
   async #askWithUnlimited(store: Store, id: string, items: LimitItem[], timeoutMs: number): Promise<Decision> {
     const limited = items.filter(item => !isUnlimited(item))
-    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs) : decide(id, [])
+    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs, rethrow) : decide(id, [])
     if (!decision.allowed) return decision
     const unlimited = items.filter(item => isUnlimited(item) && item.cost > 0)
     const charges = await Promise.all(unlimited.map(item => this.charge(item, item.cost, timeoutMs)))
@@ -154,6 +161,10 @@ export class Accounts {
     this.#parts.log.once('places', 'a policy that limits requests in flight needs reserve, '
       + 'since check, wait, charge and rateLimit could never free a place')
   }
+}
+
+function rethrow(_id: string, _items: Item[], error: StoreError): never {
+  throw error
 }
 
 /** A rule of 0 refuses without the store. */

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls'
-import { Accounts, isUnlimited, isZero } from './accounts.js'
+import { Accounts, isUnlimited, isZero, type OnFailure } from './accounts.js'
 import { Backlog } from './backlog.js'
 import { type Cost, replaceCosts } from './costs.js'
 import { waitAtMost } from './deadline.js'
@@ -263,12 +263,13 @@ export class Limiter {
     const timeoutMs = this.#prepare(items)
     if (!this.#store) return Promise.resolve(this.#accounts.decideLocally(id, items, false))
     if (items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first))) {
-      return this.#accounts.ask(this.#store, id, items, timeoutMs)
-        .catch((error: unknown) => this.#accounts.decideLocally(id, items, false, error as StoreError))
+      return this.#accounts.ask(this.#store, id, items, timeoutMs, this.#decideLocally)
     }
     const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError())
     return this.#reservations.track(deciding).then(({ decision }) => decision)
   }
+
+  readonly #decideLocally: OnFailure = (id, items, error) => this.#accounts.decideLocally(id, items, false, error)
 
   #report(decision: Decision, outcome = OUTCOMES[decision.source]): Decision {
     if (this.#closed && !this.#store) decision.error = closedError()

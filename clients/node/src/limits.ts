@@ -108,7 +108,8 @@ function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cos
   check(policy && typed, 'a policy has a name such as "api" or "api:pro"; a rule goes in { name, rule }')
   const name = typed.toLowerCase()
   // The server would take a plan with a slash for a rule. No plan has one, so it stays unknown.
-  const argument = name + policy.slice(name.length, MAX_ARGUMENT_LENGTH).replaceAll('/', '?')
+  const plan = policy.slice(name.length, MAX_ARGUMENT_LENGTH)
+  const argument = name + (plan.includes('/') ? plan.replaceAll('/', '?') : plan)
   if (fallback === undefined || fallback === 'open' || fallback === 'closed') {
     check(fail !== 'local', 'a policy needs a rule as its fallback to fail "local"')
     check(!fail || !fallback || fail === fallback, 'the fallback and fail of a policy contradict each other')

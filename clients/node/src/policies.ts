@@ -1,5 +1,5 @@
 // Calls that name the server's policies.
-import type { Kind } from './accounts.js'
+import type { Kind, OnFailure } from './accounts.js'
 import type { Delivery } from './backlog.js'
 import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
@@ -57,10 +57,14 @@ export class Policies implements Kind<PolicyItem> {
     return limitsPlaces(terms?.limits[0]?.rule.text ?? terms?.shadows[0] ?? item.rule?.text ?? '')
   }
 
-  async ask(store: Store, id: string, items: PolicyItem[], timeoutMs: number): Promise<Decision> {
+  async ask(store: Store, id: string, items: PolicyItem[], timeoutMs: number, onFailure: OnFailure): Promise<Decision> {
     const args = [policyIdentity((items[0] as PolicyItem).id)]
     for (const { argument, cost } of items) args.push(argument, `${cost}`)
-    return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
+    try {
+      return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
+    } catch (error) {
+      return onFailure(id, items, error as StoreError)
+    }
   }
 
   account({ id, name }: PolicyItem): string {

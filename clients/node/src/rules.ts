@@ -1,8 +1,9 @@
 // Calls whose rules the caller sends.
-import type { Kind } from './accounts.js'
+import type { Kind, OnFailure } from './accounts.js'
 import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
+import type { StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { storedKey } from './key.js'
 import type { LimitItem } from './limits.js'
@@ -31,7 +32,7 @@ export class Rules implements Kind<LimitItem> {
   }
 
   /** The keys have the identity as their hash tag, so one command decides in a cluster too. */
-  async ask(store: Store, id: string, items: LimitItem[], timeoutMs: number): Promise<Decision> {
+  async ask(store: Store, id: string, items: LimitItem[], timeoutMs: number, onFailure: OnFailure): Promise<Decision> {
     const several = items.length > 1
     const keys: string[] = []
     const args: string[] = []
@@ -40,16 +41,20 @@ export class Rules implements Kind<LimitItem> {
       keys.push(key)
       args.push(key, ...(several ? item.rule.inSeconds : item.rule.inMilliseconds), `${item.cost}`)
     }
-    const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs })
-    const [, decisive, waitMs, limits] = (several ? reply : [0, 0, -1, [reply]]) as MultiReply
-    const now = Date.now()
-    const statuses = items.map((item, i) => {
-      const status = readFigures(item, limits[i] as Figures, several ? 1000 : 1)
-      if (several && i === decisive) status.retryAfterMs = waitOf(waitMs)
-      if (item.fail === 'local') this.#parts.local.remember(keys[i] as string, item.rule, status, item.cost, now)
-      return status
-    })
-    return decide(id, statuses, undefined, statuses[decisive])
+    try {
+      const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs })
+      const [, decisive, waitMs, limits] = (several ? reply : [0, 0, -1, [reply]]) as MultiReply
+      const now = Date.now()
+      const statuses = items.map((item, i) => {
+        const status = readFigures(item, limits[i] as Figures, several ? 1000 : 1)
+        if (several && i === decisive) status.retryAfterMs = waitOf(waitMs)
+        if (item.fail === 'local') this.#parts.local.remember(keys[i] as string, item.rule, status, item.cost, now)
+        return status
+      })
+      return decide(id, statuses, undefined, statuses[decisive])
+    } catch (error) {
+      return onFailure(id, items, error as StoreError)
+    }
   }
 
   account({ id, name, rule }: LimitItem): string {
