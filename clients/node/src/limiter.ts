@@ -42,7 +42,7 @@ export interface ChargeOptions {
   agoMs?: number
   /**
    * Makes the charge safe to repeat: for three days, each caller's limit takes this ID only once.
-   * It suits the ID of a webhook's event.
+   * It suits the ID of a webhook's event. If the option is there, undefined is an error.
    */
   id?: string
 }
@@ -194,7 +194,8 @@ export class Limiter {
     checkOptions(options, ['agoMs', 'id'])
     const { agoMs = 0, id: chargeId } = options
     // An ID that is missing by mistake would have each repetition charged.
-    check(!('id' in options) || (typeof chargeId === 'string' && chargeId), 'id is a string that is not empty')
+    check(!('id' in options) || (typeof chargeId === 'string' && chargeId),
+      'id is a string that is not empty; for a charge without an ID, leave the option out')
     check(within(agoMs, 0, MAX_AGO_MS), 'agoMs is a number from 0 to 31 years, and not a Unix time')
     check(items.every(isPolicy) || options.agoMs === undefined, 'only a charge to a policy can have agoMs')
     const charges = items.map(item => this.#accounts.charge(item, tokens, this.#timeoutMs, Math.round(agoMs), chargeId))
