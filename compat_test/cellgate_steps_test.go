@@ -24,6 +24,7 @@ descriptors:
   - {key: org, metadata: {cellserver: {policy: shared}}}
   - {key: user-rule, rate_limit: {rule: 5000/18250d window}}
   - {key: org-rule, rate_limit: {rule: 33000/18250d window}}
+  - {key: typo, rate_limit: {rule: 5000/18250d window}, metadata: {cellserver: {policy: nope}}}
   - {key: user-quota, rate_limit: {rule: 5000/18250d window}, quota_mode: true}
 `
 
@@ -63,6 +64,18 @@ func TestCellgateDecidesInOneCommand(t *testing.T) {
 	}
 }
 
+// Rules may name a policy before the store's file has it.
+func TestCellgateCountsBesideAnUnknownPolicy(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, client := startStepGate(t, startSingleStore, cellgatePolicyUser)
+	client.wantVerdicts("+++", "user-rule=ada", "typo=ada", "org=acme")
+	left := client.ask("user-rule=ada").GetStatuses()[0].GetLimitRemaining()
+	if used := store[0].used(t, "acme shared"); used != 3 || left != 4996 {
+		t.Errorf("the organisation has used %d, and the user has %d left", used, left)
+	}
+}
+
 // A user retries a call that their own limit refuses. If that took the organisation's tokens even for
 // a moment, a colleague's call would not fit.
 func TestCellgateRetriesStarveNobody(t *testing.T) {
@@ -77,6 +90,7 @@ func TestCellgateRetriesStarveNobody(t *testing.T) {
 		"without CL.MCHECK": {startSingleStore, "~* +cl.check +cl.charge"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			_, client := startStepGate(t, setting.start, setting.rights)
 			passes := func(hits uint32, descriptors ...string) bool {
 				request := gateRequest("api", descriptors...)

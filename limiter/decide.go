@@ -37,7 +37,7 @@ func (p Policy) addTo(c *mixedCall) {
 // On a single server the call is one command. In a cluster it takes a step for each hash slot, in the
 // order of the call, and each step has the whole timeout. The first refusal stops the rest, and the earlier
 // steps are undone, so list the narrowest caller first. A Limit with Lease or Split is a step of its own.
-// So is each caller if the store lacks CL.MCHECK, as cellserver 0.5.0 does.
+// So is each caller if the store lacks CL.MCHECK, as cellserver 0.5.0 does, or lacks one of the policies.
 func (l *Limiter) Decide(ctx context.Context, id string, limits ...LimitOrPolicy) Decision {
 	start := l.now()
 	c := l.newMixedCall(id, limits)
@@ -225,7 +225,10 @@ func (c *mixedCall) askInSteps(ctx context.Context) {
 			err = s.askTriples(ctx, 0)
 		}
 		switch {
-		case errors.Is(err, ErrUnsupported):
+		case errors.Is(err, ErrUnsupported),
+			// An unknown policy must not keep the store from counting for the other callers. A reservation
+			// needs no such care, since its costs are charged later.
+			errors.Is(err, ErrUnknownPolicy) && !c.reserving && len(c.planPlain(next.members)) > 1:
 			pending = append(c.planPlain(next.members), pending...)
 			continue
 		case store.Replied(err, "CROSSSLOT") && next.number < 0: // the server has become a cluster

@@ -245,3 +245,34 @@ func TestInvalidMixedCalls(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 }
+
+func TestUnknownPolicyLeavesOtherCallersToTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTicketStore()
+		f.intercept = func(addr string, args []string) string {
+			if slices.Contains(args, "typo") {
+				return "-ERR unknown policy 'typo'"
+			}
+			return f.answerTriples(addr, args)
+		}
+		l, _ := f.limiter(t, Config{})
+		d := l.Decide(t.Context(), "alice", perUser, Policy{Name: "typo", OnFailure: FailOpen}, orgTokens)
+		wantOwners(t, d, "calls@alice:store typo@alice:fail_open *tokens/all@acme:store")
+		if !d.Allowed || !errors.Is(d.Err, ErrUnknownPolicy) {
+			t.Errorf("got %s, %v", summary(d), d.Err)
+		}
+	})
+}
+
+// An earlier step is a CL.RESERVE, which unlike CL.MCHECK grants a place.
+func TestDecideInAClusterHoldsNoPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTicketStore()
+		f.bySlot = true
+		l, _ := f.limiter(t, Config{})
+		if d := l.Decide(t.Context(), "alice", streamsFor, orgTokens); d.Allowed || !errors.Is(d.Err, ErrUnknownPolicy) {
+			t.Errorf("got %s, %v", summary(d), d.Err)
+		}
+		f.want(t, "CL.RESERVE A 5000 alice streams 1", "CL.SETTLE A 120000 0 alice streams 0")
+	})
+}

@@ -48,7 +48,8 @@ type Policy struct {
 }
 
 // ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or, except
-// in Reserve, one on requests in flight. Such a call is decided as if the store were down.
+// in Reserve, one on requests in flight. That caller's policies are then decided as if the store were
+// down, and in Reserve so is all that shares their command.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
 // maxPolicyWord is longer than the name of any policy or plan, in bytes.
