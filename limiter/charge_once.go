@@ -1,11 +1,14 @@
 package limiter
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+
+	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
 // ChargeOnce is [Limiter.Charge] or [Limiter.Debit] for a cost that may be reported more than once, as by
@@ -64,7 +67,15 @@ func (r *request) chargeOnce(tokens int64, chargeID string) {
 	ticket, caller := hex.EncodeToString(sum[:16]), t.Key
 	if r.remote != nil {
 		s := &settlement{Ticket: ticket, Triples: triples, HasID: true, EndedAt: r.start, SendBy: r.start + idResendTime}
-		r.Err = r.charges.settle(s, r.config.Timeout, r.readPolicyReply)
+		err := r.charges.settle(s, r.config.Timeout, func(call *store.Call, integers []int64) {
+			if policy := policyWithPlaces(call.Limits()); policy != "" { // CL.SETTLE ignores such a cost
+				r.Err = errNeedsReserve(policy)
+				r.charges.dropped(t.Charge, r.Err)
+			} else {
+				r.readPolicyReply(call, integers)
+			}
+		})
+		r.Err = cmp.Or(err, r.Err)
 	}
 	if errors.Is(r.Err, ErrUnsupported) || !r.chargeIDs.Add(ticket, caller) {
 		tokens = 0

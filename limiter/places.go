@@ -22,9 +22,21 @@ func errNeedsReserve(policy string) error {
 	return fmt.Errorf("%w %q: it limits requests in flight, so only Reserve can use it", ErrUnknownPolicy, policy)
 }
 
+func isPlacesRule(text string) bool { return strings.Contains(text, " concurrent") }
+
+// policyWithPlaces returns the first policy in a reply that is on requests in flight, or "".
+func policyWithPlaces(limits []store.PolicyLimit) string {
+	for i := range limits {
+		if isPlacesRule(limits[i].Rule) {
+			return limits[i].Policy
+		}
+	}
+	return ""
+}
+
 // parseReplyRule is ParseRule for a policy's limit, which may be "5 concurrent" or "5 concurrent lease 30s".
 func parseReplyRule(text string) (Limit, error) {
-	if !strings.Contains(text, " concurrent") {
+	if !isPlacesRule(text) {
 		return ParseRule(text)
 	}
 	text, lease, hasLease := strings.Cut(text, " lease ")
@@ -43,7 +55,7 @@ func parseReplyRule(text string) (Limit, error) {
 // leaseOf returns the shortest lease in a reply, or 0 if none of its limits is on requests in flight.
 func leaseOf(limits []store.PolicyLimit) (lease time.Duration) {
 	for i := range limits {
-		if text := limits[i].Rule; strings.Contains(text, " concurrent") {
+		if text := limits[i].Rule; isPlacesRule(text) {
 			if lim, err := parseReplyRule(text); err == nil {
 				lease = min(cmp.Or(lease, lim.TTL), lim.TTL)
 			}

@@ -261,3 +261,32 @@ func TestChargeOnceOutlastsLostReplies(t *testing.T) {
 		}
 	})
 }
+
+func TestChargeOnceTakesNoPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, rec := newTicketStore().limiter(t, Config{})
+		d := l.ChargeOnce(t.Context(), "alice", streamsFor, 7, "event")
+		if d.Allowed || !errors.Is(d.Err, ErrUnknownPolicy) || rec.tokensDropped.Load() != 7 {
+			t.Errorf("got %s, %v, and %d tokens are dropped", summary(d), d.Err, rec.tokensDropped.Load())
+		}
+	})
+}
+
+func TestChargeOnceInProcess(t *testing.T) {
+	l := inProcess(t, Config{})
+	for _, id := range []string{"e1", "e1", "e2", "e1"} {
+		l.ChargeOnce(t.Context(), "", daily, 30, id)
+	}
+	wantDecision(t, l.ChargeOnce(t.Context(), "", daily, -10, "e3"), "allowed by local, 50 left")
+}
+
+func TestSettleAfterCloseReportsAPolicysDifference(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, rec := newTicketStore().limiter(t, Config{})
+		d := l.Check(t.Context(), "alice", orgTokens)
+		l.Close()
+		if err := l.Settle(t.Context(), d, "tokens", 35); err != ErrClosed || rec.tokensDropped.Load() != 15 {
+			t.Errorf("got %v, and %d tokens are dropped", err, rec.tokensDropped.Load())
+		}
+	})
+}

@@ -85,7 +85,8 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	if err != nil {
 		return policyError(err)
 	}
-	if err := s.faultOf(call.Limits(), integers[0]); err != nil {
+	if policy := policyWithPlaces(call.Limits()); policy != "" && !s.acquiring {
+		err := errNeedsReserve(policy) // as CL.MCHECK would have answered
 		if s.log.rejected(s.now(), err); s.state == open {
 			_ = s.charges.settle(s.settlementAt(nil), s.config.Timeout, ignoreReply) // it is kept, or reported
 		}
@@ -103,21 +104,6 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 // confirm records that the store keeps the ticket for ttl from a command that was sent after asked.
 func (s *step) confirm(asked, ttl time.Duration) {
 	s.usable.Store(int64(asked + max(ttl-ticketMargin, stepTTL)))
-}
-
-// faultOf returns why the step cannot use a reply.
-func (s *step) faultOf(limits []store.PolicyLimit, status int64) error {
-	for i := range s.rules {
-		if status <= statusOver && s.limitOfRule(i, limits) == nil {
-			return errMissingRule
-		}
-	}
-	for i := 0; i < len(limits) && !s.acquiring; i++ {
-		if leaseOf(limits[i:i+1]) > 0 { // CL.MCHECK would have answered with such an error
-			return errNeedsReserve(limits[i].Policy)
-		}
-	}
-	return nil
 }
 
 // failWith decides a step that askTriples has not.

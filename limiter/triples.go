@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"bytes"
-	"errors"
 	"math/bits"
 	"slices"
 	"strings"
@@ -14,8 +13,6 @@ import (
 
 // This file turns a request's rules and policies into the triples of CL.MCHECK, CL.RESERVE and CL.SETTLE,
 // and reads what their replies say of the rules.
-
-var errMissingRule = errors.New("limiter: the store's reply lacks a limit of the call")
 
 // fitsTriple reports whether a triple can express the limit. The store keeps keys that begin with "cl:{"
 // for policies.
@@ -56,22 +53,15 @@ func (r *request) newTriples() []triple {
 	return triples
 }
 
-// limitOfRule returns the limit in a reply that belongs to the request's rule i, or nil.
-func (r *request) limitOfRule(i int, limits []store.PolicyLimit) *store.PolicyLimit {
-	index := r.tripleAt(r.Limits[i].position)
-	if at := slices.IndexFunc(limits, func(limit store.PolicyLimit) bool { return limit.Triple == index }); at >= 0 {
-		return &limits[at]
-	}
-	return nil
-}
-
 // readRules fills in the status of the request's rules. checking says that the command was no settlement.
 func (r *request) readRules(limits []store.PolicyLimit, decisive *store.PolicyLimit, checking, allowed bool) {
 	for i := range r.rules {
-		s, it, limit := &r.Limits[i], &r.items[i], r.limitOfRule(i, limits)
-		if limit == nil {
+		s, it := &r.Limits[i], &r.items[i]
+		at := slices.IndexFunc(limits, func(limit store.PolicyLimit) bool { return limit.Triple == r.tripleAt(s.position) })
+		if at < 0 {
 			continue
 		}
+		limit := &limits[at]
 		if limit == decisive {
 			r.Decisive = i
 		}
