@@ -26,9 +26,10 @@ import (
 // from now, and a refund has the age of the call, as in [Limiter.ChargeAgo].
 //
 // It may be called again with a later total, but not concurrently for one Decision. It does nothing
-// for a call that was refused: if the store runs such a call late, a cost above 1 is refunded anyway. If the failure mode allowed the call, the store is charged the whole
-// cost when it is back, and a local decision is also corrected locally. If that call timed out after
-// it was sent, its late reply says whether the store has taken the estimate, which is never charged twice.
+// for a call that was refused: if the store runs such a call late, a cost above 1 is refunded anyway. If
+// the failure mode allowed the call, the store is charged the whole cost when it is back, and a local
+// decision is also corrected locally. If that call timed out after it was sent, its late reply says
+// whether the store has taken the estimate, which is never charged twice.
 //
 // The correction is made even if ctx has ended, so a client cannot avoid it by disconnecting. It
 // gives the store [Config.Timeout]. Do not repeat it after an error: a correction that has not reached

@@ -19,10 +19,11 @@ type Config struct {
 	//	rediss://host:6379                         the same with TLS
 	//	redis://host1:6379?addr=host2:6379         further nodes of a cluster to start from
 	//	redis://host1:26379?addr=host2:26379&master_set=name   Sentinels
-	//	unix:///run/cellserver.sock?db=0
+	//	unix:///run/cellserver.sock?db=0&password=secret
 	//
 	// With master_set, the user and password are the master's; those of the Sentinels go in the
-	// parameters sentinel_username and sentinel_password. Any other parameter is an error.
+	// parameters sentinel_username and sentinel_password. Only a unix URL may have the parameter password.
+	// Any other parameter is an error.
 	URL string
 
 	// TLS supplies certificate authorities, client certificates and other settings. Setting it
@@ -40,8 +41,9 @@ type Config struct {
 	// ConnectTimeout bounds an attempt to connect, and so how long New blocks. The default is 1 s.
 	ConnectTimeout time.Duration
 
-	// MaxPending is the number of commands that may be queued or unanswered for each master.
-	// Further calls fail over at once. The default is 10,000.
+	// MaxPending is the number of commands that may be queued or unanswered for each master. Further
+	// calls get their failure mode at once. By default any number may wait for a master that keeps up, and
+	// 10,000 for one that is failing or has been silent for a second.
 	MaxPending int
 
 	// Prefix begins every stored key that is not Verbatim. The default is "rl:". It may not
@@ -121,7 +123,6 @@ const (
 func (c *Config) setDefaults() {
 	c.Timeout = cmp.Or(c.Timeout, 5*time.Millisecond)
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, time.Second)
-	c.MaxPending = cmp.Or(c.MaxPending, 10_000)
 	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	c.LocalShare = cmp.Or(c.LocalShare, 1)
 	c.MaxLocalBytes = cmp.Or(c.MaxLocalBytes, 64<<20)
@@ -144,7 +145,7 @@ func (c *Config) validate() error {
 		"Timeout must be from 10µs to 1h")
 	check(c.ConnectTimeout >= time.Millisecond && c.ConnectTimeout <= time.Hour,
 		"ConnectTimeout must be from 1ms to 1h")
-	check(c.MaxPending > 0, "MaxPending is negative")
+	check(c.MaxPending >= 0, "MaxPending is negative")
 	check(!strings.ContainsAny(c.Prefix, "{}"), "Prefix contains a brace")
 	check(len(c.Prefix) <= maxPrefix, "Prefix is longer than 256 bytes")
 	check(c.LocalShare >= minLocalShare && c.LocalShare <= 1, "LocalShare must be from 0.0001 to 1")

@@ -21,11 +21,12 @@
 //
 // [Limiter.Check] names a policy in place of numbers, so that the server's plans, overrides and bans
 // apply. [Limiter.Decide] mixes limits and policies, each for a caller of its own, and
-// [Limiter.Reserve] does so for a cost that is known only when the call ends.
+// [Limiter.Reserve] does so for a cost that is known only when the call ends. [Limiter.ChargeOnce]
+// takes a cost that may be reported twice. [Limiter.Close] settles what is still open.
 //
-// Concurrent calls share pipelines on one connection to each master. A charge never counts
-// twice. A refusal is repeated locally for up to a second, and
-// [Limit.Lease] and [Limit.Split] take load off a single busy key.
+// Concurrent calls share pipelines on one connection to each master. A charge never counts twice. A
+// refusal by a Limit is repeated locally for up to a second, and [Limit.Lease] and [Limit.Split] take
+// load off a single busy key.
 //
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
 // In the repository, docs/how-to/outages.md says how to choose a failure mode, and

@@ -12,7 +12,7 @@ import (
 	"github.com/cellserver/cellserver/internal/storeconn"
 )
 
-// Options configures a Client. All fields but TLSConfig and Dial are required.
+// Options configures a Client. All fields but TLSConfig, MaxPending and Dial are required.
 type Options struct {
 	storeconn.Target
 	TLSConfig      *tls.Config
@@ -20,7 +20,7 @@ type Options struct {
 	LongTimeout    time.Duration // see UnlessSilent
 	ConnectTimeout time.Duration
 	DeadTimeout    time.Duration // a connection that answers nothing for so long is replaced
-	MaxPending     int           // for each master
+	MaxPending     int           // for each master; 0 bounds only one that does not keep up
 
 	// OnHealth is called with the cause when a master begins to fail, and with nil when it has
 	// recovered, is no longer a master, or the Client is closed.

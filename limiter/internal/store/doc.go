@@ -1,14 +1,15 @@
 // Package store sends commands to cellserver for package limiter: in batches, at most once, and
 // without making a caller wait for the server past its deadline.
 //
-// Each master has one connection, one bounded queue and one circuit breaker, so a master that
-// stalls holds up no other. A caller adds its Call to the queue and waits. Senders take all that
-// is queued and write it as one pipeline, at once if nothing is in flight. A caller whose deadline
-// passes leaves, and the connection stays. Its command is dropped if it was not written yet.
+// Each master has one connection, one queue and one circuit breaker, so a master that stalls holds
+// up no other. A caller adds its Call to the queue and waits. Senders take all that is queued and
+// write it as one pipeline, at once if nothing is in flight. A caller whose deadline passes leaves,
+// and the connection stays. Its command is dropped if it was not written yet.
 //
-// A command that may have been executed is never sent again, since that would charge twice. Only
-// MOVED, ASK and TRYAGAIN, with which a server says that it did nothing, lead to another attempt.
+// This package never sends a command again that may have been executed, since that could charge twice.
+// Only MOVED, ASK and TRYAGAIN, with which a server says that it did nothing, lead to another attempt.
 //
-// rueidis supplies the connections and Sentinel. The cluster's slot map is kept here, because
-// rueidis does not tell which master a key belongs to, and queues and breakers must know.
+// rueidis supplies only the connections. The cluster's slot map is kept here, because
+// rueidis does not tell which master a key belongs to, and queues and breakers must know. Sentinels
+// are asked here too, by Redis's guidelines for their clients.
 package store

@@ -14,8 +14,7 @@ const (
 	senders  = 16
 	maxBatch = 512 // commands
 
-	// defaultMaxPending is the value of Options.MaxPending that spares a master which keeps up. It
-	// is the default of limiter.Config.
+	// defaultMaxPending is the bound for a master that does not keep up, if Options.MaxPending is 0.
 	defaultMaxPending = 10_000
 
 	// stalledAfter is how long a master may answer nothing before it no longer counts as keeping up,
@@ -45,14 +44,10 @@ func (n *node) enqueue(call *Call) error {
 // for a master that keeps up, since failure modes would allow calls that the master refuses. The
 // bound is for calls that stay in the queue after their callers have left.
 func (n *node) fullLocked() bool {
-	bound := n.client.options.MaxPending
-	if n.pending < bound {
-		return false
+	if bound := n.client.options.MaxPending; bound > 0 {
+		return n.pending >= bound
 	}
-	if bound != defaultMaxPending || n.breaker.open.Load() {
-		return true
-	}
-	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= stalledAfter
+	return n.pending >= defaultMaxPending && (n.breaker.open.Load() || n.silentForLocked(stalledAfter))
 }
 
 // send writes batches until the node is closed and its queue is empty.
@@ -147,5 +142,9 @@ func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 func (n *node) isSilent() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= n.client.options.LongTimeout
+	return n.silentForLocked(n.client.options.LongTimeout)
+}
+
+func (n *node) silentForLocked(d time.Duration) bool {
+	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= d
 }

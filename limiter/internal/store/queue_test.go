@@ -9,17 +9,19 @@ import (
 
 func TestDefaultBoundAppliesOnlyToAFailingMaster(t *testing.T) {
 	for name, test := range map[string]struct {
+		maxPending  int
 		silence     time.Duration
 		breakerOpen bool
 		full        bool
 	}{
-		"busy":    {stalledAfter - 1, false, false},
-		"stalled": {stalledAfter, false, true},
-		"failing": {0, true, true},
+		"busy":    {0, stalledAfter - 1, false, false},
+		"stalled": {0, stalledAfter, false, true},
+		"failing": {0, 0, true, true},
+		"set":     {defaultMaxPending, 0, false, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, n := queuedCall(t)
-			n.client.options.MaxPending, n.breaker = defaultMaxPending, new(breaker)
+			n.client.options.MaxPending, n.breaker = test.maxPending, new(breaker)
 			n.breaker.open.Store(test.breakerOpen)
 			<-n.wake
 			n.collect(new(batch))
