@@ -125,7 +125,6 @@ const (
 		" +cl.mcheck +cl.reserve +cl.settle"
 
 	limiterClusterRules  = limiterRules + " +cluster|slots +asking"
-	limiterSentinelRules = limiterRules + " +role"
 	limiterDatabaseRules = limiterRules + " +select"
 )
 

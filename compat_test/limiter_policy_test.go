@@ -396,7 +396,7 @@ func TestLimiterPolicyThroughSentinel(t *testing.T) {
 	master := startSingleStore(t, arguments...)[0]
 	replica := startSingleStore(t, append(arguments, "--replicaof", fmt.Sprint("127.0.0.1 ", master.port))...)[0]
 	replica.await(t, "master_link_status:up", "INFO", "replication")
-	limiterStore{master, replica}.addUser(t, limiterPolicyRules+" +role")
+	limiterStore{master, replica}.addUser(t, limiterPolicyRules)
 	master.do(t, "CONFIG", "SET", "sync-replicas", "1")
 	sentinel, _ := startLoneSentinel(t, master.port, downAfter)
 	l := openLimiter(t, limiter.Config{URL: sentinelURL(t, sentinel, sentinelPassword)})

@@ -67,7 +67,7 @@ func testSentinelReplacesKilledMaster(t *testing.T) {
 	master := startSingleStore(t, passwordArguments()...)[0]
 	proxy := startFaultyProxy(t, master.address, trap.judge)
 	replica := startReplicaOf(t, proxy.port)
-	limiterStore{master, replica}.addUser(t, limiterSentinelRules)
+	limiterStore{master, replica}.addUser(t, limiterRules)
 	master.do(t, "CONFIG", "SET", "sync-replicas", "1") // so the failover forgets no allowed call
 	sentinel, _ := startLoneSentinel(t, proxy.port, downAfter)
 	l := openLimiter(t, limiter.Config{URL: sentinelURL(t, sentinel, sentinelPassword)})
@@ -96,7 +96,7 @@ func testSentinelReplacesLiveMaster(t *testing.T) {
 	t.Parallel()
 	master := startSingleStore(t, passwordArguments()...)[0]
 	replica := startReplicaOf(t, master.port)
-	limiterStore{master, replica}.addUser(t, limiterSentinelRules)
+	limiterStore{master, replica}.addUser(t, limiterRules)
 	sentinel, client := startLoneSentinel(t, master.port, patience)
 	l := openLimiter(t, limiter.Config{URL: sentinelURL(t, sentinel, sentinelPassword), DisableDenyCache: true})
 	spent := longLimit(limiter.GCRA, "spent", newIdentity(), 1)
