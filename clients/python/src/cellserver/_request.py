@@ -139,7 +139,7 @@ class Request:
             lifetime = ttl_ms / 1000 - min(ttl_ms / 10_000, _MAX_MARGIN)
             step.ticket = Ticket(words, step.triples[0].caller, lifetime, step.asked + lifetime)
         if engine.lacks(words[0]):
-            return _split(step.triples, _caller_and_kind, "plain")
+            return _split(step.triples, self._plain_command, "plain")
         call = Call(words, step.triples[0].caller)
         if engine.store:
             engine.store.submit(call)
@@ -148,7 +148,7 @@ class Request:
         outcome = call.outcome
         if lacks_command(outcome):
             engine.note_lack(words[0], outcome)
-            return _split(step.triples, _caller_and_kind, "plain")
+            return _split(step.triples, self._plain_command, "plain")
         if crosses_slots(outcome) and len(by_slot := _split(step.triples, _slot, "unsent")) > 1:
             return by_slot  # the first call is planned before the store is known to be a cluster
 
@@ -173,6 +173,10 @@ class Request:
                 engine.local.hold(step.name, step.triples)
                 engine.renewals.add(step.ticket, min(places.values()))
         return None
+
+    def _plain_command(self, triple: Triple) -> Hashable:
+        """CL.CHECK rejects a policy with places, which must not keep the others from the store."""
+        return _caller_and_kind(triple), self.engine.local.policies.has_places(triple)
 
     def _take_plain(self, step: _Step) -> Steps[None]:
         """Decide on a step without a ticket."""
