@@ -195,6 +195,9 @@ func (c *mixedCall) planPlain(members uint64) []plannedStep {
 			return stepKey{plain: true, number: run}
 		}
 		run++
+		if p.limitsPlaces() { // CL.CHECK rejects it, which must not keep the others from the store
+			return stepKey{plain: true, number: -2, caller: p.Key}
+		}
 		return stepKey{plain: true, number: -1, caller: p.Key}
 	})
 }
