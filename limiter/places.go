@@ -64,6 +64,16 @@ func leaseOf(limits []store.PolicyLimit) (lease time.Duration) {
 	return lease
 }
 
+// shortestTTL is leaseOf for the limits by which this process has decided.
+func shortestTTL(limits []Status) (lease time.Duration) {
+	for i := range limits {
+		if lim := &limits[i]; lim.Algorithm == Concurrency {
+			lease = min(cmp.Or(lease, lim.TTL), lim.TTL)
+		}
+	}
+	return lease
+}
+
 func (p *Policy) fallsBackOnPlaces() bool {
 	return slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm == Concurrency })
 }

@@ -110,7 +110,10 @@ func (s *step) confirm(asked, ttl time.Duration) {
 func (s *step) failWith(ctx context.Context, err error) {
 	switch s.Err = err; {
 	case err != ctx.Err():
-		s.checkWithoutStore()
+		if s.checkWithoutStore(); s.state == unconfirmed {
+			// Renewing keeps the places that a slow store has granted, or takes those that it never got to.
+			s.lease = shortestTTL(s.Limits)
+		}
 	case len(s.policies) > 0:
 		s.reportOnly(&s.policies[0])
 	default:

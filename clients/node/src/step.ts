@@ -9,7 +9,7 @@ import { ErrorReply, lacksCommand, needsReserve, Rejection, StoreError, Unanswer
 import { isPolicy, type Item } from './limits.js'
 import type { Parts } from './parts.js'
 import { type Reply, shortestLease } from './policies.js'
-import { MAX_LOG_COUNT } from './rule.js'
+import { limitsPlaces, MAX_LOG_COUNT, parseRule } from './rule.js'
 import { type Entry, Settlement } from './settlement.js'
 import type { Store } from './store.js'
 import { refundEnd } from './tally.js'
@@ -112,10 +112,16 @@ export class Step {
 
   /** Decides by the failure modes, after one of the commands has failed or if there is no store. */
   decideLocally(error?: StoreError): Decision {
-    const { accounts, id, reserving } = this.#call
+    const { parts, accounts, id, reserving } = this.#call
     const decision = accounts.decideLocally(id, this.#items, reserving, error)
     this.#countedLocally = decision.allowed
-    if (decision.allowed) this.#takePlaces()
+    if (!decision.allowed) return decision
+    this.#takePlaces()
+    if (parts.store && reserving && this.#state === 'unconfirmed') {
+      // Renewing keeps the places that a slow store has granted, or takes those that it never got to.
+      const leases = decision.limits.filter(({ rule }) => limitsPlaces(rule)).map(({ rule }) => parseRule(rule).periodMs)
+      this.#renewLater(parts.store, Math.min(...leases))
+    }
     return decision
   }
 
@@ -174,7 +180,7 @@ export class Step {
   }
 
   #renewLater(store: Store, leaseMs: number, delayMs = leaseMs / 3): void {
-    if (this.#state !== 'open' || delayMs >= RESERVATION_TTL_MS) return
+    if (this.#state === 'ended' || delayMs >= RESERVATION_TTL_MS) return
     this.#renewal = setTimeout(() => void this.#renew(store, leaseMs), delayMs).unref()
   }
 
@@ -188,7 +194,7 @@ export class Step {
       if (reply[0] !== 0) log.warn('renewal', 'a renewal was refused, so a request goes on without its place')
       this.#renewLater(store, shortestLease(reply))
     } catch (error) {
-      if (this.#state === 'open') log.failed(error as StoreError, 'places have not been renewed')
+      if (this.#state !== 'ended') log.failed(error as StoreError, 'places have not been renewed')
       this.#renewLater(store, leaseMs, Math.min(leaseMs / 6, RENEW_RETRY_MS))
     }
   }

@@ -20,7 +20,7 @@ _EARLY = 0.1  # the share of its interval by which a renewal goes early, to join
 
 @dataclass(eq=False, slots=True)
 class Ticket:
-    """A reservation that the store has confirmed."""
+    """A reservation that was sent to the store."""
 
     words: Words  # its CL.RESERVE
     caller: bytes

@@ -165,6 +165,8 @@ class Request:
             # An error reply changes nothing, so there is nothing to give back after one.
             untouched = isinstance(outcome, NotRun) and not step.decision.allowed
             step.state = "unconfirmed" if step.ticket and not untouched else "unsent"
+            if step.state == "unconfirmed" and step.decision.allowed:
+                self._renew_unconfirmed(step, step.decision)
         elif not step.decision.allowed:
             step.state = "ended"
         else:
@@ -174,9 +176,18 @@ class Request:
                 engine.renewals.add(step.ticket, min(places.values()))
         return None
 
+    def _renew_unconfirmed(self, step: _Step, decision: Decision) -> None:
+        """Keep the places that a slow store has granted, or take those that it never got to."""
+        rules = [status.rule for status in decision.limits]
+        known = [rule.period for rule in rules if rule and rule.algorithm == "concurrent"]
+        if known and self._reserving and step.ticket and self.engine.renewals:
+            self.engine.renewals.add(step.ticket, min(known))
+
     def _plain_command(self, triple: Triple) -> Hashable:
         """CL.CHECK rejects a policy with places, which must not keep the others from the store."""
-        return _caller_and_kind(triple), self.engine.local.policies.has_places(triple)
+        policies = self.engine.local.policies
+        places = not isinstance(triple, RuleTriple) and policies.has_places(triple)
+        return _caller_and_kind(triple), places
 
     def _take_plain(self, step: _Step) -> Steps[None]:
         """Decide on a step without a ticket."""
