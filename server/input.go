@@ -76,15 +76,20 @@ func (c *conn) keep(rest []byte) {
 	}
 }
 
-// growInput moves c.in to a larger buffer: at least twice as large, and with room for the rest of the argument that is
-// arriving.
+// growInput moves c.in to a larger buffer.
 func (c *conn) growInput() {
-	size := 2 * len(c.in)
-	if need := c.parser.Need(); need > len(c.in) {
-		size = min(size, need)
-	}
-	c.setBuffer(make([]byte, 0, size+leastReadBytes))
+	c.setBuffer(make([]byte, 0, grownInputBytes(len(c.in), c.parser.Need())))
 	c.in = append(c.buffer, c.in...)
+}
+
+// grownInputBytes returns twice the input's size, or less if the argument that is arriving needs less. It
+// adds at least a quarter, or a command of many arguments would be copied again for every few of them.
+func grownInputBytes(have, need int) int {
+	size := 2 * have
+	if need > have {
+		size = min(size, max(need, have+have/4))
+	}
+	return size + leastReadBytes
 }
 
 // setBuffer replaces the buffer for input that has to wait.

@@ -103,6 +103,21 @@ func TestLenientInput(t *testing.T) {
 	})
 }
 
+// TestInputGrowsInLinearTime has every read end within a short argument.
+func TestInputGrowsInLinearTime(t *testing.T) {
+	const command = 64 << 20
+	copied := 0
+	for have := leastReadBytes; have < command; have = grownInputBytes(have, have+1) {
+		copied += have
+	}
+	if copied > 5*command {
+		t.Errorf("%d bytes are copied for a command of %d", copied, command)
+	}
+	if got := grownInputBytes(6<<20, 10<<20); got != 10<<20+leastReadBytes {
+		t.Errorf("an argument that ends at 10 MiB gets %d bytes", got)
+	}
+}
+
 // TestByteAtATime sends a pipeline one byte at a time.
 func TestByteAtATime(t *testing.T) {
 	parallel(t)
