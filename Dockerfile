@@ -1,10 +1,14 @@
 # An image with the server:
 #
 #     docker build -t cellserver .
-#     docker run -p 6379:6379 -v cellserver:/data cellserver --requirepass PASSWORD
+#     docker run -p 6379:6379 -v cellserver:/data cellserver --include /etc/durable.conf --requirepass PASSWORD
 #
 # Without a password protected-mode turns away everyone outside the container. What follows the image's name are directives; a
-# configuration file goes to /etc/cellserver.conf.
+# configuration file goes to /etc/cellserver.conf. /etc/durable.conf turns on the append-only file, which plans and budgets need
+# to survive a crash. The entry point leaves it out, because it would override your own file's settings.
+#
+# For policies, mount the folder of your policy file with -v "$PWD/deploy:/etc/policies:ro", and add
+# --policy-file /etc/policies/policies.conf.
 #
 # That image has /cellgate too. The target cellgate is an image that runs it:
 #
@@ -43,6 +47,7 @@ COPY --from=build /out/cellserver /cellserver
 COPY --from=build /out/cellgate /cellgate
 COPY --from=build /out/licenses /licenses
 COPY --from=build /src/cellserver.conf /etc/cellserver.conf
+COPY --from=build /src/deploy/durable.conf /etc/durable.conf
 COPY --from=build --chown=65532:65532 /out/data /data
 USER 65532:65532
 WORKDIR /data

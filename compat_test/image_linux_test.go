@@ -49,6 +49,7 @@ func newImage(t *testing.T) *imageRoot {
 	// The image has no C library, so the binary is the static one.
 	copyFile(t, staticBinary(t, "cellserver"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
 	copyFile(t, "../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
+	copyFile(t, "../deploy/durable.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/deploy/durable.conf (.*)`)))
 	i.data = i.line(`WORKDIR (.*)`)
 	i.addVolume(i.data)
 	if err := os.Chmod(i.root, 0o755); err != nil {
