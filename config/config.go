@@ -138,6 +138,8 @@ type Replication struct {
 type Cluster struct {
 	ClusterEnabled               bool
 	ClusterConfigFile            string // keeps the map
+	ClusterNodes                 string // host:port of all nodes, apart by spaces; empty: an operator forms the cluster
+	ClusterMasters               int    // how many of those are masters
 	ClusterNodeTimeoutMillis     int64  // of silence until a node has failed
 	ClusterLease                 string // strict, or loose: go on with the last map without a majority
 	ClusterReplicaNoFailover     bool   // this replica never takes over by itself

@@ -3,8 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,6 +37,26 @@ func (addresses) lines(text string) []string {
 	}
 	return []string{text}
 }
+
+// nodeAddresses are those of cluster-nodes.
+type nodeAddresses struct{ addresses }
+
+func (nodeAddresses) parse(_ string, words []string) (string, error) {
+	words = split(words)
+	for i, word := range words {
+		host, port, _ := net.SplitHostPort(word)
+		if n, ok := resp.ParseRedisInt([]byte(port)); !ok || n < 1 || n > 65535 || !hostName.MatchString(host) {
+			return "", fmt.Errorf("%q is not host:port", word)
+		}
+		if slices.ContainsFunc(words[:i], func(other string) bool { return strings.EqualFold(other, word) }) {
+			return "", fmt.Errorf("%s is named twice", word)
+		}
+	}
+	return strings.Join(words, " "), nil
+}
+
+// hostName matches a DNS name or an IP address.
+var hostName = regexp.MustCompile(`^[\w.:-]+$`)
 
 // savePoints are pairs of seconds and changes. One empty word means no pairs.
 type savePoints struct{ list }

@@ -25,6 +25,14 @@ func (c *Config) Validate() error {
 	if err := c.checkNodeTimeout(); err != nil {
 		faults = append(faults, err)
 	}
+	switch nodes := len(strings.Fields(c.ClusterNodes)); {
+	case nodes == 0 && c.ClusterMasters > 1:
+		fault("cluster-masters needs cluster-nodes")
+	case nodes > 0 && !c.ClusterEnabled:
+		fault("cluster-nodes needs cluster-enabled yes")
+	case nodes > 0 && (c.ClusterMasters < 1 || nodes%c.ClusterMasters != 0):
+		fault("the %d cluster-nodes cannot be %d masters with the same number of replicas each", nodes, c.ClusterMasters)
+	}
 	// These take any number of words, so a comment after them has been read as addresses.
 	if (c.Port != 0 || c.TLSPort != 0) && slices.ContainsFunc(c.Bind, beginsComment) {
 		fault("bind has an address that begins with #: %s", commentsStandAlone)

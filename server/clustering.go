@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/nodelist"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
 )
@@ -20,6 +21,7 @@ import (
 type clustering struct {
 	member  *topology.Member
 	node    *clustercmd.Node             // the server as the CLUSTER commands see it
+	listed  *nodelist.List               // nil without cluster-nodes
 	view    atomic.Pointer[cluster.View] // what the loops go by. It changes within a step over all shards
 	viewing sync.Mutex                   // held to change it
 	learned chan struct{}                // there is another map

@@ -50,9 +50,13 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		TakeIn:      s.takeIn,
 		HearDigest:  s.hearNodeDigest,
 	})
-	if err == nil {
-		s.view.Store(s.newView())
-		s.node = s.makeNode()
+	if err != nil {
+		return err
+	}
+	s.view.Store(s.newView())
+	s.node = s.makeNode()
+	if s.listed, err = s.makeNodeList(); err != nil {
+		s.leaveCluster()
 	}
 	return err
 }

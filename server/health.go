@@ -6,8 +6,8 @@ import "fmt"
 // from the same state as the gates (gates.go), except that this also holds for a server that has no data yet and one that is about to
 // end. Any goroutine may ask.
 //
-// Of a cluster only what concerns this node counts. That slots lack an owner does not: no other node would answer better, and whoever makes a
-// cluster in Kubernetes waits until its nodes are ready.
+// Of a cluster only what concerns this node counts. That slots lack an owner does not: no other node would answer better. Without
+// cluster-nodes a node is ready before it is in a cluster, since whoever forms that may wait until its nodes are ready.
 func (s *Server) obstacles() (found []string) {
 	add := func(when bool, format string, args ...any) {
 		if when {
@@ -31,6 +31,10 @@ func (s *Server) obstacles() (found []string) {
 	if s.member != nil {
 		add(!s.mayDecide(), "calls get CLUSTERDOWN: no leader of the cluster has confirmed lately that this node may decide")
 		add(master == nil && s.isToFollow(), noCopy)
+	}
+	if s.listed != nil {
+		reason := s.listed.Obstacle()
+		add(reason != "", "%s", reason)
 	}
 	return found
 }

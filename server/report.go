@@ -29,6 +29,7 @@ func (s *Server) report() *info.Source {
 		Memory:      s.reportMemory,
 		Persistence: s.store.Status,
 		Replication: s.reportReplication,
+		NodeList:    s.listed,
 	}
 }
 

@@ -8,7 +8,20 @@ import (
 // EndFor shuts the server down cleanly for a signal, SIGINT or SIGTERM, as SHUTDOWN does with the options configured for that
 // signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, since memory
 // then holds the only copy. If the shutdown has already begun, a signal changes nothing.
+// With the option safe, the shutdown begins only once all other cluster-nodes are up. EndFor does not wait for that.
 func (s *Server) EndFor(signal string) {
+	if s.listed == nil || !optionsOfSignal(s.config(), signal).safe || s.endsSoon() {
+		s.endNowFor(signal)
+		return
+	}
+	go func() {
+		if s.listed.AwaitOthers(s.stopped) {
+			s.endNowFor(signal)
+		}
+	}()
+}
+
+func (s *Server) endNowFor(signal string) {
 	if s.endsSoon() {
 		return
 	}

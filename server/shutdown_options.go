@@ -6,8 +6,9 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas.
-type shutdownOptions struct{ save, noSave, now, force, abort bool }
+// shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas. Only a signal
+// can be safe, which means that it waits until all other cluster-nodes are up.
+type shutdownOptions struct{ save, noSave, now, force, abort, safe bool }
 
 func parseShutdown(words [][]byte) (o shutdownOptions, ok bool) {
 	for _, word := range words {
@@ -45,6 +46,8 @@ func optionsOfSignal(c *Config, signal string) (o shutdownOptions) {
 			o.now = true
 		case "force":
 			o.force = true
+		case "safe":
+			o.safe = true
 		}
 	}
 	return o

@@ -44,6 +44,9 @@ func (s *Server) bringUp() error {
 	if s.member != nil {
 		s.keepers.Go(s.keepMap)
 	}
+	if s.listed != nil {
+		s.keepers.Go(func() { s.listed.Join(s.stopped) })
+	}
 	return nil
 }
 

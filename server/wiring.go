@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/metrics"
 	"github.com/cellserver/cellserver/server/internal/migrate"
+	"github.com/cellserver/cellserver/server/internal/nodelist"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
 )
@@ -112,6 +113,21 @@ func (s *Server) makeNode() *clustercmd.Node {
 			})
 		},
 	}
+}
+
+func (s *Server) makeNodeList() (*nodelist.List, error) {
+	return nodelist.New(nodelist.Options{
+		Config: s.config,
+		Log:    s.log,
+		Member: s.member,
+
+		IsLoading: s.store.IsLoading,
+		HasKeys:   func() bool { return s.stats.Collect().Keys[0] > 0 },
+		IsInService: func() bool {
+			link := s.link.Load()
+			return s.mayDecide() && (link == nil && !s.isToFollow() || link != nil && link.IsUp())
+		},
+	}, new(selfInCluster(s.config())))
 }
 
 // openWeb begins to serve the metrics port.

@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/nodelist"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
@@ -259,6 +260,9 @@ func infoLatencyStats(s *Source, _ *stats.Totals, b *strings.Builder) {
 
 func infoCluster(s *Source, _ *stats.Totals, b *strings.Builder) {
 	flagLine(b, "cluster_enabled", s.Config().ClusterEnabled)
+	if s.NodeList != nil {
+		line(b, nodelist.InfoField, s.NodeList.State())
+	}
 }
 
 // infoKeyspace lists the databases that hold keys. As in Redis, the average TTL is an estimate from samples.

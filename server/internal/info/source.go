@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/nodelist"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
@@ -22,6 +23,7 @@ type Source struct {
 	Stats       *stats.Registry
 	MemoryWatch *process.MemoryWatch
 	Policies    *policycmd.Service // may be nil
+	NodeList    *nodelist.List     // may be nil
 
 	Connections func() Connections
 	Channels    func() Channels
