@@ -3,6 +3,7 @@ package persistence
 import (
 	"cmp"
 	"errors"
+	"syscall"
 )
 
 // ErrRewriting is returned for a second rewrite at the same time, in Redis's words.
@@ -30,7 +31,7 @@ type Rewrite struct {
 }
 
 // RewriteDue reports whether a rewrite should begin, either because the log has grown as much as the settings say, or because
-// the log waits for one.
+// the log waits for one, or because its increment has reached a limit on file size.
 func (l *Log) RewriteDue(nowNanos int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,7 +41,7 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	case l.disk.waiting || l.outdated:
 		return true
 	case l.err != nil:
-		return false
+		return errors.Is(l.err, syscall.EFBIG) && l.settings.RewritePercentage > 0
 	}
 	// Growth is a share of the base, not of all files as in Redis. Nor can a slow rewrite or a restart,
 	// which both begin with long increments, put the next rewrite off without bound.
@@ -78,11 +79,20 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	l.syncAhead()
 	l.flushQueue()
 	l.acquire()
-	if l.err != nil && !l.disk.waiting {
+	if errors.Is(l.err, syscall.EFBIG) && !l.disk.waiting && next != nil {
+		// Only this increment is full, so the base makes up for what it can't take. On a full disk the
+		// increment is kept instead: it needs far less room to recover than a base does.
+		l.queue = nil
+		l.disk.giveUp()
+	}
+	if failure := l.err; failure != nil && !l.disk.waiting {
 		if next != nil {
 			l.aside(func() { l.disk.discard(next) })
 		}
-		return nil, l.err
+		if errors.Is(failure, syscall.EFBIG) {
+			l.rewriteFailed(failure) // or RewriteDue would ask again at once
+		}
+		return nil, failure
 	}
 	swaps := l.swaps
 	var base *newBase
