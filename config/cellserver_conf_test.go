@@ -26,7 +26,7 @@ func TestCellserverConf(t *testing.T) {
 	for i := range directives {
 		d := &directives[i]
 		documented := c.Given(d.name)
-		if d.containerDefault { // commented out
+		if d.givenMatters { // commented out
 			documented = !documented && strings.Contains(string(content), "\n#"+d.name+" "+d.value+"\n")
 		}
 		if effective := d.field != nil && !d.hidden; documented != effective {

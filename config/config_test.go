@@ -361,7 +361,8 @@ func TestRedisHasTheSameDirectives(t *testing.T) {
 	if len(lines) < 300 {
 		t.Fatalf("redis-cli says %q", out)
 	}
-	differ := map[string]bool{"bind": true, "dir": true, "port": true, "unixsocket": true, "syslog-ident": true, "shards": true}
+	differ := map[string]bool{"bind": true, "dir": true, "port": true, "unixsocket": true, "syslog-ident": true, "shards": true,
+		"stop-writes-on-bgsave-error": true}
 	ours := map[string]string{}
 	c := Default()
 	for _, v := range c.Get("*") {

@@ -14,8 +14,9 @@ type directive struct {
 	hidden bool                      // shown only when asked for by name, and not documented
 	secret bool                      // the value is a password, or the name that belongs to one
 
-	// containerDefault says that a container has another default, so giving the table's matters.
-	containerDefault bool
+	// givenMatters says that giving the table's value differs from giving none, as where a container
+	// has another default.
+	givenMatters bool
 
 	// A directive without a field either cannot concern a rate limiter, or is one of these two.
 	missing bool   // it may concern the operator of one, and is not implemented

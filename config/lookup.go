@@ -7,7 +7,8 @@ import (
 	"github.com/cellserver/cellserver/internal/glob"
 )
 
-// Default returns the configuration of a server that is given none: Redis's values, but on loopback only.
+// Default returns the configuration of a server that is given none: Redis's values, but on loopback only,
+// and without stop-writes-on-bgsave-error.
 func Default() Config {
 	c := Config{}
 	for i := range directives {

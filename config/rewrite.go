@@ -64,11 +64,11 @@ func (c *Config) rewrite(content []byte, said *Config, users []string) ([]byte, 
 	return []byte(text.String()), nil
 }
 
-// differences returns the directives that have another value in other, or may have in a container.
+// differences returns the directives that have another value in other, or whose value other has to spell out.
 func (c *Config) differences(other *Config) (different []*directive) {
 	for i := range directives {
 		d := &directives[i]
-		if d.get(c) != d.get(other) || d.containerDefault && c.Given(d.name) && !other.Given(d.name) {
+		if d.get(c) != d.get(other) || d.givenMatters && c.Given(d.name) && !other.Given(d.name) {
 			different = append(different, d)
 		}
 	}

@@ -8,9 +8,10 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// This file keeps a failing AOF from losing changes to customers. A lost decision costs a few tokens,
+// This file keeps a failing disk from losing changes to customers. A lost decision costs a few tokens,
 // so decisions go on. But a client that is told of an upgrade never sends it again. So such a change
 // is refused while the AOF fails, and its reply becomes an error if its own write is the first to fail.
+// Without an AOF, it is refused while snapshots fail.
 
 // A changeKind says when a command is such a change.
 type changeKind uint8
@@ -37,12 +38,15 @@ func (t *transaction) hasChange() bool {
 	return slices.ContainsFunc(t.commands, func(queued queuedCommand) bool { return queued.command.isChange(false) })
 }
 
-// judgeChange refuses a change while the AOF fails, and has it wait for the AOF's first rewrite, which a
+// judgeChange refuses a change that can't be saved, and has it wait for the AOF's first rewrite, which a
 // script can't. A script that has begun to make changes may go on: its reply depends on their write.
 func (l *loop) judgeChange(c *conn, by way) error {
-	aof := l.server.store.AOF()
-	if aof == nil || l.hasChanged || l.readOnly { // READONLY tells the client more
+	if l.hasChanged || l.readOnly { // READONLY tells the client more
 		return nil
+	}
+	aof := l.server.store.AOF()
+	if aof == nil {
+		return l.server.store.SnapshotTrouble(l.server.config())
 	}
 	switch err := aof.Trouble(); {
 	case err == nil || err == persistence.ErrClosed:

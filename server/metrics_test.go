@@ -153,6 +153,7 @@ func TestReadiness(t *testing.T) {
 	}
 	expect("loading", "loading the data: 0 of 0 bytes", func() { s.store.SetLoading(true) }, func() { s.store.SetLoading(false) })
 	var repair func()
+	c.expect("CONFIG SET stop-writes-on-bgsave-error yes", "OK")
 	expect("disk", "MISCONF", func() { repair = failSnapshot(t, s) }, func() { repair() })
 	expect("no replicas", "too few replicas", run("CONFIG SET min-replicas-to-write 1"), run("CONFIG SET min-replicas-to-write 0"))
 	expect("no master", "no copy of the master's keys", run(fmt.Sprintf("REPLICAOF 127.0.0.1 %d", testenv.FreePort(t))), run("REPLICAOF NO ONE"))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/persistence"
-	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
 )
@@ -74,23 +73,6 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (*persisten
 func (s *Store) logHeader() persistence.RDBHeader {
 	return persistence.RDBHeader{ClockNanos: s.Clock.Now(), Version: identity.RedisVersion, AOFBase: true}
 }
-
-// DiskTrouble returns why changes must be refused, as the reply to them, or nil.
-func (s *Store) DiskTrouble(c *config.Config) error {
-	if aof := s.aof.Load(); aof != nil && c.AppendFsync == persistence.Always.String() {
-		if err := aof.Err(); err != nil {
-			return argv.ReplyError(persistence.Misconfigured(err))
-		}
-	}
-	if s.Snapshots.failed.Load() && c.StopWritesOnBGSaveError && len(c.Save) > 0 {
-		return errSnapshotBroken
-	}
-	return nil
-}
-
-const errSnapshotBroken = argv.ReplyError("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. " +
-	"Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails " +
-	"(stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
 
 // KeepLog does the log's timed work until the loops have ended.
 func (s *Store) KeepLog() {
@@ -228,7 +210,10 @@ func (s *Store) CloseLog() error {
 		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
 	}
 	s.writeMissingBase(aof) // a replica may have got other keys a moment ago
-	return aof.Close()
+	if err := aof.Close(); !s.abandoned.Load() {
+		return err
+	}
+	return nil
 }
 
 // LogBufferBytes returns how much memory changes take that wait to be written to the log.

@@ -34,3 +34,10 @@ func (s *Store) writeMissingBase(aof *persistence.Log) {
 		_ = s.writeBase(aof, rewrite, s.askingForTime(directly))
 	}
 }
+
+// Abandon lets the server end with outdated files, because another server has the keys. It takes no
+// last snapshot, and what the AOF lacks is no error.
+func (s *Store) Abandon() {
+	s.abandoned.Store(true)
+	s.Snapshots.SaveAtEnd(false)
+}

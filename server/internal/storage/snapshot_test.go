@@ -143,15 +143,17 @@ func TestFailedBackgroundSnapshotRefusesChanges(t *testing.T) {
 		if err := f.Snapshots.AtEnd(); !errors.Is(err, errDisk) {
 			t.Errorf("AtEnd: %v", err)
 		}
-		want("after a failure in the foreground", nil, "save 10 1")
+		const stop = "stop-writes-on-bgsave-error yes"
+		want("after a failure in the foreground", nil, "save 10 1", stop)
 		f.must(f.Snapshots.Background(0))
 		synctest.Wait()
-		want("after a failure in the background", errSnapshotBroken, "save 10 1")
-		want("without save points", nil, `save ""`)
+		want("after a failure in the background", errSnapshotBroken, "save 10 1", stop)
+		want("without save points", nil, `save ""`, stop)
+		want("by default", nil, "save 10 1")
 		want("if told to go on", nil, "save 10 1", "stop-writes-on-bgsave-error no")
 		f.disk.FailWith(nil)
 		f.must(f.Snapshots.AtOnce())
-		want("after a good snapshot", nil, "save 10 1")
+		want("after a good snapshot", nil, "save 10 1", stop)
 	})
 }
 

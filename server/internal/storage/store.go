@@ -52,6 +52,7 @@ type Store struct {
 
 	loading   loading
 	aof       atomic.Pointer[persistence.Log] // nil: there is none
+	abandoned atomic.Bool                     // see Abandon
 	rewrites  sync.WaitGroup
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
