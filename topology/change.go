@@ -54,7 +54,7 @@ func (m *Member) changeAlone(ctx context.Context, c *cluster.Change) error {
 		return errNoLeader // it was alone a moment ago
 	}
 	next, err := r.Map.Apply(c, 0)
-	if err != nil {
+	if err != nil || next.Equal(r.Map) { // so a start needs no room on the disk
 		return err
 	}
 	return m.learn(&record{ID: r.ID, Map: next})

@@ -178,21 +178,25 @@ func (m *Member) follow(t *cluster.Topology) {
 // saveEvery is how often what the log says is written to the file. That is safe without: the file only makes for a quicker start.
 const saveEvery = time.Second
 
-// keepFile saves what the member learns from the log, until the group ends.
+// keepFile saves what the member learns from the log, and keeps room for that, until the group ends.
 func (m *Member) keepFile(g *group) {
 	var saved *record
-	for ended := false; !ended; {
+	for ended, failing := false, false; !ended; {
+		_ = g.keepReserve() // or else in the next round; raft tells when the log itself fails
 		select {
 		case <-time.After(saveEvery):
 		case <-g.ctx.Done():
 			ended = true
 		}
 		if r := m.current.Load(); r != saved {
-			if err := r.save(m.options.Disk, m.options.Path); err != nil {
-				m.options.Log(fmt.Sprintf("%s can't be written: %v", m.options.Path, err))
-				continue
+			err := r.save(m.options.Disk, m.options.Path)
+			switch {
+			case err == nil:
+				saved = r
+			case !failing:
+				m.options.Log(fmt.Sprintf("%s can't be written, which is tried again every second: %v", m.options.Path, err))
 			}
-			saved = r
+			failing = err != nil
 		}
 	}
 }
