@@ -100,6 +100,10 @@ type Report struct {
 	IsCopy   bool          // it has followed its master until now, or until that fell silent
 	Priority int           // among its master's replicas: the lowest takes over; 0: never
 	Forgets  bool          // a restart loses changes that it has answered
+
+	// Nodes of 0.5.0 and before leave these out.
+	DiskFails bool `json:",omitempty"` // its AOF or its snapshots can't be written
+	Refuses   bool `json:",omitempty"` // and its settings make it refuse decisions for that reason
 }
 
 // A Watch is what the leader knows of the nodes.
@@ -119,6 +123,7 @@ type sighting struct {
 	granted time.Duration // when the last request came that was granted; 0: none
 	trusted string        // the boot that was granted it
 	amnesic bool          // it has restarted, and one of its replicas remembers more
+	unsaved bool          // the disk of the trusted boot was failing, so its files may lack anything
 }
 
 // NewWatch begins a leader's watch.
@@ -139,13 +144,13 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	}
 	seen := &sighting{Report: *r, heard: at, booted: at}
 	if before != nil {
-		seen.granted, seen.trusted = before.granted, before.trusted
+		seen.granted, seen.trusted, seen.unsaved = before.granted, before.trusted, before.unsaved
 		if before.Boot == r.Boot {
 			seen.booted = before.booted
 		}
 	}
 	w.nodes[r.Node] = seen
-	forgot := r.IsNew && r.Forgets && r.Boot != seen.trusted && n.IsMaster()
+	forgot := r.IsNew && (r.Forgets || seen.unsaved) && r.Boot != seen.trusted && n.IsMaster()
 	waits := forgot && w.expectsReplicas(t, n, seen.booted, at, lease)
 	seen.amnesic = forgot && !waits && w.successor(t, n, at, lease) != nil
 	if n.Failed || seen.amnesic || waits || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
@@ -154,7 +159,7 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	if r.Lease > n.Lease {
 		return false // until Next has had it recorded
 	}
-	seen.granted, seen.trusted = max(at, seen.granted), r.Boot
+	seen.granted, seen.trusted, seen.unsaved = max(at, seen.granted), r.Boot, r.DiskFails
 	return true
 }
 
@@ -204,7 +209,19 @@ func (w *Watch) successor(t *Topology, master *Node, now, lease time.Duration) *
 
 // compareReplicas puts the replica first that should take over.
 func compareReplicas(a, b *Report) int {
-	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Offset, a.Offset), cmp.Compare(a.Node, b.Node))
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Offset, a.Offset),
+		cmp.Compare(diskRank(a), diskRank(b)), cmp.Compare(a.Node, b.Node))
+}
+
+// diskRank is lowest for a node whose disk works.
+func diskRank(r *Report) int {
+	switch {
+	case r.Refuses:
+		return 2
+	case r.DiskFails:
+		return 1
+	}
+	return 0
 }
 
 // Next returns the next change that the leader should make because of who is silent, or nil. The node gets no lease before Next is called

@@ -27,6 +27,9 @@ func TestTakeover(t *testing.T) {
 		"priority 0":                        {func(_ *Watch, d, _ *Report) { d.Offset, d.Priority = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"gone on since it said that":        {func(_ *Watch, d, _ *Report) { d.Offset, d.Index = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"no copy yet":                       {func(_ *Watch, d, _ *Report) { d.Offset, d.IsCopy = 11, false }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"a working disk":                    {func(_ *Watch, d, _ *Report) { d.DiskFails = true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that would decide":             {func(_ *Watch, d, e *Report) { d.DiskFails, d.Refuses, e.DiskFails = true, true, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"changes before the disk":           {func(_ *Watch, _, e *Report) { e.Offset, e.DiskFails = 11, true }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"nobody":                            {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy = false, false }, Change{Action: Fail, Node: idA}},
 	} {
 		w := NewWatch(0)
@@ -382,6 +385,24 @@ func TestDeadReplicaIsNotPromoted(t *testing.T) {
 		}
 		if a := topology.Node(idA); !a.IsMaster() || a.Failed == restarts || granted != restarts {
 			t.Errorf("restart %t: a is %+v, and has a lease: %t", restarts, a, granted)
+		}
+	}
+}
+
+// TestRestartAfterFailingDisk: even under appendfsync always, a master that was promoted with a failing
+// disk has outdated files, so its replica takes over.
+func TestRestartAfterFailingDisk(t *testing.T) {
+	const lease = time.Second
+	topology := threeMasters(t)
+	for _, recovered := range []bool{false, true} {
+		w := NewWatch(0)
+		w.Hear(topology, &Report{Node: idD, Index: topology.Index, IsCopy: true, Priority: 1}, 2, lease)
+		w.Hear(topology, &Report{Node: idA, Boot: "1", Index: topology.Index, DiskFails: true}, 2, lease)
+		w.Hear(topology, &Report{Node: idA, Boot: "1", Index: topology.Index, DiskFails: !recovered}, 2, lease)
+		for range 2 {
+			if granted := w.Hear(topology, &Report{Node: idA, Boot: "2", IsNew: true, Index: topology.Index}, 2, lease); granted != recovered {
+				t.Errorf("the disk had recovered: %t; granted: %t", recovered, granted)
+			}
 		}
 	}
 }

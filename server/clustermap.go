@@ -39,7 +39,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Report:      s.reportToLeader,
 		Yield:       s.yield,
 		Resume:      s.resume,
-		Succeed:     func() error { return s.member.TakeOver(false, s.follower.CatchUp, s.showMap) },
+		Succeed:     s.succeed,
 		Deliver:     func(m *topology.Message) { s.publish(plainChannel, m.Channel, m.Payload) },
 		Vacates: func(slot int) bool {
 			s.showMap()

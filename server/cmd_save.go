@@ -73,11 +73,20 @@ func shutdown(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	l.server.log.Warning("User requested shutdown...")
-	if err := l.saveBeforeEnd(options); err != nil && !options.force {
-		w.Error("ERR Errors trying to SHUTDOWN. Check logs.")
+	err := l.saveBeforeEnd(options)
+	c.awaitsEnd = true
+	if err == nil {
+		c.suspend()
+		l.server.requestEnd()
 		return
 	}
-	c.awaitsEnd = true
-	c.suspend()
-	l.server.requestEnd()
+	l.inBackground(args, w, func() func(w *resp.Writer) {
+		if l.server.endUnsaved(options, err) {
+			return func(*resp.Writer) { c.suspend() }
+		}
+		return func(w *resp.Writer) {
+			c.awaitsEnd = false
+			w.Error("ERR Errors trying to SHUTDOWN. Check logs.")
+		}
+	})
 }

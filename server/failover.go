@@ -139,6 +139,9 @@ func (s *Server) succeedMaster(id string) error {
 	case s.stream.LeftOut():
 		s.log.Warning("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
 		return argv.ReplyError("ERR this server keeps limits only, and your other keys would be lost.")
+	case s.store.DiskTrouble(s.config()) != nil:
+		s.log.Warning("Failover refused: the disk is failing, and as a master this server would answer calls with MISCONF")
+		return argv.ReplyError("ERR this server's disk is failing, and it would refuse all writes.")
 	}
 	s.becomeMaster()
 	return nil

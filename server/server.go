@@ -96,8 +96,10 @@ type replicating struct {
 type lifetime struct {
 	endOnce      sync.Once
 	endRequested chan struct{} // closed by SHUTDOWN
+	leaving      sync.Mutex    // held to take over from a master that ends, or to end without saving
 	closing      atomic.Bool
 	leavesAtOnce atomic.Bool    // without waiting for replicas
+	handedOver   atomic.Bool    // a replica has taken over for the shutdown
 	endsSaved    atomic.Bool    // a shutdown has found the AOF complete, so no call that it lacks may be answered
 	stopped      chan struct{}  // closed when the loops have ended
 	keepers      sync.WaitGroup // the goroutines that use standBy

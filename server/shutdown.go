@@ -1,13 +1,18 @@
 package server
 
 import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // EndFor shuts the server down cleanly for a signal, SIGINT or SIGTERM, as SHUTDOWN does with the options configured for that
-// signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, since memory
-// then holds the only copy. If the shutdown has already begun, a signal changes nothing.
+// signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, unless
+// another server has the keys. If the shutdown has already begun, a signal changes nothing.
 // With the option safe, the shutdown begins only once all other cluster-nodes are up. EndFor does not wait for that.
 func (s *Server) EndFor(signal string) {
 	if s.listed == nil || !optionsOfSignal(s.config(), signal).safe || s.endsSoon() {
@@ -29,9 +34,11 @@ func (s *Server) endNowFor(signal string) {
 	s.scripts.Stop()
 	s.loops[0].post(&envelope{OnShard: true, Deliver: func(l *loop) {
 		options := optionsOfSignal(s.config(), signal)
-		if l.saveBeforeEnd(options) == nil || options.force {
-			s.requestEnd()
+		if err := l.saveBeforeEnd(options); err != nil {
+			s.keepers.Go(func() { s.endUnsaved(options, err) })
+			return
 		}
+		s.requestEnd()
 	}})
 }
 
@@ -50,14 +57,54 @@ func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
 	if snapshots := options.save || len(s.config().Save) > 0; snapshots || s.store.AOF() != nil {
 		l.exclusively(s.shards.All(), func() { err = s.saveAll(snapshots, options.force) })
 	}
-	switch {
-	case err != nil && options.force:
-		s.log.Warning("Error trying to save the DB. Exit anyway: %v", err)
-	case err != nil:
-		s.log.Warning("Error trying to save the DB, can't exit: %v", err)
-		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
-	}
 	return err
+}
+
+// endUnsaved goes on with a shutdown whose save has failed, and reports whether the server ends. Without
+// force it does so only if another server has the keys. It waits for other servers, so no loop may call it.
+func (s *Server) endUnsaved(options shutdownOptions, cause error) (ends bool) {
+	s.leaving.Lock()
+	defer s.leaving.Unlock()
+	switch {
+	case s.endsSoon():
+		return true
+	case !options.save && (s.handOverInCluster(context.Background()) || s.masterHasKeys()):
+		s.log.Warning("Error trying to save the DB. Exit anyway, since the master has the keys: %v", cause)
+		s.store.Abandon()
+	case options.force:
+		s.log.Warning("Error trying to save the DB. Exit anyway: %v", cause)
+	default:
+		s.log.Warning("Error trying to save the DB, can't exit: %v", cause)
+		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
+		return false
+	}
+	s.requestEnd()
+	return true
+}
+
+// masterDialTimeout is how long a replica that can't save tries to find out whether its master is there.
+const masterDialTimeout = 2 * time.Second
+
+// masterHasKeys reports whether the server is a replica whose keys nobody needs.
+func (s *Server) masterHasKeys() bool {
+	link := s.link.Load()
+	switch {
+	case link == nil:
+		return false
+	case s.member != nil && s.lastSynced() == 0:
+		return true // the cluster would never promote it, and the next full resync replaces its keys
+	case !link.IsUp():
+		return false
+	}
+	// The link to a machine that has died stays up until repl-timeout.
+	ctx, cancel := context.WithTimeout(context.Background(), masterDialTimeout)
+	defer cancel()
+	master, err := s.dialMaster(ctx, net.JoinHostPort(link.Host, strconv.Itoa(link.Port)))
+	if err != nil {
+		return false
+	}
+	_ = master.Close()
+	return link.IsUp()
 }
 
 // saveAll completes the AOF, if there is one, and takes a snapshot if that is wanted. A snapshot does not make up for the AOF,

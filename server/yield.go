@@ -19,18 +19,32 @@ const copyLasts = 10
 const handOverPatience = 2 * time.Second
 
 // handOverInCluster has a replica take over before this master ends, so that nobody has to find out that it is gone.
-func (s *Server) handOverInCluster(ctx context.Context) {
+// It reports whether one has, in this call or an earlier one.
+func (s *Server) handOverInCluster(ctx context.Context) bool {
 	if s.member == nil || s.isReplica() || s.leavesAtOnce.Load() || s.closing.Load() {
-		return
+		return s.handedOver.Load()
 	}
 	if n, _ := s.replicas.count(s.clock.Uptime()); n == 0 {
-		return
+		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
 	if s.member.HandOver(ctx) {
 		s.log.Notice("A replica has taken over")
+		s.handedOver.Store(true)
 	}
+	return s.handedOver.Load()
+}
+
+// succeed has this replica take over from its master, which is about to end. A replica that is ending
+// too declines: each of the two might count on the other to keep the keys.
+func (s *Server) succeed() error {
+	s.leaving.Lock()
+	defer s.leaving.Unlock()
+	if s.endsSoon() {
+		return errors.New("ERR This replica is shutting down")
+	}
+	return s.member.TakeOver(false, s.follower.CatchUp, s.showMap)
 }
 
 // transferLeadership has another node lead the cluster before this one ends.
@@ -49,6 +63,8 @@ func (s *Server) transferLeadership(ctx context.Context) {
 func (s *Server) reportToLeader() cluster.Report {
 	c := s.config()
 	r := cluster.Report{Boot: s.runID, Offset: s.stream.Offset(), Priority: c.ReplicaPriority, Forgets: !c.AppendOnly || c.AppendFsync != "always"}
+	r.Refuses = s.store.DiskTrouble(c) != nil
+	r.DiskFails = r.Refuses || s.store.IsFailing(c)
 	if c.ClusterReplicaNoFailover {
 		r.Priority = 0
 	}

@@ -40,6 +40,8 @@ type request struct {
 	Cargo   *Cargo   // take in these keys: you will own their slots
 	Message *Message // tell your subscribers
 
+	Health bool `json:",omitempty"` // how fit are you to take over?
+
 	Survey   bool      `json:",omitempty"` // what can you contribute to a recovery?
 	Recover  string    `json:",omitempty"` // recover the cluster for the node with this ID
 	Recovery *recovery `json:",omitempty"` // enter this generation
@@ -97,6 +99,8 @@ type answer struct {
 	Nodes    []cluster.Node `json:",omitempty"` // to Addresses
 	Survivor *survivor      `json:",omitempty"` // to Survey
 	Digest   string         `json:",omitempty"` // to Digest
+
+	Health *cluster.Report `json:",omitempty"` // to Health
 
 	NoStrings bool `json:",omitempty"` // to Cargo: it was refused with ErrStringsRefused
 }

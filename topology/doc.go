@@ -11,6 +11,7 @@
 // # Files
 //
 //	record.go store.go machine.go    the file; the Raft directory; the log's state
+//	reserve.go                       room for the log on a full disk
 //	stream.go transport.go commit.go raft's connections and calls
 //	clock_linux.go clock_other.go grumble.go steady.go
 //	                                 the time of leases; what raft logs, and its votes
@@ -20,7 +21,7 @@
 //	                                 finding a node, and checking which one was reached
 //	digests.go                       comparing the nodes' configuration
 //	member.go                        what a node knows
-//	publish.go change.go give.go progress.go jobs.go lease.go meet.go leave.go
+//	publish.go change.go give.go progress.go jobs.go lease.go handover.go meet.go leave.go
 //	                                 changes; slots move; the right to decide; coming together and parting
 //	recover.go generation.go         going on after a majority is lost
 //	serve.go open.go announce.go     answering others; the beginning and the end

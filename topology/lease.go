@@ -189,6 +189,9 @@ func (m *Member) TakeOver(force bool, catchUp func(ctx context.Context, end Endi
 	}
 	promote := &cluster.Change{Action: cluster.Promote, By: self}
 	if !force {
+		if m.options.Report().Refuses {
+			return errWouldRefuse
+		}
 		a, err := m.ask(ctx, current.Node(me.Master), &request{Yield: true, Index: current.Index})
 		if err != nil {
 			return errors.New("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
@@ -223,21 +226,4 @@ func (m *Member) TakeOver(force bool, catchUp func(ctx context.Context, end Endi
 		_, _ = m.ask(ctx, current.Node(me.Master), &request{Resume: latest.Index}) // or else they wait a little longer
 	}
 	return nil
-}
-
-// HandOver has a replica take over from this master, which is about to end. It returns false if none does.
-func (m *Member) HandOver(ctx context.Context) bool {
-	current, self := m.Map()
-	if m.group.Load() == nil || len(current.Slots(self)) == 0 {
-		return false
-	}
-	for _, n := range current.Replicas(self) {
-		if n.Failed {
-			continue
-		}
-		if a, err := m.ask(ctx, n, &request{Succeed: true}); err == nil && a.err() == nil {
-			return true
-		}
-	}
-	return false
 }

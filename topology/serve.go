@@ -114,6 +114,8 @@ func (m *Member) answer(q *request) *answer {
 			return answerOf(0, errNoLeader)
 		}
 		return m.yield(ctx)
+	case q.Health:
+		return &answer{Health: m.report(m.options.NodeTimeout())}
 	case q.Succeed:
 		return answerOf(0, m.options.Succeed())
 	case q.Resume != 0:
