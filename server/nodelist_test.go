@@ -73,6 +73,8 @@ func TestListedNodesFormCluster(t *testing.T) {
 
 	dial(t, nodes[3]).expect("CLUSTER RESET", "OK")
 	awaitObstacle(t, nodes[3], "in no cluster")
+	nodes[1].EndFor("SIGTERM")
+	eventually(t, "a shutdown does not wait for a node that was removed", nodes[1].endsSoon)
 }
 
 // A single server can become the first node, and then keeps all its keys, whatever its share.

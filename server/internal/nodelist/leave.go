@@ -2,6 +2,7 @@ package nodelist
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -29,7 +30,10 @@ func (l *List) AwaitOthers(stop <-chan struct{}) bool {
 		} else if time.Since(lastUp) >= maxTimeDown {
 			return nil
 		}
-		return mayLeave(l.self, l.askOthers(ctx))
+		// The list still has the nodes that were removed since this one has started.
+		current, self := l.Member.Map()
+		removed := func(a answer) bool { return len(nodesAt(current, self, a.address)) == 0 }
+		return mayLeave(l.self, slices.DeleteFunc(l.askOthers(ctx), removed))
 	})
 }
 
