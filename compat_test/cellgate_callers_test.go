@@ -86,10 +86,10 @@ func TestCellgateProxiesWithContainers(t *testing.T) {
 	standIns := strings.NewReplacer("172.16.0.0/12", "127.172.0.0/16", "192.168.0.0/16", "127.192.0.0/16", "10.0.0.0/8", "127.10.0.0/16")
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
 		realredis.Tool(t, kind.program)
-		for file, peer := range map[string]string{"compose-cellgate.yaml": "127.172.0.1", "kubernetes-cellgate.yaml": "127.10.0.1"} {
+		for file, peer := range map[string]string{"compose-cellgate.yaml": "127.172.0.1", "chart/values.yaml": "127.10.0.1"} {
 			t.Run(file, func(t *testing.T) {
 				text, err := os.ReadFile("../deploy/" + file)
-				trusted := regexp.MustCompile(`CELLGATE_TRUSTED_PROXIES(?:: |, value: ")([^"\n]+)`).FindSubmatch(text)
+				trusted := regexp.MustCompile(`(?:CELLGATE_TRUSTED_PROXIES|trustedProxies): (.+)`).FindSubmatch(text)
 				if trusted == nil {
 					t.Fatalf("no trusted proxies: %v", err)
 				}

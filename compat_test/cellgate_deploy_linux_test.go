@@ -65,7 +65,10 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	t.Helper()
 	g := &gateProcess{t: t, ended: make(chan struct{})}
 	metricsPort := testenv.FreePort(t)
-	all := strings.Fields(strings.Replace(strings.Join(i.environment, " "), "9090", fmt.Sprint(metricsPort), 1))
+	var all []string
+	for _, variable := range i.environment {
+		all = append(all, strings.Replace(variable, "=:9090", fmt.Sprint("=:", metricsPort), 1))
+	}
 	for name, address := range map[string]*string{"PORT": &g.http, "GRPC_PORT": &g.grpc, "DEBUG_PORT": &g.debug} {
 		port := testenv.FreePort(t)
 		*address = testenv.Address(port)
@@ -103,9 +106,9 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 }
 
 // countsIn requires that a request to /check passes and leaves a key in the store.
-func (c gateContainer) countsIn(store *process) {
+func (c gateContainer) countsIn(store *process, password string) {
 	c.t.Helper()
-	client := goRedis(c.t, store, func(o *redis.Options) { o.Password = awkwardPassword })
+	client := goRedis(c.t, store, func(o *redis.Options) { o.Password = password })
 	waitFor(c.t, "the store has a key", func() bool {
 		if status, reply := askGate("GET", "http://"+c.http+"/check", ""); status != 200 && status != 429 {
 			c.t.Fatalf("/check: %d %s", status, reply)
@@ -155,36 +158,44 @@ func TestCellgateCompose(t *testing.T) {
 	store := start(t, "--requirepass", awkwardPassword)
 	i.addFile(submatch(t, `"\./cellgate:(.*):ro"`, text)+"/rules.yaml", deployed(t, "cellgate/rules.yaml"))
 	local := strings.NewReplacer("${PASSWORD}", awkwardPassword, "cellserver:6379", store.address)
-	i.run(variablesIn(text, `(?m)^ +([A-Z_]+): (.*)$`, local)).countsIn(store)
+	i.run(variablesIn(text, `(?m)^ +([A-Z_]+): (.*)$`, local)).countsIn(store, awkwardPassword)
 }
 
-// TestCellgateKubernetes runs a pod of the manifest, with its rules laid out as a ConfigMap's are.
-func TestCellgateKubernetes(t *testing.T) {
+// TestChartCellgate runs a pod of the chart's cellgate, with its rules laid out as a ConfigMap's are.
+func TestChartCellgate(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	i, text := newGateImage(t), deployed(t, "kubernetes-cellgate.yaml")
-	store := start(t, "--requirepass", awkwardPassword)
+	const rules = `{domain: api, descriptors: [{key: remote_address, rate_limit: {rule: 1000000/year}}],
+check: {descriptors: [{entries: [{key: remote_address, from: address}]}]}}`
+	c := renderChart(t, "--set=single=true,cellgate.replicas=3,cellgate.env.CELLGATE_DRAIN_DELAY=1h",
+		"--set-literal=cellgate.rules="+rules)
+	store := c.install().pods[0]
+	spec := c.find("Deployment", "cellserver-cellgate").Spec.Template.Spec
+	gate := spec.Containers[0]
 
-	// At the manifest's rate a key would expire before the test could see it.
-	mount := submatch(t, `mountPath: (\S+)`, text)
-	rules := submatch(t, `(?s)api.yaml: \|\n(.*?)---`, text)
-	i.addFile(mount+"/..2026/api.yaml", strings.Replace(rules, "unit: minute", "unit: day", 1))
-	for name, target := range map[string]string{"..data": "..2026", "api.yaml": "..data/api.yaml"} {
+	// It runs in the server's image, which sets no variables.
+	i := newGateImage(t)
+	i.environment = nil
+	mount := gate.VolumeMounts[0].MountPath
+	i.addFile(mount+"/..2026/rules.yaml", c.find("ConfigMap", spec.Volumes[0].ConfigMap.Name).Data["rules.yaml"])
+	for name, target := range map[string]string{"..data": "..2026", "rules.yaml": "..data/rules.yaml"} {
 		if err := os.Symlink(target, filepath.Join(i.root, mount, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	local := strings.NewReplacer("$(STORE_PASSWORD)", awkwardPassword, "cellserver:6379", store.address, "5s", "1h")
-	pod := i.run(variablesIn(text, `\{name: (\w+), value: "(.*)"\}`, local))
-	pod.countsIn(store)
+	for name, value := range c.variables(gate, "") {
+		i.environment = append(i.environment, name+"="+strings.Replace(value, "cellserver:6379", store.address, 1))
+	}
+	pod := i.run(nil, gate.Command...)
+	pod.countsIn(store.process, chartPassword("admin"))
 	isFine(t, "http://"+pod.metrics+"/metrics")
 
 	// The probes pass without the store.
 	store.kill()
 	check := "http://" + pod.http + "/check"
 	isFine(t, check)
-	for _, probe := range regexp.MustCompile(`path: (/\w+)\n`).FindAllStringSubmatch(text, -1) {
-		isFine(t, "http://"+pod.http+probe[1])
+	for _, probe := range []chartProbe{gate.LivenessProbe, gate.ReadinessProbe} {
+		isFine(t, "http://"+pod.http+probe.HTTPGet.Path)
 	}
 
 	// A draining pod is not ready, and serves on.

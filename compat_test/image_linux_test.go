@@ -114,25 +114,23 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 		text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(t, file), "x")
 		return jsonWords(t, submatch(t, `(?s)`+key+`:\s+(\[.*?\])`, text))
 	}
-	pod := func(i *imageRoot, name, file string) []string {
-		m := readManifest(i.t, name)
-		i.addFile("/etc/cellserver/password.conf", "requirepass x\n")
-		files, _ := filepath.Glob(filepath.Join(m.configDir, "*.conf"))
-		for _, each := range files {
-			if content, _ := os.ReadFile(each); filepath.Base(each) != "password.conf" {
-				text := regexp.MustCompile(`(?m)^(dir|metrics-port) .*$`).ReplaceAllString(string(content), "")
-				i.addFile("/etc/cellserver/"+filepath.Base(each), text)
-			}
+	pod := func(i *imageRoot, values string) []string {
+		c := renderChart(i.t, "--set="+values, "--set-file=policies=../deploy/policies.conf")
+		for name, content := range c.find("ConfigMap", "cellserver").Data {
+			// The other pods do not exist, and are not to be looked for.
+			i.addFile("/etc/cellserver/"+name, regexp.MustCompile(`(?m)^cluster-nodes .*$`).ReplaceAllString(content, ""))
 		}
-		return []string{"/cellserver", "/etc/cellserver/" + file}
+		return append(c.command(c.server(), "cellserver-0"), "--requirepass", "x", "--metrics-port", "0")
 	}
 	for name, words := range map[string]func(i *imageRoot) []string{
 		"compose": func(i *imageRoot) []string {
 			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), listAfter(i.t, "compose.yaml", "command")...)
 		},
-		"compose cluster":    func(i *imageRoot) []string { return listAfter(i.t, "compose-cluster.yaml", "entrypoint") },
-		"kubernetes":         func(i *imageRoot) []string { return pod(i, "kubernetes.yaml", "cellserver-0.conf") },
-		"kubernetes cluster": func(i *imageRoot) []string { return pod(i, "kubernetes-cluster.yaml", "node.conf") },
+		"compose cluster": func(i *imageRoot) []string {
+			return append(listAfter(i.t, "compose-cluster.yaml", "entrypoint"), "--cluster-nodes", "")
+		},
+		"chart":        func(i *imageRoot) []string { return pod(i, "single=false") },
+		"chart single": func(i *imageRoot) []string { return pod(i, "single=true") },
 		"systemd": func(i *imageRoot) []string {
 			words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, deployed(i.t, "cellserver.service")))
 			copyFile(i.t, staticBinary(i.t, "cellserver"), filepath.Join(i.root, words[0]))

@@ -16,12 +16,12 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// startServerInPod starts the master of the shipped manifest with its pod's memory. If CELLSERVER_CGROUP
+// startServerInPod starts the single pod of the chart with its pod's memory. If CELLSERVER_CGROUP
 // names a control group that may get children, the kernel enforces the limit. Otherwise the server is
 // given the settings that it would derive from that limit.
 func startServerInPod(t *testing.T, more ...string) *process {
 	port := testenv.FreePort(t)
-	conf := filepath.Join(readManifest(t, "kubernetes.yaml").configDir, "cellserver-0.conf")
+	conf := filepath.Join(renderChart(t, "--set=single=true").mount("cellserver"), "cellserver.conf")
 	arguments := append([]string{conf, "--port", fmt.Sprint(port), "--metrics-port", "0", "--requirepass", "x"}, more...)
 	if parent := os.Getenv("CELLSERVER_CGROUP"); parent != "" {
 		return launchCommand(t, testenv.Command("/bin/sh", append(inLimitedGroup(t, parent, binary(t, false)), arguments...)...), port)

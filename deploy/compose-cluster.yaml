@@ -1,37 +1,38 @@
-# A cluster of three masters for trying out; in earnest each node has its own machine:
+# A master with two replicas, to try automatic failover. In production, each node has its own machine.
 #
 #     PASSWORD=... docker compose -f deploy/compose-cluster.yaml up
-#     docker compose -f deploy/compose-cluster.yaml exec tools redis-cli -c -h node1 CL.THROTTLE user:1 15 30 60
+#     PASSWORD=... docker compose -f deploy/compose-cluster.yaml run --rm cli CL.THROTTLE user:1 15 30 60
 x-node: &node
   build: ..
   image: cellserver:0.6.0
   entrypoint:
-    ["/cellserver", "/etc/cellserver.conf", "--bind", "*", "-::*", "--cluster-enabled", "yes",
+    ["/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
+     "--cluster-enabled", "yes", "--cluster-nodes", "node1:6379 node2:6379 node3:6379", "--cluster-node-timeout", "3000",
      "--requirepass", "${PASSWORD:?the nodes need a password}", "--masterauth", "${PASSWORD}"]
   mem_limit: 256m
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  stop_grace_period: 60s
   restart: unless-stopped
 services:
   node1:
     <<: *node
-    command: ["--cluster-announce-hostname", "node1"] # addresses may differ after a restart
+    command: ["--cluster-announce-hostname", "node1"]
     volumes: ["data1:/data"]
   node2:
     <<: *node
-    command: ["--cluster-announce-hostname", "node2"] # addresses may differ after a restart
+    command: ["--cluster-announce-hostname", "node2"]
     volumes: ["data2:/data"]
   node3:
     <<: *node
-    command: ["--cluster-announce-hostname", "node3"] # addresses may differ after a restart
+    command: ["--cluster-announce-hostname", "node3"]
     volumes: ["data3:/data"]
-  tools:
+  cli:
     image: redis:7
+    profiles: [cli] # only for docker compose run
     environment: {REDISCLI_AUTH: "${PASSWORD}"}
-    # The second time, the nodes are a cluster already.
-    command: ["sh", "-c", "sleep 3; redis-cli --cluster create node1:6379 node2:6379 node3:6379 --cluster-yes; sleep infinity"]
-    depends_on: [node1, node2, node3]
+    entrypoint: ["redis-cli", "-c", "-h", "node1"]
 volumes:
   data1:
   data2:

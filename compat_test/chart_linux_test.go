@@ -1,0 +1,200 @@
+package compat_test
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const shippedPolicies = "--set-file=policies=../deploy/policies.conf"
+
+// as returns a cluster client of one of the chart's users.
+func (r *release) as(user string) *redis.ClusterClient {
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{r.nodes[0].address}, Username: user, Password: chartPassword(user), ReadTimeout: patience,
+	})
+	r.t.Cleanup(func() { client.Close() })
+	return client
+}
+
+// TestChartCluster takes the pods of the default values through what happens to a release.
+func TestChartCluster(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	r := renderChart(t, shippedPolicies).schedule()
+	r.pods[0].start()
+	r.pods[1].start()
+	r.awaitNotReady(r.pods[0], "does not answer")
+	r.awaitNotReady(r.pods[1], "no role in a cluster")
+	r.start(r.pods[2])
+	r.awaitRoles(1, 2)
+	r.spend()
+	if err := goRedis(t, r.pods[0].process, nil).Ping(t.Context()).Err(); !redis.HasErrorPrefix(err, "NOAUTH") {
+		t.Errorf("without a password: %v", err)
+	}
+	if err := r.as("app").Do(t.Context(), "CL.CHECK", "acme", "api", 1).Err(); err != nil {
+		t.Error(err)
+	}
+	if err := r.as("app").Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro").Err(); !redis.HasErrorPrefix(err, "NOPERM") {
+		t.Errorf("an application assigns a plan: %v", err)
+	}
+
+	// A rollout begins while a pod is down.
+	r.lose(r.pods[1])
+	if err := r.pods[2].command.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the pod waits", func() bool { return r.pods[2].says("cluster_node_state:waiting", "INFO", "cluster") })
+	r.spend()
+	r.start(r.pods[1])
+	r.pods[2].endsAfter("SIGTERM")
+	r.start(r.pods[2])
+	r.rollingRestart()
+	masters, _ := r.awaitRoles(1, 2)
+	r.spend()
+
+	// The master loses its volume. Its pod replaces it, as a replica.
+	r.loseVolume(masters[0])
+	r.start(masters[0])
+	if _, replicas := r.awaitRoles(1, 2); !slices.Contains(replicas, masters[0]) {
+		t.Fatal("the empty pod is the master")
+	}
+	r.spend()
+
+	r.lose(r.pods...)
+	r.start(r.pods...)
+	r.awaitRoles(1, 2)
+	r.wantExact()
+}
+
+func TestChartWithSeveralMasters(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	r := renderChart(t, "--set=masters=2,replicas=1").install()
+	r.awaitRoles(2, 2)
+	r.wantExact()
+	for _, pod := range r.pods {
+		if len(pod.keys()) == 0 {
+			t.Errorf("%s has no keys", pod.address)
+		}
+	}
+
+	// When a release is removed, no pod waits for the others.
+	for _, pod := range r.pods {
+		if err := pod.command.Process.Signal(syscall.SIGTERM); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, pod := range r.pods {
+		pod.endsAfter("SIGTERM")
+	}
+}
+
+// TestChartSinglePod uses plain clients, and changes the policies.
+func TestChartSinglePod(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	r := renderChart(t, shippedPolicies, "--set=single=true").install()
+	pod := r.pods[0]
+	as := func(user string, words ...any) string {
+		client := goRedis(t, pod.process, func(o *redis.Options) { o.Username, o.Password = user, chartPassword(user) })
+		defer client.Close()
+		return fmt.Sprint(client.Do(t.Context(), words...).Result())
+	}
+	for _, user := range []string{"support", "sync"} {
+		if got := as(user, "CL.ASSIGN", "acme", "PLAN", "pro"); got != "OK<nil>" {
+			t.Errorf("%s: %s", user, got)
+		}
+	}
+	r.spend()
+	r.lose(pod)
+	r.start(pod)
+	r.wantExact()
+
+	edited := filepath.Join(t.TempDir(), "policies.conf")
+	const policies = "\ufeff# \"{{ .Values }}\" 🙂\r\n  new day 5/day\r\nnew:pro day 777/day\r\n"
+	writeText(t, edited, policies)
+	upgrade := renderChart(t, "--set-file=policies="+edited, "--set=single=true")
+	if got := upgrade.find("ConfigMap", "cellserver").Data["policies.conf"]; got != policies {
+		t.Fatalf("the ConfigMap has %q", got)
+	}
+	if !maps.Equal(podAnnotations(upgrade), podAnnotations(r.chart)) {
+		t.Error("new policies restart the pod")
+	}
+	writeText(t, filepath.Join(r.configDir, "policies.conf"), policies)
+	waitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
+
+	if maps.Equal(podAnnotations(renderChart(t, shippedPolicies, "--set=single=true,config=loglevel debug")), podAnnotations(r.chart)) {
+		t.Error("a new directive does not restart the pod")
+	}
+}
+
+func podAnnotations(c *chart) map[string]string {
+	return c.find("StatefulSet", "cellserver").Spec.Template.Metadata.Annotations
+}
+
+// TestChartChecksFiles runs the Job that comes before each change.
+func TestChartChecksFiles(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const rules = "--set-file=cellgate.rules=../deploy/cellgate/policy.yaml"
+	for _, row := range []struct {
+		values []string
+		fault  string
+	}{
+		{nil, ""},
+		{[]string{shippedPolicies, rules}, ""},
+		{[]string{"--set=policies=api minute 100/fortnight", rules}, "policies.conf:1"},
+		{[]string{shippedPolicies, "--set=cellgate.rules=domian: api"}, "rules.yaml:1"},
+	} {
+		c := renderChart(t, row.values...)
+		job := c.find("Job", "cellserver-check")
+		if !strings.Contains(job.Metadata.Annotations["helm.sh/hook"], "pre-install,pre-upgrade") {
+			t.Errorf("the Job runs at %v", job.Metadata.Annotations)
+		}
+		dir, faults := c.mount(job.Spec.Template.Spec.Volumes[0].ConfigMap.Name), ""
+		for _, container := range job.Spec.Template.Spec.Containers {
+			words := strings.Split(strings.ReplaceAll(strings.Join(container.Command, "\n"), container.VolumeMounts[0].MountPath+"/", dir+"/"), "\n")
+			if out, err := testenv.Command(staticBinary(t, words[0][1:]), words[1:]...).CombinedOutput(); err != nil {
+				faults += fmt.Sprint(err, ": ", string(out))
+			}
+		}
+		if (faults == "") != (row.fault == "") || !strings.Contains(faults, row.fault) {
+			t.Errorf("%q: the Job says %q, want %q", row.values, faults, row.fault)
+		}
+	}
+}
+
+func TestChartRefusesValues(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for values, want := range map[string]string{
+		"replicas=1":            "at least three pods",
+		"single=true,masters=2": "cannot have several masters",
+		"masters=0":             "masters",
+		"polices=x":             "polices",
+		"policies=":             "policies",
+		"memory=256":            "memory",
+		"cellgate.enabled=true": "enabled",
+	} {
+		if _, err := helmTemplate(t, "--set="+values); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", values, err, want)
+		}
+	}
+}
+
+// A chart cannot read a file outside its directory, so it has a copy.
+func TestChartHasTheAlerts(t *testing.T) {
+	t.Parallel()
+	if deployed(t, "chart/alerts.yml") != deployed(t, "prometheus/alerts.yml") {
+		t.Error("copy deploy/prometheus/alerts.yml to deploy/chart")
+	}
+}

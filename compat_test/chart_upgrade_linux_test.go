@@ -1,0 +1,91 @@
+package compat_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// upgradeFrom returns Helm's arguments for rendering the chart against an API server of the test's,
+// which has the objects of an earlier release. It answers what the chart's lookups ask for.
+func upgradeFrom(t *testing.T, installed *chart) []string {
+	pages := map[string]any{"/version": map[string]string{"major": "1", "minor": "34", "gitVersion": "v1.34.0"}}
+	pages["/api"] = map[string]any{"versions": []string{"v1"}}
+	var groups []any
+	for version, kinds := range map[string][]string{
+		"v1": {"ConfigMap", "Secret", "Service"}, "apps/v1": {"StatefulSet", "Deployment"}, "batch/v1": {"Job"},
+		"policy/v1": {"PodDisruptionBudget"}, "networking.k8s.io/v1": {"NetworkPolicy"},
+	} {
+		path := "/api/v1"
+		if group, _, named := strings.Cut(version, "/"); named {
+			path = "/apis/" + version
+			groups = append(groups, map[string]any{"name": group, "versions": []any{map[string]string{"groupVersion": version, "version": "v1"}}})
+		}
+		var resources []any
+		for _, kind := range kinds {
+			plural := strings.ToLower(kind) + "s"
+			resources = append(resources, map[string]any{"name": plural, "kind": kind, "namespaced": true})
+			for _, o := range installed.objects {
+				if o.Kind == kind {
+					pages[path+"/namespaces/default/"+plural+"/"+o.Metadata.Name] = map[string]any{
+						"apiVersion": version, "kind": kind, "data": o.Data, "spec": map[string]int{"replicas": o.Spec.Replicas},
+						"metadata": map[string]any{"name": o.Metadata.Name, "annotations": o.Metadata.Annotations},
+					}
+				}
+			}
+		}
+		pages[path] = map[string]any{"groupVersion": version, "resources": resources}
+	}
+	pages["/apis"] = map[string]any{"groups": groups}
+
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if pages[r.URL.Path] == nil {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(pages[r.URL.Path]) // Helm reports what it misses
+	}))
+	t.Cleanup(api.Close)
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	writeText(t, kubeconfig, fmt.Sprintf(`{"current-context": "test", "contexts": [{"name": "test", "context": {"cluster": "test"}}],
+		"clusters": [{"name": "test", "cluster": {"server": %q}}]}`, api.URL))
+	return []string{"--kubeconfig", kubeconfig, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation"}
+}
+
+// An upgrade resets each value that it does not name. That must not remove keys, policies or cellgate.
+func TestChartUpgrades(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const all = "masters=2,policies=p l 1/1s,cellgate.rules=domain: api"
+	installed := renderChart(t, "--set="+all)
+	api := upgradeFrom(t, installed)
+	for values, want := range map[string]string{
+		all + ",masters=3":                           "<nil>",
+		all + ",policies=false,cellgate.rules=false": "<nil>",
+		all + ",masters=1":                           "would remove 3 of the 6 pods",
+		all + ",masters=1,single=true":               "would remove 5 of the 6 pods",
+		all + ",masters=3,replicas=1":                "replicas must stay 2",
+		"masters=2,cellgate.rules=domain: api":       "no policies",
+		"masters=2,policies=p l 1/1s":                "no cellgate.rules",
+	} {
+		if _, err := helmTemplate(t, append(api, "--set="+values)...); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", values, err, want)
+		}
+	}
+
+	passwords := func(c *chart) map[string]string { return c.find("Secret", "cellserver").Data }
+	if !maps.Equal(passwords(renderChart(t, append(api, "--set="+all)...)), passwords(installed)) {
+		t.Error("an upgrade changes the passwords")
+	}
+	if passwords(renderChart(t))["app"] == passwords(installed)["app"] {
+		t.Error("two releases have the same password")
+	}
+}

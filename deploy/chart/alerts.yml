@@ -1,0 +1,197 @@
+# Alerts for cellserver. Each says why it matters and what to do. They are tested: alerts_test.yml has, for each, when it fires.
+#
+#     rule_files: [/etc/prometheus/cellserver/alerts.yml]
+groups:
+  - name: cellserver
+    rules:
+      - alert: CellserverDown
+        expr: up{job="cellserver"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          why: Callers that can't ask a limiter either let everything pass or nothing.
+          todo: Look at the last lines of its log, which say why it ended.
+
+      - alert: CellserverNotReady
+        expr: cellserver_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} runs, and does not answer calls as configured"
+          why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its cluster.
+          todo: The path /readyz on the metrics port names the reason.
+
+      - alert: CellserverRefusesChanges
+        expr: cellserver_changes_refused == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers every CL.THROTTLE with MISCONF"
+          why: It can't write to its disk, and its configuration says that keys which can't be saved must not change.
+          todo: Make room on the disk, then send BGSAVE. If limits matter more than their durability, CONFIG SET stop-writes-on-bgsave-error no.
+
+      - alert: CellserverSnapshotFails
+        expr: cellserver_snapshot_failed == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't save snapshots"
+          why: After a crash all callers would start with full limits, or with those of the last good snapshot.
+          todo: The log says why; mostly the disk is full or the folder belongs to somebody else.
+
+      - alert: CellserverLogFails
+        expr: cellserver_log_failed == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't write its log of changes"
+          why: What happens now is forgotten in a crash, and changes to customers are refused.
+          todo: The log says why. The server keeps trying, so it is enough to remove the cause.
+
+      - alert: CellserverEvictsKeys
+        expr: rate(cellserver_evicted_keys_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} forgets keys that are in use"
+          why: A caller whose key is evicted has a full limit again, so more passes than the limits allow.
+          todo: Raise maxmemory, or find out who sends so many different keys.
+
+      - alert: CellserverEvictsTickets
+        expr: increase(cellserver_evicted_tickets_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} forgets open reservations"
+          why: Their settlements charge the whole cost on top of the estimate, and all other counts were evicted first.
+          todo: Raise maxmemory, or find the application that reserves and does not settle.
+
+      - alert: CellserverMemoryIsNearlyFull
+        expr: cellserver_memory_used_bytes / (cellserver_memory_max_bytes > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
+          why: At maxmemory it evicts keys or, with noeviction, answers calls with an OOM error.
+          todo: Raise maxmemory, or choose now which of the two it does (maxmemory-policy).
+
+      - alert: CellserverConnectionsNearLimit
+        expr: cellserver_connections / cellserver_max_connections > 0.9 or rate(cellserver_connections_refused_total{reason="maxclients"}[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has hardly any connections left, or none"
+          why: Beyond maxclients new clients are turned away, and decide without a limiter.
+          todo: Look for clients that open connections and never close them (CLIENT LIST). Else raise maxclients and the limit on open files.
+
+      - alert: CellserverSlow
+        expr: histogram_quantile(0.99, rate(cellserver_pass_duration_seconds_bucket[5m])) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a pass of an event loop takes {{ $value | humanizeDuration }}"
+          why: A call may have to wait for one pass before it is read. Clients with a short deadline give up, and many then let the call pass.
+          todo: SLOWLOG GET shows long commands and scripts. Without any, the processors are busy with something else.
+
+      - alert: CellserverErrors
+        expr: |
+          sum by (instance, job) (rate(cellserver_decisions_total{outcome="error"}[5m]))
+            / sum by (instance, job) (rate(cellserver_decisions_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of the calls with an error"
+          why: A caller that gets an error instead of a decision has no limit, or no service.
+          todo: INFO errorstats counts the errors by their first word, INFO commandstats by command.
+
+      - alert: CellserverRefusesMost
+        expr: |
+          sum by (instance, job) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
+            / sum by (instance, job) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m])) > 0.5
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} refuses {{ $value | humanizePercentage }} of all calls"
+          why: This is an attack that is being held off, a client that ignores refusals, or a limit that is too low.
+          todo: CL.TOP or the console shows whose keys they are.
+
+      - alert: CellserverMasterLinkDown
+        expr: cellserver_master_link_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not hear its master {{ $labels.master }}"
+          why: If it has to take over now, it gives all callers the tokens again that they took since.
+          todo: See whether the master runs, and whether masterauth is its password.
+
+      - alert: CellserverReplicaLags
+        expr: cellserver_replica_lag_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replica {{ $labels.replica }} of {{ $labels.instance }} was last heard {{ $value | humanizeDuration }} ago"
+          why: With min-replicas-to-write or sync-replicas the master refuses changes without it. A failover to it forgets what came since.
+          todo: See whether the replica runs, and how busy the network is.
+
+      - alert: CellserverClusterDown
+        expr: cellserver_cluster_ok == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers every call with CLUSTERDOWN"
+          why: Either a majority of the nodes can't confirm that it may decide, or slots have no owner and its configuration asks for all.
+          todo: If /readyz gives a reason, see to the network and the other nodes. Else CLUSTER NODES shows which master has failed. Start it again.
+
+      - alert: CellserverSlotsNotServed
+        expr: cellserver_cluster_slots{served_by="nobody"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: nobody decides on the keys of {{ $value }} of the 16384 slots"
+          why: Callers with these keys have no limiter. A master has failed, and no replica could take over.
+          todo: Start the master again. If slots have no owner at all, redis-cli --cluster fix gives them one.
+
+      - alert: CellserverClusterWithoutLeader
+        expr: cellserver_cluster_leader_known == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of its cluster"
+          why: Nobody takes over from a node that fails. With cluster-lease loose, nodes on both sides of a cut network may decide on the same keys.
+          todo: See how many nodes run and reach each other. A majority of those that vote is needed.
+
+      - alert: CellserverSlotsStuck
+        expr: cellserver_cluster_moving_slots > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} slots have been on their way to another node for 20 minutes"
+          why: A slot takes less than a second. If a move was interrupted, calls on its keys take a detour, and those on several keys get TRYAGAIN.
+          todo: If nobody is moving slots now, redis-cli --cluster fix ends the move.
+
+      - alert: CellserverPolicyFileFaulty
+        expr: cellserver_policy_last_load_ok == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't load its policy file"
+          why: The server goes on with the policies that it had before, and would not start again with this file.
+          todo: The log names the line and the cause, and so does cellserver check FILE.
+
+      - alert: CellserverPoliciesDiffer
+        expr: cellserver_policy_differing_nodes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses other policies than its master, a replica or a node of its cluster"
+          why: A customer's limits depend on which server answers, and change with a failover.
+          todo: Give all servers the same policy file. The log and CL.POLICY LIST name those that differ.
+
+      - alert: CellserverUnknownPlans
+        expr: rate(cellserver_policy_unknown_plans_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets calls for plans or overrides that its policy file lacks"
+          why: Those customers get the policy's own limits instead of the ones that they were sold.
+          todo: Check that all nodes have the same digest in cellserver_policy_info, and that callers spell their plans as the file does.

@@ -1,0 +1,50 @@
+{{- define "cellserver.conf" -}}
+include /etc/durable.conf
+dir /data
+bind * -::*
+{{- if .Values.policies }}
+policy-file /etc/cellserver/policies.conf
+{{- end }}
+# One shard takes about two cores, with the kernel's share.
+shards 1
+log-format json
+metrics-port 9121
+metrics-bind * -::*
+{{- if not .Values.single }}
+cluster-enabled yes
+cluster-nodes {{- range until (include "cellserver.pods" . | int) }} {{ $.Release.Name }}-{{ . }}.{{ $.Release.Name }}-pods.{{ $.Release.Namespace }}.svc:6379{{ end }}
+cluster-masters {{ int .Values.masters }}
+cluster-node-timeout 3000
+cluster-require-full-coverage no
+masteruser node
+# A rollout waits for a pod that is down.
+shutdown-on-sigterm safe
+{{- end }}
+{{ .Values.config }}
+{{- end -}}
+
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name | quote }}
+data:
+  cellserver.conf: |
+    {{- include "cellserver.conf" . | nindent 4 }}
+  {{- if .Values.policies }}
+  policies.conf: {{ toJson .Values.policies }}
+  {{- end }}
+{{- if not .Values.existingSecret }}
+{{- $old := (lookup "v1" "Secret" .Release.Namespace .Release.Name).data | default dict }}
+---
+# The passwords outlast upgrades and, like the volumes, the release.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .Release.Name | quote }}
+  annotations:
+    helm.sh/resource-policy: keep
+data:
+  {{- range list "admin" "node" "app" "support" "sync" "cellgate" }}
+  {{ . }}: {{ get $old . | default (randAlphaNum 32 | b64enc) | quote }}
+  {{- end }}
+{{- end }}
