@@ -41,6 +41,9 @@ type carrier struct {
 	messageBytes int // of all earlier records that held no data
 }
 
+// NetConn returns the connection below, as that of a tls.Conn does.
+func (c *carrier) NetConn() net.Conn { return c.Conn }
+
 // belowCarrier reads from whatever Conn a carrier has.
 type belowCarrier carrier
 

@@ -13,6 +13,8 @@ import (
 type released struct {
 	net.Conn
 	ahead *stream // nil: there is nothing left of it
+
+	readerEnded, writerEnded <-chan struct{}
 }
 
 // Release ends the goroutines that serve the stream, which the loop has no output for any more.
@@ -22,8 +24,17 @@ func (t *stream) Release() (net.Conn, error) {
 	if err := t.conn.SetReadDeadline(time.Now()); err != nil {
 		return nil, errors.Join(err, t.conn.Close())
 	}
-	return &released{t.conn, t}, nil
+	return &released{t.conn, t, t.ended, t.flushed}, nil
 }
+
+// NetConn returns the connection that the stream has used, as that of a tls.Conn does.
+func (r *released) NetConn() net.Conn { return r.Conn }
+
+// WaitReader returns when the stream no longer reads from that connection.
+func (r *released) WaitReader() { <-r.readerEnded }
+
+// WaitWriter returns when the stream has written its last output to that connection, or has failed to.
+func (r *released) WaitWriter() { <-r.writerEnded }
 
 // Read may be called by one goroutine at a time.
 func (r *released) Read(p []byte) (int, error) {

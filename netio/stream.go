@@ -35,6 +35,7 @@ type stream struct {
 	written  chan struct{} // the loop has left output, or has closed the stream
 	gone     chan struct{} // closed with the stream
 	ended    chan struct{} // closed when nobody reads any more
+	flushed  chan struct{} // closed when nobody writes any more
 
 	mu       sync.Mutex
 	incoming []byte // read, but not yet taken by the loop
@@ -67,7 +68,8 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 			Count:    keepAliveProbes,
 		})
 	}
-	t := &stream{conn: nc, carrier: c, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{})}
+	t := &stream{conn: nc, carrier: c, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{}),
+		flushed: make(chan struct{})}
 	if isCarrier {
 		t.tlsBytes = c.memoryBytes()
 	}
@@ -131,6 +133,7 @@ func (t *stream) Read(p []byte) (int, error) {
 
 // writeOn writes the loop's output, and closes the connection after the loop has closed the stream.
 func (t *stream) writeOn() {
+	defer close(t.flushed)
 	for range t.written {
 		t.mu.Lock()
 		outgoing, closed := t.outgoing, t.closed
