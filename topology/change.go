@@ -121,7 +121,7 @@ const nextNodeAfter = 250 * time.Millisecond
 func (m *Member) askAnyone(ctx context.Context, c *cluster.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	a, err := firstOf(ctx, m.others(), nextNodeAfter, func(ctx context.Context, n *cluster.Node) (*answer, error) {
+	a, err := firstOf(ctx, m.others, nextNodeAfter, func(ctx context.Context, n *cluster.Node) (*answer, error) {
 		ctx, cancel := context.WithTimeout(ctx, patience/4)
 		defer cancel()
 		a, err := m.ask(ctx, n, &request{Change: c})

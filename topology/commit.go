@@ -35,7 +35,7 @@ func (t *transport) announceCommit() {
 		notice.LeaderCommitIndex = index
 		t.notices[id] = notice
 		go func() {
-			_ = t.NetworkTransport.AppendEntries(id, raft.ServerAddress(id), &notice, new(raft.AppendEntriesResponse))
+			_ = t.sendEntries(id, raft.ServerAddress(id), &notice, new(raft.AppendEntriesResponse))
 		}()
 	}
 }

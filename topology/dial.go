@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,9 +47,14 @@ func (m *Member) openChecked(ctx context.Context, at *cluster.Node, wantsRaft bo
 	return l, a.From, nil
 }
 
+// addressesOf returns a function that says where to look for a node, by what is known when it is called.
+func (m *Member) addressesOf(to *cluster.Node) func() []cluster.Node {
+	return func() []cluster.Node { return m.book.candidates(to) }
+}
+
 // dialLink opens a link to a node, at whichever of its addresses it answers first.
 func (m *Member) dialLink(ctx context.Context, to *cluster.Node) (*link, error) {
-	return firstOf(ctx, m.book.candidates(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (*link, error) {
+	return firstOf(ctx, m.addressesOf(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (*link, error) {
 		l, _, err := m.openChecked(ctx, at, false)
 		return l, err
 	})
@@ -60,7 +66,7 @@ func (m *Member) dialRaft(ctx context.Context, id string) (net.Conn, error) {
 	if to == nil {
 		return nil, fmt.Errorf("node %s is unknown", id)
 	}
-	return firstOf(ctx, m.book.candidates(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (net.Conn, error) {
+	return firstOf(ctx, m.addressesOf(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (net.Conn, error) {
 		l, peer, err := m.openChecked(ctx, at, true)
 		if err != nil {
 			return nil, err
@@ -120,17 +126,21 @@ func dialBeside(ctx context.Context, l *link, at *cluster.Node, dial func(at *cl
 }
 
 // firstOf returns the first result that try yields for any of the nodes. It starts the next attempt
-// when one fails or after the delay, so one that hangs does not use up the time of the others.
+// when one fails or after the delay, so one that hangs does not use up the time of the others. It asks for
+// the nodes each time, because a node that has moved may tell its address while the old one is tried.
 // Results that come too late are closed if they can be.
-func firstOf[T any](ctx context.Context, nodes []cluster.Node, delay time.Duration, try func(context.Context, *cluster.Node) (T, error)) (T, error) {
+func firstOf[T any](ctx context.Context, nodes func() []cluster.Node, delay time.Duration, try func(context.Context, *cluster.Node) (T, error)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	succeeded, failed, done := make(chan T), make(chan error, len(nodes)), make(chan struct{})
+	succeeded, failed, done := make(chan T), make(chan error), make(chan struct{})
 	defer close(done)
-	attempt := func(n *cluster.Node) {
-		result, err := try(ctx, n)
+	attempt := func(n cluster.Node) {
+		result, err := try(ctx, &n)
 		if err != nil {
-			failed <- err
+			select {
+			case failed <- err:
+			case <-done:
+			}
 			return
 		}
 		select {
@@ -141,21 +151,26 @@ func firstOf[T any](ctx context.Context, nodes []cluster.Node, delay time.Durati
 			}
 		}
 	}
+	var tried []cluster.Node
 	var failures []string
-	for started := 0; len(failures) < len(nodes); {
-		var next <-chan time.Time
-		if started < len(nodes) {
-			go attempt(&nodes[started])
-			started, next = started+1, time.After(delay)
+	for {
+		for _, n := range nodes() {
+			if !slices.ContainsFunc(tried, func(was cluster.Node) bool { return was.ID == n.ID && was.IsAt(&n) }) {
+				tried = append(tried, n)
+				go attempt(n)
+				break
+			}
+		}
+		if len(failures) == len(tried) {
+			var none T
+			return none, errors.New(cmp.Or(strings.Join(failures, "; "), "no address is known"))
 		}
 		select {
 		case result := <-succeeded:
 			return result, nil
 		case err := <-failed:
 			failures = append(failures, err.Error())
-		case <-next:
+		case <-time.After(delay):
 		}
 	}
-	var none T
-	return none, errors.New(cmp.Or(strings.Join(failures, "; "), "no address is known"))
 }

@@ -50,16 +50,19 @@ func (s *stream) Accept() (net.Conn, error) {
 // Dial connects to another node.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if s.suspended.Load() {
-		return nil, errors.New("this node has lost its log")
+		return nil, dialError{errors.New("this node has lost its log")}
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	conn, err := s.dial(ctx, string(address))
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
 	return s.own(conn), nil
 }
+
+// A dialError is the failure to get a new connection, and not that of one from raft's pool.
+type dialError struct{ error }
 
 // own has a connection closed when the group ends. raft would wait for its calls to time out, and
 // leave idle connections open.

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -18,6 +19,9 @@ type transport struct {
 	ctx  context.Context           // ends with the group
 	raft atomic.Pointer[raft.Raft] // nil while it is being opened
 	rpcs chan raft.RPC             // for raft's main loop
+
+	pooled  int           // the most idle connections to one peer
+	timeout time.Duration // of a call
 
 	mu      sync.Mutex
 	acks    map[raft.ServerID]ack // of the peers whose last call has not failed
@@ -37,6 +41,8 @@ func newTransport(ctx context.Context, config *raft.NetworkTransportConfig) *tra
 		NetworkTransport: raft.NewNetworkTransportWithConfig(config),
 		ctx:              ctx,
 		rpcs:             make(chan raft.RPC),
+		pooled:           config.MaxPool,
+		timeout:          config.Timeout,
 		acks:             make(map[raft.ServerID]ack),
 		changed:          make(chan struct{}),
 		notices:          make(map[raft.ServerID]raft.AppendEntriesRequest),
@@ -78,10 +84,44 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
+// call makes a call, and repeats it until it has had a new connection. raft's pool keeps connections to
+// a peer that has restarted, and raft asks for a vote only once in an election. A call that arrives
+// twice does no harm. One that has timed out is not repeated.
+func (t *transport) call(send func() error) error {
+	began := bootTime()
+	for stale := 0; ; stale++ {
+		err := send()
+		_, wasNew := errors.AsType[dialError](err)
+		if err == nil || wasNew || stale == t.pooled || bootTime()-began >= t.timeout {
+			return err
+		}
+	}
+}
+
+// RequestPreVote asks whether a peer would vote for this node.
+func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+	return t.call(func() error { return t.NetworkTransport.RequestPreVote(id, to, q, a) })
+}
+
+// RequestVote asks for a peer's vote.
+func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
+	return t.call(func() error { return t.NetworkTransport.RequestVote(id, to, q, a) })
+}
+
+// TimeoutNow tells this leader's successor to begin an election.
+func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
+	return t.call(func() error { return t.NetworkTransport.TimeoutNow(id, to, q, a) })
+}
+
+// sendEntries is AppendEntries without its records.
+func (t *transport) sendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	return t.call(func() error { return t.NetworkTransport.AppendEntries(id, to, q, a) })
+}
+
 // AppendEntries sends entries or a heartbeat, and records the peer's acknowledgement.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	sent := bootTime()
-	err := t.NetworkTransport.AppendEntries(id, to, q, a)
+	err := t.sendEntries(id, to, q, a)
 	t.mu.Lock()
 	switch {
 	case sent < t.acks[id].sent: // a later call has overtaken this one

@@ -1,0 +1,78 @@
+package topology
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/cellserver/cellserver/cluster"
+)
+
+// TestStepDownWithStalePools: restarts leave closed connections in raft's pools. A successor is elected
+// at the first attempt all the same.
+func TestStepDownWithStalePools(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.timeout = 3 * time.Second
+		members := n.startVoters("abc", 3)
+		awaitLeases(t, members...)
+		for range 3 {
+			for _, m := range members {
+				fillPools(m, members)
+			}
+			for _, m := range members {
+				n.setCut(letterOf(m), false) // closes its connections
+			}
+			leader, others := leaderOf(t, members)
+			began := time.Now()
+			if !leader.StepDown(t.Context()) || time.Since(began) >= electionAfter(n.timeout) {
+				t.Fatalf("the handover has failed, or has taken %v", time.Since(began))
+			}
+			expectLeasesFor(t, 2*n.timeout, others...)
+		}
+	})
+}
+
+// fillPools has a member call the others several times at once, with a request that they ignore.
+func fillPools(m *Member, members []*Member) {
+	var calls sync.WaitGroup
+	for _, other := range members {
+		for i := 0; i < 8 && other != m; i++ {
+			calls.Go(func() {
+				id := idOf(letterOf(other))
+				q := &raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+				_ = m.group.Load().transport.RequestPreVote(raft.ServerID(id), raft.ServerAddress(id), q, new(raft.RequestPreVoteResponse))
+			})
+		}
+	}
+	calls.Wait()
+}
+
+// TestDialFindsNewAddress: a dial that hangs at a node's old address tries the new one once it is known.
+func TestDialFindsNewAddress(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.drops = true
+		a := n.startVoters("ab", 1)[0]
+		old := *a.find(idOf("b"))
+		n.stop("b")
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		dialed := make(chan error)
+		go func() {
+			l, err := a.dialLink(ctx, &old)
+			if err == nil {
+				l.Close()
+			}
+			dialed <- err
+		}()
+		time.Sleep(time.Second)
+		n.openWith("b", func(o *Options) { o.Self = cluster.Node{Host: "elsewhere", Port: o.Self.Port} })
+		if err := <-dialed; err != nil {
+			t.Error(err)
+		}
+	})
+}
