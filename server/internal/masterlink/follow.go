@@ -89,6 +89,7 @@ func (f *Follower) converse(k *Link) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(k.ctx, func() { _ = conn.Close() })() // ends whatever waits for the master
+	defer f.watchName(k, conn)()
 	k.state.Store(linkAsks)
 	f.Log.Notice("MASTER <-> REPLICA sync started")
 	link := replication.NewLink(conn)

@@ -3,6 +3,7 @@ package masterlink
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,6 +55,7 @@ type Follower struct {
 
 	ctx     context.Context // of all links: ends with the loops
 	end     context.CancelFunc
+	lookUp  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	skewNs  atomic.Int64 // how far the store's clock was ahead of the master's when the master last told its own
 	hasSkew atomic.Bool  // the master tells its clock
 
@@ -79,7 +81,7 @@ type Failover func() (settle func(refusal error))
 // New returns a Follower that follows no master yet.
 func New(options Options) *Follower {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Follower{Options: options, ctx: ctx, end: cancel}
+	return &Follower{Options: options, ctx: ctx, end: cancel, lookUp: net.DefaultResolver.LookupNetIP}
 }
 
 // Close ends all links.

@@ -22,7 +22,7 @@ import (
 
 // DialServer connects to another server, over TLS if it is to be secured: see masterTLS.
 func DialServer(ctx context.Context, c *config.Config, address string, secured bool) (net.Conn, error) {
-	conn, err := dialFrom(ctx, c.BindSourceAddr, address)
+	conn, err := redial(ctx, func(ctx context.Context) (net.Conn, error) { return dialFrom(ctx, c.BindSourceAddr, address) })
 	if err != nil || !secured {
 		return conn, err
 	}
