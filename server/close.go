@@ -32,6 +32,16 @@ func (l *loop) close(c *conn) {
 	}
 }
 
+// closeWritten ends a connection whose output is all written.
+func (l *loop) closeWritten(c *conn) {
+	if !l.stopping || c.awaitsEnd || c.follows() {
+		l.close(c)
+		return
+	}
+	l.forget(c)
+	l.server.closeLast(c.transport, c.lastUseNs)
+}
+
 // forget undoes what was set up for a connection, and leaves only its transport.
 func (l *loop) forget(c *conn) {
 	freed := c.memoryBytes - idleConnBytes // the next client can reuse an idle connection's memory

@@ -110,10 +110,7 @@ func (l *loop) confirmBy() int64 {
 
 // confirmLeft returns how long the loop may sleep without missing that.
 func (l *loop) confirmLeft() time.Duration {
-	switch {
-	case l.stopping && len(l.replicas) > 0:
-		return time.Millisecond // until the last client has gone: see partWithReplicas
-	case !l.awaitsReplicas():
+	if !l.awaitsReplicas() {
 		return clock.RestMost
 	}
 	return max(0, time.Duration(l.confirmBy()-l.now)) + time.Millisecond // the poller truncates to whole milliseconds

@@ -124,6 +124,7 @@ type input struct {
 	buffer   []byte // the memory that in is a part of
 	pending  bool   // in or held has commands to execute; nothing is read before they are done
 	readable bool   // became readable while it could not be read
+	discards bool   // further input is read and dropped: see dismiss
 }
 
 // output is what waits to be sent to a connection.
@@ -171,7 +172,7 @@ func (c *conn) updateInterest() {
 	if c.stalled() || c.replica != nil && c.replica.stalled {
 		what |= netio.ForRoom
 	}
-	if !c.full && !c.waiting && c.life == alive {
+	if !c.full && !c.waiting && c.life == alive || c.discards {
 		what |= netio.ForInput
 	}
 	if what != c.awaits {

@@ -13,6 +13,14 @@ import (
 // read reads once from a connection and returns the input to parse: what was kept from before, and what has arrived. It returns
 // false at the end of the connection, which is then closed, or will be once its unsent output is written.
 func (l *loop) read(b *batch, c *conn) (data []byte, alive bool) {
+	isLeaving := l.stopping && !c.follows()
+	if isLeaving {
+		if l.now >= l.readsUntilNs {
+			c.dismiss()
+			return nil, false
+		}
+		c.readable = true // until a read finds nothing
+	}
 	var room []byte
 	kept := len(c.in)
 	intoBatch := kept <= leastReadBytes/2
@@ -31,6 +39,9 @@ func (l *loop) read(b *batch, c *conn) (data []byte, alive bool) {
 	l.tally.Reads++
 	l.tally.InputBytes += uint64(n)
 	switch {
+	case isLeaving && err == netio.ErrWouldBlock:
+		c.dismiss()
+		return nil, false
 	case err == io.EOF:
 		c.end()
 		c.flush()

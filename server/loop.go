@@ -115,6 +115,7 @@ type routine struct {
 	lookedAfterNs int64 // its clients
 	nextTimeoutNs int64 // no client times out before this
 	evictedNs     int64 // checked whether to evict clients
+	readsUntilNs  int64 // a loop that stops takes no input after this
 
 	workedNs      int64       // had work: see rest.go
 	waitedUntilNs int64       // when the last wait was to end

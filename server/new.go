@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
+	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/notify"
@@ -49,6 +50,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 		},
 	}
 	s.clock.Start(0)
+	s.stopTimes, s.lingering = usualStopTimes, linger.NewGroup()
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}

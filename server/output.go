@@ -31,7 +31,7 @@ func (c *conn) flush() {
 	c.loop.outputs.give(c.out)
 	c.out, c.behindSinceNs = nil, 0
 	if c.life == ending {
-		c.loop.close(c)
+		c.loop.closeWritten(c)
 		return
 	}
 	if c.awaits&netio.ForRoom != 0 {

@@ -69,6 +69,9 @@ func (l *loop) serve(b *batch, c *conn) {
 		c.feed() // which rouses the connection again if there is more to send
 	}
 	switch {
+	case c.discards:
+		c.discardInput(b)
+		return
 	case wasFull || c.full:
 		return // it is queued again when it is no longer full
 	case c.life != alive || c.waiting || c.batch != nil:

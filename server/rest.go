@@ -32,8 +32,11 @@ func (l *loop) isResting() bool {
 
 // patience returns how long the loop may wait for something to happen.
 func (l *loop) patience() time.Duration {
+	if l.stopping {
+		return time.Millisecond // nobody tells it when the last client has gone
+	}
 	most := clock.Tick
-	if l.isResting() && !l.stopping && len(l.full)+len(l.behind) == 0 {
+	if l.isResting() && len(l.full)+len(l.behind) == 0 {
 		most = min(clock.RestMost, l.timeoutLeft())
 	}
 	return min(most, l.pauseLeft())

@@ -36,6 +36,7 @@ func (l *loop) run() {
 		l.closeRecords()
 		l.pass()
 		l.evictClients()
+		l.dismissWaiting()
 		l.partWithReplicas()
 		l.doChores()
 		if invariants.Enabled {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
@@ -41,9 +42,7 @@ func (s *Server) Serve() error {
 	s.follower.Close()
 	s.leaveCluster()
 	s.keepers.Wait()
-	for _, l := range s.loops { // keepers may have written to loops until now
-		l.poller.Close()
-	}
+	s.closePollers() // keepers may have written to loops until now
 	err := errors.Join(failed, s.acceptFailed, s.store.CloseLog())
 	if !s.store.IsLoading() {
 		err = errors.Join(err, s.store.Snapshots.AtEnd())
@@ -57,25 +56,40 @@ func (s *Server) Serve() error {
 }
 
 // tellEnd closes the connections of clients that have sent SHUTDOWN. As with Redis, they may start another server then.
+// It returns when all connections are closed.
 func (s *Server) tellEnd() {
 	for _, l := range s.loops {
 		for _, transport := range l.awaitEnd {
-			transport.Close()
+			s.closeLast(transport, 0) // such a client waits for the end
 		}
 	}
+	s.lingering.Wait()
 }
 
-// Shutdown stops accepting, lets every loop finish its pass and write its pending output, closes the connections, and returns
-// after Serve has. Once ctx is done it cuts the connections whose peers don't read, and returns the context's error.
+// Shutdown ends the server, and returns after Serve has. A node of a cluster first hands over its slots
+// and the leadership, and redirects its clients until they have moved. Then the server stops accepting,
+// answers the commands that have arrived, and closes the connections. It does not wait for idle clients
+// to close theirs.
+//
+// Once ctx is done, Shutdown cuts the connections whose peers don't read, and returns the context's
+// error. After EndRequested, each step also has a timeout of its own, so ctx needs none.
 func (s *Server) Shutdown(ctx context.Context) error {
+	wasMaster := !s.isReplica()
 	s.handOverInCluster(ctx)
+	var redirecting sync.WaitGroup
+	redirecting.Go(func() { s.redirectClients(ctx, wasMaster) })
 	s.transferLeadership(ctx)
+	redirecting.Wait()
+	s.transferLeadership(ctx) // another node that stops may have chosen this one meanwhile
 	s.end()
+	if s.isEndRequested() {
+		defer time.AfterFunc(s.stopTimes.close, s.cut).Stop()
+	}
 	select {
 	case <-s.ended:
 		return nil
 	case <-ctx.Done():
-		s.tell((*loop).cut)
+		s.cut()
 		<-s.ended
 		return ctx.Err()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
+	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
@@ -103,6 +104,9 @@ type lifetime struct {
 	endsSaved    atomic.Bool    // a shutdown has found the AOF complete, so no call that it lacks may be answered
 	stopped      chan struct{}  // closed when the loops have ended
 	keepers      sync.WaitGroup // the goroutines that use standBy
+	lingering    *linger.Group  // closes the last connections
+	cutting      sync.Mutex     // orders cut and closePollers
+	stopTimes    stopTimes
 	bustle       bustle
 	ended        chan struct{} // closed when Serve returns
 }

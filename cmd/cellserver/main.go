@@ -14,15 +14,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server"
 )
-
-// shutdownPatience is how long clients may take to read their last replies after a signal before they are cut off. The
-// sender of the signal expects an end within seconds, and a client that never reads must not prevent that.
-const shutdownPatience = time.Second
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -81,10 +76,7 @@ func serve(args []string) error {
 		return err
 	case <-s.EndRequested():
 	}
-	patience, cancel := context.WithTimeout(context.Background(), shutdownPatience)
-	defer cancel()
-	// Cutting clients that don't read is an orderly end too.
-	if err := s.Shutdown(patience); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	if err := s.Shutdown(context.Background()); err != nil { // its steps have their own timeouts
 		return err
 	}
 	if err := <-served; !errors.Is(err, server.ErrServerClosed) {

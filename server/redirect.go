@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/cellserver/cellserver/observe"
+)
+
+// This file keeps a node that has handed over running until its clients have moved to the new master.
+// Cluster clients keep idle connections to every node, so they have moved once none needs a redirection.
+
+const (
+	// briefRedirectSilence replaces redirectSilence if no client seems to take this node for the master.
+	briefRedirectSilence = 100 * time.Millisecond
+	// redirectLookEvery is how often the redirections are counted.
+	redirectLookEvery = 10 * time.Millisecond
+)
+
+// redirectClients returns once a replica has redirected no client for a while. It does not wait on a
+// master, which has nobody to send its clients to.
+func (s *Server) redirectClients(ctx context.Context, wasMaster bool) {
+	if s.member == nil || s.leavesAtOnce.Load() || !wasMaster && !s.isEndRequested() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.stopTimes.redirect)
+	defer cancel()
+	count, last := s.redirections(), s.clock.Uptime()
+	// A program that calls Shutdown by itself, as tests do, does not wait for idle connections.
+	expectsMore := wasMaster && s.isEndRequested()
+	for !s.closing.Load() && (s.yields.Load() || s.isReplica()) {
+		now := s.clock.Uptime()
+		// While a slow handover goes on, calls wait for their redirection.
+		if latest := s.redirections(); latest != count || s.yields.Load() {
+			count, last, expectsMore = latest, now, true
+		}
+		silence := briefRedirectSilence
+		if replicas, _ := s.replicas.count(0); expectsMore && s.clients() > replicas {
+			silence = s.stopTimes.redirectSilence
+		}
+		if now-last >= silence {
+			return
+		}
+		select {
+		case <-time.After(redirectLookEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// redirections returns how many commands have been answered with MOVED.
+func (s *Server) redirections() (count uint64) {
+	for _, l := range s.loops {
+		l.published.Use(func(r *observe.Record) { count += r.Errors["MOVED"] })
+	}
+	return count
+}
