@@ -144,6 +144,20 @@ func TestFullVolume(t *testing.T) {
 	n.want("CL.CHECK acme api 1", " 0 0 2000000 1999899 ")
 }
 
+// startShardOnVolumes starts a cluster of a master, which is also the leader, and two replicas.
+func startShardOnVolumes(t *testing.T, more ...string) (nodes []*volumeNode) {
+	for i := range 3 {
+		n := startOnVolume(t, append([]string{"--cluster-enabled", "yes"}, more...)...)
+		if nodes = append(nodes, n); i == 0 {
+			n.want("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
+			continue
+		}
+		n.want(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", nodes[0].port), "OK")
+		n.want("CLUSTER REPLICATE "+nodes[0].do("CLUSTER MYID"), "OK")
+	}
+	return nodes
+}
+
 // TestClusterOnFullVolumes restarts a master and two replicas in turn, first with two full volumes and
 // then with three. Every node exits with 0, and no charge is lost.
 func TestClusterOnFullVolumes(t *testing.T) {
@@ -152,16 +166,7 @@ func TestClusterOnFullVolumes(t *testing.T) {
 	for _, onSignal := range []string{"default", "force"} {
 		t.Run(onSignal, func(t *testing.T) {
 			t.Parallel()
-			var nodes []*volumeNode
-			for i := range 3 {
-				n := startOnVolume(t, "--cluster-enabled", "yes", "--shutdown-on-sigterm", onSignal)
-				if nodes = append(nodes, n); i == 0 {
-					n.want("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
-					continue
-				}
-				n.want(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", nodes[0].port), "OK")
-				n.want("CLUSTER REPLICATE "+nodes[0].do("CLUSTER MYID"), "OK")
-			}
+			nodes := startShardOnVolumes(t, "--shutdown-on-sigterm", onSignal)
 			left := 1_000_000
 			// charge finds the master, and waits until both replicas have the charge.
 			charge := func() (master *volumeNode) {

@@ -68,7 +68,7 @@ func (s *Server) endUnsaved(options shutdownOptions, cause error) (ends bool) {
 	switch {
 	case s.endsSoon():
 		return true
-	case !options.save && (s.handOverInCluster(context.Background()) || s.masterHasKeys()):
+	case !options.save && (s.leaveKeysToReplica() || s.masterHasKeys()):
 		s.log.Warning("Error trying to save the DB. Exit anyway, since the master has the keys: %v", cause)
 		s.store.Abandon()
 	case options.force:
@@ -80,6 +80,18 @@ func (s *Server) endUnsaved(options shutdownOptions, cause error) (ends bool) {
 	}
 	s.requestEnd()
 	return true
+}
+
+// leaveKeysToReplica hands over for a master that can't save, and reports whether a replica has taken over.
+func (s *Server) leaveKeysToReplica() bool {
+	if s.member == nil || s.isReplica() {
+		return false
+	}
+	ctx := context.Background()
+	if n, _ := s.replicas.count(s.clock.Uptime()); n > 0 {
+		s.transferLeadership(ctx) // first, since this node's Raft log may not take the handover either
+	}
+	return s.handOverInCluster(ctx) || s.member.IsReplaced(ctx)
 }
 
 // masterDialTimeout is how long a replica that can't save tries to find out whether its master is there.

@@ -96,7 +96,7 @@ type answer struct {
 
 	From     *greeting      `json:",omitempty"` // to Hello
 	Recovery *recovery      `json:",omitempty"` // to Hello from an earlier generation
-	Nodes    []cluster.Node `json:",omitempty"` // to Addresses
+	Nodes    []cluster.Node `json:",omitempty"` // to Addresses and Health
 	Survivor *survivor      `json:",omitempty"` // to Survey
 	Digest   string         `json:",omitempty"` // to Digest
 

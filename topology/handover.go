@@ -10,7 +10,8 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 )
 
-// This file chooses the replica to which a master hands over before it ends.
+// This file chooses the replica to which a master hands over before it ends, and finds out whether one
+// has taken over.
 
 // healthTimeout is how long a master waits to hear of a healthy replica. The rest of a handover's time
 // is for the handover itself.
@@ -82,4 +83,17 @@ func (m *Member) askFitness(ctx context.Context, replica *cluster.Node) fitness 
 		return diskFailing
 	}
 	return healthy
+}
+
+// IsReplaced reports whether a replica of this master says that it has taken over. The master's own map
+// does not show that if its Raft log can't be written at all.
+func (m *Member) IsReplaced(ctx context.Context) bool {
+	current, self := m.Map()
+	return slices.ContainsFunc(current.Replicas(self), func(replica *cluster.Node) bool {
+		ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+		defer cancel()
+		a, err := m.ask(ctx, replica, &request{Health: true})
+		return err == nil && a.Index > current.Index &&
+			slices.ContainsFunc(a.Nodes, func(n cluster.Node) bool { return n.ID == self && n.Master == replica.ID })
+	})
 }

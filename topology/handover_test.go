@@ -68,3 +68,20 @@ func TestHandOverGoesByDisks(t *testing.T) {
 		})
 	}
 }
+
+// TestIsReplaced: a master that hears nothing more from the Raft log learns it from its replica.
+func TestIsReplaced(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		_, b, d := startWithReplica(t)
+		if b.IsReplaced(t.Context()) {
+			t.Fatal("b is replaced from the start")
+		}
+		if err := b.group.Load().raft.Shutdown().Error(); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "d decides", func() bool { return decides(d) })
+		if known, self := b.Map(); !known.Node(self).IsMaster() || !b.IsReplaced(t.Context()) {
+			t.Error("b does not find out, or has heard it from the log: ", describe(b))
+		}
+	})
+}

@@ -115,7 +115,8 @@ func (m *Member) answer(q *request) *answer {
 		}
 		return m.yield(ctx)
 	case q.Health:
-		return &answer{Health: m.report(m.options.NodeTimeout())}
+		current, _ := m.Map()
+		return &answer{Health: m.report(m.options.NodeTimeout()), Index: current.Index, Nodes: current.Nodes()}
 	case q.Succeed:
 		return answerOf(0, m.options.Succeed())
 	case q.Resume != 0:
