@@ -28,17 +28,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} answers every CL.THROTTLE with MISCONF"
-          why: It can't write to its disk, and its configuration says that keys which can't be saved must not change.
-          todo: Make room on the disk, then send BGSAVE. If limits matter more than their durability, CONFIG SET stop-writes-on-bgsave-error no.
+          why: It can't write to its disk, and appendfsync always or stop-writes-on-bgsave-error yes forbids decisions that can't be saved.
+          todo: Make room on the disk, or in a cluster send CLUSTER FAILOVER to a replica whose disk works. To decide without saving, CONFIG SET stop-writes-on-bgsave-error no appendfsync everysec.
 
       - alert: CellserverSnapshotFails
         expr: cellserver_snapshot_failed == 1
-        for: 10m
+        for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't save snapshots"
-          why: After a crash all callers would start with full limits, or with those of the last good snapshot.
-          todo: The log says why; mostly the disk is full or the folder belongs to somebody else.
+          why: Without the AOF, changes to customers are refused, and a crash loses all usage and assignments since the last good snapshot.
+          todo: The log says why; mostly the disk is full or the folder belongs to somebody else. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
       - alert: CellserverLogFails
         expr: cellserver_log_failed == 1
@@ -47,7 +47,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't write its log of changes"
           why: What happens now is forgotten in a crash, and changes to customers are refused.
-          todo: The log says why. The server keeps trying, so it is enough to remove the cause.
+          todo: The log says why. The server keeps trying, so it is enough to remove the cause. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
       - alert: CellserverEvictsKeys
         expr: rate(cellserver_evicted_keys_total[5m]) > 0
