@@ -74,7 +74,7 @@ func (s *Server) tellEnd() {
 // Once ctx is done, Shutdown cuts the connections whose peers don't read, and returns the context's
 // error. After EndRequested, each step also has a timeout of its own, so ctx needs none.
 func (s *Server) Shutdown(ctx context.Context) error {
-	wasMaster := !s.isReplica()
+	wasMaster := !s.isReplica() || s.handedOver.Load()
 	s.handOverInCluster(ctx)
 	var redirecting sync.WaitGroup
 	redirecting.Go(func() { s.redirectClients(ctx, wasMaster) })

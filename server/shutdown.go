@@ -31,8 +31,9 @@ func (s *Server) endNowFor(signal string) {
 		return
 	}
 	s.log.Warning("Received %s scheduling shutdown...", signal)
-	s.scripts.Stop()
+	stopScript := time.AfterFunc(s.stopTimes.lastReads, s.scripts.Stop) // a short one can finish
 	s.loops[0].post(&envelope{OnShard: true, Deliver: func(l *loop) {
+		defer stopScript.Stop()
 		options := optionsOfSignal(s.config(), signal)
 		if err := l.saveBeforeEnd(options); err != nil {
 			s.keepers.Go(func() { s.endUnsaved(options, err) })
@@ -127,7 +128,9 @@ func (s *Server) saveAll(snapshots, force bool) error {
 		s.store.Snapshots.SaveAtEnd(!force)
 		s.log.Notice("Saving the final RDB snapshot before exiting.")
 		// A running snapshot is abandoned at the end, and the last one taken then.
-		if failed := s.store.Snapshots.AtOnce(); failed != storage.ErrSaving && err == nil {
+		if failed := s.store.Snapshots.AtOnce(); failed == nil || failed == storage.ErrSaving {
+			s.store.Snapshots.SaveAtEnd(true) // also with force, since calls are decided until the end
+		} else if err == nil {
 			err = failed
 		}
 	}

@@ -133,6 +133,33 @@ func TestStopAnswersWhatWasRead(t *testing.T) {
 	})
 }
 
+// TestForcedStopSavesLastCalls: force gives up only what cannot be saved.
+func TestForcedStopSavesLastCalls(t *testing.T) {
+	parallel(t)
+	s := startServer(t, func(c *Config) { c.ShutdownOnSIGTERM = "save force" })
+	s.EndFor("SIGTERM")
+	<-s.EndRequested()
+	dial(t, s).expect("INCR n", "1")
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	dial(t, startServer(t, func(c *Config) { c.Dir = s.config().Dir })).expect("INCR n", "2")
+}
+
+// TestSignalLetsScriptFinish: a signal does not leave half of a short script's effects.
+func TestSignalLetsScriptFinish(t *testing.T) {
+	parallel(t)
+	s := startServer(t, nil)
+	c := dial(t, s)
+	c.expect("PING", "PONG")
+	c.send(encode("EVAL", "redis.call('INCR', 'n') for i = 1, 1e6 do end return redis.call('INCR', 'n')", "0"))
+	time.Sleep(5 * time.Millisecond)
+	wait := terminate(t, s, endlessStopTimes)
+	c.expectReplies("EVAL", "2")
+	c.Close()
+	wait()
+}
+
 // TestNoClientHoldsUpAStop: the stop ends by its own timeouts, whatever a client does.
 func TestNoClientHoldsUpAStop(t *testing.T) {
 	parallel(t)
