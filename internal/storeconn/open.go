@@ -25,6 +25,11 @@ func Open(url, password string, secure *tls.Config) (rueidis.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("URL: %w", err)
 	}
+	return t.Open(password, secure)
+}
+
+// Open is [Open] for a URL that has been read. Later changes to t do not affect the client.
+func (t Target) Open(password string, secure *tls.Config) (rueidis.Client, error) {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	return rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: slices.Clone(t.Addrs), // rueidis may reorder them, and Dial needs the first
