@@ -3,7 +3,6 @@ package compat_test
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,56 +16,26 @@ import (
 func (f *fleet) backUp(address string) (backup string) {
 	f.t.Helper()
 	backup = filepath.Join(f.t.TempDir(), "backup")
-	f.run(codeBlocks(f.t, "operate/backup.md", "Backing up", 1)[0], "NODE="+address, "BACKUP="+backup)
+	f.run(codeBlocks(f.t, "operate/backup.md", "Backing up", 2)[1], "NODE="+address, "BACKUP="+backup)
 	return backup
-}
-
-// restore starts a new cluster from a backup.
-func (f *fleet) restore(backup string) {
-	t := f.t
-	t.Helper()
-	realredis.Tool(t, "jq")
-	steps := codeBlocks(t, "operate/backup.md", "Restoring into a new cluster", 4)
-	files, err := filepath.Glob(filepath.Join(backup, "*.rdb"))
-	if err != nil || len(files) == 0 {
-		t.Fatal("no RDB files: ", err)
-	}
-	for _, file := range files {
-		id, dir := strings.TrimSuffix(file[strings.LastIndex(file, "-")+1:], ".rdb"), t.TempDir()
-		f.run(steps[0], "BACKUP="+backup, "ID="+id, "DIR="+dir)
-		f.run(steps[1], "BACKUP="+backup, "ID="+id, "NEW="+f.addNode(dir, passwordLines).address)
-	}
-	node := "NODE=" + f.nodes[0].address
-	for _, n := range f.nodes[1:] {
-		f.run(steps[2], node, "NEW="+n.address)
-	}
-	f.run(steps[3], node)
 }
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(codeBlocks(f.t, "operate/backup.md", "Restoring into a running cluster", 1)[0],
-		"NODE="+f.nodes[0].address, "BACKUP="+backup, fmt.Sprint("PORT=", testenv.FreePort(f.t)))
+	f.run(codeBlocks(f.t, "operate/backup.md", "Restoring", 1)[0], "NODE="+f.nodes[0].address, "BACKUP="+backup)
 }
 
-// testRestores restores a backup in both ways. Its keys had admitted so many calls.
+// testRestores restores a backup into a new cluster. Its keys had admitted so many calls.
 func testRestores(t *testing.T, backup string, admitted [fleetKeys]int) {
-	t.Run("new cluster", func(t *testing.T) {
-		f := newFleet(t)
-		f.admitted = admitted
-		f.restore(backup)
-		f.addReplica(f.addNode(t.TempDir(), passwordLines), f.nodes[0])
-		f.rollingRestart() // the replica and the AOFs must have the keys too
-		f.awaitRoles(3, 1)
-		f.wantExact()
-	})
-	t.Run("running cluster", func(t *testing.T) {
-		f := newFleet(t)
-		f.admitted = admitted
-		f.create(0, passwordLines)
-		f.importBackup(backup)
-		f.wantExact()
-	})
+	f := newFleet(t)
+	f.admitted = admitted
+	masters := f.create(0, passwordLines)
+	f.addReplica(f.addNode(t.TempDir(), passwordLines), masters[0])
+	f.awaitRoles(3, 1)
+	f.importBackup(backup)
+	f.rollingRestart() // the replica and the AOFs must have the keys too
+	f.awaitRoles(3, 1)
+	f.wantExact()
 }
 
 // TestRunbookBackup restores beside the original cluster, which must not be affected.
@@ -76,9 +45,18 @@ func TestRunbookBackup(t *testing.T) {
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
 	f.spend()
-	f.moveSlot(masters[0], masters[1]) // nodes.json has another form for a single slot
-	f.spend()
 	testRestores(t, f.backUp(masters[0].address), f.admitted)
+
+	// The recipe for one master, taken from a master or its replica, into a single server.
+	single, backup := newFleet(t), t.TempDir()
+	for i, n := range []*managedNode{masters[0].replica(), masters[1], masters[2]} {
+		f.run(codeBlocks(t, "operate/backup.md", "Backing up", 2)[0], "NODE="+n.address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
+	}
+	single.add(t.TempDir(), "--requirepass", f.password)
+	single.importBackup(backup)
+	single.admitted = f.admitted
+	single.wantExact()
+
 	f.awaitRoles(3, 3)
 	f.wantExact()
 }

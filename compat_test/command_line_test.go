@@ -39,6 +39,7 @@ func TestCommandLine(t *testing.T) {
 		{"help and more", []string{"--help", "extra"}, 0, "Usage: cellserver", ""},
 		{"help on check", []string{"check", "--help"}, 0, "Usage: cellserver check [--fix] [--limits-only] [--against OLD] FILE...\n", ""},
 		{"help on sync", []string{"sync", "--help"}, 0, "Usage: cellserver sync [--url URL]", ""},
+		{"restore without a file", []string{"restore"}, 1, "", "cellserver: usage: cellserver restore"},
 		{"sync without a file", []string{"sync", "--dry-run"}, 1, "", "cellserver: usage: cellserver sync"},
 		{"help on ping", []string{"ping", "-h"}, 0, "Usage: cellserver ping [FILE]", ""},
 		{"help on completion", []string{"completion", "--help"}, 0, "Usage: cellserver completion bash|zsh|fish\n", ""},

@@ -17,7 +17,7 @@ import (
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	_, help, _ := exitCode(t, "--help")
-	for _, listed := range []string{"check", "sync", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
+	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
 			t.Errorf("%s is missing from:\n%s", listed, help)
 		}
@@ -73,6 +73,7 @@ func TestCompletion(t *testing.T) {
 		for line, want := range map[string][]string{
 			"cellserver ch":                      {"check"},
 			"cellserver sync --dr":               {"--dry-run"},
+			"cellserver restore --ur":            {"--url"},
 			"cellserver check --aga":             {"--against"},
 			"cellserver --maxmemory-p":           {"--maxmemory-policy"},
 			"cellserver --appendonly ":           {"yes", "no"},

@@ -89,6 +89,7 @@ var cellserver = house{
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
 		"internal/plansync":  {row: 4, only: []string{"internal/calendar", "internal/notation", "internal/slot", "internal/textfile"}},
+		"internal/restore":   {row: 4, only: []string{"engine", "persistence"}},
 		"internal/storeconn": {row: 2},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
