@@ -93,9 +93,9 @@ func (s *Server) awaitLookAround() error {
 }
 
 // holdsBack reports whether the pause makes a command wait. Replicas are exempt, and monitors, which Redis treats as a kind of replica; and
-// CLUSTER BUS, for the nodes of a cluster have to talk to end the pause.
+// CLUSTER BUS with the AUTH before it, for the nodes of a cluster have to talk to end the pause.
 func (l *loop) holdsBack(c *conn, cmd *operation) bool {
-	isNode := cmd.Container == "cluster" && cmd.Name == "bus"
+	isNode := cmd.Container == "cluster" && cmd.Name == "bus" || cmd.Name == "auth" && l.server.member != nil
 	return l.paused != nil && !c.monitoring && !c.follows() && !isNode && (l.paused.all || c.mayWrite(cmd))
 }
 

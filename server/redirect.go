@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/observe"
@@ -16,6 +17,22 @@ const (
 	// redirectLookEvery is how often the redirections are counted.
 	redirectLookEvery = 10 * time.Millisecond
 )
+
+// withdraw passes this node's slots, clients and leadership on to other nodes.
+func (s *Server) withdraw(ctx context.Context) {
+	wasMaster := !s.isReplica() || s.handedOver.Load()
+	s.handOverInCluster(ctx)
+	ctx, cancel := context.WithTimeout(ctx, max(leadershipTimeout, s.stopTimes.redirect))
+	defer cancel()
+	var redirecting sync.WaitGroup
+	redirecting.Go(func() { s.redirectClients(ctx, wasMaster) })
+	s.transferLeadership(ctx)
+	redirecting.Wait()
+	s.transferLeadership(ctx) // another node that stops may have chosen this one meanwhile
+	if s.isReplica() {
+		s.resume() // calls may still wait, if the new master's last request was lost
+	}
+}
 
 // redirectClients returns once a replica has redirected no client for a while. It does not wait on a
 // master, which has nobody to send its clients to.

@@ -74,13 +74,7 @@ func (s *Server) tellEnd() {
 // Once ctx is done, Shutdown cuts the connections whose peers don't read, and returns the context's
 // error. After EndRequested, each step also has a timeout of its own, so ctx needs none.
 func (s *Server) Shutdown(ctx context.Context) error {
-	wasMaster := !s.isReplica() || s.handedOver.Load()
-	s.handOverInCluster(ctx)
-	var redirecting sync.WaitGroup
-	redirecting.Go(func() { s.redirectClients(ctx, wasMaster) })
-	s.transferLeadership(ctx)
-	redirecting.Wait()
-	s.transferLeadership(ctx) // another node that stops may have chosen this one meanwhile
+	s.withdraw(ctx)
 	s.end()
 	if s.isEndRequested() {
 		defer time.AfterFunc(s.stopTimes.close, s.cut).Stop()

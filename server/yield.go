@@ -47,12 +47,16 @@ func (s *Server) succeed() error {
 	return s.member.TakeOver(false, s.follower.CatchUp, s.showMap)
 }
 
+// leadershipTimeout is how long a leader that ends waits for its successor. It allows for a second
+// election, which may need this node's vote.
+const leadershipTimeout = 4 * time.Second
+
 // transferLeadership has another node lead the cluster before this one ends.
 func (s *Server) transferLeadership(ctx context.Context) {
 	if s.member == nil || s.leavesAtOnce.Load() || s.closing.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
+	ctx, cancel := context.WithTimeout(ctx, leadershipTimeout)
 	defer cancel()
 	if s.member.StepDown(ctx) {
 		s.log.Notice("Another node leads the cluster now")

@@ -69,10 +69,9 @@ func TestPlannedStops(t *testing.T) {
 // keepProcessorsBusy competes with the servers and the clients until the test ends.
 func keepProcessorsBusy(t *testing.T) {
 	for range max(1, runtime.NumCPU()/2) {
-		go func() {
-			for t.Context().Err() == nil {
-			}
-		}()
+		spinner := testenv.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+		must(t, spinner.Start())
+		t.Cleanup(func() { _ = spinner.Wait() }) // the error says that it was killed
 	}
 }
 
