@@ -2,6 +2,8 @@ package server
 
 import (
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cellserver/cellserver/config"
@@ -52,6 +54,31 @@ func mayEnd(t *testing.T, s *Server, command string) bool {
 	return (&diskServer{Server: s, t: t}).mayEnd(command)
 }
 
+// TestShutdownWhileSnapshotIsRetried: a retry that is under way is no reason to give up the only copy.
+func TestShutdownWhileSnapshotIsRetried(t *testing.T) {
+	parallel(t)
+	d := startOnDisk(t, 1, "everysec", true)
+	c := dial(t, d.Server)
+	expectReplies(t, c, "CONFIG SET appendonly no => OK\nSET k v => OK")
+	var slow, waits atomic.Bool
+	release := make(chan struct{})
+	defer close(release)
+	d.disk.FailWith(func(op vfs.Operation) error {
+		if slow.Load() && strings.Contains(op.Name, "dump.rdb") {
+			waits.Store(true)
+			<-release
+		}
+		return syscall.ENOSPC
+	})
+	c.expect("BGSAVE", "Background saving started")
+	eventually(t, "the snapshot has failed", func() bool { return d.store.Snapshots.Status().Failed })
+	slow.Store(true)
+	eventually(t, "another waits for the disk", func() bool { return c.run("BGSAVE") != "" && waits.Load() })
+	if d.mayEnd("SHUTDOWN") {
+		t.Error("the server ends")
+	}
+}
+
 // TestReplicaThatCannotSave ends while its master is there, and stays while it may have the only copy.
 func TestReplicaThatCannotSave(t *testing.T) {
 	parallel(t)
@@ -87,8 +114,8 @@ func TestFailoverToReplicaThatWouldRefuse(t *testing.T) {
 	follows(t, replica, address(master))
 	defer failSnapshot(t, replica)()
 	dial(t, master).expect("FAILOVER", "OK")
-	eventually(t, "the failover is over", func() bool { return master.failover.Load() == nil })
-	if master.isReplica() || !replica.isReplica() {
+	eventually(t, "the failover is aborted", func() bool { return master.failover.Load() == nil && !master.isReplica() })
+	if !replica.isReplica() {
 		t.Error("the replica has taken over")
 	}
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"time"
@@ -125,10 +126,17 @@ func (s *Server) masterHasKeys() bool {
 func (s *Server) saveAll(snapshots, force bool) error {
 	err := s.store.CompleteLog()
 	if snapshots && (err == nil || force) {
-		s.store.Snapshots.SaveAtEnd(!force)
+		if force {
+			s.store.Snapshots.SaveAtEnd(false)
+		}
 		s.log.Notice("Saving the final RDB snapshot before exiting.")
-		// A running snapshot is abandoned at the end, and the last one taken then.
-		if failed := s.store.Snapshots.AtOnce(); failed == nil || failed == storage.ErrSaving {
+		// A running snapshot is abandoned at the end, and the last one taken then. That is too late to
+		// stay up, so it will not do while snapshots fail.
+		failed := s.store.Snapshots.AtOnce()
+		if failed == storage.ErrSaving && s.store.Snapshots.Status().Failed {
+			failed = errors.New("the last snapshot has failed, and the next is not complete")
+		}
+		if failed == nil || failed == storage.ErrSaving {
 			s.store.Snapshots.SaveAtEnd(true) // also with force, since calls are decided until the end
 		} else if err == nil {
 			err = failed
