@@ -26,7 +26,7 @@ func TestScreenshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := testenv.FreePort(t)
-	p := start(t, "--shards", "2", "--metrics-port", fmt.Sprint(port), "--policy-file", policies)
+	p := start(t, "--shards", "2", "--appendonly", "yes", "--metrics-port", fmt.Sprint(port), "--policy-file", policies)
 	client, random := goRedis(t, p, nil), rand.New(rand.NewPCG(1, 2))
 	pipeline := client.Pipeline()
 	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro")

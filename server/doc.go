@@ -118,6 +118,7 @@
 //	access.go profile.go watch.go pause.go close.go kill.go evict.go
 //	subscriptions.go publish.go monitor.go  what they are sent without asking
 //	stats.go survey.go health.go            what is told of them and of the server
+//	durability.go                           whether a crash would lose budgets
 //	maxmemory.go resyncmemory.go            making room
 //
 // Replication, where a replica is a connection, and the cluster, where all loops change at once:

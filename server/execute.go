@@ -18,7 +18,9 @@ func (l *loop) takeBatch() *batch {
 		l.batches = l.batches[:n-1]
 		return b
 	}
-	return newBatch(len(l.server.loops))
+	b := newBatch(len(l.server.loops))
+	b.calendars.Used = &l.server.policies.CalendarInCall
+	return b
 }
 
 // execute runs the calls of a batch. Those for other shards go first, so that they are already on their way while the loop

@@ -120,6 +120,7 @@ func appendRequests(requests []engine.Request, s *Server, c *call) ([]engine.Req
 		if err != nil {
 			return requests, err
 		}
+		s.noteCalendar(&limit)
 		requests = append(requests, engine.Request{Key: s.shards.Key(c.key.DB, words[0]), Limit: limit, Quantity: quantity})
 	}
 	return requests, nil

@@ -55,6 +55,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
+	s.durability.State, s.durability.Warn = s.durabilityState, log.Warning
 	s.store = s.makeStore()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)

@@ -219,6 +219,7 @@ func (l *loop) addDecision(b *batch, c *conn, cmd *operation, words [][]byte) {
 	call := l.add(b, c, cmd, l.server.shards.OfHash(key.Hash))
 	call.key = key
 	call.limit, call.quantity, call.err = limitOfCall(cmd, words)
+	l.server.noteCalendar(&call.limit)
 }
 
 func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key engine.Key) {

@@ -88,6 +88,7 @@ func (s *Server) reportState() metrics.State {
 	state := metrics.State{
 		Ready:          len(s.obstacles()) == 0,
 		ChangesRefused: s.diskTrouble() != nil,
+		BudgetsAtRisk:  s.durability.AtRisk(),
 		EventsLost:     s.pubsub.lost.Load(),
 		View:           s.view.Load(),
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
+	"github.com/cellserver/cellserver/server/internal/durability"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/listen"
@@ -62,6 +63,8 @@ type Server struct {
 	stats     stats.Registry
 	memory    process.MemoryWatch
 	maxmemory maxMemory
+
+	durability durability.Watch
 }
 
 // An entrance is where clients connect.

@@ -41,6 +41,7 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(s.store.KeepLog)
 	s.keepers.Go(s.keepStream)
 	s.keepers.Go(s.keepComparingDigests)
+	s.keepers.Go(s.keepCheckingDurability)
 	if s.member != nil {
 		s.keepers.Go(s.keepMap)
 	}

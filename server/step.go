@@ -44,6 +44,7 @@ func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp
 	one.outOfMemory = l.outOfMemory && s == &l.client.session
 	if cmd.decide != nil {
 		one.limit, one.quantity, one.err = limitOfCall(cmd, words)
+		l.server.noteCalendar(&one.limit)
 	}
 	if l.server.refusesWrites() {
 		one.refuseWrite()

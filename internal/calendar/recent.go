@@ -1,6 +1,10 @@
 package calendar
 
-import "github.com/cellserver/cellserver/gcra"
+import (
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/gcra"
+)
 
 // recentWords is how many words a Recent holds: comparing with all of them is still quicker than Parse.
 const recentWords = 8
@@ -11,6 +15,8 @@ type Recent struct {
 	words     [recentWords][]byte
 	calendars [recentWords]*gcra.Calendar
 	next      int // the place that is reused next
+
+	Used *atomic.Bool // unless nil, is set when Find has parsed a calendar
 }
 
 // Find returns the calendar that Parse does, or nil for an error. It does not keep word.
@@ -23,6 +29,9 @@ func (r *Recent) Find(word []byte) *gcra.Calendar {
 	c, err := Parse(word)
 	if err != nil {
 		return nil
+	}
+	if r.Used != nil && !r.Used.Load() {
+		r.Used.Store(true)
 	}
 	r.words[r.next], r.calendars[r.next] = append(r.words[r.next][:0], word...), c
 	r.next = (r.next + 1) % recentWords

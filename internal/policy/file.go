@@ -233,6 +233,7 @@ func (f *file) complete(p *Policy) error {
 		f.warn(f.numbers[l], l.doubt(replaced))
 		l.complete()
 		f.set.Lines = append(f.set.Lines, l.String())
+		f.set.HasCalendar = f.set.HasCalendar || l.Rule.Calendar != nil
 	}
 	for name, own := range p.plans {
 		limits := slices.Clone(p.Limits)

@@ -15,6 +15,9 @@ type Set struct {
 	Digest   string    // of Lines
 	Warnings []string  // about lines that are valid, but may be mistakes
 
+	// HasCalendar says that a limit of some policy or plan follows the calendar.
+	HasCalendar bool
+
 	// Names has each limit's name once for its policy, however many plans have it.
 	Names []Name
 

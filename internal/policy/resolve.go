@@ -3,6 +3,7 @@ package policy
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/notation"
@@ -21,6 +22,8 @@ type Choice struct {
 type Resolver struct {
 	limits  []*Limit
 	derived map[derivation]*Limit // so that an assignment is not parsed for every call
+
+	UsedCalendar *atomic.Bool // unless nil, is set when Rule has parsed a rule that follows the calendar
 }
 
 // A derivation is a limit, and an assignment that changes it.

@@ -31,6 +31,9 @@ func (r *Resolver) Rule(text []byte) (*Limit, error) {
 	if err != nil {
 		return nil, err
 	}
+	if rule.Calendar != nil && r.UsedCalendar != nil {
+		r.UsedCalendar.Store(true)
+	}
 	l := &Limit{Index: NoIndex, Rule: rule, Fail: "local"}
 	l.complete()
 	l.Arguments.SolePeriod, l.Counter = false, []byte(rule.String())

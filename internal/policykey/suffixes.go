@@ -13,6 +13,7 @@ type Suffixes struct {
 	has        map[string]bool
 	byPolicy   map[string][]string
 	incomplete bool
+	hasEmpty   bool
 }
 
 // AddKey adds the suffix of a key, if that is a counter or a ban. For most other keys it costs one
@@ -26,6 +27,7 @@ func (s *Suffixes) AddKey(key []byte) {
 func (s *Suffixes) addKey(key []byte) {
 	prefix := Prefix(key)
 	suffix := key[len(prefix):]
+	s.hasEmpty = s.hasEmpty || len(suffix) == 0
 	if prefix == nil || len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
 		return
 	}
@@ -51,7 +53,7 @@ func (s *Suffixes) Add(suffix string) {
 
 // AddAll adds those of another set.
 func (s *Suffixes) AddAll(other *Suffixes) {
-	s.incomplete = s.incomplete || other.incomplete
+	s.incomplete, s.hasEmpty = s.incomplete || other.incomplete, s.hasEmpty || other.hasEmpty
 	other.Each("", s.Add)
 }
 
@@ -67,6 +69,10 @@ func (s *Suffixes) Each(policy string, visit func(suffix string)) {
 		visit(suffix)
 	}
 }
+
+// HasSeenAssignments reports whether AddKey was given a key without a suffix, which is where an
+// identity's assignments are.
+func (s *Suffixes) HasSeenAssignments() bool { return s.hasEmpty }
 
 // IsIncomplete reports whether a suffix was left out because the set was full.
 func (s *Suffixes) IsIncomplete() bool { return s.incomplete }

@@ -35,6 +35,12 @@ var clusterMetrics = []metricRow{
 	ofCluster("cellserver_cluster_failed_nodes", "Those of the nodes that have fallen silent.", func(s *scrape, v *cluster.View) float64 {
 		return float64(v.Census.Failed + s.state.SilentNodes)
 	}),
+	ofCluster("cellserver_cluster_replicas", "Replicas that the map gives this node, connected or not.", func(_ *scrape, v *cluster.View) float64 {
+		if v.Self == nil {
+			return 0
+		}
+		return float64(len(v.Replicas(v.Self.ID)))
+	}),
 	ofCluster("cellserver_cluster_size", "Masters that have slots.", func(_ *scrape, v *cluster.View) float64 { return float64(v.Census.Owners) }),
 }
 

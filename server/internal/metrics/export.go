@@ -24,6 +24,7 @@ import (
 type State struct {
 	Ready          bool // as /readyz says
 	ChangesRefused bool // because they can't be saved
+	BudgetsAtRisk  bool // see package durability
 	EventsLost     int64
 
 	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning

@@ -200,6 +200,8 @@ var storageMetrics = []metricRow{
 	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl kept out of the log of changes.", func(_ *scrape, t *stats.Totals) float64 {
 		return float64(t.Engine.Skipped)
 	}),
+	one(gauge, "cellserver_budgets_at_risk", "1 at a master that has assignments or calendar limits, and neither an AOF nor a replica.",
+		func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.BudgetsAtRisk) }),
 }
 
 var replicationMetrics = []metricRow{

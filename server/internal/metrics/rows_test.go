@@ -114,7 +114,9 @@ func TestStandalone(t *testing.T) {
 	f.persistence.AOF.Err = errors.New("the disk is full")
 	f.expect(t, "log_failed 1, changes_refused 0")
 	f.state.ChangesRefused = true
-	f.expect(t, "changes_refused 1")
+	f.expect(t, "changes_refused 1, budgets_at_risk 0")
+	f.state.BudgetsAtRisk = true
+	f.expect(t, "budgets_at_risk 1")
 }
 
 func TestCommandsAndKeys(t *testing.T) {

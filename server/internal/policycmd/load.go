@@ -83,6 +83,11 @@ func (s *Service) read() (*policy.Set, error) {
 // HasFile reports whether the server was given a policy file.
 func (s *Service) HasFile() bool { return s.path != "" }
 
+// HasCalendarLimits reports whether a limit of the file follows the calendar, or that of any call has.
+func (s *Service) HasCalendarLimits() bool {
+	return s.current.Load().HasCalendar || s.CalendarInCall.Load()
+}
+
 // Digest returns that of the policies in use, or "" if the server has no policy file.
 func (s *Service) Digest() string { return s.current.Load().Digest }
 

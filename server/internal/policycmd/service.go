@@ -18,6 +18,9 @@ import (
 // goroutine may call the others.
 type Service struct {
 	Drift drift.Tracker // the server sets its Options
+	// CalendarInCall is set for good when a call has brought its own limit that follows the calendar.
+	// On the fast path, the caches of parsed limits set it at a miss, so it costs a call nothing.
+	CalendarInCall atomic.Bool
 
 	shards  *shard.Set
 	log     *logging.Logger
@@ -65,6 +68,7 @@ func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) 
 	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
 	for i := range s.workers {
 		s.workers[i].shard = shards.At(i)
+		s.workers[i].resolver.UsedCalendar = &s.CalendarInCall
 	}
 	s.current.Store(&loaded{Set: new(policy.Set)})
 	if path == "" {

@@ -75,6 +75,14 @@ func (p *Published) SparedBytes(expiringOnly bool) int64 {
 	return p.permitBytes.Load()
 }
 
+// HasAssignments reports whether the shard had any at the last tick. It has no count of them, so after
+// the last one has gone, the answer stays true for as long as the shard has permits or open tickets.
+func (p *Published) HasAssignments() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shard.sawAssignments && p.permitBytes.Load() > 0 && p.shard.strings != [engine.Databases]int{}
+}
+
 // SetClients publishes the result of a survey of the loop's connections.
 func (p *Published) SetClients(sum observe.Clients) {
 	p.mu.Lock()
@@ -111,6 +119,8 @@ type shardFigures struct {
 	ttlNanos   [engine.Databases]float64 // on average, of the keys with an expiry
 	live, dead int                       // among the keys sampled for that
 	bytes      int
+
+	sawAssignments bool // at any time
 }
 
 // ttlSamples is how many keys are sampled per database and shard for the average TTL, which makes it accurate to about a tenth.
@@ -138,6 +148,7 @@ func (f *shardFigures) update(e *engine.Engine, now int64) {
 
 func (f *shardFigures) sample(e *engine.Engine, now int64) {
 	f.sampledNs, f.live, f.dead, f.bytes = now, 0, 0, e.Bytes()
+	f.sawAssignments = e.Suffixes().HasSeenAssignments()
 	for db := range f.ttlNanos {
 		live, dead, mean := e.SampleTTL(db, ttlSamples, rand.Uint64)
 		f.live += live

@@ -54,10 +54,13 @@ const digest = (m) => m.all("cellserver_policy_info")[0]?.labels.digest;
 const reloadFailed = (m) => Boolean(digest(m)) && m.value("cellserver_policy_last_load_ok") !== 1;
 
 function showWarnings(m) {
-  const warning = (title, text) => el("div", { class: "banner warn" }, el("b", {}, title), el("p", {}, text));
+  const warning = (title, ...text) => el("div", { class: "banner warn" }, el("b", {}, title), el("p", {}, ...text));
   show($("warnings"),
     reloadFailed(m) && warning("The policy file could not be reloaded",
       "The policies from before still apply. The server's log says what is wrong."),
+    m.value("cellserver_budgets_at_risk") > 0 && warning("A crash would lose plans and budgets",
+      "This server has neither an append-only file nor a replica, so a crash loses all changes and usage since its last snapshot. ",
+      "Run ", el("code", {}, "CONFIG SET appendonly yes"), ", and add ", el("code", {}, "appendonly yes"), " to its configuration."),
     server.master && warning("This server is a replica",
       `You can look up customers here. To change anything, open the console of its master, the server at ${server.master}.`
       + (m.value("cellserver_master_link_up") ? "" : " The master is not connected, so what you see may be out of date.")));
