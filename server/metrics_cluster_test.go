@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,11 +26,15 @@ func clusterFigures(t testing.TB, s *Server) string {
 func TestClusterMetrics(t *testing.T) {
 	parallel(t)
 	nodes := startCluster(t, 2, 1, func(c *Config) { withMetrics(t)(c); quickFailover(c) })
-	const shape = `failed_nodes=%d leader_known=%d may_decide=%d moving_slots=%d nodes{role="master"}=2 nodes{role="replica"}=1 ok=%d size=2 ` +
+	const shape = `failed_nodes=%d leader_known=%d may_decide=%d moving_slots=%d nodes{role="master"}=2 nodes{role="replica"}=1 ok=%d replicas=%d size=2 ` +
 		`slots{served_by="nobody"}=%d slots{served_by="others"}=%d slots{served_by="this"}=%d`
 	shows := func(s *Server, figures ...any) {
 		t.Helper()
-		want, got := fmt.Sprintf(shape, figures...), ""
+		replicas := 0
+		if s == nodes[0] {
+			replicas = 1
+		}
+		want, got := fmt.Sprintf(shape, slices.Insert(figures, 5, any(replicas))...), ""
 		eventually(t, want, func() bool {
 			got = clusterFigures(t, s)
 			return got == want

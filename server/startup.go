@@ -30,6 +30,7 @@ func (s *Server) bringUp() error {
 	if err != nil {
 		return err
 	}
+	s.warnOfUnusedAOF()
 	s.store.SetLoading(false)
 	if impatient.Stop() {
 		s.startAccepting()
