@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -148,12 +149,13 @@ func TestAlerts(t *testing.T) {
 	var answer struct {
 		Data struct{ Groups []struct{ Rules []rule } }
 	}
+	rules := func() []rule { return slices.Concat(answer.Data.Groups[0].Rules, answer.Data.Groups[1].Rules) }
 	if !await(func() bool {
-		return p.get("rules", nil, &answer) && len(answer.Data.Groups) == 1 && answer.Data.Groups[0].Rules[0].Health == "ok"
+		return p.get("rules", nil, &answer) && len(answer.Data.Groups) == 2 && !slices.ContainsFunc(rules(), func(r rule) bool { return r.Health == "unknown" })
 	}) {
 		t.Fatalf("the alerts are not evaluated: %+v", answer)
 	}
-	for _, rule := range answer.Data.Groups[0].Rules {
+	for _, rule := range rules() {
 		if rule.Health != "ok" || rule.State != "inactive" {
 			t.Errorf("%s is %s, %s %s", rule.Name, rule.Health, rule.State, rule.LastError)
 		}

@@ -1,17 +1,36 @@
-# Alerts for cellserver. Each says why it matters and what to do. They are tested: alerts_test.yml has, for each, when it fires.
+# Alerts for cellserver and cellgate. Each says why it matters and what to do. They are tested: alerts_test.yml has, for each, when it fires.
 #
 #     rule_files: [/etc/prometheus/cellserver/alerts.yml]
 groups:
   - name: cellserver
     rules:
+      # Under another job name, a target is ours if it had our metrics in the last day: at this address, or as a pod of
+      # this name. The last line keeps the alert firing after that day. A pod's old address is no target, so it never alerts.
       - alert: CellserverDown
-        expr: up{job="cellserver"} == 0
+        expr: |
+          up{job=~"(.*/)?cellserver"} == 0
+            or up == 0 and on (job, namespace, pod, instance) last_over_time(cellserver_build_info[1d])
+            or up == 0 and on (job, namespace, pod) last_over_time(cellserver_build_info{pod!=""}[1d])
+            or up == 0 and on (job, namespace, pod, instance) ALERTS{alertname="CellserverDown"}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           why: Callers that can't ask a limiter either let everything pass or nothing.
           todo: Look at the last lines of its log, which say why it ended.
+
+      # A target that discovery drops has no "up". This fires when none is left, so a rollout or a scale-down does not.
+      # If only some are gone, the others report a missing replica, master or slots.
+      - alert: CellserverGone
+        expr: |
+          group by (job, namespace, app_kubernetes_io_instance) (last_over_time(cellserver_build_info[1d]))
+            unless on (job, namespace, app_kubernetes_io_instance) (cellserver_build_info or ALERTS{alertname="CellserverDown"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus no longer finds any cellserver in the job {{ $labels.job }}"
+          why: Callers that can't ask a limiter either let everything pass or nothing.
+          todo: Look for pods that were deleted or can't be scheduled. If you have removed the servers or renamed the job, silence this for a day.
 
       - alert: CellserverNotReady
         expr: cellserver_ready == 0
@@ -49,13 +68,22 @@ groups:
           why: What happens now is forgotten in a crash, and changes to customers are refused.
           todo: The log says why. The server keeps trying, so it is enough to remove the cause. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
+      - alert: CellserverBudgetsAtRisk
+        expr: cellserver_budgets_at_risk == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has plans or budgets, and neither an AOF nor a replica"
+          why: A crash loses all changes to customers and all usage since the last snapshot.
+          todo: Send CONFIG SET appendonly yes, and add deploy/durable.conf to its configuration.
+
       - alert: CellserverEvictsKeys
         expr: rate(cellserver_evicted_keys_total[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} forgets keys that are in use"
-          why: A caller whose key is evicted has a full limit again, so more passes than the limits allow.
+          why: A caller whose key is evicted has a full limit again, even for a month's budget, so more passes than the limits allow.
           todo: Raise maxmemory, or find out who sends so many different keys.
 
       - alert: CellserverEvictsTickets
@@ -95,8 +123,8 @@ groups:
 
       - alert: CellserverErrors
         expr: |
-          sum by (instance, job) (rate(cellserver_decisions_total{outcome="error"}[5m]))
-            / sum by (instance, job) (rate(cellserver_decisions_total[5m])) > 0.01
+          sum without (outcome) (rate(cellserver_decisions_total{outcome="error"}[5m]))
+            / sum without (outcome) (rate(cellserver_decisions_total[5m])) > 0.01
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -106,8 +134,8 @@ groups:
 
       - alert: CellserverRefusesMost
         expr: |
-          sum by (instance, job) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
-            / sum by (instance, job) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m])) > 0.5
+          sum without (outcome) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
+            / sum without (outcome) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m])) > 0.5
         for: 15m
         labels: {severity: info}
         annotations:
@@ -123,6 +151,22 @@ groups:
           summary: "{{ $labels.instance }} does not hear its master {{ $labels.master }}"
           why: If it has to take over now, it gives all callers the tokens again that they took since.
           todo: See whether the master runs, and whether masterauth is its password.
+
+      # In a cluster, a master with slots needs a replica, and all that the map gives it. Any other master is compared
+      # with the most that it had in the last day, so one that never had a replica does not alert.
+      - alert: CellserverReplicaMissing
+        expr: |
+          (cellserver_replicas_in_step == 0 or cellserver_replicas_in_step < cellserver_cluster_replicas)
+            and ignoring (served_by) cellserver_cluster_slots{served_by="this"} > 0
+          or
+          (cellserver_replicas_in_step < max_over_time(cellserver_replicas_in_step[1d]) unless cellserver_cluster_ok)
+            and ignoring (role) cellserver_role{role="master"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks a replica: it has {{ $value }} in step"
+          why: Without a replica, nobody can take over from this master, and its plans and budgets are lost with its disk.
+          todo: Start the replica, or add one. If you have removed it, send CLUSTER FORGET in a cluster, and elsewhere silence this for a day.
 
       - alert: CellserverReplicaLags
         expr: cellserver_replica_lag_seconds > 10
@@ -195,3 +239,32 @@ groups:
           summary: "{{ $labels.instance }} gets calls for plans or overrides that its policy file lacks"
           why: Those customers get the policy's own limits instead of the ones that they were sold.
           todo: Check that all nodes have the same digest in cellserver_policy_info, and that callers spell their plans as the file does.
+
+  - name: cellgate
+    rules:
+      - alert: CellgateStoreDegraded
+        expr: cellgate_store_degraded > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} can't use {{ $value }} of its store's masters"
+          why: Their limits are decided as in an outage. Each cellgate counts by itself, or lets everything pass, or nothing.
+          todo: Its log names the master and the cause, which may be a wrong password or a command that its user lacks.
+
+      - alert: CellgateMisconfigured
+        expr: increase(cellgate_misconfigured_requests_total[15m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets requests that a rule can't limit: {{ $labels.reason }}"
+          why: These requests pass without their limit, or share one with other callers.
+          todo: Its log has the first request of each kind, and docs/how-to/proxies.md the remedy for each reason.
+
+      - alert: CellgateRulesStale
+        expr: cellgate_rules_stale == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has rejected its latest rules"
+          why: It goes on with the rules that it had before, and would not start again with these.
+          todo: Its log names the fault, and so does cellgate validate FILE.

@@ -32,6 +32,10 @@ tests:
       - {series: 'cellserver_policy_last_load_ok{instance="bad"}', values: '0x60'}
       - {series: 'cellserver_policy_differing_nodes{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_policy_unknown_plans_total{instance="bad"}', values: '0+60x60'}
+      - {series: 'cellserver_budgets_at_risk{instance="bad"}', values: '1x60'}
+      - {series: 'cellgate_store_degraded{instance="bad"}', values: '1x60'}
+      - {series: 'cellgate_misconfigured_requests_total{instance="bad",reason="bad_cost"}', values: '0+1x60'}
+      - {series: 'cellgate_rules_stale{instance="bad"}', values: '1x60'}
       - {series: 'up{instance="good",job="cellserver"}', values: '1x60'}
       - {series: 'cellserver_ready{instance="good"}', values: '1x60'}
       - {series: 'cellserver_changes_refused{instance="good"}', values: '0x60'}
@@ -58,6 +62,10 @@ tests:
       - {series: 'cellserver_policy_last_load_ok{instance="good"}', values: '1x60'}
       - {series: 'cellserver_policy_differing_nodes{instance="good"}', values: '0x60'}
       - {series: 'cellserver_policy_unknown_plans_total{instance="good"}', values: '3x60'}
+      - {series: 'cellserver_budgets_at_risk{instance="good"}', values: '0x60'}
+      - {series: 'cellgate_store_degraded{instance="good"}', values: '0x60'}
+      - {series: 'cellgate_misconfigured_requests_total{instance="good",reason="bad_cost"}', values: '3x60'}
+      - {series: 'cellgate_rules_stale{instance="good"}', values: '0x60'}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
@@ -83,3 +91,112 @@ tests:
           - {labels: '{alertname="CellserverPolicyFileFaulty", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverPoliciesDiffer", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverUnknownPlans", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverBudgetsAtRisk", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellgateStoreDegraded", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellgateMisconfigured", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellgateRulesStale", instance="bad"}', value: 1}
+
+  - name: servers that are down or gone, under any job name
+    interval: 1m
+    input_series:
+      - {series: 'up{job="limits",instance="static"}', values: '1x4 0x25'}
+      - {series: 'cellserver_build_info{job="limits",instance="static",version="1"}', values: '1x4 stale'}
+      - {series: 'up{job="prod/cellserver",instance="never-started"}', values: '0x30'}
+      - {series: 'up{job="kubernetes-pods",namespace="a",pod="s-0",instance="crashed"}', values: '1x4 0x25'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="a",pod="s-0",instance="crashed",version="1"}', values: '1x4 stale'}
+      # A pod fails at its new address.
+      - {series: 'up{job="kubernetes-pods",namespace="a",pod="s-1",instance="old"}', values: '1x4 stale'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="a",pod="s-1",instance="old",version="1"}', values: '1x4 stale'}
+      - {series: 'up{job="kubernetes-pods",namespace="a",pod="s-1",instance="new"}', values: '_x6 0x24'}
+      # Another program, which is down, has got the old one.
+      - {series: 'up{job="kubernetes-pods",namespace="a",pod="web-0",instance="old"}', values: '_x8 0x22'}
+      # The only pod is deleted, and its successor gets no address.
+      - {series: 'up{job="kubernetes-pods",namespace="pending",pod="s-0",instance="vanished"}', values: '1x4 stale'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="pending",pod="s-0",instance="vanished",version="1"}', values: '1x4 stale'}
+      - {series: 'up{job="kubernetes-pods",namespace="pending",pod="web-0",instance="other"}', values: '0x30'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertname="CellserverDown", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CellserverDown", instance="static"}', value: 1}
+          - {labels: '{alertname="CellserverDown", instance="never-started"}', value: 1}
+          - {labels: '{alertname="CellserverDown", instance="crashed"}', value: 1}
+          - {labels: '{alertname="CellserverDown", instance="new"}', value: 1}
+      - expr: count by (namespace) (ALERTS{alertname="CellserverGone", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{namespace="pending"}', value: 1}
+
+  - name: a rollout with new addresses, and a scale-down, never alert
+    interval: 30s
+    input_series:
+      - {series: 'up{job="kubernetes-pods",namespace="single",pod="s-0",instance="1"}', values: '1x4 0 stale'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="single",pod="s-0",instance="1",version="1"}', values: '1x4 stale'}
+      - {series: 'up{job="kubernetes-pods",namespace="single",pod="s-0",instance="2"}', values: '_x9 0 1x50'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="single",pod="s-0",instance="2",version="1"}', values: '_x10 1x50'}
+      - {series: 'up{job="kubernetes-pods",namespace="scaled",pod="s-0",instance="3"}', values: '1x60'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="scaled",pod="s-0",instance="3",version="1"}', values: '1x60'}
+      - {series: 'up{job="kubernetes-pods",namespace="scaled",pod="s-1",instance="4"}', values: '1x4 stale'}
+      - {series: 'cellserver_build_info{job="kubernetes-pods",namespace="scaled",pod="s-1",instance="4",version="1"}', values: '1x4 stale'}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples: []
+
+  - name: the alert goes on firing when the server's last metrics are more than a day old
+    interval: 1m
+    input_series:
+      - {series: 'up{job="limits",instance="static"}', values: '0x30'}
+      - {series: 'ALERTS{alertname="CellserverDown",job="limits",instance="static"}', values: '1 stale'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CellserverDown"}', value: 1}
+
+  - name: missing replicas
+    interval: 1m
+    input_series:
+      - {series: 'cellserver_replicas_in_step{instance="single"}', values: '0x30'}
+      - {series: 'cellserver_role{instance="single",role="master"}', values: '1x30'}
+      - {series: 'cellserver_replicas_in_step{instance="lost-one"}', values: '2x4 1x25'}
+      - {series: 'cellserver_role{instance="lost-one",role="master"}', values: '1x30'}
+      - {series: 'cellserver_replicas_in_step{instance="lost-all"}', values: '1x4 0x25'}
+      - {series: 'cellserver_role{instance="lost-all",role="master"}', values: '1x30'}
+      - {series: 'cellserver_replicas_in_step{instance="restarted"}', values: '1x15 0 0 0 1x11'}
+      - {series: 'cellserver_role{instance="restarted",role="master"}', values: '1x30'}
+      - {series: 'cellserver_replicas_in_step{instance="demoted"}', values: '1x4 0x25'}
+      - {series: 'cellserver_role{instance="demoted",role="master"}', values: '1x4 0x25'}
+      - {series: 'cellserver_replicas_in_step{instance="cluster-none"}', values: '0x30'}
+      - {series: 'cellserver_role{instance="cluster-none",role="master"}', values: '1x30'}
+      - {series: 'cellserver_cluster_ok{instance="cluster-none"}', values: '1x30'}
+      - {series: 'cellserver_cluster_slots{instance="cluster-none",served_by="this"}', values: '9x30'}
+      - {series: 'cellserver_cluster_replicas{instance="cluster-none"}', values: '0x30'}
+      - {series: 'cellserver_replicas_in_step{instance="cluster-fewer"}', values: '1x30'}
+      - {series: 'cellserver_role{instance="cluster-fewer",role="master"}', values: '1x30'}
+      - {series: 'cellserver_cluster_ok{instance="cluster-fewer"}', values: '1x30'}
+      - {series: 'cellserver_cluster_slots{instance="cluster-fewer",served_by="this"}', values: '9x30'}
+      - {series: 'cellserver_cluster_replicas{instance="cluster-fewer"}', values: '2x30'}
+      - {series: 'cellserver_replicas_in_step{instance="cluster-scaled-down"}', values: '2x4 1x25'}
+      - {series: 'cellserver_role{instance="cluster-scaled-down",role="master"}', values: '1x30'}
+      - {series: 'cellserver_cluster_ok{instance="cluster-scaled-down"}', values: '1x30'}
+      - {series: 'cellserver_cluster_slots{instance="cluster-scaled-down",served_by="this"}', values: '9x30'}
+      - {series: 'cellserver_cluster_replicas{instance="cluster-scaled-down"}', values: '2x4 1x25'}
+      - {series: 'cellserver_replicas_in_step{instance="cluster-no-slots"}', values: '0x30'}
+      - {series: 'cellserver_role{instance="cluster-no-slots",role="master"}', values: '1x30'}
+      - {series: 'cellserver_cluster_ok{instance="cluster-no-slots"}', values: '1x30'}
+      - {series: 'cellserver_cluster_slots{instance="cluster-no-slots",served_by="this"}', values: '0x30'}
+      - {series: 'cellserver_cluster_replicas{instance="cluster-no-slots"}', values: '0x30'}
+      - {series: 'cellserver_replicas_in_step{instance="cluster-replica"}', values: '0x30'}
+      - {series: 'cellserver_role{instance="cluster-replica",role="master"}', values: '0x30'}
+      - {series: 'cellserver_cluster_ok{instance="cluster-replica"}', values: '1x30'}
+      - {series: 'cellserver_cluster_slots{instance="cluster-replica",served_by="this"}', values: '0x30'}
+      - {series: 'cellserver_cluster_replicas{instance="cluster-replica"}', values: '0x30'}
+    promql_expr_test:
+      - expr: group by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="CellserverReplicaMissing", instance="lost-one"}', value: 1}
+          - {labels: '{alertname="CellserverReplicaMissing", instance="lost-all"}', value: 1}
+          - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-none"}', value: 1}
+          - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-fewer"}', value: 1}
