@@ -102,13 +102,16 @@ var clientSteps = []string{"ok connect", "ok throttle", "ok pipeline", "ok trans
 func TestClientLibraries(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	files := makeCertificates(t)
+	files, appRules := makeCertificates(t), strings.Fields(shippedUsers(t)["app"])
+	if os.Getenv("CELLSERVER_REFERENCE") != "" {
+		appRules = []string{"~*", "+@all"} // Redis refuses rules for commands that it lacks
+	}
 	for _, language := range languages {
 		t.Run(language.folder, func(t *testing.T) {
 			t.Parallel()
 			program := language.program(t)
 			for _, library := range language.libraries {
-				for _, access := range library.accesses(files) {
+				for _, access := range library.accesses(files, appRules) {
 					t.Run(library.name+"/"+access.name, func(t *testing.T) {
 						t.Parallel()
 						testClient(t, append(slices.Clone(program), library.name), access, language.limits)
@@ -153,7 +156,7 @@ type access struct {
 }
 
 // accesses are the ways in which each library is tested.
-func (l library) accesses(files certificates) []access {
+func (l library) accesses(files certificates, appRules []string) []access {
 	defaults := access{name: "plain"}
 	const secret = "correct horse"
 	requirePassword := []string{"--requirepass", secret}
@@ -168,7 +171,7 @@ func (l library) accesses(files certificates) []access {
 		{name: "password", server: requirePassword, client: sendPassword},
 		{
 			name:   "user",
-			server: []string{"--user", "app", "on", ">" + secret, "~*", "&*", "+@all", "--user", "default", "off"},
+			server: slices.Concat([]string{"--user", "app", "on", ">" + secret}, appRules, []string{"--user", "default", "off"}),
 			client: append([]string{"CELLSERVER_USER=app"}, sendPassword...),
 		},
 		{name: "tls", server: encrypt, client: trust, tls: true},

@@ -14,9 +14,6 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// syncRights are all that cellserver sync needs.
-var syncRights = []any{"+@connection", "+cl.policy|list", "+cl.usage", "+cl.assign", "+cl.unassign", "+eval", "+cluster|slots", "+cluster|shards"}
-
 // withPlans adds a policy file to a server's arguments.
 func withPlans(t *testing.T, arguments ...string) []string {
 	path := filepath.Join(t.TempDir(), "policies.conf")
@@ -142,7 +139,7 @@ func TestSyncRefusals(t *testing.T) {
 	syncRun{url: startSingleStore(t).url()}.want(t, "id,plan\n", 1, "--policy-file")
 }
 
-// TestSyncClusterOverTLS has a client certificate, and a user with the fewest rights.
+// TestSyncClusterOverTLS has a client certificate, and the shipped rights.
 func TestSyncClusterOverTLS(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -155,10 +152,8 @@ func TestSyncClusterOverTLS(t *testing.T) {
 	}
 	s, address := startTLSStore(t, clusterMasters, withPlans(t, append(passwordArguments(),
 		"--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", identityFile)...))
-	for _, n := range s {
-		n.do(t, append([]any{"ACL", "SETUSER", "sync", "on", ">secret", "~*"}, syncRights...)...)
-	}
-	run := syncRun{url: "rediss://sync@" + address, password: "secret"}
+	s.addUser(t, shippedUsers(t)["sync"])
+	run := syncRun{url: "rediss://" + appUser + "@" + address, password: appPassword}
 	run.want(t, "id,plan\n", 1, "certificate")
 
 	run.flags = []string{"--cacert", files.authority, "--cert", identityFile, "--key", keyFile}
@@ -180,7 +175,8 @@ func TestSyncThroughSentinel(t *testing.T) {
 	master := startSingleStore(t, withPlans(t, passwordArguments()...)...)[0]
 	startReplicaOf(t, master.port)
 	address, _ := startLoneSentinel(t, master.port, time.Minute)
-	url := fmt.Sprintf("redis://%s?master_set=%s&sentinel_password=%s", address, monitored, sentinelPassword)
-	syncRun{url: url, password: storePassword}.want(t, "id,plan\nacme,pro\n", 0, "1 changed")
+	limiterStore{master}.addUser(t, shippedUsers(t)["sync"])
+	url := fmt.Sprintf("redis://%s@%s?master_set=%s&sentinel_password=%s", appUser, address, monitored, sentinelPassword)
+	syncRun{url: url, password: appPassword}.want(t, "id,plan\nacme,pro\n", 0, "1 changed")
 	master.wantRule(t, "acme", "20/month")
 }

@@ -1,0 +1,235 @@
+package compat_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
+)
+
+// documentedUsers returns the lines of the configuration that the page on plans gives.
+func documentedUsers(t *testing.T) []string {
+	return indentedCommands(docSection(t, "how-to/plans.md", "Permissions"))
+}
+
+func TestManualHasTheShippedUsers(t *testing.T) {
+	t.Parallel()
+	users := shippedUsers(t)
+	var want []string
+	for _, name := range []string{"app", "support", "sync", "cellgate"} {
+		want = append(want, fmt.Sprintf("user %s on >%s_PASSWORD %s", name, strings.ToUpper(name), users[name]))
+	}
+	if got := documentedUsers(t); len(users) != len(want) || !slices.Equal(got, want) {
+		t.Errorf("plans.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+
+	// The tests of each library and of cellgate show that the rights on its own page suffice.
+	for page, user := range map[string]string{
+		"reference/go-library.md": "app", "reference/python.md": "app", "reference/node.md": "app", "operate/cellgate.md": "cellgate",
+	} {
+		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
+		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(readText(t, "../docs/"+page), -1) {
+			if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
+				t.Errorf("%s asks for %s, which %s lacks", page, right[1], user)
+			}
+		}
+	}
+}
+
+// A userStore is a store with the documented users, and with the policies of the recipes.
+type userStore struct {
+	limiterStore
+	console string // the URL of the first node's
+}
+
+func userPassword(user string) string { return strings.ToUpper(user) + "_PASSWORD" }
+
+func (s userStore) urlAs(user string) string {
+	return storeURL("redis", user, userPassword(user), s.limiterStore[0].address)
+}
+
+// clientAs follows redirections in a cluster, and retries nothing else.
+func (s userStore) clientAs(t *testing.T, user string) redis.UniversalClient {
+	client := redis.NewUniversalClient(&redis.UniversalOptions{
+		Addrs: []string{s.limiterStore[0].address}, IsClusterMode: len(s.limiterStore) > 1,
+		Username: user, Password: userPassword(user), ReadTimeout: patience, MaxRetries: -1,
+	})
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func startUserStore(t *testing.T, nodes int) userStore {
+	dir, port := t.TempDir(), testenv.FreePort(t)
+	users, policies := filepath.Join(dir, "users.conf"), filepath.Join(dir, "policies.conf")
+	writeText(t, users, strings.Join(documentedUsers(t), "\n"))
+	logins := submatch(t, "(?s)```conf\n(.*?)```", readText(t, "../docs/how-to/logins.md"))
+	writeText(t, policies, deployed(t, "policies.conf")+logins)
+	arguments := append(passwordArguments(), "--include", users, "--policy-file", policies)
+	first := append(slices.Clone(arguments), "--metrics-port", fmt.Sprint(port))
+	s := userStore{console: "http://" + testenv.Address(port)}
+	if nodes == 1 {
+		s.limiterStore = startSingleStore(t, first...)
+		return s
+	}
+	for _, own := range [clusterMasters][]string{first, arguments, arguments} {
+		s.limiterStore = append(s.limiterStore, startClusterNode(t, testenv.FreePort(t), own...))
+	}
+	s.formCluster(t)
+	return s
+}
+
+// TestShippedUsers: each user can follow its recipes, and none can do the work of another.
+func TestShippedUsers(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for name, nodes := range map[string]int{"single": 1, "cluster": clusterMasters} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startUserStore(t, nodes)
+			s.useLibrary(t)
+			s.useConsole(t)
+			s.wantNothingRefused(t)
+			s.useTools(t)
+			s.typeRecipes(t)
+			s.wantLimited(t)
+		})
+	}
+}
+
+// typeRecipes sends the commands of the pages: those on a request as app, the others as support.
+func (s userStore) typeRecipes(t *testing.T) {
+	app, support := s.clientAs(t, "app"), s.clientAs(t, "support")
+	for _, page := range []string{"plans.md", "logins.md", "budgets.md"} {
+		steps := regexp.MustCompile(`(?m)^> (CL\..*)`).FindAllStringSubmatch(readText(t, "../docs/how-to/"+page), -1)
+		if len(steps) == 0 {
+			t.Fatalf("%s has no commands", page)
+		}
+		for _, step := range steps {
+			var words []any
+			for _, word := range regexp.MustCompile(`"[^"]*"|\S+`).FindAllString(step[1], -1) {
+				words = append(words, strings.Trim(word, `"`))
+			}
+			client := app
+			if page == "plans.md" && words[0] != "CL.CHECK" && words[0] != "CL.CHARGE" {
+				client = support
+			}
+			if err := client.Do(t.Context(), words...).Err(); err != nil {
+				t.Errorf("%s: %s: %v", page, step[1], err)
+			}
+		}
+	}
+	if err := errors.Join(app.Do(t.Context(), "CL.THROTTLE", "cart", 15, 30, 60).Err(), app.Del(t.Context(), "cart").Err()); err != nil {
+		t.Error(err)
+	}
+}
+
+func (s userStore) useLibrary(t *testing.T) {
+	config := limiter.Config{URL: s.urlAs("app")}
+	useEveryFeature(t, config)
+	l, login, tokens := openLimiter(t, config), limiter.Policy{Name: "login-account"}, limiter.Policy{Name: "tokens"}
+	for range 6 { // one more than the limit
+		if d := l.Check(t.Context(), "account:bob", login); !d.Allowed || d.Err != nil {
+			t.Fatalf("a correct login: %+v", d)
+		}
+		if err := l.ResetPolicies(t.Context(), "account:bob", login); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := l.Reserve(t.Context(), "bob", limiter.Policy{Name: "streams"}, tokens)
+	if err := errors.Join(r.Err, r.Add(2), r.Settle(), l.Charge(t.Context(), "bob", tokens, 5).Err, l.Close()); err != nil {
+		t.Error(err)
+	}
+}
+
+// useConsole posts each kind of request that the page has, about a caller on the last master.
+func (s userStore) useConsole(t *testing.T) {
+	type fields = map[string]any
+	post := func(path string, request fields, want string) {
+		t.Helper()
+		request["User"], request["Password"], request["Follow"] = "support", userPassword("support"), true
+		body, _ := json.Marshal(request)
+		response, err := http.Post(s.console+path, "application/json", bytes.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		answer, _ := io.ReadAll(response.Body)
+		if !bytes.Contains(answer, []byte(want)) || bytes.Contains(answer, []byte(`"error"`)) {
+			t.Errorf("%s %s: %s, want %s", path, body, answer, want)
+		}
+	}
+	command := func(line, want string) { post("/command", fields{"Words": strings.Fields(line)}, want) }
+	last, id, node := s.limiterStore[len(s.limiterStore)-1], identityOn(clusterMasters-1), ""
+	if len(s.limiterStore) > 1 {
+		node = last.id(t)
+	}
+	last.do(t, "CL.THROTTLE", id, 0, 1, 3600)
+	command("CL.ASSIGN "+id+" PLAN pro", `"OK"`)
+	command("CL.USAGE "+id, `"pro"`)
+	command("CL.POLICY LIST", `"tokens"`)
+	command("CL.TOP", `"reply":[`)
+	command("CL.INSPECT "+id+" 0 1 3600", `"reply":[`)
+	post("/masters", fields{}, `"nodes":[{`)
+	post("/scan", fields{"Node": node, "Filter": []string{"PLAN", "pro"}}, `"`+id+`"`)
+	post("/rows", fields{"IDs": []string{id}}, `"plan":"pro"`)
+	post("/preview", fields{"ID": id, "Commands": [][]string{{"CL.ASSIGN", "CYCLE", "15"}}}, `"anew"`)
+	command("DEL "+id, `"reply":1`)
+	command("CL.RESET "+id, `"reply":`)
+	command("CL.UNASSIGN "+id+" ALL", `"reply":1`)
+}
+
+// useTools runs the sync, and cellgate with a rule of its own and one with a policy.
+func (s userStore) useTools(t *testing.T) {
+	sync := syncRun{url: s.urlAs("sync")}
+	sync.want(t, manyCustomers(20, "pro"), 0, ": 20 changed")
+	sync.want(t, manyCustomers(20, ""), 0, ": 20 changed")
+
+	flags := []string{"--store=" + s.urlAs("cellgate"), "--rules=" + writeGateRules(t, `domain: api
+descriptors:
+  - {key: own, rate_limit: {rule: 1/1000d}}
+  - {key: user, metadata: {cellserver: {policy: login}}}
+`)}
+	g := startCellgate(t, append(slices.Clone(flags), longStoreTimeout)...)
+	for master := range clusterMasters {
+		id := identityOn(master)
+		g.client().wantVerdicts("+-", "own="+id, "user="+id)
+		wantExplained(t, append(slices.Clone(flags), "own="+id), "1 of 1 used")
+		wantExplained(t, append(slices.Clone(flags), "user="+id), "1 of 5 used")
+	}
+	if g.metric("cellgate_store_degraded") != 0 {
+		t.Errorf("cellgate is degraded: %s", g.log())
+	}
+}
+
+func (s userStore) wantLimited(t *testing.T) {
+	everyone := []string{"FLUSHALL", "CLIENT PAUSE 1", "CLIENT KILL ID 0", "CONFIG GET dir", "CL.POLICY LOAD", "SET cl:{acme} x", "DEL cl:{acme}"}
+	for user, own := range map[string][]string{
+		"app":      {"CL.ASSIGN acme PLAN pro", "CL.UNASSIGN acme BLOCK", "CL.SCAN 0"},
+		"support":  {"CL.CHARGE acme tokens 1", "EVAL return 0"},
+		"sync":     {"CL.RESET acme", "CL.CHARGE acme tokens 1"},
+		"cellgate": {"CL.ASSIGN acme PLAN pro", "CL.RESET acme"},
+	} {
+		client := goRedis(t, s.limiterStore[0].process, func(o *redis.Options) { o.Username, o.Password = user, userPassword(user) })
+		for _, command := range slices.Concat(own, everyone) {
+			var words []any
+			for word := range strings.FieldsSeq(command) {
+				words = append(words, word)
+			}
+			if err := client.Do(t.Context(), words...).Err(); !redis.HasErrorPrefix(err, "NOPERM") {
+				t.Errorf("%s sends %s: %v", user, command, err)
+			}
+		}
+	}
+}
