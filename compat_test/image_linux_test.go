@@ -123,21 +123,13 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 		return append(c.command(c.server(), "cellserver-0"), "--requirepass", "x", "--metrics-port", "0")
 	}
 	for name, words := range map[string]func(i *imageRoot) []string{
-		"compose": func(i *imageRoot) []string {
-			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), listAfter(i.t, "compose.yaml", "command")...)
-		},
+		"compose": func(i *imageRoot) []string { return composeWords(i, "compose.yaml") },
 		"compose cluster": func(i *imageRoot) []string {
 			return append(listAfter(i.t, "compose-cluster.yaml", "entrypoint"), "--cluster-nodes", "")
 		},
 		"chart":        func(i *imageRoot) []string { return pod(i, "single=false") },
 		"chart single": func(i *imageRoot) []string { return pod(i, "single=true") },
-		"systemd": func(i *imageRoot) []string {
-			words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, deployed(i.t, "cellserver.service")))
-			copyFile(i.t, staticBinary(i.t, "cellserver"), filepath.Join(i.root, words[0]))
-			copyFile(i.t, "../cellserver.conf", filepath.Join(i.root, words[1]))
-			i.addVolume(words[len(words)-1])
-			return append(words, "--requirepass", "x")
-		},
+		"systemd":      func(i *imageRoot) []string { return append(unitWords(i), "--requirepass", "x") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := newImage(t)

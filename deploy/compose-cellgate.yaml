@@ -2,6 +2,9 @@
 #
 #     PASSWORD=... docker compose -f deploy/compose-cellgate.yaml up
 #     curl -i localhost:8080/check
+#
+# The store reads the example policies.conf beside this file. For your own, set POLICIES to the folder
+# that has your policies.conf, such as POLICIES=$PWD/limits. The container's user must be able to read both.
 x-hardened: &hardened
   mem_limit: 256m
   read_only: true
@@ -13,8 +16,10 @@ services:
     <<: *hardened
     build: ..
     image: cellserver:0.6.0
-    command: ["--requirepass", "${PASSWORD:?the server needs a password}"]
-    volumes: ["data:/data"]
+    command:
+      ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
+       "--requirepass", "${PASSWORD:?the server needs a password}"]
+    volumes: ["data:/data", "${POLICIES:-.}:/etc/policies:ro"]
     stop_grace_period: 60s
   cellgate:
     <<: *hardened

@@ -1,13 +1,19 @@
 # The server behind an application:
 #
 #     PASSWORD=... docker compose -f deploy/compose.yaml up
+#
+# It reads the example policies.conf beside this file. For your own, set POLICIES to the folder that
+# has your policies.conf, such as POLICIES=$PWD/limits. The container's user must be able to read both.
 services:
   cellserver:
     build: ..
     image: cellserver:0.6.0
-    command: ["--requirepass", "${PASSWORD:?the server needs a password}"]
+    command:
+      ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
+       "--requirepass", "${PASSWORD:?the server needs a password}"]
     ports: ["127.0.0.1:6379:6379"]
-    volumes: ["data:/data"]
+    # The folder, because a mounted file stays the old one when an editor replaces it.
+    volumes: ["data:/data", "${POLICIES:-.}:/etc/policies:ro"]
     mem_limit: 256m
     read_only: true
     cap_drop: [ALL]

@@ -1,6 +1,6 @@
 # Limits each client address by the policy "api" of the store, which holds the numbers:
 #
-#     cellserver --policy-file deploy/policies.conf
+#     cellserver deploy/durable.conf --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/policy.yaml --store redis://127.0.0.1:6379
 #     curl -i localhost:8080/check
 domain: api

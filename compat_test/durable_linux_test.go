@@ -1,0 +1,160 @@
+package compat_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// wantBudgetsKept starts a server three times by one command: on a dump.rdb that a server without the
+// AOF has left in its folder, and twice after kill -9. All plans and usage must be there each time.
+func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *exec.Cmd) {
+	use := func(client *redis.Client, id string) {
+		for _, words := range [][]any{
+			{"CL.ASSIGN", id, "PLAN", "pro"},
+			{"CL.ASSIGN", id, "LIMIT", "tokens", "month", "1000000/10000d window"}, // no month ends during the test
+			{"CL.CHECK", id, "tokens", 900_000},
+		} {
+			if err := client.Do(t.Context(), words...).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	old := start(t, shippedPolicyArguments(t)...)
+	use(goRedis(t, old, nil), "caller-0")
+	old.stop(os.Interrupt)
+	copyFile(t, filepath.Join(old.command.Dir, "dump.rdb"), filepath.Join(folder, "dump.rdb"))
+
+	for starts := 1; starts <= 3; starts++ {
+		port := testenv.FreePort(t)
+		server := command("--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", "0", "--requirepass", "x")
+		server.Stderr = os.Stderr
+		if err := server.Start(); err != nil {
+			t.Fatal(err)
+		}
+		kill := func() {
+			_ = server.Process.Kill() // fails only if it has ended
+			_ = server.Wait()
+		}
+		t.Cleanup(kill)
+		client := goRedis(t, &process{address: testenv.Address(port)}, func(o *redis.Options) { o.Password = "x" })
+		waitFor(t, "the server has loaded", func() bool { return client.DBSize(t.Context()).Err() == nil })
+		for n := range starts {
+			id := fmt.Sprint("caller-", n)
+			got := fmt.Sprint(client.Do(t.Context(), "CL.CHECK", id, "api", 0), client.Do(t.Context(), "CL.CHECK", id, "tokens", 0))
+			if !strings.Contains(got, "1000/1m burst 200") || !strings.Contains(got, " 1000000 100000 ") {
+				t.Fatalf("at start %d, the plan or the usage is gone: %s", starts, got)
+			}
+		}
+		use(client, fmt.Sprint("caller-", starts))
+		kill()
+	}
+}
+
+// archiveFolder returns a folder with the server and the files that .ci/dist copies into the archive.
+func archiveFolder(t *testing.T) string {
+	folder := t.TempDir()
+	copies := regexp.MustCompile(`(?m)^  (mkdir -p "\$folder"|cp [a-zA-Z]).*$`).FindAllString(readText(t, "../.ci/dist"), -1)
+	if err := testenv.RunIn("..", "bash", "-ec", "folder=$0\n"+strings.Join(copies, "\n"), folder); err != nil {
+		t.Fatal(err)
+	}
+	copyFile(t, staticBinary(t, "cellserver"), filepath.Join(folder, "cellserver"))
+	return folder
+}
+
+// TestRecipesKeepBudgets runs each command that starts a server with the example policies. Most are the
+// same, and run once.
+func TestRecipesKeepBudgets(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	pages := map[string]string{} // by the command's arguments
+	for _, pattern := range []string{"README.md", "docs/start/*", "docs/how-to/*", "docs/operate/monitoring.md", "deploy/*.conf", "deploy/archive/*", "deploy/cellgate/*"} {
+		files, _ := filepath.Glob("../" + pattern)
+		for _, file := range files {
+			for _, found := range regexp.MustCompile("cellserver ([^`\n]*--policy-file deploy/[^`\n]*)").FindAllStringSubmatch(readText(t, file), -1) {
+				pages[found[1]] = file
+			}
+		}
+	}
+	if len(pages) < 2 {
+		t.Fatalf("only these commands: %q", pages)
+	}
+	for arguments, page := range pages {
+		t.Run(filepath.Base(page), func(t *testing.T) {
+			folder := archiveFolder(t)
+			wantBudgetsKept(t, folder, func(more ...string) *exec.Cmd {
+				server := testenv.Command(binary(t, false), append(strings.Fields(arguments), more...)...)
+				server.Dir = folder
+				return server
+			})
+			for _, ignored := range []string{"../.gitignore", "../.dockerignore"} {
+				for _, written := range []string{"dump.rdb", "appendonlydir"} {
+					if _, err := os.Stat(filepath.Join(folder, written)); err != nil || !strings.Contains(readText(t, ignored), written) {
+						t.Errorf("%s is not written, or not in %s: %v", written, ignored, err)
+					}
+				}
+			}
+		})
+	}
+}
+
+// composeWords returns the command of a Compose file's server, and mounts its folder of policies.
+func composeWords(i *imageRoot, file string) []string {
+	text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(i.t, file), "x")
+	i.addFile(submatch(i.t, `"\$\{POLICIES:-\.\}:(.*):ro"`, text)+"/policies.conf", deployed(i.t, "policies.conf"))
+	return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), jsonWords(i.t, submatch(i.t, `(?s)command:\s+(\[.*?\])`, text))...)
+}
+
+// unitWords follows the systemd unit's steps in the image's folder, and returns the unit's command.
+func unitWords(i *imageRoot) []string {
+	unit := deployed(i.t, "cellserver.service")
+	words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, unit))
+	i.data = words[len(words)-1]
+	for _, folder := range []string{i.data, "/usr/local/bin", "/etc/systemd/system"} {
+		i.addVolume(folder)
+	}
+	local := strings.NewReplacer(" /etc/", " "+i.root+"/etc/", ">/etc/", ">"+i.root+"/etc/", " /usr/", " "+i.root+"/usr/",
+		"-o cellserver", fmt.Sprint("-o ", i.user))
+	archive := archiveFolder(i.t)
+	for _, step := range regexp.MustCompile(`(?m)^#     (install .*|echo '.*')(.*)$`).FindAllStringSubmatch(unit, -1) {
+		if strings.HasPrefix(step[1], "install") { // what echo writes is for inside the folder
+			step[1] = local.Replace(step[1])
+		}
+		if err := testenv.RunIn(archive, "sh", "-ec", step[1]+local.Replace(step[2])); err != nil {
+			i.t.Fatal(err)
+		}
+	}
+	return words
+}
+
+func TestDeploymentsKeepBudgets(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for name, words := range map[string]func(i *imageRoot) []string{
+		"compose":          func(i *imageRoot) []string { return composeWords(i, "compose.yaml") },
+		"compose cellgate": func(i *imageRoot) []string { return composeWords(i, "compose-cellgate.yaml") },
+		"systemd":          unitWords,
+		"docker run": func(i *imageRoot) []string {
+			file := readText(i.t, "../Dockerfile")
+			i.addFile(submatch(i.t, `-v "\$PWD/deploy:(.*):ro"`, file)+"/policies.conf", deployed(i.t, "policies.conf"))
+			example := submatch(i.t, `docker run .*:/data cellserver (.*)`, file) + submatch(i.t, `(?m)^#( --policy-file \S+)\.$`, file)
+			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), strings.Fields(example)...)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			i := newImage(t)
+			command := words(i)
+			wantBudgetsKept(t, filepath.Join(i.root, i.data), func(more ...string) *exec.Cmd {
+				return i.command(append(command[:len(command):len(command)], more...)...)
+			})
+		})
+	}
+}
