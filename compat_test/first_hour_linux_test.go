@@ -59,7 +59,7 @@ func TestReadmeCommands(t *testing.T) {
 	freePort := func() string { return strconv.Itoa(testenv.FreePort(t)) }
 	store, console, gate := freePort(), freePort(), freePort()
 	ports := strings.NewReplacer("6379", store, "9121", console, "8080", gate,
-		"./cmd/cellserver", "./cmd/cellserver --port "+store, "redis-cli", "redis-cli -p "+store)
+		"--policy-file", "--port "+store+" --policy-file", "redis-cli", "redis-cli -p "+store)
 	serve := func(command, port string) {
 		// go run compiles first, which on a busy machine takes longer than a wait may.
 		if err := testenv.RunIn(clone, "go", "build", "-o", os.DevNull, strings.Fields(command)[2]); err != nil {
