@@ -38,7 +38,7 @@ func (f *Follower) watchName(k *Link, conn net.Conn) (stop func()) {
 				continue
 			}
 			if ips, err := f.lookUp(ctx, "ip", k.Host); err == nil && !slices.ContainsFunc(ips, isConnected) && isSilent() {
-				f.Log.Warning("MASTER %s is silent at %s, and its name now leads to %v", k.Host, connected.Addr(), ips)
+				f.Log.Warning("MASTER %s is silent at %s, and its name no longer leads there", k.Host, connected.Addr().Unmap())
 				_ = conn.Close()
 				return
 			}
