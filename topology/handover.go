@@ -15,7 +15,7 @@ import (
 
 // healthTimeout is how long a master waits to hear of a healthy replica. The rest of a handover's time
 // is for the handover itself.
-const healthTimeout = 400 * time.Millisecond
+const healthTimeout = time.Second
 
 var errWouldRefuse = errors.New("ERR This replica's disk is failing, and as a master it would answer calls with MISCONF. " +
 	"Choose another replica, or use CLUSTER FAILOVER FORCE")
