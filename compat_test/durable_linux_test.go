@@ -109,7 +109,7 @@ func TestRecipesKeepBudgets(t *testing.T) {
 // composeWords returns the command of a Compose file's server, and mounts its folder of policies.
 func composeWords(i *imageRoot, file string) []string {
 	text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(i.t, file), "x")
-	i.addFile(submatch(i.t, `"\$\{POLICIES:-\.\}:(.*):ro"`, text)+"/policies.conf", deployed(i.t, "policies.conf"))
+	i.addFile(submatch(i.t, `source: "\$\{POLICIES:-\.\}", target: (\S+),`, text)+"/policies.conf", deployed(i.t, "policies.conf"))
 	return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), jsonWords(i.t, submatch(i.t, `(?s)command:\s+(\[.*?\])`, text))...)
 }
 

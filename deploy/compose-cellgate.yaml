@@ -19,7 +19,9 @@ services:
     command:
       ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
        "--requirepass", "${PASSWORD:?the server needs a password}"]
-    volumes: ["data:/data", "${POLICIES:-.}:/etc/policies:ro"]
+    volumes:
+      - data:/data
+      - {type: bind, source: "${POLICIES:-.}", target: /etc/policies, read_only: true}
     stop_grace_period: 60s
   cellgate:
     <<: *hardened

@@ -12,8 +12,10 @@ services:
       ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
        "--requirepass", "${PASSWORD:?the server needs a password}"]
     ports: ["127.0.0.1:6379:6379"]
-    # The folder, because a mounted file stays the old one when an editor replaces it.
-    volumes: ["data:/data", "${POLICIES:-.}:/etc/policies:ro"]
+    volumes:
+      - data:/data
+      # The folder, because a mounted file stays the old one when an editor replaces it.
+      - {type: bind, source: "${POLICIES:-.}", target: /etc/policies, read_only: true}
     mem_limit: 256m
     read_only: true
     cap_drop: [ALL]
