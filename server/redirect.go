@@ -47,9 +47,11 @@ func (s *Server) redirectClients(ctx context.Context, wasMaster bool) {
 	expectsMore := wasMaster && s.isEndRequested()
 	for !s.closing.Load() && (s.yields.Load() || s.isReplica()) {
 		now := s.clock.Uptime()
-		// While a slow handover goes on, calls wait for their redirection.
-		if latest := s.redirections(); latest != count || s.yields.Load() {
+		if latest := s.redirections(); latest != count {
 			count, last, expectsMore = latest, now, true
+		}
+		if s.yields.Load() {
+			last = now // the handover is slow, and calls still wait for their redirection
 		}
 		silence := briefRedirectSilence
 		if replicas, _ := s.replicas.count(0); expectsMore && s.clients() > replicas {

@@ -52,7 +52,7 @@ func TestPlannedStops(t *testing.T) {
 			}
 			for i, p := range clients {
 				p.finish()
-				counted := c.master(i % s.shards).do("GET %s", p.key).Text
+				counted := c.master(i%s.shards).do("GET %s", p.key).Text
 				t.Logf("%s: %d allowed, %s counted, %d redirected, %d unanswered, errors %v",
 					p.key, p.allowed, counted, p.redirected, p.unanswered, p.errors)
 				if counted != fmt.Sprint(p.allowed) || len(p.errors) > 0 || p.redirected == 0 {
