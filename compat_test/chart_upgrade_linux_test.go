@@ -1,12 +1,14 @@
 package compat_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,7 +37,7 @@ func upgradeFrom(t *testing.T, installed *chart) []string {
 			for _, o := range installed.objects {
 				if o.Kind == kind {
 					pages[path+"/namespaces/default/"+plural+"/"+o.Metadata.Name] = map[string]any{
-						"apiVersion": version, "kind": kind, "data": o.Data, "spec": map[string]int{"replicas": o.Spec.Replicas},
+						"apiVersion": version, "kind": kind, "data": maps.Clone(o.Data), "spec": map[string]int{"replicas": o.Spec.Replicas},
 						"metadata": map[string]any{"name": o.Metadata.Name, "annotations": o.Metadata.Annotations},
 					}
 				}
@@ -80,12 +82,38 @@ func TestChartUpgrades(t *testing.T) {
 			t.Errorf("%s: %v, want %q", values, err, want)
 		}
 	}
+}
 
-	passwords := func(c *chart) map[string]string { return c.find("Secret", "cellserver").Data }
-	if !maps.Equal(passwords(renderChart(t, append(api, "--set="+all)...)), passwords(installed)) {
-		t.Error("an upgrade changes the passwords")
+// The chart generates the passwords once. From then on it only checks the Secret, as it does a user's own.
+func TestChartKeepsPasswords(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	installed := renderChart(t)
+	secret := installed.find("Secret", "cellserver")
+	if secret.Metadata.Annotations["helm.sh/hook"] == "" {
+		t.Error("the Secret is part of the revision, so a rollback would bring back old passwords")
 	}
-	if passwords(renderChart(t))["app"] == passwords(installed)["app"] {
+	if renderChart(t).find("Secret", "cellserver").Data["app"] == secret.Data["app"] {
 		t.Error("two releases have the same password")
+	}
+	upgraded := renderChart(t, upgradeFrom(t, installed)...)
+	if slices.ContainsFunc(upgraded.objects, func(o chartObject) bool { return o.Kind == "Secret" }) {
+		t.Error("an upgrade replaces the Secret")
+	}
+
+	secret.Metadata.Name = "own"
+	installed = renderChart(t, "--set=existingSecret=own")
+	installed.objects = append(installed.objects, secret)
+	for _, row := range []struct{ password, existingSecret, want string }{
+		{chartPassword("app"), "own", "<nil>"},
+		{chartPassword("app"), "", "would change all passwords"},
+		{"", "own", "no password under the key app"},
+		{"secret\n", "own", "app ends in a newline"},
+	} {
+		secret.Data["app"] = base64.StdEncoding.EncodeToString([]byte(row.password))
+		_, err := helmTemplate(t, append(upgradeFrom(t, installed), "--set=existingSecret="+row.existingSecret)...)
+		if !strings.Contains(fmt.Sprint(err), row.want) {
+			t.Errorf("%q: %v", row, err)
+		}
 	}
 }

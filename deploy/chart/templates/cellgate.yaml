@@ -90,6 +90,7 @@ metadata:
   name: {{ $name }}
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow # pods that cannot start must not block a drain
   selector:
     matchLabels: {{ $labels }}
 {{- if .Values.networkPolicy }}

@@ -29,7 +29,12 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
+  activeDeadlineSeconds: 900 # for an image that cannot be pulled, since Argo CD would wait for ever
   template:
+    metadata:
+      # A service mesh's sidecar would keep the Job from ending.
+      labels: {sidecar.istio.io/inject: "false"}
+      annotations: {linkerd.io/inject: disabled}
     spec:
       {{- include "cellserver.pod" . | nindent 6 }}
       restartPolicy: Never

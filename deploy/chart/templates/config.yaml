@@ -33,18 +33,3 @@ data:
   {{- if .Values.policies }}
   policies.conf: {{ toJson .Values.policies }}
   {{- end }}
-{{- if not .Values.existingSecret }}
-{{- $old := (lookup "v1" "Secret" .Release.Namespace .Release.Name).data | default dict }}
----
-# The passwords outlast upgrades and, like the volumes, the release.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ .Release.Name | quote }}
-  annotations:
-    helm.sh/resource-policy: keep
-data:
-  {{- range list "admin" "node" "app" "support" "sync" "cellgate" }}
-  {{ . }}: {{ get $old . | default (randAlphaNum 32 | b64enc) | quote }}
-  {{- end }}
-{{- end }}

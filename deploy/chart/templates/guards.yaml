@@ -1,4 +1,4 @@
-{{- /* These refuse values that would lose keys or limits. An upgrade resets each value that it does not name. */}}
+{{- /* These refuse values that would lose keys, limits or passwords. An upgrade resets each value that it does not name. */}}
 {{- $pods := include "cellserver.pods" . | int }}
 {{- $manual := "See docs/operate/kubernetes.md." }}
 {{- if and .Values.single (gt (int .Values.masters) 1) }}
@@ -16,6 +16,10 @@
 {{- end }}
 {{- if and (gt (int .spec.replicas) 1) (gt (max $masters $.Values.masters) 1) (ne $replicas (int $.Values.replicas)) }}
 {{- fail (printf "With several masters, replicas must stay %d. %s" $replicas $manual) }}
+{{- end }}
+{{- $secret := dig "metadata" "annotations" "cellserver/secret" $.Release.Name . }}
+{{- if and (not $.Values.existingSecret) (ne $secret $.Release.Name) }}
+{{- fail (printf "These values would change all passwords. Add --reset-then-reuse-values or --set existingSecret=%s to keep them." $secret) }}
 {{- end }}
 {{- end }}
 

@@ -34,6 +34,7 @@ metadata:
   annotations:
     cellserver/masters: {{ int .Values.masters | quote }}
     cellserver/replicas: {{ int .Values.replicas | quote }}
+    cellserver/secret: {{ .Values.existingSecret | default $name | quote }}
 spec:
   replicas: {{ include "cellserver.pods" . }}
   serviceName: {{ $name }}-pods
@@ -123,7 +124,9 @@ spec:
         - name: config
           configMap: {name: {{ quote $name }}}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1 # the API server would add these two, which Argo CD can take for a difference
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
