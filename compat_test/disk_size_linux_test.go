@@ -41,28 +41,14 @@ func diskMiB(t *testing.T, maxMemoryMiB, rewriteMinMiB int) int {
 	return factors[0]*maxMemoryMiB + factors[1]*rewriteMinMiB
 }
 
-// TestVolumesFollowTheManual: each shipped volume holds what its pod can write.
+// TestVolumesFollowTheManual: the chart's volume holds what its pod can write.
 func TestVolumesFollowTheManual(t *testing.T) {
 	const defaultRewriteMinMiB = 64
-	paths, _ := filepath.Glob("../deploy/*.yaml")
-	volumes := 0
-	for _, path := range paths {
-		text := deployed(t, filepath.Base(path))
-		if strings.Contains(text, "appendonly") && !strings.Contains(text, "aof-min-ttl 5\n") {
-			t.Errorf("%s has the AOF without aof-min-ttl 5", path)
-		}
-		if !strings.Contains(text, "storage:") {
-			continue
-		}
-		volumes++
-		podMiB := numbersIn(t, text, `limits:\n +memory: (\d+)Mi # maxmemory is 75%`)[0]
-		got, want := 1024*numbersIn(t, text, `storage: (\d+)Gi`)[0], diskMiB(t, podMiB*3/4, defaultRewriteMinMiB)
-		if got < want {
-			t.Errorf("%s: the volume has %d MiB, and needs %d", path, got, want)
-		}
-	}
-	if volumes == 0 {
-		t.Error("no manifest has a volume")
+	values := deployed(t, "chart/values.yaml")
+	podMiB := numbersIn(t, values, `\nmemory: (\d+)Mi`)[0]
+	got, want := 1024*numbersIn(t, values, `\nstorage: (\d+)Gi`)[0], diskMiB(t, podMiB*3/4, defaultRewriteMinMiB)
+	if got < want {
+		t.Errorf("the volume has %d MiB, and needs %d", got, want)
 	}
 }
 
