@@ -137,3 +137,23 @@ func TestSafeShutdownWaitsForNodeThatIsDown(t *testing.T) {
 		t.Errorf("it stops while the other is %s", state)
 	}
 }
+
+// Each node has put itself first, and would found a cluster of its own.
+func TestListsThatDifferStopTheFounding(t *testing.T) {
+	parallel(t)
+	configs := listedConfigs(t, 2, 1)
+	nodes := startListed(t, configs[0], func(c *Config) {
+		configs[1](c)
+		first, second, _ := strings.Cut(c.ClusterNodes, " ")
+		c.ClusterNodes = second + " " + first
+	})
+	for _, s := range nodes {
+		eventually(t, "the node has heard the other", func() bool {
+			reason := s.listed.Obstacle()
+			return reason == "" || strings.Contains(reason, "give all nodes the same list")
+		})
+		if s.listed.Obstacle() == "" {
+			t.Fatal("a cluster was founded")
+		}
+	}
+}

@@ -71,6 +71,11 @@ func (l *List) enter(ctx context.Context) error {
 	for _, a := range l.askOthers(ctx) {
 		switch a.state {
 		case empty:
+		case first:
+			if l.self == 0 {
+				obstacles = append(obstacles, fmt.Errorf("%s is the first of its cluster-nodes too: "+
+					"give all nodes the same list", a.address))
+			}
 		case up, down, waiting:
 			if keeps {
 				return errHasKeys

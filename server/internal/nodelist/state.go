@@ -26,6 +26,7 @@ type state string
 const (
 	loading  state = "loading"  // it does not know yet whether it has keys
 	empty    state = "empty"    // it is in no cluster
+	first    state = "first"    // it is in no cluster, and would found one
 	hasKeys  state = "has-keys" // it is in no cluster, and has keys that joining one would lose
 	down     state = "down"     // it is in a cluster, but lacks a role, a lease or its master
 	up       state = "up"
@@ -54,6 +55,8 @@ func (l *List) state() state {
 	switch belongs := isInCluster(l.Member.Map()); {
 	case !belongs && l.HasKeys():
 		return hasKeys
+	case !belongs && l.self == 0:
+		return first
 	case !belongs:
 		return empty
 	case l.obstacle.Load() != nil || !l.IsInService():
@@ -83,6 +86,8 @@ func (a answer) obstacle() error {
 		return fmt.Errorf("%s does not answer: %w", a.address, a.err)
 	case unlisted:
 		return fmt.Errorf("%s was started without cluster-nodes", a.address)
+	case empty, first:
+		return fmt.Errorf("%s is in no cluster", a.address)
 	case hasKeys:
 		return fmt.Errorf("%s is in no cluster, but has keys", a.address)
 	}
