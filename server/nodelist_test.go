@@ -157,3 +157,23 @@ func TestListsThatDifferStopTheFounding(t *testing.T) {
 		}
 	}
 }
+
+// Others go by what a node says of itself, however its shutdown has begun or failed.
+func TestListedNodeTellsWhetherItLeaves(t *testing.T) {
+	parallel(t)
+	s, logged := startLogged(t, listedConfigs(t, 1, 1)[0])
+	awaitUp(t, s)
+	c := dial(t, s)
+	c.send(encode("CONFIG", "SET", "shutdown-on-sigterm", "safe save"))
+	c.expectReplies("CONFIG SET", "OK")
+	repair := failSnapshot(t, s)
+	s.EndFor("SIGTERM")
+	eventually(t, "the shutdown has failed", func() bool { return strings.Contains(logged(), "can't exit") })
+	eventually(t, "it is up again", func() bool { return s.listed.State() == "up" })
+	repair()
+	c.send(encode("SHUTDOWN"))
+	<-s.EndRequested()
+	if state := s.listed.State(); state != "leaving" {
+		t.Errorf("after SHUTDOWN it is %s", state)
+	}
+}

@@ -78,6 +78,9 @@ func (s *Server) endUnsaved(options shutdownOptions, cause error) (ends bool) {
 	default:
 		s.log.Warning("Error trying to save the DB, can't exit: %v", cause)
 		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
+		if s.listed != nil {
+			s.listed.Stay()
+		}
 		return false
 	}
 	s.requestEnd()

@@ -122,6 +122,7 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 		Member: s.member,
 
 		IsLoading: s.store.IsLoading,
+		IsEnding:  s.endsSoon,
 		HasKeys:   func() bool { return s.stats.Collect().Keys[0] > 0 },
 		IsInService: func() bool {
 			link := s.link.Load()

@@ -36,6 +36,7 @@ type Options struct {
 	Member Member
 
 	IsLoading func() bool
+	IsEnding  func() bool // a shutdown has begun, and can no longer fail
 	HasKeys   func() bool
 	// IsInService reports whether the node has a lease and, as a replica, a link to its master.
 	IsInService func() bool

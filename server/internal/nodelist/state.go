@@ -41,6 +41,9 @@ const askTimeout = 2 * time.Second
 
 // State returns this node's state, for InfoField.
 func (l *List) State() string {
+	if l.IsEnding() {
+		return string(leaving)
+	}
 	if s := l.shutdown.Load(); s != nil {
 		return string(*s)
 	}
