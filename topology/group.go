@@ -199,6 +199,9 @@ func (g *group) apply(c *cluster.Change) (index uint64, err error) {
 	if state, refused := g.dryRun(c); state != nil {
 		return state.Index, refused
 	}
+	if state, _ := g.machine.latest(); c.Action == cluster.Join && len(state.Nodes()) == 0 {
+		return 0, errNoLeader // the founder has restarted, and its own entry must come first
+	}
 	stamped := *c
 	stamped.Time = time.Now().UnixMilli()
 	entry, err := json.Marshal(&stamped)

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -74,5 +75,35 @@ func TestDialFindsNewAddress(t *testing.T) {
 		if err := <-dialed; err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// TestJoinAfterFounderCrashed: the founder has crashed before its log had the first entry. Nodes that
+// ask to join at its next start are added after that entry, or their cluster would lack the founder.
+func TestJoinAfterFounderCrashed(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		a := n.open("a")
+		change(t, a, addSlots("a", 0, 9))
+		r := a.current.Load()
+		if err := a.learn(&record{ID: r.ID, Joined: true, Founds: true, Map: r.Map, Cluster: "new"}); err != nil {
+			t.Fatal(err)
+		}
+		n.stop("a")
+		opened := make(chan *Member, 1)
+		a = n.openWith("a", func(o *Options) {
+			o.Log = func(line string) {
+				if strings.HasPrefix(line, "this node leads") && len(opened) > 0 { // the first entry comes next
+					joins := &cluster.Node{ID: idOf("b"), Host: "hb", Port: portOf("b")}
+					_, _ = (<-opened).group.Load().apply(&cluster.Change{Action: cluster.Join, Joins: joins})
+				}
+			}
+		})
+		opened <- a
+		b := n.open("b")
+		if err := b.Meet("ha", portOf("a")); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, "a[{0 9}] b[]", a, b)
 	})
 }
