@@ -19,6 +19,9 @@ const (
 	// removalTimeout is how long the leader delays its answer to Forget. It is shorter than
 	// askAnyone waits for a node.
 	removalTimeout = 2 * time.Second
+	// maxTransfers is how often StepDown passes the leadership on. A successor that is ending too
+	// passes it back.
+	maxTransfers = 3
 )
 
 // StepDown has another node take over as the leader if this node leads and is about to end, so that no
@@ -31,7 +34,7 @@ func (m *Member) StepDown(ctx context.Context) bool {
 	}
 	g.steppingDown.Add(1)
 	defer g.steppingDown.Add(-1)
-	for ctx.Err() == nil && g.ctx.Err() == nil && g.raft.State() == raft.Leader {
+	for transfers := 0; transfers < maxTransfers && ctx.Err() == nil && g.ctx.Err() == nil && g.raft.State() == raft.Leader; {
 		successor := g.successor(ctx)
 		if successor == "" {
 			return false
@@ -43,6 +46,7 @@ func (m *Member) StepDown(ctx context.Context) bool {
 		if m.awaitSuccessor(ctx, g) {
 			return true
 		}
+		transfers++
 	}
 	return false
 }

@@ -107,3 +107,29 @@ func TestJoinAfterFounderCrashed(t *testing.T) {
 		expect(t, "a[{0 9}] b[]", a, b)
 	})
 }
+
+// TestStepDownTogether: two nodes that both stop do not pass the leadership back and forth for ever.
+func TestStepDownTogether(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		members := newNetwork(t).startVoters("ab", 1)
+		awaitLeases(t, members...)
+		leader, others := leaderOf(t, members)
+		ctx, cancel := context.WithCancel(t.Context())
+		g, returns := others[0].group.Load(), 0
+		g.steppingDown.Add(1)
+		var other sync.WaitGroup
+		other.Go(func() {
+			defer cancel()
+			for ; ctx.Err() == nil && returns < 10; time.Sleep(time.Millisecond) {
+				if g.raft.State() == raft.Leader && g.transferTo(ctx, raft.ServerID(idOf(letterOf(leader)))) == nil {
+					returns++
+				}
+			}
+		})
+		leader.StepDown(ctx)
+		cancel()
+		if other.Wait(); returns == 10 {
+			t.Error("it does not give up")
+		}
+	})
+}
