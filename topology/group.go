@@ -126,8 +126,7 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 		MaxRPCsInFlight: 1, // with more, a follower can be left behind for ever: hashicorp/raft#611
 	})
 	if g.founds != nil {
-		first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: g.transport.LocalAddr()}}}
-		if err := raft.BootstrapCluster(config, g.store, g.store, snapshots, g.transport, first); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
+		if err := g.bootstrap(config, snapshots); err != nil {
 			return errors.Join(err, g.transport.Close())
 		}
 	}
@@ -140,6 +139,19 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 		return errors.Join(err, g.transport.Close())
 	}
 	return nil
+}
+
+// bootstrap makes this node the only voter of an empty log.
+func (g *group) bootstrap(config *raft.Config, snapshots raft.SnapshotStore) error {
+	if last, err := g.store.LastIndex(); err != nil || last > 0 {
+		return err
+	}
+	// raft writes the term before the entry. After a crash in between, it would refuse to try again.
+	if err := g.store.SetUint64([]byte("CurrentTerm"), 0); err != nil {
+		return err
+	}
+	first := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: g.transport.LocalAddr()}}}
+	return raft.BootstrapCluster(config, g.store, g.store, snapshots, g.transport, first)
 }
 
 // close ends the group's work; its files remain.

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"context"
+	"errors"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -78,20 +80,46 @@ func TestDialFindsNewAddress(t *testing.T) {
 	})
 }
 
+// crashFounder leaves the file of member a as it is just before a opens a new cluster's log. It
+// returns the Raft directory.
+func (n *network) crashFounder() (folder string) {
+	a := n.open("a")
+	change(n.t, a, addSlots("a", 0, 9))
+	r := a.current.Load()
+	if err := a.learn(&record{ID: r.ID, Joined: true, Founds: true, Map: r.Map, Cluster: "new"}); err != nil {
+		n.t.Fatal(err)
+	}
+	n.stop("a")
+	return a.folder()
+}
+
+// TestFounderCrashedInBootstrap: raft has written the first term, but not the list of voters.
+func TestFounderCrashedInBootstrap(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		folder := n.crashFounder()
+		if err := os.Mkdir(folder, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		store, err := openStore(folder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(store.SetUint64([]byte("CurrentTerm"), 1), store.Close()); err != nil {
+			t.Fatal(err)
+		}
+		expect(t, "a[{0 9}] b[]", n.start("ab")...)
+	})
+}
+
 // TestJoinAfterFounderCrashed: the founder has crashed before its log had the first entry. Nodes that
 // ask to join at its next start are added after that entry, or their cluster would lack the founder.
 func TestJoinAfterFounderCrashed(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		n := newNetwork(t)
-		a := n.open("a")
-		change(t, a, addSlots("a", 0, 9))
-		r := a.current.Load()
-		if err := a.learn(&record{ID: r.ID, Joined: true, Founds: true, Map: r.Map, Cluster: "new"}); err != nil {
-			t.Fatal(err)
-		}
-		n.stop("a")
+		n.crashFounder()
 		opened := make(chan *Member, 1)
-		a = n.openWith("a", func(o *Options) {
+		a := n.openWith("a", func(o *Options) {
 			o.Log = func(line string) {
 				if strings.HasPrefix(line, "this node leads") && len(opened) > 0 { // the first entry comes next
 					joins := &cluster.Node{ID: idOf("b"), Host: "hb", Port: portOf("b")}
