@@ -11,7 +11,7 @@ policies: null
 config: ""
 
 # A Secret with a password under each of the keys admin, node, app, support, sync and cellgate.
-# Without one, the chart generates the passwords.
+# Without one, the chart generates a Secret with the release's name, unless that exists.
 existingSecret: ""
 
 # The cluster has masters × (1 + replicas) pods, and at least three.
