@@ -4,7 +4,8 @@ kind: Service
 metadata:
   name: {{ $.Release.Name }}-console
 spec:
-  selector: {{ include "cellserver.labels" (list $ "cellserver") }}
+  # One pod, because each shows its own charts and state, and the page asks again every few seconds.
+  selector: {statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-0}
   ports:
     - {name: http, port: 9121}
 ---

@@ -131,7 +131,7 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 	words := request.Words
 	if request.Quoted {
 		if words[0] == "CL.TOP" {
-			return p.rank(s.client, words)
+			return p.rank(s, words)
 		}
 		for i := range words {
 			if words[i], err = unquoteKey(words[i]); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/config"
 )
 
 // TestForwardingLendsNoRights: the other node hears nothing, not even a password, from a browser
@@ -75,6 +76,35 @@ func TestForwardingLendsNoRights(t *testing.T) {
 			t.Errorf("%+v: %s", row, got)
 		} else if got := <-heard; got != row.heard {
 			t.Errorf("%+v: the node got %s", row, got)
+		}
+	}
+}
+
+func TestReplicaShowsItsMastersRanking(t *testing.T) {
+	view := viewOfOtherNode(t)
+	follows, err := view.Apply(&cluster.Change{Action: cluster.Replicate, By: view.Self.ID, Node: view.Owner(7).ID}, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for view, want := range map[*cluster.View]string{view: "own", cluster.NewView(follows, view.Self.ID, cluster.Rules{}): "its"} {
+		ranking := func(key string) func(net.Conn) {
+			return answering(make(chan string, 1), "*2\r\n$3\r\n"+key+"\r\n:5")
+		}
+		p, _ := open(t, Options{
+			ACL: users(t), View: func() *cluster.View { return view }, Accept: ranking("own"),
+			Config: func() *config.Config { return new(config.Default()) },
+			DialNode: func(context.Context, *cluster.Node) (net.Conn, error) {
+				ours, theirs := net.Pipe()
+				go ranking("its")(theirs)
+				return ours, nil
+			},
+		})
+		request := httptest.NewRequest("POST", "http://localhost/command", strings.NewReader(`{"Quoted":true,"Words":["CL.TOP","9","WITHSCORES"]}`))
+		request.RemoteAddr = "127.0.0.1:1"
+		response := httptest.NewRecorder()
+		p.server.Handler.ServeHTTP(response, request)
+		if got := response.Body.String(); !strings.Contains(got, `"name":"`+want+`"`) {
+			t.Errorf("got %s, want the key %s", got, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/topk"
@@ -102,12 +103,20 @@ func (k *consoleKey) describe(key []byte) {
 	}
 }
 
-// rank runs CL.TOP for a request with Quoted.
-func (p *Port) rank(client *consoleClient, words []string) (answer consoleAnswer, err error) {
+// rank runs CL.TOP for a request with Quoted. A replica in a cluster decides nothing, so it asks its master.
+func (p *Port) rank(s *consoleSession, words []string) (answer consoleAnswer, err error) {
 	masks := func() bool { return p.Config().TopKeysPrivacy != "no" }
 	masked := masks() // asked before and after, since CONFIG SET may come in between
-	answer.Reply, err = client.do(words...)
+	var master *cluster.Node
+	if view := p.View(); view != nil && view.Self != nil {
+		master = view.Node(view.Self.Master)
+	}
+	ranked := p.doAt(s, master, words)[0]
+	if ranked.err != nil {
+		return answer, explainAt(master, ranked.err)
+	}
+	answer.Reply = ranked.reply
 	list, _ := answer.Reply.([]any)
 	answer.Keys = consoleKeys(list, masked || masks())
-	return answer, err
+	return answer, nil
 }
