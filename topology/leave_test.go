@@ -101,3 +101,19 @@ func TestRefusedForgetKeepsLeader(t *testing.T) {
 		}
 	})
 }
+
+// A node that was just reset can still be asked on an open link. Its answer must send the asker on to
+// another node, or the next CLUSTER RESET fails.
+func TestResetNodeSendsChangesOn(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		d := newNetwork(t).start("abcd")[3]
+		if err := d.Reset(false); err != nil {
+			t.Fatal(err)
+		}
+		for _, relayed := range []bool{false, true} {
+			if a := d.answer(&request{Change: &cluster.Change{Action: cluster.Forget, Node: idOf("c")}, Relayed: relayed}); !a.NoLeader {
+				t.Errorf("relayed %t: %v", relayed, a.err())
+			}
+		}
+	})
+}

@@ -133,6 +133,9 @@ func (m *Member) answer(q *request) *answer {
 		q.Change = q.Join
 		fallthrough
 	case q.Change != nil:
+		if m.group.Load() == nil { // it was reset, so the asker is to try another node
+			return answerOf(0, errNoLeader)
+		}
 		if q.Change.Action == cluster.Address && q.Change.Joins != nil {
 			m.book.add([]cluster.Node{*q.Change.Joins}) // version 1 has no other way to say where it is
 		}
