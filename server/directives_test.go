@@ -163,7 +163,7 @@ func TestOptionsOfSignals(t *testing.T) {
 		{"save 3600 1\nshutdown-on-sigterm force", "SIGTERM", true, false, true},
 	}
 	for _, row := range rows {
-		s := startServer(t, func(c *Config) { readLines(t, c, row.lines) })
+		s, logged := startLogged(t, func(c *Config) { readLines(t, c, row.lines) })
 		dial(t, s).run("CL.THROTTLE k 15 1 3600")
 		if row.inTheWay {
 			if err := os.Mkdir(filepath.Join(s.config().Dir, "temp-dump.rdb"), 0o700); err != nil {
@@ -171,13 +171,10 @@ func TestOptionsOfSignals(t *testing.T) {
 			}
 		}
 		s.EndFor(row.signal)
-		dial(t, s).run("PING") // its loop has done what the signal asked for
-		ended := false
-		select {
-		case <-s.EndRequested():
-			ended = true
-		default:
-		}
+		eventually(t, "the server ends or says that it can't", func() bool {
+			return s.isEndRequested() || strings.Contains(logged(), "can't exit")
+		})
+		ended := s.isEndRequested()
 		_, err := os.Stat(filepath.Join(s.config().Dir, "dump.rdb"))
 		if saved := err == nil; ended != row.ends || saved != row.saves {
 			t.Errorf("%q, %s: ends %v, saves %v", row.lines, row.signal, ended, saved)
