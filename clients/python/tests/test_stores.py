@@ -286,6 +286,7 @@ def test_cluster(processes):
             node.call("CLUSTER", "SETSLOT", slot, "NODE", target)
         assert left(limiter, "a") == 46
 
-        first.process.terminate()  # it hands its slots to the replica, and is gone before the next call
+        # It hands its slots to the replica, and is gone before the next call.
+        first.process.terminate()
         first.process.wait()
         assert eventually(lambda: limiter.check("a", DAILY)).decisive.remaining == 45
