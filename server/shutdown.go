@@ -158,11 +158,4 @@ func (s *Server) EndRequested() <-chan struct{} { return s.endRequested }
 func (s *Server) requestEnd() { s.endOnce.Do(func() { close(s.endRequested) }) }
 
 // endsSoon reports whether a shutdown was requested and can no longer fail.
-func (s *Server) endsSoon() bool {
-	select {
-	case <-s.endRequested:
-		return true
-	default:
-		return s.closing.Load()
-	}
-}
+func (s *Server) endsSoon() bool { return s.isEndRequested() || s.closing.Load() }
