@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -30,7 +31,7 @@ type volumeNode struct {
 func startOnVolume(t *testing.T, more ...string) *volumeNode {
 	n := &volumeNode{t: t, dir: t.TempDir(), port: testenv.FreePort(t), webPort: testenv.FreePort(t)}
 	if err := unix.Mount("tmpfs", n.dir, "tmpfs", 0, "size=4m"); err != nil {
-		t.Skip("no file system can be mounted: ", err)
+		realredis.Missing(t, fmt.Errorf("no file system can be mounted: %w", err))
 	}
 	t.Cleanup(func() { _ = unix.Unmount(n.dir, unix.MNT_DETACH) })
 	root, _ := filepath.Abs("..") // the test has a working directory
