@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
@@ -120,6 +121,19 @@ func shapeOf(r notation.Rule) string {
 		return kindLetters[r.Kind] + "/" + r.PeriodString()
 	}
 	return strconv.FormatInt(r.Count, 10) + "/" + r.PeriodString()
+}
+
+// SameCounter reports whether two limits share their usage: they have one key, or keys that differ only
+// in the name of one time zone.
+func SameCounter(a, b *Limit) bool {
+	return a.Policy == b.Policy && a.Name == b.Name && sameShape(a.Rule, b.Rule)
+}
+
+func sameShape(a, b notation.Rule) bool {
+	if a.Calendar != nil || b.Calendar != nil {
+		return calendar.Same(a.Calendar, b.Calendar)
+	}
+	return shapeOf(a) == shapeOf(b)
 }
 
 // IsWindowShape reports whether a counter of that shape is a fixed window, of the calendar or not.

@@ -84,7 +84,7 @@ var cellserver = house{
 
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
-		"internal/policy":     {row: 3, only: []string{"gcra", "resp", "internal/notation", "internal/limitstate", "internal/slot", "internal/textfile", "internal/prefetch", "internal/policykey"}},
+		"internal/policy":     {row: 3, only: []string{"gcra", "resp", "internal/calendar", "internal/notation", "internal/limitstate", "internal/slot", "internal/textfile", "internal/prefetch", "internal/policykey"}},
 		"internal/keyrule":    {row: 2, only: []string{"gcra", "internal/limitstate"}, pure: true},
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
