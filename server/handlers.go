@@ -51,9 +51,9 @@ var ownHandlers = map[string]handler{
 	"cl.settle": onTriples(policycmd.Settle,
 		"<ticket> <ttl_ms> <age_ms> <caller> <limit> <cost> [<caller> <limit> <cost> ...]"),
 	"cl.usage": onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]"),
-	"cl.reset": onIdentity((*policycmd.Service).Reset, "<id> [<policy>]").logged(),
+	"cl.reset": onIdentity((*policycmd.Service).Reset, "<id> [<policy> [BAN]]").logged(),
 	"cl.unassign": onIdentity((*policycmd.Service).Unassign,
-		"<id> PLAN | CYCLE | LIMIT <policy> <limit> | EXTRA <policy> <limit> | BLOCK | EXEMPT | ALL").logged(),
+		"<id> PLAN [LASTING] | CYCLE | LIMIT <policy> <limit> | EXTRA <policy> <limit> | BLOCK | EXEMPT | ALL").logged(),
 	"cl.assign": onIdentity((*policycmd.Service).Assign,
 		"<id> PLAN <name> | CYCLE <day> | LIMIT <policy> <limit> <rule> | EXTRA <policy> <limit> <amount> | BLOCK | EXEMPT "+
 			"[EX <seconds> | EXAT <unix-time>]").logged(),

@@ -35,7 +35,7 @@ func TestStoredLife(t *testing.T) {
 	}
 	set := mustParse(t, lifeFile)
 	var got []string
-	for _, l := range new(Resolver).Choose(set, set.Policies[0], nil, as).Limits {
+	for _, l := range new(Resolver).Choose(set, set.Policies[0], nil, as, 0).Limits {
 		got = append(got, l.KeySuffix, strings.Split(l.Reply, "\r\n")[6])
 	}
 	want := ":api:minute:5/1m 5/1m :api:day:w/day 43200000000000/day :api:first:w/month 1/month :api:log:l/1h 8/1h log " +
@@ -61,7 +61,7 @@ func FuzzChoose(f *testing.F) {
 		if err != nil {
 			return
 		}
-		limits := resolver.Choose(set, set.Policies[0], nil, as).Limits
+		limits := resolver.Choose(set, set.Policies[0], nil, as, 0).Limits
 		if len(limits) != len(set.Policies[0].Limits) {
 			t.Fatalf("%d limits", len(limits))
 		}

@@ -75,7 +75,7 @@ func TestCostsAgreeWithKeys(t *testing.T) {
 	}
 	keys := func(s *Set) (suffixes []string) {
 		for _, as := range []Assignments{nil, {{Subject: []byte(CycleSubject), Value: []byte("15")}}} {
-			suffixes = append(suffixes, new(Resolver).Choose(s, s.Policies[0], nil, as).Limits[0].KeySuffix)
+			suffixes = append(suffixes, new(Resolver).Choose(s, s.Policies[0], nil, as, 0).Limits[0].KeySuffix)
 		}
 		return suffixes
 	}

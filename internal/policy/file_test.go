@@ -164,7 +164,7 @@ func FuzzParse(f *testing.F) {
 		for _, p := range set.Policies {
 			for _, plan := range append([]string{""}, set.Plans...) {
 				suffixes := map[string]bool{p.BanSuffix: true}
-				limits := new(Resolver).Choose(set, p, []byte(plan), nil).Limits
+				limits := new(Resolver).Choose(set, p, []byte(plan), nil, 0).Limits
 				for _, l := range limits {
 					suffixes[l.KeySuffix] = true
 				}

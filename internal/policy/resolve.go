@@ -39,8 +39,8 @@ const maxDerived = 8192
 // Choose returns the limits for an identity whose call has named calledPlan, which may be empty. An
 // override comes before the assigned plan, that before the called one, and that before the policy. The
 // billing day and the extras then apply to whichever limits those give.
-// The result is valid until the next call.
-func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments) (c Choice) {
+// now is in Unix ns. The result is valid until the next call.
+func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, now int64) (c Choice) {
 	if a := as.Find(PlanSubject); a != nil {
 		if c.Limits = p.Plan(a.Value); c.Limits != nil {
 			c.Plan, c.PlanAssigned = a.Value, true
@@ -82,10 +82,10 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments) 
 // InForce returns the limit with that name, in lower case, as it applies to an identity whose calls name
 // no plan. A limit that only some plans add is returned as under the first of them. The result is nil
 // if the policy has no such limit.
-func (r *Resolver) InForce(s *Set, p *Policy, name []byte, as Assignments) *Limit {
-	l := p.Limit(r.Choose(s, p, nil, as).Limits, name)
+func (r *Resolver) InForce(s *Set, p *Policy, name []byte, as Assignments, now int64) *Limit {
+	l := p.Limit(r.Choose(s, p, nil, as, now).Limits, name)
 	if l != nil && l.Plan != "" && !l.IsAssigned {
-		if called, _ := Named(r.Choose(s, p, []byte(l.Plan), as).Limits, name); called != nil {
+		if called, _ := Named(r.Choose(s, p, []byte(l.Plan), as, now).Limits, name); called != nil {
 			return called
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	errUnassignSyntax = argv.ReplyError("ERR syntax error, want CL.UNASSIGN id PLAN | CYCLE | LIMIT policy limit | " +
+	errUnassignSyntax = argv.ReplyError("ERR syntax error, want CL.UNASSIGN id PLAN [LASTING] | CYCLE | LIMIT policy limit | " +
 		"EXTRA policy limit | BLOCK | EXEMPT | ALL")
 	errTooMany = argv.ReplyError("ERR an identity can have at most 64 assignments")
 )
@@ -48,14 +48,17 @@ func takesPlaceOf(a, b limitstate.Assignment) bool {
 func (s *Service) Unassign(call Call, out *resp.Writer) error {
 	all := len(call.Args) == 3 && argv.Is(call.Args[2], "ALL")
 	subject, rest := parseSubject(call.Args[2:])
-	if !all && (subject == "" || len(rest) > 0) {
+	onlyLasting := subject == policy.PlanSubject && len(rest) == 1 && argv.Is(rest[0], "LASTING")
+	if !all && !onlyLasting && (subject == "" || len(rest) > 0) {
 		return errUnassignSyntax
 	}
 	ed, err := s.edit(call)
 	if err != nil {
 		return err
 	}
-	ed.after = slices.DeleteFunc(ed.after, func(old limitstate.Assignment) bool { return all || string(old.Subject) == subject })
+	ed.after = slices.DeleteFunc(ed.after, func(old limitstate.Assignment) bool {
+		return all || string(old.Subject) == subject && (!onlyLasting || old.EndMillis == limitstate.Lasting)
+	})
 	changed, err := ed.commit("CL.UNASSIGN")
 	if err == nil {
 		out.Int(flag(changed))
@@ -128,7 +131,7 @@ func (ed *edit) monthOf(p *policy.Policy, name []byte, as policy.Assignments) *g
 	if p == nil {
 		return nil
 	}
-	if l := ed.resolver.InForce(ed.file.Set, p, name, as); l != nil && l.Rule.Calendar != nil && l.Rule.Calendar.Period == gcra.Month {
+	if l := ed.resolver.InForce(ed.file.Set, p, name, as, ed.engine.Now()); l != nil && l.Rule.Calendar != nil && l.Rule.Calendar.Period == gcra.Month {
 		return l.Rule.Calendar
 	}
 	return nil

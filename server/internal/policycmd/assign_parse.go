@@ -83,7 +83,7 @@ func (ed *edit) limitNamed(policyName, name []byte) (*policy.Limit, error) {
 	if p == nil {
 		return nil, ed.service.errUnknown("policy", policyName)
 	}
-	l := ed.resolver.InForce(ed.file.Set, p, []byte(notation.Lower(string(name))), ed.before)
+	l := ed.resolver.InForce(ed.file.Set, p, []byte(notation.Lower(string(name))), ed.before, ed.engine.Now())
 	if l == nil {
 		return nil, ed.service.errUnknown("limit", name)
 	}

@@ -172,7 +172,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		p := &c.parts[i]
 		limits, planAssigned := p.policy.Limits, false
 		if len(as) > 0 || len(p.plan) > 0 {
-			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as)
+			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
 		}
 		if len(c.limits)+len(limits) > engine.MaxLimits {

@@ -11,10 +11,13 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// Reset answers CL.RESET id [policy]. It also removes counters that no longer apply, so that no later
-// plan, override or edit of the file brings usage back.
+// Reset answers CL.RESET id [policy [BAN]]. It also removes counters that no longer apply, so that no
+// later plan, override or edit of the file brings usage back.
 func (s *Service) Reset(call Call, out *resp.Writer) error {
-	if len(call.Args) > 3 {
+	onlyBan := len(call.Args) == 4 && argv.Is(call.Args[3], "BAN")
+	if onlyBan {
+		call.Args = call.Args[:3]
+	} else if len(call.Args) > 3 {
 		return argv.ErrSyntax
 	}
 	e, w := s.on(&call.Key)
@@ -35,12 +38,17 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 			e.Delete(key)
 		}
 	}
-	if !e.Suffixes().IsIncomplete() {
-		e.Suffixes().Each(only, remove)
-	} else {
+	switch {
+	case onlyBan:
+		remove(":" + only + ":ban")
+	case e.Suffixes().IsIncomplete():
 		w.searchSuffixes(e, &c.key).Each(only, remove)
+	default:
+		e.Suffixes().Each(only, remove)
 	}
-	s.forgetHolds(e, &c.key, call.Args[1], only)
+	if !onlyBan {
+		s.forgetHolds(e, &c.key, call.Args[1], only)
+	}
 	if slices.Sort(removed); len(removed) > 0 {
 		s.record("CL.RESET", call, removed)
 	}

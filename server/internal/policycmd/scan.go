@@ -171,7 +171,7 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 	if p == nil || err != nil || isExempt(as) {
 		return false
 	}
-	l := w.resolver.InForce(scan.file.Set, p, name, as)
+	l := w.resolver.InForce(scan.file.Set, p, name, as, e.Now())
 	if l == nil || l.KeySuffix != string(suffix) || l.Rule.Unlimited {
 		return false
 	}

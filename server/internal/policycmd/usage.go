@@ -81,7 +81,7 @@ func (w *worker) canApply(a limitstate.Assignment, as policy.Assignments) bool {
 		if p == nil {
 			return false
 		}
-		l := w.resolver.InForce(set, p, name, as)
+		l := w.resolver.InForce(set, p, name, as, w.shard.Engine().Now())
 		return l != nil && l.Rule.Window
 	}
 	return kind != ""
@@ -109,13 +109,13 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 // writePolicy describes how a call that costs 1 would fare in one policy.
 func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, id []byte) error {
 	c := &w.check
-	c.parts = append(c.parts[:0], p)
+	c.parts, c.engine = append(c.parts[:0], p), e
 	if err := s.choose(c, &w.resolver, as); err != nil {
 		return err
 	}
 	v := verdict{decisive: -1}
 	w.decisions, w.one[0] = slices.Grow(w.decisions[:0], len(c.limits)), c
-	c.engine, c.first, c.decisions = e, 0, w.decisions[:len(c.limits)]
+	c.first, c.decisions = 0, w.decisions[:len(c.limits)]
 	v.bar(c)
 	if err := w.probe(w.one[:], &v); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	if v.decisive >= 0 {
 		decisive = c.limits[v.decisive].Name
 	}
-	choice := w.resolver.Choose(c.file.Set, p.policy, p.plan, as)
+	choice := w.resolver.Choose(c.file.Set, p.policy, p.plan, as, e.Now())
 	if choice.Plan != nil {
 		if planFrom = "call"; choice.PlanAssigned {
 			planFrom = "assignment"

@@ -101,8 +101,8 @@ func previewChange(set *policy.Set, before policy.Assignments, r previewRequest)
 	answer.Anew = []newCount{}
 	var then, now policy.Resolver
 	for _, p := range set.Policies {
-		old := then.Choose(set, p, []byte(r.CallPlan), before).Limits
-		for _, l := range now.Choose(set, p, []byte(r.CallPlan), after).Limits {
+		old := then.Choose(set, p, []byte(r.CallPlan), before, 0).Limits
+		for _, l := range now.Choose(set, p, []byte(r.CallPlan), after, 0).Limits {
 			if was, _ := policy.Named(old, []byte(l.Name)); was != nil && was.KeySuffix != l.KeySuffix {
 				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, ruleInWords(was.Rule), ruleInWords(l.Rule)})
 			}
