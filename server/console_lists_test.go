@@ -21,13 +21,12 @@ func (p consolePage) list(kind string, wants ...string) {
 	p.shows("list-note", wants...)
 }
 
-// download returns the name and the records of the list's file.
-func (p consolePage) download() (name string, records [][]string) {
+// downloadFile returns the name and the content of the list's file.
+func (p consolePage) downloadFile() (name string, content []byte) {
 	p.t.Helper()
 	dir := p.t.TempDir()
 	p.Call("Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir})
 	p.press("list", "Download CSV")
-	var content []byte
 	eventually(p.t, "the file is saved", func() bool {
 		if paths, _ := filepath.Glob(filepath.Join(dir, "*.csv")); len(paths) == 1 {
 			name = filepath.Base(paths[0])
@@ -35,6 +34,13 @@ func (p consolePage) download() (name string, records [][]string) {
 		}
 		return len(content) > 0
 	})
+	return name, content
+}
+
+// download returns the name and the records of the list's file.
+func (p consolePage) download() (name string, records [][]string) {
+	p.t.Helper()
+	name, content := p.downloadFile()
 	text, hasMark := strings.CutPrefix(string(content), "\ufeff")
 	records, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if !hasMark || err != nil {
@@ -58,7 +64,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		do(fmt.Sprintf("c%06d", i), "CL.ASSIGN", "PLAN", "pro")
 		do(fmt.Sprintf("c%06d", i), "CL.CHARGE", "tokens", 1+i%100)
 	}
-	cells := map[string]string{"007": `"007"`, "=1+1": `"=1+1"`, "a\n\xff": `"a\n\xff"`, `Zoë, "Z"`: `Zoë, "Z"`, "": `""`, "a}b": "a}b"}
+	cells := map[string]string{"007": "007", "=1+1": `"=1+1"`, "a\n\xff": `"a\n\xff"`, `Zoë, "Z"`: `Zoë, "Z"`, "": `""`, "a}b": "a}b"}
 	for id := range cells {
 		do(id, "CL.ASSIGN", "BLOCK")
 	}
@@ -93,15 +99,15 @@ func TestConsoleListsOverACluster(t *testing.T) {
 	_, records := p.download()
 	got := map[string]string{}
 	for _, record := range records {
-		got[record[0]] = strings.Join(record[1:9], "|")
+		got[record[0]] = strings.Join(record[1:10], "|")
 	}
 	for _, cell := range cells {
 		if !strings.Contains(got[cell], "|blocked|") {
 			t.Errorf("the file lacks %s: %q", cell, records)
 		}
 	}
-	if len(records) != 8 || got["id"] != "plan in force|billing day|state|note|used: api minute|limit: api minute|used: tokens month|limit: tokens month" ||
-		got[`"007"`] != "max|15|blocked||0|20|42|unlimited" || !strings.Contains(records[7][4], "stored as a hash") {
+	if len(records) != 8 || got["id"] != "plan|cycle|temporary plan|state|note|used: api minute|limit: api minute|used: tokens month|limit: tokens month" ||
+		got["007"] != "max|15||blocked||0|20|42|unlimited" || !strings.Contains(records[7][5], "stored as a hash") {
 		t.Errorf("the file has %q", records)
 	}
 	p.Eval(`[...document.querySelectorAll("#list-rows button")].find((b) => b.textContent === "=1+1").focus()`)
@@ -119,7 +125,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		t.Fatalf("%s has %d records", name, len(records))
 	}
 	for i, record := range records[1:] {
-		if record[0] != fmt.Sprintf("c%06d", i) || record[7] != strconv.Itoa(1+i%100) {
+		if record[0] != fmt.Sprintf("c%06d", i) || record[8] != strconv.Itoa(1+i%100) {
 			t.Fatalf("record %d is %q", i, record)
 		}
 	}
@@ -148,8 +154,14 @@ func TestConsoleListsOverACluster(t *testing.T) {
 	if err := nodes[1].Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if name, _ := p.download(); !strings.HasSuffix(name, "-incomplete.csv") {
+	name, records = p.download()
+	if !strings.HasSuffix(name, "-incomplete.csv") {
 		t.Errorf("the file is called %s", name)
+	}
+	for _, record := range records[1:] { // from an empty cell, a sync would remove the plan
+		if want := map[bool]string{true: "pro", false: "(unknown)"}[record[5] == ""]; record[1] != want {
+			t.Errorf("the incomplete file has %q", record)
+		}
 	}
 	p.shows("list-note", "it lacks the usage of")
 	p.list("", "The node "+testenv.Address(nodes[1].config().Port)+" could not be searched")

@@ -17,11 +17,7 @@ import (
 const formatAsText = "export it again with the column formatted as text"
 
 var (
-	// reformatted matches what a spreadsheet makes of an ID that it takes for a number, a date or a
-	// formula. Four groups with points are an IP address.
-	reformatted = regexp.MustCompile(`^(\d([.,]\d+)?[Ee]\+\d+|\d+[.,]0+|\d{1,3}([,' ]\d{3})+([.,]0+)?|\d{1,3}(\.\d{3}){1,2}(,0+)?|` +
-		`\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#N/A|#NAME\?|#(REF|VALUE|NUM|NULL|DIV/0)!|###+|NULL|\\N)$`)
-	// textFormula is how an export keeps a spreadsheet from doing so.
+	// textFormula is how an export keeps a spreadsheet from reformatting an ID.
 	textFormula = regexp.MustCompile(`(?s)^="(([^"]|"")*)"$`)
 	// billingDay allows the decimals that a column of numbers may have.
 	billingDay = regexp.MustCompile(`^0?([1-9]|[12]\d|3[01])(?:[.,]00?|\s*@\s*(.+))?$`)
@@ -50,7 +46,7 @@ func parseID(cell string) (string, error) {
 		return "", fmt.Errorf("the id %s has %s: remove it", quote(cell), invisible)
 	case strings.ContainsRune(cell, utf8.RuneError):
 		return "", fmt.Errorf("the id %s has lost a character: export it again as UTF-8", quote(cell))
-	case reformatted.MatchString(cell):
+	case textfile.LooksReformatted(cell):
 		return "", fmt.Errorf(`the id %s looks changed by a spreadsheet or an export: %s, or write "=""%s""" if it is right`,
 			quote(cell), formatAsText, cell)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -30,19 +31,26 @@ type rowsAnswer struct {
 
 // A customerRow is a short form of a reply of CL.USAGE.
 type customerRow struct {
-	Cell     string     `json:"cell"`              // the identity, as spreadsheetText writes it
-	Problem  string     `json:"problem,omitempty"` // why the other fields are missing
-	Plan     string     `json:"plan,omitempty"`
-	PlanCell string     `json:"plan_cell,omitempty"`
-	Cycle    string     `json:"cycle,omitempty"`
-	States   []string   `json:"states,omitempty"` // blocked, exempt, overridden, topped up and banned
-	Limits   []rowLimit `json:"limits,omitempty"`
+	Cells   rowCells   `json:"cells"`
+	Problem string     `json:"problem,omitempty"` // why the other fields are missing
+	Plan    string     `json:"plan,omitempty"`    // the one in force
+	States  []string   `json:"states,omitempty"`  // such as blocked, exempt, overridden, topped up and banned
+	Limits  []rowLimit `json:"limits,omitempty"`
+}
+
+// rowCells are written by spreadsheetText.
+type rowCells struct {
+	ID            string `json:"id"`
+	LastingPlan   string `json:"lasting_plan,omitempty"`
+	TemporaryPlan string `json:"temporary_plan,omitempty"`
+	Cycle         string `json:"cycle,omitempty"`
 }
 
 type rowLimit struct {
-	Name  string `json:"name"` // with its policy
-	Used  any    `json:"used"`
-	Limit any    `json:"limit"` // -1: unlimited
+	Name    string `json:"name"` // with its policy
+	Used    any    `json:"used"`
+	Limit   any    `json:"limit"`           // -1: unlimited
+	IsQuota bool   `json:"quota,omitempty"` // CL.SCAN USED goes by it
 }
 
 func (p *Port) describeRows(s *consoleSession, r rowsRequest) (answer rowsAnswer, err error) {
@@ -91,15 +99,13 @@ func (p *Port) usageOf(s *consoleSession, ids []string) []result {
 }
 
 func rowOf(id string, r result) customerRow {
-	row := customerRow{Cell: spreadsheetText(id)}
+	row := customerRow{Cells: rowCells{ID: spreadsheetText(id)}}
 	if r.err != nil {
 		row.Problem = r.err.Error()
 		return row
 	}
 	usage := toObject(r.reply)
-	if row.Plan, row.Cycle = textOf(usage, "plan"), textOf(usage, "cycle"); row.Plan != "" {
-		row.PlanCell = spreadsheetText(row.Plan)
-	}
+	row.Plan = textOf(usage, "plan")
 	add := func(state string, applies bool) {
 		if applies && !slices.Contains(row.States, state) {
 			row.States = append(row.States, state)
@@ -108,13 +114,26 @@ func rowOf(id string, r result) customerRow {
 	add("blocked", usage["blocked"] == int64(1))
 	add("exempt", usage["exempt"] == int64(1))
 	for _, assignment := range toObjects(usage, "assignments") {
-		add("overridden", assignment["kind"] == "limit")
-		add("topped up", assignment["kind"] == "extra")
+		switch kind, value := assignment["kind"], textOf(assignment, "value"); {
+		case kind == "plan" && assignment["ends_at"] == nil:
+			row.Cells.LastingPlan = spreadsheetText(value)
+		case kind == "plan":
+			row.Cells.TemporaryPlan = spreadsheetText(value)
+		case kind == "cycle":
+			row.Cells.Cycle = spreadsheetText(value)
+		case kind == "extra":
+			add("topped up", assignment["state"] != "suspended")
+			add("top-up suspended", assignment["state"] == "suspended")
+		default:
+			add("overridden", kind == "limit")
+		}
 	}
 	for _, policy := range toObjects(usage, "policies") {
 		add("banned", policy["ban_ends_in_ms"] != nil)
 		for _, limit := range toObjects(policy, "limits") {
-			row.Limits = append(row.Limits, rowLimit{textOf(policy, "policy") + " " + textOf(limit, "name"), limit["used"], limit["limit"]})
+			name := textOf(policy, "policy") + " " + textOf(limit, "name")
+			rule, err := notation.ParseInPolicy(textOf(limit, "rule"))
+			row.Limits = append(row.Limits, rowLimit{name, limit["used"], limit["limit"], err == nil && isFixedWindow(rule)})
 		}
 	}
 	return row

@@ -42,13 +42,16 @@ func describeRule(o object, field string, now time.Time) {
 		return
 	}
 	o["text"], o["doubled"] = ruleInWords(rule), doubled(rule)
-	o["resets"] = rule.Window && rule.Kind == gcra.Fixed // all at once, and not bit by bit
-	_, knowsExtras := o["extra"]                         // a node of an earlier version does not
+	o["resets"] = isFixedWindow(rule)
+	_, knowsExtras := o["extra"] // a node of an earlier version does not
 	o["takes_extra"] = rule.Window && knowsExtras
 	if rule.Calendar != nil {
 		o["period_ends_at"] = rule.Calendar.End(now.UnixNano()) / int64(time.Millisecond)
 	}
 }
+
+// isFixedWindow reports whether a rule's usage resets all at once, and not bit by bit.
+func isFixedWindow(rule notation.Rule) bool { return rule.Window && rule.Kind == gcra.Fixed }
 
 // toObject converts a list that alternates names and values.
 func toObject(reply any) object {

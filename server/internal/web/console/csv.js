@@ -12,7 +12,7 @@ export async function* rowsOf(entries, db) {
     for (const row of rows) yield [readable[done++], row];
   }
   for (const entry of entries) {
-    if (entry.isHashed) yield [entry, { cell: entry.id, note: "the ID is stored as a hash, so its usage cannot be read" }];
+    if (entry.isHashed) yield [entry, { cells: { id: entry.id }, note: "the ID is stored as a hash, so its usage cannot be read" }];
   }
 }
 
@@ -22,12 +22,14 @@ const line = (cells) => cells.map((cell = "") => (/[",;\r\n]/.test(cell) ? `"${c
 // tells goesOn how far it is, and saves nothing once that returns false. The server has made sure that
 // the names in a row stay text; all other text begins with a word of ours.
 export async function downloadList({ filter, db, entries, gaps }, goesOn) {
-  // No column is called plan, so cellserver sync refuses this file. It would make trials lasting.
-  const head = ["id", "plan in force", "billing day", "state", "note"], columns = new Map(), lines = [];
+  // The first three columns are those of cellserver sync, so plan is the lasting one, and never a trial.
+  const head = ["id", "plan", "cycle", "temporary plan", "state", "note"], columns = new Map(), lines = [];
   let missing = 0;
   goesOn(0);
-  for await (const [, { cell, plan_cell, cycle, states = [], limits = [], problem, note }] of rowsOf(entries, db)) {
-    const cells = [cell, plan_cell, cycle, states.join(", "), problem ? "the usage is missing: " + problem : note];
+  for await (const [, { cells: own, states = [], limits = [], problem, note }] of rowsOf(entries, db)) {
+    // The sync would take an empty cell as an order to remove the plan. This word makes it refuse the file.
+    const [plan, cycle] = problem ? ["(unknown)", "(unknown)"] : [own.lasting_plan, own.cycle];
+    const cells = [own.id, plan, cycle, own.temporary_plan, states.join(", "), problem ? "the usage is missing: " + problem : note];
     for (const { name, used, limit } of limits) {
       if (!columns.has(name)) columns.set(name, head.push("used: " + name, "limit: " + name) - 2);
       [cells[columns.get(name)], cells[columns.get(name) + 1]] = [used, limit < 0 ? "unlimited" : limit];

@@ -71,10 +71,36 @@ async function search(task) {
     reasons.push("Customers may have moved between nodes during the search. List them again when that is over.");
   }
   const entries = [...[...ids].sort().map((id) => ({ id })), ...[...hashes].sort().map((id) => ({ id, isHashed: true }))];
+  if (kind === "USED" && !(await sortByNearness(entries, db, task))) reasons.push("Customers whose usage could not be read come last.");
   return () => {
     list = { filter, db, entries, gaps: reasons, rows: new Map() };
     turnTo(0);
   };
+}
+
+// share tells how much of a limit is used. Any usage is over a limit of 0.
+const share = ({ used, limit }) => (limit < 0 ? 0 : limit === 0 ? Number.MAX_VALUE : used / limit);
+
+// fullest returns the limit with the highest share among those in use, if any.
+const fullest = (limits, onlyQuotas) => limits.filter(({ used, quota }) => used > 0 && (quota || !onlyQuotas)).sort((a, b) => share(b) - share(a))[0];
+
+// sortByNearness puts first those who have used most of a quota, and returns whether it could read all usage.
+async function sortByNearness(entries, db, task) {
+  const shares = new Map();
+  let isComplete = true;
+  try {
+    for await (const [entry, { limits = [], problem: failure }] of rowsOf(entries, db)) {
+      const most = fullest(limits, true);
+      shares.set(entry, most ? share(most) : 0);
+      isComplete &&= !failure && !task.isStopped;
+      if (task.isStopped) break;
+      if (shares.size % 400 === 1) task.report(`Sorting: ${exact(shares.size)} of ${exact(entries.length)}.`, shares.size / entries.length);
+    }
+  } catch {
+    isComplete = false; // each row shows the error
+  }
+  entries.sort((a, b) => (shares.get(b) ?? 0) - (shares.get(a) ?? 0));
+  return isComplete;
 }
 
 const entriesOnShow = () => list.entries.slice(list.page * pageSize, (list.page + 1) * pageSize);
@@ -119,14 +145,14 @@ function render() {
 
 function tableRow({ id, isHashed }) {
   const { plan, states = [], limits = [], problem: failure } = list.rows.get(id) ?? {};
-  const tones = { blocked: "bad", banned: "bad" }, share = ({ used, limit }) => (limit > 0 ? used / limit : 0);
-  const [most] = limits.filter(({ used }) => used > 0).sort((a, b) => share(b) - share(a));
+  const tones = { blocked: "bad", banned: "bad", "top-up suspended": "warn" };
+  const most = fullest(limits, list.filter[0] === "USED");
   const amount = most && (most.limit < 0 ? exact(most.used) : `${exact(most.used)} of ${exact(most.limit)}`);
   return el("tr", {},
     el("td", {}, isHashed ? hashedName(id) : button(name(id), () => openCustomer(id), { class: "link" }),
       plan && [" ", el("span", { class: "tag" }, `Plan ${plan}`)],
       states.map((state) => [" ", el("span", { class: `tag ${tones[state] ?? ""}` }, state[0].toUpperCase() + state.slice(1))])),
-    el("td", { class: "use" }, failure ? el("span", { class: "bad" }, failure) : most ? [amount, el("small", {}, most.name)] : limits.length > 0 && "None"));
+    el("td", { class: "use" }, failure ? el("span", { class: "bad" }, failure) : most ? [amount, el("small", {}, most.limit > 0 && `${exact(Math.floor((100 * most.used) / most.limit))}% of `, most.name)] : limits.length > 0 && "None"));
 }
 
 async function download(task) {
