@@ -20,7 +20,8 @@
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
 //
 // No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
-// month on a cycle has the key that month:15 has.
+// month on a cycle has the key that month:15 has. A zone has the name that the rule gives it, and the
+// server looks for usage under the zone's other names.
 //
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
 // has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,

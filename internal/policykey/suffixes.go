@@ -14,6 +14,8 @@ type Suffixes struct {
 	byPolicy   map[string][]string
 	incomplete bool
 	hasEmpty   bool
+	zones      map[string]bool
+	newZones   []string
 }
 
 // AddKey adds the suffix of a key, if that is a counter or a ban. For most other keys it costs one
@@ -38,9 +40,10 @@ func (s *Suffixes) addKey(key []byte) {
 
 // Add adds a suffix that Split accepts.
 func (s *Suffixes) Add(suffix string) {
-	switch {
-	case s.has[suffix]:
+	if s.has[suffix] {
 		return
+	}
+	switch s.addZone(zoneOf(suffix)); {
 	case len(s.has) == MaxSuffixes:
 		s.incomplete = true
 		return
@@ -55,6 +58,9 @@ func (s *Suffixes) Add(suffix string) {
 func (s *Suffixes) AddAll(other *Suffixes) {
 	s.incomplete, s.hasEmpty = s.incomplete || other.incomplete, s.hasEmpty || other.hasEmpty
 	other.Each("", s.Add)
+	for name := range other.zones {
+		s.addZone(name)
+	}
 }
 
 // Each visits the suffixes of one policy, or of all if policy is "", in no particular order.

@@ -35,7 +35,9 @@ func (s *Service) open(w *worker, checks []*Check) (v verdict, err error) {
 		} else if c.hasUnknown {
 			hasUnknown = true
 		}
-		own.noteSuffixes(c)
+		if own.noteSuffixes(c); own.hasAliases(c.engine) {
+			s.followAliases(own, c)
+		}
 		limits += len(c.limits)
 	}
 	if limits > engine.MaxLimits {

@@ -172,7 +172,7 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 		return false
 	}
 	l := w.resolver.InForce(scan.file.Set, p, name, as, e.Now())
-	if l == nil || l.KeySuffix != string(suffix) || l.Rule.Unlimited {
+	if l == nil || l.Rule.Unlimited || !scan.service.countsUnder(w, &key, l, suffix) {
 		return false
 	}
 	standing, err := l.Arguments.Standing(tatNanos, e.Now())

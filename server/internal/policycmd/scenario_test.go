@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,8 @@ var update = goflag.Bool("update", false, "write what the scenarios print into t
 //	usage ID POLICY             what CL.USAGE says of each limit
 //	keys                        all keys, those of tickets by their state
 //	set KEY VALUE               store a string
+//	store KEY TAT               store a counter, as a load or a master does
+//	scan FILTER                 whom a whole CL.SCAN lists
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -127,6 +130,16 @@ func (s *scenario) run(args []string) (printed []string) {
 		key := s.shards.Key(0, []byte(args[1]))
 		s.shards.EngineOf(key).StoreString(key, []byte(args[2]), engine.NoExpiry)
 		return nil
+	case "store":
+		tat, err := strconv.ParseInt(args[2], 10, 64)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		key := s.shards.Key(0, []byte(args[1]))
+		s.shards.EngineOf(key).Store(key, tat)
+		return nil
+	case "scan":
+		return s.scan(args[1:])
 	case "keys":
 		return s.keys()
 	}
@@ -169,6 +182,20 @@ func (s *scenario) do(words ...string) respclient.Reply {
 		s.t.Fatalf("%q: %v", out.Buf, err)
 	}
 	return reply
+}
+
+func (s *scenario) scan(filter []string) (ids []string) {
+	scan, err := s.service.NewScan(0, bytes.Fields([]byte(strings.Join(filter, " "))), func(id []byte) { ids = append(ids, string(id)) })
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, i := range s.shards.All() {
+		for cursor := scan.Step(i, 0); cursor != 0; {
+			cursor = scan.Step(i, cursor)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 func (s *scenario) keys() (keys []string) {

@@ -53,6 +53,7 @@ type worker struct {
 	check       Check     // of a call outside a batch
 	request     Request   // the same, of triples
 	noted       *loaded   // the file whose suffixes the engine has been told
+	zones       zoneNames
 
 	counterChanges uint64 // the engine's changes that decisions have made
 

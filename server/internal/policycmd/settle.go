@@ -2,11 +2,11 @@ package policycmd
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -85,16 +85,38 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 		return nil, nil
 	}
 	req := &engine.Request{Key: c.key, Limit: *limit}
-	if c.rule == nil {
-		s.setKey(&req.Key, c, ":"+c.parts[0].policy.Name+string(h.Counter))
-		c.engine.Suffixes().AddKey(req.Key.Bytes)
+	if c.rule != nil {
+		return req, new(gcra.Decision)
+	}
+	req.Key = s.counterKey(&s.workers[c.shard], &c.key, ":"+c.parts[0].policy.Name+string(h.Counter), limit.Calendar)
+	for i := range c.limits {
+		// The limit may have got another name for its zone. Unless both names have usage, they share one key.
+		own := &c.requests[i]
+		if limit.Calendar != nil && calendar.Same(limit.Calendar, own.Limit.Calendar) &&
+			bytes.HasPrefix(h.Counter, []byte(":"+c.limits[i].Name+":")) &&
+			(bytes.Equal(req.Key.Bytes, own.Key.Bytes) || !hasUsage(c.engine, &req.Key, limit.Calendar)) {
+			return own, &c.decisions[i]
+		}
 	}
 	return req, new(gcra.Decision)
 }
 
+// counterName returns what a ticket calls the counter of the i-th limit.
+func (c *Check) counterName(i int) []byte {
+	if l := c.limits[i].Limit; c.rule != nil || l.Arguments.Calendar == nil {
+		return l.Counter
+	}
+	return c.requests[i].Key.Bytes[len(c.key.Bytes)+len(":")+len(c.parts[0].policy.Name):] // as followAliases has left it
+}
+
 // limitOf returns the index of the limit that has a hold's counter, or -1 if none has it any more.
 func (c *Check) limitOf(h *limitstate.Hold) int {
-	return slices.IndexFunc(c.limits, func(l chosen) bool { return bytes.Equal(l.Counter, h.Counter) })
+	for i := range c.limits {
+		if bytes.Equal(c.counterName(i), h.Counter) {
+			return i
+		}
+	}
+	return -1
 }
 
 // closeTicket frees all places of a ticket, also those of triples that the call leaves out, and makes it
