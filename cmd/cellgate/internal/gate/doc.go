@@ -6,7 +6,7 @@
 //     given back, whatever the answer, and may overdraw a limit.
 //  2. The ordinary rules, and the store's policies that rules name, are charged all or nothing.
 //  3. Each rule in shadow or quota mode is charged by itself, since it may be over without refusing
-//     the request.
+//     the request. If the request passes, the windows of a shadow rule that is over are then debited.
 //
 // Step 3 comes before step 2 if the first descriptor is in quota mode, so that a caller who is refused
 // never holds the tokens of those listed later. Once a request is refused, the later steps only read

@@ -2,14 +2,17 @@ package gate
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -134,6 +137,9 @@ func (g *Gate) charge(r *Result) error {
 		}
 	}
 	var err error
+	if len(apart) > 0 && r.verdict() == Allowed {
+		err = countBeyondLimits(l, apart)
+	}
 	for i := range byCharge {
 		g.reportUnknownPolicies(&byCharge[i])
 		err = cmp.Or(err, byCharge[i].err)
@@ -161,6 +167,29 @@ func takeEach(l *limiter.Limiter, batches []batch, refused bool) {
 		})
 	}
 	all.Wait()
+}
+
+// countBeyondLimits charges the fixed windows of the shadow rules that would have refused a request, so
+// that they count all that passed, as those of a policy do. It leaves out a window with a lease, whose
+// purpose is to spare the store a call for each request.
+func countBeyondLimits(l *limiter.Limiter, apart []batch) (err error) {
+	var over batch
+	for i := range apart {
+		if b := &apart[i]; b.statuses[0].Shadow && len(b.taken) == 0 && b.err == nil {
+			over.statuses = append(over.statuses, b.statuses[0])
+		}
+	}
+	if len(over.statuses) == 0 {
+		return nil
+	}
+	over.merge(false)
+	windows := slices.DeleteFunc(over.counters, func(c counter) bool {
+		return c.limit.Algorithm != limiter.Window || c.limit.Lease || c.limit.Cost == 0
+	})
+	for counters := range slices.Chunk(windows, engine.MaxLimits) {
+		err = cmp.Or(err, l.Debit(context.Background(), appendLimits(nil, counters, false)...).Err)
+	}
+	return err
 }
 
 func (g *Gate) count(req *Request, r *Result) {

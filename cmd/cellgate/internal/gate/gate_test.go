@@ -127,7 +127,10 @@ func TestScenarios(t *testing.T) {
 			trial=a five=a *2 -> ok: 0 3
 			trial=a five=a -> ok: over 2
 			trial=b trial=b trial=b -> ok: 1 0 over
-			trial=c+3 five=a -> ok: over 1`,
+			trial=c+3 five=a -> ok: over 1
+			trial=d *3 -> ok: over
+			trial=d banned=x -> refused: over over
+			trial=d-2 -> ok: 1`,
 		"quota": `
 			model=a five=u -> ok: 0 4
 			model=a model=b five=u -> ok: over 0 3

@@ -33,6 +33,7 @@ func (used model) allows(req *gate.Request) bool {
 		}
 	}
 	next, refused, quotas, overQuotas := maps.Clone(used), false, 0, 0
+	beyond := model{} // the hits that a shadow window counts once the request has passed
 	for i, d := range req.Descriptors {
 		e, hits := d.Entries[0], int64(max(req.Hits, 1))
 		if d.OwnHits {
@@ -42,6 +43,8 @@ func (used model) allows(req *gate.Request) bool {
 		over[i] = over[i] || countOf(d) == 0 || d.Hits == 0 && next[e]+hits > countOf(d)
 		if !over[i] {
 			next[e] += hits
+		} else if e.Key == "trial" {
+			beyond[e] += hits
 		}
 		refused = refused || over[i] && !apart
 		if e.Key == "model" {
@@ -54,6 +57,9 @@ func (used model) allows(req *gate.Request) bool {
 		return false
 	}
 	maps.Copy(used, next)
+	for e, hits := range beyond {
+		used[e] += hits
+	}
 	return true
 }
 
