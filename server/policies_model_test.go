@@ -120,7 +120,7 @@ func (m *modelIdentity) call(isCharge bool, words []string, quantity, now int64)
 	for _, a := range all {
 		switch {
 		case isCharge:
-		case status == 0 && !a.limited:
+		case status == 0 && (!a.limited || a.every == 0): // a shadow window counts all that passes
 			m.charge(a.policy, a.modelLimit, quantity, now)
 		case status == 1 && a.limited && a.ban > 0 && quantity > 0:
 			m.bans[a.policy] = now + a.ban

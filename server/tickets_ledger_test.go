@@ -198,8 +198,8 @@ func (b *books) reserve(request string, triples []bookTriple) (passes bool) {
 				place.backAt = b.now.Add(l.period)
 			} else if used, _ := b.usage(a); used+t.estimate <= l.count {
 				takes = append(takes, bookEntry{account: a, tokens: t.estimate})
-			} else if passes = passes && l.shadow; l.kind != "concurrent" {
-				takes = append(takes, bookEntry{account: a})
+			} else if passes = passes && l.shadow; l.kind != "concurrent" { // the other shadow limits are windows
+				takes = append(takes, bookEntry{account: a, tokens: t.estimate})
 			}
 		}
 	}

@@ -108,11 +108,26 @@ func (s *Service) carryOut(c *Check, v *verdict) {
 		case l.Shadow:
 			c.count(l, resultShadow)
 			s.rank(c, ":", l.Policy, ":", l.Name, policy.ShadowSuffix)
+			if v.status == statusAllowed {
+				c.countBeyondLimit(i)
+			}
 		default:
 			c.count(l, resultRefused)
 			c.carryOut(i)
 			v.ban(c.engine, &c.parts[l.part], l)
 		}
+	}
+}
+
+// countBeyondLimit charges a shadow limit for a call that it would have refused, if it is a fixed window,
+// whose excess ends with its period. The other kinds would carry a debt forward, and then report calls
+// that an enforced limit lets pass. The decision keeps the wait that the call would have been told.
+func (c *Check) countBeyondLimit(i int) {
+	r, d, quantity := &c.requests[i], &c.decisions[i], c.parts[c.limits[i].part].quantity
+	if r.Limit.Window && r.Limit.Kind == gcra.Fixed && quantity > 0 {
+		wait := d.RetryAfter
+		r.Quantity = debit(c.engine, r, quantity, noAge, d)
+		d.Limited, d.RetryAfter = true, wait
 	}
 }
 
