@@ -141,9 +141,9 @@ func TestSyncOnFullDisk(t *testing.T) {
 	client, run := goRedis(t, p, nil), syncRun{url: "redis://" + p.address}
 	const file = "id,plan\nacme,pro\n"
 	limitFiles(t, p, 1)
-	run.want(t, file, 1, `"acme" was refused: plan: MISCONF`, "repeat it", "1 refused")
+	run.want(t, file, 1, "broke off with 0 of 1", "MISCONF", "repeat it")
 	run.want(t, file, 1, "1 unchanged", "sync again", "MISCONF")
-	run.want(t, file+"initech,pro\n", 1, `"initech" was refused: plan: MISCONF`)
+	run.want(t, file+"initech,pro\n", 1, "broke off with 0 of 1", "MISCONF")
 	if err := p.command.Process.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ type syncRun struct {
 }
 
 // want syncs a file, and checks the exit code and that the output has each of the texts.
-func (r syncRun) want(t *testing.T, file string, code int, texts ...string) {
+func (r syncRun) want(t *testing.T, file string, code int, texts ...string) (output string) {
 	t.Helper()
 	command := testenv.Command(binary(t, false), append([]string{"sync", "--url", r.url, "-"}, r.flags...)...)
 	command.Env, command.Stdin = append(os.Environ(), "REDISCLI_AUTH="+r.password), strings.NewReader(file)
@@ -38,6 +38,7 @@ func (r syncRun) want(t *testing.T, file string, code int, texts ...string) {
 	if command.ProcessState.ExitCode() != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(out), text) }) {
 		t.Fatalf("%v:\n%swant code %d and %q", err, out, code, texts)
 	}
+	return string(out)
 }
 
 // wantRule checks the rule that applies to a customer.
@@ -119,16 +120,15 @@ func TestSyncRefusals(t *testing.T) {
 	run.want(t, "id,plan\nb,pro\na,pro\n", 1, `line 2: "b" was refused: NOPERM`, "1 changed, 0 unchanged, 1 refused")
 	n.wantRule(t, "a", "20/month")
 
-	// A trial of a plan that has left the file could not be assigned again, so it is not touched.
+	// A trial stays even if its plan has left the file.
 	n.do(t, "CL.ASSIGN", "a", "PLAN", "team", "EX", 3600)
 	if err := os.WriteFile(arguments[1], []byte("api month 10/month\napi:pro month 20/month\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n.do(t, "CL.POLICY", "LOAD")
-	stored := n.do(t, "GET", "cl:{a}")
-	run.want(t, "id,plan\na,\n", 1, `"a" was refused`, "team")
-	if n.do(t, "GET", "cl:{a}") != stored {
-		t.Error("a refused removal has changed the assignments")
+	run.want(t, "id,plan\na,\n", 0, "1 changed")
+	if usage := n.do(t, "CL.USAGE", "a"); !strings.Contains(usage, "team") || strings.Contains(usage, "pro") {
+		t.Errorf("want only the trial: %s", usage)
 	}
 
 	n.do(t, "ACL", "SETUSER", "sync", "-cl.assign")

@@ -218,7 +218,7 @@ func (s userStore) wantLimited(t *testing.T) {
 	for user, own := range map[string][]string{
 		"app":      {"CL.ASSIGN acme PLAN pro", "CL.UNASSIGN acme BLOCK", "CL.SCAN 0"},
 		"support":  {"CL.CHARGE acme tokens 1", "EVAL return 0"},
-		"sync":     {"CL.RESET acme", "CL.CHARGE acme tokens 1"},
+		"sync":     {"CL.RESET acme", "CL.CHARGE acme tokens 1", "EVAL return 0"},
 		"cellgate": {"CL.ASSIGN acme PLAN pro", "CL.RESET acme"},
 	} {
 		client := goRedis(t, s.limiterStore[0].process, func(o *redis.Options) { o.Username, o.Password = user, userPassword(user) })

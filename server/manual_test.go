@@ -121,7 +121,7 @@ func withShippedPolicies(t testing.TB) func(*Config) {
 	return func(c *Config) { c.PolicyFile = path }
 }
 
-// TestPlansPage checks that the page shows the shipped file, and runs its script that syncs plans.
+// TestPlansPage checks that the page shows the shipped file, and runs the script that syncs plans.
 func TestPlansPage(t *testing.T) {
 	sections := manualSections(t, "how-to/plans.md")
 	block := func(heading, language string) string {
@@ -140,8 +140,10 @@ func TestPlansPage(t *testing.T) {
 		c := dial(t, s)
 		c.run("CL.ASSIGN initech PLAN pro")
 		c.run("CL.ASSIGN acme EXTRA tokens month 7")
+		_, recipe, _ := strings.Cut(manualSections(t, "how-to/sync.md")["# Sync plans from your database"], "```sh\n")
+		recipe, _, _ = strings.Cut(recipe, "```")
 		script := strings.NewReplacer("cellserver", testenv.Program(t, "cellserver"), "127.0.0.1:6379", address(s)).
-			Replace(block("Keep assignments in step with your database", "sh"))
+			Replace(recipe)
 		sync := testenv.Command(realredis.Tool(t, "sh"), "-c", script)
 		sync.Dir = t.TempDir()
 		if out, err := sync.CombinedOutput(); err != nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/textfile"
 )
@@ -19,8 +18,6 @@ const formatAsText = "export it again with the column formatted as text"
 var (
 	// textFormula is how an export keeps a spreadsheet from reformatting an ID.
 	textFormula = regexp.MustCompile(`(?s)^="(([^"]|"")*)"$`)
-	// billingDay allows the decimals that a column of numbers may have.
-	billingDay = regexp.MustCompile(`^0?([1-9]|[12]\d|3[01])(?:[.,]00?|\s*@\s*(.+))?$`)
 )
 
 // unwrap returns the text of a cell that an export has protected from spreadsheets: as a formula, or
@@ -81,20 +78,4 @@ func parsePlan(cell string, plans []string) (string, error) {
 	}
 	return "", fmt.Errorf("the server has no plan %s: leave the cell empty for no plan, or use one of %s",
 		quote(cell), quote(strings.Join(plans, ", ")))
-}
-
-func parseCycle(cell string) (string, error) {
-	parts := billingDay.FindStringSubmatch(cell)
-	if parts == nil {
-		return "", fmt.Errorf("the cycle %s is not a day of the month: write 1 to 31, as in 15 or 15@Europe/Berlin", quote(cell))
-	}
-	day, zone := parts[1], parts[2]
-	if zone == "" {
-		return day, nil
-	}
-	// Unlike calendar.Zone, this remembers the zones that it has loaded.
-	if _, err := calendar.Parse([]byte("month@" + zone)); err != nil {
-		return "", fmt.Errorf("the cycle %s has an unknown time zone: write an IANA name, as in 15@Europe/Berlin", quote(cell))
-	}
-	return day + "@" + zone, nil
 }

@@ -6,13 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-)
-
-// The last two are also the kinds of assignment in CL.USAGE, and the words of CL.ASSIGN.
-const (
-	idColumn    = "id"
-	planColumn  = "plan"
-	cycleColumn = "cycle"
+	"unicode/utf8"
 )
 
 const (
@@ -25,12 +19,16 @@ type customer struct {
 	line   int
 	id     string
 	values []string // for each of the list's kinds, as the server spells it; empty for no assignment
+
+	dayMayBeLater bool // see parseCycle
 }
 
 // A list is what a file says.
 type list struct {
 	kinds     []string // plan, cycle or both
 	customers []customer
+
+	plansInForce bool // a plan may be a temporary one
 }
 
 func faultAt(line int, format string, args ...any) error {
@@ -51,9 +49,10 @@ func (t *table) customers(plans []string) (l list, err error) {
 			l.kinds = append(l.kinds, kind)
 		}
 	}
+	l.plansInForce = t.hasPlansInForce()
 	var faults []error
 	for _, r := range t.above {
-		if c, err := t.customer(r, l.kinds, plans); err == nil && !isEmpty(c.values) {
+		if c, err := t.customer(r, l.kinds, plans); err == nil && !t.isTitle(r, c) {
 			faults = append(faults, faultAt(r.line, "customer %s stands above the header: move line %d to the top",
 				quote(c.id), t.header.line))
 		}
@@ -76,7 +75,7 @@ func (t *table) customers(plans []string) (l list, err error) {
 	if more := len(faults) - maxFaults; more > 0 {
 		faults = append(faults[:maxFaults], fmt.Errorf("and %d more", more))
 	}
-	return l, errors.Join(append(faults, t.checkEnd(l.kinds), checkRounding(l.customers))...)
+	return l, errors.Join(append(faults, t.checkEnd(), checkRounding(l.customers))...)
 }
 
 func (t *table) customer(r row, kinds, plans []string) (c customer, err error) {
@@ -88,29 +87,54 @@ func (t *table) customer(r row, kinds, plans []string) (c customer, err error) {
 		return c, fmt.Errorf("%s has more than the header's %d cells: put quotes around a cell that contains the separator",
 			quote(strings.Join(r.cells, ",")), width)
 	}
+	for _, role := range roles {
+		if cell := t.cell(r, role); !utf8.ValidString(cell) {
+			return c, fmt.Errorf("the %s %s is neither UTF-8 nor UTF-16: %s", role, quote(cell), saveAsUTF8)
+		}
+	}
 	c = customer{line: r.line, values: make([]string, len(kinds))}
-	c.id, err = parseID(r.cells[t.column(idColumn)])
+	c.id, err = parseID(t.cell(r, idColumn))
+	if err == nil && t.hasPlansInForce() && slices.ContainsFunc(r.cells, isNoteOfFailure) {
+		err = fmt.Errorf("the console could not read %s, so its empty cells mean nothing: remove the row, or download the list again", quote(c.id))
+	}
 	for i, kind := range kinds {
-		if cell := r.cells[t.column(kind)]; err != nil || cell == "" {
+		if cell := t.cell(r, kind); err != nil || cell == "" {
 			continue
 		} else if kind == planColumn {
 			c.values[i], err = parsePlan(cell, plans)
 		} else {
-			c.values[i], err = parseCycle(cell)
+			c.values[i], c.dayMayBeLater, err = parseCycle(cell, t.cell(r, zoneColumn))
 		}
 	}
 	return c, err
 }
 
-// checkEnd refuses a file that may have been cut off after a separator, which would remove an assignment.
-func (t *table) checkEnd(kinds []string) error {
+// isTitle reports whether a row above the header is no customer, although it can be read as one. A title
+// may well have the date of the export where the billing days stand.
+func (t *table) isTitle(r row, c customer) bool {
+	return isEmpty(c.values) || t.cell(r, planColumn) == "" && isoTime.MatchString(t.cell(r, cycleColumn))
+}
+
+// hasPlansInForce reports whether the plans are from a download of the console up to 0.5.0.
+func (t *table) hasPlansInForce() bool {
+	at := t.column(planColumn)
+	return at >= 0 && spellsAlike(t.header.cells[at], planInForce)
+}
+
+func isNoteOfFailure(cell string) bool { return strings.HasPrefix(cell, "the usage is missing: ") }
+
+// checkEnd refuses a file that may have been cut off after a separator, which would remove an assignment
+// or a time zone.
+func (t *table) checkEnd() error {
 	if !t.unended || len(t.rows) == 0 {
 		return nil
 	}
 	last, width := t.rows[len(t.rows)-1], len(t.header.cells)
-	if kind := t.header.cells[width-1]; len(last.cells) == width && last.cells[width-1] == "" && slices.Contains(kinds, kind) {
-		return faultAt(last.line, "the file ends where the %s of %s would stand: if it was not cut off, add a line break",
-			kind, quote(last.cells[t.column(idColumn)]))
+	for _, role := range roles {
+		if role != idColumn && t.column(role) == width-1 && len(last.cells) == width && last.cells[width-1] == "" {
+			return faultAt(last.line, "the file ends where the %s of %s would stand: if it was not cut off, add a line break",
+				role, quote(t.cell(last, idColumn)))
+		}
 	}
 	return nil
 }

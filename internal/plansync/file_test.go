@@ -9,12 +9,18 @@ import (
 )
 
 // read returns a file's customers as id=plan,cycle.
-func read(content string) (string, error) {
+func read(content string, columns ...string) (string, error) {
+	given := Columns{}
+	for _, column := range columns {
+		if err := given.Set(column); err != nil {
+			return "", err
+		}
+	}
 	text, err := decode([]byte(content))
 	if err != nil {
 		return "", err
 	}
-	t, err := readTable(text)
+	t, err := readTable(text, given)
 	if err != nil {
 		return "", err
 	}
@@ -90,9 +96,9 @@ func TestFaults(t *testing.T) {
 		"PK\x03\x04":                    "a workbook",
 		"\xff\xfei\x00d":                "middle of a UTF-16 character",
 		"\xff\xfe\x00\x00i\x00\x00\x00": "neither UTF-8 nor UTF-16",
-		"id,plan,Plan\n":                "line 1: two columns are called plan",
+		"id,plan,Plan\n":                "line 1: two columns are called \"plan\"",
 		"acme,pro\nid,plan\n":           `line 1: customer "acme" stands above the header`,
-		plain + "m\xfcller,pro,\n":      `line 5: "m\xfcller,pro," is neither UTF-8 nor UTF-16: save it as`,
+		plain + "m\xfcller,pro,\n":      `line 5: the id "m\xfcller" is neither UTF-8 nor UTF-16: save it as`,
 		plain + "m\ufffdller,pro,\n":    "has lost a character",
 		plain + "a\u200bb,pro,\n":       "an invisible character (U+200B)",
 		plain + "\"a\nb\",pro,\n":       `line 5: the id "a\nb" has`,
@@ -113,7 +119,7 @@ func TestFaults(t *testing.T) {
 		plain + "b,pro,0\n":             `line 5: the cycle "0" is not a day`,
 		plain + "b,pro,32\n":            "not a day",
 		plain + "b,pro,1.000\n":         "not a day",
-		plain + "b,pro,2026-01-15\n":    "not a day",
+		plain + "b,pro,15.01.2026\n":    "not a day",
 		plain + "b,pro,15@Berlin\n":     `line 5: the cycle "15@Berlin" has an unknown time zone`,
 
 		"Title\r\n\r\nid,note,plan\r\na,\"two\r\nlines\",pro\r\nb,,gold\r\n": "line 6: the server has no plan",

@@ -1,6 +1,7 @@
 package plansync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/policy"
 )
 
 const (
@@ -20,26 +21,10 @@ const (
 	batchTimeout = time.Minute
 )
 
-// removeLastingPlan keeps a trial, which CL.UNASSIGN alone would end. As a script it is atomic, so no
-// call misses the trial, and one that is granted during the sync stays too. The trial is assigned once
-// beforehand, so that a refusal comes before the removal. Its end is rounded up to a whole second.
-const removeLastingPlan = `
-redis.setresp(3)
-local trial
-for _, assignment in ipairs(redis.call('CL.USAGE', KEYS[1], ARGV[1]).map.assignments) do
-  local a = assignment.map
-  if a.kind == 'plan' and a.ends_at then trial = {'CL.ASSIGN', KEYS[1], 'PLAN', a.value, 'EXAT', a.ends_at} end
-end
-if trial then redis.call(unpack(trial)) end
-local removed = redis.call('CL.UNASSIGN', KEYS[1], 'PLAN')
-if trial then redis.call(unpack(trial)) end
-return removed`
-
 // A server is a server, a cluster or the master that Sentinels name.
 type server struct {
 	client rueidis.Client
-	plans  []string
-	policy string // any one: CL.USAGE describes all policies unless it is given one
+	file   *policy.Set
 }
 
 func openServer(client rueidis.Client) (*server, error) {
@@ -49,16 +34,16 @@ func openServer(client rueidis.Client) (*server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("CL.POLICY LIST: %w", err)
 	}
-	policies := texts(reply["policies"])
-	if len(policies) == 0 {
+	field := reply["lines"]
+	lines, _ := field.AsStrSlice()
+	if len(lines) == 0 {
 		return nil, errors.New("the server has no policies: start it with --policy-file")
 	}
-	return &server{client, texts(reply["plans"]), policies[0]}, nil
-}
-
-func texts(array rueidis.RedisMessage) []string {
-	all, _ := array.AsStrSlice()
-	return all
+	file, err := policy.Parse("CL.POLICY LIST", strings.Join(lines, "\n")+"\n")
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the server's policies, so run the sync of the server's version: %w", err)
+	}
+	return &server{client, file}, nil
 }
 
 func text(field rueidis.RedisMessage) string {
@@ -66,68 +51,58 @@ func text(field rueidis.RedisMessage) string {
 	return value
 }
 
-func (s *server) usage(id string) rueidis.Completed {
-	return s.client.B().Arbitrary("CL.USAGE").Keys(id).Args(s.policy).Build()
+// usage names any one policy, since CL.USAGE otherwise describes them all.
+func (s *server) usage(c customer) rueidis.Completed {
+	return s.client.B().Arbitrary("CL.USAGE").Keys(c.id).Args(s.file.Policies[0].Name).Build()
 }
 
-// lasting returns the value of a lasting assignment in a reply of CL.USAGE, or "" if there is none.
-func lasting(usage map[string]rueidis.RedisMessage, kind string) string {
+// An assignment is one of those in a reply of CL.USAGE.
+type assignment struct {
+	kind, policy, limit, value string
+	isTemporary                bool
+}
+
+func assignmentsIn(usage map[string]rueidis.RedisMessage) (all []assignment) {
 	field := usage["assignments"]
-	assignments, _ := field.ToArray()
-	for _, assignment := range assignments {
-		a, _ := assignment.AsMap()
-		if end := a["ends_at"]; text(a["kind"]) == kind && end.IsNil() {
-			return text(a["value"])
+	replies, _ := field.ToArray()
+	for _, reply := range replies {
+		a, _ := reply.AsMap()
+		end := a["ends_at"]
+		all = append(all, assignment{text(a["kind"]), text(a["policy"]), text(a["limit"]), text(a["value"]), !end.IsNil()})
+	}
+	return all
+}
+
+func lasting(all []assignment, kind string) string   { return valueOf(all, kind, false) }
+func temporary(all []assignment, kind string) string { return valueOf(all, kind, true) }
+
+// valueOf returns "" if there is no such assignment.
+func valueOf(all []assignment, kind string, isTemporary bool) string {
+	for _, a := range all {
+		if a.kind == kind && a.isTemporary == isTemporary {
+			return a.value
 		}
 	}
 	return ""
 }
 
-// assign returns the command that sets a lasting assignment, or removes it if the value is empty.
-func (s *server) assign(id, kind, value string) rueidis.Completed {
+// assign returns the command that sets a lasting assignment, or removes it if the value is empty. It
+// leaves a temporary one alone.
+func (s *server) assign(c change) rueidis.Completed {
 	switch b := s.client.B(); {
-	case value != "":
-		return b.Arbitrary("CL.ASSIGN").Keys(id).Args(kind, value).Build()
-	case kind == planColumn:
-		return b.Eval().Script(removeLastingPlan).Numkeys(1).Key(id).Arg(s.policy).Build()
+	case c.to != "":
+		return b.Arbitrary("CL.ASSIGN").Keys(c.customer.id).Args(c.kind, c.to).Build()
+	case c.kind == planColumn:
+		return b.Arbitrary("CL.UNASSIGN").Keys(c.customer.id).Args(c.kind, "LASTING").Build()
 	default:
-		return b.Arbitrary("CL.UNASSIGN").Keys(id).Args(kind).Build()
+		return b.Arbitrary("CL.UNASSIGN").Keys(c.customer.id).Args(c.kind).Build()
 	}
 }
 
-// confirm returns an error if a node of these customers cannot save. What it shows of them may then be
-// in memory only, from a change that got no OK. To find out, it removes an override that cannot exist.
-func (s *server) confirm(customers []customer) error {
-	const noName = "?" // of any policy or limit
-	var probes []customer
-	seen := map[int]bool{}
-	for _, c := range customers {
-		at := 0
-		if s.client.Mode() == rueidis.ClientModeCluster {
-			at = slot.Of([]byte(c.id))
-		}
-		if !seen[at] {
-			seen[at], probes = true, append(probes, c)
-		}
-	}
-	command := func(c customer) rueidis.Completed {
-		return s.client.B().Arbitrary("CL.UNASSIGN").Keys(c.id).Args("LIMIT", noName, noName).Build()
-	}
-	err := pipeline(s, probes, command, func(_ customer, reply rueidis.RedisResult) error {
-		if err := reply.Error(); err != nil && strings.HasPrefix(err.Error(), "MISCONF ") {
-			return fmt.Errorf("a restart may lose what the server shows, so sync again when its disk works: %v", err)
-		}
-		return nil
-	})
-	if _, isRefusal := errors.AsType[*rueidis.RedisError](err); isRefusal {
-		return nil // a replica, or a user who may only read, can still find that nothing differs
-	}
-	return err
-}
-
-// pipeline sends a command for each item, and passes on each reply, which may be a refusal. It stops at
-// an error that would meet every other command too. All commands must be safe to send twice.
-func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, handle func(T, rueidis.RedisResult) error) error {
+// pipeline sends a command for each item, and passes on each reply, which may be a refusal. handle stops
+// it with an error, but still gets the rest of that batch, which has been sent. All commands must be safe
+// to send twice.
+func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, handle func(T, rueidis.RedisResult) error) (err error) {
 	for batch := range slices.Chunk(items, batchSize) {
 		commands := make([]rueidis.Completed, len(batch))
 		for i, item := range batch {
@@ -137,31 +112,32 @@ func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, ha
 		replies := s.client.DoMulti(ctx, commands...)
 		cancel()
 		for i, reply := range replies {
-			err := general(reply.Error())
-			if err == nil {
-				err = handle(batch[i], reply)
-			}
-			if err != nil {
-				return err
-			}
+			err = cmp.Or(err, handle(batch[i], reply))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// general returns an error, with advice, unless it is the refusal of one customer.
+// general returns an error, with advice, unless it is the refusal of one customer. Those have few codes,
+// so any other is taken for a state of the server.
 func general(err error) error {
 	refusal, isRefusal := rueidis.IsRedisErr(err)
 	if !isRefusal {
 		return err
 	}
+	// rueidis drops the code ERR, so such an error begins with a word in lower case.
 	switch code, _, _ := strings.Cut(refusal.Error(), " "); {
 	case code == "READONLY":
 		return fmt.Errorf("%w (give the URL of the master)", err)
 	case code == "MOVED":
 		return fmt.Errorf("%w (in a cluster, the user needs +cluster|slots and +cluster|shards)", err)
-	case strings.Contains(refusal.Error(), "permissions to run"):
-		return err
+	case code == "NOPERM" && !strings.Contains(refusal.Error(), "permissions to run"):
+		return nil
+	case code == "WRONGTYPE" || code != strings.ToUpper(code):
+		return nil
 	}
-	return nil
+	return err
 }

@@ -21,43 +21,53 @@ type row struct {
 // A table is a CSV file, taken apart at its header.
 type table struct {
 	above, rows []row
-	header      row  // in lower case, and without empty cells at its end
-	unended     bool // the last row has no line end
+	header      row            // without empty cells at its end
+	columns     map[string]int // the position of each role that has a column
+	unended     bool           // the last row has no line end
 }
 
-// column returns the position of a column, or -1.
-func (t *table) column(name string) int { return slices.Index(t.header.cells, name) }
+// column returns the position of a role's column, or -1.
+func (t *table) column(role string) int {
+	if at, ok := t.columns[role]; ok {
+		return at
+	}
+	return -1
+}
+
+// cell returns what a row has for a role, which may lack a column.
+func (t *table) cell(r row, role string) string {
+	if at := t.column(role); at >= 0 {
+		return r.cells[at]
+	}
+	return ""
+}
 
 var separatorLine = regexp.MustCompile(`(?i)^"?sep=([^"\n])`)
 
 // readTable finds the header, which also shows the separator, and reads the rows on both sides of it.
-func readTable(text string) (*table, error) {
+func readTable(text string, given Columns) (*table, error) {
 	separators := ",;\t|"
 	if named := separatorLine.FindStringSubmatch(text); named != nil {
 		separators = named[1]
 	}
-	rest := text
-	for line := 1; line <= maxTitleLines+1 && rest != ""; line++ {
-		for _, separator := range separators {
-			if cells, _ := newReader(rest, separator).Read(); rest[0] != '\n' && isHeader(cells) {
-				return split(text[:len(text)-len(rest)], rest, line, separator)
+	// A title that happens to have usual names must not take the place of a header with our own.
+	for _, isHeader := range []func([]string) bool{hasOwnNames, given.isHeader} {
+		rest := text
+		for line := 1; line <= maxTitleLines+1 && rest != ""; line++ {
+			for _, separator := range separators {
+				if cells, _ := newReader(rest, separator).Read(); rest[0] != '\n' && isHeader(trimAll(cells)) {
+					return split(text[:len(text)-len(rest)], rest, line, separator, given)
+				}
 			}
+			_, rest, _ = strings.Cut(rest, "\n")
 		}
-		_, rest, _ = strings.Cut(rest, "\n")
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(text), "\n")
 	return nil, errors.New("found no header: a row must name the column id, and plan or cycle, as in id,plan,cycle; " +
-		"the file begins with " + quote(first))
+		"give other names as in --column id=NAME --column plan=NAME; the file begins with " + quote(first))
 }
 
-func isHeader(cells []string) bool {
-	has := func(name string) bool {
-		return slices.ContainsFunc(cells, func(cell string) bool { return strings.EqualFold(trim(cell), name) })
-	}
-	return has(idColumn) && (has(planColumn) || has(cycleColumn))
-}
-
-func split(title, body string, headerLine int, separator rune) (*table, error) {
+func split(title, body string, headerLine int, separator rune, given Columns) (*table, error) {
 	t := &table{unended: !strings.HasSuffix(body, "\n")}
 	loose := newReader(title, separator)
 	loose.LazyQuotes = true // with which no text is an error
@@ -67,17 +77,12 @@ func split(title, body string, headerLine int, separator rune) (*table, error) {
 		return nil, err
 	}
 	t.header, t.rows = rows[0], rows[1:]
-	names := t.header.cells
-	for names[len(names)-1] == "" {
-		names = names[:len(names)-1]
+	for t.header.cells[len(t.header.cells)-1] == "" {
+		t.header.cells = t.header.cells[:len(t.header.cells)-1]
 	}
-	for i := range names {
-		names[i] = strings.ToLower(names[i])
-		if slices.Contains([]string{idColumn, planColumn, cycleColumn}, names[i]) && slices.Contains(names[:i], names[i]) {
-			return nil, faultAt(headerLine, "two columns are called %s: rename one", names[i])
-		}
+	if t.columns, err = given.choose(t.header.cells); err != nil {
+		return nil, faultAt(headerLine, "%v", err)
 	}
-	t.header.cells = names
 	return t, nil
 }
 
@@ -99,13 +104,18 @@ func readRows(r *csv.Reader, firstLine int) (rows []row, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		for i := range cells {
-			cells[i] = trim(cells[i])
-		}
-		if line, _ := r.FieldPos(0); !isEmpty(cells) {
+		if line, _ := r.FieldPos(0); !isEmpty(trimAll(cells)) {
 			rows = append(rows, row{firstLine + line - 1, cells})
 		}
 	}
+}
+
+// trimAll trims cells in place, and returns them.
+func trimAll(cells []string) []string {
+	for i := range cells {
+		cells[i] = trim(cells[i])
+	}
+	return cells
 }
 
 func isEmpty(cells []string) bool {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/cellserver/cellserver/internal/textfile"
 )
@@ -16,6 +15,7 @@ const saveAsUTF8 = `save it as "CSV UTF-8"`
 var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
 
 // decode returns a file in UTF-8 or UTF-16 as UTF-8, with LF for every line end and no byte order marks.
+// Bytes of another encoding, such as Windows-1252, stay, since they do no harm in a column that is ignored.
 func decode(content []byte) (string, error) {
 	text := string(content)
 	if strings.HasPrefix(text, "PK\x03\x04") || strings.HasPrefix(text, "\xd0\xcf\x11\xe0") {
@@ -31,7 +31,7 @@ func decode(content []byte) (string, error) {
 	text = strings.ReplaceAll(lineEnds.Replace(strings.TrimPrefix(text, textfile.BOM)), "\n"+textfile.BOM, "\n")
 	number := 0
 	for line := range strings.Lines(text) {
-		if number++; !utf8.ValidString(line) || strings.Contains(line, "\x00") {
+		if number++; strings.Contains(line, "\x00") {
 			return "", faultAt(number, "%s is neither UTF-8 nor UTF-16: %s", quote(strings.TrimSpace(line)), saveAsUTF8)
 		}
 	}

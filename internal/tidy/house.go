@@ -88,7 +88,7 @@ var cellserver = house{
 		"internal/keyrule":    {row: 2, only: []string{"gcra", "internal/limitstate"}, pure: true},
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
-		"internal/plansync":  {row: 4, only: []string{"internal/calendar", "internal/notation", "internal/slot", "internal/textfile"}},
+		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
 		"internal/restore":   {row: 4, only: []string{"engine", "persistence"}},
 		"internal/storeconn": {row: 2},
 

@@ -110,7 +110,6 @@ func TestSyncWithOldServer(t *testing.T) {
 	sync := plansync.Sync{Out: io.Discard, Errors: io.Discard, Connect: func() (rueidis.Client, error) {
 		return storeconn.Open("redis://127.0.0.1:"+old.port, "", nil)
 	}}
-	old.script("CL.ASSIGN left PLAN pro")
 	const file = "id,plan,cycle\nacme,pro,\nleft,,\n"
 	if err := sync.Run([]byte(file + "late,pro,15\n")); !strings.Contains(fmt.Sprint(err), "upgrade all nodes") {
 		t.Errorf("a cycle: %v", err)
@@ -118,5 +117,4 @@ func TestSyncWithOldServer(t *testing.T) {
 	old.wantCheck("acme", "api 0", "allowed, 100 of 100/month")
 	check(t, sync.Run([]byte(file)))
 	old.wantCheck("acme", "api 0", "allowed, 200 of 200/month")
-	old.wantCheck("left", "api 0", "allowed, 100 of 100/month")
 }

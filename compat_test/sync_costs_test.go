@@ -1,0 +1,92 @@
+package compat_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+func (r syncRun) with(flags ...string) syncRun {
+	r.flags = flags
+	return r
+}
+
+func TestSyncSaysWhatItCosts(t *testing.T) {
+	t.Parallel()
+	n := startSingleStore(t, withPlans(t)...)[0]
+	run := syncRun{url: n.url()}
+	const rows = 600 // more than one pipeline
+	run.want(t, manyCustomers(rows, "pro"), 0, "downgrades: 0\n", "counts that start anew: 580 (api month: 580)\n")
+
+	emptied, costs := manyCustomers(rows, ""), "downgrades: 600 (api month: 600)\ncounts that start anew: 0\n"
+	run.with("--dry-run").want(t, emptied, 0, costs,
+		"\"customer-1\": plan pro -> (none)\n  downgrade of api month: 20/month:2 -> 10/month:2\n")
+	run.with("--max-changes", "599").want(t, emptied, 1, costs, "600 to change", "nothing was changed", "allows 599")
+	run.with("--max-changes", "599", "--dry-run").want(t, emptied, 1, "allows 599")
+	run.with("--max-changes", "-1").want(t, emptied, 1, "0 or more")
+	run.with("--max-changes", "0").want(t, manyCustomers(rows, "pro"), 0, "0 changed, 600 unchanged")
+	run.with("--max-changes", "600").want(t, emptied, 0, costs, "600 changed")
+
+	const export = "Nr,Customer ID,tier,billing_cycle_anchor,timezone\n7,acme,team,2026-01-15T23:30:00Z,Europe/Berlin\n"
+	run.with("--max-changes", "0").want(t, export, 1, "allows 0")
+	run.with("--max-changes", "1").want(t, export, 0, `columns used: "Customer ID" as the id, `, `columns ignored: "Nr"`)
+	n.wantRule(t, "acme", "30/month:16@Europe/Berlin")
+	run.with("--column", "id=Nr", "--column", "zone=").want(t, export, 0, "1 changed")
+	n.wantRule(t, "7", "30/month:15")
+}
+
+// TestSyncAndCancellation also has the rights that the manual of 0.5.0 gave the sync.
+func TestSyncAndCancellation(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	n := startSingleStore(t, withPlans(t)...)[0]
+	limiterStore{n}.addUser(t, "~* +@connection +cl.usage +cl.scan +cl.reset +cl.assign +cl.unassign +cl.policy|list +eval")
+	run := syncRun{url: "redis://" + appUser + "@" + n.address, password: appPassword}
+	n.do(t, "CL.ASSIGN", "acme", "PLAN", "pro", "EX", 100_000)
+	cancelled := n.do(t, "GET", "cl:{acme}")
+
+	const warning = `warning: "acme": a temporary plan becomes lasting, which undoes a cancellation`
+	run.want(t, "id,plan\nacme,\n", 0, "0 changed")
+	run.want(t, "id,plan in force,billing day,state,note\nacme,pro,,,\n", 0, "0 changed")
+	run.with("--dry-run").want(t, "id,plan\nacme,pro\n", 0, warning)
+	run.want(t, "id,plan\nacme,pro\n", 0, warning, "1 changed")
+	run.want(t, "id,plan\nacme,pro\n", 0, "0 changed")
+	run.want(t, "id,plan\nacme,\n", 0, "1 changed")
+	if n.do(t, "GET", "cl:{acme}") != cancelled {
+		t.Errorf("the cancellation has not come back: %s", n.do(t, "CL.USAGE", "acme"))
+	}
+	if strings.Contains(n.do(t, "INFO", "commandstats"), "cmdstat_eval") {
+		t.Error("the sync has run a script")
+	}
+}
+
+func TestSyncWithServerThatRefusesAll(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	n := startSingleStore(t, withPlans(t, "--maxmemory-policy", "noeviction")...)[0]
+	limiterStore{n}.addUser(t, "~* +@all")
+	run := syncRun{url: "redis://" + appUser + "@" + n.address, password: appPassword}
+	send := func(line string) {
+		var words []any
+		for word := range strings.FieldsSeq(line) {
+			words = append(words, word)
+		}
+		n.do(t, words...)
+	}
+	for _, c := range []struct{ want, cause, cure string }{
+		{"NOREPLICAS", "CONFIG SET min-replicas-to-write 1", "CONFIG SET min-replicas-to-write 0"},
+		{"OOM", "CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"},
+		{"READONLY", fmt.Sprint("REPLICAOF 127.0.0.1 ", testenv.FreePort(t)), "REPLICAOF NO ONE"},
+		{"NOPERM", "ACL SETUSER " + appUser + " -cl.assign", "ACL SETUSER " + appUser + " +cl.assign"},
+		{"and 1195 more were refused: NOPERM", "ACL SETUSER " + appUser + " resetkeys", "ACL SETUSER " + appUser + " allkeys"},
+	} {
+		send(c.cause)
+		if out := run.want(t, manyCustomers(1200, "pro"), 1); strings.Count(out, c.want) != 1 || strings.Count(out, "\n") > 7 {
+			t.Errorf("want one line with %s:\n%s", c.want, out)
+		}
+		send(c.cure)
+	}
+	run.want(t, manyCustomers(1200, "pro"), 0, "1200 changed")
+}

@@ -1,0 +1,116 @@
+package plansync
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/policy"
+)
+
+// assigned reads words such as plan=pro, in which ~ for = makes the assignment temporary. An override is of q n.
+func assigned(words string) (all []assignment) {
+	for word := range strings.FieldsSeq(words) {
+		kind, value, _ := strings.Cut(strings.Replace(word, "~", "=", 1), "=")
+		all = append(all, assignment{kind: kind, policy: "q", limit: "n", value: value, isTemporary: strings.Contains(word, "~")})
+	}
+	return all
+}
+
+func TestCosts(t *testing.T) {
+	file, err := policy.Parse("test", `q n 3000/month
+q:pro n 9000/month
+q:daily n 100/day
+q:small n 99/day
+q:yearly n 36000/year
+q:open n unlimited/month
+q:soft n 1/month shadow
+q:zero n 0/month
+q:capped m 5/1m
+b n 10/1s burst 20
+b:fast n 20/1s burst 20
+b:even n 10/1s burst 5
+c n 5 concurrent
+c:wide n 6 concurrent
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := estimator{file: file, known: map[string][]cost{}}
+	for _, c := range []struct{ before, after, want string }{
+		{"", "plan=pro", ""},
+		{"plan=pro", "", "downgrade q n"},
+		{"", "plan=daily", "new count q n"},
+		{"", "plan=small", "downgrade q n, new count q n"},
+		{"", "plan=yearly", "new count q n"},
+		{"plan=yearly", "", "new count q n"},
+		{"", "plan=zero", "downgrade q n"},
+		{"", "plan=open", ""},
+		{"plan=open", "plan=pro", "downgrade q n"},
+		{"", "plan=soft", ""},
+		{"plan=soft", "", "downgrade q n"},
+		{"", "plan=capped", "downgrade q m"},
+		{"plan=capped", "", ""},
+		{"", "plan=fast", "new count b n"},
+		{"", "plan=even", "downgrade b n"},
+		{"plan=wide", "", "downgrade c n"},
+		{"plan=gone", "", ""},
+		{"cycle=15", "cycle=16", "new count q n"},
+		{"", "cycle=1@Etc/UTC", ""},
+		{"cycle=15@Asia/Kolkata", "cycle=15@Asia/Calcutta", ""},
+		{"plan=daily", "plan=daily cycle=15", ""},
+		{"plan=pro limit=7/month:3", "limit=7/month:3 cycle=9", ""},
+		{"plan=pro limit~7/month:3", "limit~7/month:3 cycle=9", "downgrade q n"},
+		{"plan=pro plan~pro", "plan=small plan~pro", "downgrade q n"},
+		{"plan=daily plan~pro", "plan=daily plan~pro cycle=2", "new count q n"},
+	} {
+		var got []string
+		for _, cost := range e.costs(assigned(c.before), assigned(c.after)) {
+			got = append(got, costNames[cost.kind].one+" "+cost.limit)
+		}
+		if strings.Join(got, ", ") != c.want {
+			t.Errorf("from %q to %q: %q, want %q", c.before, c.after, got, c.want)
+		}
+	}
+}
+
+func TestChangesForARow(t *testing.T) {
+	for _, c := range []struct{ file, has, want, warning string }{
+		{"id,plan\na,\n", "plan~pro", "", ""},
+		{"id,plan\na,pro\n", "plan~pro", "plan >pro", warnMadeLasting},
+		{"id,plan\na,team\n", "plan~team plan=pro", "plan pro>team", warnMadeLasting},
+		{"id,plan\na,pro\n", "plan~pro plan=pro", "", ""},
+		{"id,plan\na,pro\n", "plan~team", "plan >pro", ""},
+
+		{"id,plan in force\na,team\n", "plan~team plan=pro", "", ""},
+		{"id,plan in force\na,team\n", "plan~team", "", ""},
+		{"id,plan in force\na,pro\n", "plan=pro", "", ""},
+		{"id,plan in force\na,team\n", "plan=pro", "plan pro>team", warnPlanInForce},
+		{"id,plan in force\na,\n", "plan=pro", "plan pro>", ""},
+
+		{"id,cycle\na,2026-02-28\n", "cycle=31", "", ""},
+		{"id,cycle\na,2026-02-28\n", "cycle=28", "", ""},
+		{"id,cycle\na,2026-04-30@Asia/Tokyo\n", "cycle=31@UTC", "cycle 31@UTC>31@Asia/Tokyo", ""},
+		{"id,cycle\na,2026-04-30\n", "cycle=29", "cycle 29>30", warnShortMonth},
+		{"id,cycle\na,2026-02-28\n", "", "cycle >28", warnShortMonth},
+		{"id,cycle\na,2026-03-28\n", "cycle=31", "cycle 31>28", ""},
+		{"id,cycle\na,28\n", "cycle=31", "cycle 31>28", ""},
+	} {
+		table, err := readTable(c.file, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := table.customers([]string{"pro", "team"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		changes, warnings := l.changesFor(l.customers[0], assigned(c.has))
+		got := ""
+		for _, change := range changes {
+			got += fmt.Sprintf("%s %s>%s", change.kind, change.from, change.to)
+		}
+		if got != c.want || strings.Join(warnings, "") != c.warning {
+			t.Errorf("%q for %q: %q, %q, want %q, %q", c.file, c.has, got, warnings, c.want, c.warning)
+		}
+	}
+}

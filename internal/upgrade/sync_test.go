@@ -1,0 +1,74 @@
+package upgrade
+
+import (
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redis/rueidis"
+
+	"github.com/cellserver/cellserver/internal/oldrelease"
+	"github.com/cellserver/cellserver/internal/plansync"
+	"github.com/cellserver/cellserver/internal/storeconn"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// withFewColumns is 0.5.0, whose sync knows only id, plan and cycle, and whose server lacks LASTING.
+const withFewColumns = "6c4dbd8"
+
+func syncTo(c *client, out, faults io.Writer) plansync.Sync {
+	return plansync.Sync{Out: out, Errors: faults, Connect: func() (rueidis.Client, error) {
+		return storeconn.Open("redis://127.0.0.1:"+c.port, "", nil)
+	}}
+}
+
+// TestSyncReadsFilesAsBefore has both syncs list the changes for files that the old one accepts.
+func TestSyncReadsFilesAsBefore(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	binary := oldrelease.Server(t, withFewColumns)
+	old := startBinary(t, binary, dirWithPolicies(t, monthPolicy), policyArgs)
+	old.script("CL.ASSIGN a CYCLE 31@Asia/Tokyo", "CL.ASSIGN b PLAN pro", "CL.ASSIGN 1 PLAN pro EX 100000")
+	changeOrSummary := regexp.MustCompile(`(?m)^["\d].*`)
+	for _, file := range []string{
+		"id,plan,billing day,timezone\na,pro,15,UTC\nb,,2026-01-15,nowhere\n",
+		"Customer ID,id,plan,billing_cycle\na,1,pro,monthly\nb,2,,\n",
+		"id;tier;cycle;zone;tz\na;pro;28;UTC;UTC\nb;;01 @ UTC;Asia/Tokyo;\n",
+		"id,plan in force,cycle,note\na,pro,,the usage is missing: down\n",
+		"id,plan in force,plan,note\nb,pro,,the usage is missing: down\n",
+		"customer,tier\nExported,,2026-01-02\nID,Plan,Cycle\na,Pro,15.0\n",
+		"id,plan,customer_id,customer_id,,\n\"\"\"007\"\"\",pro,a,b,,\nid,plan,customer_id,customer_id\n",
+		"id,i_d,p-lan,cycle,time zone\na,b,pro,3,",
+	} {
+		command := testenv.Command(binary, "sync", "--url", "redis://127.0.0.1:"+old.port, "--dry-run", "-")
+		command.Stdin = strings.NewReader(file)
+		want, oldErr := command.CombinedOutput()
+		var got, faults strings.Builder
+		sync := syncTo(old, &got, &faults)
+		sync.DryRun = true
+		if err := errors.Join(oldErr, sync.Run([]byte(file))); err != nil ||
+			!slices.Equal(changeOrSummary.FindAllString(got.String(), -1), changeOrSummary.FindAllString(string(want), -1)) {
+			t.Errorf("%q: %v\n%s%swant\n%s", file, err, &got, &faults, want)
+		}
+	}
+}
+
+func TestSyncWithServerThatLacksLasting(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	old := startBinary(t, oldrelease.Server(t, withFewColumns), dirWithPolicies(t, monthPolicy), policyArgs)
+	old.script("CL.ASSIGN a PLAN pro", "CL.ASSIGN b PLAN pro")
+	var refusals strings.Builder
+	sync := syncTo(old, io.Discard, &refusals)
+	const want = `line 2: "a", "b" were refused: plan: the server is too old to remove only a lasting plan: upgrade all nodes, and sync again` + "\n"
+	if err := sync.Run([]byte("id,plan\na,\nb,\nc,pro\n")); err == nil || refusals.String() != want {
+		t.Errorf("%v: %s", err, &refusals)
+	}
+	for _, id := range []string{"a", "b", "c"} {
+		old.wantCheck(id, "api 0", "allowed, 200 of 200/month")
+	}
+	check(t, sync.Run([]byte("id,plan\nfree,\nc,pro\n")))
+}
