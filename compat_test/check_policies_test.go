@@ -15,7 +15,7 @@ func TestCheckAgainst(t *testing.T) {
 	dir := t.TempDir() + string(filepath.Separator)
 	for name, content := range map[string]string{
 		"old": "api month 5/month\n", "raised": "api month 9/month", "renamed": "api monthly 5/month\n",
-		"faulty": "api month\n", "data": "REDIS0011",
+		"zero": "api month 0/month\n", "faulty": "api month\n", "data": "REDIS0011",
 	} {
 		if err := os.WriteFile(dir+name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -31,6 +31,7 @@ func TestCheckAgainst(t *testing.T) {
 		{"@faulty", 1, "@faulty:1: a line needs", "1 of the files can't be loaded"},
 		{"@raised --against @old", 0, "warning: @raised:1: the file does not end with a newline", ""},
 		{"@renamed --against @old", 1, gone, "compared with @old, something vanishes"},
+		{"@zero --against @old", 1, "from 5/month to 0/month, so it refuses every call", "locks callers out"},
 		{"--against @old @renamed", 1, gone, "compared with @old"},
 		{"--against=@old @renamed", 1, gone, "compared with @old"},
 		{"@old --against", 1, "", "--against needs the old policy file"},

@@ -128,7 +128,7 @@ func checkAgainst(path, oldPath string) error {
 	}
 	costs := policy.Costs(old, set)
 	if printPolicies(path, set, costs); len(costs) > 0 {
-		return fmt.Errorf("compared with %s, something vanishes, stops limiting or starts a new count", oldPath)
+		return fmt.Errorf("compared with %s, something vanishes, stops limiting, starts a new count or locks callers out", oldPath)
 	}
 	return nil
 }

@@ -3,13 +3,14 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
 // Costs returns a sentence for each thing that is lost when next replaces old: what vanishes, what
-// stops limiting, and what starts a new count. A new limit or plan, another count of a window and
-// another order cost nothing.
+// stops limiting, what starts a new count, and what locks callers out. A new plan, another order, a
+// raised count, a modest cut and a usual new limit cost nothing.
 func Costs(old, next *Set) []string {
 	var c costs
 	for _, plan := range old.Plans {
@@ -107,10 +108,21 @@ func (c *costs) addPlan(plan string, was, is *Policy) {
 		if stopsFailingClosed(name, was.under(plan), is.under(plan)) && (plan == "" || !stopsFailingClosed(name, was.Limits, is.Limits)) {
 			c.add("%s loses fail closed, so clients admit calls in an outage", limit)
 		}
+		var effects []string
 		if effect := effectOnUsage(before.Rule, after.Rule); effect != "" {
-			c.add("%s changes from %s to %s, so it %s", limit, before.Rule.Stored(), after.Rule.Stored(), effect)
+			effects = append(effects, "it "+effect+effectOnTopUps(before.Rule, after.Rule))
+		}
+		if effect := effectOnCallers(before.Rule, after.Rule); effect != "" && !after.Shadow {
+			effects = append(effects, "it "+effect)
+		}
+		if len(effects) > 0 {
+			c.add("%s changes from %s to %s, so %s", limit, before.Rule.Stored(), after.Rule.Stored(), strings.Join(effects, ", and "))
+		}
+		if before.Shadow && !after.NeverRefuses {
+			c.add("%s is no longer a shadow limit, so it refuses the callers who are over it", limit)
 		}
 	}
+	c.addNewLimits(plan, owner, was, is)
 }
 
 // under returns the limits for the customers of a plan, which the policy may lack.
@@ -131,7 +143,7 @@ func stopsFailingClosed(name []byte, was, is []*Limit) bool {
 // or "" if no usage is lost.
 func effectOnUsage(before, after notation.Rule) string {
 	hasNoRate := func(r notation.Rule) bool { return !r.Window && (r.Count == 0 || r.Unlimited) }
-	switch same := shapeOf(before) == shapeOf(after); {
+	switch same := sameShape(before, after); {
 	case same && before.NamesDay != after.NamesDay:
 		return "starts a new count for customers with a billing day"
 	case same, hasNoRate(before): // such a bucket holds no usage
@@ -142,4 +154,17 @@ func effectOnUsage(before, after notation.Rule) string {
 		return ""
 	}
 	return "starts with a full bucket"
+}
+
+// effectOnTopUps returns what follows effectOnUsage if top-ups are lost with the count. A top-up on a
+// calendar limit belongs to one period of one counter, and an edit of the file does not move it. Any other
+// applies to all windows outside the calendar.
+func effectOnTopUps(before, after notation.Rule) string {
+	switch {
+	case !before.Window, before.Calendar == nil && after.Calendar == nil && after.Window:
+		return ""
+	case sameShape(before, after):
+		return " and their top-ups no longer apply"
+	}
+	return " and its top-ups no longer apply"
 }

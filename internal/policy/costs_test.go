@@ -21,11 +21,11 @@ streams open 5 concurrent
 	// An edit is pairs of a text and its replacement, parted by |.
 	for edit, want := range map[string]string{
 		"|": "",
-		"1000/month|2000/month|5/15m|0/15m|burst 20|burst 5|ban 1h|ban 2h| shadow|": "",
-		"api minute 100/1m burst 20\n||login|api minute 100/1m burst 20\nlogin":     "",
-		"login|shop day 1/day\napi day 9/day\napi:new month unlimited/day\nlogin":   "",
-		"1000/month|5000/month|api:pro month 5000/month|":                           "",
-		"100/1m burst 20|0/1m":          "",
+		"1000/month|2000/month|5/15m|1/15m|burst 20|burst 5|ban 1h|ban 2h":         "",
+		"api minute 100/1m burst 20\n||login|api minute 100/1m burst 20\nlogin":    "",
+		"login|shop day 1/day\napi day 99/day\napi:new month unlimited/day\nlogin": "",
+		"1000/month|5000/month|api:pro month 5000/month|":                          "",
+		"100/1m burst 20|0/1m":          "the limit api minute changes from 100/1m burst 20 to 0/1m, so it refuses every call",
 		"60/1m s|unlimited/1m s":        "",
 		"login|login:pro a 1/1s\nlogin": "",
 
@@ -35,7 +35,7 @@ streams open 5 concurrent
 		"api month|api monthly|api:pro month|api:pro monthly": "the limit api month is gone, so its usage, overrides and top-ups no longer apply",
 		"api:pro month 5000/month|":                           "the limit api:pro month is gone, so the plan's customers get the policy's own 1000/month",
 		"api:pro export 5/day|":                               "the limit api export is gone, so its usage, overrides and top-ups no longer apply",
-		"api:pro export|api:team export":                      "the limit api:pro export is gone, and only some plans still have it",
+		"api:pro export 5|api:team export 99":                 "the limit api:pro export is gone, and only some plans still have it",
 		"api minute|api second":                               "the limit api minute is gone, and only some plans still have it",
 		" ban 1h|":                                            "the limit login tries loses its ban",
 		"login|login:pro tries 9/15m log\nlogin":              "the limit login:pro tries loses its ban",
@@ -51,11 +51,11 @@ streams open 5 concurrent
 
 		"100/1m|200/1m":                     "the limit api minute changes from 100/1m burst 20 to 200/1m burst 20, so it starts with a full bucket",
 		"500/1m|500/1m window":              "the limit api:team minute changes from 500/1m to 500/1m window, so it starts a new count",
-		"9/month|9/month@Asia/Tokyo":        "the limit tokens:pro month changes from 9/month to 9/month@Asia/Tokyo, so it starts a new count",
-		"7/month|7/month:1":                 "the limit tokens month changes from 7/month to 7/month:1, so it starts a new count for customers with a billing day",
-		"login|api:team month 9/day\nlogin": "the limit api:team month changes from 1000/month to 9/day, so it starts a new count",
+		"9/month|9/month@Asia/Tokyo":        "the limit tokens:pro month changes from 9/month to 9/month@Asia/Tokyo, so it starts a new count and its top-ups no longer apply",
+		"7/month|7/month:1":                 "the limit tokens month changes from 7/month to 7/month:1, so it starts a new count for customers with a billing day and their top-ups no longer apply",
+		"login|api:team month 9/day\nlogin": "the limit api:team month changes from 1000/month to 9/day, so it starts a new count and its top-ups no longer apply",
 		"5000/month|unlimited/day": "the limit api:pro month becomes unlimited, so it refuses nobody\n" +
-			"the limit api:pro month changes from 5000/month to unlimited/day, so it starts a new count",
+			"the limit api:pro month changes from 5000/month to unlimited/day, so it starts a new count and its top-ups no longer apply",
 	} {
 		edited := strings.NewReplacer(strings.Split(edit, "|")...).Replace(file)
 		if got := strings.Join(Costs(mustParse(t, file), mustParse(t, edited)), "\n"); got != want {
