@@ -372,7 +372,7 @@ def test_a_refused_request_is_not_counted_by_an_earlier_unlimited_throttle(limit
 
 
 def test_a_throttles_shadow_limit_is_not_refunded_what_it_never_took(limiter, server):
-    server.call("CL.ASSIGN", "acme", "LIMIT", "search", "minute", "60/year")
+    server.call("CL.ASSIGN", "acme", "LIMIT", "search", "minute", "60/3650d")
     limiter.charge("acme", "search", 50)
     limits = [[Policy("search", cost=20, key="acme"), OUTER], OFF]
     view = throttled_view(*({"limiter": limiter, "limits": each} for each in limits))
