@@ -19,14 +19,21 @@ import (
 //	200 per day, 60/min, 10k/mo  other spellings of such rules
 //	0/month, unlimited/month     a Limit that is MayBeZero, or Unlimited
 //
-// 1000/1M is a rule for a minute, and gets one warning in [slog.Default].
+// 1000/1M is a rule for a minute, and gets one warning in [slog.Default]. So does a bucket that
+// rounding makes over 1% faster, which takes more than ten million tokens a second.
 func ParseRule(text string) (Limit, error) {
+	lim, err := parseRule(text)
+	if warning := notation.Warning(text); err == nil && warning != "" && isNewWarning(warning) {
+		slog.Warn("limiter: "+warning, "rule", text)
+	}
+	return lim, err
+}
+
+// parseRule gives no warning, so it suits the server's replies, in which an unlimited bucket has a huge rate.
+func parseRule(text string) (Limit, error) {
 	rule, err := notation.Parse(text)
 	if err != nil {
 		return Limit{}, fmt.Errorf("%w %.80q: %v", ErrInvalidLimit, text, err)
-	}
-	if warning := notation.Warning(text); warning != "" && isNewWarning(warning) {
-		slog.Warn("limiter: "+warning, "rule", text)
 	}
 	return limitOf(rule), nil
 }

@@ -34,10 +34,10 @@ func policyWithPlaces(limits []store.PolicyLimit) string {
 	return ""
 }
 
-// parseReplyRule is ParseRule for a policy's limit, which may be "5 concurrent" or "5 concurrent lease 30s".
+// parseReplyRule is parseRule for a policy's limit, which may be "5 concurrent" or "5 concurrent lease 30s".
 func parseReplyRule(text string) (Limit, error) {
 	if !isPlacesRule(text) {
-		return ParseRule(text)
+		return parseRule(text)
 	}
 	text, lease, hasLease := strings.Cut(text, " lease ")
 	rule, err := notation.ParseInPolicy(text)

@@ -129,6 +129,20 @@ func TestCountMustBeMeant(t *testing.T) {
 	}
 }
 
+func TestRoundingWarnsOfARuleButNotOfAReply(t *testing.T) {
+	var log strings.Builder
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
+	clear(warned.of)
+	const unlimited = "1000000000000000/30d" // as a reply has unlimited/30d
+	if _, err := parseReplyRule(unlimited); err != nil || log.Len() > 0 {
+		t.Errorf("%v, and the log is %q", err, &log)
+	}
+	if mustParse(t, unlimited); !strings.Contains(log.String(), "refills at 1296000000000000/30d") {
+		t.Errorf("the log is %q", &log)
+	}
+}
+
 func TestCapitalMIsAMinuteWithOneWarning(t *testing.T) {
 	var log strings.Builder
 	defer slog.SetDefault(slog.Default())

@@ -32,7 +32,7 @@ var term = regexp.MustCompile(`^([\d.,_]+) ?([A-Za-z]+)`)
 // ParseDuration reads a length of time from 1 ms to 100 years, such as 90s, 1.5h, 1h30m or 2weeks.
 // An error is the rest of a sentence that begins with the name of the value.
 func ParseDuration(text string) (time.Duration, error) {
-	return parseDuration(text, Warning(text) != "")
+	return parseDuration(text, capitalM.MatchString(text))
 }
 
 func parseDuration(text string, allowCapitalM bool) (time.Duration, error) {

@@ -3,6 +3,7 @@ package notation
 import (
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // maxHintBytes bounds the text that a hint repeats.
@@ -48,6 +49,31 @@ var capitalM = regexp.MustCompile(`^[ \t]*(?:\d+/(\d*M)(?:[ \t]|$)|(\d*M)$)`)
 
 // Warning returns why a valid rule or duration may not mean what its author thinks, or "".
 func Warning(text string) string {
+	if warning := capitalMWarning(text); warning != "" {
+		return warning
+	}
+	var r Rule
+	if r.set(strings.Join(Words(text), " ")) != nil {
+		return ""
+	}
+	return r.RoundingWarning()
+}
+
+// RoundingWarning returns the real rate of a bucket, and a remedy, if that is over 1% above the stated
+// one. Otherwise it returns "". A window is exact.
+func (r Rule) RoundingWarning() string {
+	if r.Window || r.Concurrent || r.Unlimited || r.Count == 0 {
+		return ""
+	}
+	interval, lost := int64(r.Period)/r.Count, int64(r.Period)%r.Count
+	if 100*lost <= interval*r.Count {
+		return ""
+	}
+	return fmt.Sprintf("%d/%s refills at %d/%[2]s, since a bucket rounds the time per token down to whole nanoseconds: "+
+		"count in larger units, such as thousands, or use a window", r.Count, r.PeriodString(), int64(r.Period)/interval)
+}
+
+func capitalMWarning(text string) string {
 	match := capitalM.FindStringSubmatch(text)
 	if match == nil {
 		return ""

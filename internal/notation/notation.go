@@ -45,7 +45,7 @@ func (r *Rule) set(text string) (err error) {
 		}
 	}
 	r.Burst = r.Count
-	if err = r.setPeriod(period, Warning(text) != ""); err != nil {
+	if err = r.setPeriod(period, capitalM.MatchString(text)); err != nil {
 		return err
 	}
 	if err = r.setAlgorithm(algorithm); err != nil {

@@ -96,13 +96,23 @@ function parse(given: string): Rule {
   const first = bucket ? `${burst - 1}` : algorithm.toUpperCase()
   return {
     text: `${unlimited ? 'unlimited' : count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
-    algorithm, count, burst, unlimited, warning, periodMs, calendar,
+    algorithm, count, burst, unlimited, periodMs, calendar,
+    warning: warning ?? (bucket && !unlimited && count > 0 ? roundingWarning(count, periodMs) : undefined),
     keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, 3_600_000)}`,
     inMilliseconds: [first, `${count}`, named ?? `${periodMs}`],
     inSeconds: periodMs % 1000 === 0
       ? [first, `${count}`, named ?? `${periodMs / 1000}`]
       : [first, `${count}000`, `${periodMs}`], // the same rate
   }
+}
+
+/** Returns the real rate of a bucket, and a remedy, if that is over 1% above the stated one. */
+function roundingWarning(count: number, periodMs: number): string | undefined {
+  const nanos = BigInt(periodMs) * 1_000_000n, interval = nanos / BigInt(count)
+  if (100n * nanos <= 101n * interval * BigInt(count)) return undefined
+  const period = formatDuration(periodMs, DAY_MS)
+  return `${count}/${period} refills at ${nanos / interval}/${period}, since a bucket rounds the time per token down to whole `
+    + 'nanoseconds: count in larger units, such as thousands, or use a window'
 }
 
 function parseConcurrent(given: string, places: string, lease: string | undefined): Rule {

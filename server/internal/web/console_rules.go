@@ -96,7 +96,10 @@ func inspectArguments(limit string) (arguments []string, understood string, err 
 	if len(words) == 2 && notation.Lower(words[0]) == "permits" {
 		return words, strings.Join(words, " "), nil
 	}
-	rule, err := parseRule(limit)
+	rule, err := notation.ParseInPolicy(limit)
+	if err == nil && rule.RoundingWarning() == "" { // a key that has such a rate must still be readable
+		err = refuseWarning(limit)
+	}
 	if len(words) == 3 && strings.Trim(words[1], "0123456789") == "" && !strings.Contains(limit, "/") {
 		if period, err := notation.ParseDuration(words[2]); err == nil && period%time.Second == 0 {
 			words[2] = fmt.Sprint(int64(period / time.Second))

@@ -44,6 +44,7 @@ func TestInspectArguments(t *testing.T) {
 		"Permits 5":                "[Permits 5] Permits 5",
 		"1m":                       "a rule begins with a count and a period, such as 100/1m or 10000/month",
 		"200 per day":              "[WINDOW 200 DAY] 200 per day",
+		"600M/1s":                  "[599999999 600000000 1] 600,000,000 per second",
 		"60 / min":                 "[59 60 60] 60 per minute",
 		"10k/month":                "[WINDOW 10000 MONTH] 10,000 per month",
 		"1000/1M":                  notation.Warning("1000/1M"),

@@ -144,8 +144,24 @@ class Rule:
 
 @lru_cache(maxsize=1024)
 def _warn_once(text: str) -> None:
-    if message := warning(text):
+    if message := warning(text) or _rounding_warning(read_rule(text)):
         logging.getLogger("cellserver").warning("rule %r: %s", text, message)
+
+
+def _rounding_warning(rule: Rule) -> str | None:
+    """Return the real rate of a bucket, and a remedy, if that is over 1% above the stated one."""
+    if rule.algorithm != "bucket" or rule.unlimited or not rule.count:
+        return None
+    nanos = rule.period_ms * 10**6
+    interval, lost = divmod(nanos, rule.count)
+    if 100 * lost <= interval * rule.count:
+        return None
+    period = str(rule).split()[0].partition("/")[2]
+    return (
+        f"{rule.count}/{period} refills at {nanos // interval}/{period}, since a bucket rounds the"
+        " time per token down to whole nanoseconds: count in larger units, such as thousands,"
+        " or use a window"
+    )
 
 
 @lru_cache(maxsize=1024)

@@ -35,7 +35,7 @@ func (r *reader) notation(n *yaml.Node, mayBeUnlimited bool) (parsed notation.Ru
 	}
 	if err != nil {
 		r.fail(n, "rule %.60q: %v", n.Value, err)
-	} else if warning := notation.Warning(n.Value); warning != "" {
+	} else if warning := notation.Warning(n.Value); warning != "" && warning != parsed.RoundingWarning() { // shaped gives that
 		r.warn(n, "%s", warning)
 	}
 	return parsed, err == nil
@@ -67,6 +67,7 @@ func (s *shape) keysWith(others schema) schema {
 // shaped returns the window lim with the algorithm, period and burst of s. defaultZone is for a
 // calendar period for which s has none.
 func (r *reader) shaped(n *yaml.Node, lim Limit, s shape, defaultZone *time.Location) Limit {
+	wasBucket := lim.Algorithm == limiter.GCRA // then it has had its warning
 	err := s.setAlgorithm(&lim)
 	if err == nil {
 		err = s.setPeriod(&lim, defaultZone)
@@ -77,6 +78,11 @@ func (r *reader) shaped(n *yaml.Node, lim Limit, s shape, defaultZone *time.Loca
 	if err != nil {
 		r.fail(n, "%v", err)
 		return lim
+	}
+	if lim.Algorithm == limiter.GCRA && !wasBucket {
+		if warning := (notation.Rule{Count: lim.Count, Period: lim.Period}).RoundingWarning(); warning != "" {
+			r.warn(n, "%s", warning)
+		}
 	}
 	lim.setSuffix()
 	return lim

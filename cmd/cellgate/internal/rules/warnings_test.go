@@ -42,6 +42,11 @@ func TestWarningsAboutRulesThatMislead(t *testing.T) {
 		"{key: k, rate_limit: {rule: 5/1h}}, {key: k, value: v, rate_limit: {rule: 9/1m}}": "",
 		"{key: k, rate_limit: {rule: 5/month}}, {key: k, value: v, " + limit + "}":         "2: the rule does not inherit calendar",
 
+		"{key: k, rate_limit: {rule: 600M/1s},\n  metadata: {cellserver: {on_failure: open}}}":                      "2: 600000000/1s refills at 1000000000/1s",
+		"{key: k, rate_limit: {unit: second, requests_per_unit: 600000000}, metadata: {cellserver: {burst: 1000}}}": "2: 600000000/1s refills at 1000000000/1s",
+		"{key: k, " + limit + ", metadata: {cellserver: {limits: [{name: n,\n  rule: 600M/1s}]}}}":                  "2: 600000000/1s refills at 1000000000/1s",
+		"{key: k, rate_limit: {unit: second, requests_per_unit: 600000000}}":                                        "",
+
 		beside("limits: [{count: 1, period: 1m}]", limit):                             "3: the rule does not inherit limits",
 		beside("calendar: month", limit+", metadata: {cellserver: {lease: true}}"):    "3: the rule does not inherit calendar",
 		beside("calendar: month", limit+", metadata: {cellserver: {period: 30d}}"):    "",
