@@ -52,7 +52,7 @@ func (t *table) customers(plans []string) (l list, err error) {
 	l.plansInForce = t.hasPlansInForce()
 	var faults []error
 	for _, r := range t.above {
-		if c, err := t.customer(r, l.kinds, plans); err == nil && !t.isTitle(r, c) {
+		if c, err := t.customer(r, l.kinds, plans); err == nil && !t.isTitle(r) {
 			faults = append(faults, faultAt(r.line, "customer %s stands above the header: move line %d to the top",
 				quote(c.id), t.header.line))
 		}
@@ -111,8 +111,9 @@ func (t *table) customer(r row, kinds, plans []string) (c customer, err error) {
 
 // isTitle reports whether a row above the header is no customer, although it can be read as one. A title
 // may well have the date of the export where the billing days stand.
-func (t *table) isTitle(r row, c customer) bool {
-	return isEmpty(c.values) || t.cell(r, planColumn) == "" && isoTime.MatchString(t.cell(r, cycleColumn))
+func (t *table) isTitle(r row) bool {
+	day, _, _ := strings.Cut(t.cell(r, cycleColumn), "@")
+	return t.cell(r, planColumn) == "" && !billingDay.MatchString(strings.TrimSpace(day))
 }
 
 // hasPlansInForce reports whether the plans are from a download of the console up to 0.5.0.

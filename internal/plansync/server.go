@@ -125,7 +125,12 @@ func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, ha
 // so any other is taken for a state of the server.
 func general(err error) error {
 	refusal, isRefusal := rueidis.IsRedisErr(err)
-	if !isRefusal {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded): // rueidis retries after these refusals, and then forgets them
+		return errors.New("for a minute, the server has not answered, or only with CLUSTERDOWN, LOADING or TRYAGAIN")
+	case errors.Is(err, rueidis.ErrNoSlot):
+		return errors.New("the cluster has slots without a master")
+	case !isRefusal:
 		return err
 	}
 	// rueidis drops the code ERR, so such an error begins with a word in lower case.

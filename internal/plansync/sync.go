@@ -45,7 +45,9 @@ func (s Sync) Run(content []byte) error {
 		return err
 	}
 	l, err := t.customers(target.file.Plans)
-	if err != nil {
+	if err != nil && !hasOwnNames(t.header.cells) {
+		return fmt.Errorf("%w (if a column is misread, name another or none, as in --column cycle=)", s.reject(err))
+	} else if err != nil {
 		return s.reject(err)
 	}
 	return s.apply(&run{target: target, list: l, refused: map[int]bool{}})
