@@ -3,6 +3,7 @@ package policy
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,8 +19,20 @@ const (
 	ExemptSubject = "e"
 	CycleSubject  = "c" // the value is day or day@zone; always lasting
 	limitSubject  = "l" // followed by policy:limit; the value is a rule as notation.Rule.Stored writes it
-	extraSubject  = "x" // followed by policy:limit; the value is as ExtraValue writes it; never lasting
+	extraSubject  = "x" // followed by policy:limit; the value is in extra.go; never lasting
 )
+
+// Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
+// temporary, and their times are Unix ms.
+const (
+	grantedSubject = "g" // followed by policy:limit@end; the largest amount of an extra with that EXAT
+	missedSubject  = "m" // followed by policy:limit; "since until period", when it had another counter
+)
+
+// IsNote reports whether an assignment is one of the server's own notes.
+func IsNote(a limitstate.Assignment) bool {
+	return len(a.Subject) > 0 && (a.Subject[0] == grantedSubject[0] || a.Subject[0] == missedSubject[0])
+}
 
 // LimitSubject returns the subject of an override.
 func LimitSubject(policy, limit []byte) string {
@@ -62,34 +75,6 @@ func Describe(subject []byte) (kind string, policy, limit []byte) {
 
 var kinds = map[string]string{PlanSubject: "plan", BlockSubject: "block", ExemptSubject: "exempt", CycleSubject: "cycle"}
 
-// ExtraValue returns the value of an extra: its amount, and after a space the end that the command
-// gave, in Unix ms, unless that is limitstate.Lasting. The assignment itself may end sooner, with its
-// period, and that end moves with the billing day.
-func ExtraValue(amount, givenEndMillis int64) []byte {
-	value := strconv.AppendInt(nil, amount, 10)
-	if givenEndMillis == limitstate.Lasting {
-		return value
-	}
-	return strconv.AppendInt(append(value, ' '), givenEndMillis, 10)
-}
-
-// GivenEnd returns the end in the value of an extra.
-func GivenEnd(value []byte) (endMillis int64) {
-	_, digits, _ := bytes.Cut(value, []byte(" "))
-	if endMillis, err := strconv.ParseInt(string(digits), 10, 64); err == nil && endMillis > 0 {
-		return endMillis
-	}
-	return limitstate.Lasting
-}
-
-// ShownValue returns the value of an assignment for people, which for an extra is its amount.
-func ShownValue(a limitstate.Assignment) []byte {
-	if _, _, isExtra := ToppedUp(a.Subject); isExtra {
-		a.Value, _, _ = bytes.Cut(a.Value, []byte(" "))
-	}
-	return a.Value
-}
-
 var errCycle = errors.New("want a day from 1 to 31 and perhaps a time zone, as in 15 or 15@Europe/Berlin")
 
 // ParseCycle reads a billing day, and returns it as it is stored. A zone stays even if it is UTC, since
@@ -121,6 +106,29 @@ func (as Assignments) Find(subject string) *limitstate.Assignment {
 		}
 	}
 	return nil
+}
+
+// With returns a sorted copy in which an assignment has taken the place of its like.
+func (as Assignments) With(a limitstate.Assignment) Assignments {
+	as = append(slices.DeleteFunc(slices.Clone(as), func(old limitstate.Assignment) bool { return TakesPlaceOf(a, old) }), a)
+	limitstate.SortAssignments(as)
+	return as
+}
+
+// Without returns a copy that lacks a subject. With an extra, its notes go too.
+func (as Assignments) Without(subject string) Assignments {
+	names, isExtra := strings.CutPrefix(subject, extraSubject)
+	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool {
+		return string(a.Subject) == subject || isExtra && bytes.HasPrefix(a.Subject, []byte(grantedSubject+names+"@"))
+	})
+}
+
+// WithoutNotes returns a copy with only what commands have assigned.
+func (as Assignments) WithoutNotes() Assignments { return slices.DeleteFunc(slices.Clone(as), IsNote) }
+
+// TakesPlaceOf reports whether two assignments have one subject, and are both lasting or both temporary.
+func TakesPlaceOf(a, b limitstate.Assignment) bool {
+	return bytes.Equal(a.Subject, b.Subject) && (a.EndMillis == limitstate.Lasting) == (b.EndMillis == limitstate.Lasting)
 }
 
 // IsCovered reports whether a temporary assignment lies over the i-th.

@@ -21,8 +21,8 @@ func TestStoredLife(t *testing.T) {
 	const lasting = limitstate.Lasting
 	api := []byte("API")
 	value, _ := limitstate.EncodeAssignments([]limitstate.Assignment{
-		{Subject: []byte(ExtraSubject(api, []byte("month"))), Value: ExtraValue(500, lasting), EndMillis: 1000},
-		{Subject: []byte(ExtraSubject(api, []byte("log"))), Value: ExtraValue(3, 1000), EndMillis: 1000},
+		{Subject: []byte(ExtraSubject(api, []byte("month"))), Value: []byte("500"), EndMillis: 1000},
+		{Subject: []byte(ExtraSubject(api, []byte("log"))), Value: []byte("3 1000"), EndMillis: 1000},
 		{Subject: []byte(LimitSubject(api, []byte("first"))), Value: []byte("0/month:1"), EndMillis: lasting},
 		{Subject: []byte(LimitSubject(api, []byte("day"))), Value: []byte("unlimited/day"), EndMillis: lasting},
 		{Subject: []byte(CycleSubject), Value: []byte("31@Europe/Berlin"), EndMillis: lasting},

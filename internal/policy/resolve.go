@@ -69,8 +69,9 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 		} else if policy, name, ok := Overridden(a.Subject); ok && string(policy) == p.Name && !as.IsCovered(i) {
 			r.put(&c, r.onCycle(&c, r.Override(p, c.Limits, name, a.Value), cycle))
 		} else if policy, name, ok := ToppedUp(a.Subject); ok && string(policy) == p.Name && !as.IsCovered(i) {
-			if of, _ := Named(c.Limits, name); of != nil && of.Rule.Window {
-				r.put(&c, r.derive(of, extraSubject, ShownValue(*a), (*Limit).setExtra))
+			of, _ := Named(c.Limits, name)
+			if amount, applies := raises(a, of, now); applies && string(amount) != "0" {
+				r.put(&c, r.derive(of, extraSubject, amount, (*Limit).setExtra))
 			} else if of, _ = Named(p.lines, name); of == nil {
 				c.Unknown = true
 			}

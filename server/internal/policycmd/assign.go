@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
@@ -25,13 +24,13 @@ func (s *Service) Assign(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	a, err := ed.parseAssignment(call.Args[2:])
+	if argv.Is(call.Args[2], "EXTRA") {
+		err = ed.topUp(call.Args[2:])
+	} else {
+		err = ed.assign(call.Args[2:])
+	}
 	if err != nil {
 		return err
-	}
-	ed.after = slices.DeleteFunc(ed.after, func(old limitstate.Assignment) bool { return takesPlaceOf(a, old) })
-	if a.EndMillis > nowMillis(ed.engine) {
-		ed.after = append(ed.after, a)
 	}
 	if _, err = ed.commit("CL.ASSIGN"); err == nil {
 		out.OK()
@@ -39,9 +38,38 @@ func (s *Service) Assign(call Call, out *resp.Writer) error {
 	return err
 }
 
-// takesPlaceOf reports whether two assignments have one subject, and are both lasting or both temporary.
-func takesPlaceOf(a, b limitstate.Assignment) bool {
-	return bytes.Equal(a.Subject, b.Subject) && (a.EndMillis == limitstate.Lasting) == (b.EndMillis == limitstate.Lasting)
+// assign makes any assignment but an extra. An end in the past ends the temporary one that there is.
+func (ed *edit) assign(words [][]byte) error {
+	a, err := ed.parseAssignment(words)
+	if err != nil {
+		return err
+	}
+	if ed.after = ed.before.With(a); a.EndMillis <= nowMillis(ed.engine) {
+		ed.after = slices.DeleteFunc(ed.after, func(b limitstate.Assignment) bool { return policy.TakesPlaceOf(a, b) })
+	}
+	return nil
+}
+
+// topUp sets an extra. An end in the past changes nothing, since that is how the webhook of an earlier
+// period looks when it is repeated.
+func (ed *edit) topUp(words [][]byte) error {
+	l, t, err := ed.parseExtra(words)
+	if err != nil {
+		return err
+	}
+	var ignored string
+	switch {
+	case t.End <= nowMillis(ed.engine):
+		ignored = "The end that the command gives has passed, so it changes nothing."
+	case t.Sum == 0:
+		ed.after = ed.before.Without(policy.ExtraSubject(words[1], words[2]))
+	default:
+		ed.after, ignored = ed.account.TopUp(ed.before, l, t)
+	}
+	if ignored != "" {
+		ed.service.log.Warning("CL.ASSIGN %s, extra %s %s: %s", describeCall(ed.call), l.Policy, l.Name, ignored)
+	}
+	return nil
 }
 
 // Unassign answers CL.UNASSIGN. It takes names that the file lacks, so that their assignments can go.
@@ -56,9 +84,15 @@ func (s *Service) Unassign(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	ed.after = slices.DeleteFunc(ed.after, func(old limitstate.Assignment) bool {
-		return all || string(old.Subject) == subject && (!onlyLasting || old.EndMillis == limitstate.Lasting)
-	})
+	switch {
+	case all:
+		ed.after = nil
+	case onlyLasting:
+		lasting := limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting}
+		ed.after = slices.DeleteFunc(ed.after, func(a limitstate.Assignment) bool { return policy.TakesPlaceOf(a, lasting) })
+	default:
+		ed.after = ed.before.Without(subject)
+	}
 	changed, err := ed.commit("CL.UNASSIGN")
 	if err == nil {
 		out.Int(flag(changed))
@@ -71,33 +105,40 @@ type edit struct {
 	service       *Service
 	call          Call
 	engine        *engine.Engine
-	resolver      *policy.Resolver
+	account       policy.Account
 	file          *loaded
 	key           engine.Key
 	before, after policy.Assignments
 }
 
-func (s *Service) edit(call Call) (ed edit, err error) {
+func (s *Service) edit(call Call) (ed *edit, err error) {
 	e, w := s.on(&call.Key)
-	ed = edit{service: s, call: call, engine: e, resolver: &w.resolver, file: s.current.Load()}
+	ed = &edit{service: s, call: call, engine: e, file: s.current.Load()}
+	ed.account = policy.Account{Resolver: &w.resolver, Set: ed.file.Set, Now: e.Now(), Used: ed.used}
 	ed.key = s.shards.Key(call.Key.DB, policy.AppendPrefix(nil, call.Args[1]))
 	ed.before, err = w.decode(bytes.Clone(e.PeekString(&ed.key)), e) // a copy outlasts the write, for the log
 	ed.after = slices.Clone(ed.before)
 	return ed, err
 }
 
-// commit stores and logs the assignments. It does neither if they stay the same, so repeating a command
-// adds nothing to the AOF or to the server log.
+// commit stores and logs the assignments, and reports whether any that people see has changed. It does
+// neither if they stay the same, so repeating a command adds nothing to the AOF or to the server log.
 func (ed *edit) commit(command string) (changed bool, err error) {
-	if len(ed.after) > limitstate.MaxAssignments {
+	if len(ed.after.WithoutNotes()) > limitstate.MaxAssignments {
 		return false, errTooMany
 	}
-	limitstate.SortAssignments(ed.after)
-	ed.moveExtras()
 	before, _ := limitstate.EncodeAssignments(ed.before)
-	switch after, endMillis := limitstate.EncodeAssignments(ed.after); {
-	case string(after) == string(before):
+	if after, _ := limitstate.EncodeAssignments(ed.after); string(after) == string(before) {
 		return false, nil
+	}
+	if !argv.Is(ed.call.Args[2], "EXTRA") && !argv.Is(ed.call.Args[2], "ALL") {
+		ed.after = ed.account.NoteNewCounts(ed.before, ed.account.Follow(ed.before, ed.after))
+	}
+	for len(ed.after) > limitstate.MaxAssignments { // a note must not keep out what the caller has bought
+		i := slices.IndexFunc(ed.after, policy.IsNote)
+		ed.after = slices.Delete(ed.after, i, i+1)
+	}
+	switch after, endMillis := limitstate.EncodeAssignments(ed.after); {
 	case len(ed.after) == 0:
 		ed.engine.Delete(ed.key)
 	case endMillis == limitstate.Lasting:
@@ -105,40 +146,35 @@ func (ed *edit) commit(command string) (changed bool, err error) {
 	default:
 		ed.engine.StoreVerbatim(ed.key, after, endMillis)
 	}
-	ed.service.record(command, ed.call, describeChanges(ed.before, ed.after))
-	return true, nil
+	changes := describeChanges(ed.before.WithoutNotes(), ed.after.WithoutNotes())
+	if len(changes) > 0 {
+		ed.service.record(command, ed.call, changes)
+	}
+	ed.warnOfExtras(command)
+	return len(changes) > 0, nil
 }
 
-// moveExtras gives an extra the end of the new month if the edit has moved its limit's billing day. With
-// the old end it would be granted in two months, or vanish in the middle of one.
-func (ed *edit) moveExtras() {
+// warnOfExtras logs what the edit has begun to keep from a top-up.
+func (ed *edit) warnOfExtras(command string) {
 	for i := range ed.after {
 		a := &ed.after[i]
-		policyName, name, isExtra := policy.ToppedUp(a.Subject)
-		if !isExtra {
+		warning := ed.account.Warning(a, ed.after)
+		if warning == "" {
 			continue
 		}
-		p := ed.file.Policy(policyName)
-		if from, to := ed.monthOf(p, name, ed.before), ed.monthOf(p, name, ed.after); from != nil && to != nil && from.String() != to.String() {
-			a.EndMillis = min(policy.GivenEnd(a.Value), ed.endOf(to))
+		if old := ed.before.Find(string(a.Subject)); old == nil || ed.account.Warning(old, ed.before) != warning {
+			ed.service.log.Warning("%s %s, %s: %s", command, describeCall(ed.call), describeSubject(a.Subject), warning)
 		}
 	}
 }
 
-// monthOf returns the calendar of a limit under these assignments, or nil unless that is a month. p may
-// be nil.
-func (ed *edit) monthOf(p *policy.Policy, name []byte, as policy.Assignments) *gcra.Calendar {
-	if p == nil {
-		return nil
-	}
-	if l := ed.resolver.InForce(ed.file.Set, p, name, as, ed.engine.Now()); l != nil && l.Rule.Calendar != nil && l.Rule.Calendar.Period == gcra.Month {
-		return l.Rule.Calendar
-	}
-	return nil
+// used returns the tokens in the identity's counter of a limit.
+func (ed *edit) used(l *policy.Limit) int64 {
+	_, w := ed.service.on(&ed.key)
+	r := engine.Request{Key: ed.service.counterKey(w, &ed.key, l.KeySuffix, l.Rule.Calendar), Limit: l.Arguments}
+	standing, _ := standingOf(ed.engine, &r, l.Concurrent) // a value of another type has none
+	return usedOf(standing)
 }
-
-// endOf returns the end of a calendar's running period, in Unix ms.
-func (ed *edit) endOf(c *gcra.Calendar) int64 { return c.End(ed.engine.Now()) / nanosPerMilli }
 
 func flag(is bool) int64 {
 	if is {

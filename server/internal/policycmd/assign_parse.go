@@ -41,7 +41,8 @@ func parseSubject(words [][]byte) (subject string, rest [][]byte) {
 	return "", nil
 }
 
-// parseAssignment reads the words after the identity, and checks them against the policy file.
+// parseAssignment reads the words after the identity, and checks them against the policy file. They are
+// not those of an extra.
 func (ed *edit) parseAssignment(words [][]byte) (a limitstate.Assignment, err error) {
 	subject, rest := parseSubject(words)
 	var value []byte
@@ -62,8 +63,6 @@ func (ed *edit) parseAssignment(words [][]byte) (a limitstate.Assignment, err er
 		}
 	case argv.Is(words[0], "LIMIT"):
 		a.Value, err = ed.parseOverride(words[1], words[2], string(value))
-	case argv.Is(words[0], "EXTRA"):
-		err = ed.parseExtra(&a, words[1], words[2], value)
 	case !ed.service.HasFile():
 		err = errNoFile
 	case subject == policy.CycleSubject && len(rest) > 0:
@@ -83,7 +82,7 @@ func (ed *edit) limitNamed(policyName, name []byte) (*policy.Limit, error) {
 	if p == nil {
 		return nil, ed.service.errUnknown("policy", policyName)
 	}
-	l := ed.resolver.InForce(ed.file.Set, p, []byte(notation.Lower(string(name))), ed.before, ed.engine.Now())
+	l := ed.account.Resolver.InForce(ed.file.Set, p, []byte(notation.Lower(string(name))), ed.before, ed.engine.Now())
 	if l == nil {
 		return nil, ed.service.errUnknown("limit", name)
 	}
@@ -109,34 +108,36 @@ func (ed *edit) parseOverride(policyName, name []byte, text string) (value []byt
 	return []byte(rule.Stored()), nil
 }
 
-// parseExtra completes an extra, which has the end that the command gives.
-func (ed *edit) parseExtra(a *limitstate.Assignment, policyName, name, digits []byte) error {
-	l, err := ed.limitNamed(policyName, name)
-	if err != nil {
-		return err
+// parseExtra reads EXTRA policy limit amount [EX seconds | EXAT unix-time].
+func (ed *edit) parseExtra(words [][]byte) (l *policy.Limit, t policy.TopUp, err error) {
+	if len(words) < 4 {
+		return nil, t, errAssignSyntax
 	}
-	amount, isInteger := resp.ParseRedisInt(digits)
-	a.Value = policy.ExtraValue(amount, a.EndMillis)
+	if t.End, err = parseEnd(words[4:], nowMillis(ed.engine)); err != nil {
+		return nil, t, err
+	}
+	if l, err = ed.limitNamed(words[1], words[2]); err != nil {
+		return nil, t, err
+	}
+	amount, isInteger := resp.ParseRedisInt(words[3])
+	t.Sum, t.IsAtTime = amount, len(words) > 4 && argv.Is(words[4], "EXAT")
 	refuse := func(why string, args ...any) error {
 		return argv.ReplyError(fmt.Sprintf("ERR the limit %s %s is %s, ", l.Policy, l.Name, l.Rule) + fmt.Sprintf(why, args...))
 	}
 	switch room := l.Rule.MaxCount() - l.Rule.Count; {
 	case !isInteger || amount < 0:
-		return errExtraAmount
-	case amount == 0 || a.EndMillis <= nowMillis(ed.engine): // it only ends the extra that there is
-		a.EndMillis = 0
+		err = errExtraAmount
+	case amount == 0 || t.End <= nowMillis(ed.engine): // it grants nothing, so any limit will do
 	case l.Concurrent:
-		return refuse("which takes no extra: override it with LIMIT")
+		err = refuse("which takes no extra: override it with LIMIT")
 	case !l.Rule.Window:
-		return refuse("a bucket, which takes no extra: override it with LIMIT")
+		err = refuse("a bucket, which takes no extra: override it with LIMIT")
 	case amount > room && !l.Rule.Unlimited:
-		return refuse("so an extra can be at most %d", room)
-	case l.Rule.Calendar != nil:
-		a.EndMillis = min(a.EndMillis, ed.endOf(l.Rule.Calendar))
-	case a.EndMillis == limitstate.Lasting:
-		return refuse("not a day, week, month or year, so an extra needs an end: add EX or EXAT")
+		err = refuse("so an extra can be at most %d", room)
+	case l.Rule.Calendar == nil && t.End == limitstate.Lasting:
+		err = refuse("not a day, week, month or year, so an extra needs an end: add EX or EXAT")
 	}
-	return nil
+	return l, t, err
 }
 
 // parseEnd reads [EX seconds | EXAT unix-time].

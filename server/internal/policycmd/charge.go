@@ -21,12 +21,25 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 	}
 	c := checks[0]
 	for i := range c.requests {
-		debit(e, &c.requests[i], c.requests[i].Quantity, c.age, &c.decisions[i])
+		debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
 	}
 	w.counterChanges += e.ChangeCount() - before
 	w.conclude(checks, &v)
 	writeReply(out, &v, checks)
 	return nil
+}
+
+// lateQuantity returns what the i-th limit takes of a charge for a call that was made age ago. That is
+// nothing of a refund for a call that another counter has counted, as before a change of the billing day.
+func (s *Service) lateQuantity(c *Check, i int, quantity int64, age time.Duration) int64 {
+	if quantity >= 0 || age <= 0 || c.rule != nil {
+		return quantity
+	}
+	as, _ := s.workers[c.shard].decode(c.chosenFor, c.engine) // resolve has found them sound
+	if as.Missed(c.limits[i].Limit, c.engine.Now()-int64(age)) {
+		return 0
+	}
+	return quantity
 }
 
 // probeAll reads all limits of a call, so that a key of another type fails it before any is charged.

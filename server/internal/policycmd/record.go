@@ -46,7 +46,7 @@ func describeCall(call Call) string {
 // describeChanges returns the old and the new value of each assignment that differs.
 func describeChanges(before, after policy.Assignments) (changes []string) {
 	find := func(as policy.Assignments, a limitstate.Assignment) string {
-		if i := slices.IndexFunc(as, func(b limitstate.Assignment) bool { return takesPlaceOf(a, b) }); i >= 0 {
+		if i := slices.IndexFunc(as, func(b limitstate.Assignment) bool { return policy.TakesPlaceOf(a, b) }); i >= 0 {
 			return describeValue(as[i])
 		}
 		return none

@@ -142,7 +142,7 @@ func (scan *Scan) Step(shard int, cursor uint64) (next uint64) {
 func (scan *Scan) hasAssignment(e *engine.Engine, w *worker, stored []byte) bool {
 	as, _ := w.decode(stored, e) // a foreign value has none
 	for i := range as {
-		if scan.wants == nil || !as.IsCovered(i) && scan.wants(&as[i]) {
+		if scan.wants == nil && !policy.IsNote(as[i]) || scan.wants != nil && !as.IsCovered(i) && scan.wants(&as[i]) {
 			return true
 		}
 	}

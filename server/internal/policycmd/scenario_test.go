@@ -30,6 +30,8 @@ var update = goflag.Bool("update", false, "write what the scenarios print into t
 //	at 1.5s                     the time, since the last hour of January 2026 began
 //	check ... | reserve ...     a command without CL., whose arguments may be "quoted"
 //	usage ID POLICY             what CL.USAGE says of each limit
+//	assignments ID              what it says of each assignment
+//	warnings                    what the log has warned of since the last such line
 //	keys                        all keys, those of tickets by their state
 //	set KEY VALUE               store a string
 //	store KEY TAT               store a counter, as a load or a master does
@@ -65,17 +67,19 @@ type scenario struct {
 	t       testing.TB
 	service *Service
 	shards  *shard.Set
+	logged  func() string
+	read    int // bytes of the log
 }
 
 func newScenario(t testing.TB, shards *shard.Set) *scenario {
-	log, _ := unittest.Log(t)
+	log, logged := unittest.Log(t)
 	service, err := New("", shards, log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	service.path = filepath.Join(t.TempDir(), "policies.conf")
 	shards.Advance(start.UnixNano())
-	return &scenario{t, service, shards}
+	return &scenario{t: t, service: service, shards: shards, logged: logged}
 }
 
 func (s *scenario) Who() (user, address string) { return "default", "a scenario" }
@@ -142,6 +146,10 @@ func (s *scenario) run(args []string) (printed []string) {
 		return s.scan(args[1:])
 	case "keys":
 		return s.keys()
+	case "assignments":
+		return describeAssignments(s.do("usage", args[1]))
+	case "warnings":
+		return s.warnings()
 	}
 	switch reply := s.do(args...); {
 	case len(reply.Elements) == 0:
@@ -212,6 +220,28 @@ func (s *scenario) keys() (keys []string) {
 	}
 	slices.Sort(keys)
 	return keys
+}
+
+func (s *scenario) warnings() (warnings []string) {
+	text := s.logged()
+	for line := range strings.Lines(text[s.read:]) {
+		if _, warning, found := strings.Cut(line, " # CL."); found {
+			warnings = append(warnings, "CL."+strings.TrimSpace(warning))
+		}
+	}
+	s.read = len(text)
+	return warnings
+}
+
+func describeAssignments(reply respclient.Reply) (lines []string) {
+	for _, a := range field(reply, "assignments").Elements {
+		line := fmt.Sprintf("%s %s: %s", field(a, "kind").Text, field(a, "value").Text, field(a, "state").Text)
+		if end, err := strconv.ParseInt(field(a, "ends_at").Text, 10, 64); err == nil {
+			line += " until " + time.Unix(end, 0).UTC().Format(time.DateTime)
+		}
+		lines = append(lines, strings.TrimSuffix(line+". "+field(a, "warning").Text, ". "))
+	}
+	return lines
 }
 
 func describeDecision(reply respclient.Reply) []string {

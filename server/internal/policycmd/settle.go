@@ -32,7 +32,7 @@ func (s *Service) settle(w *worker, r *Request, v *verdict, state ticketState) e
 				_ = c.decidePlace(i, 0)
 			} else if further != 0 || d.Limited || c.rule != nil {
 				// With 0 this only reads: the wait for the next token, or a key that another rule has refunded.
-				debit(c.engine, req, further, t.age, d)
+				debit(c.engine, req, s.lateQuantity(c, i, further, t.age), t.age, d)
 			}
 		}
 	}

@@ -18,6 +18,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	as = as.WithoutNotes()
 	valueOf := func(subject string) string {
 		if a := as.Find(subject); a != nil {
 			return string(a.Value)
@@ -90,13 +91,16 @@ func (w *worker) canApply(a limitstate.Assignment, as policy.Assignments) bool {
 func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.Assignments, i int) {
 	a, state := as[i], "active"
 	kind, policyName, limit := policy.Describe(a.Subject)
+	account := policy.Account{Resolver: &w.resolver, Set: w.check.file.Set, Now: e.Now()}
 	if as.IsCovered(i) {
 		state = "covered"
 	} else if !w.canApply(a, as) {
 		state = "unknown"
+	} else if account.IsSuspended(&a, as) {
+		state = "suspended"
 	}
 	isTemporary := a.EndMillis != limitstate.Lasting
-	out.Map(7)
+	out.Map(8)
 	writeText(out, "kind", kind)
 	writeText(out, "policy", string(policyName))
 	writeText(out, "limit", string(limit))
@@ -104,6 +108,7 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 	writeIntIf(out, "ends_at", (a.EndMillis-1)/1000+1, isTemporary)
 	writeIntIf(out, "ends_in_ms", untilEnd(e, a), isTemporary)
 	writeText(out, "state", state)
+	writeText(out, "warning", account.Warning(&a, as))
 }
 
 // writePolicy describes how a call that costs 1 would fare in one policy.

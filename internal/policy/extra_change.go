@@ -1,0 +1,188 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/cellserver/cellserver/internal/limitstate"
+)
+
+// An Account works out what a change of one identity's assignments does to its top-ups and refunds. Its
+// methods take assignments in the stored order, return them so, and change none that they are given.
+type Account struct {
+	Resolver *Resolver
+	Set      *Set
+	Now      int64              // Unix ns
+	Used     func(*Limit) int64 // the tokens in the identity's counter of that limit
+}
+
+// limitOf returns the limit that an extra is about, as InForce does, or nil if the file lacks it.
+func (ac Account) limitOf(subject []byte, as Assignments) *Limit {
+	policyName, name, _ := ToppedUp(subject)
+	if p := ac.Set.Policy(policyName); p != nil {
+		return ac.Resolver.InForce(ac.Set, p, name, as, ac.Now)
+	}
+	return nil
+}
+
+// reachable is limitOf, but also returns nil if the assigned plan lacks the limit, so that no call meets it.
+func (ac Account) reachable(subject []byte, as Assignments) *Limit {
+	l := ac.limitOf(subject, as)
+	if l == nil {
+		return nil
+	}
+	choice := ac.Resolver.Choose(ac.Set, ac.Set.Policy([]byte(l.Policy)), nil, as, ac.Now)
+	if own, _ := Named(choice.Limits, []byte(l.Name)); own == nil && choice.PlanAssigned {
+		return nil
+	}
+	return l
+}
+
+func (ac Account) applies(a *limitstate.Assignment, l *Limit) bool {
+	_, applies := raises(a, l, ac.Now)
+	return applies
+}
+
+// A TopUp is what CL.ASSIGN EXTRA asks for.
+type TopUp struct {
+	Sum      int64 // above 0
+	End      int64 // Unix ms that are to come, or limitstate.Lasting
+	IsAtTime bool  // End comes from EXAT, so a repeated command has the same
+}
+
+// TopUp grants a top-up on a limit that takes extras. If it changes nothing although its sender may
+// expect a change, ignored says why.
+//
+// The amount is the sum of the running top-ups, so what earlier periods have had of them is not granted
+// again. An amount that is too small to be that sum is a new top-up, unless it has the same EXAT.
+func (ac Account) TopUp(as Assignments, l *Limit, t TopUp) (after Assignments, ignored string) {
+	subject := ExtraSubject([]byte(l.Policy), []byte(l.Name))
+	a := as.Find(subject)
+	var old extra
+	if a != nil {
+		old = readExtra(a)
+	}
+	x := extra{sum: t.Sum, givenEnd: t.End, latestEnd: old.latestEnd}
+	if old.amount() > 0 {
+		x.largestSum = max(old.sum, old.largestSum)
+	}
+	hasSameEnd, isSuspended := t.End == old.givenEnd, a != nil && !ac.applies(a, l)
+	if isSuspended { // nothing tells how much of it was spent
+		old.leave(old.amount(), old.end)
+	}
+	switch {
+	case isSuspended && hasSameEnd && (t.Sum == old.sum || t.Sum < old.sum && t.IsAtTime):
+		return as, "The command repeats a top-up that is suspended, so it changes nothing."
+	case hasSameEnd && t.Sum == old.sum:
+		return as, ""
+	case t.Sum > old.gone || t.Sum == old.sum || hasSameEnd && t.IsAtTime:
+		x.gone, x.left = old.gone, old.left
+	}
+	if granted := as.granted(subject, t.End); t.IsAtTime && !hasSameEnd && granted >= t.Sum {
+		return as, fmt.Sprintf("A top-up of %d with that end was granted before, so the command changes nothing.", granted)
+	} else if t.IsAtTime && !hasSameEnd {
+		x.gone = max(x.gone, granted)
+	}
+	x.enter(l, ac.Now)
+	if t.IsAtTime {
+		as = as.withGrant(subject, &x)
+	}
+	return as.With(x.assignment([]byte(subject))), ""
+}
+
+// withGrant notes an extra on a calendar limit until its given end. The extra itself may end or be
+// replaced before that, and a webhook that is repeated then must grant nothing.
+func (as Assignments) withGrant(subject string, x *extra) Assignments {
+	if x.period == noCalendar || x.givenEnd == limitstate.Lasting {
+		return as
+	}
+	sum := strconv.AppendInt(nil, max(x.sum, as.granted(subject, x.givenEnd)), 10)
+	return as.With(limitstate.Assignment{Subject: []byte(grantSubject(subject, x.givenEnd)), Value: sum, EndMillis: x.givenEnd})
+}
+
+// granted returns the largest amount that an extra has had with that given end, or 0.
+func (as Assignments) granted(subject string, givenEnd int64) int64 {
+	if note := as.Find(grantSubject(subject, givenEnd)); note != nil {
+		return number(note.Value)
+	}
+	return 0
+}
+
+func grantSubject(subject string, givenEnd int64) string {
+	return fmt.Sprint(grantedSubject, subject[len(extraSubject):], "@", givenEnd)
+}
+
+// leave takes from an extra the tokens that were spent in its period, which lasts at least until end.
+func (x *extra) leave(tokens, end int64) {
+	if x.gone += tokens; tokens > 0 && x.period != "" && x.period != noCalendar {
+		x.left = append(x.left, leftPeriod{x.period, end, tokens})
+	}
+}
+
+// enter makes the running period of a limit that of the extra.
+func (x *extra) enter(l *Limit, now int64) {
+	if x.period, x.end = periodOf(l), x.givenEnd; l.Rule.Calendar != nil {
+		x.end = min(x.end, endOf(l.Rule.Calendar, now))
+	}
+	x.latestEnd = max(x.latestEnd, x.end)
+	x.left = slices.DeleteFunc(x.left, func(p leftPeriod) bool {
+		if p.end <= now/nanosPerMilli {
+			return true
+		}
+		returns := isPeriodOf([]byte(p.period), l)
+		if returns {
+			x.gone = max(0, x.gone-p.tokens)
+		}
+		return returns
+	})
+}
+
+// Follow completes a change of the plan, the billing day or an override. What is unspent of a top-up
+// moves to its limit's new period, and ends with that. It stays behind, suspended, if the new period is
+// of a shorter kind, which would end it early for good, or if its own comes back in time.
+func (ac Account) Follow(before, after Assignments) Assignments {
+	for _, a := range after {
+		if _, _, isExtra := ToppedUp(a.Subject); !isExtra {
+			continue
+		}
+		from, to := ac.limitOf(a.Subject, before), ac.reachable(a.Subject, after)
+		if !ac.applies(&a, from) {
+			continue
+		}
+		x := readExtra(&a)
+		if x.period == "" { // 0.5.0 has stored it, and only now is its period certain
+			x.period = periodOf(from)
+			a = x.assignment(a.Subject)
+			after = after.With(a).withGrant(string(a.Subject), &x)
+		}
+		if to == nil || from.Rule.Calendar == nil || to.Rule.Calendar == nil || to.Rule.Calendar.Period < from.Rule.Calendar.Period ||
+			slices.ContainsFunc(ac.outlook(&a, after), func(s stage) bool { return ac.applies(&a, s.limit) }) {
+			continue
+		}
+		x.leave(min(x.amount(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now))
+		x.enter(to, ac.Now)
+		after = after.With(x.assignment(a.Subject))
+	}
+	return after
+}
+
+// A stage is the limit of an extra from some time on, in Unix ms. The limit is nil if no call meets it.
+type stage struct {
+	from  int64
+	limit *Limit
+}
+
+// outlook returns the limit of an extra now, and after each trial or override that ends before it.
+func (ac Account) outlook(a *limitstate.Assignment, as Assignments) (stages []stage) {
+	for from := ac.Now / nanosPerMilli; from < a.EndMillis; {
+		as = slices.DeleteFunc(slices.Clone(as), func(other limitstate.Assignment) bool { return other.EndMillis <= from })
+		stages, from = append(stages, stage{from, ac.reachable(a.Subject, as)}), a.EndMillis
+		for _, other := range as {
+			if _, _, isOverride := Overridden(other.Subject); isOverride || string(other.Subject) == PlanSubject {
+				from = min(from, other.EndMillis)
+			}
+		}
+	}
+	return stages
+}
