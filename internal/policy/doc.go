@@ -7,7 +7,8 @@
 // limited, and is any bytes. An assignment gives an identity a plan, an override of one limit, a block
 // or an exemption, for good or until a time. It can also give a cycle, which is the day on which the
 // identity's months begin, or an extra, which adds to one limit's count until a time. A ban is a block
-// in one policy that a refusal has caused.
+// in one policy that a refusal has caused. An Account works out what a change does to extras and refunds, and
+// keeps notes of its own among the assignments.
 //
 // # Stored keys
 //

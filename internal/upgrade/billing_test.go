@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -101,12 +102,21 @@ func (c *client) checkBilling() {
 	c.wantCheck("extra", "window 1", "over, 0 of 100/29220d window")
 	c.wantCheck("extra", "log 1", "allowed, 68 of 190/29220d log")
 
+	// A top-up is not granted in a period of another kind, and applies again in its own.
+	c.script("CL.ASSIGN monthly LIMIT api month 10/day")
+	c.wantCheck("monthly", "api 1", "allowed, 9 of 10/day")
+	c.script("CL.ASSIGN monthly LIMIT api month 10/29220d_window")
+	c.wantCheck("monthly", "api 1", "allowed, 9 of 10/29220d window")
+	c.script("CL.UNASSIGN monthly LIMIT api month")
+	c.wantCheck("monthly", "api 1", "allowed, 478 of 600/month")
+
 	// A top-up ends with its month, wherever a new billing day puts that, but never after its given end.
 	for _, row := range [][3]string{{"monthly", "02-01", "02-10"}, {"bounded", "02-01", "02-10"}, {"brief", "01-26", "01-26"}} {
 		c.wantExtraEnd(row[0], row[1])
 		c.do("CL.ASSIGN", row[0], "CYCLE", "10")
 		c.wantExtraEnd(row[0], row[2])
 	}
+	c.wantCheck("monthly", "api 1", "allowed, 577 of 578/month:10")
 }
 
 // wantExtraEnd compares the end of a caller's last assignment, which is its top-up, with a day in 2051.
@@ -144,8 +154,32 @@ func TestBillingIsStoredAsBefore(t *testing.T) {
 		_, want := fixture(t, release, "billing")
 		c := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs)...)
 		c.script(billingCommands...)
-		compare(t, c.policyKeys(), want)
+		hasExtra := regexp.MustCompile(`x\w+:\w+`).MatchString // TestTopUpsOnOldServer has these
+		compare(t, slices.DeleteFunc(c.policyKeys(), hasExtra), slices.DeleteFunc(want, hasExtra))
 	})
+}
+
+// TestTopUpsOnOldServer takes top-ups to 0.5.0, which applies and moves them, and back.
+func TestTopUpsOnOldServer(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	first := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs)...)
+	old := startBinary(t, oldrelease.Server(t, "6c4dbd8"), setClock(t, dirWithPolicies(t, billingFile)), policyArgs+" --replicaof 127.0.0.1 "+first.port)
+	old.await("master_link_status:up", "INFO")
+	first.script("CL.ASSIGN moved EXTRA api month 500 EXAT "+year2100, "CL.CHECK moved api 300", "CL.ASSIGN moved CYCLE 15",
+		"CL.ASSIGN later EXTRA api month 500", "CL.ASSIGN window EXTRA window n 50 EXAT "+year2100)
+	old.takeOver(first)
+	old.wantCheck("moved", "api 1", "allowed, 399 of 400/month:15")
+	old.wantCheck("window", "window 1", "allowed, 149 of 150/29220d window")
+	old.script("CL.USAGE moved", "CL.ASSIGN moved PLAN pro", "CL.ASSIGN later CYCLE 10")
+	old.wantExtraEnd("moved", "02-15")
+
+	c := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+old.port)...)
+	c.takeOver(old)
+	c.script("CL.ASSIGN moved EXTRA api month 600 EXAT " + year2100)
+	c.wantCheck("moved", "api 1", "allowed, 1398 of 1400/month:15")
+	c.wantCheck("later", "api 1", "allowed, 599 of 600/month:10")
+	c.wantExtraEnd("later", "02-10")
 }
 
 func TestBillingOfOldMaster(t *testing.T) {
