@@ -37,6 +37,21 @@ func TestSyncSaysWhatItCosts(t *testing.T) {
 	n.wantRule(t, "7", "30/month:15")
 }
 
+// TestSyncForetellsSuspension compares the sync's count with what the server then does.
+func TestSyncForetellsSuspension(t *testing.T) {
+	t.Parallel()
+	arguments := withPlans(t)
+	writeText(t, arguments[1], "api n 10/year\napi:daily n 1/day\napi:bucket n 1/1s\napi:pro n 20/year\n")
+	n := startSingleStore(t, arguments...)[0]
+	for plan, suspended := range map[string]int{"daily": 1, "bucket": 1, "pro": 0} {
+		n.do(t, "CL.ASSIGN", plan, "EXTRA", "api", "n", 5)
+		syncRun{url: n.url()}.want(t, "id,plan\n"+plan+","+plan+"\n", 0, fmt.Sprint("top-ups that are suspended: ", suspended))
+		if usage := n.do(t, "CL.USAGE", plan); strings.Contains(usage, "is suspended") != (suspended == 1) {
+			t.Errorf("%s: %s", plan, usage)
+		}
+	}
+}
+
 // TestSyncAndCancellation also has the rights that the manual of 0.5.0 gave the sync.
 func TestSyncAndCancellation(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -83,7 +98,7 @@ func TestSyncWithServerThatRefusesAll(t *testing.T) {
 		{"and 1195 more were refused: NOPERM", "ACL SETUSER " + appUser + " resetkeys", "ACL SETUSER " + appUser + " allkeys"},
 	} {
 		send(c.cause)
-		if out := run.want(t, manyCustomers(1200, "pro"), 1); strings.Count(out, c.want) != 1 || strings.Count(out, "\n") > 7 {
+		if out := run.want(t, manyCustomers(1200, "pro"), 1); strings.Count(out, c.want) != 1 || strings.Count(out, "\n") > 8 {
 			t.Errorf("want one line with %s:\n%s", c.want, out)
 		}
 		send(c.cure)

@@ -20,12 +20,14 @@ type costKind int
 const (
 	downgrade costKind = iota
 	newCount
+	suspension
 	costKinds
 )
 
 var costNames = [costKinds]struct{ one, all string }{
-	downgrade: {"downgrade", "downgrades"},
-	newCount:  {"new count", "counts that start anew"},
+	downgrade:  {"downgrade", "downgrades"},
+	newCount:   {"new count", "counts that start anew"},
+	suspension: {"suspended top-up", "top-ups that are suspended"},
 }
 
 // A cost is what a change does to one limit.
@@ -60,6 +62,11 @@ func (e *estimator) costs(before, after []assignment) []cost {
 			costs = append(costs, costOf(newCount, was, is))
 		}
 	})
+	for _, a := range before {
+		if a.kind == "extra" && a.isActive {
+			costs = append(costs, e.costOfTopUp(a, before, after)...)
+		}
+	}
 	e.known[key] = costs
 	return costs
 }
@@ -74,6 +81,30 @@ func (e *estimator) compare(before, after []assignment, visit func(was, is *poli
 			visit(was, is)
 		}
 	}
+}
+
+// costOfTopUp returns a cost if a top-up that applies now would cease to. CL.USAGE does not show how a
+// top-up is stored, so this grants one like it, and follows that through the change as the server does.
+func (e *estimator) costOfTopUp(topUp assignment, before, after []assignment) []cost {
+	p, name := e.file.Policy([]byte(topUp.policy)), []byte(topUp.limit)
+	if p == nil {
+		return nil
+	}
+	account := policy.Account{Resolver: &e.before, Set: e.file, Now: time.Now().UnixNano(), Used: func(*policy.Limit) int64 { return 0 }}
+	limitUnder := func(as policy.Assignments) *policy.Limit {
+		l, _ := policy.Named(e.before.Choose(e.file, p, nil, as, account.Now).Limits, name)
+		return l
+	}
+	was := limitUnder(stored(before))
+	if was == nil || !was.Rule.Window {
+		return nil
+	}
+	from, _ := account.TopUp(stored(before), was, policy.TopUp{Sum: 1, End: temporaryEnd})
+	to := stored(after).With(*from.Find(policy.ExtraSubject([]byte(p.Name), name)))
+	if is := limitUnder(account.Follow(from, to)); is != nil && is.Extra == 0 && !is.NeverRefuses {
+		return []cost{costOf(suspension, was, is)}
+	}
+	return nil
 }
 
 func costOf(kind costKind, was, is *policy.Limit) cost {
@@ -92,6 +123,9 @@ func lastingOnly(all []assignment) []assignment {
 	return slices.DeleteFunc(slices.Clone(all), func(a assignment) bool { return a.isTemporary })
 }
 
+// temporaryEnd stands for any end that is still to come.
+const temporaryEnd = limitstate.Lasting - 1
+
 // stored returns the assignments that choose limits, as a resolver takes them.
 func stored(all []assignment) (as policy.Assignments) {
 	subjects := map[string]string{planColumn: policy.PlanSubject, cycleColumn: policy.CycleSubject}
@@ -101,7 +135,7 @@ func stored(all []assignment) (as policy.Assignments) {
 			subject = policy.LimitSubject([]byte(a.policy), []byte(a.limit))
 		}
 		if a.isTemporary {
-			end-- // any end that is still to come
+			end = temporaryEnd
 		}
 		if subject != "" {
 			as = append(as, limitstate.Assignment{Subject: []byte(subject), Value: []byte(a.value), EndMillis: end})

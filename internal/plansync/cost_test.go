@@ -8,11 +8,12 @@ import (
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
-// assigned reads words such as plan=pro, in which ~ for = makes the assignment temporary. An override is of q n.
+// assigned reads words such as plan=pro, in which ~ for = makes the assignment temporary. Overrides and
+// top-ups are of q n.
 func assigned(words string) (all []assignment) {
 	for word := range strings.FieldsSeq(words) {
 		kind, value, _ := strings.Cut(strings.Replace(word, "~", "=", 1), "=")
-		all = append(all, assignment{kind: kind, policy: "q", limit: "n", value: value, isTemporary: strings.Contains(word, "~")})
+		all = append(all, assignment{kind: kind, policy: "q", limit: "n", value: value, isTemporary: strings.Contains(word, "~"), isActive: true})
 	}
 	return all
 }
@@ -63,6 +64,12 @@ c:wide n 6 concurrent
 		{"plan=pro limit~7/month:3", "limit~7/month:3 cycle=9", "downgrade q n"},
 		{"plan=pro plan~pro", "plan=small plan~pro", "downgrade q n"},
 		{"plan=daily plan~pro", "plan=daily plan~pro cycle=2", "new count q n"},
+		{"extra~5", "extra~5 plan=daily", "new count q n, suspended top-up q n"},
+		{"extra~5", "extra~5 plan=yearly", "new count q n"},
+		{"extra~5", "extra~5 cycle=9", "new count q n"},
+		{"extra~5", "extra~5 plan=open", ""},
+		{"extra~5 plan=pro", "extra~5", "downgrade q n"},
+		{"extra~5 plan~pro", "extra~5 plan~pro plan=daily", ""},
 	} {
 		var got []string
 		for _, cost := range e.costs(assigned(c.before), assigned(c.after)) {

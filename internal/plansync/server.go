@@ -59,7 +59,7 @@ func (s *server) usage(c customer) rueidis.Completed {
 // An assignment is one of those in a reply of CL.USAGE.
 type assignment struct {
 	kind, policy, limit, value string
-	isTemporary                bool
+	isTemporary, isActive      bool
 }
 
 func assignmentsIn(usage map[string]rueidis.RedisMessage) (all []assignment) {
@@ -68,7 +68,7 @@ func assignmentsIn(usage map[string]rueidis.RedisMessage) (all []assignment) {
 	for _, reply := range replies {
 		a, _ := reply.AsMap()
 		end := a["ends_at"]
-		all = append(all, assignment{text(a["kind"]), text(a["policy"]), text(a["limit"]), text(a["value"]), !end.IsNil()})
+		all = append(all, assignment{text(a["kind"]), text(a["policy"]), text(a["limit"]), text(a["value"]), !end.IsNil(), text(a["state"]) == "active"})
 	}
 	return all
 }
