@@ -111,6 +111,7 @@ func TestConsoleSupport(t *testing.T) {
 	for _, plan := range []string{"pro", ""} {
 		p.press("summary", "Change plan")
 		p.enter("new-plan", plan)
+		p.Eval(`document.querySelector('dialog [name="fate"][value="1"]')?.click()`) // end the trial
 		p.confirm()
 		if got := p.text("plan"); strings.Contains(got, "until") || strings.Contains(got, "pro") != (plan == "pro") {
 			t.Errorf("after a change to %q: %s", plan, got)
@@ -142,7 +143,7 @@ func TestConsoleSupport(t *testing.T) {
 
 	p.find("mallory")
 	p.shows("verdict", "Banned for going over a limit. The ban ends in 60 minutes")
-	p.press("policies", "Lift ban: login")
+	p.press("policies", "Reset usage: login")
 	p.confirm()
 	expectStatus(t, c, 0, "mallory", "login", "1")
 	p.find("nobody")

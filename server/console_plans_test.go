@@ -55,11 +55,11 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.shows("verdict", "The next call passes, unless")
 	changePlan("pro", "this limit:api minute: 100 per minute (20 at once) becomes 1,000 per minute (200 at once)")
 	p.shows("policies", "1,000 of 52,500 used")
-	p.press("policies", "Edit top-up: tokens month")
-	p.shows("dialog-body", "replaces the top-up of 2,500")
+	p.press("policies", "Raise: tokens month")
+	p.shows("dialog-body", "added to its top-up of 2,500")
 	p.Call("Input.insertText", map[string]any{"text": "100"})
 	p.confirm()
-	p.shows("policies", "1,000 of 50,100 used")
+	p.shows("policies", "1,000 of 52,600 used")
 
 	c.expect("CL.ASSIGN acme PLAN max EX 86400", "OK")
 	c.expect("CL.ASSIGN acme LIMIT exports day 20/day", "OK")
@@ -91,7 +91,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.enter("rule", "2k per minute")
 	p.confirm()
 	p.shows("policies", "2,000 per minute", "It hides the limit of the plan pro.")
-	changePlan("max", "")
+	changePlan("max", "Calls will be refused at onceexports day: it allows no calls")
 
 	// Whoever confirms faster than the warning comes has to confirm again.
 	p.press("summary", "Billing day")

@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"slices"
 	"time"
-
-	"github.com/cellserver/cellserver/internal/notation"
 )
 
 // This file serves the console: one page on the metrics port, for support and for operators. The page
@@ -22,6 +20,8 @@ var consoleFiles embed.FS
 // consolePolicy lets the page load its own files, ask this server, and nothing else.
 const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+var errConsoleCommand = errors.New("the console may not use this command")
 
 // isConsoleCommand reports whether the page needs the command.
 func isConsoleCommand(words []string) bool {
@@ -57,6 +57,8 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 	mux.Handle("POST /scan", posted(p, p.scan))
 	mux.Handle("POST /rows", posted(p, p.describeRows))
 	mux.Handle("POST /preview", posted(p, p.preview))
+	mux.Handle("POST /change", posted(p, p.change))
+	mux.Handle("POST /refusals", posted(p, p.findRefusals))
 }
 
 // answerNodes answers /cluster as CLUSTER NODES does.
@@ -91,7 +93,7 @@ type consoleAnswer struct {
 // check refuses a command that the console does not run.
 func (r consoleRequest) check() error {
 	if !isConsoleCommand(r.Words) {
-		return errors.New("the console may not use this command")
+		return errConsoleCommand
 	}
 	return nil
 }
@@ -139,10 +141,8 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 			}
 		}
 	}
-	if words[0] == "CL.ASSIGN" && len(words) > 5 && notation.Lower(words[2]) == "limit" {
-		if err := refuseWarning(words[5]); err != nil {
-			return answer, err
-		}
+	if err := refuseDoubtfulOverride(words); err != nil {
+		return answer, err
 	}
 	if words[0] == "CL.INSPECT" && request.Limit != "" {
 		var arguments []string

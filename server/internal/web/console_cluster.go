@@ -38,6 +38,14 @@ func redirection(view *cluster.View, err error) (to *cluster.Node, asking bool) 
 	return view.Owner(n), words[0] == "ASK"
 }
 
+// ownerOf returns the master of an identity, or nil outside a cluster or if the slot has none.
+func ownerOf(view *cluster.View, id string) *cluster.Node {
+	if view == nil {
+		return nil
+	}
+	return view.Owner(slot.Of([]byte(id)))
+}
+
 // doAnywhere runs a command at the node that has its key.
 func (p *Port) doAnywhere(s *consoleSession, words ...string) (any, error) {
 	reply, err := s.client.do(words...)
@@ -90,13 +98,19 @@ type nodeClient struct {
 	err    error
 }
 
+// isSelf reports whether a node is this server, for which nil stands too.
+func (p *Port) isSelf(node *cluster.Node) bool {
+	if node == nil {
+		return true
+	}
+	self := p.View().Self
+	return self != nil && self.ID == node.ID
+}
+
 // doAt pipelines commands to a node, or to this server if node is nil. A session connects to each node
 // at most once.
 func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string) []result {
-	if node == nil {
-		return s.client.doAll(commands)
-	}
-	if self := p.View().Self; self != nil && self.ID == node.ID {
+	if p.isSelf(node) {
 		return s.client.doAll(commands)
 	}
 	other, found := s.others[node.ID]

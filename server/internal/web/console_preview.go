@@ -1,19 +1,16 @@
 package web
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
-	"fmt"
-	"slices"
 	"strings"
+	"time"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
-// This file tells beforehand which limits a change moves to another counter. It has the server's own
-// resolver choose the limits before and after, so it knows none of the rules of precedence.
+// This file tells beforehand what a change does to a customer: which limits refuse at once or move to
+// another counter, and what becomes of top-ups. It has the server's own resolver choose the limits before
+// and after, so it knows none of the rules of precedence.
 
 // A previewRequest has the commands that the page would send, without the identity.
 type previewRequest struct {
@@ -24,8 +21,10 @@ type previewRequest struct {
 }
 
 type previewAnswer struct {
-	Anew []newCount `json:"anew"`
-	Rule string     `json:"rule,omitempty"` // of an override among the commands, in words
+	Anew    []newCount    `json:"anew"`
+	Refused []newRefusal  `json:"refused"`
+	TopUps  []topUpChange `json:"top_ups"`
+	Rule    string        `json:"rule,omitempty"` // of an override among the commands, in words
 }
 
 // A newCount is a limit whose usage does not carry over.
@@ -35,7 +34,23 @@ type newCount struct {
 	After  string `json:"after"`
 }
 
-var errPreview = errors.New("the console cannot preview this command")
+// A newRefusal is a limit or a ban that refuses the next call only after the change.
+type newRefusal struct {
+	Name  string `json:"name"`           // of the policy, and of the limit unless it is a ban
+	Rule  string `json:"rule,omitempty"` // in words
+	Extra int64  `json:"extra,omitempty"`
+	IsOff bool   `json:"is_off,omitempty"` // the limit is 0
+}
+
+// A topUpChange is a top-up that the change suspends, or moves to another period.
+type topUpChange struct {
+	Name        string `json:"name"`
+	Amount      int64  `json:"amount"`
+	IsSuspended bool   `json:"is_suspended"`
+	Rule        string `json:"rule,omitempty"` // afterwards, in words; none if the plan lacks the limit
+	OldEnd      int64  `json:"old_end"`        // Unix ms
+	NewEnd      int64  `json:"new_end"`        // at the latest, since CL.USAGE does not show an end that the command gave
+}
 
 func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswer, err error) {
 	id, err := unquoteKey(r.ID)
@@ -54,96 +69,79 @@ func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswe
 	if err != nil {
 		return answer, err
 	}
-	return previewChange(set, assignmentsOf(toObject(usage)), r)
-}
-
-// temporaryEnd stands for any end that is still to come.
-const temporaryEnd = limitstate.Lasting - 1
-
-// assignmentsOf returns those in a reply of CL.USAGE that choose counters.
-func assignmentsOf(usage object) (as policy.Assignments) {
-	for _, o := range toObjects(usage, "assignments") {
-		a := limitstate.Assignment{Value: []byte(textOf(o, "value")), EndMillis: limitstate.Lasting}
-		if o["ends_at"] != nil {
-			a.EndMillis = temporaryEnd
-		}
-		if subject, _ := cutSubject([]string{textOf(o, "kind"), textOf(o, "policy"), textOf(o, "limit")}); subject != "" {
-			a.Subject = []byte(subject)
-			as = append(as, a)
-		}
+	var failure error
+	before := readCustomer(set, toObject(usage), time.Now(), func(l *policy.Limit) int64 {
+		used, err := p.inspectCounter(s, id, l)
+		failure = errors.Join(failure, err)
+		return used
+	})
+	if answer, err = previewChange(before, r); err != nil {
+		return answer, err
 	}
-	return as
+	return answer, failure
 }
 
-// cutSubject reads PLAN, CYCLE or LIMIT policy limit. The subject is "" for anything else.
-func cutSubject(words []string) (subject string, rest []string) {
-	switch kind := strings.ToUpper(words[0]); {
-	case kind == "PLAN":
-		return policy.PlanSubject, words[1:]
-	case kind == "CYCLE":
-		return policy.CycleSubject, words[1:]
-	case kind == "LIMIT" && len(words) >= 3:
-		return policy.LimitSubject([]byte(words[1]), []byte(words[2])), words[3:]
+// inspectCounter returns the usage in a counter that CL.USAGE does not show, such as that of a former plan.
+// It is 0 if the server will not tell.
+func (p *Port) inspectCounter(s *consoleSession, id string, l *policy.Limit) (used int64, err error) {
+	arguments, _, err := inspectArguments(l.Rule.Stored())
+	if err != nil || s.client.broken != nil {
+		return 0, nil
 	}
-	return "", nil
+	key := string(policy.AppendPrefix(nil, []byte(id))) + l.KeySuffix
+	reply, err := p.doAnywhere(s, append([]string{"CL.INSPECT", key}, arguments...)...)
+	if _, isRefused := errors.AsType[errorReply](err); isRefused {
+		return 0, nil
+	}
+	standing := toObject(reply)
+	return intOf(standing, "limit") - intOf(standing, "remaining") + intOf(standing, "owed"), err
 }
 
-func previewChange(set *policy.Set, before policy.Assignments, r previewRequest) (answer previewAnswer, err error) {
-	after := slices.Clone(before)
+func previewChange(before customer, r previewRequest) (answer previewAnswer, err error) {
+	answer = previewAnswer{Anew: []newCount{}, Refused: []newRefusal{}, TopUps: []topUpChange{}}
+	after := before
 	for _, words := range r.Commands {
-		if after, err = answer.apply(after, words); err != nil {
+		if after, err = after.with(words, &answer); err != nil {
 			return answer, err
 		}
 	}
-	slices.SortFunc(after, func(a, b limitstate.Assignment) int { // as they are stored
-		return cmp.Or(bytes.Compare(a.Subject, b.Subject), cmp.Compare(a.EndMillis, b.EndMillis))
-	})
-	answer.Anew = []newCount{}
-	var then, now policy.Resolver
-	for _, p := range set.Policies {
-		old := then.Choose(set, p, []byte(r.CallPlan), before, 0).Limits
-		for _, l := range now.Choose(set, p, []byte(r.CallPlan), after, 0).Limits {
-			if was, _ := policy.Named(old, []byte(l.Name)); was != nil && was.KeySuffix != l.KeySuffix {
+	for _, p := range before.Set.Policies {
+		if after.isBanned(p) && !before.isBanned(p) {
+			answer.Refused = append(answer.Refused, newRefusal{Name: p.Name})
+		}
+		old, limits := before.limits(p, r.CallPlan), after.limits(p, r.CallPlan)
+		for _, l := range limits {
+			was, _ := policy.Named(old, []byte(l.Name))
+			keepsCounter := was != nil && policy.SameCounter(was, l)
+			if was != nil && !keepsCounter && !after.isReset {
 				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, ruleInWords(was.Rule), ruleInWords(l.Rule)})
+			}
+			// A limit that goes on refusing is no news, unless the wait is now for another counter.
+			isKnown := func() bool { return was != nil && (keepsCounter || capacity(was) == 0) && before.isRefusedBy(was) }
+			if after.isRefusedBy(l) && !isKnown() {
+				answer.Refused = append(answer.Refused, newRefusal{p.Name + " " + l.Name, ruleInWords(l.Rule), l.Extra, capacity(l) == 0})
+			}
+		}
+		for _, was := range old {
+			if change, ok := followTopUp(was, before, after, limits); ok {
+				answer.TopUps = append(answer.TopUps, change)
 			}
 		}
 	}
 	return answer, nil
 }
 
-// apply does to assignments what CL.ASSIGN or CL.UNASSIGN would. The page ends a temporary assignment
-// with EXAT 1, and any other end that it gives is still to come.
-func (answer *previewAnswer) apply(as policy.Assignments, words []string) (policy.Assignments, error) {
-	if len(words) < 2 {
-		return nil, errPreview
+// followTopUp tells what becomes of a limit's top-up, unless it has none, or that stays as it is or is removed.
+// limits are those of the policy afterwards.
+func followTopUp(was *policy.Limit, before, after customer, limits []*policy.Limit) (change topUpChange, ok bool) {
+	subject := policy.ExtraSubject([]byte(was.Policy), []byte(was.Name))
+	old, moved := before.assignments.Find(subject), after.assignments.Find(subject)
+	if old == nil || moved == nil || before.IsSuspended(old, before.assignments) {
+		return change, false
 	}
-	subject, rest := cutSubject(words[1:])
-	if words[0] == "CL.UNASSIGN" && subject != "" {
-		return slices.DeleteFunc(as, func(a limitstate.Assignment) bool { return string(a.Subject) == subject }), nil
+	change = topUpChange{Name: was.Policy + " " + was.Name, Amount: amountOf(*old), IsSuspended: true, OldEnd: old.EndMillis, NewEnd: moved.EndMillis}
+	if l, _ := policy.Named(limits, []byte(was.Name)); l != nil {
+		change.Rule, change.IsSuspended = ruleInWords(l.Rule), after.IsSuspended(moved, after.assignments)
 	}
-	if words[0] != "CL.ASSIGN" || len(rest) == 0 {
-		return nil, errPreview
-	}
-	value, end := rest[0], int64(limitstate.Lasting)
-	if len(rest) > 1 {
-		end = temporaryEnd
-	}
-	as = slices.DeleteFunc(as, func(a limitstate.Assignment) bool { return string(a.Subject) == subject && a.EndMillis == end })
-	if slices.Equal(rest[1:], []string{"EXAT", "1"}) {
-		return as, nil
-	}
-	switch subject {
-	case policy.PlanSubject:
-	case policy.CycleSubject:
-		if _, err := policy.ParseCycle(value); err != nil {
-			return nil, fmt.Errorf("invalid billing day: %w", err)
-		}
-	default:
-		rule, err := parseRule(value)
-		if err != nil {
-			return nil, err
-		}
-		answer.Rule = ruleInWords(rule)
-	}
-	return append(as, limitstate.Assignment{Subject: []byte(subject), Value: []byte(value), EndMillis: end}), nil
+	return change, change.Amount > 0 && (change.IsSuspended || change.NewEnd != change.OldEnd)
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/policy"
 )
@@ -44,17 +45,20 @@ reports month 5/month:1
 		{"", "", "ASSIGN LIMIT api minute 200/min EXAT 9", "api minute"},
 		{"", "", "ASSIGN LIMIT api minute 1000/1M EXAT 9", `the M in "1M" means minutes: write m for minutes, or month for a month`},
 		{"", "", "ASSIGN CYCLE 32", "invalid billing day: want a day from 1 to 31 and perhaps a time zone, as in 15 or 15@Europe/Berlin"},
+		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Etc/UTC", ""},
+		{"", "", "ASSIGN PLAN pro EX 9", errPreview.Error()},
+		{"", "", "ASSIGN EXTRA api month 5", errPreview.Error()},
 		{"", "", "ASSIGN", errPreview.Error()},
 		{"", "", "ASSIGN LIMIT api", errPreview.Error()},
 		{"", "", "RESET PLAN pro", errPreview.Error()},
 	} {
-		var before policy.Assignments
+		before := readCustomer(set, object{}, time.Unix(2, 0), func(*policy.Limit) int64 { return 0 })
 		for _, words := range commands(row.before) {
-			if before, err = new(previewAnswer).apply(before, words); err != nil {
+			if before, err = before.with(words, new(previewAnswer)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		answer, err := previewChange(set, before, previewRequest{CallPlan: row.callPlan, Commands: commands(row.change)})
+		answer, err := previewChange(before, previewRequest{CallPlan: row.callPlan, Commands: commands(row.change)})
 		var names []string
 		for _, each := range answer.Anew {
 			names = append(names, each.Name)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/slot"
 )
 
 // This file gets the usage of a list's customers, for a page of the list or for its download.
@@ -76,10 +75,7 @@ func (p *Port) describeRows(s *consoleSession, r rowsRequest) (answer rowsAnswer
 func (p *Port) usageOf(s *consoleSession, ids []string) []result {
 	view, byNode := p.View(), map[*cluster.Node][]int{}
 	for i, id := range ids {
-		var owner *cluster.Node
-		if view != nil {
-			owner = view.Owner(slot.Of([]byte(id)))
-		}
+		owner := ownerOf(view, id)
 		byNode[owner] = append(byNode[owner], i)
 	}
 	results := make([]result, len(ids))
@@ -122,8 +118,8 @@ func rowOf(id string, r result) customerRow {
 		case kind == "cycle":
 			row.Cells.Cycle = spreadsheetText(value)
 		case kind == "extra":
-			add("topped up", assignment["state"] != "suspended")
-			add("top-up suspended", assignment["state"] == "suspended")
+			add("topped up", assignment["state"] == "active")
+			add("top-up suspended", assignment["state"] != "active")
 		default:
 			add("overridden", kind == "limit")
 		}

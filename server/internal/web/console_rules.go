@@ -25,6 +25,14 @@ func refuseWarning(text string) error {
 	return nil
 }
 
+// refuseDoubtfulOverride is refuseWarning for the rule in a command, if that is CL.ASSIGN id LIMIT.
+func refuseDoubtfulOverride(words []string) error {
+	if words[0] == "CL.ASSIGN" && len(words) > 5 && notation.Lower(words[2]) == "limit" {
+		return refuseWarning(words[5])
+	}
+	return nil
+}
+
 // parseRule reads a rule that a person has typed.
 func parseRule(text string) (notation.Rule, error) {
 	rule, err := notation.ParseInPolicy(text)

@@ -20,7 +20,9 @@ func describeUsage(id string, reply any, now time.Time) object {
 	if trimmed := strings.TrimSpace(id); trimmed != id && trimmed != "" {
 		usage["trimmed"] = quoteKey(trimmed)
 	}
-	for _, assignment := range toObjects(usage, "assignments") {
+	assignments := toObjects(usage, "assignments")
+	usage["version"] = versionOf(assignments)
+	for _, assignment := range assignments {
 		if assignment["kind"] == "limit" {
 			describeRule(assignment, "value", now)
 		}
@@ -89,4 +91,10 @@ func toStrings(reply any) []string {
 func textOf(o object, field string) string {
 	text, _ := o[field].(string)
 	return text
+}
+
+// intOf returns the integer in a field, or 0 if it is nil or missing.
+func intOf(o object, field string) int64 {
+	n, _ := o[field].(int64)
+	return n
 }

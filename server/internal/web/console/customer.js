@@ -1,6 +1,6 @@
 // Finding a customer, and keeping what the page shows of them up to date.
 import { addressed, setAddress } from "./address.js";
-import { ask, fields } from "./api.js";
+import { ask, fields, post } from "./api.js";
 import { assignmentList, footer, policyCards, summary } from "./customer-view.js";
 import { $, button, el, onSubmit, show } from "./dom.js";
 import { plural } from "./format.js";
@@ -12,7 +12,7 @@ import { isInUse, isOff, verdict } from "./verdict.js";
 const pageSize = 8; // policies shown at first, and added by "Show more"
 const maxNamedPolicies = 64; // in one command
 
-let lookup = null; // { id, db, callPlan, shown, order, usage, isDenied }
+let lookup = null; // { id, db, callPlan, shown, order, usage, isDenied, refusalsDenied }
 let requests = 0; // only the answer to the latest request is shown
 let latestRefresh;
 let planRequests = 0;
@@ -97,6 +97,17 @@ async function askForUsage({ id, db, callPlan }) {
   return usage;
 }
 
+// askForRefusals returns { refusals, unknown }, where unknown says why there may be others. It never fails.
+async function askForRefusals(asked) {
+  if (server.master) return { refusals: [], unknown: "only the master knows them" };
+  try {
+    return asked.refusalsDenied ?? (await post("refusals", { ID: asked.id, DB: asked.db }, "CL.TOP"));
+  } catch (error) {
+    if (error.code !== "NOPERM") return { refusals: [], unknown: "the ranking cannot be read" };
+    return (asked.refusalsDenied = { refusals: [], unknown: "that needs the permission +cl.top" }); // each further try would be an entry in ACL LOG
+  }
+}
+
 // refreshCustomer returns when the page shows the answer. If another refresh has begun meanwhile, that
 // is its answer, so that a caller can rely on the page, as to place the focus.
 export async function refreshCustomer() {
@@ -110,6 +121,8 @@ async function loadCustomer() {
   let usage, note;
   try {
     usage = await askForUsage(lookup);
+    if (mine !== requests) return;
+    usage.recent = await askForRefusals(lookup);
     if (mine !== requests) return;
     if (usage.policies.length + usage.assignments.length === 0) [usage, note] = [undefined, noPolicies()];
   } catch (error) {
@@ -128,6 +141,34 @@ async function loadCustomer() {
   render();
 }
 
+// customerOf adds functions to a usage. Every button gets the customer that it was drawn for, whatever is in the
+// search field by then.
+function customerOf(usage, { db, callPlan }) {
+  const asked = { id: usage.id, db, callPlan };
+  return {
+    ...usage,
+    ...asked,
+    isReadOnly: Boolean(server.master),
+    find: findCustomer,
+    plans,
+    plansError,
+    reload: async () => customerOf(await askForUsage(asked), asked),
+    refresh() {
+      document.dispatchEvent(new Event("customerchange"));
+      return refreshCustomer();
+    },
+    // change sends commands, unless the assignments are no longer those of this usage. It returns whether it has.
+    async change(commands) {
+      const request = { ID: usage.id, DB: db, Version: usage.version, Policy: usage.policies[0]?.policy, Commands: commands };
+      try {
+        return !(await post("change", request, commands[0][0])).outdated;
+      } finally {
+        await this.refresh();
+      }
+    },
+  };
+}
+
 function render() {
   const usage = lookup?.usage;
   $("customer").hidden = !usage;
@@ -136,25 +177,7 @@ function render() {
     for (const part of ["summary", "policies", "assignments", "customer-footer"]) show($(part));
     return;
   }
-  const { db, callPlan, order, shown } = lookup;
-  // Every button gets the customer that it was drawn for, whatever is in the search field by then.
-  const customer = {
-    ...usage,
-    db,
-    callPlan,
-    isReadOnly: Boolean(server.master),
-    find: findCustomer,
-    plans,
-    plansError,
-    async change(...commands) {
-      try {
-        for (const [command, ...words] of commands) await ask([command, usage.id, ...words], { DB: db });
-      } finally {
-        document.dispatchEvent(new Event("customerchange"));
-        await refreshCustomer();
-      }
-    },
-  };
+  const { order, shown } = lookup, customer = customerOf(usage, lookup);
   const wanted = $("policy-filter").value.trim().toLowerCase();
   const place = ({ policy }) => order.get(policy) ?? order.size;
   const matches = usage.policies.filter(({ policy }) => policy.toLowerCase().includes(wanted)).sort((a, b) => place(a) - place(b));

@@ -39,3 +39,17 @@ export const when = (now, ms) => `in ${wait(ms)}` + (ms < 120000 ? "" : `, on ${
 
 // until says when an assignment ends.
 export const until = ({ ends_at, ends_in_ms }) => `until ${moment(ends_at * 1000)} (${wait(ends_in_ms)} from now)`;
+
+export const billingDay = (cycle) => "Billing day " + cycle.replace(/@(.*)/, " ($1)");
+
+export const assignmentEnd = (a) => (a.ends_at === null ? "with no end" : until(a));
+
+// assignmentText says what an assignment of CL.USAGE gives.
+export const assignmentText = (a) => ({
+  plan: `Plan ${a.value}`,
+  cycle: billingDay(a.value ?? ""),
+  limit: `${a.policy} ${a.limit}: ${a.text}`,
+  extra: `${a.policy} ${a.limit}: top-up of ${exact(Number(a.value))}`,
+  block: "Blocked",
+  exempt: "Exempt from all limits",
+})[a.kind] ?? "Unknown";

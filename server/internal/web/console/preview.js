@@ -1,27 +1,47 @@
-// The warning that a change starts a new count. The server works out which limits it concerns.
+// The warnings before a change. The server works out which limits and top-ups it concerns.
 import { post } from "./api.js";
 import { el } from "./dom.js";
-import { plural } from "./format.js";
+import { exact, moment, plural } from "./format.js";
 
 const listed = 10; // limits that are spelled out; the others are only named
 
-const warning = (title, ...parts) => el("div", { class: "banner warn" }, el("b", {}, title), parts);
+const banner = (tone, title, ...parts) => el("div", { class: "banner " + tone }, el("b", {}, title), parts);
+
+function list(entries, describe) {
+  const others = entries.slice(listed).map(({ name }) => name);
+  return [
+    el("ul", {}, entries.slice(0, listed).map((entry) => el("li", {}, el("b", {}, entry.name), ": ", describe(entry)))),
+    others.length > 0 && el("p", {}, `And in ${plural(others.length, "more limit")}: ${others.join(", ")}.`),
+  ];
+}
+
+// The usage is left out. A warning that differed with each call could never be confirmed.
+function refusalText({ rule, extra, is_off }) {
+  if (!rule) return "a ban applies";
+  return is_off ? "it allows no calls" : `${rule}${extra ? ` and the top-up of ${exact(extra)} are` : " is"} already used up`;
+}
+
+function topUpText({ amount, is_suspended, rule, old_end, new_end }) {
+  const it = `the top-up of ${exact(amount)}`;
+  if (is_suspended) return `${it} does not apply while ${rule ? `the limit is ${rule}` : "the plan lacks this limit"}. It still ends on ${moment(old_end)}.`;
+  return `what is left of ${it} moves to the new period. It ends ${new_end < old_end ? "on" : "no later than"} ${moment(new_end)}, in place of ${moment(old_end)}.`;
+}
 
 // preview returns what to know before sending these commands for a customer. It throws if they are invalid.
-export async function preview({ id, db, callPlan }, ...commands) {
-  let anew, rule;
+export async function preview({ id, db, callPlan }, commands) {
+  let anew, refused, top_ups, rule;
   try {
-    ({ anew, rule } = await post("preview", { ID: id, DB: db, CallPlan: callPlan, Commands: commands }, "CL.POLICY|LIST"));
+    ({ anew, refused, top_ups, rule } = await post("preview", { ID: id, DB: db, CallPlan: callPlan, Commands: commands }, "CL.POLICY|LIST"));
   } catch (error) {
     if (error.code !== "NOPERM") throw error;
-    return warning("This may start a new count", el("p", {}, "The console cannot tell for which limits. ", error.message));
+    return banner("warn", "This may start a new count, or refuse calls", el("p", {}, "The console cannot tell. ", error.message));
   }
-  const others = anew.slice(listed).map(({ name }) => name);
   return [
     rule && el("p", {}, "That is ", el("b", {}, rule), "."),
-    anew.length > 0 && warning("This starts a new count",
+    refused.length > 0 && banner("bad", "Calls will be refused at once", list(refused, refusalText)),
+    top_ups.length > 0 && banner("warn", top_ups.some(({ is_suspended }) => is_suspended) ? "This suspends a top-up" : "This moves the end of a top-up", list(top_ups, topUpText)),
+    anew.length > 0 && banner("warn", "This starts a new count",
       el("p", {}, `What has been used does not carry over in ${anew.length === 1 ? "this limit" : "these limits"}:`),
-      el("ul", {}, anew.slice(0, listed).map(({ name, before, after }) => el("li", {}, el("b", {}, name), `: ${before} becomes ${after}`))),
-      others.length > 0 && el("p", {}, `And in ${plural(others.length, "more limit")}: ${others.join(", ")}.`)),
+      list(anew, ({ before, after }) => `${before} becomes ${after}`)),
   ];
 }

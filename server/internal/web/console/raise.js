@@ -1,6 +1,7 @@
 // Raising one limit: by a top-up, which leaves the plan in force, or else by a temporary override.
-import { checkEnd, ending, hour, text } from "./actions.js";
-import { choice, openDialog } from "./dialog.js";
+import { ending, hour } from "./actions.js";
+import { openChange, text } from "./change.js";
+import { choice } from "./dialog.js";
 import { el, name } from "./dom.js";
 import { exact, moment, wait } from "./format.js";
 import { preview } from "./preview.js";
@@ -29,49 +30,66 @@ function readAmount(typed) {
   return amount;
 }
 
-export function topUp(customer, policy, limit, present) {
-  const opened = Date.now(), ends = endsOf(customer, limit), count = limit.limit - limit.extra;
-  // A top-up may have been paid for, so it keeps its end unless another is chosen.
-  if (present && present.ends_at * 1000 !== ends[0].at) {
-    ends.unshift({ label: "As it does now", at: present.ends_at * 1000, detail: moment(present.ends_at * 1000), words: ["EXAT", String(present.ends_at)] });
+export const mayRaise = (limit) => !limit.shadow && !limit.unlimited && Boolean(limit.doubled);
+
+export const raise = (opened, policyName, limitName) => openChange(opened, (customer) => {
+  const policy = customer.policies.find(({ policy }) => policy === policyName), limit = policy?.limits.find(({ name }) => name === limitName);
+  const title = ["Raise a limit for ", name(customer.id)], isOwn = (a) => a.policy === policyName && a.limit === limitName;
+  if (!limit || !mayRaise(limit)) return { title, body: text(`The limit “${limitName}” no longer refuses this customer's calls.`) };
+  const own = customer.assignments.filter(isOwn);
+  // An override offers only its end, so raises never multiply.
+  if (!limit.takes_extra && own.some(({ kind, ends_at }) => kind === "limit" && ends_at !== null)) {
+    return { title, body: introduce(policy, limit, "That is a raise already. End it first if you want another.") };
   }
-  openDialog({
-    title: [present ? "Change the top-up of " : "Raise a limit for ", name(customer.id)],
+  const details = limit.takes_extra ? topUp(customer, policy, limit, own.find(({ kind }) => kind === "extra")) : override(customer, policy, limit);
+  return { title, verb: "Raise limit", dependsOn: (a) => a.kind === "plan" || isOwn(a), ...details };
+});
+
+// A limit has one top-up, whose command gives the sum. The present one may have been paid for, so a raise adds to it
+// and offers no earlier end than it has, unless the limit's period leaves no choice.
+function topUp(customer, policy, limit, present) {
+  const count = limit.limit - limit.extra, presentEnd = present ? present.ends_at * 1000 : 0;
+  let ends = endsOf(customer, limit);
+  const isCutShort = presentEnd > limit.period_ends_at;
+  ends = isCutShort ? ends.slice(0, 1) : ends.filter(({ at }) => at >= presentEnd);
+  if (present && !isCutShort && !ends.some(({ at }) => at === presentEnd)) {
+    ends.unshift({ label: "As it does now", at: presentEnd, detail: moment(presentEnd), words: ["EXAT", String(present.ends_at)] });
+  }
+  return {
     body: [
-      introduce(policy, limit, "A top-up adds to it, also after a change of plan. What has been used stays counted.",
-        present && ` The amount replaces the top-up of ${exact(Number(present.value))}, and is not added to it.`),
-      field("Top-up", "amount", present ? exact(Number(present.value)) : count > 0 && exact(count), { inputmode: "numeric" }),
+      introduce(policy, limit, present ? ["The amount is added to its top-up of ", el("b", {}, exact(Number(present.value))), "."] : "A top-up adds to it.",
+        " What has been used stays counted."),
+      field(present ? "Add to the top-up" : "Top-up", "amount", count > 0 && exact(count), { inputmode: "numeric" }),
       choice("The top-up ends", "end", ends),
     ],
-    verb: present ? "Change top-up" : "Raise limit",
-    preview({ amount }) {
-      const total = amount && count + readAmount(amount);
-      return total && text("That makes ", el("b", {}, exact(total)), total > limit.used ? `, of which ${exact(total - limit.used)} are left.` : ", which is used up too.");
+    endsAt: ({ end }) => ends[end].at,
+    preview({ amount, end }) {
+      const total = amount && limit.limit + readAmount(amount);
+      return [
+        total && text("That makes ", el("b", {}, exact(total)), total > limit.used ? `, of which ${exact(total - limit.used)} are left.` : ", which is used up too."),
+        present?.state === "suspended" && el("div", { class: "banner warn" }, el("b", {}, "The suspended top-up may be lost"),
+          text(`Only the new amount applies now. The suspended ${exact(Number(present.value))} end with it, on ${ends[end].detail}`,
+            isCutShort ? ` in place of ${moment(presentEnd)}.` : ".")),
+      ];
     },
-    async act({ amount, end }) {
-      checkEnd(customer, opened, ends[end]);
-      await customer.change(["CL.ASSIGN", "EXTRA", policy.policy, limit.name, String(readAmount(amount)), ...ends[end].words]);
-      return [name(customer.id), ` has ${exact(readAmount(amount))} more until ${ends[end].detail}.`];
-    },
-  });
+    commands: ({ amount, end }) =>
+      [["CL.ASSIGN", "EXTRA", policy.policy, limit.name, String(BigInt(present?.value ?? 0) + BigInt(readAmount(amount))), ...ends[end].words]],
+    done: ({ amount, end }) => [name(customer.id), ` has ${exact(readAmount(amount))} more until ${ends[end].detail}.`],
+  };
 }
 
-export function override(customer, policy, limit) {
-  const opened = Date.now(), ends = endsOf(customer, limit);
-  const command = ({ rule, end }) => ["CL.ASSIGN", "LIMIT", policy.policy, limit.name, rule.trim(), ...ends[end].words];
-  openDialog({
-    title: ["Raise a limit for ", name(customer.id)],
+function override(customer, policy, limit) {
+  const ends = endsOf(customer, limit);
+  const commands = ({ rule, end }) => [["CL.ASSIGN", "LIMIT", policy.policy, limit.name, rule.trim(), ...ends[end].words]];
+  return {
     body: [
       introduce(policy, limit, "While the raise lasts, it hides any plan's limit, even a higher one."),
       field("Raise it to", "rule", limit.doubled),
       choice("The raise ends", "end", ends),
     ],
-    verb: "Raise limit",
-    preview: (values) => values.rule.trim() && preview(customer, command(values)),
-    async act(values) {
-      checkEnd(customer, opened, ends[values.end]);
-      await customer.change(command(values));
-      return ["The limit of ", name(customer.id), ` is raised until ${ends[values.end].detail}.`];
-    },
-  });
+    endsAt: ({ end }) => ends[end].at,
+    preview: (values) => values.rule.trim() && preview(customer, commands(values)),
+    commands,
+    done: ({ end }) => ["The limit of ", name(customer.id), ` is raised until ${ends[end].detail}.`],
+  };
 }

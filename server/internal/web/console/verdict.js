@@ -2,6 +2,7 @@
 import { exact, plural, until, when } from "./format.js";
 
 const listed = 3; // refusals that are spelled out
+const nearlyUsed = 0.9; // the share of a quota from which large calls are likely to be refused
 
 export const isInUse = (policy) => policy.ban_ends_in_ms !== null || policy.limits.some((limit) => limit.used > 0 || limit.extra > 0 || limit.rule_from === "override");
 
@@ -11,7 +12,7 @@ export const isOff = (policy) => policy.refused_by === "limit" && policy.limits.
 // active returns the assignment of a kind that is in force.
 export const active = (usage, kind) => usage.assignments.find((a) => a.kind === kind && a.state === "active");
 
-// verdict returns { tone, title, lines } for a reply of CL.USAGE.
+// verdict returns { tone, title, lines } for a reply of CL.USAGE, whose field `recent` has the recent refusals.
 export function verdict(usage) {
   const refusing = usage.policies.filter((policy) => policy.status !== 0 && !isOff(policy));
   const off = usage.policies.filter(isOff).map(({ policy }) => `“${policy}”`);
@@ -29,16 +30,37 @@ export function verdict(usage) {
     return { tone: "bad", title: `The next call is refused by ${culprit}`, lines: [...lines, ...offLines] };
   }
   if (off.length > 0 && off.length === usage.policies.length) return { tone: "bad", title: "The next call is refused", lines: offLines };
+  // CL.USAGE describes a call that costs 1. A budget usually ends with some left, and with calls that cost more.
+  const { refusals, unknown } = usage.recent;
+  const limits = usage.policies.flatMap(({ policy, limits }) => limits.map((limit) => ({ ...limit, subject: `${policy} ${limit.name}` })));
+  const low = limits.filter(({ resets, shadow, used, limit, subject }) =>
+    resets && !shadow && limit > 0 && used >= nearlyUsed * limit && !refusals.some((refusal) => refusal.limit === subject));
+  const notes = [...offLines, ...(unknown ? [`Recent refusals are not shown, because ${unknown}.`] : [])];
+  if (refusals.length + low.length > 0) {
+    const lines = [...refusals.map((refusal) => recentRefusal(refusal, limits)), ...low.map((limit) => `The limit “${limit.subject}” is nearly used up. ${left(limit)}`)];
+    if (lines.length > listed) lines.splice(listed, Infinity, `And ${plural(lines.length - listed, "more limit")}.`);
+    const title = refusals.length > 0 ? "The next call passes if it is small, but recent calls were refused" : "The next call passes if it is small";
+    return { tone: "warn", title, lines: [...lines, ...notes] };
+  }
   if (usage.assignments.length === 0 && !usage.policies.some(isInUse)) {
     return {
       tone: "plain",
       title: "Nothing is stored for this ID",
       lines: [`${off.length ? "" : "Its next call passes. "}Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count.`,
-        ...offLines],
+        ...notes],
     };
   }
-  if (off.length > 0) return { tone: "good", title: "The next call passes, unless its policy is switched off", lines: offLines };
-  return { tone: "good", title: "The next call passes", lines: ["A call is refused only if it costs more than is left."] };
+  if (off.length > 0) return { tone: "good", title: "The next call passes, unless its policy is switched off", lines: notes };
+  return { tone: "good", title: "The next call passes", lines: ["A call is refused only if it costs more than is left.", ...notes] };
+}
+
+const left = ({ remaining }) => `It has ${exact(remaining)} left, and refuses a call that costs more.`;
+
+// recentRefusal describes an entry of the ranking. Its score halves every minute, so it is no exact count.
+function recentRefusal({ reason, limit: subject, score }, limits) {
+  const limit = limits.find((limit) => limit.subject === subject);
+  const who = { block: "A block", ban: `A ban in “${subject}”`, limit: `The limit “${subject}”` }[reason] ?? "A limit";
+  return `${who} refused about ${plural(score, "call")} in the last few minutes.` + (limit?.remaining > 0 && !limit.lease_ms ? " " + left(limit) : "");
 }
 
 function reason({ now }, { refused_by, decisive, limits, retry_after_ms, ban_ends_in_ms }) {
