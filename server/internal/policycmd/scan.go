@@ -42,6 +42,7 @@ type Scan struct {
 
 	// At most one of these is set.
 	wants   func(a *limitstate.Assignment) bool // of those in force
+	exempt  bool
 	banned  bool
 	percent int64 // -1: not USED
 
@@ -79,7 +80,7 @@ func (scan *Scan) setFilter(words [][]byte) (used int, err error) {
 	case argv.Is(word, "BLOCKED"):
 		scan.wants = func(a *limitstate.Assignment) bool { return string(a.Subject) == policy.BlockSubject }
 	case argv.Is(word, "EXEMPT"):
-		scan.wants = func(a *limitstate.Assignment) bool { return string(a.Subject) == policy.ExemptSubject }
+		scan.exempt = true
 	case argv.Is(word, "OVERRIDDEN"):
 		scan.wants = func(a *limitstate.Assignment) bool {
 			_, _, limit := policy.Describe(a.Subject)
@@ -141,6 +142,9 @@ func (scan *Scan) Step(shard int, cursor uint64) (next uint64) {
 // hasAssignment reports whether stored assignments have one that the Scan wants.
 func (scan *Scan) hasAssignment(e *engine.Engine, w *worker, stored []byte) bool {
 	as, _ := w.decode(stored, e) // a foreign value has none
+	if scan.exempt {
+		return isExempt(as)
+	}
 	for i := range as {
 		if scan.wants == nil && !policy.IsNote(as[i]) || scan.wants != nil && !as.IsCovered(i) && scan.wants(&as[i]) {
 			return true
@@ -173,6 +177,11 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 	}
 	l := w.resolver.InForce(scan.file.Set, p, name, as, e.Now())
 	if l == nil || l.Rule.Unlimited || !scan.service.countsUnder(w, &key, l, suffix) {
+		return false
+	}
+	// No call meets a limit that the assigned plan lacks, though its counter may be left from another plan.
+	choice := w.resolver.Choose(scan.file.Set, p, nil, as, e.Now())
+	if own, _ := policy.Named(choice.Limits, name); own == nil && choice.PlanAssigned {
 		return false
 	}
 	standing, err := l.Arguments.Standing(tatNanos, e.Now())
