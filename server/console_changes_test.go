@@ -230,6 +230,7 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		{"ASSIGN CYCLE 15@Asia/Kolkata; ASSIGN EXTRA tokens quota 5; CHARGE tokens 1000", "ASSIGN CYCLE 15@Asia/Calcutta", ""},
 		{"ASSIGN EXTRA tokens quota 5", "ASSIGN CYCLE 15", "tokens quota moves, tokens quota starts anew, soft quota starts anew"},
 		{"ASSIGN PLAN year; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended, tokens quota starts anew"},
+		{"ASSIGN PLAN pro EX 1; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended"},
 		{"ASSIGN EXTRA tokens quota 5", "ASSIGN LIMIT tokens quota 5/1m EXAT 7000000000", "tokens quota is suspended, tokens quota starts anew"},
 	} {
 		id := fmt.Sprint("c", i)
@@ -263,7 +264,7 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		for _, topUp := range answer.TopUps {
 			said = append(said, topUp.Name+map[bool]string{true: " is suspended", false: " moves"}[topUp.IsSuspended])
 			if usage := c.do("CL.USAGE", id); !strings.Contains(usage, fmt.Sprintf(`"ends_at" %d `, topUp.NewEnd/1000)) ||
-				strings.Contains(usage, "is suspended") != topUp.IsSuspended {
+				strings.Contains(usage, " suspended ") != topUp.IsSuspended {
 				t.Errorf("%+v: %+v, but %s", row, topUp, usage)
 			}
 		}

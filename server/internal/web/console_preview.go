@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -47,6 +48,7 @@ type topUpChange struct {
 	Name        string `json:"name"`
 	Amount      int64  `json:"amount"`
 	IsSuspended bool   `json:"is_suspended"`
+	IsLater     bool   `json:"is_later"`       // it is suspended only when a trial or an override ends
 	Rule        string `json:"rule,omitempty"` // afterwards, in words; none if the plan lacks the limit
 	OldEnd      int64  `json:"old_end"`        // Unix ms
 	NewEnd      int64  `json:"new_end"`        // at the latest, since CL.USAGE does not show an end that the command gave
@@ -72,7 +74,7 @@ func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswe
 	var failure error
 	before := readCustomer(set, toObject(usage), time.Now(), func(l *policy.Limit) int64 {
 		used, err := p.inspectCounter(s, id, l)
-		failure = errors.Join(failure, err)
+		failure = cmp.Or(failure, err)
 		return used
 	})
 	if answer, err = previewChange(before, r); err != nil {
@@ -85,7 +87,7 @@ func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswe
 // It is 0 if the server will not tell.
 func (p *Port) inspectCounter(s *consoleSession, id string, l *policy.Limit) (used int64, err error) {
 	arguments, _, err := inspectArguments(l.Rule.Stored())
-	if err != nil || s.client.broken != nil {
+	if err != nil { // a limit of 0 refuses whatever is used
 		return 0, nil
 	}
 	key := string(policy.AppendPrefix(nil, []byte(id))) + l.KeySuffix
@@ -142,6 +144,9 @@ func followTopUp(was *policy.Limit, before, after customer, limits []*policy.Lim
 	change = topUpChange{Name: was.Policy + " " + was.Name, Amount: amountOf(*old), IsSuspended: true, OldEnd: old.EndMillis, NewEnd: moved.EndMillis}
 	if l, _ := policy.Named(limits, []byte(was.Name)); l != nil {
 		change.Rule, change.IsSuspended = ruleInWords(l.Rule), after.IsSuspended(moved, after.assignments)
+	}
+	if !change.IsSuspended && after.suspendsLater(moved) && !before.suspendsLater(old) {
+		change.IsSuspended, change.IsLater = true, true
 	}
 	return change, change.Amount > 0 && (change.IsSuspended || change.NewEnd != change.OldEnd)
 }

@@ -115,6 +115,12 @@ func (c customer) isRefusedBy(l *policy.Limit) bool {
 	return !l.NeverRefuses && !c.isExempt() && (capacity(l) == 0 || !c.isReset && c.Used(l) >= capacity(l))
 }
 
+// suspendsLater reports whether a top-up will be suspended once all that ends before it has ended.
+func (c customer) suspendsLater(extra *limitstate.Assignment) bool {
+	endsSooner := func(a limitstate.Assignment) bool { return a.EndMillis < extra.EndMillis }
+	return c.IsSuspended(extra, slices.DeleteFunc(slices.Clone(c.assignments), endsSooner))
+}
+
 // capacity returns how many tokens a limit has when none is used.
 func capacity(l *policy.Limit) int64 {
 	if l.Rule.Window || l.Concurrent || l.Rule.Count == 0 {

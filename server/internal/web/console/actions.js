@@ -148,7 +148,7 @@ export const changeBillingDay = (customer) => openChange(customer, ({ id, cycle 
 export const changePlan = (customer) => openChange(customer, ({ id, assignments, plans, plansError }) => {
   const title = ["Change the plan of ", name(id)];
   if (plansError) return { title, body: text("The plans cannot be listed. ", plansError.message) };
-  const has = (kind) => assignments.some((a) => a.kind === kind), isPlan = ({ kind }) => kind === "plan";
+  const isPlan = ({ kind }) => kind === "plan";
   const temporary = assignments.filter(isPlan).find(isTemporary), lasting = assignments.find((a) => isPlan(a) && !isTemporary(a))?.value ?? "";
   const options = [...new Set(["", ...plans, lasting])].map((plan) => el("option", { value: plan, selected: plan === lasting && "" },
     !plan ? "No plan (standard limits)" : plans.includes(plan) ? plan : `${plan} (not in the policy file)`));
@@ -162,8 +162,9 @@ export const changePlan = (customer) => openChange(customer, ({ id, assignments,
     body: [
       el("label", {}, temporary ? "Lasting plan" : "Plan", el("select", { id: "new-plan", name: "plan" }, options)),
       temporary && choice(`The temporary plan ${temporary.value}`, "fate", fates),
-      text(temporary ? "The lasting plan has no end." : "The plan applies at once and has no end.",
-        has("limit") && " This customer's temporary and custom limits still take precedence, even where the plan allows more."),
+      !temporary && text("The plan applies at once and has no end."),
+      assignments.some(({ kind }) => kind === "limit")
+        && text("This customer's temporary and custom limits still take precedence, even where the plan allows more."),
     ],
     verb: "Change plan",
     dependsOn: isPlan,

@@ -133,7 +133,8 @@ async function loadCustomer() {
   lookup.usage = usage;
   if (usage) {
     // What matters comes first. The order then stays, so that nothing moves from under the pointer.
-    const rank = (policy) => (policy.status && policy.refused_by !== "block" && !isOff(policy) ? 0 : isInUse(policy) ? 1 : 2);
+    const isAssigned = ({ policy }) => usage.assignments.some((a) => a.policy === policy);
+    const rank = (policy) => (policy.status && policy.refused_by !== "block" && !isOff(policy) ? 0 : isInUse(policy) || isAssigned(policy) ? 1 : 2);
     lookup.order ??= new Map(usage.policies.toSorted((a, b) => rank(a) - rank(b)).map(({ policy }, i) => [policy, i]));
     note = el("span", { class: "unseen" }, `${usage.id}: ${verdict(usage).title}`);
   }

@@ -21,8 +21,9 @@ function refusalText({ rule, extra, is_off }) {
   return is_off ? "it allows no calls" : `${rule}${extra ? ` and the top-up of ${exact(extra)} are` : " is"} already used up`;
 }
 
-function topUpText({ amount, is_suspended, rule, old_end, new_end }) {
+function topUpText({ amount, is_suspended, is_later, rule, old_end, new_end }) {
   const it = `the top-up of ${exact(amount)}`;
+  if (is_later) return `${it} stops applying when the temporary plan or limit ends.`;
   if (is_suspended) return `${it} does not apply while ${rule ? `the limit is ${rule}` : "the plan lacks this limit"}. It still ends on ${moment(old_end)}.`;
   return `what is left of ${it} moves to the new period. It ends ${new_end < old_end ? "on" : "no later than"} ${moment(new_end)}, in place of ${moment(old_end)}.`;
 }

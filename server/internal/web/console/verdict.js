@@ -33,13 +33,14 @@ export function verdict(usage) {
   // CL.USAGE describes a call that costs 1. A budget usually ends with some left, and with calls that cost more.
   const { refusals, unknown } = usage.recent;
   const limits = usage.policies.flatMap(({ policy, limits }) => limits.map((limit) => ({ ...limit, subject: `${policy} ${limit.name}` })));
-  const low = limits.filter(({ resets, shadow, used, limit, subject }) =>
-    resets && !shadow && limit > 0 && used >= nearlyUsed * limit && !refusals.some((refusal) => refusal.limit === subject));
+  const low = limits.filter(({ resets, shadow, used, limit }) => resets && !shadow && limit > 0 && used >= nearlyUsed * limit);
   const notes = [...offLines, ...(unknown ? [`Recent refusals are not shown, because ${unknown}.`] : [])];
   if (refusals.length + low.length > 0) {
-    const lines = [...refusals.map((refusal) => recentRefusal(refusal, limits)), ...low.map((limit) => `The limit “${limit.subject}” is nearly used up. ${left(limit)}`)];
+    const others = low.filter(({ subject }) => !refusals.some(({ limit }) => limit === subject));
+    const lines = [...refusals.map((refusal) => recentRefusal(refusal, limits)),
+      ...others.map((limit) => `The limit “${limit.subject}” is nearly used up. ${left(limit)}`)];
     if (lines.length > listed) lines.splice(listed, Infinity, `And ${plural(lines.length - listed, "more limit")}.`);
-    const title = refusals.length > 0 ? "The next call passes if it is small, but recent calls were refused" : "The next call passes if it is small";
+    const title = `The next call passes${low.length > 0 ? " if it is small" : ""}${refusals.length > 0 ? ", but recent calls were refused" : ""}`;
     return { tone: "warn", title, lines: [...lines, ...notes] };
   }
   if (usage.assignments.length === 0 && !usage.policies.some(isInUse)) {
