@@ -292,6 +292,7 @@ func TestLogOfChanges(t *testing.T) {
 			`* CL.ASSIGN "a"` + by + `: plan: pro -> off`,
 			`* CL.ASSIGN "a"` + by + `: extra api month: (none) -> 500 until 2026-02-01T00:00:00Z`,
 			`* CL.ASSIGN "a"` + by + `: extra api month: 500 until 2026-02-01T00:00:00Z -> 500 until 2026-01-15T00:00:00Z; cycle: (none) -> 15`,
+			`# CL.ASSIGN "a"` + by + `, extra api month: The top-up now ends at 2026-01-15T00:00:00Z in place of 2026-02-01T00:00:00Z.`,
 			`* CL.RESET "a"` + by + `: ban login: until 2026-01-01T13:00:00Z -> (none); usage export month w/month:15: 70 -> (none); usage login tries l/15m: 2 -> (none)`,
 			`* CL.UNASSIGN "a"` + by + `: cycle: 15 -> (none); plan: max until 2026-01-01T12:01:00Z -> (none); plan: off -> (none); extra api month: 500 until 2026-01-15T00:00:00Z -> (none)`,
 			`# CL.ASSIGN "b"` + by + `, limit api month: WARNING`,

@@ -22,12 +22,15 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	}
 	e, w := s.on(&call.Key)
 	c := &w.check
-	if _, _, err := s.openEach(e, w, call); err != nil {
+	as, _, err := s.openEach(e, w, call)
+	if err != nil {
 		return err
 	}
 	only := ""
 	if len(c.parts) > 0 {
 		only = c.parts[0].policy.Name
+	} else if len(as) > 0 && len(as.WithoutNotes()) == 0 {
+		e.Delete(c.key) // no key may name a caller who has neither assignments nor usage
 	}
 	var removed []string
 	remove := func(suffix string) {
