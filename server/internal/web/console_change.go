@@ -90,7 +90,7 @@ func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, 
 	default:
 		err = p.doInTurn(s, owner, commands)
 	}
-	if err != nil && strings.HasPrefix(err.Error(), "ERR syntax error") { // the page sends none to this version
+	if err != nil && strings.HasPrefix(err.Error(), "ERR syntax error") { // as from a node that lacks LASTING or BAN
 		err = errors.New("the node that has this customer must be upgraded for this change")
 	}
 	return answer, err

@@ -171,8 +171,9 @@ export const changePlan = (customer) => openChange(customer, ({ id, assignments,
     commands({ plan, fate }) {
       const ends = temporary && !keeps(fate);
       if (!plan && (ends || lasting)) return [["CL.UNASSIGN", "PLAN", ...(keeps(fate) ? ["LASTING"] : [])]];
-      // The name in the second command only has to be in the policy file.
-      return [plan !== lasting && ["CL.ASSIGN", "PLAN", plan], ends && ["CL.ASSIGN", "PLAN", plans[0], "EXAT", "1"]].filter(Boolean);
+      // The command that ends the temporary plan takes any name in the policy file. With the chosen one, both fail if it has gone.
+      const known = plans.includes(plan) ? plan : plans[0];
+      return [plan !== lasting && ["CL.ASSIGN", "PLAN", plan], ends && ["CL.ASSIGN", "PLAN", known, "EXAT", "1"]].filter(Boolean);
     },
     done: ({ plan, fate }) => [name(id), plan ? ` has the plan ${plan}` : " has no plan", keeps(fate) ? " once the temporary one ends." : "."],
   };
