@@ -1,13 +1,10 @@
 package server
 
 import (
-	"slices"
-
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/aclcmd"
-	"github.com/cellserver/cellserver/server/internal/web"
 )
 
 // This file asks package acl what a connection may do, and acts on the answer.
@@ -67,9 +64,6 @@ func (l *loop) denial(c *conn, cmd *operation, words [][]byte, context acl.Conte
 		return nil
 	}
 	denial := l.server.acl.Check(c.user, l.accessRequest(cmd, words))
-	if denial != nil && c.isConsole && slices.Contains(web.TransactionCommands, cmd.Name) {
-		return nil
-	}
 	if denial != nil {
 		l.logDenial(c, acl.LogEntry{Reason: denial.Reason, Context: context, Object: denial.Object, Username: c.user.Name()})
 	}

@@ -41,7 +41,6 @@ type conn struct {
 	monitoring     bool          // receives MONITOR's feed
 	replica        *replica      // nil: it is none
 	isNode         bool          // another node's, which has said CLUSTER BUS
-	isConsole      bool          // the console's, within the process
 	inReserve      bool          // accepted beyond maxclients: see busReserve
 	tracking       tracking
 	surveyIndex    int // in loop.survey

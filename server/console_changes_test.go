@@ -102,8 +102,7 @@ func raiseAtOnce(t *testing.T, s *Server, id string) {
 	}
 }
 
-// TestConsoleChangesOnlyWhatItHasSeen: the check and the change are one step for the manual's user, who gains
-// no right by that.
+// TestConsoleChangesOnlyWhatItHasSeen: the check and the change are one step for the manual's user.
 func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 	parallel(t)
 	s := startServer(t, withPlanPolicies(t))
@@ -138,10 +137,6 @@ func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 	c.expect("ACL SETUSER support -cl.reset", "OK")
 	expect(version, "UNASSIGN ALL; RESET", "NOPERM *cl.reset*")
 	expect(version, "UNASSIGN BLOCK", "done") // so the first command of the pair has not run either
-	expectReplies(t, c, `
-		AUTH support secret => OK
-		MULTI => -NOPERM *
-		WATCH cl:{acme} => -NOPERM *`)
 }
 
 // TestConsoleChangesAtAnotherNode: the check holds there too, and is one step with the change if the user may
@@ -165,13 +160,14 @@ func TestConsoleChangesAtAnotherNode(t *testing.T) {
 		}
 	}
 	for _, s := range nodes {
-		addSupportUser(t, s)
+		addSupportUser(t, s, "-watch -multi -exec")
 	}
+	check(owner)
 	check(other)
 	dial(t, owner).expect("ACL LOG", "[]")
-	addSupportUser(t, other, "+watch +multi +exec")
+	addSupportUser(t, other)
 	check(other) // although the owner refuses them
-	addSupportUser(t, owner, "+watch +multi +exec")
+	addSupportUser(t, owner)
 	raiseAtOnce(t, other, "acme")
 
 	ids := idsOf(nodes)

@@ -17,10 +17,6 @@ import (
 // and the change are one transaction wherever the session may use one. Elsewhere, and while the
 // customer's slot moves, one round trip lies between them.
 
-// TransactionCommands are those that the server lets the console's own connections run, whoever has signed
-// in. They give no access of their own: each queued command is still checked against the user.
-var TransactionCommands = []string{"watch", "multi", "exec"}
-
 // maxChangeCommands is how many commands a dialog needs.
 const maxChangeCommands = 2
 
@@ -70,7 +66,7 @@ func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, 
 	}
 	owner, key := ownerOf(p.View(), id), string(policy.AppendPrefix(nil, []byte(id)))
 	// A watch that is not followed by EXEC ends with the session.
-	isWatched := p.mayWatch(s, owner, key) && p.doAt(s, owner, []string{"WATCH", key})[0].err == nil
+	isWatched := p.mayWatch(s, key) && p.doAt(s, owner, []string{"WATCH", key})[0].err == nil
 	read := []string{"CL.USAGE", id}
 	if r.Policy != "" {
 		read = append(read, r.Policy)
@@ -96,14 +92,11 @@ func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, 
 	return answer, err
 }
 
-// mayWatch reports whether a node will let the session use a transaction. For another node it goes by this
-// one's users, since each attempt that fails would be an entry in that node's ACL LOG.
-func (p *Port) mayWatch(s *consoleSession, node *cluster.Node, key string) bool {
-	if p.isSelf(node) {
-		return true
-	}
+// mayWatch reports whether the session may use a transaction. It goes by this node's users, since each
+// attempt that fails would be an entry in the ACL LOG.
+func (p *Port) mayWatch(s *consoleSession, key string) bool {
 	user := p.ACL.User(s.user)
-	return user != nil && !slices.ContainsFunc(TransactionCommands, func(name string) bool {
+	return user != nil && !slices.ContainsFunc([]string{"watch", "multi", "exec"}, func(name string) bool {
 		command, _ := p.ACL.Catalogue().ID(name)
 		return p.ACL.Check(user, &acl.Request{Command: command, Keys: []acl.Key{{Name: []byte(key)}}}) != nil
 	})

@@ -23,6 +23,7 @@ func TestChangeReadsTheEndOfItsTransaction(t *testing.T) {
 	} {
 		heard := make(chan string, 1)
 		_, address := open(t, Options{
+			ACL:    users(t),
 			Accept: answering(heard, append([]string{"+OK", "*0"}, row.replies...)...), View: func() *cluster.View { return nil },
 		})
 		_, body := dial(t, address).send(t, "POST", "/change", request, nil)
