@@ -44,9 +44,12 @@ type estimator struct {
 	known         map[string][]cost
 }
 
+// maxKnown bounds that memory, since billing days in many zones can make each customer's case another.
+const maxKnown = 10_000
+
 // costs returns what follows if a customer's assignments are replaced.
 func (e *estimator) costs(before, after []assignment) []cost {
-	key := fmt.Sprintf("%#v %#v", before, after)
+	key := fmt.Sprint(before, after)
 	costs, isKnown := e.known[key]
 	if isKnown {
 		return costs
@@ -67,7 +70,9 @@ func (e *estimator) costs(before, after []assignment) []cost {
 			costs = append(costs, e.costOfTopUp(a, before, after)...)
 		}
 	}
-	e.known[key] = costs
+	if len(e.known) < maxKnown {
+		e.known[key] = costs
+	}
 	return costs
 }
 
