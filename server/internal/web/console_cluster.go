@@ -98,19 +98,13 @@ type nodeClient struct {
 	err    error
 }
 
-// isSelf reports whether a node is this server, for which nil stands too.
-func (p *Port) isSelf(node *cluster.Node) bool {
-	if node == nil {
-		return true
-	}
-	self := p.View().Self
-	return self != nil && self.ID == node.ID
-}
-
 // doAt pipelines commands to a node, or to this server if node is nil. A session connects to each node
 // at most once.
 func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string) []result {
-	if p.isSelf(node) {
+	if node == nil {
+		return s.client.doAll(commands)
+	}
+	if self := p.View().Self; self != nil && self.ID == node.ID {
 		return s.client.doAll(commands)
 	}
 	other, found := s.others[node.ID]
