@@ -223,6 +223,10 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		// Usage waits in the counter of a former plan or billing day.
 		{"CHARGE tokens 1000; ASSIGN PLAN daily", "UNASSIGN PLAN", "tokens quota refuses, tokens quota starts anew"},
 		{"CHARGE tokens 1000; ASSIGN CYCLE 15", "UNASSIGN CYCLE", "tokens quota refuses, tokens quota starts anew, soft quota starts anew"},
+		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 1003; ASSIGN CYCLE 15", "UNASSIGN CYCLE",
+			"tokens quota moves, tokens quota starts anew, soft quota starts anew"},
+		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 1005; ASSIGN CYCLE 15", "UNASSIGN CYCLE",
+			"tokens quota refuses, tokens quota starts anew, soft quota starts anew"},
 		{"ASSIGN CYCLE 15@Asia/Kolkata; ASSIGN EXTRA tokens quota 5; CHARGE tokens 1000", "ASSIGN CYCLE 15@Asia/Calcutta", ""},
 		{"ASSIGN EXTRA tokens quota 5", "ASSIGN CYCLE 15", "tokens quota moves, tokens quota starts anew, soft quota starts anew"},
 		{"ASSIGN PLAN year; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended, tokens quota starts anew"},

@@ -34,6 +34,7 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 			shown[textOf(p, "policy")+" "+textOf(l, "name")] = l
 		}
 	}
+	spentEarlier := map[string]int64{} // of each top-up, in the counters of other periods
 	for _, o := range toObjects(usage, "assignments") {
 		subject, _ := cutSubject([]string{textOf(o, "kind"), textOf(o, "policy"), textOf(o, "limit")})
 		a := limitstate.Assignment{Subject: []byte(subject), Value: []byte(textOf(o, "value")), EndMillis: limitstate.Lasting}
@@ -41,7 +42,9 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 			a.EndMillis = intOf(o, "ends_at") * 1000
 		}
 		if o["kind"] == "extra" {
-			a.Value = extraValue(o, shown[textOf(o, "policy")+" "+textOf(o, "limit")])
+			name, sum := textOf(o, "policy")+" "+textOf(o, "limit"), amountOf(a)
+			a.Value = extraValue(o, shown[name])
+			spentEarlier[name] = max(0, sum-amountOf(a))
 		}
 		if subject != "" {
 			c.assignments = c.assignments.With(a)
@@ -59,7 +62,9 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 		if _, isKnown := inspected[l.KeySuffix]; !isKnown {
 			inspected[l.KeySuffix] = inspect(l)
 		}
-		return inspected[l.KeySuffix]
+		// What a top-up has paid for in that counter is added to it again when it returns there.
+		used := inspected[l.KeySuffix]
+		return used - min(spentEarlier[l.Policy+" "+l.Name], max(0, used-l.Rule.Count))
 	}
 	return c
 }
