@@ -2,6 +2,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -25,7 +26,7 @@ const (
 // Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
 // temporary, and their times are Unix ms.
 const (
-	grantedSubject = "g" // followed by policy:limit@end; the largest amount of an extra with that EXAT
+	grantedSubject = "g" // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
 	missedSubject  = "m" // followed by policy:limit; "since until period", when it had another counter
 )
 
@@ -125,6 +126,22 @@ func (as Assignments) Without(subject string) Assignments {
 
 // WithoutNotes returns a copy with only what commands have assigned.
 func (as Assignments) WithoutNotes() Assignments { return slices.DeleteFunc(slices.Clone(as), IsNote) }
+
+// Fit returns a copy with no more than an identity can have, and false if dropping notes does not suffice.
+// Those on refunds go first, since the others keep a top-up from being granted twice. Then the earliest end goes.
+func (as Assignments) Fit() (_ Assignments, fits bool) {
+	excess := max(0, len(as)-limitstate.MaxAssignments)
+	notes := slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return !IsNote(a) })
+	if excess > len(notes) {
+		return nil, false
+	}
+	slices.SortStableFunc(notes, func(a, b limitstate.Assignment) int {
+		return cmp.Or(cmp.Compare(b.Subject[0], a.Subject[0]), cmp.Compare(a.EndMillis, b.EndMillis))
+	})
+	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool {
+		return slices.ContainsFunc(notes[:excess], func(note limitstate.Assignment) bool { return TakesPlaceOf(a, note) })
+	}), true
+}
 
 // TakesPlaceOf reports whether two assignments have one subject, and are both lasting or both temporary.
 func TakesPlaceOf(a, b limitstate.Assignment) bool {

@@ -16,7 +16,7 @@ import (
 // while the limit has that counter, and ends no later than that period. So no change, not even of the
 // file, can grant it in a second period. Its value is these words, with times in Unix ms:
 //
-//	amount given-end end period sum gone largest-sum latest-end [period,end,tokens ...]
+//	amount given-end end period sum gone largest-sum latest-end series [period,end,tokens ...]
 //
 // Release 0.5.0 reads the amount, and stores only the first word or two. If it has moved the assignment's
 // end, the third word differs from that, and the words after the second no longer hold.
@@ -28,11 +28,16 @@ type extra struct {
 	period   string // as in the key of its counter, or noCalendar; "" if 0.5.0 has stored it
 	left     []leftPeriod
 
-	largestSum, latestEnd int64 // that it has had, for warnings
+	largestSum, latestEnd int64 // that it has had
+	series                int64 // when its first sum was sent; later sums keep it, and a new top-up does not
 }
 
 // amount returns by how much the extra raises its limit.
 func (x *extra) amount() int64 { return max(0, x.sum-x.gone) }
+
+// spendable returns how much of the extra its period can have used. That is more than the amount if a
+// late webhook has lowered the sum.
+func (x *extra) spendable() int64 { return max(0, max(x.sum, x.largestSum)-x.gone) }
 
 // A leftPeriod is a period that an extra has left while it was still running. Its counter has the
 // tokens that were spent there, so they become part of the amount again if the extra returns.
@@ -114,7 +119,7 @@ func raises(a *limitstate.Assignment, l *Limit, now int64) (amount []byte, appli
 
 func readExtra(a *limitstate.Assignment) extra {
 	amount, givenEnd, period, rest := cutPeriod(a)
-	var numbers [4]int64
+	var numbers [5]int64
 	for i := range numbers {
 		var word []byte
 		word, rest = cutWord(rest)
@@ -122,7 +127,7 @@ func readExtra(a *limitstate.Assignment) extra {
 	}
 	x := extra{
 		sum: cmp.Or(numbers[0], number(amount)), gone: numbers[1], largestSum: numbers[2], latestEnd: max(numbers[3], a.EndMillis),
-		givenEnd: cmp.Or(number(givenEnd), limitstate.Lasting), end: a.EndMillis, period: string(period),
+		givenEnd: cmp.Or(number(givenEnd), limitstate.Lasting), end: a.EndMillis, period: string(period), series: numbers[4],
 	}
 	for word := range bytes.FieldsSeq(rest) {
 		if parts := bytes.Split(word, []byte(",")); len(parts) == 3 {
@@ -135,8 +140,8 @@ func readExtra(a *limitstate.Assignment) extra {
 // assignment returns the extra as it is stored. It forgets the oldest periods that do not fit, whose
 // tokens then stay spent.
 func (x *extra) assignment(subject []byte) limitstate.Assignment {
-	head := fmt.Sprintf("%d %d %d %s %d %d %d %d",
-		x.amount(), x.givenEnd%limitstate.Lasting, x.end, x.period, x.sum, x.gone, x.largestSum, x.latestEnd)
+	head := fmt.Sprintf("%d %d %d %s %d %d %d %d %d",
+		x.amount(), x.givenEnd%limitstate.Lasting, x.end, x.period, x.sum, x.gone, x.largestSum, x.latestEnd, x.series)
 	for left := x.left; ; left = left[1:] {
 		words := []string{head}
 		for _, p := range left {

@@ -1,9 +1,9 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
 )
@@ -51,8 +51,8 @@ type TopUp struct {
 	IsAtTime bool  // End comes from EXAT, so a repeated command has the same
 }
 
-// TopUp grants a top-up on a limit that takes extras. If it changes nothing although its sender may
-// expect a change, ignored says why.
+// TopUp grants a top-up on a limit that takes extras. If it grants nothing although its sender may
+// expect that it does, ignored says why.
 //
 // The amount is the sum of the running top-ups, so what earlier periods have had of them is not granted
 // again. An amount that is too small to be that sum is a new top-up, unless it has the same EXAT.
@@ -63,32 +63,41 @@ func (ac Account) TopUp(as Assignments, l *Limit, t TopUp) (after Assignments, i
 	if a != nil {
 		old = readExtra(a)
 	}
-	x := extra{sum: t.Sum, givenEnd: t.End, latestEnd: old.latestEnd}
-	if old.amount() > 0 {
+	x := extra{sum: t.Sum, givenEnd: t.End, latestEnd: old.latestEnd, series: max(ac.Now/nanosPerMilli, old.series+1)}
+	if old.spendable() > 0 {
 		x.largestSum = max(old.sum, old.largestSum)
 	}
 	hasSameEnd, isSuspended := t.End == old.givenEnd, a != nil && !ac.applies(a, l)
+	hasSameTime := hasSameEnd && t.IsAtTime
 	if isSuspended { // nothing tells how much of it was spent
-		old.leave(old.amount(), old.end)
+		if hasSameTime && t.Sum <= max(old.sum, old.largestSum) || !t.IsAtTime && t.Sum == old.sum {
+			return as, "The command repeats a top-up that is suspended, so it changes nothing."
+		}
+		if t.Sum >= old.largestSum { // so it includes what a late webhook has taken off
+			old.leave(old.spendable(), old.end)
+		} else {
+			old.leave(old.amount(), old.end)
+		}
+	}
+	if t.Sum == old.sum && old.gone > 0 && !hasSameTime {
+		ignored = fmt.Sprintf("The running top-up is already %d, so the command adds nothing. For a further one, send the sum of both.", t.Sum)
 	}
 	switch {
-	case isSuspended && hasSameEnd && (t.Sum == old.sum || t.Sum < old.sum && t.IsAtTime):
-		return as, "The command repeats a top-up that is suspended, so it changes nothing."
 	case hasSameEnd && t.Sum == old.sum:
-		return as, ""
-	case t.Sum > old.gone || t.Sum == old.sum || hasSameEnd && t.IsAtTime:
-		x.gone, x.left = old.gone, old.left
+		return as, ignored
+	case a != nil && (t.Sum > old.gone || t.Sum == old.sum || hasSameTime):
+		x.gone, x.left, x.series = old.gone, old.left, cmp.Or(old.series, x.series)
 	}
-	if granted := as.granted(subject, t.End); t.IsAtTime && !hasSameEnd && granted >= t.Sum {
+	if granted, series := as.granted(subject, t.End); t.IsAtTime && !hasSameEnd && granted >= t.Sum {
 		return as, fmt.Sprintf("A top-up of %d with that end was granted before, so the command changes nothing.", granted)
-	} else if t.IsAtTime && !hasSameEnd {
+	} else if t.IsAtTime && !hasSameEnd && series != x.series { // within a series, gone is exact
 		x.gone = max(x.gone, granted)
 	}
 	x.enter(l, ac.Now)
 	if t.IsAtTime {
 		as = as.withGrant(subject, &x)
 	}
-	return as.With(x.assignment([]byte(subject))), ""
+	return as.With(x.assignment([]byte(subject))), ignored
 }
 
 // withGrant notes an extra on a calendar limit until its given end. The extra itself may end or be
@@ -97,16 +106,18 @@ func (as Assignments) withGrant(subject string, x *extra) Assignments {
 	if x.period == noCalendar || x.givenEnd == limitstate.Lasting {
 		return as
 	}
-	sum := strconv.AppendInt(nil, max(x.sum, as.granted(subject, x.givenEnd)), 10)
-	return as.With(limitstate.Assignment{Subject: []byte(grantSubject(subject, x.givenEnd)), Value: sum, EndMillis: x.givenEnd})
+	granted, _ := as.granted(subject, x.givenEnd)
+	value := fmt.Appendf(nil, "%d %d", max(x.sum, granted), x.series)
+	return as.With(limitstate.Assignment{Subject: []byte(grantSubject(subject, x.givenEnd)), Value: value, EndMillis: x.givenEnd})
 }
 
-// granted returns the largest amount that an extra has had with that given end, or 0.
-func (as Assignments) granted(subject string, givenEnd int64) int64 {
+// granted returns the largest amount that an extra has had with that given end, and its series, or 0.
+func (as Assignments) granted(subject string, givenEnd int64) (sum, series int64) {
 	if note := as.Find(grantSubject(subject, givenEnd)); note != nil {
-		return number(note.Value)
+		first, second := cutWord(note.Value)
+		return number(first), number(second)
 	}
-	return 0
+	return 0, 0
 }
 
 func grantSubject(subject string, givenEnd int64) string {
@@ -152,7 +163,7 @@ func (ac Account) Follow(before, after Assignments) Assignments {
 		}
 		x := readExtra(&a)
 		if x.period == "" { // 0.5.0 has stored it, and only now is its period certain
-			x.period = periodOf(from)
+			x.period, x.series = periodOf(from), ac.Now/nanosPerMilli
 			a = x.assignment(a.Subject)
 			after = after.With(a).withGrant(string(a.Subject), &x)
 		}
@@ -160,7 +171,7 @@ func (ac Account) Follow(before, after Assignments) Assignments {
 			slices.ContainsFunc(ac.outlook(&a, after), func(s stage) bool { return ac.applies(&a, s.limit) }) {
 			continue
 		}
-		x.leave(min(x.amount(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now))
+		x.leave(min(x.spendable(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now))
 		x.enter(to, ac.Now)
 		after = after.With(x.assignment(a.Subject))
 	}

@@ -40,6 +40,8 @@ func (ac Account) Warning(a *limitstate.Assignment, as Assignments) string {
 	}
 	if ac.limitOf(a.Subject, as) == nil {
 		say("The top-up does not apply, because the policy file lacks its limit.")
+	} else if ac.reachable(a.Subject, as) == nil {
+		say("The top-up does not apply, because the assigned plan lacks its limit.")
 	}
 	misses := func(l *Limit) bool { return l != nil && !l.Rule.Unlimited && !ac.applies(a, l) }
 	for i, s := range ac.outlook(a, as) {
@@ -63,13 +65,15 @@ func (ac Account) Warning(a *limitstate.Assignment, as Assignments) string {
 func (ac Account) calledPlan(a *limitstate.Assignment, as Assignments, misses func(*Limit) bool) (string, *Limit) {
 	policyName, name, _ := ToppedUp(a.Subject)
 	if p := ac.Set.Policy(policyName); p != nil {
+		var tried *Limit // most plans differ only in their counts, and there can be hundreds
 		for _, line := range p.lines {
-			if line.Plan == "" || line.Name != string(name) {
+			if line.Plan == "" || line.Name != string(name) || line.Rule.Unlimited || tried != nil && countAlike(tried, line) {
 				continue
 			}
 			if l, _ := Named(ac.Resolver.Choose(ac.Set, p, []byte(line.Plan), as, ac.Now).Limits, name); misses(l) {
 				return line.Plan, l
 			}
+			tried = line
 		}
 	}
 	return "", nil

@@ -129,6 +129,11 @@ func SameCounter(a, b *Limit) bool {
 	return a.Policy == b.Policy && a.Name == b.Name && sameShape(a.Rule, b.Rule)
 }
 
+// countAlike reports whether two limits without a billing day share their usage under any.
+func countAlike(a, b *Limit) bool {
+	return a == b || a.Rule.NamesDay == b.Rule.NamesDay && SameCounter(a, b)
+}
+
 func sameShape(a, b notation.Rule) bool {
 	if a.Calendar != nil || b.Calendar != nil {
 		return calendar.Same(a.Calendar, b.Calendar)

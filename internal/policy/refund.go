@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
@@ -11,12 +12,22 @@ import (
 // refunds are not taken from it. The note ends when the new counter takes no such refund anyway.
 func (ac Account) NoteNewCounts(before, after Assignments) Assignments {
 	nowMillis := ac.Now / nanosPerMilli
+	// A file can have 20,000 limits, so the billing day is applied only to those that the change can affect.
+	oldCycle, from := before.cutCycle()
+	cycle, to := after.cutCycle()
 	var was []*Limit
 	for _, p := range ac.Set.Policies {
-		was = append(was[:0], ac.Resolver.Choose(ac.Set, p, nil, before, ac.Now).Limits...)
-		for _, l := range ac.Resolver.Choose(ac.Set, p, nil, after, ac.Now).Limits {
+		was = append(was[:0], ac.Resolver.Choose(ac.Set, p, nil, from, ac.Now).Limits...)
+		choice := ac.Resolver.Choose(ac.Set, p, nil, to, ac.Now)
+		for _, l := range choice.Limits {
 			old, _ := Named(was, []byte(l.Name))
-			if old == nil || old == l || !l.Rule.Window || SameCounter(old, l) || ac.Used(old) == 0 {
+			if old == nil || !l.Rule.Window || bytes.Equal(oldCycle, cycle) && countAlike(old, l) {
+				continue
+			}
+			if old = ac.Resolver.onCycle(&choice, old, oldCycle); ac.Used(old) == 0 {
+				continue
+			}
+			if l = ac.Resolver.onCycle(&choice, l, cycle); SameCounter(old, l) {
 				continue
 			}
 			subject, since := missedSubject+l.Policy+":"+l.Name, int64(0)
@@ -27,11 +38,30 @@ func (ac Account) NoteNewCounts(before, after Assignments) Assignments {
 			if l.Rule.Calendar != nil {
 				end = endOf(l.Rule.Calendar, ac.Now)
 			}
-			value := fmt.Appendf(nil, "%d %d %s", since, nowMillis, periodOf(l))
+			value := fmt.Appendf(nil, "%d %d %s", since, nowMillis, countOf(l))
 			after = after.With(limitstate.Assignment{Subject: []byte(subject), Value: value, EndMillis: end})
+			if len(after) > limitstate.MaxAssignments {
+				return after // there is no room for more
+			}
 		}
 	}
 	return after
+}
+
+// cutCycle returns the billing day, or nil, and the other assignments.
+func (as Assignments) cutCycle() (cycle []byte, others Assignments) {
+	if a := as.Find(CycleSubject); a != nil {
+		cycle = a.Value
+	}
+	return cycle, as.Without(CycleSubject)
+}
+
+// countOf names a window's counter in a note. Unlike periodOf, it tells those outside the calendar apart.
+func countOf(l *Limit) string {
+	if l.Rule.Calendar == nil {
+		return shapeOf(l.Rule)
+	}
+	return periodOf(l)
 }
 
 // Missed reports whether a call at that time, in Unix ns, was counted in another counter than the limit's.
@@ -44,7 +74,7 @@ func (as Assignments) Missed(l *Limit, at int64) bool {
 		return false
 	}
 	since, until, period := readMissed(note)
-	return since <= at/nanosPerMilli && at/nanosPerMilli < until && isPeriodOf(period, l)
+	return since <= at/nanosPerMilli && at/nanosPerMilli < until && (string(period) == countOf(l) || isPeriodOf(period, l))
 }
 
 func readMissed(note *limitstate.Assignment) (since, until int64, period []byte) {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
@@ -157,8 +158,8 @@ func (l *Limit) setCycle(cycle string) bool {
 	if zone := l.Rule.Calendar.Zone; zone != nil && !strings.Contains(cycle, "@") {
 		cycle += "@" + zone.String()
 	}
-	month, err := notation.Parse("1/month:" + cycle)
-	l.Rule.Calendar = month.Calendar
+	var err error
+	l.Rule.Calendar, err = calendar.Parse([]byte("month:" + cycle))
 	return err == nil
 }
 

@@ -124,9 +124,6 @@ func (s *Service) edit(call Call) (ed *edit, err error) {
 // commit stores and logs the assignments, and reports whether any that people see has changed. It does
 // neither if they stay the same, so repeating a command adds nothing to the AOF or to the server log.
 func (ed *edit) commit(command string) (changed bool, err error) {
-	if len(ed.after.WithoutNotes()) > limitstate.MaxAssignments {
-		return false, errTooMany
-	}
 	before, _ := limitstate.EncodeAssignments(ed.before)
 	if after, _ := limitstate.EncodeAssignments(ed.after); string(after) == string(before) {
 		return false, nil
@@ -134,9 +131,9 @@ func (ed *edit) commit(command string) (changed bool, err error) {
 	if !argv.Is(ed.call.Args[2], "EXTRA") && !argv.Is(ed.call.Args[2], "ALL") {
 		ed.after = ed.account.NoteNewCounts(ed.before, ed.account.Follow(ed.before, ed.after))
 	}
-	for len(ed.after) > limitstate.MaxAssignments { // a note must not keep out what the caller has bought
-		i := slices.IndexFunc(ed.after, policy.IsNote)
-		ed.after = slices.Delete(ed.after, i, i+1)
+	var fits bool
+	if ed.after, fits = ed.after.Fit(); !fits {
+		return false, errTooMany
 	}
 	switch after, endMillis := limitstate.EncodeAssignments(ed.after); {
 	case len(ed.after) == 0:

@@ -18,21 +18,24 @@ import (
 // zoneNames has the names of the time zones that a shard's counters have had.
 type zoneNames struct {
 	byID    map[uint32][]string // sorted, so that all nodes choose the same key
+	seen    map[string]bool
 	aliases map[string]uint32   // the ID of each zone that has several names
 }
 
 func (z *zoneNames) add(name string) {
+	if z.seen[name] {
+		return
+	}
 	zone, err := calendar.Zone(name)
 	if err != nil {
 		return // no limit on this node can have it
 	}
 	id := calendar.ZoneID(zone)
 	if z.byID == nil {
-		z.byID, z.aliases = map[uint32][]string{}, map[string]uint32{}
+		z.byID, z.seen, z.aliases = map[uint32][]string{}, map[string]bool{}, map[string]uint32{}
 	}
-	if at, isKnown := slices.BinarySearch(z.byID[id], name); !isKnown {
-		z.byID[id] = slices.Insert(z.byID[id], at, name)
-	}
+	at, _ := slices.BinarySearch(z.byID[id], name)
+	z.byID[id], z.seen[name] = slices.Insert(z.byID[id], at, name), true
 	if names := z.byID[id]; len(names) > 1 {
 		for _, name := range names {
 			z.aliases[name] = id
@@ -84,7 +87,10 @@ func (s *Service) followAlias(w *worker, key *engine.Key, period *gcra.Calendar,
 // counterKey returns the key in which an identity's limit counts, outside a decision.
 func (s *Service) counterKey(w *worker, prefix *engine.Key, suffix string, period *gcra.Calendar) engine.Key {
 	e, key := w.shard.Engine(), s.shards.Key(prefix.DB, append(slices.Clip(prefix.Bytes), suffix...))
-	if e.Suffixes().AddKey(key.Bytes); period != nil && w.hasAliases(e) {
+	if period == nil {
+		return key
+	}
+	if w.zones.add(period.Zone.String()); w.hasAliases(e) {
 		s.followAlias(w, &key, period, nil)
 	}
 	return key
