@@ -444,6 +444,8 @@ func (r *ledgerRun) step() {
 		r.repeatWebhook(c)
 	case roll < 48:
 		r.correct(c)
+	case roll < 51:
+		r.wander(c)
 	default:
 		r.spend(c)
 	}
@@ -469,7 +471,7 @@ func TestPoliciesAgainstLedger(t *testing.T) {
 			for i := range 4 {
 				r.customers = append(r.customers, newLedgerCustomer(fmt.Sprint("customer", i)))
 			}
-			for range 3000 { // about 15 months
+			for range 2700 { // over a year
 				if err := r.client.SetDeadline(time.Now().Add(patience)); err != nil { // all years may take longer on a busy machine
 					t.Fatal(err)
 				}
@@ -477,7 +479,7 @@ func TestPoliciesAgainstLedger(t *testing.T) {
 			}
 		})
 	}
-	if len(seen) < 22 {
+	if len(seen) < 23 {
 		t.Errorf("some events never occur: %v", seen)
 	}
 }

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/respclient"
@@ -43,6 +45,7 @@ type topUpWebhook struct {
 	limit string
 	sum   int64
 	told  time.Time
+	of    *ledgerTopUp
 }
 
 func (t *ledgerTopUp) runs(now time.Time) bool { return t != nil && now.Before(t.end) }
@@ -65,22 +68,29 @@ func (r *ledgerRun) sellTopUp(c *ledgerCustomer) {
 		r.webhook("top-up taken back", c.id, "EXTRA", "tokens", limit, 0)
 		return
 	}
-	if !t.runs(r.now) {
-		t = &ledgerTopUp{drawn: map[ledgerPeriod]int64{}, isActive: true}
-		c.topUps[limit] = t
-	}
 	_, told := s.bounds(r.now)
 	told = told.Add(pickOf(r.random, 0, 0, 14*time.Hour, 40*24*time.Hour))
-	for !told.Equal(t.told) && slices.ContainsFunc(c.webhooks, func(w topUpWebhook) bool { return w.told.Equal(told) }) {
+	hasEnd := s.period == shortPeriod || r.random.IntN(4) > 0
+	if !t.runs(r.now) {
+		ended := t
+		t = &ledgerTopUp{drawn: map[ledgerPeriod]int64{}, isActive: true}
+		c.topUps[limit] = t
+		if ended != nil && ended.told.After(r.now) && ended.home.period != shortPeriod && s.period != shortPeriod && r.random.IntN(2) == 0 {
+			hasEnd = true
+			told, t.sum, t.told, t.drawn[ledgerPeriod{}] = ended.told, ended.sum, ended.told, ended.sum
+			r.seen["sum with a top-up that has ended"]++
+		}
+	}
+	for !told.Equal(t.told) && slices.ContainsFunc(c.webhooks, func(w topUpWebhook) bool { return w.told.Equal(told) && w.of != t }) {
 		told = told.Add(time.Second) // the end of an earlier top-up would make it part of that
 	}
 	t.sum += 100 + r.random.Int64N(5)*100
 	words := []any{c.id, "EXTRA", "tokens", limit, t.sum}
-	if t.told = (time.Time{}); s.period == shortPeriod || r.random.IntN(4) > 0 {
+	if t.told = (time.Time{}); hasEnd {
 		t.told, words = told, append(words, "EXAT", told.Unix())
 	}
 	if !t.told.IsZero() && s.period != shortPeriod {
-		c.webhooks = append(c.webhooks, topUpWebhook{limit, t.sum, told})
+		c.webhooks = append(c.webhooks, topUpWebhook{limit, t.sum, told, t})
 	}
 	t.isShort = t.isShort || !t.isActive
 	t.home = periodAt(s, r.now)
@@ -128,6 +138,30 @@ func (r *ledgerRun) repeatWebhook(c *ledgerCustomer) {
 	r.want(before, "CL.USAGE", c.id)
 }
 
+// wander takes a monthly top-up to another billing day and back, twice, since chance seldom does. It is
+// spent and raised on the way, and a late webhook may lower it for a move.
+func (r *ledgerRun) wander(c *ledgerCustomer) {
+	for _, day := range []int{20, max(c.day, 1), 20, max(c.day, 1)} {
+		t := c.topUps[r.prices.limit]
+		if !t.runs(r.now) || !t.isActive || t.home.period != "month" {
+			return
+		}
+		isLowered := !t.told.IsZero() && r.random.IntN(3) == 0
+		if isLowered {
+			r.want("OK", "CL.ASSIGN", c.id, "EXTRA", "tokens", r.prices.limit, 1, "EXAT", t.told.Unix())
+		}
+		c.day = day
+		r.webhook("billing day", c.id, "CYCLE", strings.TrimSuffix(fmt.Sprint(day, "@", c.zone), "@"))
+		r.noteChanges(true)
+		if isLowered {
+			r.want("OK", "CL.ASSIGN", c.id, "EXTRA", "tokens", r.prices.limit, t.sum, "EXAT", t.told.Unix())
+		}
+		r.audit(c)
+		pickOf(r.random, r.spend, r.spend, r.sellTopUp)(c)
+		r.audit(c)
+	}
+}
+
 func usageField(reply respclient.Reply, name string) respclient.Reply {
 	for pair := range slices.Chunk(reply.Elements, 2) {
 		if pair[0].Text == name {
@@ -142,14 +176,18 @@ func usageNumber(reply respclient.Reply, name string) int64 {
 	return n
 }
 
-// auditMove checks that a top-up has followed a lasting change to a period that is no shorter.
+// auditMove checks that a top-up has followed a lasting change to a period that is no shorter, and that
+// it waits for its own period if that comes back after a trial.
 func (r *ledgerRun) auditMove(c *ledgerCustomer) {
 	t := c.topUps[r.prices.limit]
-	if !t.runs(r.now) || !t.isActive || r.now.Before(c.trialEnd) || t.home.period == shortPeriod {
+	if !t.runs(r.now) || !t.isActive || t.home.period == shortPeriod {
 		return
 	}
 	length := func(s subscription) int { return slices.Index(ledgerPeriods, s.period) }
 	isDue := length(c.last) >= length(t.home.subscription)
+	if _, later := c.terms(&r.prices, c.trialEnd, ""); r.now.Before(c.trialEnd) && c.trialEnd.Before(t.end) && later == t.home.subscription {
+		isDue = c.last == later
+	}
 	if r.audit(c); t.isActive != isDue {
 		r.fail(c.id, "the top-up %+v is in the wrong state under %+v", t, c.last)
 	}
