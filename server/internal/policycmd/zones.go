@@ -19,7 +19,7 @@ import (
 type zoneNames struct {
 	byID    map[uint32][]string // sorted, so that all nodes choose the same key
 	seen    map[string]bool
-	aliases map[string]uint32   // the ID of each zone that has several names
+	aliases map[string]uint32 // the ID of each zone that has several names
 }
 
 func (z *zoneNames) add(name string) {
