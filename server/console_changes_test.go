@@ -139,6 +139,31 @@ func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 	expect(version, "UNASSIGN BLOCK", "done") // so the first command of the pair has not run either
 }
 
+// TestConsoleRaisesBetweenWebhooks: a raise has no EXAT, which must not make the paid top-up before it count as spent.
+func TestConsoleRaisesBetweenWebhooks(t *testing.T) {
+	parallel(t)
+	s := startServer(t, policyFileWith(t, "tokens month 1000/month", withMetrics(t)))
+	addSupportUser(t, s)
+	c := dial(t, s)
+	now := frozenTime(t).UTC()
+	webhook := func(sum int, want string) {
+		t.Helper()
+		end := time.Date(now.Year(), now.Month()+1, 1, 0, 0, 0, 0, time.UTC)
+		c.expect(fmt.Sprintf("CL.ASSIGN acme EXTRA tokens month %d EXAT %d", sum, end.Unix()), "OK")
+		if got := c.run("CL.CHECK acme tokens 0"); !strings.Contains(got, `"`+want+`"`) {
+			t.Errorf("after a sum of %d: %s, want %s", sum, got, want)
+		}
+	}
+	webhook(5000, "6000/month")
+	version, _ := seenByConsole(t, s, "acme")
+	request := map[string]any{"ID": "acme", "Version": version, "Commands": consoleCommands("ASSIGN EXTRA tokens month 5100")}
+	if failure := postAsSupport(t, s, "/change", request, new(any)); failure != "" {
+		t.Fatal(failure)
+	}
+	webhook(5000, "6100/month")
+	webhook(6100, "7100/month")
+}
+
 // TestConsoleChangesAtAnotherNode: the check holds there too, and is one step with the change if the user may
 // use transactions.
 func TestConsoleChangesAtAnotherNode(t *testing.T) {
