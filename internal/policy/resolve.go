@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
@@ -158,8 +157,8 @@ func (l *Limit) setCycle(cycle string) bool {
 	if zone := l.Rule.Calendar.Zone; zone != nil && !strings.Contains(cycle, "@") {
 		cycle += "@" + zone.String()
 	}
-	var err error
-	l.Rule.Calendar, err = calendar.Parse([]byte("month:" + cycle))
+	month, err := notation.Parse("1/month:" + cycle)
+	l.Rule.Calendar = month.Calendar
 	return err == nil
 }
 
