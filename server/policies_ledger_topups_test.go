@@ -34,6 +34,7 @@ type ledgerTopUp struct {
 	home      ledgerPeriod
 	offered   int64                  // in home
 	drawn     map[ledgerPeriod]int64 // what each period has used beyond its rule
+	left      []ledgerPeriod         // the earlier homes
 	isActive  bool
 	isShort   bool // the manual allows it to offer less than is unspent
 }
@@ -93,7 +94,7 @@ func (r *ledgerRun) sellTopUp(c *ledgerCustomer) {
 		c.webhooks = append(c.webhooks, topUpWebhook{limit, t.sum, told, t})
 	}
 	t.isShort = t.isShort || !t.isActive
-	t.home = periodAt(s, r.now)
+	t.left, t.home = append(t.left, t.home), periodAt(s, r.now)
 	t.end = t.endIn(t.home)
 	r.webhook("top-up", words...)
 	r.want(`*"state" "active" "warning" *]] "policies" *`, "CL.USAGE", c.id)
@@ -188,7 +189,8 @@ func (r *ledgerRun) auditMove(c *ledgerCustomer) {
 	if _, later := c.terms(&r.prices, c.trialEnd, ""); r.now.Before(c.trialEnd) && c.trialEnd.Before(t.end) && later == t.home.subscription {
 		isDue = c.last == later
 	}
-	if r.audit(c); t.isActive != isDue {
+	mayReturn := slices.Contains(t.left, periodAt(c.last, r.now))
+	if r.audit(c); t.isActive != isDue && !(t.isActive && mayReturn) {
 		r.fail(c.id, "the top-up %+v is in the wrong state under %+v", t, c.last)
 	}
 }
@@ -222,6 +224,9 @@ func (r *ledgerRun) auditTopUp(c *ledgerCustomer, usage respclient.Reply) {
 	}
 	need(end.Equal(t.endIn(period)), "a top-up ends with its period, or sooner if it was told so")
 	need(warns || !end.Before(t.end), "an earlier end has a warning")
+	if period != t.home {
+		t.left = append(t.left, t.home)
+	}
 	unspent := t.sum
 	for other, tokens := range t.drawn {
 		if other != period {

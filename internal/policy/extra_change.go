@@ -138,20 +138,23 @@ func (x *extra) enter(l *Limit, now int64) {
 	}
 	x.latestEnd = max(x.latestEnd, x.end)
 	x.left = slices.DeleteFunc(x.left, func(p leftPeriod) bool {
-		if p.end <= now/nanosPerMilli {
-			return true
-		}
-		returns := isPeriodOf([]byte(p.period), l)
+		returns := p.isRunningIn(l, now)
 		if returns {
 			x.gone = max(0, x.gone-p.tokens)
 		}
-		return returns
+		return returns || p.end <= now/nanosPerMilli
 	})
+}
+
+// isRunningIn reports whether the period is the running one of a limit.
+func (p leftPeriod) isRunningIn(l *Limit, now int64) bool {
+	return p.end > now/nanosPerMilli && isPeriodOf([]byte(p.period), l)
 }
 
 // Follow completes a change of the plan, the billing day or an override. What is unspent of a top-up
 // moves to its limit's new period, and ends with that. It stays behind, suspended, if the new period is
-// of a shorter kind, which would end it early for good, or if its own comes back in time.
+// of a shorter kind, which would end it early for good, or if its own comes back in time. But it does
+// return to a period that it has left, so that a change can be undone.
 func (ac Account) Follow(before, after Assignments) Assignments {
 	for _, a := range after {
 		if _, _, isExtra := ToppedUp(a.Subject); !isExtra {
@@ -167,11 +170,18 @@ func (ac Account) Follow(before, after Assignments) Assignments {
 			a = x.assignment(a.Subject)
 			after = after.With(a).withGrant(string(a.Subject), &x)
 		}
-		if to == nil || from.Rule.Calendar == nil || to.Rule.Calendar == nil || to.Rule.Calendar.Period < from.Rule.Calendar.Period ||
+		if to == nil || from.Rule.Calendar == nil || to.Rule.Calendar == nil {
+			continue
+		}
+		returns := slices.ContainsFunc(x.left, func(p leftPeriod) bool { return p.isRunningIn(to, ac.Now) })
+		if to.Rule.Calendar.Period < from.Rule.Calendar.Period && !returns ||
 			slices.ContainsFunc(ac.outlook(&a, after), func(s stage) bool { return ac.applies(&a, s.limit) }) {
 			continue
 		}
-		x.leave(min(x.spendable(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now))
+		spent, end := min(x.spendable(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now)
+		if x.leave(spent, end); spent == 0 && to.Rule.Calendar.Period > from.Rule.Calendar.Period {
+			x.left = append(x.left, leftPeriod{x.period, end, 0})
+		}
 		x.enter(to, ac.Now)
 		after = after.With(x.assignment(a.Subject))
 	}

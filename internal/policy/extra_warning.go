@@ -2,9 +2,12 @@ package policy
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
@@ -37,6 +40,8 @@ func (ac Account) Warning(a *limitstate.Assignment, as Assignments) string {
 	}
 	if x.end < x.latestEnd {
 		say("The top-up now ends at %s in place of %s.", describeTime(x.end), describeTime(x.latestEnd))
+	} else if x.isMeantForLater() {
+		say("The top-up ends with its period, at %s, although its command gave %s.", describeTime(x.end), describeTime(x.givenEnd))
 	}
 	if ac.limitOf(a.Subject, as) == nil {
 		say("The top-up does not apply, because the policy file lacks its limit.")
@@ -49,7 +54,7 @@ func (ac Account) Warning(a *limitstate.Assignment, as Assignments) string {
 			continue
 		}
 		if i == 0 {
-			say("The top-up is suspended while the limit is %s, because it was granted for %s.", s.limit.Rule, x.describePeriod())
+			say("The top-up is suspended while the limit is %s, because it belongs to %s.", s.limit.Rule, x.describePeriod())
 		} else {
 			say("The top-up will be suspended at %s, when the limit becomes %s.", describeTime(s.from), s.limit.Rule)
 		}
@@ -77,6 +82,19 @@ func (ac Account) calledPlan(a *limitstate.Assignment, as Assignments, misses fu
 		}
 	}
 	return "", nil
+}
+
+// isMeantForLater reports whether the given end covers the whole of the next period, as that of a top-up
+// does which was sent too early. A billing system's periods often end some hours after ours.
+func (x *extra) isMeantForLater() bool {
+	c, err := calendar.Parse([]byte(x.period))
+	return err == nil && x.end < x.givenEnd && x.givenEnd != limitstate.Lasting && x.givenEnd >= endOfNext(*c, x.end)
+}
+
+// endOfNext takes a copy, so that the calendar's cache keeps the running period.
+func endOfNext(c gcra.Calendar, endMillis int64) int64 {
+	c.Cache = nil
+	return endOf(&c, min(endMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli)
 }
 
 func (x *extra) describePeriod() string {

@@ -24,7 +24,10 @@ function refusalText({ rule, extra, is_off }) {
 function topUpText({ amount, is_suspended, is_later, rule, old_end, new_end }) {
   const it = `the top-up of ${exact(amount)}`;
   if (is_later) return `${it} stops applying when the temporary plan or limit ends.`;
-  if (is_suspended) return `${it} does not apply while ${rule ? `the limit is ${rule}` : "the plan lacks this limit"}. It still ends on ${moment(old_end)}.`;
+  if (is_suspended) {
+    const reason = rule ? `the limit is ${rule}, unless it has moved here from that period` : "the plan lacks this limit";
+    return `${it} does not apply while ${reason}. It still ends on ${moment(old_end)}.`;
+  }
   return `what is left of ${it} moves to the new period. It ends ${new_end < old_end ? "on" : "no later than"} ${moment(new_end)}, in place of ${moment(old_end)}.`;
 }
 
