@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // An extra is a top-up. One on a calendar limit belongs to one period of one counter: it applies only
@@ -70,6 +71,9 @@ func isPeriodOf(period []byte, l *Limit) bool {
 	if l.Rule.Calendar == nil {
 		return string(period) == noCalendar
 	}
+	if at := len(l.KeySuffix) - len(period); at > 0 && l.KeySuffix[at-1] == '/' && l.KeySuffix[at:] == string(period) {
+		return true // the usual case, without the cost of parsing
+	}
 	c, err := calendar.Parse(period)
 	return err == nil && calendar.Same(c, l.Rule.Calendar)
 }
@@ -84,11 +88,10 @@ func cutWord(value []byte) (word, rest []byte) {
 
 // number returns 0 for a word that is no number above 0. A client can store any bytes with SET.
 func number(word []byte) int64 {
-	if len(word) == 0 {
-		return 0 // without the cost of an error
+	if n, isInteger := resp.ParseInt(word); isInteger {
+		return max(0, n)
 	}
-	n, _ := strconv.ParseInt(string(word), 10, 64)
-	return max(0, n)
+	return 0
 }
 
 // cutPeriod returns the words of an extra that a decision needs, and those after them.
