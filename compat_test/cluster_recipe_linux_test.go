@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,6 +47,13 @@ func TestShippedClusters(t *testing.T) {
 				n.start()
 			}
 			masters, _ := f.awaitRoles(1, 2)
+			waitFor(t, "all nodes vote, which can take a second after they have joined", func() bool {
+				return slices.ContainsFunc(nodes, func(n *managedNode) bool {
+					n.mu.Lock()
+					defer n.mu.Unlock()
+					return strings.Contains(n.stdout, "the number of voters is now 3")
+				})
+			})
 			f.spend()
 			f.lose(masters[0])
 			f.spend()

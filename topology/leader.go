@@ -2,6 +2,7 @@ package topology
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,7 +59,11 @@ func (g *group) arrange() {
 	for _, server := range future.Configuration().Servers {
 		members = append(members, string(server.ID))
 	}
-	if step := g.nextStep(state, members, votersOf(future.Configuration().Servers)); step != nil && g.result(step) == nil {
+	voters := votersOf(future.Configuration().Servers)
+	if step := g.nextStep(state, members, voters); step != nil && g.result(step) == nil {
+		if n := len(g.voters()); n != len(voters) {
+			g.log("the number of voters is now " + strconv.Itoa(n))
+		}
 		signal(g.stir)
 	}
 }
