@@ -111,9 +111,14 @@ func (as Assignments) Find(subject string) *limitstate.Assignment {
 
 // With returns a sorted copy in which an assignment has taken the place of its like.
 func (as Assignments) With(a limitstate.Assignment) Assignments {
-	as = append(slices.DeleteFunc(slices.Clone(as), func(old limitstate.Assignment) bool { return TakesPlaceOf(a, old) }), a)
+	as = append(as.WithoutLike(a), a)
 	limitstate.SortAssignments(as)
 	return as
+}
+
+// WithoutLike returns a copy that lacks the assignment whose place a would take.
+func (as Assignments) WithoutLike(a limitstate.Assignment) Assignments {
+	return slices.DeleteFunc(slices.Clone(as), func(old limitstate.Assignment) bool { return TakesPlaceOf(a, old) })
 }
 
 // Without returns a copy that lacks a subject. With an extra, its notes go too.

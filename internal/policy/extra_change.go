@@ -26,17 +26,13 @@ func (ac Account) limitOf(subject []byte, as Assignments) *Limit {
 	return nil
 }
 
-// reachable is limitOf, but also returns nil if the assigned plan lacks the limit, so that no call meets it.
+// reachable is limitOf by Reachable.
 func (ac Account) reachable(subject []byte, as Assignments) *Limit {
-	l := ac.limitOf(subject, as)
-	if l == nil {
-		return nil
+	policyName, name, _ := ToppedUp(subject)
+	if p := ac.Set.Policy(policyName); p != nil {
+		return ac.Resolver.Reachable(ac.Set, p, name, as, ac.Now)
 	}
-	choice := ac.Resolver.Choose(ac.Set, ac.Set.Policy([]byte(l.Policy)), nil, as, ac.Now)
-	if own, _ := Named(choice.Limits, []byte(l.Name)); own == nil && choice.PlanAssigned {
-		return nil
-	}
-	return l
+	return nil
 }
 
 func (ac Account) applies(a *limitstate.Assignment, l *Limit) bool {

@@ -93,6 +93,15 @@ func (r *Resolver) InForce(s *Set, p *Policy, name []byte, as Assignments, now i
 	return l
 }
 
+// Reachable is InForce, but also returns nil if the assigned plan lacks the limit, so that no call meets it.
+func (r *Resolver) Reachable(s *Set, p *Policy, name []byte, as Assignments, now int64) *Limit {
+	choice := r.Choose(s, p, nil, as, now)
+	if own, _ := Named(choice.Limits, name); own == nil && choice.PlanAssigned {
+		return nil
+	}
+	return r.InForce(s, p, name, as, now)
+}
+
 // put gives a choice a limit in the place of its namesake. nil stands for one that could not be made.
 func (r *Resolver) put(c *Choice, l *Limit) {
 	if l == nil {

@@ -44,8 +44,10 @@ func (ed *edit) assign(words [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if ed.after = ed.before.With(a); a.EndMillis <= nowMillis(ed.engine) {
-		ed.after = slices.DeleteFunc(ed.after, func(b limitstate.Assignment) bool { return policy.TakesPlaceOf(a, b) })
+	if a.EndMillis > nowMillis(ed.engine) {
+		ed.after = ed.before.With(a)
+	} else {
+		ed.after = ed.before.WithoutLike(a)
 	}
 	return nil
 }
@@ -88,8 +90,7 @@ func (s *Service) Unassign(call Call, out *resp.Writer) error {
 	case all:
 		ed.after = nil
 	case onlyLasting:
-		lasting := limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting}
-		ed.after = slices.DeleteFunc(ed.after, func(a limitstate.Assignment) bool { return policy.TakesPlaceOf(a, lasting) })
+		ed.after = ed.before.WithoutLike(limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting})
 	default:
 		ed.after = ed.before.Without(subject)
 	}

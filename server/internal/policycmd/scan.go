@@ -175,13 +175,8 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 	if p == nil || err != nil || isExempt(as) {
 		return false
 	}
-	l := w.resolver.InForce(scan.file.Set, p, name, as, e.Now())
+	l := w.resolver.Reachable(scan.file.Set, p, name, as, e.Now()) // a counter may be left from another plan
 	if l == nil || l.Rule.Unlimited || !scan.service.countsUnder(w, &key, l, suffix) {
-		return false
-	}
-	// No call meets a limit that the assigned plan lacks, though its counter may be left from another plan.
-	choice := w.resolver.Choose(scan.file.Set, p, nil, as, e.Now())
-	if own, _ := policy.Named(choice.Limits, name); own == nil && choice.PlanAssigned {
 		return false
 	}
 	standing, err := l.Arguments.Standing(tatNanos, e.Now())

@@ -147,7 +147,7 @@ func (c customer) with(words []string, answer *previewAnswer) (_ customer, err e
 	switch subject, rest := cutSubject(words[1:]); {
 	case slices.Equal(words, []string{"CL.UNASSIGN", "ALL"}):
 	case slices.Equal(words, []string{"CL.UNASSIGN", "PLAN", "LASTING"}):
-		after = c.withoutLike(limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting})
+		after = c.assignments.WithoutLike(limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting})
 	case words[0] == "CL.UNASSIGN" && subject != "":
 		after = c.assignments.Without(subject)
 	case words[0] == "CL.ASSIGN" && subject != "" && len(rest) > 0:
@@ -161,11 +161,6 @@ func (c customer) with(words []string, answer *previewAnswer) (_ customer, err e
 	return c, nil
 }
 
-// withoutLike returns the assignments without the one whose place a would take.
-func (c customer) withoutLike(a limitstate.Assignment) policy.Assignments {
-	return slices.DeleteFunc(slices.Clone(c.assignments), func(old limitstate.Assignment) bool { return policy.TakesPlaceOf(a, old) })
-}
-
 // assign carries out CL.ASSIGN for a plan, a billing day or an override. The page gives each end with EXAT.
 func (c customer) assign(subject, value string, end []string, answer *previewAnswer) (policy.Assignments, error) {
 	a := limitstate.Assignment{Subject: []byte(subject), Value: []byte(value), EndMillis: limitstate.Lasting}
@@ -177,7 +172,7 @@ func (c customer) assign(subject, value string, end []string, answer *previewAns
 	}
 	switch _, _, isOverride := policy.Overridden(a.Subject); {
 	case slices.Equal(end, []string{"EXAT", "1"}):
-		return c.withoutLike(a), nil
+		return c.assignments.WithoutLike(a), nil
 	case subject == policy.CycleSubject:
 		if _, err := policy.ParseCycle(value); err != nil {
 			return nil, fmt.Errorf("invalid billing day: %w", err)
