@@ -50,7 +50,7 @@ type Engine struct {
 
 	stringSinks   []StringEffects // all sinks, as they are told of strings
 	stringPreload keyspace.Preload
-	besideStrings []Key             // announced in a database that has strings
+	besideStrings []Key             // announced, and may be strings
 	preloads      bool              // stringPreload has keys
 	text          []byte            // of the last value that was returned
 	change        limitstate.Change // of the last decision on a string
@@ -128,7 +128,7 @@ func (e *Engine) Announce(key *Key) {
 		e.Preload()
 	}
 	key.place = e.preload.Add(e.databases[key.DB], key.Hash, key.Bytes)
-	if e.hasStrings(key.DB) {
+	if e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes) { // mayBeString is too large to inline
 		e.besideStrings = append(e.besideStrings, *key)
 	}
 }
@@ -209,7 +209,7 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
 	default:
-		if e.hasStrings(key.DB) && e.dropString(key) {
+		if e.mayBeString(key) && e.dropString(key) {
 			before = tatNanos
 		}
 		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now)

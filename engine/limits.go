@@ -109,7 +109,7 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 		_, err := e.decideOnState(limitstate.Throttle, &r.Key, &r.Limit, r.Quantity, decision)
 		return err
 	}
-	if r.entry = e.find(&r.Key); !r.entry.Exists() && e.hasStrings(r.Key.DB) {
+	if r.entry = e.find(&r.Key); !r.entry.Exists() && e.mayBeString(&r.Key) {
 		_, err := e.decideOnTAT(&r.Key, &r.Limit, r.Quantity, decision)
 		return err
 	}

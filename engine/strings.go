@@ -18,9 +18,14 @@ func (e *Engine) stringClock() int64 { return max(0, e.now/nanosPerMilli-1) }
 // hasStrings reports whether the database has any entry that is not a TAT.
 func (e *Engine) hasStrings(db int) bool { return e.strings[db] != nil && e.strings[db].Len() > 0 }
 
+// mayBeString reports whether the key may have an entry in the string table.
+func (e *Engine) mayBeString(key *Key) bool {
+	return e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes)
+}
+
 // stringEntry returns the key's entry in the string table, alive or dead, if it has one.
 func (e *Engine) stringEntry(key *Key) keyspace.StringEntry {
-	if !e.hasStrings(key.DB) {
+	if !e.mayBeString(key) {
 		return keyspace.StringEntry{}
 	}
 	return e.strings[key.DB].Find(key.Hash, key.Bytes)

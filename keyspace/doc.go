@@ -105,6 +105,7 @@
 //	use.go spared.go             which entries to evict last, and which not at all
 //	preload.go                   fetching the memory of many lookups at once
 //	strings.go data.go           the table with data; its records
+//	endings.go                   which keys a table with data cannot have
 //	tickets.go                   finding the tickets of a hash slot
 //	scanboth.go                  going through both kinds of table at once
 package keyspace

@@ -14,6 +14,7 @@ type Strings struct {
 	table   Table
 	lasting int    // entries whose deadline is Never
 	scratch []byte // for data that lies across blocks
+	endings endings
 }
 
 // NewStrings is New for a table with data.
@@ -90,6 +91,7 @@ func (s *Strings) put(old StringEntry, hash uint64, key, data []byte, deadline, 
 }
 
 func (s *Strings) insert(e entry, key, data []byte, room int, now int64, pin bool) {
+	s.endings.add(key)
 	t := &s.table
 	n := recordBytes(len(key)) + dataHeaderBytes + room
 	segment, to := t.vacancyFor(t.segmentOf(e.hash), e.hash, len(key), n, now)
@@ -126,7 +128,7 @@ func (s *Strings) Delete(hash uint64, key []byte) bool {
 // Clear is Table.Clear.
 func (s *Strings) Clear() {
 	s.table.Clear()
-	s.lasting = 0
+	s.lasting, s.endings = 0, endings{}
 }
 
 // Len returns the number of entries, including dead ones that have not been removed yet.
