@@ -5,11 +5,14 @@ const maxDepth = 25
 
 // maySplit reports whether the segment can be halved. The directory must remain in proportion to the entries: where a
 // hash does not tell keys apart, doubling it over and over would not either, and the segment grows in place instead.
-func (t *Table) maySplit(s *segment) bool {
+func (t *Table) maySplit(s *segment) bool { return t.maySplitFor(s, t.entries) }
+
+// maySplitFor is maySplit for a table of that many entries.
+func (t *Table) maySplitFor(s *segment, entries int) bool {
 	if s.depth == maxDepth {
 		return false
 	}
-	return s.depth < t.depth || 2*len(t.directory) <= 16+2*t.entries
+	return s.depth < t.depth || 2*len(t.directory) <= 16+2*entries
 }
 
 // splitOverfull returns the segment for a new record of n bytes, split as often as it takes to stay

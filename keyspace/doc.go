@@ -56,7 +56,7 @@
 //
 // An insertion that finds no room rebuilds its segment, or splits it: at most 1,008 entries and 512 KiB of records move,
 // which takes some tens of microseconds. (Very long keys of one cluster slot can take a dozen splits at once.) Everything else touches one segment, or the directory's pointers. The table is
-// never copied as a whole.
+// never copied as a whole. Only Reserve, which is for a load, takes longer.
 //
 // # The dead
 //
@@ -99,7 +99,7 @@
 //	table.go check.go            all of them: what a table has, and what is always true of it
 //	place.go remove.go memory.go where an operation begins; taking entries out; giving memory back
 //	rebuild.go directory.go      moving a segment's entries; splitting it, and joining two
-//	operations.go                Find, Insert, Delete
+//	operations.go reserve.go     Find, Insert, Delete; making room for the keys of a load
 //	sweep.go scan.go random.go   going through all entries, or picking one
 //	pack.go evict.go             making room where memory is short
 //	use.go spared.go             which entries to evict last, and which not at all

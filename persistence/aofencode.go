@@ -2,6 +2,8 @@ package persistence
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"hash/crc32"
 	"strconv"
 
@@ -33,6 +35,7 @@ type blockHeader struct {
 	clockNanos  int64  // the store's clock when it was written
 	syncedBytes int64  // how much of the file was safe on disk before the block was written
 	crc         uint32 // CRC-32C of the line up to "crc=" and the commands
+	fieldsCRC   uint32 // of that part of the line alone; set by parseBlockHeader
 }
 
 // appendFields appends the part of the line that the checksum covers.
@@ -45,8 +48,6 @@ func (h *blockHeader) appendFields(dst []byte) []byte {
 	return append(dst, " crc="...)
 }
 
-func (h *blockHeader) appendLine(dst []byte) []byte { return h.appendCRC(h.appendFields(dst)) }
-
 // appendCRC appends the rest of the line.
 func (h *blockHeader) appendCRC(dst []byte) []byte {
 	const digits = "0123456789abcdef"
@@ -56,38 +57,42 @@ func (h *blockHeader) appendCRC(dst []byte) []byte {
 	return append(dst, '\r', '\n')
 }
 
-// checksum computes crc.
-func (h *blockHeader) checksum(commands []byte) uint32 {
-	var line [annotationBytes]byte
-	return checksum(h.appendFields(line[:0]), commands)
+// covers reports whether a header that was parsed has the checksum of these commands.
+func (h *blockHeader) covers(commands []byte) bool {
+	return crc32.Update(h.fieldsCRC, castagnoli, commands) == h.crc
 }
 
 func checksum(fields, commands []byte) uint32 {
 	return crc32.Update(crc32.Checksum(fields, castagnoli), castagnoli, commands)
 }
 
-// parseBlockHeader reads a whole line. It accepts only what appendLine writes.
+// parseBlockHeader reads a whole line. It accepts only what appendFields and appendCRC write. A log
+// can have a block for each call, so it allocates nothing.
 func parseBlockHeader(line []byte) (h blockHeader, ok bool) {
-	rest, ok := bytes.CutPrefix(bytes.TrimSuffix(line, []byte("\r\n")), []byte(blockPrefix))
+	rest, ok := bytes.CutPrefix(line, []byte(blockPrefix))
 	if !ok {
 		return h, false
 	}
-	for i, field := range bytes.Split(rest, []byte{' '}) {
-		_, value, _ := bytes.Cut(field, []byte{'='})
-		numbers := [...]*int64{&h.bytes, &h.records, &h.clockNanos, &h.syncedBytes}
-		if i == len(numbers) {
-			crc, err := strconv.ParseUint(string(value), 16, 32)
-			if err != nil {
-				return h, false
-			}
-			h.crc = uint32(crc)
-			break
-		}
-		if *numbers[i], ok = resp.ParseRedisInt(value); !ok {
+	var numbers [4]int64
+	for i, name := range [...]string{"bytes=", "records=", "clock=", "synced="} {
+		end := bytes.IndexByte(rest, ' ')
+		if end < len(name) || string(rest[:len(name)]) != name {
 			return h, false
 		}
+		if numbers[i], ok = resp.ParseRedisInt(rest[len(name):end]); !ok {
+			return h, false
+		}
+		rest = rest[end+1:]
 	}
-	return h, bytes.Equal(h.appendLine(nil), line) && h.bytes >= 0 && h.bytes <= maxBlockBytes
+	h = blockHeader{bytes: numbers[0], records: numbers[1], clockNanos: numbers[2], syncedBytes: numbers[3]}
+	var crc [4]byte
+	var end [2*len(crc) + len("\r\n")]byte
+	if rest, ok = bytes.CutPrefix(rest, []byte("crc=")); !ok || len(rest) != len(end) {
+		return h, false
+	}
+	_, err := hex.Decode(crc[:], rest[:2*len(crc)])
+	h.crc, h.fieldsCRC = binary.BigEndian.Uint32(crc[:]), crc32.Checksum(line[:len(line)-len(rest)], castagnoli)
+	return h, err == nil && bytes.Equal(h.appendCRC(end[:0]), rest) && h.bytes >= 0 && h.bytes <= maxBlockBytes
 }
 
 // An encoder encodes effects as blocks.

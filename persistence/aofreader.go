@@ -44,6 +44,9 @@ type aofReader struct {
 
 	parser resp.Parser
 	args   [][]byte
+
+	preloaded int64 // the sink has been told the keys before this offset
+	nextKeys  [preloadedKeys][]byte
 }
 
 func newAOFReader(path string, file vfs.File, start, size int64) *aofReader {
@@ -223,7 +226,7 @@ func (r *aofReader) block(header blockHeader) error {
 		return err
 	}
 	end := r.pos + int(header.bytes)
-	if header.checksum(r.buf[r.pos:end]) != header.crc {
+	if !header.covers(r.buf[r.pos:end]) {
 		return errors.New("a block's checksum is wrong")
 	}
 	if r.applier.InTransaction() {
@@ -254,6 +257,9 @@ func (r *aofReader) command(end int) error {
 	}
 	if c := r.buf[r.pos+1]; r.buf[r.pos] != '*' || c < '1' || c > '9' {
 		return errors.New("no command where one should begin")
+	}
+	if r.at() >= r.preloaded {
+		r.preload()
 	}
 	for {
 		args, n, err := r.parser.Next(r.buf[r.pos:min(end, len(r.buf))], r.args)
@@ -302,7 +308,7 @@ func (r *aofReader) promisedAfter(from int64) (promisedBytes, records int64, err
 		lineEnd := bytes.IndexByte(rest[:min(len(rest), annotationBytes)], '\n') + 1
 		header, ok := parseBlockHeader(rest[:lineEnd])
 		if ok && header.bytes <= int64(len(rest)-lineEnd) &&
-			header.checksum(rest[lineEnd:lineEnd+int(header.bytes)]) == header.crc {
+			header.covers(rest[lineEnd:lineEnd+int(header.bytes)]) {
 			promisedBytes = max(promisedBytes, header.syncedBytes)
 			records += header.records
 			scan.pos += lineEnd + int(header.bytes)

@@ -62,7 +62,6 @@
 //	lzf.go crc64.go rdbencode.go rdbinput.go   the elements of an RDB file
 //	rdbwriter.go snapshot.go                   writing one
 //	found.go rdbvalue.go rdbreader.go          reading one
-//	storebatch.go                              storing its keys many at a time
 //	payload.go                                 the payloads of DUMP and RESTORE
 //	applier.go waitingstrings.go shadow.go     what is known between two commands
 //	applycommands.go applymove.go              what each command does
@@ -72,7 +71,7 @@
 //	batchstrings.go                            the values in a batch
 //	manifest.go logplace.go                    which files a log has, and where
 //	loaded.go loghistory.go                    what is known of the files read so far
-//	aofreader.go                               one file of a log
+//	aofreader.go aofpreload.go                 one file of a log; looking ahead for its keys
 //	load.go check.go                           all of them, at the start and for cellserver check
 //	logdisk.go                                 the files of a log in use
 //	logwatch.go newbase.go                     other programs may change them; a new base takes their place

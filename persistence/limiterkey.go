@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -27,11 +28,35 @@ func judge(value []byte, expiryMillis, nowNanos int64) (tatNanos int64, v verdic
 	if expiryMillis != NoExpiry && expired(expiryMillis, nowNanos) {
 		return 0, hasExpired
 	}
-	tatNanos, isInteger := resp.ParseRedisInt(value)
+	tatNanos, isInteger := parseTAT(value)
 	if !isInteger || !gcra.IsTAT(tatNanos) {
 		return 0, otherKey
 	}
 	return tatNanos, judgeTAT(tatNanos, expiryMillis, nowNanos)
+}
+
+// parseTAT is resp.ParseRedisInt, but reads the 19 digits of a usual TAT eight at a time.
+func parseTAT(value []byte) (tatNanos int64, isInteger bool) {
+	if len(value) == 19 && '1' <= value[0] && value[0] <= '8' { // so it can't overflow
+		const fiveZeros = 0x3030303030
+		high, highOK := parseEightDigits(binary.LittleEndian.Uint64(value)<<40 | fiveZeros)
+		middle, middleOK := parseEightDigits(binary.LittleEndian.Uint64(value[3:]))
+		low, lowOK := parseEightDigits(binary.LittleEndian.Uint64(value[11:]))
+		if highOK && middleOK && lowOK {
+			return high*1e16 + middle*1e8 + low, true
+		}
+	}
+	return resp.ParseRedisInt(value)
+}
+
+// parseEightDigits returns the number that eight bytes spell, the lowest byte first, if all are digits.
+func parseEightDigits(word uint64) (n int64, ok bool) {
+	const each = 0x0101010101010101
+	word ^= '0' * each
+	ok = (word|(word+6*each))&(0xf0*each) == 0
+	word = (word*10 + word>>8) & 0x00ff00ff00ff00ff
+	word = (word*100 + word>>16) & 0x0000ffff0000ffff
+	return int64(uint32(word*10000 + word>>32)), ok
 }
 
 // judgeTAT is judge for a number that may be a TAT and whose expiry, if any, has not passed.

@@ -223,8 +223,9 @@ func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
 		return nil, err
 	}
 	header := blockHeader{clockNanos: clockNanos}
-	header.crc = header.checksum(nil)
-	line := header.appendLine(nil)
+	line := header.appendFields(nil)
+	header.crc = checksum(line, nil)
+	line = header.appendCRC(line)
 	if _, err = next.file.Write(line); err == nil {
 		err = next.file.Sync()
 	}

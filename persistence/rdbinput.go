@@ -183,6 +183,38 @@ func (in *rdbInput) string(maxBytes int) (s []byte, tooLong bool, err error) {
 	return s, false, err
 }
 
+// usualEntry reads an expiry and a string with its key in one step, if they are in the buffer and have
+// the form of nearly all entries. Otherwise it reads nothing. The bytes are valid until the next call.
+func (in *rdbInput) usualEntry() (key, value []byte, expiryMillis int64, ok bool) {
+	const keyAt = 1 + millisTimeBytes + 1
+	b := in.buf[in.pos:in.end]
+	if len(b) < keyAt || b[0] != opExpireMillis || b[keyAt-1] != typeString {
+		return nil, nil, 0, false
+	}
+	key, rest := cutShortString(b[keyAt:])
+	if value, rest = cutShortString(rest); value == nil {
+		return nil, nil, 0, false
+	}
+	in.pos = in.end - len(rest)
+	return key, value, int64(binary.LittleEndian.Uint64(b[1:])), true
+}
+
+// cutShortString cuts off a string that is stored as it is, behind a length of one or two bytes. Such
+// a string is too long neither for a key nor for a value. If b begins otherwise, both results are nil.
+func cutShortString(b []byte) (s, rest []byte) {
+	if len(b) < 2 || b[0] >= length32Bits {
+		return nil, nil
+	}
+	begin, end := 1, 1+int(b[0])
+	if b[0] >= length14Bits {
+		begin, end = 2, 2+int(binary.BigEndian.Uint16(b)&0x3fff)
+	}
+	if end > len(b) {
+		return nil, nil
+	}
+	return b[begin:end], b[end:]
+}
+
 func (in *rdbInput) integer(form byte) ([]byte, error) {
 	b, err := in.next(1 << (form & 3))
 	if err != nil {

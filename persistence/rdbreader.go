@@ -24,7 +24,7 @@ type RDBOptions struct {
 	// SkipOtherDatabases leaves out the keys of databases that do not exist, instead of failing.
 	SkipOtherDatabases bool
 	// Progress, if set, is called about every inputBytes with the number of bytes read. If it returns an error, the reading
-	// stops.
+	// stops. The calls go on at the end of the file while a sink stores entries that it has held back.
 	Progress func(bytesRead int64) error
 	// Shadow, if set, is filled by ReadRDBInto, for the Applier of the commands that follow the file.
 	Shadow *Shadow
@@ -61,16 +61,17 @@ func ReadRDB(source io.Reader, options RDBOptions, store func(db int, key []byte
 // ReadRDBInto is ReadRDB for a sink, which also gets the other strings if it is a [StringSink].
 func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
 	keeper, _ := sink.(StringSink)
-	preload, ok := sink.(preloader)
-	if !ok {
-		return readRDB(source, options, sink.Store, keeper)
+	staging, stages := sink.(stager)
+	if stages {
+		staging.Stage()
 	}
-	batch := &storeBatch{sink: sink, preload: preload}
-	defer batch.flush()
-	if keeper != nil {
-		keeper = afterBatch{keeper, batch}
+	found, size, err := readRDB(source, options, sink.Store, keeper)
+	for more := stages; more && err == nil; {
+		if more = staging.StoreStaged(); options.Progress != nil {
+			err = options.Progress(size)
+		}
 	}
-	return readRDB(source, options, batch.store, keeper)
+	return found, size, err
 }
 
 func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64), keeper StringSink) (Found, int64, error) {
@@ -81,7 +82,12 @@ func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64
 	}
 	err := r.header()
 	for done := false; err == nil && !done; {
-		done, err = r.item()
+		if key, value, expiryMillis, ok := r.in.usualEntry(); ok {
+			err = r.stringEntry(key, value, expiryMillis, false, false)
+			r.expiryMillis = NoExpiry
+		} else {
+			done, err = r.item()
+		}
 	}
 	r.describeSource()
 	if err != nil && r.in.trouble == nil && !isRefusal(err) {
@@ -314,13 +320,22 @@ func (r *rdbReader) entry(kind byte) error {
 	if err != nil {
 		return err
 	}
+	return r.stringEntry(r.key, value, r.expiryMillis, longKey, longValue)
+}
+
+// stringEntry stores an entry whose value is a string, or counts why not.
+func (r *rdbReader) stringEntry(key, value []byte, expiryMillis int64, longKey, longValue bool) error {
+	name := key
+	if longKey {
+		name = nil
+	}
 	if longValue {
 		value = nil // which is not a TAT either
 	}
 	kept := !longValue && keeps(r.keeper, value)
-	tatNanos, v := judgeFor(kept, value, r.expiryMillis, r.options.NowNanos)
+	tatNanos, v := judgeFor(kept, value, expiryMillis, r.options.NowNanos)
 	if s := r.options.Shadow; s != nil && (kept || r.found.keptPlain) && !longKey && !r.inOtherDatabase() {
-		s.note(int(r.db), r.key, value, r.expiryMillis, v, kept)
+		s.note(int(r.db), key, value, expiryMillis, v, kept)
 	}
 	switch {
 	case r.beyond: // reported at the end, since until then this may be damage
@@ -334,10 +349,10 @@ func (r *rdbReader) entry(kind byte) error {
 		return r.leaveOut(&r.found.LongKeys, name)
 	case v == keptString:
 		r.found.Entries++
-		r.keeper.StoreString(int(r.db), r.key, value, r.expiryMillis)
+		r.keeper.StoreString(int(r.db), key, value, expiryMillis)
 	default:
 		r.found.Entries++
-		r.store(int(r.db), r.key, tatNanos)
+		r.store(int(r.db), key, tatNanos)
 	}
 	return nil
 }

@@ -31,6 +31,14 @@ type StringSink interface {
 	LookupString(db int, key []byte) (value []byte, expiryMillis int64, found bool)
 }
 
+// A stager is a Sink that can hold back the entries of an RDB file, to store them faster at its end.
+type stager interface {
+	// Stage comes before the first entry.
+	Stage()
+	// StoreStaged stores some of the entries. After a sound file, it is called until it returns false.
+	StoreStaged() (more bool)
+}
+
 // keeps reports whether a sink, which may be nil, keeps a value as a string.
 func keeps(sink StringSink, value []byte) bool {
 	return sink != nil && len(value) <= MaxStringBytes && sink.KeepsString(value)

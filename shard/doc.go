@@ -25,4 +25,5 @@
 // in pieces, each encoded between two batches of the shard's owner (WritePieces). At a start, the data on disk goes into a
 // [Load], which serves no clients yet; once it is complete, each shard takes over its part. The keys that a master sends to a new
 // replica go into a Load as well. The old ones are served until they are all replaced in one step (Adopt).
+// A Load stages the entries of an RDB file, and stores them when it has read them all (staged.go).
 package shard

@@ -22,10 +22,13 @@ type Sink struct {
 
 // A Load is a keyspace being loaded: a set of shards that nothing else uses yet. Once it is complete, the live set gets its keys,
 // either by TakeOver at a start, or by Adopt.
-type Load struct{ Sink }
+type Load struct {
+	Sink
+	staged staged
+}
 
 // NewLoad returns an empty Load for the set.
-func (s *Set) NewLoad() *Load { return &Load{Sink{Set: newSet(s.hasher, len(s.shards))}} }
+func (s *Set) NewLoad() *Load { return &Load{Sink: Sink{Set: newSet(s.hasher, len(s.shards))}} }
 
 // TakeOver makes the shard serve the loaded keys instead of those that it had. It must not have a log yet.
 func (s *Shard) TakeOver(l *Load) { s.engine = l.shards[s.index].engine }
@@ -40,6 +43,7 @@ func (s *Set) Adopt(l *Load) {
 
 // UsedBytes returns how much memory the loaded entries use, as maxmemory counts it.
 func (l *Load) UsedBytes() (bytes int64) {
+	bytes = int64(l.staged.area.Bytes())
 	for _, shard := range l.shards {
 		bytes += int64(shard.engine.UsedBytes())
 	}
@@ -66,6 +70,10 @@ func (l *Load) evictTo(
 	bytes int64, order keyspace.Order, evict func(*engine.Engine, keyspace.Order) (int, bool), evictable func(*engine.Engine) int,
 ) {
 	for l.UsedBytes() > bytes {
+		if l.staged.area.Bytes() > 0 { // eviction chooses among all keys
+			l.StoreStaged()
+			continue
+		}
 		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a.engine) - evictable(b.engine) })
 		if freed, more := evict(fullest.engine, order); freed == 0 && !more {
 			return
@@ -76,6 +84,8 @@ func (l *Load) evictTo(
 // Discard gives back the memory of a Load that is not needed any more. Waiting for the garbage collector could take minutes, since it
 // does not see that memory.
 func (l *Load) Discard() {
+	l.staged.area.Clear()
+	l.staged = staged{}
 	for _, shard := range l.shards {
 		for db := range engine.Databases {
 			shard.engine.Flush(db)
@@ -130,14 +140,17 @@ func (s *Sink) KeepsString(value []byte) bool {
 // StoreString gives a key a value that is not a TAT, and an expiry in Unix milliseconds or
 // engine.NoExpiry.
 func (s *Sink) StoreString(db int, bytes, value []byte, expiryMillis int64) {
+	s.storeString(s.Key(db, bytes), value, expiryMillis)
+}
+
+func (s *Sink) storeString(key engine.Key, value []byte, expiryMillis int64) {
 	if s.PutBackNanos > 0 {
 		value = limitstate.PutBack(value, s.PutBackNanos)
 	}
 	if expiryMillis != engine.NoExpiry {
 		expiryMillis -= s.putBackMillis()
 	}
-	e, key := s.find(db, bytes)
-	e.StoreVerbatim(key, value, expiryMillis)
+	s.EngineOf(key).StoreVerbatim(key, value, expiryMillis)
 }
 
 // putBackMillis is rounded down, so that no key ends before its state does.

@@ -32,8 +32,14 @@ func UseHugePages() {
 }
 
 // Take returns a slab with arbitrary content. It panics if the system has no more memory.
-func Take() *Slab {
-	s := &Slab{part: spare.take()}
+func Take() *Slab { return newSlab(spare.take()) }
+
+// TakeSmall is Take for a slab that is soon freed again. It has small pages, so it takes only the
+// memory that is written to, and Free returns all of that.
+func TakeSmall() *Slab { return newSlab(spare.takeWithoutHuge()) }
+
+func newSlab(p part) *Slab {
+	s := &Slab{part: p}
 	inUse.Add(1)
 	s.cleanup = runtime.AddCleanup(s, giveBack, s.part)
 	return s

@@ -63,6 +63,13 @@ func (s *supply) take() (p part) {
 	return p
 }
 
+func (s *supply) takeWithoutHuge() part {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.taken++
+	return s.takeSmall()
+}
+
 func (s *supply) takeSmall() part {
 	var e *extent
 	for e = range s.partial {

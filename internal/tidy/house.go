@@ -64,7 +64,7 @@ var cellserver = house{
 		"server/internal/logging":    {row: 4, only: ofServer},
 		"server/internal/longdouble": {row: 4, only: ofServer},
 
-		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate"}},
+		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp"}},
 		"script":      {row: 2, only: []string{"resp"}},
@@ -82,6 +82,7 @@ var cellserver = house{
 		"netio":       {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":  {row: 0},
 
+		"internal/staging":    {row: 1, only: []string{"internal/slab"}, pure: true},
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
 		"internal/policy":     {row: 3, only: []string{"gcra", "resp", "internal/calendar", "internal/notation", "internal/limitstate", "internal/slot", "internal/textfile", "internal/prefetch", "internal/policykey"}},

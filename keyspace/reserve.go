@@ -1,0 +1,67 @@
+package keyspace
+
+// Reserve makes room for new keys with these hashes, which it reorders. The segments get the shape
+// that inserting the keys one by one would leave, without the rebuilds on the way. So the table then
+// takes as much memory, and its next rebuilds are as far apart. Segments of long records still split
+// while they are filled.
+//
+// It takes time in proportion to the hashes, so it is for a table that serves no client yet.
+func (t *Table) Reserve(hashes []uint64) { t.reserve(0, 0, hashes, t.entries+len(hashes)) }
+
+// Reserve is Table.Reserve.
+func (s *Strings) Reserve(hashes []uint64) { s.table.Reserve(hashes) }
+
+// reserve is Reserve for the hashes in the range of positions with that start and depth. The table
+// will have that many entries.
+func (t *Table) reserve(start uint64, depth uint8, hashes []uint64, entries int) {
+	if len(hashes) == 0 {
+		return
+	}
+	s := t.segmentAt(start)
+	if s.depth == depth {
+		if n := int(s.live) + len(hashes); n <= maxEntries {
+			t.enlarge(s, n)
+			return
+		}
+		if !t.maySplitFor(s, entries) {
+			return
+		}
+		t.split(s, t.gather(s), false)
+	}
+	half := uint64(1) << (positionBits - depth - 1)
+	n := partitionHashes(hashes, half)
+	if depth >= slotPositionBits && len(hashes) > maxEntries && (n == 0 || n == len(hashes)) {
+		return // beyond the bits of the slot, only a key that is repeated does this
+	}
+	t.reserve(start, depth+1, hashes[:n], entries)
+	t.reserve(start+half, depth+1, hashes[n:], entries)
+}
+
+// partitionHashes reorders hashes so that those whose position lacks a bit come first, and returns
+// their number. It has no branch on the bit, which can't be guessed.
+func partitionHashes(hashes []uint64, bit uint64) (n int) {
+	for i, hash := range hashes {
+		hashes[i], hashes[n] = hashes[n], hash
+		if position(hash)&bit == 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// enlarge gives the segment the blocks that it would have after growing to n entries. A segment that
+// comes from a split begins with about half of maxEntries.
+func (t *Table) enlarge(s *segment, n int) {
+	if n <= s.capacity() {
+		return
+	}
+	blocks := blocksWith(min(n, maxEntries/2), false)
+	for blocks*entriesPerBlock < n {
+		blocks = blocksWith(blocks*entriesPerBlock+1, false)
+	}
+	entries := t.gather(s)
+	old := t.detachArena(s)
+	t.refill(s, blocks, entries, &old)
+	t.releaseArena(old)
+	t.checkAfter(s)
+}

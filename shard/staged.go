@@ -1,0 +1,99 @@
+package shard
+
+import (
+	"runtime"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/staging"
+)
+
+// staged is the part of a Load that holds back the entries of an RDB file. Package staging says why.
+type staged struct {
+	area     staging.Area
+	active   bool               // new entries go to the area
+	reserved *staging.Partition // the tables have room for its entries
+	hashes   []newHashes        // by shard and database; empty between two calls
+}
+
+// newHashes are those of the keys that a database is about to get.
+type newHashes struct{ tats, strings []uint64 }
+
+// Stage makes Store and StoreString hold back their entries, which loads many new keys much faster.
+// Until StoreStaged has returned false, the keys must not be looked at or changed in any other way,
+// except by eviction and Discard. persistence.ReadRDBInto calls both.
+func (l *Load) Stage() { l.staged.active = true }
+
+// StoreStaged ends Stage. It stores some of the entries that were held back, and reports whether
+// there are more.
+func (l *Load) StoreStaged() (more bool) {
+	l.staged.active = false
+	if p := l.staged.area.First(); p != nil {
+		l.storeSome(p)
+	}
+	if more = l.staged.area.Bytes() > 0; !more {
+		l.staged.hashes = nil
+	}
+	return more
+}
+
+// Store gives a key a TAT.
+func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
+	l.add(&staging.Entry{DB: db, Hash: l.Hash(bytes), Key: bytes, Deadline: tatNanos})
+}
+
+// StoreString is Sink.StoreString.
+func (l *Load) StoreString(db int, bytes, value []byte, expiryMillis int64) {
+	l.add(&staging.Entry{DB: db, Hash: l.Hash(bytes), Key: bytes, Deadline: expiryMillis, IsString: true, Data: value})
+}
+
+func (l *Load) add(e *staging.Entry) {
+	if l.staged.active {
+		if len(e.Key)+len(e.Data) <= staging.MaxBytes {
+			l.staged.area.Add(e)
+			return
+		}
+		for p := l.staged.area.Of(e.Hash); !p.IsEmpty(); { // it may have an earlier value of the key
+			l.storeSome(p)
+		}
+	}
+	l.store(e)
+}
+
+func (l *Load) store(e *staging.Entry) {
+	key := engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}
+	if e.IsString {
+		l.storeString(key, e.Data, e.Deadline)
+	} else {
+		l.EngineOf(key).Store(key, e.Deadline-l.PutBackNanos)
+	}
+}
+
+// storeSome stores the first entries of a partition, after it has made room for all of them.
+func (l *Load) storeSome(p *staging.Partition) {
+	if l.staged.reserved != p {
+		l.reserve(p)
+		l.staged.reserved = p
+	}
+	if p.Shift(l.store); p.IsEmpty() {
+		l.staged.reserved = nil
+	}
+	runtime.Gosched() // on one core, the goroutine that prepares huge pages would fall behind
+}
+
+func (l *Load) reserve(p *staging.Partition) {
+	if l.staged.hashes == nil {
+		l.staged.hashes = make([]newHashes, len(l.shards)*engine.Databases)
+	}
+	p.Each(func(e *staging.Entry) {
+		if h := &l.staged.hashes[l.OfHash(e.Hash)*engine.Databases+e.DB]; e.IsString {
+			h.strings = append(h.strings, e.Hash)
+		} else {
+			h.tats = append(h.tats, e.Hash)
+		}
+	})
+	for i := range l.staged.hashes {
+		h := &l.staged.hashes[i]
+		l.shards[i/engine.Databases].engine.Reserve(i%engine.Databases, h.tats, h.strings)
+		h.tats, h.strings = h.tats[:0], h.strings[:0]
+	}
+}

@@ -1,0 +1,199 @@
+package shard
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/invariants"
+	"github.com/cellserver/cellserver/internal/slab"
+	"github.com/cellserver/cellserver/internal/staging"
+	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/persistence"
+)
+
+const loadNanos = 1_900_000_000_000_000_000
+
+// rdbOf returns an RDB file with these items, and without a checksum.
+func rdbOf(items ...[]byte) []byte {
+	return append(append([]byte("REDIS0010"), bytes.Join(items, nil)...), 0xff, 0, 0, 0, 0, 0, 0, 0, 0)
+}
+
+func tatEntries(prefix string, n int, tatNanos int64) (entries []byte) {
+	for i := range n {
+		entries = persistence.AppendEntry(entries, fmt.Appendf(nil, "%s%012d", prefix, i), tatNanos+int64(i))
+	}
+	return entries
+}
+
+// readStream reads a file as a replica does, which does not know its length.
+func readStream(file []byte, sink persistence.Sink, progress func(int64) error) error {
+	options := persistence.RDBOptions{NowNanos: loadNanos, Databases: engine.Databases, Progress: progress}
+	_, _, err := persistence.ReadRDBInto(io.MultiReader(bytes.NewReader(file)), options, sink)
+	return err
+}
+
+func contentsOf(s *Set) map[string]string {
+	contents := map[string]string{}
+	for i, shard := range s.shards {
+		for db := range engine.Databases {
+			for cursor, done := uint64(0), false; !done; done = cursor == 0 {
+				cursor = shard.engine.ScanSegmentValues(db, cursor, func(key []byte, v engine.Value) {
+					contents[fmt.Sprint(i, db, string(key))] += fmt.Sprint(v.TATNanos, string(v.Bytes), v.ExpiryMillis)
+				})
+			}
+		}
+	}
+	return contents
+}
+
+// A Load ends with what storing the entries one by one leaves, also where a key comes again, with a
+// value of the other kind or one too long to be staged.
+func TestStagedLoadEqualsDirectLoad(t *testing.T) {
+	random, count := rand.New(rand.NewPCG(1, 2)), 30_000
+	if invariants.Enabled {
+		count = 5000
+	}
+	var entries []byte
+	for i := range count {
+		n := random.IntN(8000)
+		key := fmt.Appendf(nil, []string{"k%d", "{tag}%d"}[n%2], n)
+		value := fmt.Append(nil, "v", i)[:random.IntN(3)]
+		switch n {
+		case 0:
+			key = nil
+		case 1, 2, 3, 4, 5, 6, 7, 8:
+			key = append(key, strings.Repeat("k", staging.MaxBytes-len(key)-1)...)
+		case 9:
+			value = make([]byte, engine.MaxStringBytes)
+		}
+		if i%500 == 0 {
+			entries = append(entries, 0xfe, []byte{0, 0, 0, 1, 15}[random.IntN(5)])
+		}
+		switch random.IntN(4) {
+		case 0:
+			entries = persistence.AppendStringEntry(entries, key, value, engine.NoExpiry)
+		case 1:
+			entries = persistence.AppendStringEntry(entries, key, value, loadNanos/1e6+int64(i))
+		default:
+			entries = persistence.AppendEntry(entries, key, loadNanos+int64(i-1000)*1e6)
+		}
+	}
+	for name, set := range map[string]*Set{"one shard": New(1), "three shards": New(3), "cluster": NewForSlots(2)} {
+		staged, direct := set.NewLoad(), set.NewLoad()
+		staged.PutBackNanos, direct.PutBackNanos = 5e9, 5e9
+		if err := errors.Join(readStream(rdbOf(entries), staged, nil), readStream(rdbOf(entries), &direct.Sink, nil)); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := contentsOf(staged.Set), contentsOf(direct.Set); len(want) < count/3 || !maps.Equal(got, want) {
+			t.Errorf("%s: %d keys differ from the %d of a direct load", name, len(got), len(want))
+		}
+		if staged.ExactChanges() != direct.ExactChanges() {
+			t.Errorf("%s: %d changes, want %d", name, staged.ExactChanges(), direct.ExactChanges())
+		}
+		staged.Store(0, []byte("later"), 2*loadNanos-1e18)
+		if _, found := staged.Lookup(0, []byte("later")); !found {
+			t.Errorf("%s: a key after the file is held back", name)
+		}
+		staged.Discard()
+		direct.Discard()
+	}
+}
+
+// Neither RESIZEDB, a slot's size nor entries that have expired make a load take memory, at any time.
+func TestLoadTakesMemoryOnlyForLiveKeys(t *testing.T) {
+	if invariants.Enabled {
+		t.Skip("checking a segment after each of so many insertions takes too long")
+	}
+	const keys = 20_000
+	set, live := New(2), tatEntries("key:", keys, loadNanos+1e9)
+	direct := set.NewLoad()
+	defer direct.Discard()
+	if err := readStream(rdbOf(live), &direct.Sink, nil); err != nil {
+		t.Fatal(err)
+	}
+	want := direct.UsedBytes()
+	claim := func(n uint64) []byte {
+		length := binary.BigEndian.AppendUint64([]byte{0x81}, n)
+		return bytes.Join([][]byte{{0xfe, 0, 0xfb}, length, length, {0xf4, 0}, length, length}, nil)
+	}
+	for name, file := range map[string][]byte{
+		"no claim":     rdbOf(live),
+		"ten times":    rdbOf(claim(10*keys), live),
+		"the most":     rdbOf(claim(1<<64-1), live, claim(1<<40)),
+		"most expired": rdbOf(claim(11*keys), live, tatEntries("old:", 10*keys, loadNanos-1e9)),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		l, slabsBefore := set.NewLoad(), slab.InUse()
+		var peak, peakSlabs int64
+		err := readStream(file, l, func(int64) error {
+			peak, peakSlabs = max(peak, l.UsedBytes()), max(peakSlabs, slab.InUse()-slabsBefore)
+			return nil
+		})
+		runtime.ReadMemStats(&after)
+		if err != nil || l.Len(0) != keys {
+			t.Fatalf("%s: %d keys: %v", name, l.Len(0), err)
+		}
+		if peak > want+want/10 || l.UsedBytes() > want+want/50 {
+			t.Errorf("%s: %d bytes at the peak and %d in the end; the keys take %d", name, peak, l.UsedBytes(), want)
+		}
+		// Each of the 256 partitions has a slab, of which it touches only the beginning.
+		if heap := after.TotalAlloc - before.TotalAlloc; peakSlabs > 256*slab.Bytes+2*want || heap > 2<<20 {
+			t.Errorf("%s: %d bytes of slabs, and %d of the heap", name, peakSlabs, heap)
+		}
+		l.Discard()
+	}
+}
+
+// A replica under maxmemory evicts while it loads, so what is held back must count and be evictable.
+func TestEvictionDuringAStagedLoad(t *testing.T) {
+	if invariants.Enabled {
+		t.Skip("checking a segment after each of so many insertions takes too long")
+	}
+	const limit = 400 << 10
+	l := New(2).NewLoad()
+	defer l.Discard()
+	var peak int64
+	err := readStream(rdbOf(tatEntries("key:", 40_000, loadNanos+1e9)), l, func(int64) error {
+		peak = max(peak, l.UsedBytes())
+		l.EvictTo(limit, keyspace.SmallestFirst)
+		return nil
+	})
+	if err != nil || peak <= limit || peak > limit*3/2 || l.UsedBytes() > limit || l.Len(0) < 8000 {
+		t.Errorf("%d keys in %d bytes, %d at the peak: %v", l.Len(0), l.UsedBytes(), peak, err)
+	}
+}
+
+// A shutdown or a new master ends a load also while it stores, and Discard frees what is held back.
+func TestStagedLoadIsAbandoned(t *testing.T) {
+	const keys = 5000
+	file, stop := rdbOf(tatEntries("key:", keys, loadNanos+1e9)), errors.New("stop")
+	for _, row := range []struct {
+		file []byte
+		want error
+	}{{file, stop}, {file[:len(file)-100], persistence.ErrDamage}} {
+		l := New(1).NewLoad()
+		err := readStream(row.file, l, func(int64) error {
+			if l.Len(0) > 0 {
+				return stop
+			}
+			return nil
+		})
+		if !errors.Is(err, row.want) || l.Len(0) > keys/10 {
+			t.Errorf("%d keys are stored: %v, want %v", l.Len(0), err, row.want)
+		}
+		held := slab.InUse()
+		if l.Discard(); l.UsedBytes() != 0 || held-slab.InUse() < 200*slab.Bytes {
+			t.Errorf("%d bytes are left, and %d of slabs were freed", l.UsedBytes(), held-slab.InUse())
+		}
+	}
+}
