@@ -102,9 +102,10 @@ type Storage struct {
 	AppendOnly               bool
 	AppendDirname            string
 	AppendFilename           string
-	AppendFsync              string // everysec, always or no
-	AOFMinTTLSeconds         int    // limits that are whole again within this time stay out of the AOF
-	AutoAOFRewritePercentage int    // 0: never by itself
+	AppendFsync              string  // everysec, always or no
+	AOFMinTTLSeconds         int     // limits that are whole again within this time stay out of the AOF
+	AOFSlackPercent          float64 // of its count, which the AOF may lack of a window or sliding counter
+	AutoAOFRewritePercentage int     // 0: never by itself
 	AutoAOFRewriteMinSize    int64
 	AOFLoadTruncated         bool
 	AOFTimestampEnabled      bool

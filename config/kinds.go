@@ -91,6 +91,23 @@ func (k integer) within(n int64) (string, error) {
 
 func (integer) lines(text string) []string { return []string{text} }
 
+// percentage is a number from 0 to 100, which may have a fraction.
+type percentage struct{}
+
+func (percentage) parse(_ string, words []string) (string, error) {
+	word, err := one(words)
+	if err != nil {
+		return "", err
+	}
+	n, err := strconv.ParseFloat(word, 64)
+	if err != nil || !(0 <= n && n <= 100) {
+		return "", errors.New("argument must be a number between 0 and 100 inclusive, such as 0.1")
+	}
+	return textOf(new(math.Abs(n))), nil // -0 is 0
+}
+
+func (percentage) lines(text string) []string { return []string{text} }
+
 // permissions are a file's, in octal.
 type permissions struct{}
 

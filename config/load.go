@@ -76,8 +76,13 @@ func (r *reader) summarize() {
 	for _, d := range r.given {
 		value := d.get(r.config)
 		switch {
-		case r.config.AOFMinTTLSeconds > 0 && r.config.SyncReplicas > 0 && (d.name == "aof-min-ttl" || d.name == "sync-replicas"):
-			r.note("aof-min-ttl has no effect while sync-replicas is set: the AOF gets every change")
+		case r.config.SyncReplicas > 0 && (d.name == "aof-min-ttl" || d.name == "aof-slack-percent" || d.name == "sync-replicas"):
+			if r.config.AOFMinTTLSeconds > 0 {
+				r.note("aof-min-ttl has no effect while sync-replicas is set: the AOF gets every change")
+			}
+			if r.config.AOFSlackPercent > 0 {
+				r.note("aof-slack-percent has no effect while sync-replicas is set: the AOF gets every change")
+			}
 		case d.broken != nil:
 			r.config.Warnings = append(r.config.Warnings, d.warning())
 		case d.note != nil:

@@ -103,6 +103,8 @@ var working = []directive{
 		field: func(c *Config) any { return &c.AppendFsync }},
 	{name: "aof-min-ttl", kind: count, value: "0", help: "seconds by which a crash may make a limit whole early, so that the log can skip such limits",
 		field: func(c *Config) any { return &c.AOFMinTTLSeconds }},
+	{name: "aof-slack-percent", kind: percentage{}, value: "0", help: "share of a window's count that a crash may forget, so that the log can skip most calls",
+		field: func(c *Config) any { return &c.AOFSlackPercent }},
 	{name: "auto-aof-rewrite-percentage", kind: count, value: "100", field: func(c *Config) any { return &c.AutoAOFRewritePercentage }},
 	{name: "auto-aof-rewrite-min-size", kind: anyBytes, value: "67108864", field: func(c *Config) any { return &c.AutoAOFRewriteMinSize }},
 	{name: "aof-load-truncated", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.AOFLoadTruncated }},

@@ -16,6 +16,10 @@ func assign(field any, text string) {
 		*f = int(integerOf(text))
 	case *int64:
 		*f = integerOf(text)
+	case *float64:
+		number, err := strconv.ParseFloat(text, 64)
+		mustParse(text, err)
+		*f = number
 	case *string:
 		*f = text
 	case *[]string:
@@ -65,6 +69,8 @@ func textOf(field any) string {
 		return strconv.Itoa(*f)
 	case *int64:
 		return strconv.FormatInt(*f, 10)
+	case *float64:
+		return strconv.FormatFloat(*f, 'f', -1, 64)
 	case *string:
 		return *f
 	case *[]string:

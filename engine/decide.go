@@ -44,7 +44,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		} else {
 			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now)
 		}
-		e.decided(key, limit, quantity, stored, decision.TAT)
+		e.decided(key, limit, quantity, stored, decision)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, qua
 		e.Delete(*key)
 	case gcra.Store:
 		if before, lives := e.put(key, entry, decision.TAT); lives {
-			e.decided(key, limit, quantity, before, decision.TAT)
+			e.decided(key, limit, quantity, before, decision)
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 			e.countAllowed(&r.Key, r.Quantity)
 			before := *r.entry.Value()
 			*r.entry.Value() = d.TAT
-			e.decided(&r.Key, &r.Limit, r.Quantity, before, d.TAT)
+			e.decided(&r.Key, &r.Limit, r.Quantity, before, d)
 		default:
 			e.carryOut(&r.Key, r.entry, &r.Limit, r.Quantity, d)
 		}

@@ -8,7 +8,8 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// This file keeps short-lived state from one sink, the AOF, for aof-min-ttl.
+// This file keeps short-lived state from one sink, the AOF, for aof-min-ttl. It also carries
+// out what slack.go allows.
 //
 // A change is skipped only if it adds tokens to what the key had, or the key had nothing. So whatever
 // the sink has of the key is never stricter than the key is, and does not outlive it. All effects are
@@ -21,6 +22,7 @@ type skipping struct {
 	others      []StringEffects // the sinks that are told of everything
 	untilNanos  int64           // no skipped state counts beyond this
 	recent      *recentSkips    // nil until something is skipped
+	slack       slack
 }
 
 // SkipShortLived stops telling an attached sink of calls that only take tokens, if their limit will be
@@ -37,43 +39,42 @@ func (e *Engine) SkipShortLived(sink StringEffects, minTTLNanos int64) {
 
 // SkipNothing runs do, all of whose changes the sink of SkipShortLived gets.
 func (e *Engine) SkipNothing(do func()) {
-	minTTLNanos := e.skip.minTTLNanos
-	e.skip.minTTLNanos = 0
+	minTTLNanos, share := e.skip.minTTLNanos, e.skip.slack.share
+	e.skip.minTTLNanos, e.skip.slack.share = 0, 0
 	do()
-	e.skip.minTTLNanos = minTTLNanos
+	e.skip.minTTLNanos, e.skip.slack.share = minTTLNanos, share
 }
 
 // chooseOthers must be called whenever the sinks change.
 func (s *skipping) chooseOthers(sinks []StringEffects) {
 	s.others = nil
-	if s.minTTLNanos > 0 {
+	if s.minTTLNanos > 0 || s.slack.share > 0 {
 		s.others = slices.DeleteFunc(slices.Clone(sinks), func(sink StringEffects) bool { return sink == s.sink })
 	}
 }
 
 // decided is stored for a TAT that a call on a limit has stored.
-func (e *Engine) decided(key *Key, limit *gcra.Limit, quantity, before, tatNanos int64) {
+func (e *Engine) decided(key *Key, limit *gcra.Limit, quantity, before int64, decision *gcra.Decision) {
 	e.stats.Changes++
 	if e.effects == nil {
 		return
 	}
 	e.hasAdded = before <= e.now
-	if tatNanos-e.now > e.skip.minTTLNanos || !e.maySkipTAT(limit, quantity, before, tatNanos) {
+	tatNanos := decision.TAT
+	// A window counts a nanosecond for each token. A longer step has replaced another period's state.
+	onlyAdds := quantity > 0 && tatNanos > before && (!limit.Window || before <= e.now || tatNanos-before <= quantity)
+	switch {
+	case onlyAdds && tatNanos-e.now <= e.skip.minTTLNanos && (!limit.Window || e.isShortWindow(limit)):
+		e.noteSkipped(key, tatNanos, tatNanos)
+	case onlyAdds && limit.Window && e.isSlackInWindow(limit, quantity, decision):
+		e.noteSlack(tatNanos)
+	default:
 		e.effects.Set(key.DB, key.Hash, key.Bytes, tatNanos)
 		return
 	}
-	e.noteSkipped(key, tatNanos, tatNanos)
 	for _, sink := range e.skip.others {
 		sink.Set(key.DB, key.Hash, key.Bytes, tatNanos)
 	}
-}
-
-func (e *Engine) maySkipTAT(limit *gcra.Limit, quantity, before, tatNanos int64) bool {
-	if quantity <= 0 || tatNanos <= before {
-		return false
-	}
-	// A window counts a nanosecond for each token. A longer step has replaced another period's state.
-	return !limit.Window || e.isShortWindow(limit) && (before <= e.now || tatNanos-before <= quantity)
 }
 
 func (e *Engine) isShortWindow(limit *gcra.Limit) bool {
@@ -86,15 +87,18 @@ func (e *Engine) isShortWindow(limit *gcra.Limit) bool {
 
 // writeCounter is writeState for a call on a sliding counter or a log.
 func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.Limit, quantity int64) {
-	end := e.change.EndNanos
-	if e.change.Write != gcra.Store || end-e.now > e.skip.minTTLNanos || quantity <= 0 ||
-		!e.isShortWindow(limit) || !e.continues(key, entry, limit) {
+	end, onlyAdds := e.change.EndNanos, e.change.Write == gcra.Store && quantity > 0
+	expiryMillis := TATValue(end).ExpiryMillis
+	switch {
+	case onlyAdds && end-e.now <= e.skip.minTTLNanos && e.isShortWindow(limit) && e.continues(key, entry, limit):
+		e.noteSkipped(key, expiryMillis, end)
+	case onlyAdds && e.isSlackInCounter(key, entry, limit):
+		e.noteSlack(end)
+	default:
 		e.writeState(key, entry)
 		return
 	}
-	expiryMillis := TATValue(end).ExpiryMillis
 	e.storeString(key, entry, e.change.Value, expiryMillis, e.skip.others)
-	e.noteSkipped(key, expiryMillis, end)
 }
 
 // continues reports whether the key has no state, or one that expires when this limit would let it.
@@ -145,14 +149,10 @@ func (e *Engine) WasSkipped(db int, key []byte, v Value) bool {
 // TellSkipped tells the sink of SkipShortLived of every live key that it may have missed. Unless there
 // is none, it walks over all keys, and calls afterPiece after each 2,016 at most.
 func (e *Engine) TellSkipped(afterPiece func()) {
-	for db := 0; db < Databases && e.skip.untilNanos > e.now; db++ {
+	for db := 0; db < Databases && (e.skip.untilNanos > e.now || e.HasSlack()); db++ {
 		tell := func(key []byte, v Value) {
-			switch {
-			case !e.maybeSkipped(v):
-			case v.IsTAT():
-				e.skip.sink.Set(db, e.hasher.Sum(key), key, v.TATNanos)
-			default:
-				e.skip.sink.SetString(db, e.hasher.Sum(key), key, v.Bytes, v.ExpiryMillis)
+			if e.maybeSkipped(v) || e.maybeHasSlack(v) {
+				e.tellSink(Key{DB: db, Hash: e.hasher.Sum(key), Bytes: key}, v)
 			}
 		}
 		for cursor, done := uint64(0), false; !done; done = cursor == 0 {
@@ -161,4 +161,14 @@ func (e *Engine) TellSkipped(afterPiece func()) {
 		}
 	}
 	e.skip.untilNanos, e.skip.recent = 0, nil
+	e.ForgetSlack()
+}
+
+// tellSink tells the sink of SkipShortLived of a key's value.
+func (e *Engine) tellSink(key Key, v Value) {
+	if v.IsTAT() {
+		e.skip.sink.Set(key.DB, key.Hash, key.Bytes, v.TATNanos)
+	} else {
+		e.skip.sink.SetString(key.DB, key.Hash, key.Bytes, v.Bytes, v.ExpiryMillis)
+	}
 }

@@ -75,9 +75,12 @@ type Limit struct {
 	// any number for its usage, so that usage survives however far Count is lowered.
 	SolePeriod bool
 
-	// These two mean nothing unless Window is set.
-	Kind     WindowKind
-	Calendar *Calendar // if set, it takes the place of Period; only for Fixed windows
+	// These mean nothing unless Window is set.
+	Kind WindowKind
+	// LowestCount, if above 0, says that later calls may have a count as low as that. It changes no
+	// decision, but bounds what package engine may leave unwritten.
+	LowestCount uint32
+	Calendar    *Calendar // if set, it takes the place of Period; only for Fixed windows
 }
 
 // A WindowKind is a way to count in windows. This package decides only on Fixed ones: the others

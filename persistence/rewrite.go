@@ -36,7 +36,7 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.closed || l.busy || l.beginning || l.disk.rewrite != nil || nowNanos < l.rewriteNext:
+	case !l.mayRewrite(nowNanos):
 		return false
 	case l.disk.waiting || l.outdated:
 		return true
@@ -49,6 +49,17 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	growth := total - min(l.disk.rewriteBytes, 2*base+RewriteLagBytes)
 	percentage := int64(l.settings.RewritePercentage)
 	return percentage > 0 && total > l.settings.RewriteMinBytes && growth*100/base >= percentage
+}
+
+// MayRewrite reports whether the log works, and no rewrite is under way or has just failed.
+func (l *Log) MayRewrite(nowNanos int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mayRewrite(nowNanos) && l.err == nil
+}
+
+func (l *Log) mayRewrite(nowNanos int64) bool {
+	return !l.closed && !l.busy && !l.beginning && l.disk.rewrite == nil && nowNanos >= l.rewriteNext
 }
 
 // Rewrite begins a rewrite. The walk through the keyspace must not begin before it has returned.

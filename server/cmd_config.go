@@ -76,8 +76,8 @@ var appliers = []applier{
 	{[]string{"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-hostname"}, (*Server).applyClusterAnnounce},
 }
 
-// minTTLDirectives are applied by configSet, since that takes the shards.
-var minTTLDirectives = applier{directives: []string{"aof-min-ttl", "sync-replicas"}}
+// skippingDirectives are applied by configSet, since that takes the shards.
+var skippingDirectives = applier{directives: []string{"aof-min-ttl", "aof-slack-percent", "sync-replicas"}}
 
 // applyClusterAnnounce changes the address that this node announces, if it is in cluster mode.
 func (s *Server) applyClusterAnnounce(next *Config) error {
@@ -158,9 +158,8 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 			}
 		})
 	}
-	if minTTLDirectives.concerns(pairs) != "" {
-		s := l.server
-		l.exclusively(s.shards.All(), func() { s.shards.SetMinTTL(storage.MinTTL(s.config())) })
+	if skippingDirectives.concerns(pairs) != "" {
+		l.exclusively(l.server.shards.All(), l.server.store.ApplySkipping)
 	}
 	w.OK()
 }

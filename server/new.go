@@ -18,7 +18,6 @@ import (
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
-	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -67,7 +66,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.policies = policies
+	s.policies, policies.Changed = policies, s.store.CountsChanged
 	policies.Drift.Options = drift.Options{Log: log, Now: s.clock.Now, Digest: policies.Digest}
 	s.follower = s.makeFollower()
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {
@@ -86,7 +85,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	}
 	s.boundMemory(&config)
 	s.settings.Store(&config)
-	s.shards.SetMinTTL(storage.MinTTL(&config))
+	s.store.ApplySkipping()
 	listeners, err := listen.Open(&config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
 	if err != nil {
 		return nil, err

@@ -145,7 +145,9 @@ func (s *Server) saveAll(snapshots, force bool) error {
 			err = failed
 		}
 	}
-	if err == nil && !force {
+	if err != nil {
+		s.store.ApplySkipping() // the server may keep running
+	} else if !force {
 		s.endsSaved.Store(true)
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -231,6 +232,7 @@ func (f *file) complete(p *Policy) error {
 			p.BanSuffix = ":" + p.Name + ":ban"
 		}
 		f.warn(f.numbers[l], l.doubt(replaced))
+		l.LowestCount = p.lowestCount(l)
 		l.complete()
 		f.set.Lines = append(f.set.Lines, l.String())
 		f.set.HasCalendar = f.set.HasCalendar || l.Rule.Calendar != nil
@@ -244,6 +246,21 @@ func (f *file) complete(p *Policy) error {
 	}
 	p.findMemory()
 	return nil
+}
+
+// lowestCount returns the lowest count among the lines with a limit's name, or 1 if none has a count.
+// A count of 0 is left out, since forgotten usage gives no tokens under it.
+func (p *Policy) lowestCount(l *Limit) uint32 {
+	lowest := int64(math.MaxInt64)
+	for _, other := range p.lines {
+		if other.Index == l.Index && other.Rule.Count > 0 && !other.Rule.Unlimited {
+			lowest = min(lowest, other.Rule.Count, math.MaxUint32)
+		}
+	}
+	if lowest == math.MaxInt64 {
+		return 1
+	}
+	return uint32(lowest)
 }
 
 // replace puts a limit in the place of its namesake, or else at the end.

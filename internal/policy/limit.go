@@ -16,6 +16,7 @@ type Limit struct {
 	IsAssigned   bool // an override, a billing day or an extra has changed it
 	IsOverride   bool
 	Concurrent   bool       // as in Rule
+	LowestCount  uint32     // above 0 that its counter has in any plan, as gcra.Limit takes it
 	Index        int        // in Set.Names; NoIndex for a rule that a call has given
 	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
 	KeySuffix    string     // follows an identity's prefix in the key of its counter

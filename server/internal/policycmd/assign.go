@@ -136,6 +136,7 @@ func (ed *edit) commit(command string) (changed bool, err error) {
 	if ed.after, fits = ed.after.Fit(); !fits {
 		return false, errTooMany
 	}
+	ed.writeSlack()
 	switch after, endMillis := limitstate.EncodeAssignments(ed.after); {
 	case len(ed.after) == 0:
 		ed.engine.Delete(ed.key)

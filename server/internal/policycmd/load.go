@@ -45,6 +45,9 @@ func (s *Service) load() error {
 	}
 	old := s.current.Load().Set
 	s.replace(set)
+	if s.Changed != nil && set.Digest != old.Digest {
+		s.Changed()
+	}
 	s.warn("", set.Warnings)
 	s.warn(s.path+": ", policy.Costs(old, set))
 	s.log.Notice("Loaded %d policies from %s, digest %s", len(set.Policies), s.path, set.Digest)

@@ -170,10 +170,11 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 	}
 	for i := range c.parts {
 		p := &c.parts[i]
-		limits, planAssigned := p.policy.Limits, false
+		limits, planAssigned, countMayFall := p.policy.Limits, false, false
 		if len(as) > 0 || len(p.plan) > 0 {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
+			countMayFall = mayFall(as, len(p.plan) > 0 && !planAssigned)
 		}
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
@@ -183,7 +184,9 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			c.requests = slices.Grow(c.requests, 1)[:len(c.limits)] // filled in place, since a copy costs as much as the decision
 			r := &c.requests[len(c.requests)-1]
 			s.setKey(&r.Key, c, l.KeySuffix)
-			r.Limit, r.Quantity = l.Arguments, p.quantity
+			if r.Limit, r.Quantity = l.Arguments, p.quantity; countMayFall {
+				r.Limit.LowestCount = l.LowestCount
+			}
 			c.isUsual = c.isUsual && !l.NeverRefuses && !l.Concurrent && p.quantity > 0
 			c.hasAssigned = c.hasAssigned || l.IsAssigned
 		}

@@ -123,7 +123,7 @@ func (rec *record) tripleOf(c *Check) int {
 	return -1
 }
 
-// book carries out CL.RESERVE or CL.SETTLE. aof-min-ttl skips none of its changes, or after a crash a
+// book carries out CL.RESERVE or CL.SETTLE. The AOF skips none of its changes, or after a crash a
 // ticket could give back tokens that its counter lacks. refusal is as in Call.
 func (s *Service) book(w *worker, r *Request, v *verdict, refusal error) error {
 	state, err := s.readTicket(&r.ticket)

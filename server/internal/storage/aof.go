@@ -41,15 +41,6 @@ func LogSettings(c *config.Config) persistence.Settings {
 	}
 }
 
-// MinTTL returns the aof-min-ttl that is in force. Under sync-replicas it is 0: a restarted master
-// resyncs its replicas from its AOF, whose replication offset says that it lacks no change.
-func MinTTL(c *config.Config) time.Duration {
-	if c.SyncReplicas > 0 {
-		return 0
-	}
-	return time.Duration(c.AOFMinTTLSeconds) * time.Second
-}
-
 // WritesThrough reports whether the AOF is to be flushed before replies. Under appendfsync always, it
 // is committed before replies in any case.
 func WritesThrough(c *config.Config) bool {
@@ -88,7 +79,7 @@ func (s *Store) KeepLog() {
 		now := s.Clock.Now()
 		aof.Tick(now)
 		trouble = s.tellOfTrouble(trouble, aof.Err())
-		if aof.RewriteDue(now) {
+		if aof.RewriteDue(now) || s.isSlackRewriteDue(aof, now) {
 			if err := s.RewriteLog(aof); err != nil {
 				s.Log.Warning("Background append only file rewriting failed: %v", err)
 			}
@@ -109,6 +100,7 @@ func (s *Store) tellOfTrouble(before, now error) error {
 
 // RewriteLog makes a new base for the log while the loops keep working. It returns at once.
 func (s *Store) RewriteLog(aof *persistence.Log) error {
+	countChanges := s.countChanges.Load()
 	rewrite, err := aof.Rewrite(s.logHeader())
 	if err != nil {
 		return err
@@ -121,6 +113,7 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 			s.Log.Warning("Background AOF rewrite terminated with error: %v", err)
 			return
 		}
+		s.rewrittenChanges.Store(countChanges)
 		s.Log.Notice("Background AOF rewrite finished successfully")
 	})
 	return nil
@@ -204,8 +197,7 @@ func (s *Store) CloseLog() error {
 	if aof == nil {
 		return nil
 	}
-	s.Shards.WriteSkipped() // only a crash may lose them
-	s.Shards.HandOverRest()
+	s.writeSkipped(aof) // only a crash may lose them
 	if !s.Config().ClusterEnabled {
 		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
 	}

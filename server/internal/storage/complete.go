@@ -7,14 +7,15 @@ import (
 )
 
 // CompleteLog returns nil if there is no AOF, or if a start would find all changes so far in it. The
-// disk may work again, so it first repeats what has failed. The caller has all shards.
+// disk may work again, so it first repeats what has failed. It also suspends aof-slack-percent until the
+// next ApplySkipping, so that CloseLog need not copy all counters again. The caller has all shards.
 func (s *Store) CompleteLog() error {
 	aof := s.aof.Load()
 	if aof == nil {
 		return nil
 	}
-	s.Shards.WriteSkipped()
-	s.Shards.HandOverRest()
+	s.writeSkipped(aof)
+	s.Shards.SetSlack(0)
 	aof.Retry()
 	s.writeMissingBase(aof)
 	// A first rewrite that is under way needs the shards. Nothing rests on it yet, and CloseLog repeats it.
@@ -27,12 +28,18 @@ func (s *Store) CompleteLog() error {
 // writeMissingBase makes the rewrite that the log waits for, unless that is under way. The log keeps
 // the error. Nothing else may use the shards.
 func (s *Store) writeMissingBase(aof *persistence.Log) {
-	if !aof.Stats().WaitingForBase {
-		return
+	if aof.Stats().WaitingForBase {
+		_ = s.rewriteAtOnce(aof)
 	}
-	if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
-		_ = s.writeBase(aof, rewrite, s.askingForTime(directly))
+}
+
+// rewriteAtOnce makes a rewrite while nothing else uses the shards.
+func (s *Store) rewriteAtOnce(aof *persistence.Log) error {
+	rewrite, err := aof.Rewrite(s.logHeader())
+	if err != nil {
+		return err
 	}
+	return s.writeBase(aof, rewrite, s.askingForTime(directly))
 }
 
 // Abandon lets the server end with outdated files, because another server has the keys. It takes no

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -75,6 +76,7 @@ type modelKey struct {
 // A crashModel makes random calls, and compares what a crash leaves with what was in memory.
 type crashModel struct {
 	*fixture
+	slackModel
 	random *rand.Rand
 	limits map[string][]gcra.Limit
 	keys   []*modelKey
@@ -83,20 +85,24 @@ type crashModel struct {
 }
 
 // TestMinTTLCrashes: no restored limit is stricter than it was, or whole more than aof-min-ttl early.
-// Everything else is restored exactly, and after a shutdown all is.
+// None has forgotten more than aof-slack-percent of its count. Everything else is restored exactly, and
+// after a shutdown all is.
 func TestMinTTLCrashes(t *testing.T) {
-	losses := 0
-	for seed := range uint64(testenv.Size(12, 1000)) {
+	losses, forgotten := 0, int64(0)
+	for seed := range uint64(testenv.Size(12, 300)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { losses += runCrashModel(t, seed) })
+			synctest.Test(t, func(t *testing.T) {
+				m := runCrashModel(t, seed)
+				losses, forgotten = losses+m.losses, forgotten+m.forgotten
+			})
 		})
 	}
-	if losses == 0 {
-		t.Error("no crash has lost anything, so nothing was skipped")
+	if losses == 0 || forgotten == 0 {
+		t.Errorf("crashes have cost %d short-lived limits and %d tokens of callers, so a setting has skipped nothing", losses, forgotten)
 	}
 }
 
-func runCrashModel(t *testing.T, seed uint64) (losses int) {
+func runCrashModel(t *testing.T, seed uint64) *crashModel {
 	time.Sleep(time.Until(time.Date(2025, 1, 31, 23, 59, 50, 0, time.UTC))) // a month is about to end
 	m := &crashModel{random: rand.New(rand.NewPCG(seed, 0)), limits: modelLimits(t)}
 	m.fixture = start(t, vfs.NewDisk(seed), "appendonly yes", "appendfsync "+[]string{"always", "everysec"}[seed%2])
@@ -105,21 +111,29 @@ func runCrashModel(t *testing.T, seed uint64) (losses int) {
 		m.keys = append(m.keys, &modelKey{Key: m.Shards.Key(i%2, fmt.Append(nil, name, i)), name: name, limit: m.anyLimit(name)})
 	}
 	m.setMinTTL(5 * time.Second)
-	for i := 0; i < 600 && !t.Failed(); i++ {
-		switch n := m.random.IntN(100); {
+	m.startSlack()
+	for i := 0; i < 1500 && !t.Failed(); i++ {
+		switch n := m.random.IntN(250); {
 		case n < 4:
 			m.crash()
 		case n < 5:
+			if m.random.IntN(2) == 0 { // calls go on between the two steps of a shutdown
+				m.must(m.CompleteLog())
+				m.step()
+			}
 			m.must(m.CloseLog())
 			m.promiseAll()
+			m.promiseSlack()
 			m.crash()
 		case n < 7:
 			m.rewrite()
+		case n < 8:
+			m.editPolicies()
 		default:
 			m.step()
 		}
 	}
-	return m.losses
+	return m
 }
 
 func (m *crashModel) anyLimit(name string) gcra.Limit {
@@ -143,7 +157,9 @@ func (m *crashModel) setMinTTL(minTTL time.Duration) {
 // step lets time pass, changes the setting or runs a command, and does what precedes a reply.
 func (m *crashModel) step() {
 	k := m.keys[m.random.IntN(len(m.keys))]
-	switch n := m.random.IntN(100); {
+	switch n := m.random.IntN(250); {
+	case n >= 100:
+		m.stepSlack()
 	case n < 15:
 		time.Sleep(time.Duration(m.random.Int64N(int64(600 * time.Millisecond))))
 		m.Shards.Advance(m.Clock.Now())
@@ -166,7 +182,8 @@ func (m *crashModel) changeKey(k *modelKey) {
 	e := m.Shards.EngineOf(k.Key)
 	soon := e.Now() + 1 + m.random.Int64N(int64(3*time.Second))
 	before := e.Stats().Changes
-	switch v, live := e.PeekValue(k.Key); m.random.IntN(8) {
+	v, live := e.PeekValue(k.Key)
+	switch m.random.IntN(8) {
 	case 0:
 		e.Store(k.Key, soon) // as a ban does
 	case 1:
@@ -180,7 +197,12 @@ func (m *crashModel) changeKey(k *modelKey) {
 	default:
 		e.Delete(k.Key)
 	}
-	if e.Stats().Changes != before {
+	if e.Stats().Changes == before {
+		return
+	}
+	if is, _ := e.PeekValue(k.Key); is.IsTAT() && is.TATNanos == v.TATNanos { // a rewrite takes it for the skipped state
+		k.takenBy, k.refundBy = nil, cmp.Or(k.takenBy, k.refundBy)
+	} else {
 		k.takenBy, k.refundBy = nil, nil
 	}
 }
@@ -241,6 +263,10 @@ func (m *crashModel) rewrite() {
 		return
 	}
 	m.must(err)
+	m.afterRewrite()
+}
+
+func (m *crashModel) afterRewrite() {
 	for _, k := range m.keys {
 		if k.refundBy != nil {
 			k.takenBy = k.refundBy
@@ -258,6 +284,9 @@ func (m *crashModel) crash() {
 	m.Store = New(options)
 	m.load()
 	m.Shards.SetMinTTL(m.minTTL)
+	m.Shards.SetSlack(m.percent)
+	m.compareSlack(old)
+	m.promiseSlack()
 	for _, k := range m.keys {
 		oldKey := k.Key
 		k.Key = m.Shards.Key(k.DB, k.Bytes)

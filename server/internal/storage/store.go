@@ -56,6 +56,9 @@ type Store struct {
 	rewrites  sync.WaitGroup
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
+
+	countChanges     atomic.Uint64 // calls of CountsChanged
+	rewrittenChanges atomic.Uint64 // those before the last rewrite that has succeeded
 }
 
 // New returns a store that has yet to load. It does not touch the disk.
