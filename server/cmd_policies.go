@@ -54,6 +54,19 @@ func (h handler) prepared(isCharge bool) handler {
 	return h
 }
 
+// checking answers a prepared CL.CHECK without the copies that a policycmd.Call takes.
+func (h handler) checking() handler {
+	unprepared := h.keyed
+	h.keyed = func(s *Server, c *call, w *resp.Writer) {
+		if c.check == nil {
+			unprepared(s, c, w)
+		} else if err := s.policies.CheckPrepared(c.check, w); err != nil {
+			w.Error(err.Error())
+		}
+	}
+	return h
+}
+
 // addShortCheck is the fast path for CL.CHECK with one policy. It adds the call at the start of data and
 // returns its length, or returns 0 for any other input and for a call that may be refused: admit handles those.
 func (l *loop) addShortCheck(b *batch, c *conn, data []byte) (n int) {

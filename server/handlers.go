@@ -43,7 +43,7 @@ var ownHandlers = map[string]handler{
 	"cl.inspect":   {keyed: inspect, arguments: limitArguments},
 	"cl.top":       {local: top},
 
-	"cl.check":  onIdentity((*policycmd.Service).Check, "<id> <policy> <quantity> [<policy> <quantity> ...]").prepared(false),
+	"cl.check":  onIdentity((*policycmd.Service).Check, "<id> <policy> <quantity> [<policy> <quantity> ...]").prepared(false).checking(),
 	"cl.charge": onIdentity((*policycmd.Service).Charge, "<id> <policy> <quantity> [AGO <milliseconds>]").prepared(true),
 	"cl.mcheck": onTriples(policycmd.MCheck, "<caller> <limit> <quantity> [<caller> <limit> <quantity> ...]"),
 	"cl.reserve": onTriples(policycmd.Reserve,

@@ -24,7 +24,10 @@ func (w *worker) announce(c *Check) {
 	}
 	w.shard.Engine().AnnounceString(&c.key)
 	for i := range c.parts {
-		c.parts[i].policy.Prefetch()
+		if p := c.parts[i].policy; p != w.prefetched {
+			w.prefetched = p
+			p.Prefetch()
+		}
 	}
 }
 
@@ -45,7 +48,7 @@ func (s *Service) Preload(shard int) {
 			}
 		}
 	}
-	w.announced = w.announced[:0]
+	w.announced, w.prefetched = w.announced[:0], nil
 	e.Preload()
 }
 

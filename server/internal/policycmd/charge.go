@@ -10,16 +10,19 @@ import (
 
 // Charge answers CL.CHARGE id policy quantity [AGO milliseconds].
 func (s *Service) Charge(call Call, out *resp.Writer) error {
+	c, err := s.prepared(&call, true)
+	if err != nil {
+		return err
+	}
 	e, w := s.on(&call.Key)
-	before := e.ChangeCount()
-	checks, v, err := s.openOne(w, &call, true)
+	checks, before := []*Check{c}, e.ChangeCount()
+	v, err := s.open(w, checks)
 	if err == nil {
 		err = probeAll(checks)
 	}
 	if err != nil {
 		return err
 	}
-	c := checks[0]
 	for i := range c.requests {
 		debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
 	}

@@ -42,10 +42,21 @@ type Call struct {
 
 // Check answers CL.CHECK id policy quantity [policy quantity ...].
 func (s *Service) Check(call Call, out *resp.Writer) error {
-	e, w := s.on(&call.Key)
+	c, err := s.prepared(&call, false)
+	if err != nil {
+		return err
+	}
+	return s.CheckPrepared(c, out)
+}
+
+// CheckPrepared is Check for a call that Prepare has accepted.
+func (s *Service) CheckPrepared(c *Check, out *resp.Writer) (err error) {
+	w, checks, v := &s.workers[c.shard], []*Check{c}, verdict{}
+	e := w.shard.Engine()
 	before := e.ChangeCount()
-	checks, v, err := s.openOne(w, &call, false)
-	if err == nil {
+	if c.isChosen && c.isPlain && c.chosenAt == w.otherChanges(e) && w.noted == c.file && !w.hasAliases(e) {
+		err = c.decideUsual(&v) // open would find nothing to do
+	} else if v, err = s.open(w, checks); err == nil {
 		err = s.decide(w, checks, &v)
 	}
 	if w.counterChanges += e.ChangeCount() - before; err == nil {

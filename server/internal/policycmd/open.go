@@ -10,16 +10,13 @@ import (
 
 // This file begins a decision: it applies the assignments, the block and the bans of each caller.
 
-// openOne is open for CL.CHECK or CL.CHARGE, which it prepares unless that is done.
-func (s *Service) openOne(w *worker, call *Call, isCharge bool) (checks []*Check, v verdict, err error) {
-	if w.one[0] = call.Prepared; call.Prepared == nil {
-		w.one[0] = &w.check
-		if err = s.Prepare(&w.check, call.Key.DB, call.Args, isCharge); err != nil {
-			return nil, v, err
-		}
+// prepared returns the Check of CL.CHECK or CL.CHARGE, which it prepares unless that is done.
+func (s *Service) prepared(call *Call, isCharge bool) (*Check, error) {
+	if call.Prepared != nil {
+		return call.Prepared, nil
 	}
-	v, err = s.open(w, w.one[:])
-	return w.one[:], v, err
+	_, w := s.on(&call.Key)
+	return &w.check, s.Prepare(&w.check, call.Key.DB, call.Args, isCharge)
 }
 
 // open chooses the limits of a call, and begins its verdict. w is the worker of the first caller.

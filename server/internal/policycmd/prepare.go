@@ -43,6 +43,7 @@ type Check struct {
 	isExempt       bool
 	blockEndMillis int64 // 0: the identity is not blocked
 	isUsual        bool  // every limit can refuse, and every quantity is above 0
+	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit or unknown plan
 	hasAssigned    bool  // an assignment has changed a limit
 	hasUnknown     bool  // as in policy.Choice, for any part
 
@@ -127,9 +128,10 @@ func parseQuantity(word []byte, isCharge bool) (int64, error) {
 // begin makes c a call on an identity, without a policy yet.
 func (s *Service) begin(c *Check, file *loaded, db int, id []byte) {
 	c.keyBytes = policy.AppendPrefix(c.keyBytes[:0], id)
-	c.key = s.shards.Key(db, c.keyBytes)
+	c.key = engine.Key{} // see setKey
+	c.key.DB, c.key.Hash, c.key.Bytes = db, s.shards.Hash(c.keyBytes), c.keyBytes
 	c.file, c.parts, c.shard, c.isChosen = file, c.parts[:0], s.shards.OfHash(c.key.Hash), false
-	c.whole, c.rule = nil, nil
+	c.whole, c.rule, c.first = nil, nil, 0
 }
 
 // Key returns the key of the identity's assignments in a prepared call.
@@ -168,6 +170,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			c.blockEndMillis = max(c.blockEndMillis, as[i].EndMillis)
 		}
 	}
+	mayBan := false
 	for i := range c.parts {
 		p := &c.parts[i]
 		limits, planAssigned, countMayFall := p.policy.Limits, false, false
@@ -179,10 +182,11 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
 		}
-		for _, l := range limits {
-			c.limits = append(c.limits, chosen{Limit: l, part: i, assigned: planAssigned || l.IsAssigned})
-			c.requests = slices.Grow(c.requests, 1)[:len(c.limits)] // filled in place, since a copy costs as much as the decision
-			r := &c.requests[len(c.requests)-1]
+		first, n := len(c.limits), len(limits) // filled in place, since a copy costs as much as the decision
+		c.limits, c.requests = slices.Grow(c.limits, n)[:first+n], slices.Grow(c.requests, n)[:first+n]
+		for j, l := range limits {
+			added, r := &c.limits[first+j], &c.requests[first+j]
+			added.Limit, added.part, added.assigned, added.startsBan = l, i, planAssigned || l.IsAssigned, false
 			s.setKey(&r.Key, c, l.KeySuffix)
 			if r.Limit, r.Quantity = l.Arguments, p.quantity; countMayFall {
 				r.Limit.LowestCount = l.LowestCount
@@ -192,16 +196,23 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		}
 		if p.policy.BanSuffix != "" {
 			s.setKey(&p.banKey, c, p.policy.BanSuffix)
+			mayBan = true
 		}
 	}
+	c.isPlain = c.isUsual && !c.isExempt && c.blockEndMillis == 0 && !mayBan && !c.hasAssigned && !c.hasUnknown
 	return nil
 }
 
 // setKey makes key one of the call's identity. It is valid until the next choose.
 func (s *Service) setKey(key *engine.Key, c *Check, suffix string) {
-	all := append(append(c.keyBytes, c.key.Bytes...), suffix...)
-	name := all[len(c.keyBytes):]
-	c.keyBytes, *key = all, engine.Key{DB: c.key.DB, Hash: s.shards.HashBeside(c.key.Hash, name), Bytes: name}
+	all, start := c.keyBytes, 0
+	if len(all) > len(c.key.Bytes) { // the first key goes on from the prefix that is there
+		all, start = append(all, c.key.Bytes...), len(all)
+	}
+	c.keyBytes = append(all, suffix...)
+	*key = engine.Key{} // filled in place, but without its place in a table, which may be another shard's
+	key.DB, key.Bytes = c.key.DB, c.keyBytes[start:]
+	key.Hash = s.shards.HashBeside(c.key.Hash, key.Bytes)
 }
 
 // resolve chooses the limits by the identity's assignments, unless that is done and no command has

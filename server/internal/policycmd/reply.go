@@ -1,8 +1,6 @@
 package policycmd
 
 import (
-	"strconv"
-
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
@@ -10,13 +8,9 @@ import (
 
 // writeReply appends the reply to CL.CHECK or one of its kin: [status, decisive, retry_after_ms, limits].
 func writeReply(out *resp.Writer, v *verdict, checks []*Check) {
-	b := resp.AppendIntegers(append(out.Buf, "*4\r\n"...), int64(v.status), int64(v.decisive), v.retryAfter())
 	last := checks[len(checks)-1]
-	if n := last.first + len(last.limits); n < 10 {
-		b = append(b, '*', '0'+byte(n), '\r', '\n')
-	} else {
-		b = append(strconv.AppendInt(append(b, '*'), int64(n), 10), "\r\n"...)
-	}
+	b := resp.AppendThrottleAll(out.Buf, false, v.decisive, v.retryAfter(), last.first+len(last.limits))
+	b[len(out.Buf)+len("*4\r\n:")] = '0' + byte(v.status) // CL.MTHROTTLE's head, but with a third status
 	for triple, c := range checks {
 		// A reply with several callers must say who is blocked, or a client could not tell in an outage.
 		marksBlock := v.blocked && c.whole != nil && c.blockEndMillis != 0
@@ -37,7 +31,11 @@ func appendLimit(b []byte, l *chosen, d *gcra.Decision, marksBlock bool) []byte 
 	if d.Limited && l.Rule.Unlimited {
 		d.Limited, d.RetryAfter = false, -1
 	}
-	b = resp.AppendIntegers(append(b, l.Reply...), flag(d.Limited), d.Limit, d.Remaining, d.RetryAfter, d.ResetAfter)
+	// The next five are CL.THROTTLE's reply, whose head is overwritten by the end of the fixed part.
+	const head = len("*5\r\n")
+	at, end := len(b)+len(l.Reply)-head, len(l.Reply)-head
+	b = resp.AppendThrottle(append(b, l.Reply[:end]...), d.Limited, d.Limit, d.Remaining, d.RetryAfter, d.ResetAfter)
+	copy(b[at:at+head], l.Reply[end:end+head])
 	if marksBlock {
 		return resp.AppendIntegers(b, flag(l.assigned), -1)
 	}

@@ -45,16 +45,16 @@ type Service struct {
 type worker struct {
 	shard       *shard.Shard
 	announced   []*Check
+	prefetched  *policy.Policy // for the last of them
 	resolver    policy.Resolver
 	assignments policy.Assignments
 	decisions   []gcra.Decision
 	enforced    []gcra.Decision
-	indexes     []int     // of enforced, among all limits of the call
-	one         [1]*Check // the list of a call that has only one
-	encoded     []byte    // the last record of a ticket
-	check       Check     // of a call outside a batch
-	request     Request   // the same, of triples
-	noted       *loaded   // the file whose suffixes the engine has been told
+	indexes     []int   // of enforced, among all limits of the call
+	encoded     []byte  // the last record of a ticket
+	check       Check   // of a call outside a batch
+	request     Request // the same, of triples
+	noted       *loaded // the file whose suffixes the engine has been told
 	zones       zoneNames
 
 	counterChanges uint64 // the engine's changes that decisions have made

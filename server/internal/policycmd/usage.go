@@ -119,13 +119,13 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		return err
 	}
 	v := verdict{decisive: -1}
-	w.decisions, w.one[0] = slices.Grow(w.decisions[:0], len(c.limits)), c
+	w.decisions = slices.Grow(w.decisions[:0], len(c.limits))
 	c.first, c.decisions = 0, w.decisions[:len(c.limits)]
 	if w.noteSuffixes(c); w.hasAliases(e) {
 		s.followAliases(w, c)
 	}
 	v.bar(c)
-	if err := w.probe(w.one[:], &v); err != nil {
+	if err := w.probe([]*Check{c}, &v); err != nil {
 		return err
 	}
 	banEnd := c.parts[0].banEnd
