@@ -87,6 +87,11 @@ func (p *Preload) Run(now int64) {
 
 // loadHomes locates the places, and loads their segments and home groups.
 func (p *Preload) loadHomes(places []Place) {
+	for i := range places {
+		t := places[i].table
+		p.lines[i] = unsafe.Pointer(&t.directory[t.index(position(places[i].hash))])
+	}
+	prefetch.All(p.lines[:len(places)])
 	lines := p.lines[:3*len(places)]
 	for i := range places {
 		place := &places[i]
@@ -162,6 +167,11 @@ func (p *Preload) matchFurther(probes []keyProbe) (records []recordSpan, further
 }
 
 func (p *Preload) loadRecords(records []recordSpan) {
+	// Where keys are long, as those of policies are, the list of blocks is not in the segment.
+	for i, r := range records {
+		p.lines[i] = unsafe.Pointer(r.block)
+	}
+	prefetch.All(p.lines[:len(records)])
 	lines := p.lines[:2*len(records)]
 	for i, r := range records {
 		block := unsafe.Pointer(*r.block)
