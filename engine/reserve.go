@@ -15,3 +15,14 @@ func (e *Engine) Reserve(db int, tats, strings []uint64) {
 	}
 	e.strings[db].Reserve(strings)
 }
+
+// StoreReserved is Store, but faster for a new key for which Reserve has made room.
+func (e *Engine) StoreReserved(db int, hash uint64, key []byte, tatNanos int64) {
+	isString := e.hasStrings(db) && e.strings[db].Find(hash, key).Exists()
+	if isString || e.effects != nil || tatNanos <= e.now || !e.databases[db].InsertReserved(hash, key, tatNanos) {
+		e.Store(Key{DB: db, Hash: hash, Bytes: key}, tatNanos)
+		return
+	}
+	e.suffixes.AddKey(key)
+	e.stats.Changes++
+}

@@ -11,6 +11,23 @@ func (t *Table) Reserve(hashes []uint64) { t.reserve(0, 0, hashes, t.entries+len
 // Reserve is Table.Reserve.
 func (s *Strings) Reserve(hashes []uint64) { s.table.Reserve(hashes) }
 
+// InsertReserved is a faster Insert for a segment that has room and no spare records, as after Reserve.
+// It does nothing and returns false for any other segment, and if the table has the key.
+func (t *Table) InsertReserved(hash uint64, key []byte, value int64) bool {
+	s := t.segmentOf(hash)
+	if int(s.live) >= s.capacity() || s.arena.dead != s.arena.lost || len(key) > MaxKeyBytes ||
+		!s.arena.hasRoom(recordBytes(len(key))) {
+		return false
+	}
+	if g, _ := s.find(s.at(s.home(hash)), hash, key); g != nil {
+		return false
+	}
+	s.put(entry{hash, value, s.arena.append(key, &t.arenaPool), Fresh})
+	t.entries++
+	t.checkAfter(s)
+	return true
+}
+
 // reserve is Reserve for the hashes in the range of positions with that start and depth. The table
 // will have that many entries.
 func (t *Table) reserve(start uint64, depth uint8, hashes []uint64, entries int) {
@@ -42,9 +59,7 @@ func (t *Table) reserve(start uint64, depth uint8, hashes []uint64, entries int)
 func partitionHashes(hashes []uint64, bit uint64) (n int) {
 	for i, hash := range hashes {
 		hashes[i], hashes[n] = hashes[n], hash
-		if position(hash)&bit == 0 {
-			n++
-		}
+		n += int((position(hash)&bit - 1) >> 63)
 	}
 	return n
 }

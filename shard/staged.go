@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"runtime"
-
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/staging"
 )
@@ -38,33 +36,40 @@ func (l *Load) StoreStaged() (more bool) {
 
 // Store gives a key a TAT.
 func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
-	l.add(&staging.Entry{DB: db, Hash: l.Hash(bytes), Key: bytes, Deadline: tatNanos})
+	if !l.staged.active {
+		l.Sink.Store(db, bytes, tatNanos)
+		return
+	}
+	var e staging.Entry // a literal would be built elsewhere and copied
+	e.DB, e.Hash, e.Key, e.Deadline = db, l.Hash(bytes), bytes, tatNanos
+	l.stage(&e)
 }
 
 // StoreString is Sink.StoreString.
 func (l *Load) StoreString(db int, bytes, value []byte, expiryMillis int64) {
-	l.add(&staging.Entry{DB: db, Hash: l.Hash(bytes), Key: bytes, Deadline: expiryMillis, IsString: true, Data: value})
+	if !l.staged.active {
+		l.Sink.StoreString(db, bytes, value, expiryMillis)
+		return
+	}
+	l.stage(&staging.Entry{DB: db, Hash: l.Hash(bytes), Key: bytes, Deadline: expiryMillis, IsString: true, Data: value})
 }
 
-func (l *Load) add(e *staging.Entry) {
-	if l.staged.active {
-		if len(e.Key)+len(e.Data) <= staging.MaxBytes {
-			l.staged.area.Add(e)
-			return
-		}
-		for p := l.staged.area.Of(e.Hash); !p.IsEmpty(); { // it may have an earlier value of the key
-			l.storeSome(p)
-		}
+func (l *Load) stage(e *staging.Entry) {
+	if len(e.Key)+len(e.Data) <= staging.MaxBytes {
+		l.staged.area.Add(e)
+		return
+	}
+	for p := l.staged.area.Of(e.Hash); !p.IsEmpty(); { // it may have an earlier value of the key
+		l.storeSome(p)
 	}
 	l.store(e)
 }
 
 func (l *Load) store(e *staging.Entry) {
-	key := engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}
 	if e.IsString {
-		l.storeString(key, e.Data, e.Deadline)
+		l.storeString(engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}, e.Data, e.Deadline)
 	} else {
-		l.EngineOf(key).Store(key, e.Deadline-l.PutBackNanos)
+		l.shards[l.OfHash(e.Hash)].engine.StoreReserved(e.DB, e.Hash, e.Key, e.Deadline-l.PutBackNanos)
 	}
 }
 
@@ -77,7 +82,6 @@ func (l *Load) storeSome(p *staging.Partition) {
 	if p.Shift(l.store); p.IsEmpty() {
 		l.staged.reserved = nil
 	}
-	runtime.Gosched() // on one core, the goroutine that prepares huge pages would fall behind
 }
 
 func (l *Load) reserve(p *staging.Partition) {
