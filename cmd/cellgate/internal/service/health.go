@@ -22,10 +22,11 @@ type health struct {
 	metrics                *metrics.Metrics
 	grpc                   *grpchealth.Server
 
-	mu       sync.Mutex
-	draining bool
-	hasRules bool
-	degraded map[string]bool // masters, by address
+	mu           sync.Mutex
+	draining     bool
+	hasRules     bool
+	degraded     map[string]bool // masters, by address
+	hasRecovered bool            // see needsProbe
 }
 
 func newHealth(config *settings.Settings, m *metrics.Metrics) *health {
@@ -46,6 +47,7 @@ func (h *health) ObserveHealth(addr string, err error) {
 	h.update(func() {
 		if h.degraded[addr] = true; err == nil {
 			delete(h.degraded, addr)
+			h.hasRecovered = true
 		}
 		h.metrics.DegradedMasters.Set(float64(len(h.degraded)))
 	})
@@ -53,10 +55,13 @@ func (h *health) ObserveHealth(addr string, err error) {
 
 func (h *health) ObserveChargeDropped(string, int64) { h.metrics.DroppedCharges.Inc() }
 
-func (h *health) isDegraded() bool {
+// needsProbe reports whether a master is degraded, or has come back since the last call.
+func (h *health) needsProbe() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.degraded) > 0
+	hasRecovered := h.hasRecovered
+	h.hasRecovered = false
+	return hasRecovered || len(h.degraded) > 0
 }
 
 func (h *health) update(change func()) {

@@ -47,14 +47,13 @@ func (s *service) checkStore(l *limiter.Limiter) error {
 func (s *service) probeFailedMasters(ctx context.Context, l *limiter.Limiter) {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
-	for n, wasDegraded := 0, s.health.isDegraded(); ; {
+	for n := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		for end := n + probesAtOnce; n < end && (wasDegraded || s.health.isDegraded()); n++ {
-			wasDegraded = s.health.isDegraded()
+		for end := n + probesAtOnce; n < end && s.health.needsProbe(); n++ {
 			s.probe(l, n)
 		}
 	}
