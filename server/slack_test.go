@@ -120,11 +120,11 @@ func TestSlackOfASlidingCounterIsInOneWindow(t *testing.T) {
 	parallel(t)
 	s, c := startWithSlack(t, nil)
 	nextHour := midMonth.Add(time.Hour)
-	runTimes(t, c, "9 CL.THROTTLE k SLIDING 10000 3600")
+	runTimes(t, c, "CL.THROTTLE k SLIDING 10000 3600 7")
 	setTime(s, nextHour)
-	runTimes(t, c, "9 CL.THROTTLE k SLIDING 10000 3600")
-	if got := usedIn(t, afterKill(t, s, nextHour), "k", "SLIDING %d 3600"); got != 10 {
-		t.Errorf("a crash keeps %d of 18 tokens, want 10", got)
+	runTimes(t, c, "CL.THROTTLE k SLIDING 10000 3600 8; CL.THROTTLE k SLIDING 10000 3600 1")
+	if got := usedIn(t, afterKill(t, s, nextHour), "k", "SLIDING %d 3600"); got != 15 {
+		t.Errorf("a crash keeps %d of 16 tokens, want 15", got)
 	}
 }
 
