@@ -32,9 +32,8 @@ var rows = []row{
 	{name: "all", depth: 16, target: 0.2, deployment: advised, besideRedis: true},
 
 	{name: "bare", depth: 128}, // for -baseline
-	{name: "mix", depth: 128, target: 1.2, form: "mix", ownBare: true, deployment: deployment{aof: everySecond, minTTL: shippedMinTTL}},
-	{name: "mix-0", depth: 128, form: "mix", ownBare: true, deployment: deployment{aof: everySecond}},
-	{name: "check", depth: 16, form: "check", ownBare: true, deployment: deployment{aof: everySecond, minTTL: shippedMinTTL, user: true, tls: true}},
+	{name: "check", depth: 128, target: 1.15, form: "check", ownBare: true, deployment: deployment{aof: everySecond, skipping: shipped}},
+	{name: "check-0", depth: 128, form: "check", ownBare: true, deployment: deployment{aof: everySecond, skipping: onlyMinTTL}},
 	{name: "aof-no", depth: 128, deployment: deployment{aof: whenever}},
 	{name: "aof-always", depth: 128, deployment: deployment{aof: always}},
 	{name: "cluster", depth: 16, target: 1.05, deployment: deployment{cluster: true}},
@@ -94,7 +93,7 @@ type comparison struct {
 func (b bench) comparisons() (lines []comparison, needed []contender) {
 	add := func(c contender, r row) string {
 		if c.name == earlier {
-			r.minTTL = 0 // it may not know the directive
+			r.skipping = "" // it may not know the directives
 		}
 		c = c.deployed(r.deployment)
 		c.name += " " + r.name

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +23,7 @@ import (
 // A deployment is how a server is set up. The zero value is a bare server.
 type deployment struct {
 	aof        string // its policy; empty: there is none
-	minTTL     int    // aof-min-ttl, which only cellserver has
+	skipping   string // directives that only cellserver has, as flags
 	noRewrites bool   // none begins by itself
 	// rewritesEachRound has mode latency ask for a rewrite early in each round.
 	rewritesEachRound bool
@@ -38,8 +37,11 @@ type deployment struct {
 // advised is the deployment that the manual advises.
 var advised = deployment{aof: everySecond, user: true, tls: true, replica: true}
 
-// shippedMinTTL is the aof-min-ttl of the manual and of the shipped files.
-const shippedMinTTL = 5
+// What deploy/durable.conf keeps out of the AOF, and the first half of that.
+const (
+	shipped    = onlyMinTTL + " --aof-slack-percent 0.1"
+	onlyMinTTL = "--aof-min-ttl 5"
+)
 
 // String lists the parts, as a plot names them.
 func (d deployment) String() string {
@@ -71,9 +73,7 @@ func (c contender) deployed(d deployment) contender {
 	if d.aof != "" {
 		c = c.withAOF(d.aof)
 	}
-	if d.minTTL > 0 {
-		c.argv = slices.Concat(c.argv, []string{"--aof-min-ttl", strconv.Itoa(d.minTTL)})
-	}
+	c.argv = slices.Concat(c.argv, strings.Fields(d.skipping))
 	if c.rewritesEachRound = d.rewritesEachRound; d.noRewrites || d.rewritesEachRound {
 		c.argv = slices.Concat(c.argv, []string{"--auto-aof-rewrite-percentage", "0"})
 	}

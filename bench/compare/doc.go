@@ -78,9 +78,8 @@
 //	all          16      0.2      user, aof, replica and tls, as a ratio to redis-cell set up alike.
 //	                              The replica's link has TLS too.
 //	bare         128              nothing; with -baseline, it compares the two bare servers
-//	mix          128     1.2      the AOF with aof-min-ttl 5, beside a bare server, both with the mix below
-//	mix-0        128              the same with aof-min-ttl 0
-//	check        16               user, tls and the AOF, beside a bare server, both with CL.CHECK as below
+//	check        128     1.15     the AOF as shipped, beside a bare server, both with CL.CHECK as below
+//	check-0      128              the same with aof-slack-percent 0
 //	aof-no       128              the AOF, with the other policies
 //	aof-always   128
 //	cluster      16      1.05     a node of a cluster that has all slots
@@ -90,7 +89,7 @@
 //
 // Only some rounds have a rewrite, so a row with an AOF is judged by the ratio of the means. -depth
 // gives all rows another depth, -redis adds their ratios to Redis set up alike, and -baseline adds the
-// same rows on an earlier binary, which is given no aof-min-ttl.
+// same rows on an earlier binary, which skips no call.
 //
 // For the row replica, the lag is measured as well. Under 100,000 changes a second, one change every
 // few milliseconds is looked for at the replica, from the moment of its reply until it is there.
@@ -112,22 +111,20 @@
 //	everysec      long-lived   everysec, no rewrites
 //	rewrites      long-lived   everysec, default rewrites                     2 times the p99 of floor
 //	deployed      long-lived   deployed
-//	mix-bare      mix          bare
-//	mix           mix          AOF, user, TLS, aof-min-ttl 5, and a rewrite   2 times the p99 of mix-bare,
-//	                           in each round                                  a tenth of the bytes of mix-0
-//	mix-0         mix          as mix, with aof-min-ttl 0
-//	mix-between   mix          as mix, with no rewrite
-//	mix-replica   mix          as mix, with a replica
-//	written       long-lived   as mix
 //	check-bare    CL.CHECK     bare
-//	check         CL.CHECK     as mix
+//	check         CL.CHECK     user, TLS, and the AOF as shipped              1.5 times the p99 of check-bare,
+//	                                                                          a tenth of the bytes of check-0
+//	check-rewrite CL.CHECK     as check, with a rewrite in each round
+//	check-0       CL.CHECK     as check, with aof-slack-percent 0
+//	throttle-bare short-lived  bare
+//	throttle      short-lived  as check
+//	written       long-lived   as check
 //
-// In the mix, 95 % of calls are under 100/1m burst 20, so that their keys live for 0.6 s, and 5 % charge
-// monthly budgets, which exist for all of -keys identities. CL.CHECK has both limits in one policy. So
-// it changes a long-lived key in each call, and like the long-lived calls it is always written.
+// The AOF as shipped has aof-min-ttl 5 and aof-slack-percent 0.1. CL.CHECK has a policy of 100/1m burst 20
+// and 10000/month, whose counters exist for all of -keys identities.
 //
-// The mix needs minutes to cause a rewrite. So the rows from mix on get BGREWRITEAOF after an eighth of
-// each round, and have no other rewrites. The run fails unless that rewrite succeeds.
+// As shipped, it takes minutes to cause a rewrite. So check-rewrite gets BGREWRITEAOF after an eighth of
+// each round, and has no other rewrites. The run fails unless that rewrite succeeds.
 // Bytes to the disk are write_bytes in /proc/PID/io, which are 0 on tmpfs. Their target applies to those
 // appended: by default a rewrite is due after a base's worth of them, so rewrites add in proportion.
 //

@@ -106,9 +106,9 @@ func TestModesMiniature(t *testing.T) {
 		arguments string
 		rows      int // of tables, with the two of each head
 	}{
-		{"deployed -rounds 1 -seconds 0.02 -rows user,calendar,replica,all,cluster,size,mix", 2 + 7 + 2 + 1},
+		{"deployed -rounds 1 -seconds 0.02 -rows user,calendar,replica,all,cluster,size,check", 2 + 7 + 2 + 1},
 		{"latency -rounds 1 -seconds 0.05 -part ladder -rates 2000", 2 + 3 + 2 + 3},
-		{"latency -rounds 1 -seconds 0.05 -part steady -rate 2000 -rows mix-bare,mix,check", 2 + 3 + 2 + 2},
+		{"latency -rounds 1 -seconds 0.05 -part steady -rate 2000 -rows check-bare,check-rewrite,check", 2 + 3 + 2 + 2},
 		{"load -rounds 1", 2 + 10},
 		{"throughput -rounds 1 -seconds 0.02 -depths 16 -workloads short-lived,mixed", 2 * (2 + 6 + 2 + 4)},
 		{"snapshot -rounds 1 -seconds 0.2 -rate 2000", 2 + 8 + 2 + 6 + 2 + 4 + 2 + 8},

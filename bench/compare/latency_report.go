@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	pointHead = "| server | calls/s | p50 µs | p99 µs | p99.9 µs | longest µs | range of p99 | rewrites | replica's lag, ms |"
-	pointRule = "| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
+	pointHead = "| server | calls/s | p50 µs | p99 µs | p99.9 µs | longest µs | range of p99 | core busy | rewrites | replica's lag, ms |"
+	pointRule = "| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
 )
 
 // writePoint gives no latencies for a rate at which the replica falls behind, since that cannot last.
@@ -21,7 +21,8 @@ func writePoint(text *strings.Builder, server string, p point) {
 	if !p.replicaKeepsUp() {
 		figures = "the replica falls behind |  |  |  | "
 	}
-	fmt.Fprintf(text, "| %s | %d | %s | %d | %d |", server, p.rate, figures, rewrites, p.replicaLag().Milliseconds())
+	fmt.Fprintf(text, "| %s | %d | %s | %.0f%% | %d | %d |", server, p.rate, figures,
+		100*medianOf(p.writes, func(w writes) float64 { return w.coreBusy }), rewrites, p.replicaLag().Milliseconds())
 }
 
 func writeLadder(text *strings.Builder, curves []curve) {

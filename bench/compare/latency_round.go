@@ -17,16 +17,23 @@ type writes struct {
 	diskBytes      int64
 	rewrittenBytes int64 // of those, as the base of a rewrite
 	replicaLag     time.Duration
+	coreBusy       float64 // the share of a core that all this and the calls took
 }
 
 // counters are those of a server at one moment.
-type counters struct{ rewrites, diskBytes, streamBytes int64 }
+type counters struct {
+	rewrites, diskBytes, streamBytes int64
+	cpu                              cpuTimes
+}
 
 func (s *server) counters(ctx context.Context) (t counters, err error) {
 	if t.rewrites, err = s.rewrites(ctx); err != nil {
 		return t, err
 	}
 	if t.streamBytes, err = s.infoNumber(ctx, "replication", "master_repl_offset"); err != nil {
+		return t, err
+	}
+	if t.cpu, err = s.cpu(); err != nil {
 		return t, err
 	}
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.process.Process.Pid))
@@ -66,7 +73,12 @@ func (b bench) offer(ctx context.Context, s *server, p *point) error {
 	if err != nil {
 		return err
 	}
-	w := writes{rewrites: settled.rewrites - before.rewrites, diskBytes: settled.diskBytes - before.diskBytes}
+	spent, err := settled.cpu.since(before.cpu)
+	if err != nil {
+		return err
+	}
+	w := writes{rewrites: settled.rewrites - before.rewrites, diskBytes: settled.diskBytes - before.diskBytes,
+		coreBusy: float64(spent) / float64(r.Elapsed)}
 	if behind > 0 {
 		w.replicaLag = time.Duration(float64(r.Elapsed) * float64(behind) / float64(max(behind, settled.streamBytes-before.streamBytes)))
 	}

@@ -1,6 +1,6 @@
 package main
 
-// bytesTarget is the most that aof-min-ttl may leave of the bytes that the mix appends.
+// bytesTarget is the most that aof-slack-percent may leave of the bytes that CL.CHECK appends.
 const bytesTarget = 0.1
 
 // A steadyRow is a server and its calls in the part steady of mode latency.
@@ -21,20 +21,18 @@ var steadyRows = []steadyRow{
 	{name: "rewrites", form: "plain", setUp: deployment{aof: everySecond}, beside: "floor", target: 2},
 	{name: "deployed", form: "plain", setUp: advised, beside: "floor"},
 
-	{name: "mix-bare", form: "mix"},
-	{name: "mix", form: "mix", setUp: rewriting(shippedMinTTL, false), beside: "mix-bare", target: 2, bytesBeside: "mix-0"},
-	{name: "mix-0", form: "mix", setUp: rewriting(0, false), beside: "mix-bare"},
-	{name: "mix-between", form: "mix", beside: "mix-bare",
-		setUp: deployment{aof: everySecond, minTTL: shippedMinTTL, noRewrites: true, user: true, tls: true}},
-	{name: "mix-replica", form: "mix", setUp: rewriting(shippedMinTTL, true), beside: "mix-bare"},
-	{name: "written", form: "plain", setUp: rewriting(shippedMinTTL, false), beside: "bare"},
 	{name: "check-bare", form: "check"},
-	{name: "check", form: "check", setUp: rewriting(shippedMinTTL, false), beside: "check-bare"},
+	{name: "check", form: "check", setUp: secured(shipped, false), beside: "check-bare", target: 1.5, bytesBeside: "check-0"},
+	{name: "check-rewrite", form: "check", setUp: secured(shipped, true), beside: "check-bare"},
+	{name: "check-0", form: "check", setUp: secured(onlyMinTTL, false), beside: "check-bare"},
+	{name: "throttle-bare", form: "short-lived"},
+	{name: "throttle", form: "short-lived", setUp: secured(shipped, false), beside: "throttle-bare"},
+	{name: "written", form: "plain", setUp: secured(shipped, false), beside: "bare"},
 }
 
-// rewriting returns a deployment with a user, TLS, and an AOF that is rewritten in each round.
-func rewriting(minTTL int, replica bool) deployment {
-	return deployment{aof: everySecond, minTTL: minTTL, rewritesEachRound: true, user: true, tls: true, replica: replica}
+// secured returns a deployment with a user, TLS and an AOF.
+func secured(skipping string, rewritesEachRound bool) deployment {
+	return deployment{aof: everySecond, skipping: skipping, rewritesEachRound: rewritesEachRound, user: true, tls: true}
 }
 
 // deployment returns how the row's server is set up. deployed is what -without has left of advised.

@@ -14,7 +14,7 @@ func fixedCurve(server string, p99s ...float64) curve {
 	c := curve{server: server}
 	for i, p99 := range p99s {
 		usual := latencies{p50: p99 / 2, p99: p99, p999: 2 * p99, max: 3 * p99}
-		w := writes{rewrites: 1, diskBytes: int64(p99+5) * 1e6, rewrittenBytes: 5e6, replicaLag: keepUpLag}
+		w := writes{rewrites: 1, diskBytes: int64(p99+5) * 1e6, rewrittenBytes: 5e6, replicaLag: keepUpLag, coreBusy: 0.5}
 		c.points = append(c.points, point{1000 * (i + 1), []latencies{usual, {p50: 9e5, p99: 9e5, p999: 9e5, max: 9e5}, usual}, []writes{w, w, w}})
 	}
 	return c
@@ -38,8 +38,8 @@ func TestLadderReport(t *testing.T) {
 	writeLadder(&text, curves)
 	text.WriteString(bench{}.formatPoints(curves))
 	wantTexts(t, text.String(),
-		"| cellserver bare | 1000 | 50 | 100 | 200 | 300 | 100..900000 | 3 | 100 |\n",
-		"| slow | 2000 | the replica falls behind |  |  |  |  | 3 | 100 |\n",
+		"| cellserver bare | 1000 | 50 | 100 | 200 | 300 | 100..900000 | 50% | 3 | 100 |\n",
+		"| slow | 2000 | the replica falls behind |  |  |  |  | 50% | 3 | 100 |\n",
 		"| cellserver bare | 2000 |\n| redis-cell deployed | 0 |\n| slow | 1000 |\n",
 		"\n\"Redis + redis-cell, deployed\",1000,750,1500,3000\n",
 		"\n# slow: the replica falls behind at 2k calls a second.\n")
@@ -49,7 +49,7 @@ func TestLadderReport(t *testing.T) {
 }
 
 func TestSteadyReport(t *testing.T) {
-	p, err := parsePlan(strings.Fields("latency -rows floor,rewrites,mix-bare,mix,mix-0,written"), "")
+	p, err := parsePlan(strings.Fields("latency -rows floor,rewrites,check-bare,check,check-0,written"), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +60,8 @@ func TestSteadyReport(t *testing.T) {
 	var text strings.Builder
 	writeSteady(&text, p.latency.rows, curves)
 	wantTexts(t, text.String(),
-		"| floor | 3.00 [1.00..3.00] | 2 | FAIL |\n", "| mix-bare | 2.00 [1.00..2.00] | 2 | pass |\n", "| mix-bare | 20.00 [1.00..20.00] |  |  |\n",
-		"| 400..900000 | 3 | 100 |  |  |  |  |\n", "| mix | 200.0 | 5.0 | mix-0 | 0.100 [0.100..0.100] | 0.1 | pass |\n")
+		"| floor | 3.00 [1.00..3.00] | 2 | FAIL |\n", "| check-bare | 2.00 [1.00..2.00] | 1.5 | FAIL |\n", "| check-bare | 20.00 [1.00..20.00] |  |  |\n",
+		"| 400..900000 | 50% | 3 | 100 |  |  |  |  |\n", "| check | 200.0 | 5.0 | check-0 | 0.100 [0.100..0.100] | 0.1 | pass |\n")
 }
 
 func TestSteadyRowsNameWhatExists(t *testing.T) {

@@ -10,10 +10,9 @@
 //
 // Do not use a production server. Long-lived keys stay for an hour for each call on them, and those of
 // the form window for up to a year. Each run has new keys unless -namespace is given. A user needs
-// the keys key:*, or {* for the forms tag and three, and api:* too for mix. No client certificate is shown.
+// the keys key:*, or {* for the forms tag and three. No client certificate is shown.
 //
-// In the form mix, 95 % of calls are under 100/1m burst 20, and 5 % charge monthly budgets. The form
-// check calls CL.CHECK, and needs these lines in the server's policy file:
+// The form check calls CL.CHECK, and needs these lines in the server's policy file:
 //
 //	load minute 100/1m burst 20
 //	load month 10000/month

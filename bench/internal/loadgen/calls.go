@@ -56,7 +56,7 @@ type totals struct {
 // A source makes the calls of a workload, and works out their totals.
 type source struct {
 	usual, excessive template
-	brief            *template // nil: the form has none
+	fills            []template // for Fill, by the key's number
 	distribution     Distribution
 	keys             uint32 // key numbers
 	refused          float64
@@ -69,15 +69,22 @@ type source struct {
 }
 
 func newSource(w Workload) *source {
-	excessive := slices.Clone(w.Form.Words)
-	excessive[len(excessive)-1] = strconv.FormatInt(w.Form.Limit+1, 10)
+	withQuantity := func(quantity int64) template {
+		words := slices.Clone(w.Form.Words)
+		words[len(words)-1] = strconv.FormatInt(quantity, 10)
+		return newTemplate(words, w.Namespace)
+	}
 	s := &source{
-		usual: newTemplate(w.Form.Words, w.Namespace), excessive: newTemplate(excessive, w.Namespace),
+		usual: newTemplate(w.Form.Words, w.Namespace), excessive: withQuantity(w.Form.Limit + 1),
 		distribution: w.Distribution, keys: uint32(w.Keys / max(1, w.Form.Limits)), refused: w.Refused,
 		random: rand.New(rand.NewPCG(1, 2)),
 	}
-	if w.Form.Brief != nil {
-		s.brief = new(newTemplate(w.Form.Brief.Words, w.Namespace))
+	if s.fills = []template{s.usual}; w.Form.Policy != "" {
+		// Callers begin with 1 to 10 tokens. If all had the same usage, aof-slack-percent 0.1 would write
+		// none of them for many rounds, and not a tenth of the calls as it does in the long run.
+		for quantity := int64(2); quantity <= MonthLimit/1000; quantity++ {
+			s.fills = append(s.fills, withQuantity(quantity))
+		}
 	}
 	if w.Form.LongLived {
 		s.left = slices.Repeat([]int32{int32(w.Form.Limit / w.Form.Quantity)}, int(s.keys))
@@ -93,12 +100,12 @@ func (s *source) append(dst []byte, n int) []byte {
 			dst = s.excessive.append(dst, s.choose())
 			continue
 		}
-		if s.unfilled == 0 && s.brief != nil && s.random.Float64() < BriefShare {
-			dst = s.brief.append(dst, s.choose())
-			continue
+		call := &s.usual
+		if s.unfilled > 0 {
+			call = &s.fills[int(s.unfilled)%len(s.fills)]
 		}
 		key := s.choose()
-		dst = s.usual.append(dst, key)
+		dst = call.append(dst, key)
 		s.chosen = append(s.chosen, key)
 	}
 	if s.left == nil {

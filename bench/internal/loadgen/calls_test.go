@@ -30,15 +30,18 @@ func TestZipf(t *testing.T) {
 	}
 }
 
-func TestMixHasFewBudgets(t *testing.T) {
-	mix, err := FormNamed("mix")
+func TestFillSpreadsTheUsageOfCallers(t *testing.T) {
+	check, err := FormNamed("check")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newSource(Workload{Form: mix, Keys: 1000, Distribution: Uniform})
-	budgets := int64(bytes.Count(s.append(nil, 100_000), []byte("MONTH")))
-	if budgets < 4700 || budgets > 5300 || s.expected.allowed != budgets {
-		t.Errorf("%d of 100,000 calls are on budgets, and %d are expected", budgets, s.expected.allowed)
+	s := newSource(Workload{Form: check, Keys: 1000, Distribution: Uniform})
+	s.unfilled = s.keys
+	calls := s.append(nil, 1500)
+	for quantity, want := range map[string]int{"1": 600, "2": 100, "10": 100, "11": 0} {
+		if got := bytes.Count(calls, []byte("\r\n"+quantity+"\r\n")); got != want {
+			t.Errorf("%d calls take %s tokens, want %d", got, quantity, want)
+		}
 	}
 }
 
@@ -56,7 +59,6 @@ func TestRepliesInParts(t *testing.T) {
 	}{
 		"three": {three, totals{1, 9998}},
 		"check": {[]byte(strings.ReplaceAll(check, " ", "\r\n")), totals{1, 0}},
-		"mix":   {resp.AppendThrottle(nil, false, 20, 19, -1, 1), totals{}},
 	} {
 		form, err := FormNamed(name)
 		if err != nil {

@@ -13,7 +13,7 @@ var (
 // A checker reads the replies to calls of one form, and adds them up.
 type checker struct {
 	form    Form
-	seen    totals // without the calls of the form's Brief
+	seen    totals
 	refused int64
 }
 
@@ -21,7 +21,6 @@ type checker struct {
 func (c *checker) next(in []byte) (int, error) {
 	r := reader{in: in}
 	var limited, remaining int64
-	isBrief := false
 	switch {
 	case c.form.Policy != "":
 		limited = c.verdict(&r)
@@ -31,8 +30,7 @@ func (c *checker) next(in []byte) (int, error) {
 		var limit int64
 		r.require(r.integer('*') == 5)
 		limited, limit, remaining = r.decision()
-		isBrief = c.form.Brief != nil && limit == c.form.Brief.Limit
-		r.require(isBrief || limit == c.form.Limit)
+		r.require(limit == c.form.Limit)
 	}
 	switch r.err {
 	case errIncomplete:
@@ -41,7 +39,7 @@ func (c *checker) next(in []byte) (int, error) {
 		return 0, fmt.Errorf("wrong reply to %s: %.200q", c.form.Words[0], in)
 	}
 	c.refused += limited
-	if limited == 0 && !isBrief {
+	if limited == 0 {
 		c.seen.allowed++
 		if c.form.Quantity > 1 {
 			remaining /= c.form.Quantity

@@ -25,19 +25,12 @@ type Form struct {
 	// LongLived says that a bucket gains less than Quantity within an hour.
 	LongLived bool
 
-	// Brief, if set, is the form of BriefShare of the calls. Its state is short-lived, so Fill leaves
-	// it out. Its Limit must differ from this form's, since that tells the replies apart.
-	Brief *Form
 	// Policy is the policy file that a form of CL.CHECK needs. Its two limits are those of Limit and MonthLimit.
 	Policy string
 }
 
-const (
-	// BriefShare is the share of calls that have a form's Brief.
-	BriefShare = 0.95
-	// MonthLimit is the monthly budget in the forms mix and check.
-	MonthLimit = 10_000
-)
+// MonthLimit is the monthly budget in the form check.
+const MonthLimit = 10_000
 
 // Forms returns the usual forms of a call, the plain one first. All keys and identities have 16 bytes.
 func Forms() []Form {
@@ -49,9 +42,6 @@ func Forms() []Form {
 	large.Limit, large.Quantity = 10_000_000_000, 1_000_000
 	three := long("three", "CL.MTHROTTLE "+tag+":a 9999 1 3600 1 "+tag+":b 9999 1 3600 1 "+tag+":c 9999 1 3600 1")
 	three.Limits = 3
-	// Budgets, among calls under 100/1m burst 20, whose keys live for 0.6 s.
-	mix := long("mix", fmt.Sprint("CL.THROTTLE api:", KeyNumber, " WINDOW ", MonthLimit, " MONTH 1")) // fails its checks across a month's end
-	mix.Brief = &Form{Words: strings.Fields("CL.THROTTLE " + key + " 19 100 60 1"), Limit: 20, Quantity: 1}
 	return []Form{
 		long("plain", "CL.THROTTLE "+key+" 9999 1 3600 1"),
 		long("pthrottle", "CL.PTHROTTLE "+key+" 9999 1 3600000 1"),
@@ -63,7 +53,6 @@ func Forms() []Form {
 		three,
 		// A key lives for 60 ms after a call, so most calls create theirs.
 		{Name: "short-lived", Words: strings.Fields("CL.THROTTLE " + key + " 100 1000 60 1"), Limit: 101, Quantity: 1},
-		mix,
 		{Name: "check", Words: strings.Fields("CL.CHECK " + key + " load 1"), Limit: 20, Quantity: 1,
 			Policy: fmt.Sprintf("load minute 100/1m burst 20\nload month %d/month\n", MonthLimit)},
 	}
@@ -125,9 +114,6 @@ func (w Workload) Validate() error {
 // String describes the workload for a report.
 func (w Workload) String() string {
 	text := fmt.Sprintf("%s, %d keys, %s", strings.Join(w.Form.Words, " "), w.Keys, w.Distribution)
-	if brief := w.Form.Brief; brief != nil {
-		text += fmt.Sprintf(", %.0f%% %s", 100*BriefShare, strings.Join(brief.Words, " "))
-	}
 	if w.Refused > 0 {
 		text += fmt.Sprintf(", %.0f%% refused", 100*w.Refused)
 	}
