@@ -1,12 +1,19 @@
 package keyspace
 
+import "github.com/cellserver/cellserver/internal/slab"
+
 // Reserve makes room for new keys with these hashes, which it reorders. The segments get the shape
 // that inserting the keys one by one would leave, without the rebuilds on the way. So the table then
 // takes as much memory, and its next rebuilds are as far apart. Segments of long records still split
 // while they are filled.
 //
 // It takes time in proportion to the hashes, so it is for a table that serves no client yet.
-func (t *Table) Reserve(hashes []uint64) { t.reserve(0, 0, hashes, t.entries+len(hashes)) }
+func (t *Table) Reserve(hashes []uint64) {
+	if len(hashes) > 0 {
+		slab.Prepare(len(hashes) * slotBytes * 4 / 3) // segments are about three quarters full
+		t.reserve(0, 0, hashes, t.entries+len(hashes))
+	}
+}
 
 // Reserve is Table.Reserve.
 func (s *Strings) Reserve(hashes []uint64) { s.table.Reserve(hashes) }

@@ -15,8 +15,9 @@
 //
 // Slabs have small pages unless [UseHugePages] was called. After that, once 16 MiB of slabs are taken, a
 // goroutine keeps a huge page of 2 MiB ready, and new slabs are cut from it. Take never waits for one.
-// What is ready and not taken, at most 2.25 MiB, is resident but not counted by [InUse]. If only some
-// slabs of a huge page are freed, Linux may not reuse their memory until it runs short.
+// What is ready and not taken, at most 2.25 MiB beside what [Prepare] asked for,
+// is resident but not counted by [InUse]. If only some slabs of a huge page are freed, Linux may not
+// reuse their memory until it runs short.
 //
 // In a program that has locked its memory, freed slabs stay resident and are kept for the next Take.
 //

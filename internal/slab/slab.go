@@ -34,9 +34,13 @@ func UseHugePages() {
 // Take returns a slab with arbitrary content. It panics if the system has no more memory.
 func Take() *Slab { return newSlab(spare.take()) }
 
-// TakeSmall is Take for a slab that is soon freed again. It has small pages, so it takes only the
+// TakeBrief is Take for a slab that is soon freed again. It has small pages, so it takes only the
 // memory that is written to, and Free returns all of that.
-func TakeSmall() *Slab { return newSlab(spare.takeWithoutHuge()) }
+func TakeBrief() *Slab { return newSlab(spare.takeBrief()) }
+
+// Prepare is for a caller who is about to take that much memory at once, and can wait. If the slabs
+// are to have huge pages, it prepares them, since the goroutine that does so would fall behind.
+func Prepare(bytes int) { spare.prepare((bytes + Bytes - 1) / Bytes) }
 
 func newSlab(p part) *Slab {
 	s := &Slab{part: p}

@@ -29,6 +29,7 @@ type extent struct {
 type part struct {
 	extent *extent
 	memory unsafe.Pointer
+	brief  bool // it is from takeBrief, and so not counted in supply.taken
 }
 
 // A supply has the address space for slabs. The zero supply is ready, and uses small pages.
@@ -63,11 +64,12 @@ func (s *supply) take() (p part) {
 	return p
 }
 
-func (s *supply) takeWithoutHuge() part {
+func (s *supply) takeBrief() part {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.taken++
-	return s.takeSmall()
+	p := s.takeSmall()
+	p.brief = true
+	return p
 }
 
 func (s *supply) takeSmall() part {
@@ -95,7 +97,7 @@ func (s *supply) takeEmpty() *extent {
 	return e
 }
 
-func (e *extent) part(i int) part { return part{e, unsafe.Add(e.memory, i*Bytes)} }
+func (e *extent) part(i int) part { return part{extent: e, memory: unsafe.Add(e.memory, i*Bytes)} }
 
 // file puts an extent that is not in empty where its free slabs say.
 func (s *supply) file(e *extent) {
@@ -117,7 +119,9 @@ func (s *supply) give(p part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free(p)
-	s.taken--
+	if !p.brief {
+		s.taken--
+	}
 	s.startAdjusting()
 }
 
@@ -127,8 +131,31 @@ func (s *supply) free(p part) {
 	s.file(p.extent)
 }
 
-func (s *supply) wantsHuge() bool {
-	return s.hugePages && s.taken >= hugeFrom && len(s.huge) <= refillAt
+func (s *supply) wantsHuge() bool { return s.wantsHugeAfter(0) }
+
+// wantsHugeAfter reports whether a huge page is due before that many more slabs are taken.
+func (s *supply) wantsHugeAfter(slabs int) bool {
+	return s.hugePages && s.taken >= hugeFrom && len(s.huge)-slabs <= refillAt
+}
+
+func (s *supply) prepare(slabs int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.wantsHugeAfter(slabs) {
+		s.addHuge()
+	}
+}
+
+// addHuge prepares a huge page. It releases the lock meanwhile.
+func (s *supply) addHuge() {
+	e := s.takeEmpty()
+	e.free = 0
+	s.mu.Unlock()
+	makeHuge(e.memory)
+	s.mu.Lock()
+	for i := range slabsPerExtent {
+		s.huge = append(s.huge, e.part(i))
+	}
 }
 
 // wastesHuge leaves a gap to wantsHuge, so that a table of a steady size does not have the same page
@@ -150,14 +177,7 @@ func (s *supply) adjust() {
 	for {
 		switch {
 		case s.wantsHuge():
-			e := s.takeEmpty()
-			e.free = 0
-			s.mu.Unlock()
-			makeHuge(e.memory)
-			s.mu.Lock()
-			for i := range slabsPerExtent {
-				s.huge = append(s.huge, e.part(i))
-			}
+			s.addHuge()
 		case s.wastesHuge():
 			p := s.huge[0]
 			s.huge = s.huge[1:]

@@ -76,7 +76,7 @@ func (a *Area) Add(e *Entry) {
 	p := a.Of(e.Hash)
 	if p.IsEmpty() || len(p.last().entries)+maxHeaderBytes+len(e.Key)+len(e.Data) > slab.Bytes {
 		// A huge page would be shared by many partitions, and stay until the last of them is stored.
-		s := slab.TakeSmall()
+		s := slab.TakeBrief()
 		p.slabs = append(p.slabs, filledSlab{s, unsafe.Slice((*byte)(s.Memory()), slab.Bytes)[:0]})
 	}
 	last := p.last()
@@ -109,6 +109,7 @@ func (p *Partition) Each(visit func(*Entry)) {
 
 // Shift visits the first entries, 64 KiB at most, and frees their memory. The partition must not be empty.
 func (p *Partition) Shift(visit func(*Entry)) {
+	slab.Prepare(slab.Bytes) // for the tables that get them
 	each(p.slabs[0].entries, visit)
 	p.freeFirst()
 }
