@@ -137,12 +137,12 @@ func TestFullVolume(t *testing.T) {
 		n.start()
 	}
 	n.want(overflow, "OK")
-	n.want("CL.CHARGE acme api 100", " 0 0 2000000 1999900 ")
+	n.want("CL.CHARGE acme api 10000", " 0 0 2000000 1990000 ") // more than the AOF may skip
 	n.makeRoom()
 	waitFor(t, "changes are accepted", func() bool { return n.do("CL.ASSIGN other PLAN pro") == "OK" })
 	n.kill()
 	n.start()
-	n.want("CL.CHECK acme api 1", " 0 0 2000000 1999899 ")
+	n.want("CL.CHECK acme api 1", " 0 0 2000000 1989999 ")
 }
 
 // startShardOnVolumes starts a cluster of a master, which is also the leader, and two replicas.
