@@ -41,18 +41,19 @@ func (t *Table) reserve(start uint64, depth uint8, hashes []uint64, entries int)
 	if len(hashes) == 0 {
 		return
 	}
-	s := t.segmentAt(start)
+	s, half := t.segmentAt(start), uint64(1)<<(positionBits-depth-1)
 	if s.depth == depth {
 		if n := int(s.live) + len(hashes); n <= maxEntries {
-			t.enlarge(s, n)
+			t.resize(s, n)
 			return
 		}
 		if !t.maySplitFor(s, entries) {
 			return
 		}
 		t.split(s, t.gather(s), false)
+		// A load fills the lower half first, and split would leave it room for keys that never come.
+		t.resize(s, int(s.live))
 	}
-	half := uint64(1) << (positionBits - depth - 1)
 	n := partitionHashes(hashes, half)
 	if depth >= slotPositionBits && len(hashes) > maxEntries && (n == 0 || n == len(hashes)) {
 		return // beyond the bits of the slot, only a key that is repeated does this
@@ -71,15 +72,15 @@ func partitionHashes(hashes []uint64, bit uint64) (n int) {
 	return n
 }
 
-// enlarge gives the segment the blocks that it would have after growing to n entries. A segment that
+// resize gives the segment the blocks that it would have after growing to n entries. A segment that
 // comes from a split begins with about half of maxEntries.
-func (t *Table) enlarge(s *segment, n int) {
-	if n <= s.capacity() {
-		return
-	}
+func (t *Table) resize(s *segment, n int) {
 	blocks := blocksWith(min(n, maxEntries/2), false)
 	for blocks*entriesPerBlock < n {
 		blocks = blocksWith(blocks*entriesPerBlock+1, false)
+	}
+	if blocks == len(s.groups) {
+		return
 	}
 	entries := t.gather(s)
 	old := t.detachArena(s)
