@@ -51,6 +51,7 @@ func (s *Server) becomeReplica(host string, port int, f *failover) {
 		old.End()
 	}
 	s.play(k, s.replicas.isOn.Load())
+	s.store.CountsChanged()
 	s.rememberMaster(fmt.Sprintf("%s %d", host, port))
 	s.keepers.Go(func() { s.follower.Follow(k) })
 }

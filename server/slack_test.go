@@ -15,6 +15,7 @@ const slackPolicies = `
 api       month  10000/month
 api:pro   month  1000000/month
 api:max   month  unlimited/month
+api:off   month  0/month
 `
 
 // startWithSlack starts a server at midMonth with aof-slack-percent 0.1.
@@ -92,6 +93,7 @@ func TestSlackForgetsNoMoreThanItsShare(t *testing.T) {
 		{"29 CL.CHECK ID api:pro 1", "", 20},
 		{"CL.CHECK ID api:pro 80000; 99 CL.CHECK ID api:pro 1", "", 80080},
 		{"CL.ASSIGN ID LIMIT api month 20/month; CL.ASSIGN ID LIMIT api month 10000/month EX 60; 9 CL.CHECK ID api 1", "", 9},
+		{"CL.ASSIGN ID PLAN off; CL.ASSIGN ID EXTRA api month 20; CL.ASSIGN ID PLAN pro EX 60; 9 CL.CHECK ID api 1", "", 9},
 		{"CL.ASSIGN ID PLAN max; 29 CL.CHECK ID api 1", "", 29},
 		{"CL.ASSIGN ID PLAN max; CL.CHECK ID api 80000; 99 CL.CHECK ID api 1", "", 80080},
 	}
@@ -162,6 +164,23 @@ func TestSlackIsWrittenAfterAnEditOfThePolicies(t *testing.T) {
 	runAll(t, c, "CL.POLICY LOAD")
 	eventually(t, "the AOF is rewritten", func() bool { return s.store.AOF().Stats().Rewrites > before })
 	wantKeys(t, "after the edit", allKeys(afterKill(t, s, midMonth)), allKeys(c))
+}
+
+// TestSlackIsWrittenByAFormerMaster: it would not hear that its new master has written a caller's counters.
+func TestSlackIsWrittenByAFormerMaster(t *testing.T) {
+	parallel(t)
+	master, m := startWithSlack(t, nil)
+	replica, r := startWithSlack(t, nil)
+	follows(t, replica, address(master))
+	runTimes(t, m, slackCalls)
+	sameKeys(t, m, r)
+	before := master.store.AOF().Stats().Rewrites
+	runAll(t, m, "FAILOVER")
+	eventually(t, "the AOF is rewritten", func() bool { return master.store.AOF().Stats().Rewrites > before })
+	wantKeys(t, "after the failover", allKeys(afterKill(t, master, midMonth)), allKeys(r))
+	if got := field(r, "stats", "sync_full"); got != "0" {
+		t.Errorf("sync_full is %s, and would explain the rewrite", got)
+	}
 }
 
 func TestSlackAtRunTime(t *testing.T) {

@@ -249,7 +249,7 @@ func (f *file) complete(p *Policy) error {
 }
 
 // lowestCount returns the lowest count among the lines with a limit's name, or 1 if none has a count.
-// A count of 0 is left out, since forgotten usage gives no tokens under it.
+// A count of 0 is left out, since forgotten usage gives no tokens under it without a top-up.
 func (p *Policy) lowestCount(l *Limit) uint32 {
 	lowest := int64(math.MaxInt64)
 	for _, other := range p.lines {

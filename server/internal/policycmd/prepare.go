@@ -173,11 +173,10 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 	mayBan := false
 	for i := range c.parts {
 		p := &c.parts[i]
-		limits, planAssigned, countMayFall := p.policy.Limits, false, false
-		if len(as) > 0 || len(p.plan) > 0 {
+		limits, planAssigned, mayVary := p.policy.Limits, false, len(as) > 0 || len(p.plan) > 0
+		if mayVary {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
-			countMayFall = mayFall(as, len(p.plan) > 0 && !planAssigned)
 		}
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
@@ -188,8 +187,8 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			added, r := &c.limits[first+j], &c.requests[first+j]
 			added.Limit, added.part, added.assigned, added.startsBan = l, i, planAssigned || l.IsAssigned, false
 			s.setKey(&r.Key, c, l.KeySuffix)
-			if r.Limit, r.Quantity = l.Arguments, p.quantity; countMayFall {
-				r.Limit.LowestCount = l.LowestCount
+			if r.Limit, r.Quantity = l.Arguments, p.quantity; mayVary {
+				r.Limit.LowestCount = lowestCount(l, as, len(p.plan) > 0 && !planAssigned)
 			}
 			c.isUsual = c.isUsual && !l.NeverRefuses && !l.Concurrent && p.quantity > 0
 			c.hasAssigned = c.hasAssigned || l.IsAssigned

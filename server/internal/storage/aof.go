@@ -197,7 +197,9 @@ func (s *Store) CloseLog() error {
 	if aof == nil {
 		return nil
 	}
-	s.writeSkipped(aof) // only a crash may lose them
+	_ = s.rewriteSlack(aof) // after a failure, WriteSkipped has the counters to write too
+	s.Shards.WriteSkipped() // only a crash may lose them
+	s.Shards.HandOverRest()
 	if !s.Config().ClusterEnabled {
 		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
 	}

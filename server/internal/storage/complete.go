@@ -14,9 +14,13 @@ func (s *Store) CompleteLog() error {
 	if aof == nil {
 		return nil
 	}
-	s.writeSkipped(aof)
-	s.Shards.SetSlack(0)
 	aof.Retry()
+	if err := s.rewriteSlack(aof); err != nil { // records would only fill a disk that has no room for it
+		return fmt.Errorf("the AOF, which the next start loads, lacks changes: %w", err)
+	}
+	s.Shards.WriteSkipped()
+	s.Shards.HandOverRest()
+	s.Shards.SetSlack(0)
 	s.writeMissingBase(aof)
 	// A first rewrite that is under way needs the shards. Nothing rests on it yet, and CloseLog repeats it.
 	if err := aof.Persist(); err != nil && err != persistence.ErrNoBase {

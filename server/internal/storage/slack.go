@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"time"
 
 	"github.com/cellserver/cellserver/config"
@@ -26,30 +27,43 @@ func skippingOf(c *config.Config) (minTTL time.Duration, slackPercent float64) {
 	return time.Duration(c.AOFMinTTLSeconds) * time.Second, c.AOFSlackPercent
 }
 
-// CountsChanged says that limits may have lower counts now, and thus less slack than their counters have
-// used. A rewrite in the background then writes those out.
-func (s *Store) CountsChanged() {
-	if _, slackPercent := skippingOf(s.Config()); slackPercent > 0 && s.AOF() != nil {
-		s.countChanges.Add(1)
-	}
-}
+// CountsChanged says that limits may have or get lower counts without their counters being written: the
+// policies have changed, or the server has become a replica, whose master changes the plans. A rewrite in
+// the background then writes all counters.
+func (s *Store) CountsChanged() { s.countChanges.Add(1) }
 
 // isSlackRewriteDue reports whether a rewrite has yet to make up for CountsChanged, and may begin.
-func (s *Store) isSlackRewriteDue(aof *persistence.Log, nowNanos int64) bool {
-	return s.countChanges.Load() > s.rewrittenChanges.Load() && aof.MayRewrite(nowNanos)
-}
-
-// writeSkipped gives the AOF all that was skipped, before a shutdown. A new base takes half the room of
-// a record for each counter, and loads several times as fast. Records must do if a rewrite is under way,
-// fails, or is turned off. Nothing else may use the shards.
-func (s *Store) writeSkipped(aof *persistence.Log) {
-	if s.Shards.HasSlack() && s.Config().AutoAOFRewritePercentage > 0 {
-		s.Log.Notice("Rewriting the AOF before exiting, with the calls that aof-slack-percent has skipped.")
-		s.Shards.HandOverRest() // older records must not follow the base
-		if s.rewriteAtOnce(aof) == nil {
-			s.Shards.ForgetSlack()
+func (s *Store) isSlackRewriteDue(aof *persistence.Log, nowNanos int64) (isDue bool) {
+	changes := s.countChanges.Load()
+	if changes <= s.rewrittenChanges.Load() || !aof.MayRewrite(nowNanos) {
+		return false
+	}
+	for _, i := range s.Shards.All() {
+		if s.BetweenPasses(i, func() { isDue = isDue || s.Shards.At(i).Engine().HasSlack() }) != nil {
+			return false
 		}
 	}
-	s.Shards.WriteSkipped()
-	s.Shards.HandOverRest()
+	if !isDue {
+		s.rewrittenChanges.Store(changes)
+	}
+	return isDue
+}
+
+// rewriteSlack makes a new base with the calls that aof-slack-percent has skipped, before a shutdown. That
+// takes less room than a record for each counter, and loads several times as fast. It does nothing if a
+// rewrite is under way or rewrites are turned off, and the caller must then have those records written.
+// Nothing else may use the shards.
+func (s *Store) rewriteSlack(aof *persistence.Log) error {
+	if !s.Shards.HasSlack() || s.Config().AutoAOFRewritePercentage == 0 {
+		return nil
+	}
+	s.Log.Notice("Writing the calls that aof-slack-percent has skipped.")
+	s.Shards.HandOverRest() // older records must not follow the base
+	switch err := s.rewriteAtOnce(aof); {
+	case err == nil:
+		s.Shards.ForgetSlack()
+	case !errors.Is(err, persistence.ErrRewriting):
+		return err
+	}
+	return nil
 }

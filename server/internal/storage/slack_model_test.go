@@ -229,8 +229,8 @@ func (m *crashModel) editPolicies() {
 	before := m.policies.Digest()
 	m.writePolicies()
 	m.must(m.policies.Reload())
-	if isDue := m.isSlackRewriteDue(m.AOF(), m.Clock.Now()); isDue != (m.percent > 0 && m.policies.Digest() != before) {
-		m.t.Fatalf("with a slack of %v%%, a rewrite is due: %v", m.percent, isDue)
+	if isDue := m.isSlackRewriteDue(m.AOF(), m.Clock.Now()); isDue != (m.Shards.HasSlack() && m.policies.Digest() != before) {
+		m.t.Fatalf("after an edit, a rewrite is due: %v", isDue)
 	} else if isDue {
 		m.must(m.RewriteLog(m.AOF()))
 		m.rewrites.Wait()

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -29,6 +31,18 @@ func TestShutdownWritesTheSlack(t *testing.T) {
 				f.t.Error("the AOF counts as complete")
 			}
 			f.disk.SetCapacity(-1)
+		},
+		"after a failed rewrite, which leaves the AOF working": func(f *fixture) {
+			f.disk.FailWith(func(op vfs.Operation) error {
+				if strings.Contains(fmt.Sprint(op), "temp-") {
+					return errDisk
+				}
+				return nil
+			})
+			if err := f.CompleteLog(); !errors.Is(err, errDisk) || f.AOF().Trouble() != nil || !f.Shards.HasSlack() {
+				f.t.Errorf("CompleteLog: %v; the AOF: %v", err, f.AOF().Trouble())
+			}
+			f.disk.FailWith(nil)
 		},
 		"during another rewrite": func(f *fixture) {
 			_, err := f.AOF().Rewrite(f.logHeader())
