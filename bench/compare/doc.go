@@ -279,10 +279,10 @@
 //
 // The CPU time of CL.CHECK by a policy with a bucket and a calendar month, on -keys identities of which
 // a tenth have a plan, from 50 clients at depth 16. All calls are allowed, and the counters exist before
-// the first round. A round makes one call for each identity, in random order, on each of five servers:
+// the first round. A round makes one call for each identity, in random order, on each row's server:
 // the calls are spread over 10 policies, or over 1,000, or the plans have a billing day, or the calls are
-// the equal CL.MTHROTTLE, or run policy.lua on Redis, which gets a tenth of the identities. -baseline adds
-// an earlier binary with 10 policies. The target: CL.CHECK takes at most 1.5 times CL.MTHROTTLE's time.
+// the equal CL.MTHROTTLE, or CL.THROTTLE, or run policy.lua on Redis, which gets a tenth of the identities.
+// -baseline adds an earlier binary with 10 policies. The report names the targets.
 //
 // Other servers only get assignments for each identity. A plan may grow their resident memory by 80
 // bytes each, and a plan with a billing day by 90.

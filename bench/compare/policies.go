@@ -72,6 +72,7 @@ func policyRows(hasBaseline bool) []*policyRow {
 		{name: "CL.MCHECK, one caller", policies: 10, assigns: []step{assignPlan}, call: append([]string{"CL.MCHECK"}, check[1:]...)},
 		{name: "CL.RESERVE and CL.SETTLE together", policies: 10, assigns: []step{assignPlan}, call: check[1:3], settles: true},
 		{name: "CL.MTHROTTLE", call: strings.Fields("CL.MTHROTTLE " + bucket + " 999 1 3600 1 " + window + " WINDOW 10000 MONTH 1")},
+		{name: "CL.THROTTLE, one bucket", call: strings.Fields("CL.THROTTLE " + anyKey + " 999 1 3600 1")},
 		{name: "a script on Redis", on: redisLua, assigns: []step{{[]string{"SET", key, "pro"}, "+OK\r\n"}},
 			call: []string{"3", key, bucket, window, "1", monthEnd}},
 	}
@@ -175,6 +176,9 @@ func (r *policyRow) fill(ctx context.Context, keys int) (err error) {
 
 // cost makes one call for each identity.
 func (r *policyRow) cost(ctx context.Context) (cost, error) {
+	if r.call[0] == "CL.THROTTLE" {
+		return r.trial.costOf(ctx, r.stepper, []step{{r.call, "*5\r\n:0\r\n"}})
+	}
 	if !r.settles {
 		return r.trial.costOf(ctx, r.stepper, []step{{r.call, allowedReply}})
 	}
@@ -252,6 +256,6 @@ func formatPolicies(b bench, rows []*policyRow) string {
 			row.name, len(row.stepper.keys), spreadOver(row.costs, micros), ratioOf(row.costs, rows[0].costs, micros))
 	}
 	text.WriteString("\nThe targets are 1.15 for 1,000 policies, 1.2 for CL.MCHECK, and 3 for a reservation with its settlement.\n" +
-		"CL.CHECK may take 1.35 times as long as CL.MTHROTTLE, which is 0.74 here.\n")
+		"CL.CHECK may take 1.35 times as long as CL.MTHROTTLE, which is 0.74 here, and twice as long as CL.THROTTLE, which is 0.5.\n")
 	return text.String()
 }
