@@ -69,11 +69,10 @@ func (l *Load) EvictExpiringTo(bytes int64, order keyspace.Order) {
 func (l *Load) evictTo(
 	bytes int64, order keyspace.Order, evict func(*engine.Engine, keyspace.Order) (int, bool), evictable func(*engine.Engine) int,
 ) {
+	for more := l.UsedBytes() > bytes; more; { // eviction chooses among all keys
+		more = l.StoreStaged()
+	}
 	for l.UsedBytes() > bytes {
-		if l.staged.area.Bytes() > 0 { // eviction chooses among all keys
-			l.StoreStaged()
-			continue
-		}
 		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a.engine) - evictable(b.engine) })
 		if freed, more := evict(fullest.engine, order); freed == 0 && !more {
 			return
