@@ -114,6 +114,7 @@
 //	check-bare    CL.CHECK     bare
 //	check         CL.CHECK     user, TLS, and the AOF as shipped              1.5 times the p99 of check-bare,
 //	                                                                          a tenth of the bytes of check-0
+//	check-no-aof  CL.CHECK     user and TLS alone, which is the floor
 //	check-rewrite CL.CHECK     as check, with a rewrite in each round
 //	check-0       CL.CHECK     as check, with aof-slack-percent 0
 //	throttle-bare short-lived  bare

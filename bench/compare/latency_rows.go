@@ -23,6 +23,7 @@ var steadyRows = []steadyRow{
 
 	{name: "check-bare", form: "check"},
 	{name: "check", form: "check", setUp: secured(shipped, false), beside: "check-bare", target: 1.5, bytesBeside: "check-0"},
+	{name: "check-no-aof", form: "check", setUp: deployment{user: true, tls: true}, beside: "check-bare"},
 	{name: "check-rewrite", form: "check", setUp: secured(shipped, true), beside: "check-bare"},
 	{name: "check-0", form: "check", setUp: secured(onlyMinTTL, false), beside: "check-bare"},
 	{name: "throttle-bare", form: "short-lived"},
