@@ -24,7 +24,7 @@ type Sink struct {
 // either by TakeOver at a start, or by Adopt.
 type Load struct {
 	Sink
-	staged staged
+	staged *staged // nil unless entries are held back, or about to be
 }
 
 // NewLoad returns an empty Load for the set.
@@ -43,7 +43,9 @@ func (s *Set) Adopt(l *Load) {
 
 // UsedBytes returns how much memory the loaded entries use, as maxmemory counts it.
 func (l *Load) UsedBytes() (bytes int64) {
-	bytes = int64(l.staged.area.Bytes())
+	if l.staged != nil {
+		bytes = int64(l.staged.area.Bytes())
+	}
 	for _, shard := range l.shards {
 		bytes += int64(shard.engine.UsedBytes())
 	}
@@ -83,8 +85,10 @@ func (l *Load) evictTo(
 // Discard gives back the memory of a Load that is not needed any more. Waiting for the garbage collector could take minutes, since it
 // does not see that memory.
 func (l *Load) Discard() {
-	l.staged.area.Clear()
-	l.staged = staged{}
+	if l.staged != nil {
+		l.staged.area.Clear()
+		l.staged = nil
+	}
 	for _, shard := range l.shards {
 		for db := range engine.Databases {
 			shard.engine.Flush(db)

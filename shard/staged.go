@@ -19,24 +19,34 @@ type newHashes struct{ tats, strings []uint64 }
 // Stage makes Store and StoreString hold back their entries, which loads many new keys much faster.
 // Until StoreStaged has returned false, the keys must not be looked at or changed in any other way,
 // except by eviction and Discard. persistence.ReadRDBInto calls both.
-func (l *Load) Stage() { l.staged.active = true }
+func (l *Load) Stage() {
+	if l.staged == nil {
+		l.staged = new(staged)
+	}
+	l.staged.active = true
+}
+
+func (l *Load) isStaging() bool { return l.staged != nil && l.staged.active }
 
 // StoreStaged ends Stage. It stores some of the entries that were held back, and reports whether
 // there are more.
 func (l *Load) StoreStaged() (more bool) {
+	if l.staged == nil {
+		return false
+	}
 	l.staged.active = false
 	if p := l.staged.area.First(); p != nil {
 		l.storeSome(p)
 	}
 	if more = l.staged.area.Bytes() > 0; !more {
-		l.staged.hashes = nil
+		l.staged = nil
 	}
 	return more
 }
 
 // Store gives a key a TAT.
 func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
-	if !l.staged.active {
+	if !l.isStaging() {
 		l.Sink.Store(db, bytes, tatNanos)
 		return
 	}
@@ -47,7 +57,7 @@ func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
 
 // StoreString is Sink.StoreString.
 func (l *Load) StoreString(db int, bytes, value []byte, expiryMillis int64) {
-	if !l.staged.active {
+	if !l.isStaging() {
 		l.Sink.StoreString(db, bytes, value, expiryMillis)
 		return
 	}
