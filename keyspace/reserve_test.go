@@ -1,19 +1,18 @@
+// Checking a segment after each of so many insertions would take too long.
+
+//go:build !invariants
+
 package keyspace
 
 import (
 	"fmt"
 	"slices"
 	"testing"
-
-	"github.com/cellserver/cellserver/internal/invariants"
 )
 
 // After Reserve, insertions move nothing, and the table is what they would have made of it anyway:
 // so it takes no more memory, and is no closer to its next rebuilds.
 func TestReserveGivesTheShapeOfGrowth(t *testing.T) {
-	if invariants.Enabled {
-		t.Skip("checking a segment after each of so many insertions takes too long")
-	}
 	for _, row := range []struct {
 		name, format string
 		hasher       Hasher
