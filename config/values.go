@@ -17,9 +17,7 @@ func assign(field any, text string) {
 	case *int64:
 		*f = integerOf(text)
 	case *float64:
-		number, err := strconv.ParseFloat(text, 64)
-		mustParse(text, err)
-		*f = number
+		*f = floatOf(text)
 	case *string:
 		*f = text
 	case *[]string:
@@ -48,9 +46,7 @@ func assign(field any, text string) {
 	case *[]float64:
 		*f = nil
 		for word := range strings.FieldsSeq(text) {
-			number, err := strconv.ParseFloat(word, 64)
-			mustParse(text, err)
-			*f = append(*f, number)
+			*f = append(*f, floatOf(word))
 		}
 	default:
 		panic(fmt.Sprintf("config: a field of type %T", field))
@@ -113,6 +109,12 @@ var outputClasses = [...]string{"normal", "slave", "pubsub"}
 
 func integerOf(text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
+	mustParse(text, err)
+	return n
+}
+
+func floatOf(text string) float64 {
+	n, err := strconv.ParseFloat(text, 64)
 	mustParse(text, err)
 	return n
 }

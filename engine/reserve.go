@@ -1,19 +1,13 @@
 package engine
 
-import "github.com/cellserver/cellserver/keyspace"
-
 // Reserve makes room in a database for new TATs and for new strings whose keys have these hashes. It
 // is for a load: see keyspace.Table.Reserve.
 func (e *Engine) Reserve(db int, tats, strings []uint64) {
 	e.databases[db].Reserve(tats)
-	if len(strings) == 0 {
-		return
+	if len(strings) > 0 {
+		e.makeStrings(db)
+		e.strings[db].Reserve(strings)
 	}
-	if e.strings[db] == nil {
-		e.strings[db] = keyspace.NewStrings(e.hasher.Sum)
-		e.TellReclaimed(e.reclaimed)
-	}
-	e.strings[db].Reserve(strings)
 }
 
 // StoreReserved is Store, but faster for a new key for which Reserve has made room.

@@ -83,6 +83,14 @@ func (e *Engine) preloadStrings() {
 	e.besideStrings, e.preloads = e.besideStrings[:0], false
 }
 
+// makeStrings gives a database its string table, unless it has one.
+func (e *Engine) makeStrings(db int) {
+	if e.strings[db] == nil {
+		e.strings[db] = keyspace.NewStrings(e.hasher.Sum)
+		e.TellReclaimed(e.reclaimed)
+	}
+}
+
 // storeString stores a value that is not a TAT, and tells the sinks. The entry is what stringEntry
 // returns for the key.
 func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, sinks []StringEffects) {
@@ -92,10 +100,7 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 			wasLive = *tat.Value() > e.now
 			e.databases[key.DB].Delete(key.Hash, key.Bytes)
 		}
-		if e.strings[key.DB] == nil {
-			e.strings[key.DB] = keyspace.NewStrings(e.hasher.Sum)
-			e.TellReclaimed(e.reclaimed)
-		}
+		e.makeStrings(key.DB)
 	}
 	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
 	// Permits without an expiry are not pinned, since nothing else would ever free them. Open

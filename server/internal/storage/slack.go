@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -15,16 +14,13 @@ import (
 // is skipped: a restarted master resyncs its replicas from its AOF, whose replication offset says that it
 // lacks no change. The caller has all shards.
 func (s *Store) ApplySkipping() {
-	minTTL, slackPercent := skippingOf(s.Config())
+	c := s.Config()
+	minTTL, slackPercent := time.Duration(c.AOFMinTTLSeconds)*time.Second, c.AOFSlackPercent
+	if c.SyncReplicas > 0 {
+		minTTL, slackPercent = 0, 0
+	}
 	s.Shards.SetMinTTL(minTTL)
 	s.Shards.SetSlack(slackPercent)
-}
-
-func skippingOf(c *config.Config) (minTTL time.Duration, slackPercent float64) {
-	if c.SyncReplicas > 0 {
-		return 0, 0
-	}
-	return time.Duration(c.AOFMinTTLSeconds) * time.Second, c.AOFSlackPercent
 }
 
 // CountsChanged says that limits may have or get lower counts without their counters being written: the
