@@ -20,7 +20,7 @@ func TestFirstCallRecipe(t *testing.T) {
 	runRecipe(t, program, start(t).address)
 }
 
-// TestTimeoutRecipes: with the settings in docs/start/redis-clients.md, a call whose reply is late or lost fails,
+// TestTimeoutRecipes: with the settings in docs/reference/redis-clients.md, a call whose reply is late or lost fails,
 // and is sent only once.
 func TestTimeoutRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -28,7 +28,7 @@ func TestTimeoutRecipes(t *testing.T) {
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
-	for _, row := range tableRows(t, "start/redis-clients.md", "Timeouts and retries", len(extensions)) {
+	for _, row := range tableRows(t, "reference/redis-clients.md", "Timeouts and retries", len(extensions)) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
@@ -98,12 +98,12 @@ func (l *replyLoser) serve(client net.Conn) {
 	}
 }
 
-// TestClusterRecipes: the code in docs/start/redis-clients.md sends each call straight to the key's node.
+// TestClusterRecipes: the code in docs/reference/redis-clients.md sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := codeBlocks(t, "start/redis-clients.md", "Sentinel and Cluster", len(templates))
+	blocks := codeBlocks(t, "reference/redis-clients.md", "Sentinel and Cluster", len(templates))
 	nodes := createCluster(t, 3, 0)
 	for _, p := range nodes {
 		client := goRedis(t, p, nil)

@@ -44,15 +44,15 @@ func TestGoStartPage(t *testing.T) {
 	}
 }
 
-// TestGoStartPageShutsDown runs the page's stream, with a model that pauses after its first word.
-func TestGoStartPageShutsDown(t *testing.T) {
+// TestGoStreamShutsDown runs the stream of docs/reference/go-library.md, with a model that pauses after its first word.
+func TestGoStreamShutsDown(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	n, address := startSingleStore(t, shippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
 	app := startGoProgram(t, strings.NewReplacer(
 		`127.0.0.1:6379"`, n.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
 		"After(time.Second)", "After(time.Hour)", "10*time.Second", "time.Millisecond",
-	).Replace(codeBlocks(t, "start/go.md", "Reserve tokens, and shut down", 1)[0]))
+	).Replace(codeBlocks(t, "reference/go-library.md", "A streamed response", 1)[0]))
 	stream := func() (response *http.Response) {
 		waitFor(t, "the first word", func() bool {
 			var err error

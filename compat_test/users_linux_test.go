@@ -19,9 +19,9 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// documentedUsers returns the lines of the configuration that the page on plans gives.
+// documentedUsers returns the lines of the configuration that the page on users gives.
 func documentedUsers(t *testing.T) []string {
-	return indentedCommands(docSection(t, "how-to/plans.md", "Permissions"))
+	return indentedCommands(docSection(t, "operate/users.md", "Permissions"))
 }
 
 func TestManualHasTheShippedUsers(t *testing.T) {
@@ -32,7 +32,7 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 		want = append(want, fmt.Sprintf("user %s on >%s_PASSWORD %s", name, strings.ToUpper(name), users[name]))
 	}
 	if got := documentedUsers(t); len(users) != len(want) || !slices.Equal(got, want) {
-		t.Errorf("plans.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("users.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
 	// The tests of each library and of cellgate show that the rights on its own page suffice.

@@ -19,7 +19,7 @@ import (
 // further rules.
 func addSupportUser(t *testing.T, s *Server, rules ...string) {
 	t.Helper()
-	manual, err := os.ReadFile("../docs/how-to/plans.md")
+	manual, err := os.ReadFile("../docs/operate/users.md")
 	line := regexp.MustCompile(`user support on >\w+ (.*)`).FindSubmatch(manual)
 	if line == nil {
 		t.Fatal("the manual has no user support: ", err)

@@ -258,7 +258,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets requests that a rule can't limit: {{ $labels.reason }}"
           why: These requests pass without their limit, or share one with other callers.
-          todo: Its log has the first request of each kind, and docs/how-to/proxies.md the remedy for each reason.
+          todo: Its log has the first request of each kind, and docs/operate/cellgate.md the remedy for each reason.
 
       - alert: CellgateRulesStale
         expr: cellgate_rules_stale == 1
