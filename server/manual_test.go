@@ -43,7 +43,9 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 // TestManualExamples runs the examples and compares the replies. Each has a new server, unless its section
 // has dates, and so tells one story.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"reference/commands.md", "reference/strings.md", "how-to/plans.md", "how-to/logins.md"} {
+	for _, page := range []string{
+		"reference/commands.md", "reference/policies.md", "reference/strings.md", "how-to/plans.md", "how-to/logins.md",
+	} {
 		sections := manualSections(t, page)
 		for heading, text := range sections {
 			examples := manualExample.FindAllStringSubmatch(text, -1)
