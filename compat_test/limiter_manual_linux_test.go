@@ -56,9 +56,9 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
-	responses := codeBlocks(t, "reference/go-library.md", "Responses", 1)
+	responses := codeBlocks(t, "reference/libraries.md", "Responses", 1)
 	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
-		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
+		codeBlocks(t, "reference/libraries.md", "Who the caller is", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
 		`127.0.0.1:6379"`, server.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",

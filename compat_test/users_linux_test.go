@@ -37,7 +37,7 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 
 	// The tests of each library and of cellgate show that the rights on its own page suffice.
 	for page, user := range map[string]string{
-		"reference/go-library.md": "app", "reference/python.md": "app", "reference/node.md": "app", "operate/cellgate.md": "cellgate",
+		"reference/libraries.md": "app", "reference/python.md": "app", "reference/node.md": "app", "operate/cellgate.md": "cellgate",
 	} {
 		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
 		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(readText(t, "../docs/"+page), -1) {
