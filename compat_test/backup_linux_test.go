@@ -3,6 +3,7 @@ package compat_test
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,17 +13,23 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
+// backupSteps returns the steps of a procedure on the page about backups, as one script.
+func backupSteps(t *testing.T, heading string, steps int) string {
+	t.Helper()
+	return strings.Join(codeBlocks(t, "operate/backup.md", heading, steps), "")
+}
+
 // backUp backs up the cluster of the node at an address, and returns the directory.
 func (f *fleet) backUp(address string) (backup string) {
 	f.t.Helper()
 	backup = filepath.Join(f.t.TempDir(), "backup")
-	f.run(codeBlocks(f.t, "operate/backup.md", "Backing up", 2)[1], "NODE="+address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Several masters", 3), "NODE="+address, "BACKUP="+backup)
 	return backup
 }
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(codeBlocks(f.t, "operate/backup.md", "Restoring", 1)[0], "NODE="+f.nodes[0].address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Restoring", 3), "NODE="+f.nodes[0].address, "BACKUP="+backup)
 }
 
 // testRestores restores a backup into a new cluster. Its keys had admitted so many calls.
@@ -50,7 +57,7 @@ func TestRunbookBackup(t *testing.T) {
 	// The recipe for one master, taken from a master or its replica, into a single server.
 	single, backup := newFleet(t), t.TempDir()
 	for i, n := range []*managedNode{masters[0].replica(), masters[1], masters[2]} {
-		f.run(codeBlocks(t, "operate/backup.md", "Backing up", 2)[0], "NODE="+n.address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
+		f.run(backupSteps(t, "One master", 2), "NODE="+n.address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
 	}
 	single.add(t.TempDir(), "--requirepass", f.password)
 	single.importBackup(backup)
