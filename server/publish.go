@@ -14,7 +14,6 @@ import (
 
 // A message is what a client has published.
 type message struct {
-	kind             channelKind
 	channel, payload []byte
 }
 
@@ -43,7 +42,7 @@ func (s *Server) publish(kind channelKind, channel, payload []byte) (receivers i
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	deliveries := make([]*delivery, len(s.loops))
-	m := &message{kind: kind}
+	m := new(message)
 	add := func(kind channelKind, name string, subscribers subscribers) {
 		for subs := range subscribers {
 			if subs.over.Load() {
