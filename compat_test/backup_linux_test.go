@@ -29,7 +29,7 @@ func (f *fleet) backUp(address string) (backup string) {
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(backupSteps(f.t, "Restoring", 3), "NODE="+f.nodes[0].address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Restoring", 2), "NODE="+f.nodes[0].address, "BACKUP="+backup)
 }
 
 // testRestores restores a backup into a new cluster. Its keys had admitted so many calls.
