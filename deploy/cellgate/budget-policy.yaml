@@ -1,5 +1,5 @@
-# Like budget.yaml, but the budget is the policy "tokens" of the store. So a plan, an override or a
-# block that support gives a customer applies to the next request:
+# These rules work like budget.yaml, but take the budget from the policy "tokens" in the store. If you
+# give a customer a plan, an override or a block there, it applies to the customer's next request:
 #
 #     cellserver deploy/durable.conf --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/budget-policy.yaml --store redis://127.0.0.1:6379
@@ -11,7 +11,9 @@ descriptors:
     metadata:
       cellserver:
         policy: tokens
-        on_failure: open # only until the store has answered once; the policy's own mode then applies
+        # Requests pass if the store is down and has never answered. Once it has answered, the
+        # failure modes in the policy file apply instead.
+        on_failure: open
 
 check:
   descriptors:

@@ -1,4 +1,4 @@
-# A budget of tokens for each customer, for nginx-budget.conf:
+# These rules give each customer 1,000 tokens in each calendar month. Use them with nginx-budget.conf:
 #
 #     cellgate --rules deploy/cellgate/budget.yaml
 domain: llm
@@ -11,6 +11,6 @@ descriptors:
 
 check:
   descriptors:
-    # /check refuses once the budget is overdrawn, and /charge takes each response's cost.
+    # /check refuses a request once the budget is overdrawn. /charge charges the cost of each response.
     - entries: [{key: customer, header: X-Customer}]
       cost: response

@@ -15,11 +15,11 @@ static_resources:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: ingress
 
-                # The client is the connection's peer, whatever X-Forwarded-For says. Behind a load
-                # balancer, add xff_num_trusted_hops.
+                # The client address is that of the connection, whatever X-Forwarded-For says. Behind
+                # load balancers, add xff_num_trusted_hops with the number of balancers.
                 use_remote_address: true
 
-                # So that //export and /a/../export count as /export.
+                # These settings make //export and /a/../export count as /export.
                 normalize_path: true
                 merge_slashes: true
 
@@ -33,7 +33,8 @@ static_resources:
                           typed_per_filter_config:
                             envoy.filters.http.ratelimit:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimitPerRoute
-                              # A route's list replaces the virtual host's.
+                              # A route's rate_limits replace those of the virtual host, so this
+                              # list repeats remote_address.
                               rate_limits:
                                 - actions:
                                     - remote_address: {}
@@ -50,16 +51,18 @@ static_resources:
                                 - remote_address: {}
 
                 http_filters:
-                  # Leave enable_x_ratelimit_headers off with --headers quota, which adds them too.
+                  # If cellgate has --headers quota, leave enable_x_ratelimit_headers off, because
+                  # cellgate then adds the X-RateLimit headers itself.
                   - name: envoy.filters.http.ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                       domain: api
                       timeout: 0.1s
 
-                      # As it is, a rule with on_failure: closed gives a 429 without Retry-After
-                      # while the store is down. For a 503, set this to true and give cellgate
-                      # --failure-mode-deny. Then all requests get a 503 while cellgate is down.
+                      # With false, requests pass while cellgate is down. While only the store is
+                      # down, a rule with on_failure: closed gives a 429 without Retry-After.
+                      # To answer 503 in both cases, set this to true and give cellgate
+                      # --failure-mode-deny.
                       failure_mode_deny: false
                       status_on_error: {code: ServiceUnavailable}
 
@@ -86,7 +89,7 @@ static_resources:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
           explicit_http_config:
-            http2_protocol_options: {} # for gRPC
+            http2_protocol_options: {} # gRPC needs HTTP/2.
       load_assignment:
         cluster_name: cellgate
         endpoints:

@@ -1,4 +1,4 @@
-# Limits each client address by the policy "api" of the store, which holds the numbers:
+# These rules limit each client address by the policy "api". The store's policy file has the numbers:
 #
 #     cellserver deploy/durable.conf --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/policy.yaml --store redis://127.0.0.1:6379
@@ -10,7 +10,9 @@ descriptors:
     metadata:
       cellserver:
         policy: api
-        on_failure: open # only until the store has answered once; the policy's own mode then applies
+        # Requests pass if the store is down and has never answered. Once it has answered, the
+        # failure modes in the policy file apply instead.
+        on_failure: open
 
 check:
   descriptors:

@@ -1,38 +1,43 @@
-# Rules to start from. Run these commands in the directory that holds deploy/. The fourth request
-# gets a 429:
+# These are rules to start from. Run the commands below in the directory that holds deploy/, and repeat
+# the second command. The fourth request gets a 429:
 #
 #     cellgate --rules deploy/cellgate/rules.yaml
 #     curl -i localhost:8080/check
 #
-# cellgate reloads this file when it changes. The other files here put a proxy in front of it.
+# cellgate reloads this file when it changes. The files for nginx, Envoy, Traefik and Caddy in this
+# directory put a proxy in front of cellgate.
 domain: api
 
-# The limits. Each value of a key is counted on its own.
+# These are the limits. Each value of a key, such as each address, has its own counter.
 descriptors:
-  # Three requests at once, then one every 20 seconds.
+  # Each address may make three requests at once, and then one every 20 seconds.
   - key: remote_address
     rate_limit: {name: per-client, rule: 3/1m}
 
-  # A fixed window. envoyproxy/ratelimit's "unit: hour, requests_per_unit: 2" works too.
+  # Each user may make two requests in a fixed window of an hour. The form of envoyproxy/ratelimit,
+  # "unit: hour, requests_per_unit: 2", means the same. Try the rule with this command:
   #
   #     curl localhost:8080/json -d '{"domain": "api",
   #       "descriptors": [{"entries": [{"key": "user", "value": "bob"}]}]}'
   - key: user
     rate_limit: {name: per-user, rule: 2/1h window}
 
-  # One export an hour for each API key, and none while the store is down.
+  # Each API key may make one export an hour. While the store is down, exports are refused.
   - key: export_key
     rate_limit: {name: exports, rule: 1/1h}
     metadata:
       cellserver: {on_failure: closed}
 
-# How /check turns a request into descriptors. Envoy makes its own: see envoy.yaml.
+# This section says how /check turns an HTTP request into descriptors. Envoy does not use it, and
+# builds its own descriptors as envoy.yaml says.
 check:
   descriptors:
     - entries:
         - {key: remote_address, from: address}
 
-    # curl -i localhost:8080/check -H 'X-Forwarded-Uri: /export' -H 'X-Api-Key: secret'
+    # A request for /export also counts against its API key. Try it with this command:
+    #
+    #     curl -i localhost:8080/check -H 'X-Forwarded-Uri: /export' -H 'X-Api-Key: secret'
     - when: {path: /export}
       entries:
-        - {key: export_key, header: X-Api-Key, hash: true} # the key itself is not stored
+        - {key: export_key, header: X-Api-Key, hash: true} # Only a hash of the key is stored.

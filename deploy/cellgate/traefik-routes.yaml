@@ -1,7 +1,7 @@
-# The dynamic configuration for traefik.yaml. Requests pass if cellgate is down or slow.
+# This is the dynamic configuration for traefik.yaml. Requests pass if cellgate is down or slow.
 #
-# Clients see the quota headers only on a refusal: forwardAuth cannot add to the application's
-# response.
+# Clients see the quota headers only on a refusal, because forwardAuth cannot add headers to the
+# application's response.
 http:
   routers:
     application:
@@ -10,8 +10,9 @@ http:
       middlewares: [own-headers, cellgate]
       service: application
 
-    # forwardAuth waits 30 seconds for a stalled service and answers 500 when it fails. So it asks
-    # through this router, which has a timeout and turns a failure into a 200.
+    # forwardAuth waits 30 seconds for a stalled service and answers 500 when the service fails. It
+    # therefore asks cellgate through this router, which has a short timeout and turns a failure
+    # into a 200.
     check:
       entryPoints: [check]
       rule: PathPrefix(`/check`)
@@ -19,8 +20,8 @@ http:
       service: cellgate
 
   middlewares:
-    # A load balancer passes these on from the client. Without them, forwardAuth writes its own.
-    # Nor must a client name its own cost.
+    # This middleware removes headers that a client could forge, and that a load balancer would pass
+    # on. forwardAuth then writes the true method, host and URI, and the client cannot name a cost.
     own-headers:
       headers:
         customRequestHeaders:
@@ -33,7 +34,8 @@ http:
       forwardAuth:
         # To refuse requests while cellgate is down, name cellgate's own address here.
         address: http://127.0.0.1:8001/check
-        trustForwardHeader: true # for a load balancer's X-Forwarded-For; only after own-headers
+        # This passes on a load balancer's X-Forwarded-For. It is safe only after own-headers.
+        trustForwardHeader: true
         maxResponseBodySize: 65536
 
     fail-open:

@@ -11,19 +11,20 @@ entryPoints:
   web:
     address: 127.0.0.1:8000
     forwardedHeaders:
-      # Traefik drops the X-Forwarded headers of all peers but these. Behind a load balancer, name its
-      # addresses here and in cellgate's --trusted-proxies.
+      # Traefik drops the X-Forwarded headers of all peers that are not in this list. Behind a load
+      # balancer, name its addresses here and in cellgate's --trusted-proxies.
       trustedIPs: []
     http:
-      # Headers too large for cellgate could break the connection to it, and so pass unchecked.
+      # Keep this limit. Headers that are too large for cellgate could break the connection to it,
+      # and the request would then pass unchecked.
       maxHeaderBytes: 32768
 
-  # Only Traefik itself calls this one. Keep it on loopback, and keep other routers off it.
+  # Only Traefik itself calls this entry point. Keep it on loopback, and keep other routers off it.
   check:
     address: 127.0.0.1:8001
     forwardedHeaders:
       trustedIPs: [127.0.0.1]
-      notAppendXForwardedFor: true # or cellgate could take this hop for the client
+      notAppendXForwardedFor: true # Otherwise cellgate could take this hop for the client.
 
 providers:
   file:
