@@ -52,8 +52,8 @@ func TestReadmeCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := indentedCommands(string(readme))
-	if len(commands) != 5 || commands[1] != "go test ./..." {
-		t.Fatalf("want five commands, with the tests second: %q", commands)
+	if len(commands) != 6 || commands[1] != "go test ./..." {
+		t.Fatalf("want six commands, with the tests second: %q", commands)
 	}
 	clone := freshClone(t)
 	freePort := func() string { return strconv.Itoa(testenv.FreePort(t)) }
@@ -89,6 +89,8 @@ func TestReadmeCommands(t *testing.T) {
 	prints("curl -sf "+regexp.MustCompile(`http://localhost\S*`).FindString(string(readme)), `(?i)<html`)
 	prints(commands[4], `^OK\n$`)
 	prints(commands[3], `^(200\n){30}$`)
+	prints(commands[5], `^1\n$`)
+	prints(commands[3], `429\n`)
 }
 
 // TestInstallSteps pastes each start page's install step, and then uses what it has installed.
