@@ -58,7 +58,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
 	responses := codeBlocks(t, "reference/libraries.md", "Responses", 1)
 	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
-		codeBlocks(t, "reference/libraries.md", "Who the caller is", 1)[0])
+		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
 		`127.0.0.1:6379"`, server.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
@@ -132,9 +132,10 @@ func TestLimiterBudgetsInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	n := startSingleStore(t, shippedPolicyArguments(t)...)[0]
-	costs := codeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 2)
+	reserve := codeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 1)[0]
+	chargeOnce := codeBlocks(t, "reference/go-library.md", "Without a reservation", 1)[0]
 	decide := codeBlocks(t, "reference/go-library.md", "A user and an organisation", 1)[0]
-	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.url(), decide, costs[0], costs[1])).Wait(); err != nil {
+	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.url(), decide, reserve, chargeOnce)).Wait(); err != nil {
 		t.Fatal(err)
 	}
 	if tokens, places := n.used(t, "acme tokens"), n.used(t, "{acme}alice streams"); tokens != 600+750+500 || places != 0 {

@@ -35,12 +35,13 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 		t.Errorf("users.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// The tests of each library and of cellgate show that the rights on its own page suffice.
+	// The tests of each library and of cellgate show that the rights on these pages suffice.
 	for page, user := range map[string]string{
-		"reference/libraries.md": "app", "reference/python.md": "app", "reference/node.md": "app", "operate/cellgate.md": "cellgate",
+		"reference/libraries.md": "app", "reference/go-library.md": "app", "operate/cellgate.md": "cellgate",
 	} {
 		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
-		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(readText(t, "../docs/"+page), -1) {
+		text := strings.ReplaceAll(readText(t, "../docs/"+page), `\|`, "|") // as a table's cell has it
+		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
 			if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
 				t.Errorf("%s asks for %s, which %s lacks", page, right[1], user)
 			}

@@ -16,9 +16,9 @@ import (
 // has had a charge with this chargeID for the same caller in the last three days, from any process. The
 // caller is its Key, or else id. Its Cost and Free play no part, and it cannot have Split.
 //
-// A charge that gets no answer is sent again for a day. A store without CL.SETTLE, such as cellserver
-// 0.5.0, could not tell a repetition. There nothing is charged, Err wraps [ErrUnsupported], and the tokens
-// are reported as dropped. Counts in process know the latest 32,000 IDs.
+// A charge that gets no answer is sent again for a day. A store without CL.SETTLE could not tell a
+// repetition. There nothing is charged, Err wraps [ErrUnsupported], and the tokens are reported as
+// dropped. Counts in process know the latest 32,000 IDs.
 func (l *Limiter) ChargeOnce(ctx context.Context, id string, limit LimitOrPolicy, tokens int64, chargeID string) Decision {
 	tokens = min(max(tokens, -maxTokens), maxTokens)
 	c := l.newMixedCall(id, []LimitOrPolicy{limit})

@@ -37,7 +37,7 @@ func (p Policy) addTo(c *mixedCall) {
 // On a single server the call is one command. In a cluster it takes a step for each hash slot, in the
 // order of the call, and each step has the whole timeout. The first refusal stops the rest, and the earlier
 // steps are undone, so list the narrowest caller first. A Limit with Lease or Split is a step of its own.
-// So is each caller if the store lacks CL.MCHECK, as cellserver 0.5.0 does, or lacks one of the policies.
+// So is each caller if the store lacks CL.MCHECK or one of the policies.
 func (l *Limiter) Decide(ctx context.Context, id string, limits ...LimitOrPolicy) Decision {
 	start := l.now()
 	c := l.newMixedCall(id, limits)

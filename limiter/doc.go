@@ -24,11 +24,11 @@
 // [Limiter.Reserve] does so for a cost that is known only when the call ends. [Limiter.ChargeOnce]
 // takes a cost that may be reported twice. [Limiter.Close] settles what is still open.
 //
-// Concurrent calls share pipelines on one connection to each master. A charge never counts twice. A
-// refusal by a Limit is repeated locally for up to a second, and [Limit.Lease] and [Limit.Split] take
-// load off a single busy key.
+// Concurrent calls share pipelines on one connection to each master. A charge never counts twice. When
+// the store refuses a Limit, the Limiter repeats that refusal for up to a second without asking again.
+// [Limit.Lease] and [Limit.Split] take load off a single busy key.
 //
 // Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
-// In the repository, docs/how-to/outages.md says how to choose a failure mode, and
-// docs/reference/go-library.md how many extra calls each mechanism can admit.
+// In the repository, docs/reference/outages.md says what happens while the store is down, and
+// docs/reference/go-library.md says how many extra calls each mechanism can admit.
 package limiter

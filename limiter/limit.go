@@ -53,7 +53,7 @@ type Limit struct {
 
 	// Free makes the call take no tokens, so that it is refused only while the limit is overdrawn.
 	// Use it before a cost that [Limiter.Settle] or [Limiter.Debit] charges afterwards. Cost must
-	// be 0. cellserver 0.2.0 allows such a call even on an overdrawn Window.
+	// be 0.
 	Free bool
 
 	// MayBeZero says that a Count of 0 is meant, and not forgotten. Such a limit refuses every call

@@ -27,8 +27,7 @@ var (
 
 	// ErrUnsupported is wrapped by the error of a call for which the store lacks a command or an
 	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
-	// Debit or Credit. cellserver 0.2.0 lacks Sliding, Log, Calendar and Concurrency, 0.3.0
-	// lacks policies and FirstDay, and 0.5.0 lacks ChargeOnce.
+	// Debit or Credit.
 	ErrUnsupported = store.ErrUnsupported
 )
 

@@ -26,7 +26,7 @@ func (l *Limiter) Charge(ctx context.Context, id string, policy Policy, tokens i
 // only as far as they would still count now. So a late charge reaches the month but not the minute, and a
 // refund for last month leaves this month alone.
 //
-// cellserver 0.4.0 takes no age. There all limits get the tokens, unless those are a refund and the
+// If the store's CL.CHARGE takes no age, all limits get the tokens, unless those are a refund and the
 // longest limit's window is known to have ended.
 func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, tokens int64, age time.Duration) Decision {
 	tokens = min(max(tokens, -maxTokens), maxTokens)

@@ -7,7 +7,8 @@ import net from 'node:net'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import {
-  eventually, folder, freePort, inTurn, PATIENT, policies, request, root, run, startProcess, startServer, until, usedOf,
+  eventually, folder, freePort, inTurn, PATIENT, policies, policyFile, request, root, run, startProcess, startServer, until,
+  usedOf,
 } from './harness.mjs'
 
 const source = join(root, 'clients/node')
@@ -106,8 +107,8 @@ async function compile(cwd) {
 test('the packed package', { concurrency: 3 }, async t => {
   const cwd = await install()
   await compile(cwd)
-  const prepare = async (t, name) => {
-    const store = await startServer(t, policies)
+  const prepare = async (t, name, serverArguments = policies) => {
+    const store = await startServer(t, serverArguments)
     const port = await freePort()
     const file = join(cwd, `${name}.mjs`)
     writeFileSync(file, readFileSync(file, 'utf8')
@@ -116,8 +117,8 @@ test('the packed package', { concurrency: 3 }, async t => {
       .replace('port: 3000', `port: ${port}, host: '127.0.0.1', hostname: '127.0.0.1'`))
     return { store, port, file }
   }
-  const serve = async (t, name) => {
-    const { store, port, file } = await prepare(t, name)
+  const serve = async (t, name, serverArguments) => {
+    const { store, port, file } = await prepare(t, name, serverArguments)
     return { store, port, app: await startProcess(t, port, process.execPath, [file], { cwd }) }
   }
   const useUp = store => store.cli('CL.DEBIT', 'rl:{127.0.0.1}:api:100/1m', 19, 100, 60, 1000) // the key of the Go library
@@ -177,12 +178,19 @@ test('the packed package', { concurrency: 3 }, async t => {
     })),
 
     t.test('runs the examples for a login and a refusal', async t => {
-      const { port } = await serve(t, 'routes')
-      const tries = await inTurn(9, async i => {
-        const body = JSON.stringify({ email: i % 2 ? 'A@b' : 'a@b', password: i === 2 ? 'right' : 'wrong' })
-        return (await request(port, '/login', { method: 'POST', headers: { 'content-type': 'application/json' }, body })).status
+      const [, logins] = /```conf\n(.*?)```/s.exec(read('docs/how-to/logins.md'))
+      const { store, port } = await serve(t, 'routes', policyFile([logins]))
+      const logIn = (email, password) => request(port, '/login', {
+        method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ email, password }),
       })
+      const tries = await inTurn(9, async i => (await logIn(i % 2 ? 'A@b' : 'a@b', i === 2 ? 'right' : 'wrong')).status)
       assert.deepEqual(tries, [401, 401, 204, 401, 401, 401, 401, 401, 429])
+      // The address has got back only the token of the right password.
+      assert.equal(await usedOf(store, 'ip:127.0.0.1', 'login-address'), 8)
+      await store.cli('CL.CHARGE', 'ip:127.0.0.1', 'login-address', 12)
+      const banned = await logIn('c@d', 'right')
+      assert.deepEqual([banned.status, banned.headers['retry-after'] >= 3600], [429, true])
+      assert.equal(await usedOf(store, 'account:c@d', 'login-account'), 0)
       const { status, text } = (await inTurn(3, () => request(port, '/search')))[2]
       assert.deepEqual([status, text], [429, '{"error":"slow down"}'])
     }),

@@ -39,8 +39,9 @@ describe('stores', { concurrency: true }, () => {
   })
 
   test('the ACL user of the manual', async t => {
-    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/reference/node.md'), 'utf8')
-    const [forRules, forPolicies] = [...page.matchAll(/`(~\S+ \+cl\.[^`]*)`/g)].map(match => match[1].split(' '))
+    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/reference/libraries.md'), 'utf8')
+    const row = use => page.split('\n').find(line => line.startsWith(`| ${use}`)).match(/(?<=[` ])[+~][^` ]+/g)
+    const [forRules, forPolicies] = ['Limits in your code', 'Policies'].map(use => [...row(use), ...row('Reservations')])
     for (const [user, permissions, one, several] of [
       ['rules', forRules, limit, [limit, { ...limit, name: 'other' }]], ['policies', forPolicies, 'api', ['api', 'login']],
     ]) {

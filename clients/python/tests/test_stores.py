@@ -27,14 +27,10 @@ def left(limiter, key, *limits):
 
 
 def add_documented_user(server):
-    paragraph = (
-        (ROOT / "docs/reference/python.md")
-        .read_text()
-        .partition("An ACL user")[2]
-        .partition("\n\n")[0]
-    )
-    rules = " ".join(re.findall("`(.*?)`", paragraph)).split()
-    server.call("ACL", "SETUSER", "app", "on", ">p@ss/", "~id", *rules)
+    page = (ROOT / "docs/reference/libraries.md").read_text().replace("\\|", "|")
+    rows = re.findall(r"^\| (.*?) \| `(\+.*?)` \|", page, re.M)
+    rules = " ".join(commands for use, commands in rows if "Go" not in use).split()
+    server.call("ACL", "SETUSER", "app", "on", ">p@ss/", "~id", "~rl:*", *rules)
     return "app:p%40ss%2F@"
 
 
