@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +18,8 @@ import (
 func TestShippedClusters(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(
-		codeBlocks(t, "operate/cluster.md", "Creating a cluster", 1)[0]))
+	steps := codeBlocks(t, "operate/cluster.md", "Creating a cluster", 3)
+	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(steps[0]))
 	compose := jsonWords(t, submatch(t, `(?s)entrypoint:\s+(\[.*?\])`, deployed(t, "compose-cluster.yaml")))
 	repository, err := filepath.Abs("..")
 	if err != nil {
@@ -54,6 +55,9 @@ func TestShippedClusters(t *testing.T) {
 					return strings.Contains(n.stdout, "the number of voters is now 3")
 				})
 			})
+			f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].address)
+			// The step's key is one of the fleet's, whose calls are counted.
+			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].address)
 			f.spend()
 			f.lose(masters[0])
 			f.spend()
@@ -65,4 +69,66 @@ func TestShippedClusters(t *testing.T) {
 			f.wantExact()
 		})
 	}
+}
+
+// TestRecipeResharding adds a master with a replica, and removes both again.
+func TestRecipeResharding(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	f := newFleet(t)
+	first := f.create(0, passwordLines)[0] // it has the slots that the page moves
+	f.spend()
+	added, replica := f.addNode(t.TempDir(), passwordLines), f.addNode(t.TempDir(), passwordLines)
+	variables := []string{"NODE=" + first.address, "NEW=" + added.address, "REPLICA=" + replica.address}
+	steps := codeBlocks(t, "operate/cluster.md", "Resharding", 4)
+	f.wantOutput(nodeAdded, steps[0], variables...)
+	f.wantOutput(nodeAdded, steps[1], variables...)
+	f.run(steps[2], variables...)
+	waitFor(t, "the job has ended", func() bool { return strings.Contains(f.run(steps[3], variables...), "state\ncompleted") })
+	f.awaitRoles(4, 1)
+	f.spend()
+
+	steps = codeBlocks(t, "operate/cluster.md", "Removing a master", 3)
+	f.run(steps[0], variables...)
+	withoutSlots := regexp.MustCompile("(?m)^" + added.id() + " .* connected$")
+	waitFor(t, "the slots are back", func() bool { return withoutSlots.MatchString(f.run(steps[1], variables...)) })
+	for _, n := range []*managedNode{replica, added} {
+		f.wantOutput(nodeDeleted, steps[2], "NODE="+first.address, "OLD_ID="+n.id())
+		f.lose(n)
+	}
+	f.awaitRoles(3, 0)
+	f.wantExact()
+}
+
+func TestRecipeImport(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	old := newFleet(t)
+	old.password = "OTHER"
+	source := old.add(t.TempDir(), "--requirepass", old.password)
+	old.spend()
+	f := newFleet(t)
+	f.admitted = old.admitted
+	variables := []string{"NODE=" + f.create(0, passwordLines)[0].address, "OLD=" + source.address, "OLD_PASSWORD=" + old.password}
+	steps := codeBlocks(t, "operate/cluster.md", "Importing a standalone server", 2)
+	f.wantOutput("Migrating user:1 to ", steps[0], variables...)
+	if left := f.run(steps[1], variables...); left != "0\n" {
+		t.Errorf("keys left on the old server: %q", left)
+	}
+	f.wantExact()
+}
+
+// TestRecipeFailingDisk checks only the commands, on disks that work.
+func TestRecipeFailingDisk(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	f := newFleet(t)
+	master := f.create(1, passwordLines)[0]
+	f.spend()
+	const healthy = "rdb_last_bgsave_status:ok\r\naof_last_write_status:ok"
+	want, replica := []string{healthy, "OK", healthy}, master.replica()
+	for i, step := range codeBlocks(t, "operate/cluster-failures.md", "A full or failing disk", len(want)) {
+		f.wantOutput(want[i], step, "MASTER="+master.address, "REPLICA="+replica.address)
+	}
+	f.wantExact()
 }

@@ -26,7 +26,8 @@ func docSection(t *testing.T, page, heading string) string {
 }
 
 // codeBlocks returns the fenced blocks between a heading of a page in docs/ and the next heading.
-// The caller says how many it runs, so a step that is added there cannot go untested.
+// The caller says how many it runs, so a step that is added there cannot go untested. A block that names
+// no language shows output, and is left out.
 func codeBlocks(t *testing.T, page, heading string, want int) (blocks []string) {
 	t.Helper()
 	section := docSection(t, page, heading)
@@ -51,7 +52,7 @@ func (f *fleet) run(script string, variables ...string) (output string) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
-	setup := codeBlocks(t, "operate/runbooks.md", "Before you start", 1)[0]
+	setup := codeBlocks(t, "operate/runbooks.md", "Before you start", 2)[0]
 	shell := testenv.CommandContext(ctx, "sh", "-euc", setup+script)
 	shell.Dir = dir
 	shell.Env = slices.Concat(os.Environ(), variables, []string{

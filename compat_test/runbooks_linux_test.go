@@ -18,8 +18,22 @@ func runbook(t *testing.T, heading string, steps int) []string {
 // addReplica makes an empty node the replica of a master.
 func (f *fleet) addReplica(empty, master *managedNode) {
 	f.t.Helper()
-	f.run(runbook(f.t, "A running node", 3)[0], "NODE="+master.address, "NEW="+empty.address, "MASTER_ID="+master.id())
+	steps := runbook(f.t, "A running node", 5)
+	f.run(steps[0]+steps[1], "NODE="+master.address, "NEW="+empty.address, "MASTER_ID="+master.id())
 }
+
+// wantOutput runs a step, and checks that it prints what its page tells the reader to expect.
+func (f *fleet) wantOutput(want, step string, variables ...string) {
+	f.t.Helper()
+	if out := f.run(step, variables...); !strings.Contains(out, want) {
+		f.t.Fatalf("%s\nprinted no %q:\n%s", step, want, out)
+	}
+}
+
+const (
+	nodeAdded   = "[OK] New node added correctly."
+	nodeDeleted = ">>> Sending CLUSTER RESET SOFT to the deleted node."
+)
 
 func (f *fleet) wantFirstPasswordRefused() {
 	f.t.Helper()
@@ -77,13 +91,12 @@ func TestRunbookNodeUser(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
-	masters := f.create(1, passwordLines+runbook(t, "A user for the nodes", 1)[0])
+	masters := f.create(1, passwordLines+strings.Join(runbook(t, "A user for the nodes", 2), ""))
 	f.spend()
-	for _, words := range [][]any{
-		{"ACL", "SETUSER", "node", ">NEW"}, {"CONFIG", "SET", "masterauth", "NEW"}, {"ACL", "SETUSER", "node", "<SECRET"},
-	} {
-		for _, n := range f.nodes {
-			n.do(words...)
+	for _, step := range runbook(t, "Changing the password of the nodes' user", 3) {
+		out := f.run(step, "NODE="+masters[0].address, "OLD_PASSWORD=SECRET", "NEW_PASSWORD=NEW")
+		if strings.Count(out, ": OK") != 2*len(f.nodes) {
+			t.Fatalf("not every node answered OK:\n%s", out)
 		}
 	}
 	f.moveSlot(masters[0], masters[1])
@@ -108,9 +121,12 @@ func TestRunbookReplaceRunningNode(t *testing.T) {
 		variables := []string{
 			"NODE=" + masters[1].address, "NEW=" + empty.address, "OLD_ID=" + old.id(), "MASTER_ID=" + master.id(),
 		}
-		for i, step := range runbook(t, "A running node", 3) {
-			if f.spend(); i != 1 || old == master {
-				f.run(step, variables...)
+		const promotion = 2
+		want := []string{nodeAdded, "", "OK", nodeDeleted, empty.address}
+		f.wantOutput(old.id(), runbook(t, "Before you start", 2)[1], variables...)
+		for i, step := range runbook(t, "A running node", len(want)) {
+			if f.spend(); i != promotion || old == master {
+				f.wantOutput(want[i], step, variables...)
 			}
 		}
 		f.lose(old)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -24,7 +25,7 @@ func (f *fleet) replaceMasters(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
 		empty := f.addNode(f.t.TempDir(), passwordLines)
-		f.run(runbook(f.t, "A lost master without a replica", 1)[0],
+		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 6)[:4], ""),
 			"NODE="+f.nodes[0].address, "NEW="+empty.address, "OLD_ID="+id)
 	}
 }
@@ -37,8 +38,10 @@ func TestRunbookDamagedRaftLog(t *testing.T) {
 	f.spend()
 	damaged.stop(os.Interrupt)
 	writeText(t, filepath.Join(damaged.dir, "nodes.conf.raft", "log.db"), "damaged")
-	f.run(runbook(t, "A damaged Raft log", 1)[0], "DIR="+damaged.dir)
+	steps := runbook(t, "A damaged Raft log", 2)
+	f.run(steps[0], "DIR="+damaged.dir)
 	damaged.start()
+	f.run(steps[1], "REPAIRED="+damaged.address)
 	f.awaitRoles(3, 0)
 	f.wantExact()
 }
@@ -61,8 +64,8 @@ func TestRunbookReplaceLostNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost.start()
-	f.run(runbook(t, "A lost node", 1)[0], "NODE="+masters[1].address, "OLD_ID="+id)
-	f.addReplica(lost, replica)
+	f.wantOutput(nodeAdded, strings.Join(runbook(t, "A lost node", 5), ""),
+		"NODE="+masters[1].address, "OLD_ID="+id, "NEW="+lost.address, "MASTER_ID="+replica.id())
 	f.awaitRoles(3, 3)
 	f.spend()
 	lost.do("CLUSTER", "FAILOVER")
@@ -81,7 +84,14 @@ func TestRunbookLostMaster(t *testing.T) {
 	f.lose(lost)
 	f.replaceMasters(id)
 	f.awaitRoles(3, 0)
-	f.importBackup(backup)
+	files, _ := filepath.Glob(filepath.Join(backup, "*"+id+".rdb"))
+	if len(files) != 1 {
+		t.Fatalf("the lost master's files in the backup: %q", files)
+	}
+	steps, added := runbook(t, "A lost master without a replica", 6), f.nodes[len(f.nodes)-1]
+	f.wantOutput("restored ", steps[4], "NODE="+f.nodes[0].address, "FILE="+files[0])
+	f.wantOutput(nodeAdded, steps[5], "NEW="+added.address, "REPLICA="+f.addNode(t.TempDir(), passwordLines).address)
+	f.awaitRoles(3, 1)
 	f.wantExact()
 }
 
@@ -102,8 +112,8 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 func TestRunbookLostMajority(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := runbook(t, "Recovering a lost majority", 2)
-	takeOver, awaitService := steps[0], steps[1]
+	steps := runbook(t, "Recovering a lost majority", 6)
+	listNodes, takeOver, listUnserved, awaitService, forget, addNode := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5]
 
 	t.Run("all masters are replaced", func(t *testing.T) {
 		t.Parallel()
@@ -112,12 +122,16 @@ func TestRunbookLostMajority(t *testing.T) {
 		f.spend()
 		ids := f.loseMajority(masters...)
 		node := "NODE=" + f.nodes[0].address
-		f.run(takeOver+awaitService, node)
+		waitFor(t, "the missing nodes are flagged", func() bool { return strings.Contains(f.run(listNodes, node), "fail?") })
+		if out := f.run(takeOver+listUnserved+awaitService, node); out != "OK\n" {
+			t.Fatalf("the recovery printed %q", out)
+		}
 		for _, id := range ids {
-			f.run(runbook(t, "A lost node", 1)[0], node, "OLD_ID="+id)
+			f.run(forget, node, "OLD_ID="+id)
 		}
 		f.spend()
-		f.addReplica(f.addNode(t.TempDir(), passwordLines), f.nodes[0])
+		f.wantOutput(nodeAdded, addNode, node, "NEW="+f.addNode(t.TempDir(), passwordLines).address, "MASTER_ID="+f.nodes[0].id())
+		f.awaitRoles(3, 1)
 		f.rollingRestart()
 		f.awaitRoles(3, 1)
 		f.wantExact()
@@ -149,6 +163,9 @@ func TestRunbookLostMajority(t *testing.T) {
 		ids := f.loseMajority(masters[:2]...)
 		node := "NODE=" + masters[2].address
 		f.run(takeOver, node)
+		for _, id := range ids {
+			f.wantOutput(id, listUnserved, node)
+		}
 		f.replaceMasters(ids...)
 		f.run(awaitService, node)
 		f.awaitRoles(3, 0)
