@@ -1,8 +1,8 @@
-# Shortcuts. All but dist, compare, latency, durability, bystander, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
+# Shortcuts. All but dist, compare, latency, algorithms and clients need Go alone; ci installs what it needs (Debian, as root).
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test test-all heavy stress race fuzz bench compare latency durability bystander algorithms plot clients screenshot lint ci
+.PHONY: build dist licenses test test-all heavy stress race fuzz bench compare latency algorithms plot clients screenshot lint ci
 
 # Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -39,26 +39,15 @@ fuzz:
 bench:
 	go test -run '^$$' -bench . ./...
 
-# The figures of docs/performance.md and docs/dev/performance, whose README.md says what they need.
+# These three make figures of docs/performance.md, which says what they need and has the other commands.
 compare:
 	go run ./bench/compare
 	go run ./bench/compare deployed
-	go run ./bench/compare deployed -rows noise,pthrottle,window,numbers,signs,tag,three -rounds 41 -seconds 0.25
-	go run ./bench/compare deployed -rows size,cluster
 
 latency:
 	go run ./bench/compare latency -points docs/latency.csv
 	go run ./bench/plot -latency docs/latency.csv -out docs/latency.svg
 
-durability:
-	go run ./bench/compare deployed -rows aof-no,aof,aof-always -depth 16 -redis -rounds 5
-	go run ./bench/compare load -keys 2000000
-	go run ./bench/compare snapshot -rounds 3
-
-bystander:
-	go run ./bench/compare bystander
-
-# The targets are set against Redis 8.8: put its redis-server first in PATH.
 algorithms:
 	go run ./bench/compare algorithms
 

@@ -30,7 +30,7 @@ func BenchmarkCollectorIsNotHeldUp(b *testing.B) {
 }
 
 // BenchmarkBystander measures one client's calls while ten others keep the server busy. The clients
-// share the server's process, so the targets are loose; bench/compare has the exact measurement.
+// share the server's process, so the targets are loose.
 func BenchmarkBystander(b *testing.B) {
 	for _, load := range []struct {
 		name, request string

@@ -3,187 +3,149 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"path/filepath"
-	"time"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// gateResults holds the samples of mode cellgate, one for each round.
-type gateResults struct {
-	compared map[gateRow][]gateSample
-	stopped  map[string][]gateSample // by load
+// Names of the services, as the report spells them.
+const (
+	ourGate   = "cellgate"
+	theirGate = "envoyproxy/ratelimit"
+)
+
+// gateRules has a limit that no user reaches.
+const gateRules = "domain: api\ndescriptors:\n- {key: user, rate_limit: {unit: year, requests_per_unit: 1000000000}}\n"
+
+// inProcessColumn shows whether a turn counts. When its store is late, cellgate decides in process, which saves CPU time.
+const inProcessColumn = "% not decided by the store"
+
+func defineCellgate(p *plan, flags *flag.FlagSet) {
+	flags.StringVar(&p.gate, "cellgate", "", "cellgate binary (default: build ./cmd/cellgate)")
 }
 
-type gateRow struct {
-	load  string
-	setup gateSetup
-}
-
-// gateSample is one measurement of one load on one service.
-type gateSample struct {
-	gateCalls
-	serviceCPU, storeCPU time.Duration
-	clientCPU            time.Duration // shows whether the callers were the bottleneck
-	notByStore           float64       // share of the decisions
-	peakBytes            int64         // resident, of the service
-}
-
-// measureGate measures cellgate on cellserver beside envoyproxy/ratelimit on Redis, then with many
-// rules, and then while its store is stopped.
-func measureGate(ctx context.Context, b bench) (report string, err error) {
-	if b.gate.binary, err = commandBinary(ctx, ourGate, b.gate.binary, b.folder); err != nil {
-		return "", err
-	}
-	if b.gate.reference != "" {
-		if b.gate.reference, err = filepath.Abs(b.gate.reference); err != nil {
-			return "", err
-		}
-	}
-	r := gateResults{map[gateRow][]gateSample{}, map[string][]gateSample{}}
-	for _, l := range gateLoads {
-		if b.gate.has(l.name) {
-			if err := b.compareGates(ctx, l, r.compared); err != nil {
-				return "", fmt.Errorf("%s: %w", l.name, err)
-			}
-		}
-	}
-	for _, load := range []string{outageLoad, floodLoad} {
-		rounds := b.rounds
-		if load == floodLoad { // it takes about a minute, and has a million calls
-			rounds = 1
-		}
-		for round := 0; round < rounds && b.gate.has(load); round++ {
-			fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, rounds, load)
-			sample, err := b.measureStoppedGate(ctx, load)
-			if err != nil {
-				return "", fmt.Errorf("%s: %w", load, err)
-			}
-			r.stopped[load] = append(r.stopped[load], sample)
-		}
-	}
-	return formatGate(b, r), nil
-}
-
-// compareGates measures a load on each of its setups in turn, in every round.
-func (b bench) compareGates(ctx context.Context, l gateLoad, samples map[gateRow][]gateSample) error {
-	var gates []*gate
-	for _, setup := range b.gate.setups(l) {
-		fmt.Fprintf(b.progress, "starting and warming up %v\n", setup)
-		g, err := b.startGate(ctx, l, setup)
-		if err != nil {
-			return err
-		}
-		defer g.stop()
-		gates = append(gates, g)
-		fill := b.gateJob(g, l.name)
-		fill.Duration = 0
-		if err := runClient(ctx, b.clientCores, fill, new(gateCalls), nil); err != nil {
-			return fmt.Errorf("creating the keys of %v: %w", setup, err)
-		}
-	}
-	for round := range b.rounds {
-		fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, b.rounds, l.name)
-		for i := range gates {
-			g, profile := gates[(round+i)%len(gates)], ""
-			if b.gate.cpuProfile != "" && g == gates[0] {
-				profile = fmt.Sprintf("%s.%s.%d.pprof", b.gate.cpuProfile, l.name, round+1)
-			}
-			sample, err := b.measureGateCalls(ctx, g, b.gateJob(g, l.name), profile)
-			if err != nil {
-				return fmt.Errorf("%v: %w", g.gateSetup, err)
-			}
-			row := gateRow{l.name, g.gateSetup}
-			samples[row] = append(samples[row], sample)
-		}
-	}
-	return nil
-}
-
-// measureGateCalls runs one load, and charges it with what service and store use between the
-// client's two events. Reading the metrics is not charged.
-func (b bench) measureGateCalls(ctx context.Context, g *gate, j job, profile string) (sample gateSample, err error) {
-	var cpuBefore gateCPU
-	var before gateDecisions
-	profiled := make(chan error, 1)
-	begin := func(clientPID int) (err error) {
-		if before, err = g.decisions(ctx); err != nil {
-			return err
-		}
-		if profile == "" {
-			profiled <- nil
-		} else {
-			go func() { profiled <- g.writeProfile(ctx, profile, j.Duration) }()
-		}
-		cpuBefore, err = g.cpuAtRest(ctx, clientPID)
+// cellgate measures cellgate on cellserver beside envoyproxy/ratelimit on Redis.
+func (b *bench) cellgate(ctx context.Context) error {
+	if err := b.build(ctx, ourGate, &b.gate); err != nil {
 		return err
 	}
-	end := func(clientPID int) error {
-		cpu, err := g.cpuAtRest(ctx, clientPID)
+	t := cpuTable("The service and its store together")
+	t.columns = append(t.columns, inProcessColumn)
+	for _, service := range []struct{ name, binary, store string }{{ourGate, b.gate, cellserver}, {theirGate, b.ratelimit, plainRedis}} {
+		if service.binary == "" {
+			continue
+		}
+		fmt.Fprintf(b.progress, "starting and filling %s\n", service.name)
+		g, err := b.startGate(ctx, service.name, service.binary, service.store)
 		if err != nil {
 			return err
 		}
-		var serviceErr, storeErr, clientErr error
-		sample.serviceCPU, serviceErr = cpu.service.since(cpuBefore.service)
-		sample.storeCPU, storeErr = cpu.store.since(cpuBefore.store)
-		sample.clientCPU, clientErr = cpu.client.since(cpuBefore.client)
-		after, err := g.decisions(ctx)
-		sample.notByStore = after.notByStoreSince(before)
-		return errors.Join(serviceErr, storeErr, clientErr, err, <-profiled)
-	}
-	err = runClient(ctx, b.clientCores, j, &sample.gateCalls, func(event string, pid int) error {
-		if event == eventBegin {
-			return begin(pid)
+		if err := b.createKeys(ctx, grpcClient, g.grpcPort); err != nil {
+			return err
 		}
-		return end(pid)
+		t.add(g.name, func(ctx context.Context) (figures, error) {
+			before, beforeErr := g.decisions(ctx)
+			f, err := b.costOfCallers(ctx, grpcClient, g.grpcPort, g.store, g.process)
+			after, afterErr := g.decisions(ctx)
+			if err := errors.Join(beforeErr, err, afterErr); err != nil {
+				return nil, err
+			}
+			f[inProcessColumn] = 100 * (after.inProcess - before.inProcess) / max(1, after.all-before.all)
+			return f, nil
+		}, theirGate)
+	}
+	return b.compare(ctx, t, b.rounds)
+}
+
+// A gate is a running rate limit service with a store of its own.
+type gate struct {
+	*process
+	store                         *server
+	grpcPort, httpPort, debugPort int
+}
+
+// startGate starts a store and a service on the servers' cores. Both services get the same rules and variables.
+func (b *bench) startGate(ctx context.Context, name, binary, store string) (g *gate, err error) {
+	g = new(gate)
+	if g.store, err = b.start(ctx, store, contender{kind: store}); err != nil {
+		return nil, err
+	}
+	folder, err := b.newFolder(map[string]string{"ratelimit/config/api.yaml": gateRules})
+	if err := errors.Join(err, b.reservePorts(&g.grpcPort, &g.httpPort, &g.debugPort)); err != nil {
+		return nil, err
+	}
+	command := pinned(b.serverCores, folder, binary)
+	command.Env = []string{
+		"HOST=127.0.0.1", "GRPC_HOST=127.0.0.1", "DEBUG_HOST=127.0.0.1", "USE_STATSD=false",
+		fmt.Sprint("GRPC_PORT=", g.grpcPort), fmt.Sprint("PORT=", g.httpPort), fmt.Sprint("DEBUG_PORT=", g.debugPort),
+		"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + testenv.Address(g.store.port),
+		"RUNTIME_ROOT=" + folder, "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false",
+	}
+	if name == theirGate {
+		command.Env = append(command.Env, "DISABLE_STATS=true")
+	}
+	if g.process, err = b.launch(name, command); err != nil {
+		return nil, err
+	}
+	return g, g.await(ctx, startLimit, startInterval, func() error {
+		_, err := httpGet(ctx, g.httpPort, "/healthcheck")
+		return err
 	})
-	return sample, err
 }
 
-type gateCPU struct{ service, store, client cpuTimes }
-
-// cpuAtRest waits until the store has come to rest, and then reads the CPU times.
-func (g *gate) cpuAtRest(ctx context.Context, clientPID int) (gateCPU, error) {
-	if err := g.store.settle(ctx); err != nil {
-		return gateCPU{}, err
-	}
-	service, serviceErr := g.process.cpu()
-	store, storeErr := g.store.cpu()
-	client, clientErr := readCPUTimes(fmt.Sprintf("/proc/%d", clientPID))
-	return gateCPU{service, store, client}, errors.Join(serviceErr, storeErr, clientErr)
-}
-
-// measureStoppedGate runs a load on a new cellgate, whose store it stops when the client asks.
-func (b bench) measureStoppedGate(ctx context.Context, load string) (sample gateSample, err error) {
-	g, err := b.startGate(ctx, gateLoad{}, gateSetup{service: ourGate})
+func httpGet(ctx context.Context, port int, path string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+testenv.Address(port)+path, nil)
 	if err != nil {
-		return sample, err
+		return nil, err
 	}
-	defer g.stop()
-	var before gateDecisions
-	err = runClient(ctx, b.clientCores, b.gateJob(g, load), &sample.gateCalls, func(string, int) (err error) {
-		before, err = g.decisions(ctx)
-		return errors.Join(err, setStopped(g.store.process.Process, true))
-	})
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return sample, err
+		return nil, err
 	}
-	if sample.peakBytes, err = memoryField(fmt.Sprintf("/proc/%d/status", g.process.process.Process.Pid), "VmHWM"); err != nil {
-		return sample, err
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET %s: %s", path, response.Status)
 	}
-	after, err := g.decisions(ctx)
-	sample.notByStore = after.notByStoreSince(before)
-	return sample, err
+	return io.ReadAll(response.Body)
 }
 
-func (b bench) gateJob(g *gate, load string) job {
-	return job{
-		Library:  grpcClient,
-		Load:     load,
-		Port:     g.process.port,
-		Keys:     b.keys,
-		Routes:   g.routes,
-		Distinct: b.gate.distinct,
-		Rate:     b.rate,
-		Duration: b.length(),
+// decisions counts cellgate's decisions.
+type decisions struct{ all, inProcess float64 }
+
+// decisions reads cellgate's metrics. envoyproxy/ratelimit has no other way to decide than its store.
+func (g *gate) decisions(ctx context.Context) (decisions, error) {
+	if g.name != ourGate {
+		return decisions{}, nil
 	}
+	metrics, err := httpGet(ctx, g.debugPort, "/metrics")
+	if err != nil {
+		return decisions{}, err
+	}
+	return parseDecisions(string(metrics))
+}
+
+func parseDecisions(metrics string) (d decisions, err error) {
+	const name = "cellgate_decisions_total"
+	for line := range strings.Lines(metrics) {
+		if series, ok := strings.CutPrefix(line, name+"{"); ok {
+			labels, value, _ := strings.Cut(series, "} ")
+			n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			if err != nil {
+				return d, fmt.Errorf("%s: %w", name, err)
+			}
+			d.all += n
+			if !strings.Contains(labels, `source="store"`) {
+				d.inProcess += n
+			}
+		}
+	}
+	if d.all == 0 {
+		return d, errors.New(name + " has counted nothing")
+	}
+	return d, nil
 }

@@ -4,87 +4,102 @@ import (
 	_ "embed"
 	"slices"
 	"strconv"
-	"time"
-
-	"github.com/cellserver/cellserver/bench/internal/loadgen"
+	"strings"
 )
 
-// Policies of the append-only file, as the report names them.
-const (
-	whenever    = "no" // appendfsync no: the kernel decides
-	everySecond = "everysec"
-	always      = "always"
-)
-
-// Names of the contenders, as -references and the report spell them.
+// The kinds of servers, as -references and the report spell them.
 const (
 	cellserver = "cellserver"
+	baseline   = "baseline"
 	null       = "null"
+	plainRedis = "redis"
 	redisCell  = "redis-cell"
 	redisLua   = "redis-lua"
-	earlier    = "baseline" // the cellserver binary of -baseline
 )
-
-// contender is one server to measure: how it is started, and the script that it runs, if any.
-type contender struct {
-	name   string
-	argv   []string // without the port, which is chosen at the start
-	script string   // Lua; empty: the server knows CL.THROTTLE itself
-	log    string   // policy of its append-only file, as the report names it; empty: it has none
-
-	scriptKeys int  // number of keys that the script takes; 0: one
-	replicated bool // it has a replica
-	clustered  bool // it is a node of a cluster, and gets all slots
-	constant   bool // it gives the same reply to all calls
-
-	user bool // calls come from appUser
-	tls  bool // calls and the replica use TLS
-
-	rewritesEachRound bool // see deployment
-
-	replicaArgv []string // nil: its replica is started like itself
-	idleReplica bool     // its replica runs only while the clients' core has nothing else to do
-
-	work loadgen.Workload // in the modes that use package loadgen
-
-	// portVariable, if set, gives the port in place of --port, and env is then all the rest of the environment.
-	portVariable string
-	env          []string
-}
 
 //go:embed gcra.lua
 var gcraScript string
 
-// limit is what a call asks for.
-type limit struct {
-	maxBurst, count, periodSeconds, quantity int
+// A contender is one server to measure.
+type contender struct {
+	kind string
+	deployment
+	policies string   // the text of its policy file; empty: it has none
+	options  []string // further flags
 }
 
-func (l limit) words() (words []string) {
-	for _, n := range []int{l.maxBurst, l.count, l.periodSeconds, l.quantity} {
-		words = append(words, strconv.Itoa(n))
-	}
-	return words
+// A deployment is how a server is set up. The zero value is a bare server.
+type deployment struct {
+	aof        bool   // with everysec
+	skipping   string // what cellserver keeps out of the AOF, as flags
+	noRewrites bool   // no rewrite begins by itself
+
+	user        bool // calls come from appUser
+	tls         bool // for calls and for the replica
+	replica     bool // on the clients' cores, and without an AOF, since it would have a disk of its own
+	idleReplica bool // the replica runs only while those cores have nothing else to do
 }
 
-// usualLimit is the limit in redis-cell's own example, give or take a burst.
-var usualLimit = limit{maxBurst: 100, count: 1000, periodSeconds: 60, quantity: 1}
+// advised is the deployment that the manual advises, except that every call is written.
+var advised = deployment{aof: true, user: true, tls: true, replica: true}
 
-// request returns the call on key. sha names the contender's script in the server, if it has one.
-func (c contender) request(sha, key string, l limit) []string {
-	words := []string{"cl.throttle", key}
-	if c.script != "" {
-		n := max(1, c.scriptKeys)
-		words = append([]string{"evalsha", sha, strconv.Itoa(n)}, slices.Repeat([]string{key}, n)...)
+// What deploy/durable.conf keeps out of the AOF, and the first half of that.
+const (
+	shipped    = onlyMinTTL + " --aof-slack-percent 0.1"
+	onlyMinTTL = "--aof-min-ttl 5"
+)
+
+// The restricted user. The keys of the calls match its last pattern.
+const (
+	appUser     = "app"
+	appPassword = "only-on-loopback"
+	appRules    = "on >" + appPassword + " ~api:* ~login:* ~key:* +ping"
+)
+
+// userRules returns the rules of appUser, with just the commands that the contender's calls need.
+func (c contender) userRules() string {
+	switch {
+	case c.kind == redisLua:
+		return appRules + " +evalsha +time +get +set"
+	case c.policies != "":
+		return appRules + " +cl.throttle +cl.check"
 	}
-	return append(words, l.words()...)
+	return appRules + " +cl.throttle"
 }
 
-// stored returns the number that the contender stores for a TAT: Unix nanoseconds like redis-cell, or microseconds if it is the
-// script.
-func (c contender) stored(tat time.Time) int64 {
-	if c.script != "" {
-		return tat.UnixMicro()
+// peer returns redis-cell if the module is available, or else the script that stands in for it.
+func (p plan) peer() string {
+	if p.cellModule != "" {
+		return redisCell
 	}
-	return tat.UnixNano()
+	return redisLua
+}
+
+// policyFile is where a server finds its policies, in its folder.
+const policyFile = "policies.conf"
+
+// argv returns the command line of a contender, without its ports.
+func (p plan) argv(c contender) []string {
+	shards := strconv.Itoa(p.shards)
+	argv := map[string][]string{
+		cellserver: {p.cellserver, "--shards", shards},
+		baseline:   {p.baseline, "--shards", shards},
+		null:       {p.cellserver, "--shards", shards, "--constant-reply", "yes"},
+		plainRedis: {"redis-server"},
+		redisCell:  {"redis-server", "--loadmodule", p.cellModule},
+		redisLua:   {"redis-server"},
+	}[c.kind]
+	add := func(wanted bool, flags ...string) {
+		if wanted {
+			argv = append(argv, flags...)
+		}
+	}
+	add(c.aof, "--appendonly", "yes", "--appendfsync", "everysec")
+	add(c.kind == cellserver, strings.Fields(c.skipping)...) // a baseline may not know these directives
+	add(c.noRewrites, "--auto-aof-rewrite-percentage", "0")
+	add(c.tls, tlsOptions...)
+	// The link must outlast a replica that falls behind or is paused: a full resync would be measured.
+	add(c.replica, "--client-output-buffer-limit", "replica 0 0 0", "--repl-timeout", "3600")
+	add(c.policies != "", "--policy-file", policyFile)
+	return slices.Concat(argv, []string{"--bind", "127.0.0.1", "--save", ""}, c.options)
 }

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,189 +15,216 @@ import (
 )
 
 const (
-	// p99Goal is the latency that users plan by.
-	p99Goal = time.Millisecond
-	// keepUpLag is the longest lag at the end of a round with which a replica counts as keeping up. One
+	// keepUpMillis is the longest lag at the end of a round with which a replica counts as keeping up. One
 	// that is a fiftieth too slow exceeds it in 8 seconds.
-	keepUpLag = 100 * time.Millisecond
-	// overloaded is a median latency that shows a growing queue. A server is not offered higher rates.
-	overloaded = 20 * time.Millisecond
+	keepUpMillis = 100
+	// overloadedMicros is a median latency that shows a growing queue.
+	overloadedMicros = 20_000
 )
 
-// latencyPlan holds the flags of mode latency.
-type latencyPlan struct {
-	clients        int
-	ladder, steady bool // the parts
-	rates          []int
-	rows           []steadyRow
-	deployment     deployment
-	points         string // file
+// The columns of an open loop.
+const (
+	p50Column, p99Column, p999Column = "p50 µs", "p99 µs", "p99.9 µs"
+	appendedColumn, rewrittenColumn  = "MB appended", "MB rewritten"
+	lagColumn                        = "replica's lag, ms"
+)
+
+func latencyTable(rate int) *table {
+	return &table{title: fmt.Sprintf("%d calls a second", rate), compared: 1,
+		columns: []string{p99Column, p50Column, p999Column, busyColumn, appendedColumn, rewrittenColumn, lagColumn}}
 }
 
-func (p *latencyPlan) define(flags *flag.FlagSet) {
-	p.ladder, p.steady, p.deployment = true, true, advised
+func defineLatency(p *plan, flags *flag.FlagSet) {
 	p.rates = []int{25_000, 50_000, 100_000, 200_000, 300_000, 400_000, 600_000}
-	flags.IntVar(&p.clients, "clients", 4, "connections, each of which batches as package limiter does")
-	flags.StringVar(&p.points, "points", "", "file for the ladder's points, from which bench/plot draws")
-	defineRows(flags, &p.rows, steadyRows, "deployed", func(r steadyRow) string { return r.name })
-	flags.Func("part", "ladder or steady (default: both)", func(part string) error {
-		if p.ladder, p.steady = part == "ladder", part == "steady"; p.ladder == p.steady {
-			return errors.New("neither ladder nor steady")
-		}
-		return nil
-	})
-	flags.Func("rates", fmt.Sprint("the ladder, rising, with commas (default ", p.rates, ")"), func(list string) error {
-		p.rates = nil
-		last := 0
-		for field := range strings.SplitSeq(list, ",") {
-			rate, err := strconv.Atoi(field)
-			if err != nil || rate <= last {
-				return fmt.Errorf("%q is not a number above %d", field, last)
-			}
-			p.rates, last = append(p.rates, rate), rate
-		}
-		return nil
-	})
-	flags.Func("without", "what to leave out of the deployed servers: any of aof,user,tls,replica", func(list string) error {
-		for part := range strings.SplitSeq(list, ",") {
-			switch part {
-			case "aof":
-				p.deployment.aof = ""
-			case "user":
-				p.deployment.user = false
-			case "tls":
-				p.deployment.tls = false
-			case "replica":
-				p.deployment.replica = false
-			default:
-				return fmt.Errorf("%q is none of aof, user, tls, replica", part)
-			}
-		}
-		return nil
-	})
+	defineCounts(flags, &p.rates, "rates", "calls a second")
+	flags.StringVar(&p.points, "points", "", "file for the points, from which bench/plot draws")
 }
 
 // A curve is one server's latency against offered load.
 type curve struct {
-	server string
-	points []point
+	*server
+	points string // lines of CSV
+	ended  bool
+	remark string // a caption that says why it has ended, if the points do not show that
 }
 
-// A point is what the rounds at one rate have measured.
-type point struct {
-	rate   int
-	rounds []latencies
-	writes []writes // of the same rounds
-}
-
-// replicaLag returns the median lag at the end of a round, or 0 if there is no replica.
-func (p point) replicaLag() time.Duration {
-	return time.Duration(medianOf(p.writes, func(w writes) float64 { return float64(w.replicaLag) }))
-}
-
-// replicaKeepsUp reports whether the rate may be claimed for a server with a replica.
-func (p point) replicaKeepsUp() bool { return p.replicaLag() <= keepUpLag }
-
-// median returns that of one of latencyMetrics, in microseconds.
-func (p point) median(metric int) float64 { return medianOf(p.rounds, latencyMetrics[metric]) }
-
-// highestRate returns the highest rate up to which the median p99 is always under p99Goal and the
-// replica keeps up, or 0.
-func (c curve) highestRate() (rate int) {
-	for _, p := range c.points {
-		if p.median(1) >= micros(p99Goal) || !p.replicaKeepsUp() {
-			break
-		}
-		rate = p.rate
-	}
-	return rate
-}
-
-// measureLatency measures latency in an open loop: against offered load, and at -rate with each way
-// to write the AOF.
-func measureLatency(ctx context.Context, b bench) (string, error) {
-	all := contenders(b.plan, b.binary, b.cellModule)
-	as := func(c contender, name string, d deployment) contender {
-		c = c.deployed(d)
-		c.name, c.idleReplica = name, true
-		return c
-	}
-	var text strings.Builder
-	writeHead(&text, append(b.setting, fact{"deployed", b.latency.deployment.String()}), "Latency in an open loop")
-	if b.latency.ladder {
-		var servers []contender
-		for _, c := range all {
-			servers = append(servers, as(c, c.name+" deployed", b.latency.deployment))
-		}
-		curves, err := b.climb(ctx, append(servers, as(all[0], cellserver+" bare", deployment{})), b.latency.rates)
+// latency measures latency against offered load. A server's curve ends with the first rate that overloads
+// the server or its replica.
+func (b *bench) latency(ctx context.Context) error {
+	deployed := advised
+	deployed.idleReplica = true
+	peerName := map[string]string{redisCell: "Redis + redis-cell", redisLua: "Redis + Lua"}[b.peer()]
+	names := []string{"cellserver, deployed", peerName + ", deployed", "cellserver, bare"}
+	var curves []*curve
+	for i, c := range []contender{{kind: cellserver, deployment: deployed}, {kind: b.peer(), deployment: deployed}, {kind: cellserver}} {
+		s, err := b.startFilled(ctx, names[i], c, longLived)
 		if err != nil {
-			return "", err
+			return err
 		}
-		writeLadder(&text, curves)
-		if b.latency.points != "" { // before the second part, which may fail
-			if err := os.WriteFile(b.latency.points, []byte(b.formatPoints(curves)), 0o644); err != nil {
-				return "", err
-			}
-		}
-	}
-	if b.latency.steady {
-		var servers []contender
-		for _, r := range b.latency.rows {
-			c := as(all[0], r.name, r.deployment(b.latency.deployment))
-			c.work.Form, _ = loadgen.FormNamed(r.form)
-			servers = append(servers, c)
-		}
-		curves, err := b.climb(ctx, servers, []int{b.rate})
-		if err != nil {
-			return "", err
-		}
-		writeSteady(&text, b.latency.rows, curves)
-	}
-	return text.String(), nil
-}
-
-// climb measures all rounds of one rate after the other. A server's curve ends with the first rate
-// that overloads it or its replica. Servers are paused between their turns, since even an idle one looks
-// for expired keys for long enough to show in another's p99.
-func (b bench) climb(ctx context.Context, all []contender, rates []int) ([]curve, error) {
-	servers, err := b.startAll(ctx, all, b.folder, b.progress)
-	defer stopAll(servers)
-	if err != nil {
-		return nil, err
-	}
-	curves := make([]curve, len(servers))
-	var keepingUp []int
-	for i, s := range servers {
-		curves[i].server, keepingUp = s.name, append(keepingUp, i)
 		s.setPaused(true)
-		defer s.setPaused(false)
+		curves = append(curves, &curve{server: s})
 	}
-	for _, rate := range rates {
-		points := make([]point, len(servers))
-		for round := range b.rounds {
-			for j := range keepingUp {
-				i := keepingUp[(round+j)%len(keepingUp)]
-				points[i].rate = rate
-				if err := b.offer(ctx, servers[i], &points[i]); err != nil {
-					return nil, err
-				}
-				fmt.Fprintf(b.progress, "%d a second, round %d of %d: %s, p99 %.0f µs\n", rate, round+1, b.rounds, servers[i].name, points[i].rounds[round].p99)
-			}
+	for _, rate := range b.rates {
+		t := latencyTable(rate)
+		going := slices.DeleteFunc(slices.Clone(curves), func(c *curve) bool { return c.ended })
+		for _, c := range going {
+			t.add(c.name, b.openLoop(c.server, rate))
 		}
-		var still []int
-		for _, i := range keepingUp {
-			if curves[i].points = append(curves[i].points, points[i]); points[i].median(0) < micros(overloaded) && points[i].replicaKeepsUp() {
-				still = append(still, i)
-			}
+		if err := b.compare(ctx, t, b.rounds); err != nil {
+			return err
 		}
-		keepingUp = still
+		for i, c := range going {
+			c.add(rate, t.rows[i])
+		}
 	}
-	return curves, nil
+	if b.points == "" {
+		return nil
+	}
+	return os.WriteFile(b.points, []byte(b.formatPoints(curves)), 0o644)
+}
+
+// add adds what a row has measured. A rate at which the replica falls behind cannot last, so it gets no point.
+func (c *curve) add(rate int, r *row) {
+	if r.spread(lagColumn).median > keepUpMillis {
+		c.ended, c.remark = true, fmt.Sprintf("# %s: the replica falls behind at %gk calls a second.\n", r.name, float64(rate)/1000)
+		return
+	}
+	p50 := r.spread(p50Column).median
+	c.points += fmt.Sprintf("%q,%d,%.0f,%.0f,%.0f\n", r.name, rate, p50, r.spread(p99Column).median, r.spread(p999Column).median)
+	c.ended = p50 >= overloadedMicros
+}
+
+// formatPoints returns the curves as bench/plot reads them: captions behind "# ", then CSV.
+func (b *bench) formatPoints(curves []*curve) string {
+	_, version, _ := strings.Cut(firstLine("redis-server", "--version"), "v=")
+	version, _, _ = strings.Cut(version, " ")
+	captions := fmt.Sprintf("# Deployed: AOF, restricted user, TLS, replica. Bare: none of these. Redis %s.\n", version)
+	captions += fmt.Sprintf("# CL.THROTTLE on %g million keys, %d connections, median of %d rounds of %g s.\n",
+		float64(b.keys)/1e6, b.clients, b.rounds, b.length.Seconds())
+	points := "server,calls_per_second,p50_us,p99_us,p999_us\n"
+	for _, c := range curves {
+		captions, points = captions+c.remark, points+c.points
+	}
+	return captions + points
+}
+
+var steadySetups = map[string]setup{
+	"throttle-bare": {shortLived, deployment{}, ""},
+	"throttle":      {shortLived, deployment{aof: true, skipping: shipped, user: true, tls: true}, "throttle-bare"},
+	"written":       {longLived, deployment{aof: true, skipping: shipped, user: true, tls: true}, ""},
+	"check-bare":    {check, deployment{}, ""},
+	"check":         {check, deployment{aof: true, skipping: shipped, user: true, tls: true}, "check-bare"},
+	"check-rewrite": {check, deployment{aof: true, skipping: shipped, user: true, tls: true, noRewrites: true}, "check-bare"},
+	"check-0":       {check, deployment{aof: true, skipping: onlyMinTTL, user: true, tls: true}, "check-bare"},
+}
+
+func defineSteady(p *plan, flags *flag.FlagSet) {
+	p.rate, p.rows = 100_000, slices.Sorted(maps.Keys(steadySetups))
+	defineCount(flags, &p.rate, "rate", "calls a second")
+	defineNames(flags, &p.rows, "rows", p.rows)
+}
+
+// steady measures cellserver's latency at one rate, for each kind of call and each way to write the AOF.
+func (b *bench) steady(ctx context.Context) error {
+	t := latencyTable(b.rate)
+	for _, name := range b.rows {
+		setup := steadySetups[name]
+		s, err := b.startFilled(ctx, name, contender{kind: cellserver, deployment: setup.deployment}, setup.form)
+		if err != nil {
+			return err
+		}
+		s.setPaused(true)
+		t.add(name, b.openLoop(s, b.rate), setup.beside)
+	}
+	return b.compare(ctx, t, b.rounds)
 }
 
 // setPaused stops or continues the server and its replica.
 func (s *server) setPaused(paused bool) {
-	for ; s != nil; s = s.replica {
-		_ = setStopped(s.process.Process, paused) // if the process is gone, the next call on it says so
+	for ; s != nil; s = s.follower {
+		s.process.setPaused(paused)
 	}
+}
+
+// openLoop returns the turn of a row whose calls become due at a rate. Its server is paused between its
+// turns, since even an idle one looks for expired keys for long enough to show in another's p99.
+func (b *bench) openLoop(s *server, rate int) func(context.Context) (figures, error) {
+	return func(ctx context.Context) (figures, error) {
+		s.setPaused(false)
+		defer s.setPaused(true)
+		if err := s.waitQuiet(ctx); err != nil {
+			return nil, err
+		}
+		before, err := s.written(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var r loadgen.Result
+		var behind float64
+		cpu, err := s.cpuOf(ctx, func(begin func()) (err error) {
+			if r, err = b.offer(ctx, s, rate, begin); err == nil {
+				behind, err = s.replicaBehind(ctx) // at once, since the replica is catching up
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		after, err := s.written(ctx)
+		if err == nil && s.noRewrites && after.rewrites == before.rewrites {
+			err = errors.New("the turn had no rewrite")
+		}
+		f := cpuFigures(r.Calls, cpu, r.Elapsed)
+		f[p50Column], f[p99Column], f[p999Column] = micros(r.Latency(50)), micros(r.Latency(99)), micros(r.Latency(99.9))
+		disk := after.diskBytes - before.diskBytes
+		rewritten := min(disk, (after.rewrites-before.rewrites)*after.baseBytes)
+		f[appendedColumn], f[rewrittenColumn] = (disk-rewritten)/1e6, rewritten/1e6
+		if behind > 0 {
+			f[lagColumn] = 1000 * r.Elapsed.Seconds() * behind / max(behind, after.streamBytes-before.streamBytes)
+		}
+		return f, err
+	}
+}
+
+// offer runs the open loop of a turn. A server that begins no rewrite by itself is asked for one early in the turn.
+func (b *bench) offer(ctx context.Context, s *server, rate int, begin func()) (loadgen.Result, error) {
+	asked := make(chan error, 1)
+	connected := func() {
+		begin()
+		if !s.noRewrites {
+			asked <- nil
+			return
+		}
+		time.AfterFunc(b.length/8, func() {
+			_, err := s.call(ctx, "BGREWRITEAOF")
+			asked <- err
+		})
+	}
+	s.calls.Sleeps = s.idleReplica // or else the replica would get no time
+	r, err := b.generate(s, connected, func() (loadgen.Result, error) { return s.calls.Open(ctx, b.clients, float64(rate), b.length) })
+	switch {
+	case err != nil:
+		return r, err
+	case r.Calls == 0:
+		return r, errors.New("no call became due: raise the rate or -seconds")
+	}
+	return r, <-asked
+}
+
+// written is what a server has written to its disk and its replica so far.
+type written struct {
+	diskBytes, streamBytes float64
+	rewrites, baseBytes    float64 // of its AOF; the size is that of the last rewrite
+}
+
+// written must be asked at rest, since Redis counts a rewrite at its beginning and cellserver at its end.
+func (s *server) written(ctx context.Context) (w written, err error) {
+	var errs [4]error
+	w.diskBytes, errs[0] = numberOf(s.proc("io"), "write_bytes")
+	w.streamBytes, errs[1] = s.info(ctx, "replication", "master_repl_offset")
+	if s.aof {
+		w.rewrites, errs[2] = s.info(ctx, "persistence", "aof_rewrites")
+		w.baseBytes, errs[3] = s.info(ctx, "persistence", "aof_base_size")
+	}
+	return w, errors.Join(errs[:]...)
 }

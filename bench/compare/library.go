@@ -4,211 +4,76 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
+	"log/slog"
 	"time"
+
+	"github.com/go-redis/redis_rate/v10"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
 )
 
-// libraryResults holds one sample for each round.
-type libraryResults struct {
-	compared map[libraryRow][]librarySample
-	outages  []outageSample
-	memory   []memorySample
-}
+// Names of the libraries, as the report spells them.
+const (
+	ourLibrary = "limiter"
+	redisRate  = "redis_rate"
+)
 
-type libraryRow struct{ load, library string }
+// hourlyBurst, at one token an hour, keeps a key alive throughout a run and allows all calls that it will get.
+const hourlyBurst = 500_000
 
-// librarySample is one measurement of one load on one library.
-type librarySample struct {
-	callsSample
-	clientCPU, serverCPU time.Duration
-	storeCalls           int64
-}
-
-// measureLibrary measures package limiter on cellserver beside redis_rate on Redis, and then alone
-// while its store is stopped.
-func measureLibrary(ctx context.Context, b bench) (string, error) {
-	var r libraryResults
-	var err error
-	if r.compared, err = b.compareLibraries(ctx); err != nil {
-		return "", err
-	}
-	if r.outages, err = measureStopped[outageSample](ctx, b, outageLoad, b.rounds); err != nil {
-		return "", err
-	}
-	// This load takes up to a minute, and other activity on the machine hardly changes its figure.
-	if r.memory, err = measureStopped[memorySample](ctx, b, memoryLoad, 1); err != nil {
-		return "", err
-	}
-	return formatLibrary(b, r), nil
-}
-
-// libraryStores returns the server of each library, ours first, under the library's name.
-func (b bench) libraryStores() []contender {
-	all := contenders(plan{shards: b.shards, references: []string{redisLua}}, b.binary, "")
-	all[0].name, all[1].name = ourLibrary, redisRate
-	return all
-}
-
-// compareLibraries measures the loads that both libraries get. Both servers have ended when it
-// returns.
-func (b bench) compareLibraries(ctx context.Context) (map[libraryRow][]librarySample, error) {
-	loads := b.library.compared()
-	if len(loads) == 0 {
-		return nil, nil
-	}
-	var servers []*server
-	for _, c := range b.libraryStores() {
-		fmt.Fprintf(b.progress, "starting and warming up the store of %s\n", c.name)
-		s, err := startServer(ctx, c, b.serverCores, b.folder)
+// library measures package limiter on cellserver beside redis_rate on Redis.
+func (b *bench) library(ctx context.Context) error {
+	t := cpuTable("The client and its store together")
+	for _, l := range []struct{ name, store string }{{ourLibrary, cellserver}, {redisRate, plainRedis}} {
+		fmt.Fprintf(b.progress, "starting and filling the store of %s\n", l.name)
+		s, err := b.start(ctx, l.store, contender{kind: l.store})
 		if err != nil {
-			return nil, err
-		}
-		defer s.stop()
-		servers = append(servers, s)
-		if slices.ContainsFunc(loads, func(l libraryLoad) bool { return !l.hot }) {
-			if err := b.fillByLibrary(ctx, s); err != nil {
-				return nil, fmt.Errorf("creating the keys of %s: %w", s.name, err)
-			}
-		}
-	}
-	samples := make(map[libraryRow][]librarySample)
-	for round := range b.rounds {
-		for _, l := range loads {
-			fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, b.rounds, l.name)
-			for i := range servers {
-				s := servers[(round+i)%len(servers)]
-				measured, err := b.measureCalls(ctx, s, b.jobFor(s, l.name, round))
-				if err != nil {
-					return nil, fmt.Errorf("%s, %s: %w", l.name, s.name, err)
-				}
-				row := libraryRow{l.name, s.name}
-				samples[row] = append(samples[row], measured)
-			}
-		}
-	}
-	return samples, nil
-}
-
-// fillByLibrary creates all keys. Otherwise the faster library would mostly update keys while the
-// slower one still creates them.
-func (b bench) fillByLibrary(ctx context.Context, s *server) error {
-	if err := runClient(ctx, b.clientCores, b.jobFor(s, fillJob, 0), new(tally), nil); err != nil {
-		return err
-	}
-	size, err := s.call(ctx, "DBSIZE")
-	if err != nil {
-		return err
-	}
-	if n, err := strconv.Atoi(size); err != nil || n < b.keys {
-		return fmt.Errorf("the store has %s keys, want %d", size, b.keys)
-	}
-	return nil
-}
-
-// measureCalls runs one load, and charges it with what client and server use between the client's
-// two events. The server's part ends when it has come to rest.
-func (b bench) measureCalls(ctx context.Context, s *server, j job) (librarySample, error) {
-	var sample librarySample
-	var before usage
-	err := runClient(ctx, b.clientCores, j, &sample.callsSample, func(event string, pid int) error {
-		now, err := readUsage(ctx, s, pid)
-		if err != nil || event == eventBegin {
-			before = now
 			return err
 		}
-		var clientErr, serverErr error
-		sample.clientCPU, clientErr = now.client.since(before.client)
-		sample.serverCPU, serverErr = now.server.since(before.server)
-		sample.storeCalls = now.storeCalls - before.storeCalls
-		return errors.Join(clientErr, serverErr)
-	})
-	return sample, err
-}
-
-// usage is what a client and its server have used so far.
-type usage struct {
-	client, server cpuTimes
-	storeCalls     int64
-}
-
-// readUsage waits until the server is at rest, and then reads the counters.
-func readUsage(ctx context.Context, s *server, clientPID int) (u usage, err error) {
-	if err := s.settle(ctx); err != nil {
-		return u, err
-	}
-	if u.client, err = readCPUTimes(fmt.Sprintf("/proc/%d", clientPID)); err != nil {
-		return u, err
-	}
-	if u.server, err = s.cpu(); err != nil {
-		return u, err
-	}
-	stats, err := s.call(ctx, "INFO", "commandstats")
-	if err != nil {
-		return u, err
-	}
-	u.storeCalls, err = parseStoreCalls(stats)
-	return u, err
-}
-
-// parseStoreCalls sums the calls of CL commands and of scripts in INFO commandstats. That leaves
-// out this tool's own commands, and those that a script runs.
-func parseStoreCalls(stats string) (int64, error) {
-	var sum int64
-	for line := range strings.Lines(stats) {
-		if !strings.HasPrefix(line, "cmdstat_cl.") && !strings.HasPrefix(line, "cmdstat_eval") {
-			continue
+		if err := errors.Join(b.createKeys(ctx, l.name, s.port), s.requireKeys(ctx, b.keys)); err != nil {
+			return err
 		}
-		var calls int64
-		_, figures, _ := strings.Cut(line, ":")
-		if _, err := fmt.Sscanf(figures, "calls=%d,", &calls); err != nil {
-			return 0, fmt.Errorf("INFO commandstats: %q: %w", line, err)
-		}
-		sum += calls
+		t.add(l.name, func(ctx context.Context) (figures, error) { return b.costOfCallers(ctx, l.name, s.port, s, nil) }, redisRate)
 	}
-	return sum, nil
+	return b.compare(ctx, t, b.rounds)
 }
 
-// measureStopped measures a load that has its store stopped, if the plan has that load.
-func measureStopped[S any](ctx context.Context, b bench, load string, rounds int) ([]S, error) {
-	if !b.library.has(load) {
-		return nil, nil
+// keyNames returns the names of keys by their numbers. They are parts of one string, so that a call
+// formats nothing and the garbage collector has nothing to scan.
+func keyNames(count int) func(key int) string {
+	const width = 12
+	text := make([]byte, 0, count*width)
+	for key := range count {
+		text = fmt.Appendf(text, "k:%010d", key)
 	}
-	samples := make([]S, rounds)
-	for round := range samples {
-		fmt.Fprintf(b.progress, "round %d of %d: %s\n", round+1, rounds, load)
-		if err := b.runStopped(ctx, load, round, &samples[round]); err != nil {
-			return nil, fmt.Errorf("%s: %w", load, err)
-		}
-	}
-	return samples, nil
+	all := string(text)
+	return func(key int) string { return all[key*width:][:width] }
 }
 
-// runStopped runs a load on a new server, which it stops and continues when the client asks.
-func (b bench) runStopped(ctx context.Context, load string, round int, sample any) error {
-	s, err := startServer(ctx, b.libraryStores()[0], b.serverCores, b.folder)
-	if err != nil {
+func (j job) viaLimiter() (decider, error) {
+	// The long timeout keeps a busy machine from degrading decisions that should come from the store.
+	l, err := limiter.New(limiter.Config{URL: "redis://" + testenv.Address(j.Port), Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)})
+	name := keyNames(j.Keys)
+	return func(ctx context.Context, _, key int) error {
+		d := l.Allow(ctx, limiter.Limit{Name: "b", Key: name(key), Count: 1, Period: time.Hour, Burst: hourlyBurst})
+		if d.Err == nil && (!d.Allowed || d.Source != limiter.SourceStore) {
+			return fmt.Errorf("the store did not allow a call: %+v", d)
+		}
+		return d.Err
+	}, err
+}
+
+// viaRedisRate leaves go-redis its defaults, except that each caller can have a connection.
+func (j job) viaRedisRate() (decider, error) {
+	l := redis_rate.NewLimiter(redis.NewClient(&redis.Options{Addr: testenv.Address(j.Port), PoolSize: j.Callers}))
+	name := keyNames(j.Keys)
+	return func(ctx context.Context, _, key int) error {
+		result, err := l.Allow(ctx, name(key), redis_rate.Limit{Rate: 1, Period: time.Hour, Burst: hourlyBurst})
+		if err == nil && result.Allowed == 0 {
+			return errors.New("a call was refused")
+		}
 		return err
-	}
-	defer s.kill() // a stopped process would not act on SIGTERM
-	return runClient(ctx, b.clientCores, b.jobFor(s, load, round), sample, func(event string, _ int) error {
-		return setStopped(s.process.Process, event == eventStop)
-	})
-}
-
-func (b bench) jobFor(s *server, load string, round int) job {
-	j := job{
-		Library:  s.name,
-		Load:     load,
-		Port:     s.port,
-		Keys:     b.keys,
-		Distinct: b.library.distinct,
-		Rate:     b.rate,
-		Duration: b.length(),
-	}
-	if b.library.cpuProfile != "" && s.name == ourLibrary {
-		j.Profile = fmt.Sprintf("%s.%s.%d.pprof", b.library.cpuProfile, load, round+1)
-	}
-	return j
+	}, nil
 }

@@ -10,14 +10,14 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"syscall"
-	"time"
 )
 
 func main() {
 	// Deferred calls stop the servers, so an interrupt has to unwind the stack instead of killing the process.
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:], os.Getenv("REDIS_CELL_SO"), os.Stdout, os.Stderr)
+	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -31,55 +31,44 @@ func main() {
 	}
 }
 
-// run is the tool, from the arguments to the report on stdout; it logs what it is doing to progress.
-func run(ctx context.Context, arguments []string, cellModule string, stdout, progress io.Writer) error {
-	if len(arguments) > 0 && arguments[0] == attackName {
-		return runAttack(ctx, arguments[1:])
+// A bench is one run of the tool.
+type bench struct {
+	plan
+	folder           string // of this run, on the disk to use
+	report, progress io.Writer
+	cleanups         []func() // end the processes and release their ports
+}
+
+// run is the tool, from the arguments to the report; it logs what it is doing to progress.
+func run(ctx context.Context, arguments []string, report, progress io.Writer) error {
+	if len(arguments) == 2 && arguments[0] == callersName {
+		return runCallers(ctx, arguments[1], os.Stdin, report)
 	}
-	if len(arguments) > 0 && arguments[0] == libraryClientName {
-		return runLibraryClient(ctx, arguments[1:])
-	}
-	p, err := parsePlan(arguments, cellModule)
+	p, err := parsePlan(arguments)
 	if err != nil {
 		return err
 	}
 	if err := checkTools(); err != nil {
 		return err
 	}
-	folder, err := os.MkdirTemp(p.dir, "cellserver-compare-")
-	if err != nil {
+	b := &bench{plan: p, report: report, progress: progress}
+	if b.folder, err = os.MkdirTemp(p.dir, "cellserver-compare-"); err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
+	defer b.close()
+	if err := b.build(ctx, cellserver, &b.cellserver); err != nil {
+		return err
+	}
+	b.writeSetting(arguments)
+	return b.measure(b, ctx)
+}
 
-	binary, err := commandBinary(ctx, cellserver, p.cellserver, folder)
-	if err != nil {
-		return err
+// close leaves neither processes nor files behind.
+func (b *bench) close() {
+	for _, cleanup := range slices.Backward(b.cleanups) {
+		cleanup()
 	}
-	if cellModule != "" {
-		if cellModule, err = filepath.Abs(cellModule); err != nil {
-			return err
-		}
-	}
-	var reports []byte
-	for _, p := range p.byWorkload() {
-		setting := describeSetting(p, binary, cellModule, arguments, time.Now())
-		report, err := p.measure(ctx, bench{p, binary, cellModule, folder, setting, progress})
-		if err != nil {
-			return err
-		}
-		if len(reports) > 0 {
-			report = "\n" + report
-		}
-		if _, err := io.WriteString(stdout, report); err != nil {
-			return err
-		}
-		reports = append(reports, report...)
-	}
-	if p.out == "" {
-		return nil
-	}
-	return os.WriteFile(p.out, reports, 0o644)
+	os.RemoveAll(b.folder)
 }
 
 // checkTools reports the first tool that is missing, before anything is built or started.
@@ -89,23 +78,18 @@ func checkTools() error {
 			return err
 		}
 	}
-	if _, err := os.Stat("/proc/self/schedstat"); err != nil {
-		return fmt.Errorf("CPU time is read from Linux's schedstat: %w", err)
-	}
 	return nil
 }
 
-const module = "github.com/cellserver/cellserver"
-
-// commandBinary returns the absolute path of the given binary, or of ./cmd/name built into folder.
-func commandBinary(ctx context.Context, name, given, folder string) (string, error) {
-	if given != "" {
-		return filepath.Abs(given)
+// build builds ./cmd/name and sets binary to its path, unless a flag has named a binary.
+func (b *bench) build(ctx context.Context, name string, binary *string) error {
+	if *binary != "" {
+		return nil
 	}
-	built := filepath.Join(folder, name)
-	build := exec.CommandContext(ctx, "go", "build", "-o", built, module+"/cmd/"+name)
+	*binary = filepath.Join(b.folder, name)
+	build := exec.CommandContext(ctx, "go", "build", "-o", *binary, "github.com/cellserver/cellserver/cmd/"+name)
 	if output, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, output)
+		return fmt.Errorf("go build ./cmd/%s: %w\n%s", name, err, output)
 	}
-	return built, nil
+	return nil
 }

@@ -11,30 +11,28 @@ import (
 	"time"
 )
 
-// describeSetting collects the circumstances of a run. Those that it can't find out read "unknown": a missing kernel version is
-// no reason to lose the figures.
-func describeSetting(p plan, binary, cellModule string, arguments []string, start time.Time) []fact {
-	facts := []fact{
-		{"date", start.UTC().Format(time.RFC3339)},
-		{"command", strings.Join(append([]string{"go run ./bench/compare"}, arguments...), " ")},
-		{"CPU", fmt.Sprintf("%s, %d cores", cpuModel(readFile("/proc/cpuinfo")), runtime.NumCPU())},
-		{"kernel", readFile("/proc/sys/kernel/osrelease")},
-		{"load average at start", readFile("/proc/loadavg")},
-		{"pinned", fmt.Sprintf("servers to core %s, clients to core %s", p.serverCores, p.clientCores)},
-		{"cellserver", fmt.Sprintf("%s, shards %d", binaryVersion(binary), p.shards)},
-		{"redis-server", firstLine("redis-server", "--version")},
-		{"disk", fmt.Sprintf("%s, which is %s", p.dir, strings.Join(strings.Fields(firstLine("findmnt", "-n", "-o", "FSTYPE,SOURCE", "-T", p.dir)), " on "))},
+// writeSetting begins the report with the circumstances of the run. Those that it can't find out read
+// "unknown": a missing kernel version is no reason to lose the figures.
+func (b *bench) writeSetting(arguments []string) {
+	fmt.Fprintf(b.report, "# go run ./bench/compare %s\n\n", strings.Join(arguments, " "))
+	fact := func(name, format string, values ...any) {
+		fmt.Fprintf(b.report, "- %s: %s\n", name, fmt.Sprintf(format, values...))
 	}
-	if p.workload != "" {
-		facts = append(facts, fact{"workload", fmt.Sprintf("%s: %v", p.workload, p.work)})
+	fact("date", "%s", time.Now().UTC().Format(time.RFC3339))
+	fact("CPU", "%s, %d cores", fieldOf(readFile("/proc/cpuinfo"), "model name"), runtime.NumCPU())
+	fact("kernel", "%s", readFile("/proc/sys/kernel/osrelease"))
+	fact("load average at start", "%s", readFile("/proc/loadavg"))
+	fact("pinned", "servers to core %s, clients to core %s", b.serverCores, b.clientCores)
+	fact("disk", "%s, %s", b.dir, firstLine("findmnt", "-n", "-o", "FSTYPE,SOURCE", "-T", b.dir))
+	fact("sizes", "%d keys, %d clients", b.keys, b.clients)
+	fact(cellserver, "%s, shards %d", binaryVersion(b.cellserver), b.shards)
+	fact("redis-server", "%s", firstLine("redis-server", "--version"))
+	if b.baseline != "" {
+		fact(baseline, "%s", binaryVersion(b.baseline))
 	}
-	if p.baseline != "" {
-		facts = append(facts, fact{earlier, binaryVersion(p.baseline)})
+	if b.cellModule != "" {
+		fact(redisCell, "%s", b.cellModule)
 	}
-	if cellModule != "" {
-		facts = append(facts, fact{"redis-cell", cellModule})
-	}
-	return facts
 }
 
 // binaryVersion returns the commit and the Go version that a binary was built from, as the go command recorded them in it.
@@ -53,16 +51,6 @@ func binaryVersion(path string) string {
 		}
 	}
 	return fmt.Sprintf("commit %s%s, %s", commit, modified, info.GoVersion)
-}
-
-// cpuModel finds the first "model name" in the text of /proc/cpuinfo.
-func cpuModel(cpuinfo string) string {
-	for line := range strings.Lines(cpuinfo) {
-		if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return "unknown"
 }
 
 func readFile(path string) string {

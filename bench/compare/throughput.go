@@ -2,94 +2,126 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
-	"io"
+	"maps"
+	"slices"
 )
 
-// measureThroughput measures every load on every server.
-func measureThroughput(ctx context.Context, b bench) (string, error) {
-	return b.report(ctx, contenders(b.plan, b.binary, b.cellModule), barsFor(b.shards, b.workload, b.references))
+// The forms of package loadgen that the modes use.
+const (
+	longLived  = "plain"
+	shortLived = "short-lived"
+	check      = "check"
+)
+
+func cpuTable(title string) *table {
+	return &table{title: title, columns: []string{cpuColumn, rateColumn, busyColumn}, compared: 1}
 }
 
-// report compares servers and returns what is to be said of them.
-func (b bench) report(ctx context.Context, all []contender, bars []bar) (string, error) {
-	r, err := compare(ctx, b.plan, all, b.folder, b.progress)
-	if err != nil {
-		return "", err
+func defineThroughput(p *plan, flags *flag.FlagSet) {
+	p.depths, p.references = []int{1, 16, 128}, []string{p.peer(), null}
+	defineCounts(flags, &p.depths, "depths", "lengths of the pipelines")
+	defineNames(flags, &p.references, "references", slices.Compact([]string{p.peer(), redisLua, null}))
+	flags.StringVar(&p.form, "form", longLived, "of the calls: plain or short-lived; without references, any that bench/load has")
+	defineBaseline(p, flags)
+}
+
+// throughput measures the CPU time of a call on bare servers, at each depth.
+func (b *bench) throughput(ctx context.Context) error {
+	kinds := append([]string{cellserver}, b.references...)
+	if b.baseline != "" {
+		kinds = append(kinds, baseline)
 	}
-	return formatReport(b.setting, r, bars), nil
-}
-
-// compare starts every contender below folder, fills it, and measures round by round. All servers have ended when it
-// returns.
-func compare(ctx context.Context, p plan, all []contender, folder string, progress io.Writer) (results, error) {
-	servers, err := p.startAll(ctx, all, folder, progress)
-	defer stopAll(servers)
-	if err != nil {
-		return results{}, err
-	}
-	return p.measureRounds(ctx, servers, progress, func(load, *server) bool { return true })
-}
-
-// startAll starts the contenders and gives them their keys. The caller stops the servers that it
-// returns, also with an error.
-func (p plan) startAll(ctx context.Context, all []contender, folder string, progress io.Writer) (servers []*server, err error) {
-	for _, c := range all {
-		fmt.Fprintf(progress, "starting and filling %s\n", c.name)
-		s, err := p.start(ctx, c, folder)
+	var servers []*server
+	for _, kind := range kinds {
+		s, err := b.startFilled(ctx, kind, contender{kind: kind}, b.form)
 		if err != nil {
-			return servers, err
+			return err
 		}
 		servers = append(servers, s)
-		if err := (client{p.clientCores}).fill(ctx, s); err != nil {
-			return servers, err
+	}
+	for _, depth := range b.depths {
+		t := cpuTable(fmt.Sprintf("Pipelines of %d", depth))
+		for _, s := range servers {
+			t.add(s.name, b.closedLoop(s, depth))
+		}
+		t.rows[0].beside = kinds
+		if err := b.compare(ctx, t, b.rounds); err != nil {
+			return err
 		}
 	}
-	return servers, nil
+	return nil
 }
 
-func stopAll(servers []*server) {
-	for _, s := range servers {
-		s.stop()
-	}
+// A setup is a server and its calls, in the modes deployed and steady.
+type setup struct {
+	form string
+	deployment
+	beside string // the setup to which its ratios are taken
 }
 
-func namesOf(servers []*server) (names []string) {
-	for _, s := range servers {
-		names = append(names, s.name)
-	}
-	return names
+// besidePeer stands in setup.beside for the same setup on Redis.
+const besidePeer = "peer"
+
+var deployedSetups = map[string]setup{
+	"bare":       {longLived, deployment{}, ""},
+	"noise":      {longLived, deployment{}, "bare"},
+	"user":       {longLived, deployment{user: true}, "bare"},
+	"tls":        {longLived, deployment{tls: true}, "bare"},
+	"replica":    {longLived, deployment{replica: true}, "bare"},
+	"aof":        {longLived, deployment{aof: true}, "bare"},
+	"all":        {longLived, advised, besidePeer},
+	"check-bare": {check, deployment{}, ""},
+	"check":      {check, deployment{aof: true, skipping: shipped}, "check-bare"},
 }
 
-// measureRounds measures every load on every server that is wanted for it, in each round.
-func (p plan) measureRounds(ctx context.Context, servers []*server, progress io.Writer, wanted func(load, *server) bool) (results, error) {
-	r := newResults(p.loads, namesOf(servers), p.rounds)
-	for round := range p.rounds {
-		fmt.Fprintf(progress, "round %d of %d\n", round+1, p.rounds)
-		for _, l := range p.loads {
-			for i := range servers {
-				s := servers[(round+i)%len(servers)]
-				if !wanted(l, s) {
-					continue
-				}
-				measured, err := client{p.clientCores}.measure(ctx, s, l, p.length())
-				if err != nil {
-					return results{}, err
-				}
-				r.add(l, s.name, measured)
+func defineDeployed(p *plan, flags *flag.FlagSet) {
+	p.rows = []string{"noise", "user", "tls", "replica", "aof", "all"}
+	defineNames(flags, &p.rows, "rows", slices.Sorted(maps.Keys(deployedSetups)))
+	defineBaseline(p, flags)
+}
+
+// deployed measures what each part of a deployment adds to the CPU time of a call.
+func (b *bench) deployed(ctx context.Context) error {
+	t := cpuTable("Pipelines of 128, and of 16 in the rows named all")
+	for _, name := range b.rows {
+		var references [][2]string // kinds and setups
+		if beside := deployedSetups[name].beside; beside == besidePeer {
+			references = append(references, [2]string{b.peer(), name})
+		} else if beside != "" {
+			references = append(references, [2]string{cellserver, beside})
+		}
+		if b.baseline != "" {
+			references = append(references, [2]string{baseline, name})
+		}
+		ours, err := b.deployedRow(ctx, t, cellserver, name)
+		if err != nil {
+			return err
+		}
+		for _, reference := range references {
+			theirs, err := b.deployedRow(ctx, t, reference[0], reference[1])
+			if err != nil {
+				return err
 			}
+			ours.beside = append(ours.beside, theirs.name)
 		}
 	}
-	return r, nil
+	return b.compare(ctx, t, b.rounds)
 }
 
-// start starts a contender below folder, and its replica if it is to have one, which runs on the clients' cores.
-func (p plan) start(ctx context.Context, c contender, folder string) (*server, error) {
-	s, err := startServer(ctx, c, p.serverCores, folder)
-	if err == nil && c.replicated {
-		if s.replica, err = s.follow(ctx, p.clientCores, folder); err != nil {
-			s.stop()
-		}
+// deployedRow returns the table's row for a setup on a kind of server. If there is none yet, it starts that server.
+func (b *bench) deployedRow(ctx context.Context, t *table, kind, setupName string) (*row, error) {
+	name, setup, depth := kind+" "+setupName, deployedSetups[setupName], 128
+	if setup.beside == besidePeer {
+		depth = 16
 	}
-	return s, err
+	if t.find(name) == nil {
+		s, err := b.startFilled(ctx, name, contender{kind: kind, deployment: setup.deployment}, setup.form)
+		if err != nil {
+			return nil, err
+		}
+		t.add(name, b.closedLoop(s, depth))
+	}
+	return t.find(name), nil
 }

@@ -16,10 +16,16 @@ import (
 type template struct {
 	text    []byte
 	numbers []int // where they go
+	digits  []int // where the last of them goes alone
 }
 
 func newTemplate(words []string, namespace int) template {
 	t := template{text: respclient.Append(nil, words...)}
+	for at, b := range t.text {
+		if b == LastDigit[0] {
+			t.digits = append(t.digits, at)
+		}
+	}
 	for {
 		at := bytes.Index(t.text, []byte(KeyNumber))
 		if at < 0 {
@@ -44,6 +50,9 @@ func (t *template) append(dst []byte, key uint32) []byte {
 		*(*[4]byte)(dst[start+at:]) = fourDigits[key/10_000]
 		*(*[4]byte)(dst[start+at+4:]) = fourDigits[key%10_000]
 	}
+	for _, at := range t.digits {
+		dst[start+at] = '0' + byte(key%10)
+	}
 	return dst
 }
 
@@ -62,8 +71,9 @@ type source struct {
 	refused          float64
 	random           *rand.Rand
 
-	unfilled uint32  // while above 0, calls go through the keys in order
-	left     []int32 // calls that each key still allows; nil unless keys are long-lived
+	unfilled uint32   // while above 0, calls go through the keys in order
+	order    []uint32 // the keys of a Step; nil: all keys, by their numbers
+	left     []int32  // calls that each key still allows; nil unless keys are long-lived
 	chosen   []uint32
 	expected totals
 }
@@ -130,6 +140,9 @@ func (s *source) choose() uint32 {
 	switch {
 	case s.unfilled > 0:
 		s.unfilled--
+		if s.order != nil {
+			return s.order[s.unfilled]
+		}
 		return s.unfilled
 	case s.distribution == Hot:
 		return 0

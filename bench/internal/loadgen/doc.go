@@ -13,6 +13,9 @@
 // delays, including those that could not be sent yet. Stalls of the generator itself count too.
 // Each connection batches as package limiter does.
 //
+// [Take] is a closed loop for any other command. It calls each key once for each step, so that every
+// reply is known beforehand.
+//
 // # Checks
 //
 // Every reply must have the right form and limit, and be consistent in itself. If keys are
@@ -26,6 +29,7 @@
 //	workload.go               forms of calls, and how keys are chosen
 //	calls.go replies.go       writing calls; reading and checking replies
 //	generator.go              the closed and the open loop
+//	steps.go                  calls of any command
 //	access.go                 TLS and logging in
 //	conn.go conn_*.go         connections that never block
 package loadgen

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -46,9 +45,13 @@ func New(address string, w Workload) (*Generator, error) {
 	if err := w.Validate(); err != nil {
 		return nil, err
 	}
+	return newGenerator(address, newSource(w), w.Form), nil
+}
+
+func newGenerator(address string, calls *source, f Form) *Generator {
 	began := time.Now()
-	return &Generator{address: address, calls: newSource(w), replies: checker{form: w.Form},
-		clock: func() time.Duration { return time.Since(began) }}, nil
+	return &Generator{address: address, calls: calls, replies: checker{form: f},
+		clock: func() time.Duration { return time.Since(began) }}
 }
 
 // A Result is what a run has measured.
@@ -93,19 +96,6 @@ func (g *Generator) Closed(ctx context.Context, connections, depth int, length t
 // that became due within length are answered, which takes longer if the server is overloaded.
 func (g *Generator) Open(ctx context.Context, connections int, rate float64, length time.Duration) (Result, error) {
 	return g.run(ctx, connections, g.Sleeps, g.openSchedule(connections, rate, length))
-}
-
-// OpenUntil is Open for a length that is not known beforehand: it ends when stop is set and
-// the calls that were due until then are answered.
-func (g *Generator) OpenUntil(ctx context.Context, connections int, rate float64, stop *atomic.Bool) (Result, error) {
-	open := g.openSchedule(connections, rate, time.Hour)
-	end := time.Hour
-	return g.run(ctx, connections, g.Sleeps, func(c *conn, now time.Duration) (more bool) {
-		if stop.Load() {
-			end = min(end, now)
-		}
-		return c.nextDue <= end && open(c, now)
-	})
 }
 
 // openSchedule sends what is due if nothing is in flight, if it has waited for maxCollect, or if it is

@@ -183,19 +183,52 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// A generator that sleeps goes on until it is stopped, and leaves no call unanswered.
-func TestOpenUntil(t *testing.T) {
-	var stop atomic.Bool
-	m := mock{tamper: func(n int, _ *gcra.Decision) { stop.Store(n >= 100) }}
+// A generator that sleeps leaves no call unanswered.
+func TestOpenLoopThatSleeps(t *testing.T) {
+	var m mock
 	g, err := New(m.start(t), plain(1000))
 	if err != nil {
 		t.Fatal(err)
 	}
 	g.Sleeps = true
-	r, err := g.OpenUntil(t.Context(), 3, 10_000, &stop)
+	r, err := g.Open(t.Context(), 3, 10_000, 30*time.Millisecond)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err != nil || r.Calls < 100 || r.Calls != int64(m.total) {
 		t.Errorf("%d replies to %d calls, %v", r.Calls, m.total, err)
+	}
+}
+
+// The second step's replies are right only if the first step is complete before it begins.
+func TestTake(t *testing.T) {
+	var m mock
+	address := m.start(t)
+	words := strings.Fields("CL.THROTTLE " + KeyNumber + ":" + LastDigit + " 4 1 3600 1")
+	remaining := func(n string, keys ...uint32) Step { return Step{words, "*5\r\n:0\r\n:5\r\n:" + n + "\r\n", keys} }
+	err := Take(t.Context(), address, 3, 2, nil, remaining("4", 1, 2, 3, 4, 56), remaining("9"), remaining("3", 56, 4, 3, 2, 1))
+	m.mu.Lock()
+	if err != nil || m.total != 10 || m.calls["000000000056:6"] != 2 {
+		t.Errorf("calls %v, error %v", m.calls, err)
+	}
+	m.mu.Unlock()
+	if err := Take(t.Context(), address, 1, 1, nil, remaining("4", 1)); err == nil || !strings.Contains(err.Error(), "wrong reply to CL.THROTTLE") {
+		t.Errorf("error %v for a wrong reply", err)
+	}
+}
+
+func TestRepliesToSteps(t *testing.T) {
+	for _, reply := range []string{"+OK\r\n", ":1\r\n", "*2\r\n:0\r\n*2\r\n$2\r\nab\r\n:-1\r\n"} {
+		c := checker{form: Forms()[0], beginning: reply[:4]}
+		for arrived := range len(reply) {
+			if n, err := c.next([]byte(reply[:arrived])); n != 0 || err != nil {
+				t.Errorf("%q: length %d, %v", reply[:arrived], n, err)
+			}
+		}
+		if n, err := c.next([]byte(reply + reply)); n != len(reply) || err != nil {
+			t.Errorf("%q: length %d, %v", reply, n, err)
+		}
+		if _, err := c.next([]byte("-E")); err == nil {
+			t.Errorf("an error passed for %q", reply)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 )
@@ -12,9 +13,10 @@ var (
 
 // A checker reads the replies to calls of one form, and adds them up.
 type checker struct {
-	form    Form
-	seen    totals
-	refused int64
+	form      Form
+	beginning string // of all replies to a Step, whose rest is not checked
+	seen      totals
+	refused   int64
 }
 
 // next checks the reply that in begins with and returns its length, or 0 if it is not complete.
@@ -22,6 +24,10 @@ func (c *checker) next(in []byte) (int, error) {
 	r := reader{in: in}
 	var limited, remaining int64
 	switch {
+	case c.beginning != "":
+		arrived := min(len(in), len(c.beginning))
+		r.require(string(in[:arrived]) == c.beginning[:arrived])
+		r.skip()
 	case c.form.Policy != "":
 		limited = c.verdict(&r)
 	case c.form.Limits > 0:
@@ -117,6 +123,28 @@ func (r *reader) fail(err error) {
 func (r *reader) require(ok bool) {
 	if !ok {
 		r.fail(errWrong)
+	}
+}
+
+// skip reads a reply that consists of arrays, integers and strings.
+func (r *reader) skip() {
+	switch rest := r.in[r.at:]; {
+	case len(rest) == 0:
+		r.fail(errIncomplete)
+	case rest[0] == '*':
+		for n := r.integer('*'); n > 0 && r.err == nil; n-- {
+			r.skip()
+		}
+	case rest[0] == '$':
+		r.skipText()
+	case rest[0] == '+':
+		end := bytes.IndexByte(rest, '\n')
+		if end < 0 {
+			r.fail(errIncomplete)
+		}
+		r.at += end + 1
+	default:
+		r.integer(':')
 	}
 }
 

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+)
+
+func TestCallersCallEachKeyOnce(t *testing.T) {
+	var seen [100]atomic.Int32
+	calls, err := job{Keys: len(seen), Callers: 7}.call(t.Context(), func(_ context.Context, _, key int) error {
+		seen[key].Add(1)
+		return nil
+	}, 0)
+	for key := range seen {
+		if n := seen[key].Load(); n != 1 || calls != 100 || err != nil {
+			t.Fatalf("%d of %d calls on key %d, %v", n, calls, key, err)
+		}
+	}
+}
+
+func TestFailedDecisionEndsCallers(t *testing.T) {
+	timeout := errors.New("timeout")
+	_, err := job{Keys: 2, Callers: 3}.call(t.Context(), func(context.Context, int, int) error { return timeout }, time.Hour)
+	if !errors.Is(err, timeout) {
+		t.Errorf("error %v, want that of the decision", err)
+	}
+}
+
+// Redis has no CL.THROTTLE, so the Limiter decides in process.
+func TestDegradedDecisionFails(t *testing.T) {
+	if err := smallBench(t).createKeys(t.Context(), ourLibrary, startRedis(t).port); err == nil {
+		t.Error("decisions without the store were measured")
+	}
+}
+
+func TestKeyNames(t *testing.T) {
+	if got := keyNames(1001)(1000); got != "k:0000001000" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestGateReplyChecks(t *testing.T) {
+	const matched = `"statuses": [{"code": "OK", "currentLimit": {"requestsPerUnit": 1}}]`
+	for reply, valid := range map[string]bool{
+		`{"overallCode": "OK", ` + matched + `}`:              true,
+		`{"overallCode": "OVER_LIMIT", ` + matched + `}`:      false,
+		`{"overallCode": "OK", "statuses": [{"code": "OK"}]}`: false,
+		`{` + matched + `}`:                                   false,
+	} {
+		var response rlsv3.RateLimitResponse
+		if err := protojson.Unmarshal([]byte(reply), &response); err != nil {
+			t.Fatal(err)
+		}
+		encoded, _ := proto.Marshal(&response)
+		if err := checkGateReply(encoded); (err == nil) != valid {
+			t.Errorf("%s: error %v", reply, err)
+		}
+	}
+}
+
+func TestParseDecisions(t *testing.T) {
+	const metrics = "# TYPE cellgate_decisions_total counter\ncellgate_decisions_total{result=\"allowed\",source=\"local\"} 250000\n" +
+		"cellgate_decisions_total{result=\"allowed\",source=\"store\"} 1e+06\nother{source=\"store\"} 7\n"
+	if got, err := parseDecisions(metrics); err != nil || got != (decisions{all: 1_250_000, inProcess: 250_000}) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := parseDecisions("other 1\n"); err == nil {
+		t.Error("metrics without decisions were accepted")
+	}
+}

@@ -1,7 +1,0 @@
-//go:build !linux
-
-package main
-
-import "os"
-
-func setStopped(*os.Process, bool) error { return errNotLinux }

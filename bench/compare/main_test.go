@@ -1,0 +1,140 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/bench/internal/loadgen"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// TestMain lets the test binary stand in for the tool when that starts its callers.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == callersName {
+		main()
+		return
+	}
+	os.Unsetenv("REDIS_CELL_SO")
+	os.Unsetenv("CELLSERVER_RATELIMIT")
+	testenv.Main(m)
+}
+
+func TestPlanRefuses(t *testing.T) {
+	for arguments, want := range map[string]string{
+		"-rounds 0":                       "-rounds",
+		"-seconds 0":                      "-seconds",
+		"-seconds NaN":                    "-seconds",
+		"-shards 0":                       "-shards",
+		"-clients 0":                      "-clients",
+		"-keys 0":                         "-keys",
+		"-depths 1,x":                     `"x"`,
+		"-depths ,":                       `""`,
+		"-depths 16,16":                   "not above",
+		"-references redis-lua,memcached": `"memcached"`,
+		"-references redis-cell":          `"redis-cell"`,
+		"stray":                           `"stray"`,
+		"deployed -rows user,other":       `"other"`,
+		"steady -rate 0":                  "-rate",
+		"steady -points x":                "-points",
+		"startup -seconds 1":              "-seconds",
+		"algorithms -memory-calls 0":      "-memory-calls",
+	} {
+		if _, err := parsePlan(strings.Fields(arguments)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want one that names %s", arguments, err, want)
+		}
+	}
+}
+
+func TestCommandLines(t *testing.T) {
+	t.Setenv("REDIS_CELL_SO", "/cell.so")
+	p, err := parsePlan(strings.Fields("-cellserver /new -baseline /old -shards 2"))
+	if err != nil || p.references[0] != redisCell {
+		t.Fatalf("references %v, %v", p.references, err)
+	}
+	durable := deployment{aof: true, skipping: shipped}
+	for want, c := range map[string]contender{
+		"/new --shards 2":                                                    {kind: cellserver},
+		"/new --shards 2 --constant-reply yes":                               {kind: null},
+		"redis-server --loadmodule /cell.so":                                 {kind: p.peer()},
+		"/old --shards 2 --appendonly yes --appendfsync everysec":            {kind: baseline, deployment: durable},
+		"/new --shards 2 --appendonly yes --appendfsync everysec " + shipped: {kind: cellserver, deployment: durable},
+	} {
+		if got := filepath.ToSlash(strings.Join(p.argv(c), " ")); !strings.HasSuffix(got, want+" --bind 127.0.0.1 --save ") {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestSetupsNameWhatExists(t *testing.T) {
+	for _, setups := range []map[string]setup{deployedSetups, steadySetups} {
+		for name, s := range setups {
+			if _, err := loadgen.FormNamed(s.form); err != nil {
+				t.Error(err)
+			}
+			if _, exists := setups[s.beside]; !exists && s.beside != "" && s.beside != besidePeer {
+				t.Errorf("%s is compared with %s, which is no row", name, s.beside)
+			}
+		}
+	}
+}
+
+// The commands that the manual gives for its figures exist, with their flags.
+func TestCommandsOfManual(t *testing.T) {
+	for _, file := range []string{"docs/performance.md", "docs/dev/performance.md", "Makefile"} {
+		text, err := os.ReadFile(filepath.Join("../..", file))
+		commands := regexp.MustCompile("go run ./bench/compare([^`#\n]*)").FindAllSubmatch(text, -1)
+		if err != nil || len(commands) == 0 {
+			t.Errorf("%s has no commands: %v", file, err)
+		}
+		for _, command := range commands {
+			if _, err := parsePlan(strings.Fields(string(command[1]))); err != nil {
+				t.Errorf("%s: %s: %v", file, command[0], err)
+			}
+		}
+	}
+}
+
+// Each mode in miniature, beside Redis without a module.
+func TestModesMiniature(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	requireTools(t)
+	binary := testenv.Program(t, cellserver)
+	for _, test := range []struct {
+		arguments string
+		lines     int // of tables, with the two of each head
+	}{
+		{"throughput -seconds 0.02 -depths 1,16 -form short-lived -baseline " + binary, 2 * (2 + 4 + 2 + 3)},
+		{"deployed -seconds 0.02 -rows user,replica,all,check", 2 + 7 + 2 + 4},
+		{"latency -seconds 0.05 -rates 2000", 2 + 3},
+		{"steady -seconds 0.05 -rate 2000 -rows check-bare,check-rewrite,check", 2 + 3 + 2 + 2},
+		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
+		{"algorithms -memory-calls 1000", 2 * (2 + 7)},
+		{"startup", 2 + 2 + 2 + 2},
+		{"library -seconds 0.05", 2 + 2 + 2 + 1},
+		{"cellgate -seconds 0.05", 2 + 1},
+	} {
+		t.Run(strings.Fields(test.arguments)[0], func(t *testing.T) {
+			t.Parallel()
+			var report strings.Builder
+			dir := t.TempDir()
+			arguments := append(strings.Fields(test.arguments), "-rounds", "1", "-keys", "2000", "-cellserver", binary, "-dir", dir, "-client-cores", "0")
+			if err := run(t.Context(), arguments, &report, t.Output()); err != nil {
+				t.Fatal(err)
+			}
+			t.Log("\n" + report.String())
+			if got := strings.Count(report.String(), "\n|"); got != test.lines {
+				t.Errorf("%d lines of tables, want %d", got, test.lines)
+			}
+			if strings.Contains(report.String(), "NaN") || strings.Contains(report.String(), "Inf") {
+				t.Error("a figure is none")
+			}
+			if left, _ := os.ReadDir(dir); len(left) > 0 {
+				t.Errorf("%v is left behind", left)
+			}
+		})
+	}
+}

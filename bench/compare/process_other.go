@@ -1,0 +1,14 @@
+//go:build !linux
+
+package main
+
+import (
+	"errors"
+	"time"
+)
+
+var errNotLinux = errors.New("this command measures on Linux only")
+
+func pinThread(string) error              { return errNotLinux }
+func cpuClock(int) (time.Duration, error) { return 0, errNotLinux }
+func (*process) setPaused(bool)           {}
