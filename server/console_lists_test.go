@@ -27,13 +27,17 @@ func (p consolePage) downloadFile() (name string, content []byte) {
 	dir := p.t.TempDir()
 	p.Call("Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir})
 	p.press("list", "Download CSV")
-	eventually(p.t, "the file is saved", func() bool {
-		if paths, _ := filepath.Glob(filepath.Join(dir, "*.csv")); len(paths) == 1 {
-			name = filepath.Base(paths[0])
-			content, _ = os.ReadFile(paths[0])
-		}
-		return len(content) > 0
-	})
+	// A long list takes minutes on a busy machine, so the timeout is for each report of progress.
+	for len(content) == 0 {
+		progress := p.text("list-note")
+		eventually(p.t, "the file is saved, or the download goes on from "+progress, func() bool {
+			if paths, _ := filepath.Glob(filepath.Join(dir, "*.csv")); len(paths) == 1 {
+				name = filepath.Base(paths[0])
+				content, _ = os.ReadFile(paths[0])
+			}
+			return len(content) > 0 || p.text("list-note") != progress
+		})
+	}
 	return name, content
 }
 
