@@ -22,7 +22,8 @@ descriptors:
   - key: user
     rate_limit: {name: per-user, rule: 2/1h window}
 
-  # Each API key may make one export an hour. While the store is down, exports are refused.
+  # Each API key may make one export an hour. While the store is down, such exports are refused.
+  # This rule does not apply to a request without a key, so your application must refuse that.
   - key: export_key
     rate_limit: {name: exports, rule: 1/1h}
     metadata:
