@@ -15,7 +15,7 @@ const (
 	maxBytes = 8 << 20
 )
 
-func allow(t *testing.T, table *Table, key []byte) bool {
+func allow(t testing.TB, table *Table, key []byte) bool {
 	limit := gcra.Limit{MaxBurst: 2, Count: 1, Period: 3600}
 	decisions, err := table.Throttle(start, []engine.Request{{Key: table.Key(key), Limit: limit, Quantity: 1}}, nil)
 	if err != nil {
@@ -92,5 +92,29 @@ func TestSweepFreesFullBuckets(t *testing.T) {
 	}
 	if table.Bytes() > full/3 {
 		t.Errorf("%d of %d bytes are left after 30 sweeps", table.Bytes(), full)
+	}
+}
+
+// BenchmarkCountsKept measures how many buckets fit into the default of 64 MiB, for
+// docs/reference/outages.md. With a store, the Limiter keeps 10 MiB of that for its other tables.
+func BenchmarkCountsKept(b *testing.B) {
+	for _, c := range []struct {
+		name, key string
+		mib       int
+	}{
+		{"short keys", "rl:{user%07d}:api:100/1h", 54},
+		{"hashed keys", "rl:{%032x}:api:100/1h", 54},
+		{"no store", "rl:{user%07d}:api:100/1h", 64},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			for b.Loop() {
+				table := New(c.mib << 20)
+				for i := range 1_500_000 {
+					allow(b, table, fmt.Appendf(nil, c.key, i))
+				}
+				b.ReportMetric(float64(table.engine.Len(0)), "counts")
+				table.Clear()
+			}
+		})
 	}
 }
