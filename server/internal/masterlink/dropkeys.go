@@ -9,10 +9,13 @@ import (
 // replaceKeys swaps in the loaded keys. The AOF keeps the old ones, with their replication offset,
 // until it has been rewritten. The caller has all shards.
 func (f *Follower) replaceKeys(loaded *shard.Load) {
-	f.Shards.Adopt(loaded)
 	if aof := f.AOF(); aof != nil {
+		// Adopt tells the AOF that each database is emptied, and another goroutine may write that at once.
+		// So the old files are ended first, and what Adopt has queued is dropped afterwards.
 		aof.StartOver()
+		defer aof.StartOver()
 	}
+	f.Shards.Adopt(loaded)
 }
 
 // DropKeys frees the memory of all keys. The server first gives up its replication history, so that

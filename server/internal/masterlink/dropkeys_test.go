@@ -4,6 +4,11 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/shard"
 )
 
 func TestDropKeys(t *testing.T) {
@@ -71,4 +76,50 @@ func TestDroppedKeysTakeAFullResync(t *testing.T) {
 			t.Error("KeysDropped after the full resync")
 		}
 	})
+}
+
+// A writingSink has the AOF written whenever a database is emptied, as another goroutine may.
+type writingSink struct {
+	engine.Effects
+	aof *persistence.Log
+}
+
+func (s writingSink) Flush(int) { s.aof.Flush() }
+
+// TestAOFKeepsTheOldKeys: until the rewrite, a start finds the old keys, whenever the AOF is written.
+func TestAOFKeepsTheOldKeys(t *testing.T) {
+	f := newFixture(t)
+	place := persistence.Place{FS: vfs.NewDisk(1), Dir: ".", DirName: "appendonlydir", FileName: "appendonly.aof"}
+	aof, err := persistence.OpenLog(place, persistence.Settings{Policy: persistence.Always}, nil, f.Clock.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	rewrite, err := aof.Rewrite(persistence.RDBHeader{ClockNanos: f.Clock.Now()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := rewrite.Finish(); err != nil {
+		t.Fatal(err)
+	}
+	f.AOF = func() *persistence.Log { return aof }
+	for _, i := range f.Shards.All() {
+		f.Shards.At(i).KeepIn(aof)
+	}
+	(&shard.Sink{Set: f.Shards}).Store(0, []byte("old"), f.tat())
+	f.Shards.HandOverRest()
+	aof.Flush()
+	f.Shards.At(0).Engine().Attach(writingSink{aof: aof})
+
+	f.replaceKeys(f.Shards.NewLoad())
+	_ = aof.Close() // it may report that the rewrite is missing
+	restarted := f.Shards.NewLoad()
+	options := persistence.LoadOptions{NowNanos: f.Clock.Now(), Databases: engine.Databases}
+	if _, err := persistence.LoadLog(place, options, restarted); err != nil {
+		t.Fatal(err)
+	}
+	for restarted.StoreStaged() {
+	}
+	if _, found := restarted.Lookup(0, []byte("old")); !found {
+		t.Error("the AOF has lost the old key")
+	}
 }
