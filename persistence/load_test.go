@@ -161,6 +161,18 @@ func TestLoadOfMoreDatabases(t *testing.T) {
 	}
 }
 
+// TestLoadOfEmptiedDatabases: emptying a database that does not exist loses no key, so it is no reason to refuse a log.
+// Cluster nodes have one database, and up to 0.5.0 they logged FLUSHALL for all sixteen.
+func TestLoadOfEmptiedDatabases(t *testing.T) {
+	at := logOf(t, respOf("SET gone "+withExpiry(later), "FLUSHDB", "SELECT 15", "FLUSHDB", "SELECT 0", "SET k "+withExpiry(later)))
+	options, got, want := loadOptions, newState(), newState()
+	options.Databases, options.Strict = 1, true
+	want.tats[place{0, "k"}] = later
+	_, err := LoadLog(at, options, got)
+	must(t, err)
+	sameState(t, got, want)
+}
+
 // TestLoadRestore has the expiry beside the payload: relative, absolute, or none.
 func TestLoadRestore(t *testing.T) {
 	other := payload(10, "\x01\x01\x01a")

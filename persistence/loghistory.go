@@ -66,6 +66,9 @@ func (h *history) count(e Event) error {
 			return errStrictCalls
 		}
 	case NoDatabase:
+		if e.Name == "select" { // only a key that is stored there would be lost
+			return nil
+		}
 		if e.Name == "move" || e.Name == "copy" { // the log may never select that database
 			return loaded.leaveOut(&loaded.OtherDatabases, e.Words[1], h.options.Strict)
 		}

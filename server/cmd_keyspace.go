@@ -79,6 +79,9 @@ func flushAll(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 	for db := range l.server.config().Databases {
 		all = append(all, db)
 	}
+	if l.server.config().ClusterEnabled {
+		all = all[:1] // Redis and earlier releases refuse a node's AOF that names any other
+	}
 	flush(l, args, w, all)
 }
 

@@ -215,3 +215,20 @@ func TestSecondSignalChangesNothing(t *testing.T) {
 		t.Errorf("%d attempts to save, want one that fails and one that does not; %v\n%s", saves, err, log)
 	}
 }
+
+// TestFlushAllInACluster: the AOF names no database but 0, the only one that a cluster node loads.
+func TestFlushAllInACluster(t *testing.T) {
+	s := startCluster(t, 1, 0, func(c *Config) { c.AppendOnly = true })[0]
+	dialogue{{"SET gone 1", "OK"}, {"FLUSHALL", "OK"}, {"SET kept 1", "OK"}}.run(t, dial(t, s))
+	s = restart(t, s)
+	dial(t, s).expect("DBSIZE", "1")
+	files, _ := filepath.Glob(filepath.Join(s.config().Dir, "appendonlydir", "*.incr.aof"))
+	var flushes int
+	for _, file := range files {
+		content, _ := os.ReadFile(file)
+		flushes += strings.Count(string(content), "FLUSHDB")
+	}
+	if flushes != 1 {
+		t.Errorf("%q have FLUSHDB %d times, want once", files, flushes)
+	}
+}
