@@ -128,6 +128,7 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 			link := s.link.Load()
 			return s.mayDecide() && (link == nil && !s.isToFollow() || link != nil && link.IsUp())
 		},
+		ShowMap: s.showMap,
 	}, new(selfInCluster(s.config())))
 }
 

@@ -102,12 +102,14 @@ func (l *List) enter(ctx context.Context) error {
 	return l.change(&cluster.Change{Action: cluster.AddSlots, Slots: []cluster.Range{slots}})
 }
 
-// change changes the map on behalf of this node, and logs it.
+// change changes the map on behalf of this node, and logs it. Calls go by the new map when it
+// returns, so the node is not ready before it serves its slots.
 func (l *List) change(c *cluster.Change) error {
 	_, c.By = l.Member.Map()
 	if err := l.Member.Change(c); err != nil {
 		return err
 	}
+	l.ShowMap()
 	switch c.Action {
 	case cluster.AddSlots:
 		l.Log.Notice("Took %d slots, as a master of cluster-nodes", len(cluster.SlotsOf(c.Slots)))

@@ -40,6 +40,8 @@ type Options struct {
 	HasKeys   func() bool
 	// IsInService reports whether the node has a lease and, as a replica, a link to its master.
 	IsInService func() bool
+	// ShowMap returns once calls go by the latest map.
+	ShowMap func()
 }
 
 // A List is cluster-nodes, as one of its nodes sees it.
