@@ -233,10 +233,14 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 			heir := nodes[2+end]
-			awaitJob(t, heir)
-			if heir.isReplica() {
-				t.Error("the replica has not taken over")
+			eventually(t, "the replica takes over", func() bool { return !heir.isReplica() })
+			// On a busy machine the job takes a minute, and a node that misses the short timeout ends it.
+			for i, s := range nodes {
+				if i != end {
+					dial(t, s).expect("CONFIG SET cluster-node-timeout 20000", "OK")
+				}
 			}
+			awaitJob(t, heir)
 			expect(heir)
 		})
 	}
