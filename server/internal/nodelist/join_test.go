@@ -1,13 +1,11 @@
 package nodelist
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
 // loneMember is the only node of its cluster, so its changes need no vote.
@@ -22,16 +20,11 @@ func (m *loneMember) Change(c *cluster.Change) (err error) {
 func TestNodeServesItsSlotsBeforeItIsReady(t *testing.T) {
 	member, served := &loneMember{fixedMap{topology: cluster.New(cluster.Node{ID: "me"})}}, 0
 	c := config.Default()
-	c.LogFile = filepath.Join(t.TempDir(), "log")
-	log, err := logging.New(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
 	c.ClusterNodes = "127.0.0.1:1"
 	var l *List
-	l, err = New(Options{
+	l, err := New(Options{
 		Config:  func() *config.Config { return &c },
-		Log:     log,
+		Log:     quietLog(t),
 		Member:  member,
 		HasKeys: func() bool { return false },
 		ShowMap: func() {

@@ -19,6 +19,17 @@ type fixedMap struct {
 
 func (m fixedMap) Map() (*cluster.Topology, string) { return m.topology, "me" }
 
+// quietLog returns a logger that writes to a temporary file.
+func quietLog(t *testing.T) *logging.Logger {
+	c := config.Default()
+	c.LogFile = filepath.Join(t.TempDir(), "log")
+	log, err := logging.New(&c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log
+}
+
 // fakeNode answers each INFO with the next result of tell.
 func fakeNode(t *testing.T, tell func() state) address {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -67,14 +78,9 @@ func TestTwoNodesDoNotLeaveTogether(t *testing.T) {
 		}
 	}
 	c := config.Default()
-	c.LogFile = filepath.Join(t.TempDir(), "log")
-	log, err := logging.New(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
 	l := &List{layout: layout{nodes: nodes, self: 1, masters: 1}, Options: Options{
 		Config:      func() *config.Config { return &c },
-		Log:         log,
+		Log:         quietLog(t),
 		Member:      fixedMap{topology: topology},
 		IsLoading:   func() bool { return false },
 		IsInService: func() bool { return true },
