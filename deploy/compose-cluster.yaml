@@ -4,7 +4,7 @@
 #     PASSWORD=... docker compose -f deploy/compose-cluster.yaml run --rm cli CL.THROTTLE user:1 15 30 60
 x-node: &node
   build: ..
-  image: cellserver:0.6.0
+  image: cellserver:0.7.0
   entrypoint:
     ["/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
      "--cluster-enabled", "yes", "--cluster-nodes", "node1:6379 node2:6379 node3:6379", "--cluster-node-timeout", "3000",

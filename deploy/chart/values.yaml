@@ -1,7 +1,7 @@
 # docs/operate/kubernetes.md explains how to install, change and back up a release.
 
 # The image that the Dockerfile builds, and the names of the Secrets to pull it with.
-image: cellserver:0.6.0
+image: cellserver:0.7.0
 imagePullSecrets: []
 
 # The policy file: --set-file policies=policies.conf. To remove it from a release, set it to false.
