@@ -122,8 +122,8 @@ func TestPermits(t *testing.T) {
 		{"EXISTS k", "0"},
 		{"CL.RENEW k 0 a", "-ERR ttl_ms is out of range*"},
 		{"CL.ACQUIRE k 1001 1 a", "-ERR limit is out of range, must be between 0 and 1000"},
-		{"CL.ACQUIRE k 1 soon a", "-Cell error: Store error: Couldn't parse as integer: soon"},
-		{"CL.RELEASE k", "-Cell error: Store error: Usage: cl.release <key> <id>"},
+		{"CL.ACQUIRE k 1 soon a", "-ERR Couldn't parse as integer: soon"},
+		{"CL.RELEASE k", "-ERR wrong number of arguments. Usage: cl.release <key> <id>"},
 		{"CL.THROTTLE k 1 1 60", "[0 2 1 -1 60]"},
 		{"CL.RELEASE k a", wrongType},
 		{"CL.INSPECT k PERMITS 1", wrongType},
@@ -172,7 +172,7 @@ func TestSchedule(t *testing.T) {
 		{"CL.PTHROTTLE k 1 2 1000", "[1 2 0 2000 2500]"},
 		{"CL.SCHEDULE k LOG 2 1 1 0", "-ERR a call is scheduled on a bucket*"},
 		{"CL.SCHEDULE k 1 2 1 1 -1", "-ERR max_wait_ms is out of range, must not be negative"},
-		{"CL.SCHEDULE k 1 2 1 1", "-Cell error: Store error: Usage: cl.schedule <key> <max_burst> <count per period> <period> <quantity> <max_wait_ms>"},
+		{"CL.SCHEDULE k 1 2 1 1", "-ERR wrong number of arguments. Usage: cl.schedule <key> <max_burst> <count per period> <period> <quantity> <max_wait_ms>"},
 	}.run(t, dial(t, startFrozenServer(t, manualTime, nil)))
 }
 

@@ -17,7 +17,7 @@ func take(s *Server, c *call, w *resp.Writer) {
 		err = s.shards.EngineOf(c.key).Take(&c.key, &limit, quantity, &decision)
 	}
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 		return
 	}
 	writeIntegers(w, decision.Taken, decision.Limit, decision.Remaining, decision.RetryAfter, decision.ResetAfter)
@@ -35,7 +35,7 @@ func scheduleCall(s *Server, c *call, w *resp.Writer) {
 		err = s.shards.EngineOf(c.key).Schedule(&c.key, &limit, quantity, maxWaitMillis[0], &decision)
 	}
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 		return
 	}
 	writeIntegers(w, int64(count(decision.Limited)), decision.WaitMillis())
@@ -62,7 +62,7 @@ func answerAll(s *Server, c *call, w *resp.Writer) {
 		decisions, err = e.ProbeAll(c.several)
 	}
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 		return
 	}
 	decisive, retryAfterMillis := gcra.Decisive(decisions)

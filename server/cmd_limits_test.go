@@ -6,7 +6,7 @@ import (
 
 func TestSeveralLimits(t *testing.T) {
 	parallel(t)
-	const usage = "-Cell error: Store error: Usage: cl.mthrottle <key> <max_burst> <count per period> <period> <quantity> [<key> *"
+	const usage = "-ERR wrong number of arguments. Usage: cl.mthrottle <key> <max_burst> <count per period> <period> <quantity> [<key> *"
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
 		for _, keys := range []string{"a b", "{u}a {u}b"} {
@@ -24,8 +24,8 @@ func TestSeveralLimits(t *testing.T) {
 				{"EXISTS " + a + " " + b, "0"},
 				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 1 60", usage},
 				{"CL.MTHROTTLE " + a + " 1 1 60", usage},
-				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 x 60 1", "-Cell error: Store error: Couldn't parse as integer: x"},
-				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 0 60 1", "-Cell error: Store error: Zero rates are not supported"},
+				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 x 60 1", "-ERR Couldn't parse as integer: x"},
+				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 0 60 1", "-ERR Zero rates are not supported"},
 				{"CL.MTHROTTLE " + a + " 1 1 60 1 " + b + " 1 1 60 1 " + a + " 1 1 60 1", "-ERR limit 2 has the key of limit 0: each limit needs a key of its own"},
 				{"EXISTS " + a + " " + b, "0"},
 				{"MULTI", "OK"},
@@ -79,8 +79,8 @@ func TestLimitsOfManyKinds(t *testing.T) {
 		{"CL.TAKE t 9 1 60 8", "[6 10 0 60 600]"},
 		{"CL.TAKE t 9 1 60 1", "[0 10 0 60 600]"},
 		{"CL.TAKE t 9 1 60 -1", "-ERR quantity is out of range, must not be negative"},
-		{"CL.TAKE t 9 1 60", "-Cell error: Store error: Usage: cl.take <key> <max_burst> <count per period> <period> <quantity>"},
-		{"CL.TAKE t 9 x 60 1", "-Cell error: Store error: Couldn't parse as integer: x"},
+		{"CL.TAKE t 9 1 60", "-ERR wrong number of arguments. Usage: cl.take <key> <max_burst> <count per period> <period> <quantity>"},
+		{"CL.TAKE t 9 x 60 1", "-ERR Couldn't parse as integer: x"},
 		{"CL.TAKE tw WINDOW 10 " + century + " 11", "[10 10 0 * *]"},
 
 		{"CL.DEBIT d 1 1 60 1", "[0 2 1 -1 60]"},
@@ -94,7 +94,7 @@ func TestLimitsOfManyKinds(t *testing.T) {
 		{"CL.PTHROTTLE p 1 1 3600000 2", "[1 2 1 3* 3*]"},
 		{"CL.PTAKE p 1 1 3600000 2", "[1 2 0 3* 7*]"},
 		{"CL.PDEBIT p 1 1 3600000 1", "[1 2 0 7* 1*]"},
-		{"CL.PTHROTTLE p 1 1", "-Cell error: Store error: Usage: cl.pthrottle <key> *"},
+		{"CL.PTHROTTLE p 1 1", "-ERR wrong number of arguments. Usage: cl.pthrottle <key> *"},
 		{"CL.THROTTLE p 0 1 60", "[1 1 0 * *]"}, // in seconds again, on the short path
 		{"CL.THROTTLE q 0 1 60", "[0 1 0 -1 60]"},
 	}.run(t, dial(t, startServer(t, nil)))

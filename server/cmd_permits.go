@@ -17,7 +17,7 @@ func acquire(s *Server, c *call, w *resp.Writer) {
 		grant, err = s.shards.EngineOf(c.key).Acquire(&c.key, limit, ttlMillis, c.args[4])
 	}
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 		return
 	}
 	writeIntegers(w, int64(count(grant.Refused)), limit, grant.InFlight, grant.RetryAfterMillis)
@@ -30,18 +30,18 @@ func renew(s *Server, c *call, w *resp.Writer) {
 	if err == nil {
 		held, err = s.shards.EngineOf(c.key).Renew(&c.key, ttlMillis[0], c.args[3])
 	}
-	writeHeld(w, held, err)
+	writeHeld(c, w, held, err)
 }
 
 // releasePermit answers CL.RELEASE key id.
 func releasePermit(s *Server, c *call, w *resp.Writer) {
 	held, err := s.shards.EngineOf(c.key).Release(&c.key, c.args[2])
-	writeHeld(w, held, err)
+	writeHeld(c, w, held, err)
 }
 
-func writeHeld(w *resp.Writer, held bool, err error) {
+func writeHeld(c *call, w *resp.Writer, held bool, err error) {
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 	} else {
 		w.Int(int64(count(held)))
 	}

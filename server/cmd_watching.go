@@ -21,7 +21,7 @@ import (
 func inspect(s *Server, c *call, w *resp.Writer) {
 	standing, tat, err := standingOf(s.shards.EngineOf(c.key), c)
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 		return
 	}
 	text := func(name, value string) {

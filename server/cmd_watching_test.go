@@ -19,8 +19,8 @@ func TestInspect(t *testing.T) {
 		{"CL.INSPECT k 2 1 60", `["remaining" 0 "limit" 3 "owed" 4 "next_token_in" "*m*s" "full_in" "*m*s" "tat" "20*T*Z"]`},
 		{"CL.INSPECT w WINDOW 5 86400", `["remaining" 5 "limit" 5 "owed" 0 "next_token_in" nil "full_in" nil "tat" nil]`},
 		{"CL.INSPECT k -2 1 60", "-ERR max_burst is out of range, must be between -1 and 9223372036854775806"},
-		{"CL.INSPECT k x 1 60", "-Cell error: Store error: Couldn't parse as integer: x"},
-		{"CL.INSPECT k 1 60", "-Cell error: Store error: Usage: cl.inspect <key> <max_burst> <count per period> <period>"},
+		{"CL.INSPECT k x 1 60", "-ERR Couldn't parse as integer: x"},
+		{"CL.INSPECT k 1 60", "-ERR wrong number of arguments. Usage: cl.inspect <key> <max_burst> <count per period> <period>"},
 		{"HELLO 3", "*"},
 		{"CL.INSPECT none 0 1 1", `{"remaining" 1 "limit" 1 "owed" 0 "next_token_in" nil "full_in" nil "tat" nil}`},
 	}.run(t, c)

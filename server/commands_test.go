@@ -86,7 +86,7 @@ var dialogues = map[string]dialogue{
 		{"EXISTS p", "0"},
 		{"CL.THROTTLE p 0 1 60", "[0 1 0 -1 60]"},
 		{"CL.PROBE p 0 1 60", "[1 1 0 60 60]"},
-		{"CL.PROBE p 0 1", "-Cell error: Store error: Usage: cl.probe <key> *"},
+		{"CL.PROBE p 0 1", "-ERR wrong number of arguments. Usage: cl.probe <key> *"},
 	},
 	"keys": {
 		{"SET a " + far, "OK"},

@@ -163,7 +163,7 @@ func TestConsoleCommands(t *testing.T) {
 	}{
 		{nil, `{"Words":["DEL","k"]}`, `200 OK {"reply":1}`},
 		{nil, `{"DB":3,"Words":["CL.TOP"]}`, `200 OK {"reply":[]}`},
-		{nil, `{"Words":["CL.INSPECT","k","x","1","1"]}`, `200 OK {"reply":null,"error":"Cell error: Store error: Couldn't parse as integer: x"}`},
+		{nil, `{"Words":["CL.INSPECT","k","x","1","1"]}`, `200 OK {"reply":null,"error":"ERR Couldn't parse as integer: x"}`},
 		{nil, `{"Words":["FLUSHALL"]}`, `200 OK {"reply":null,"error":"the console may not use this command"}`},
 		{nil, `{`, `200 OK {"reply":null,"error":"unexpected EOF"}`},
 		{nil, `{"DB":99,"Words":["DEL","k"]}`, `200 OK {"reply":null,"error":"ERR DB index is out of range"}`},

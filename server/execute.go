@@ -208,7 +208,7 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	w := &l.writer
 	*w = resp.Writer{Buf: dst, Version: version}
 	if err != nil {
-		w.Error(err.Error())
+		w.Error(c.command.errorText(err))
 	} else {
 		c.command.keyed(l.server, c, w)
 	}

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"strings"
+
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
@@ -8,21 +10,40 @@ import (
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
-// usage is redis-cell's error for the wrong number of arguments.
+// cellPrefix begins redis-cell's errors, which CL.THROTTLE repeats to the letter.
+const cellPrefix = "Cell error: Store error: "
+
+// isOfRedisCell reports whether redis-cell has the command too.
+func (c *operation) isOfRedisCell() bool { return c.Name == "cl.throttle" }
+
+// errorText returns the reply for an error. Our own commands have ERR in place of redis-cell's
+// prefix. The rest stays, because the Go library looks for "Couldn't parse as integer: ". c is nil
+// for a call that was refused before it ran, whose error is final.
+func (c *operation) errorText(err error) string {
+	if reason, found := strings.CutPrefix(err.Error(), cellPrefix); found && c != nil && !c.isOfRedisCell() {
+		return "ERR " + reason
+	}
+	return err.Error()
+}
+
+// usage is the error for the wrong number of arguments.
 func usage(c *operation) error {
-	if c.arguments != "" {
-		return argv.ReplyError("Cell error: Store error: Usage: " + c.Name + " " + c.arguments)
-	}
-	text := "Cell error: Store error: Usage: " + c.Name + " " + limitArguments
+	arguments := limitArguments
 	switch {
+	case c.arguments != "":
+		arguments = c.arguments
 	case c.Keys.Last < 0:
-		text += " <quantity> [<key> <max_burst> <count per period> <period> <quantity> ...]"
+		arguments += " <quantity> [<key> <max_burst> <count per period> <period> <quantity> ...]"
 	case c.Arity > 0:
-		text += " <quantity>"
+		arguments += " <quantity>"
 	default:
-		text += " [<quantity>]"
+		arguments += " [<quantity>]"
 	}
-	return argv.ReplyError(text)
+	text := "Usage: " + c.Name + " " + arguments
+	if c.isOfRedisCell() {
+		return argv.ReplyError(cellPrefix + text)
+	}
+	return argv.ReplyError("ERR wrong number of arguments. " + text)
 }
 
 // limitArguments are the first arguments of a command on a limit, as usage shows them.
@@ -93,7 +114,7 @@ func parseIntegers(words [][]byte, integers []int64) error {
 }
 
 func errNotInteger(word []byte) error {
-	return argv.ReplyError("Cell error: Store error: Couldn't parse as integer: " + string(word))
+	return argv.ReplyError(cellPrefix + "Couldn't parse as integer: " + string(word))
 }
 
 // parseSeveral parses the limits of a call into memory of the batch.

@@ -47,7 +47,7 @@ func TestPolicyCommands(t *testing.T) {
 	c := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t)))
 	for name, script := range map[string]string{
 		"errors change nothing": `
-			CL.CHECK a api => -Cell error: Store error: Usage: cl.check <id> <policy> <quantity> *
+			CL.CHECK a api => -ERR wrong number of arguments. Usage: cl.check <id> <policy> <quantity> *
 			CL.CHECK a api 1 login => -ERR each policy needs a quantity*
 			CL.CHECK a api -1 => -ERR quantity is out of range*
 			CL.CHECK a api 1.5 => -ERR quantity is out of range*

@@ -61,7 +61,7 @@ func TestTicketsInEveryWay(t *testing.T) {
 			CL.THROTTLE key 9 10 60 => [0 10 5 -1 30]
 			SELECT 1 => OK
 			CL.SETTLE b 60000 0 USER tokens 5 => [0 * 10000 9995 *
-			CL.MCHECK USER api => -Cell error: Store error: Usage: cl.mcheck <caller> *
+			CL.MCHECK USER api => -ERR wrong number of arguments. Usage: cl.mcheck <caller> *
 			CL.RESERVE a 60000 USER api 1 ORG => -ERR each caller needs a limit and a quantity*
 			COMMAND GETKEYS CL.SETTLE a 1 0 x api 1 y 5/1m 1 => ["x" "y"]
 			COMMAND GETKEYS CL.RESERVE a 1 x api 1 y 5/1m 1 => ["x" "y"]`))
