@@ -33,7 +33,7 @@ const (
 	WhileSubscribed Flags = lastTold << (iota + 1) // allowed on a RESP2 connection that has subscriptions
 	NotQueued                                      // runs at once, even after MULTI
 	Publishes                                      // sends messages to other connections: waits while they are congested, and during a pause of writing
-	Debug                                          // is DEBUG, which the configuration has to allow
+	Debug                                          // the configuration has to allow it: DEBUG, and loading or unloading a module
 	InCluster                                      // needs cluster-enabled yes
 )
 

@@ -18,7 +18,6 @@ var absentCommands = []struct{ commands, reason string }{
 	{"@hash @list @set @sortedset @stream @bitmap @hyperloglog @geo", "every key is a string, and what limiters build from these is a command here"},
 	{"lcs", "no limiter compares texts"},
 	{"function fcall fcall_ro", "a limiter's scripts are short enough for EVAL"},
-	{"module|load module|loadex module|unload", "the commands of redis-cell are built in, and there are no other modules"},
 	{"script|debug", "there is no debugger for scripts"},
 }
 

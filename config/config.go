@@ -69,6 +69,7 @@ type Access struct {
 	ACLLogMaxLen           int64
 	ACLPubSubDefault       string // allchannels or resetchannels
 	EnableDebugCommand     string // no, yes or local
+	EnableModuleCommand    string // no, yes or local
 	EnableProtectedConfigs string // no, yes or local
 }
 

@@ -238,11 +238,19 @@ func (r *reader) loadModule(values []string) error {
 	if len(values) == 0 {
 		return errBadDirective
 	}
-	base := filepath.Base(filepath.ToSlash(values[0]))
-	if !strings.Contains(strings.ReplaceAll(base, "-", "_"), "redis_cell") {
-		return errors.New("cellserver has no modules; redis-cell's commands are built in")
+	if err := CheckModule(values[0]); err != nil {
+		return err
 	}
 	r.note(fmt.Sprintf("loadmodule %s: redis-cell's commands are built in; the file is not loaded", values[0]))
+	return nil
+}
+
+// CheckModule returns an error unless the file's name is that of redis-cell. The file need not exist.
+func CheckModule(path string) error {
+	name := strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(filepath.Base(path)))
+	if !strings.Contains(name, "rediscell") {
+		return errors.New("cellserver has no modules; redis-cell's commands are built in")
+	}
 	return nil
 }
 

@@ -74,6 +74,7 @@ var working = []directive{
 	{name: "acllog-max-len", kind: long, value: "128", field: func(c *Config) any { return &c.ACLLogMaxLen }},
 	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, value: "resetchannels", field: func(c *Config) any { return &c.ACLPubSubDefault }},
 	{name: "enable-debug-command", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableDebugCommand }},
+	{name: "enable-module-command", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableModuleCommand }},
 	{name: "enable-protected-configs", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableProtectedConfigs }},
 
 	{name: "slowlog-log-slower-than", later: "commandlog-execution-slower-than", kind: integer{-1, maxLong}, value: "10000", field: func(c *Config) any { return &c.SlowlogLogSlowerThanMicros }},

@@ -92,18 +92,20 @@ const (
 const errDebugOff = argv.ReplyError(`ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it ` +
 	`from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.`)
 
-// mayDebug reports whether the configuration lets the connection use DEBUG. As in Redis, this is checked before the user's
-// permissions.
-func (l *loop) mayDebug(c *conn) bool {
-	allowed := l.server.config().EnableDebugCommand
-	return allowed == debugForAll || allowed == debugForLocal && isLocal(c.transport)
-}
-
+// judgeDebug checks that the configuration lets the connection use DEBUG, or load and unload modules. As in Redis, this is
+// checked before the user's permissions.
 func judgeDebug(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
-	if cmd.Has(command.Debug) && !l.mayDebug(c) {
-		return errDebugOff
+	if !cmd.Has(command.Debug) {
+		return nil
 	}
-	return nil
+	allowed, refusal := l.server.config().EnableModuleCommand, errModuleOff
+	if cmd.Name == "debug" {
+		allowed, refusal = l.server.config().EnableDebugCommand, errDebugOff
+	}
+	if allowed == debugForAll || allowed == debugForLocal && isLocal(c.transport) {
+		return nil
+	}
+	return refusal
 }
 
 const errNoAuth = argv.ReplyError("NOAUTH Authentication required.")

@@ -138,6 +138,9 @@ var ownHandlers = map[string]handler{
 	"config|rewrite":   {own: configRewrite},
 	"config|resetstat": {own: configResetStat},
 	"module|list":      {own: moduleList},
+	"module|load":      {own: moduleLoad},
+	"module|loadex":    {own: moduleLoadEx},
+	"module|unload":    {own: moduleUnload},
 
 	"latency|histogram":   {own: latencyHistogram},
 	"memory|stats":        {local: memoryStats},
