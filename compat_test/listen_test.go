@@ -185,14 +185,15 @@ func TestFailedListening(t *testing.T) {
 	defer taken.Close()
 	port := fmt.Sprint(taken.Addr().(*net.TCPAddr).Port)
 	used := "Could not create server TCP listening socket 127.0.0.1:" + port + ": bind: Address already in use\n"
+	hinted := strings.TrimSpace(used) + "; choose another port with --port\n"
 	noFolder := "Failed opening Unix socket no/such/folder: bind: No such file or directory\n"
 	rows := []struct {
 		name           string
 		arguments      []string
 		stdout, stderr string
 	}{
-		{"port taken", []string{"--port", port}, "# Failed listening on port " + port + " (TCP), aborting.\n", used},
-		{"the same in its log", []string{"--port", port}, "# Warning: " + used, used},
+		{"port taken", []string{"--port", port}, "# Failed listening on port " + port + " (TCP), aborting.\n", hinted},
+		{"the same in its log", []string{"--port", port}, "# Warning: " + used, hinted},
 		{"no port", []string{"--port", "0"}, "# Configured to not listen anywhere, exiting.\n",
 			"Configured to not listen anywhere: port 0, tls-port 0, bind \"127.0.0.1 -::1\", unixsocket \"\"\n"},
 		{"no folder for the socket", []string{"--port", "0", "--unixsocket", "no/such/folder"}, "# " + noFolder, noFolder},
@@ -203,6 +204,21 @@ func TestFailedListening(t *testing.T) {
 		code, stdout, stderr := exitCode(t, row.arguments...)
 		if code != 1 || !strings.Contains(stdout, row.stdout) || stderr != "cellserver: "+row.stderr {
 			t.Errorf("%s: exit code %d after %v, stdout\n%sstderr\n%s", row.name, code, time.Since(started), stdout, stderr)
+		}
+	}
+}
+
+func TestCellgateNamesTheSettingOfATakenPort(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	taken := testenv.ServeOnLoopback(t, func(net.Conn) {})
+	for variable, value := range map[string]any{"PORT": taken.Port, "GRPC_PORT": taken.Port, "DEBUG_PORT": taken.Port, "PROMETHEUS_ADDR": taken} {
+		gate := testenv.Command(testenv.Program(t, "cellgate"), "--rules", "../deploy/cellgate/rules.yaml")
+		gate.Env = []string{"PORT=0", "GRPC_PORT=0", "DEBUG_PORT=0", "USE_PROMETHEUS=true", "PROMETHEUS_ADDR=127.0.0.1:0",
+			fmt.Sprint(variable, "=", value)}
+		out, err := gate.CombinedOutput()
+		if _, hint, _ := strings.Cut(string(out), "choose another with"); err == nil || !strings.Contains(hint, " "+variable) {
+			t.Errorf("%s: %v: %s", variable, err, out)
 		}
 	}
 }

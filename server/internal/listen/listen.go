@@ -41,25 +41,25 @@ func Open(config *config.Config, log *logging.Logger, loadTLS func() error) (*Li
 }
 
 func (l *Listeners) listenEverywhere(config *config.Config, log *logging.Logger, loadTLS func() error) (err error) {
-	if l.Plain, err = listenTCP(config, log, config.Bind, config.Port, "TCP"); err != nil {
+	if l.Plain, err = listenTCP(config, log, config.Bind, config.Port, "TCP", "port"); err != nil {
 		return err
 	}
 	if config.TLSPort != 0 {
 		if err := loadTLS(); err != nil {
 			return err
 		}
-		if l.TLS, err = listenTCP(config, log, config.Bind, config.TLSPort, "TLS"); err != nil {
+		if l.TLS, err = listenTCP(config, log, config.Bind, config.TLSPort, "TLS", "tls-port"); err != nil {
 			return err
 		}
 	}
-	if l.Metrics, err = listenTCP(config, log, config.MetricsBind, config.MetricsPort, "metrics"); err != nil {
+	if l.Metrics, err = listenTCP(config, log, config.MetricsBind, config.MetricsPort, "metrics", "metrics-port"); err != nil {
 		return err
 	}
 	if path := config.UnixSocket; path != "" {
 		listener, err := netio.ListenUnix(path)
 		if err != nil {
 			text := fmt.Sprintf("Failed opening Unix socket %s: %s", path, listenReason(err))
-			return &Error{text, text}
+			return &Error{text + hintIfTaken(err, "path with --unixsocket"), text}
 		}
 		l.Plain = append(l.Plain, listener)
 		if mode := config.UnixSocketPerm; mode != 0 {
@@ -79,7 +79,7 @@ func (l *Listeners) listenEverywhere(config *config.Config, log *logging.Logger,
 
 // listenTCP listens on a port of all addresses; port 0 disables it. An optional address may be missing on this machine,
 // and so may all addresses of a family that the machine does not support.
-func listenTCP(config *config.Config, log *logging.Logger, addresses []string, port int, use string) (listeners []net.Listener, err error) {
+func listenTCP(config *config.Config, log *logging.Logger, addresses []string, port int, use, directive string) (listeners []net.Listener, err error) {
 	if port == 0 {
 		return nil, nil
 	}
@@ -98,9 +98,17 @@ func listenTCP(config *config.Config, log *logging.Logger, addresses []string, p
 		for _, open := range listeners {
 			open.Close()
 		}
-		return nil, &Error{text, fmt.Sprintf("Failed listening on port %d (%s), aborting.", port, use)}
+		return nil, &Error{text + hintIfTaken(err, "port with --"+directive), fmt.Sprintf("Failed listening on port %d (%s), aborting.", port, use)}
 	}
 	return listeners, nil
+}
+
+// hintIfTaken says what to change if the address is in use, as it is beside a running Redis.
+func hintIfTaken(err error, choice string) string {
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return ""
+	}
+	return "; choose another " + choice
 }
 
 // listenReason returns why an address can't be listened on, in the words of the C library, as Redis does.

@@ -158,3 +158,22 @@ func TestReasonsAreInTheWordsOfLibc(t *testing.T) {
 		}
 	}
 }
+
+func TestTakenAddressNamesItsOption(t *testing.T) {
+	first := everywhere(t)
+	if _, err := open(t, first, nil); err != nil {
+		t.Fatal(err)
+	}
+	for option, collide := range map[string]func(*config.Config){
+		"--port":         func(c *config.Config) { c.Port = first.Port },
+		"--tls-port":     func(c *config.Config) { c.TLSPort = first.Port },
+		"--metrics-port": func(c *config.Config) { c.MetricsPort = first.Port },
+		"--unixsocket":   func(c *config.Config) { c.UnixSocket = first.UnixSocket },
+	} {
+		second := everywhere(t)
+		collide(second)
+		if _, err := open(t, second, nil); err == nil || !strings.HasSuffix(err.Error(), " with "+option) {
+			t.Errorf("%s: %v", option, err)
+		}
+	}
+}

@@ -81,6 +81,9 @@ func (s *service) listen() (*servers, error) {
 				opened.Close()
 			}
 			all.grpc.Stop()
+			if errors.Is(err, syscall.EADDRINUSE) {
+				err = fmt.Errorf("%w; choose another with %s", err, addressSettings[e.name])
+			}
 			return nil, fmt.Errorf("%s: %w", e.name, err)
 		}
 		listeners, addresses = append(listeners, listener), append(addresses, e.name, listener.Addr().String())
@@ -94,6 +97,14 @@ func (s *service) listen() (*servers, error) {
 	go s.watchMemory(ticks, budget)
 	s.log.Info("ready", addresses...)
 	return all, nil
+}
+
+// addressSettings names the flags and variables that move each endpoint.
+var addressSettings = map[string]string{
+	"http":    "--port or PORT",
+	"grpc":    "--grpc-port, GRPC_PORT or GRPC_UDS",
+	"debug":   "--debug-port or DEBUG_PORT",
+	"metrics": "PROMETHEUS_ADDR",
 }
 
 // listen is net.Listen, but replaces a Unix socket that a killed process has left.
