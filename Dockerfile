@@ -7,6 +7,8 @@
 # configuration file goes to /etc/cellserver.conf. /etc/durable.conf turns on the append-only file, which plans and budgets need
 # to survive a crash. The entry point leaves it out, because it would override your own file's settings.
 #
+# It also takes the commands and health checks of Redis's image: see "Replacing a Redis image" in docs/operate/server.md.
+#
 # For policies, mount the folder of your policy file with -v "$PWD/deploy:/etc/policies:ro", and add
 # --policy-file /etc/policies/policies.conf.
 #
@@ -25,9 +27,13 @@ ARG TARGETOS TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -ldflags='-s -w' -o /out/ ./cmd/cellserver ./cmd/cellgate
 RUN go run github.com/google/go-licenses/v2@v2.0.1 save ./cmd/cellserver ./cmd/cellgate --save_path /out/licenses
 RUN cp "$(go env GOROOT)/LICENSE" /out/licenses/go
-RUN mkdir /out/data /out/bin
+RUN mkdir /out/bin /out/links /out/volume
+# A new volume gets this folder's mode, so it suits any user that a Compose file names.
+RUN mkdir -m 777 /out/volume/data
 # Envoy Gateway and most manifests for envoyproxy/ratelimit run /bin/ratelimit.
 RUN ln -s ../cellgate /out/bin/ratelimit
+# With CELLSERVER_IMAGE set, the program acts by the name that it is called with.
+RUN for name in cellserver docker-entrypoint.sh redis-server redis-cli; do ln -s ../../../cellserver /out/links/$name; done
 
 FROM scratch AS cellgate
 COPY --from=build /out/cellgate /cellgate
@@ -42,17 +48,21 @@ ENTRYPOINT ["/cellgate"]
 # The check sees the container's variables but not its flags: change the port with PORT.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/cellgate", "ping"]
 
-FROM scratch
+# Commands and health checks in Compose files often need sh and grep.
+FROM busybox:1.37.0-musl
 COPY --from=build /out/cellserver /cellserver
 COPY --from=build /out/cellgate /cellgate
 COPY --from=build /out/licenses /licenses
+COPY --from=build /usr/share/common-licenses/GPL-2 /licenses/busybox
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+COPY --from=build /out/links /usr/local/bin
 COPY --from=build /src/cellserver.conf /etc/cellserver.conf
 COPY --from=build /src/deploy/durable.conf /etc/durable.conf
-COPY --from=build --chown=65532:65532 /out/data /data
+COPY --from=build --chown=65532:65532 /out/volume /
+ENV CELLSERVER_IMAGE=yes PATH=/usr/local/bin:/usr/bin:/bin
 USER 65532:65532
 WORKDIR /data
 VOLUME /data
 EXPOSE 6379
-# Loopback, which files name by default, would be the container's own.
-ENTRYPOINT ["/cellserver", "/etc/cellserver.conf", "--bind", "*", "-::*"]
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/cellserver", "ping", "/etc/cellserver.conf"]
+ENTRYPOINT ["/usr/local/bin/docker-entrypoint.sh"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/cellserver", "ping"]

@@ -117,7 +117,7 @@ func composeWords(i *imageRoot, file string) []string {
 func unitWords(i *imageRoot) []string {
 	unit := deployed(i.t, "cellserver.service")
 	words := strings.Fields(submatch(i.t, `(?m)^ExecStart=(.*)$`, unit))
-	i.data = words[len(words)-1]
+	i.data, i.env = words[len(words)-1], nil
 	for _, folder := range []string{i.data, "/usr/local/bin", "/etc/systemd/system"} {
 		i.addVolume(folder)
 	}

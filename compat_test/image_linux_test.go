@@ -26,6 +26,7 @@ type imageRoot struct {
 	lastStage  string // of the Dockerfile
 	root, data string
 	user       uint32
+	env        []string
 }
 
 func newImage(t *testing.T) *imageRoot {
@@ -38,7 +39,8 @@ func newImage(t *testing.T) *imageRoot {
 		t.Fatal(err)
 	}
 	i := &imageRoot{t: t}
-	_, i.lastStage, _ = strings.Cut(string(content), "FROM scratch\n")
+	i.lastStage = submatch(t, `(?s)\nFROM busybox:\S+\n(.*)`, string(content))
+	i.env = strings.Fields(i.line(`ENV (.*)`))
 	if i.root, err = os.MkdirTemp("", "image"); err != nil { // t.TempDir's parent is closed to others
 		t.Fatal(err)
 	}
@@ -51,11 +53,27 @@ func newImage(t *testing.T) *imageRoot {
 	copyFile(t, "../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
 	copyFile(t, "../deploy/durable.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/deploy/durable.conf (.*)`)))
 	i.data = i.line(`WORKDIR (.*)`)
+	out := t.TempDir()
+	for _, step := range regexp.MustCompile(`(?m)^RUN ((?:mkdir|for) .*)$`).FindAllStringSubmatch(string(content), -1) {
+		i.prepare(strings.ReplaceAll(step[1], " /out/", " "+out+"/"))
+	}
+	for _, folder := range []string{"links", "volume"} {
+		i.prepare(fmt.Sprintf("mkdir -p .%s; cp -a %s/%s/* .%[1]s", i.line(`COPY .* /out/`+folder+` (.*)`), out, folder))
+	}
+	i.prepare("mkdir -p -m 1777 dev/shm") // which a container engine mounts
 	i.addVolume(i.data)
 	if err := os.Chmod(i.root, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	return i
+}
+
+// prepare runs a line of the host's shell in the image's folder.
+func (i *imageRoot) prepare(line string) {
+	i.t.Helper()
+	if err := testenv.RunIn(i.root, "sh", "-ec", line); err != nil {
+		i.t.Fatal(err)
+	}
 }
 
 // line returns the group of a pattern that matches a line of the Dockerfile.
@@ -92,7 +110,7 @@ func (i *imageRoot) addFile(path, content string) {
 // command returns what runs inside the image, as its user.
 func (i *imageRoot) command(words ...string) *exec.Cmd {
 	run := testenv.Command(words[0], words[1:]...)
-	run.Dir, run.Env = i.data, []string{}
+	run.Dir, run.Env = i.data, append([]string{}, i.env...)
 	run.SysProcAttr.Chroot, run.SysProcAttr.Credential = i.root, &syscall.Credential{Uid: i.user, Gid: i.user}
 	return run
 }
@@ -187,7 +205,7 @@ func TestImage(t *testing.T) {
 	var out []byte
 	var err error
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if out, err = inside(health, "--port", port).CombinedOutput(); err == nil {
+		if out, err = inside(health, "/etc/cellserver.conf", "--port", port).CombinedOutput(); err == nil {
 			break
 		}
 	}

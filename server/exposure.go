@@ -18,7 +18,8 @@ func (s *Server) warnOfExposure() {
 	switch at := strings.Join(public, ", "); {
 	case at == "":
 	case s.protects():
-		s.log.Warning("There is no password, so protected-mode turns away clients of other machines at %s. Set requirepass, or define users", at)
+		s.log.Warning("There is no password, so protected-mode turns away clients of other machines at %s. "+
+			"Add --requirepass PASSWORD to the server's command, or define users. If you trust the whole network, add --protected-mode no", at)
 	default:
 		s.log.Warning("WARNING: anyone who reaches %s can use up, reset and read all limits: there is no password, and protected-mode is off", at)
 	}

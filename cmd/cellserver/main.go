@@ -9,18 +9,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/container"
 	"github.com/cellserver/cellserver/server"
 )
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	var err error
+	if container.Inside() {
+		err = runInImage(filepath.Base(os.Args[0]), os.Args[1:])
+	} else {
+		err = run(os.Args[1:], newServer)
+	}
+	if err != nil {
 		text := "cellserver: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		var line *config.Error
 		if errors.As(err, &line) { // which shows the line, as redis-server does
@@ -31,7 +40,8 @@ func main() {
 	}
 }
 
-func run(args []string) error {
+// run runs the command that the arguments name, or else the server that create makes of them.
+func run(args []string, create func(args []string) (*server.Server, error)) error {
 	if len(args) > 0 {
 		for _, command := range commands() {
 			if slices.Contains(command.names, args[0]) {
@@ -39,24 +49,34 @@ func run(args []string) error {
 			}
 		}
 	}
-	return serve(args)
-}
-
-// serve starts the server that the arguments describe, and returns when it has ended.
-func serve(args []string) error {
 	// Go ends a process that writes to a standard output whose reader has gone, such as a log collector.
 	signal.Ignore(syscall.SIGPIPE)
-	settings := server.DefaultConfig()
-	if err := settings.Load(args, os.Stdin); err != nil {
-		return err
-	}
-	if err := settings.Validate(); err != nil {
-		return err
-	}
-	s, err := server.New(settings)
+	s, err := create(args)
 	if err != nil {
 		return err
 	}
+	return serve(s)
+}
+
+func newServer(args []string) (*server.Server, error) {
+	settings, err := configure((*config.Config).Load, args)
+	if err != nil {
+		return nil, err
+	}
+	return server.New(settings)
+}
+
+// configure returns the valid configuration that load reads from the arguments.
+func configure(load func(*config.Config, []string, io.Reader) error, args []string) (config.Config, error) {
+	settings := server.DefaultConfig()
+	if err := load(&settings, args, os.Stdin); err != nil {
+		return settings, err
+	}
+	return settings, settings.Validate()
+}
+
+// serve returns when the server has ended.
+func serve(s *server.Server) error {
 	// A closed terminal is no reason to stop, as in Redis; SIGHUP asks to reload files.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -72,7 +92,7 @@ func serve(args []string) error {
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
 	select {
-	case err = <-served:
+	case err := <-served:
 		return err
 	case <-s.EndRequested():
 	}

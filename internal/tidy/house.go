@@ -91,6 +91,8 @@ var cellserver = house{
 
 		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
 		"internal/restore":   {row: 4, only: []string{"engine", "persistence"}},
+		"internal/container": {row: 4, only: []string{"config"}},
+		"internal/rediscli":  {row: 4, only: []string{"resp"}},
 		"internal/storeconn": {row: 2},
 
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},

@@ -14,7 +14,7 @@ import (
 func (OS) Lock(dir string) (io.Closer, error) {
 	file, err := os.Open(dir)
 	if err != nil {
-		return nil, err
+		return nil, ExplainError(err)
 	}
 	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		if errors.Is(err, syscall.EWOULDBLOCK) {

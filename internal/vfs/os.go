@@ -11,6 +11,10 @@ import (
 // OS is the operating system's file system.
 type OS struct{}
 
+// ExplainError may wrap the error, or nil, with which OS has opened or created a file or folder. A
+// program that knows a remedy sets it before it uses OS, so that every failed load or save names it.
+var ExplainError = func(err error) error { return err }
+
 // filePermissions and dirPermissions are those of Redis's files, which other users may not read.
 const (
 	filePermissions = 0o600
@@ -80,7 +84,7 @@ func (f osFile) Truncate(size int64) error {
 func open(name string, flag int) (File, error) {
 	file, err := os.OpenFile(name, flag, filePermissions)
 	if err != nil {
-		return nil, err
+		return nil, ExplainError(err)
 	}
 	return osFile{file, &writeback{}}, nil
 }
@@ -131,14 +135,14 @@ func (OS) MakeDir(name string) error {
 	if info, statErr := os.Stat(name); errors.Is(err, fs.ErrExist) && statErr == nil && info.IsDir() {
 		return nil
 	}
-	return err
+	return ExplainError(err)
 }
 
 // List returns the names of a folder's entries, without their path, in order.
 func (OS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, err
+		return nil, ExplainError(err)
 	}
 	names := make([]string, len(entries))
 	for i, entry := range entries {

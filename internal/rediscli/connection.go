@@ -1,0 +1,102 @@
+package rediscli
+
+import (
+	"bufio"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/cellserver/cellserver/resp"
+)
+
+// The first bytes of the replies that AUTH, SELECT and PING can get.
+const (
+	statusReply = '+'
+	errorReply  = '-'
+	bulkReply   = '$'
+)
+
+type reply struct {
+	kind byte
+	text string
+}
+
+type connection struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (o *options) address() (network, address string) {
+	if o.socket != "" {
+		return "unix", o.socket
+	}
+	return "tcp", net.JoinHostPort(o.host, o.port)
+}
+
+// dial connects. The timeout covers the connection's whole life.
+func dial(o *options) (*connection, error) {
+	dialer := &net.Dialer{}
+	if o.timeout > 0 {
+		dialer.Deadline = time.Now().Add(o.timeout)
+	}
+	connect := dialer.Dial
+	if o.tls.enabled {
+		config, err := o.tls.config()
+		if err != nil {
+			return nil, err
+		}
+		connect = (&tls.Dialer{NetDialer: dialer, Config: config}).Dial
+	}
+	conn, err := connect(o.address())
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.SetDeadline(dialer.Deadline); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return &connection{conn, bufio.NewReader(conn)}, nil
+}
+
+// do sends a command and reads its reply.
+func (c *connection) do(words []string) (reply, error) {
+	w := resp.Writer{Version: 2}
+	w.Array(len(words))
+	for _, word := range words {
+		w.BulkString(word)
+	}
+	if _, err := c.Write(w.Buf); err != nil {
+		return reply{}, err
+	}
+	line, err := c.in.ReadSlice('\n')
+	if err != nil {
+		return reply{}, err
+	}
+	r := reply{line[0], strings.TrimRight(string(line[1:]), "\r\n")}
+	switch message := words[len(words)-1]; {
+	case r.kind == statusReply || r.kind == errorReply:
+		return r, nil
+	case r.kind == bulkReply && r.text == strconv.Itoa(len(message)): // PING echoes its argument
+		echo := make([]byte, len(message)+len("\r\n"))
+		_, err := io.ReadFull(c.in, echo)
+		return reply{bulkReply, string(echo[:len(message)])}, err
+	}
+	return reply{}, fmt.Errorf("unexpected reply %.40q", line)
+}
+
+// reason words a network error as redis-cli does.
+func reason(err error) string {
+	if errors.Is(err, io.EOF) {
+		return "Server closed the connection"
+	}
+	_, ofNetwork := errors.AsType[*net.OpError](err)
+	if number, found := errors.AsType[syscall.Errno](err); found && ofNetwork {
+		return strings.ToUpper(number.Error()[:1]) + number.Error()[1:]
+	}
+	return err.Error()
+}

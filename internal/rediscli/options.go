@@ -1,0 +1,109 @@
+package rediscli
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const usage = `This redis-cli sends only PING, for health checks. In a Compose file, use this line:
+
+    test: ["CMD", "redis-cli", "ping"]
+
+These options may come before ping: -h HOST, -p PORT, -s SOCKET, -u URL, -a PASSWORD, --pass PASSWORD,
+--user NAME, -n DB, -t SECONDS, -e, -c, --raw, --no-raw, --no-auth-warning, --tls, --cacert FILE,
+--cacertdir FOLDER, --cert FILE, --key FILE, --sni NAME and --insecure. REDISCLI_AUTH may hold the
+password. For other commands, run redis-cli from Redis's image.`
+
+// defaultTimeout is that of Docker's health checks, so that a check's own timeout usually decides.
+const defaultTimeout = 30 * time.Second
+
+type options struct {
+	host, port, socket string
+	user               string
+	password           *string // nil: none, since an empty one is sent
+	db                 int
+	timeout            time.Duration // 0: none
+	tls                tlsOptions
+
+	failOnError, formatted, warnOfPassword bool
+
+	command []string
+}
+
+// parse reads a command line. Later options override earlier ones, also the parts of a URL.
+func parse(args []string) (*options, error) {
+	o := &options{timeout: defaultTimeout}
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	flags.StringVar(&o.host, "h", "127.0.0.1", "")
+	flags.StringVar(&o.port, "p", "6379", "")
+	flags.StringVar(&o.socket, "s", "", "")
+	var urlErr error // kept from package flag, which would print the URL with its password
+	flags.Func("u", "", func(text string) error { urlErr = cmp.Or(urlErr, o.setURL(text)); return nil })
+	flags.StringVar(&o.user, "user", "", "")
+	for _, name := range []string{"a", "pass"} {
+		flags.Func(name, "", func(text string) error { o.password = &text; return nil })
+	}
+	flags.IntVar(&o.db, "n", 0, "")
+	flags.Func("t", "", o.setTimeout)
+	flags.BoolVar(&o.failOnError, "e", false, "")
+	flags.Bool("c", false, "") // PING is never redirected
+	flags.BoolVar(&o.formatted, "no-raw", false, "")
+	flags.BoolFunc("raw", "", func(string) error { o.formatted = false; return nil })
+	quiet := flags.Bool("no-auth-warning", false, "")
+	o.tls.addFlags(flags)
+	if err := flags.Parse(args); err != nil || urlErr != nil {
+		return nil, cmp.Or(err, urlErr)
+	}
+
+	o.warnOfPassword = o.password != nil && !*quiet
+	if password, isSet := os.LookupEnv("REDISCLI_AUTH"); isSet && o.password == nil {
+		o.password = &password
+	}
+	o.command = flags.Args()
+	switch {
+	case len(o.command) == 0 && len(args) > 0 && strings.EqualFold(args[len(args)-1], "ping"):
+		return nil, errors.New("the last option took ping for its value, perhaps because a variable is empty")
+	case len(o.command) == 0 || !strings.EqualFold(o.command[0], "ping"):
+		return nil, errors.New("the command must be ping")
+	}
+	return o, nil
+}
+
+func (o *options) setTimeout(seconds string) (err error) {
+	o.timeout, err = time.ParseDuration(seconds + "s")
+	if err != nil || o.timeout < 0 {
+		return errors.New("want a number of seconds")
+	}
+	return nil
+}
+
+// setURL reads a URL as redis-cli does, for which a lone word before the @ is the password.
+func (o *options) setURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Opaque != "" {
+		return errors.New("-u takes redis://[[user:]password@]host[:port][/db] or rediss://, with special characters percent-encoded")
+	}
+	o.tls.enabled = o.tls.enabled || u.Scheme == "rediss"
+	o.host, o.port = cmp.Or(u.Hostname(), o.host), cmp.Or(u.Port(), o.port)
+	if password, hasBoth := u.User.Password(); hasBoth {
+		o.user, o.password = u.User.Username(), &password
+	} else if u.User != nil {
+		o.password = new(u.User.Username())
+	}
+	if db := strings.TrimPrefix(u.Path, "/"); db != "" {
+		o.db, err = strconv.Atoi(db)
+	}
+	if err != nil {
+		return fmt.Errorf("the database in -u: %w", errors.Unwrap(err))
+	}
+	return nil
+}

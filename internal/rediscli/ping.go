@@ -1,0 +1,78 @@
+package rediscli
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strconv"
+)
+
+// Run runs redis-cli with the arguments, and returns its exit code.
+func Run(args []string, stdout, stderr io.Writer) int {
+	o, err := parse(args)
+	if errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintln(stdout, usage)
+		return 0
+	} else if err != nil {
+		fmt.Fprintf(stderr, "redis-cli: %v\n%s\n", err, usage)
+		return 1
+	}
+	if o.warnOfPassword {
+		fmt.Fprintln(stderr, "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
+	}
+	c, err := dial(o)
+	if err != nil {
+		_, address := o.address()
+		fmt.Fprintf(stderr, "Could not connect to Redis at %s: %s\n", address, reason(err))
+		return 1
+	}
+	defer c.Close()
+	r, err := ping(c, o, stderr)
+	switch {
+	case err != nil:
+		fmt.Fprintln(stderr, "Error:", reason(err))
+		return 1
+	case r.kind == errorReply && o.failOnError:
+		fmt.Fprintln(stderr, r.text)
+		return 1
+	case r.kind == errorReply && o.formatted:
+		fmt.Fprintln(stdout, "(error)", r.text)
+	case r.kind == errorReply:
+		fmt.Fprint(stdout, r.text, "\n\n")
+	case r.kind == bulkReply && o.formatted:
+		fmt.Fprintf(stdout, "%q\n", r.text)
+	default:
+		fmt.Fprintln(stdout, r.text)
+	}
+	return 0
+}
+
+// ping logs in and selects the database, as far as the server agrees, and then sends PING.
+func ping(c *connection, o *options, stderr io.Writer) (reply, error) {
+	type step struct {
+		name  string
+		words []string
+	}
+	var handshake []step
+	switch {
+	case o.password != nil && o.user != "":
+		handshake = append(handshake, step{"AUTH", []string{"AUTH", o.user, *o.password}})
+	case o.password != nil:
+		handshake = append(handshake, step{"AUTH", []string{"AUTH", *o.password}})
+	}
+	if db := strconv.Itoa(o.db); o.db != 0 {
+		handshake = append(handshake, step{"SELECT " + db, []string{"SELECT", db}})
+	}
+	for _, s := range handshake {
+		r, err := c.do(s.words)
+		if err != nil {
+			return r, err
+		}
+		if r.kind == errorReply {
+			fmt.Fprintf(stderr, "%s failed: %s\n", s.name, r.text)
+			break
+		}
+	}
+	return c.do(o.command)
+}
