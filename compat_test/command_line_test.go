@@ -37,7 +37,7 @@ func TestCommandLine(t *testing.T) {
 		{"bad value", []string{"--port", "x"}, 1, "", "*** FATAL CONFIG FILE ERROR (cellserver) ***\nReading the command line\n>>> '--port x'\nargument couldn't be parsed into an integer\n"},
 		{"no file", []string{"no.conf"}, 1, "", "cellserver: can't open config file"},
 		{"help and more", []string{"--help", "extra"}, 0, "Usage: cellserver", ""},
-		{"help on check", []string{"check", "--help"}, 0, "Usage: cellserver check [--fix] [--limits-only] [--against OLD] FILE...\n", ""},
+		{"help on check", []string{"check", "--help"}, 0, "Usage: cellserver check URL | [--fix] [--limits-only] [--against OLD] FILE...\n", ""},
 		{"help on sync", []string{"sync", "--help"}, 0, "Usage: cellserver sync [--url URL]", ""},
 		{"restore without a file", []string{"restore"}, 1, "", "cellserver: usage: cellserver restore"},
 		{"sync without a file", []string{"sync", "--dry-run"}, 1, "", "cellserver: usage: cellserver sync"},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,13 +18,26 @@ import (
 	"github.com/cellserver/cellserver/shard"
 )
 
-const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..., or cellserver check NEW --against OLD"
+const checkUsage = "usage: cellserver check [--fix] [--limits-only] FILE..., or cellserver check NEW --against OLD, or cellserver check redis://HOST"
+
+const checkDetails = `With a URL, it only reads, and exits with 0 if cellserver can replace that Redis.
+URL is redis://[user@]host[:port], rediss://... or unix:///path; add ?master_set=NAME for Sentinels.
+REDISCLI_AUTH may hold the password.
+--sample N reads up to N keys of each database (default 100000), and --sample all every key.
+` + tlsDetails + `
+Each FILE is a snapshot, an AOF, an AOF's manifest or a policy file.
+--fix cuts an incomplete last command off an AOF, and keeps the original beside it.
+--limits-only counts plain strings as skipped, as that directive does.
+--against OLD says what would be lost if the policy file FILE replaced OLD.`
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
 // it can't read. With --limits-only it counts plain strings as left out, as that directive does. It also
-// validates policy files, and with --against compares one with the file that it is to replace.
+// validates policy files, and with --against compares one with the file that it is to replace. For a URL, see checkRedis.
 func check(args []string) error {
+	if slices.ContainsFunc(args, namesServer) {
+		return checkRedis(args)
+	}
 	var paths, against []string
 	fix := false
 	var server shard.Sink

@@ -19,7 +19,7 @@ type command struct {
 }
 
 // details is what a command's own --help and the manual page say beyond its line of help.
-var details = map[string]string{"sync": syncDetails, "restore": restoreDetails}
+var details = map[string]string{"check": checkDetails, "sync": syncDetails, "restore": restoreDetails}
 
 // options returns the options that a command's usage names, such as --fix.
 func (c command) options() []string {
@@ -30,7 +30,7 @@ func (c command) options() []string {
 
 func commands() []command {
 	return []command{
-		{[]string{"check"}, "[--fix] [--limits-only] [--against OLD] FILE...", "say what snapshots, logs and policy files hold; --fix cuts off a torn tail", check},
+		{[]string{"check"}, "URL | [--fix] [--limits-only] [--against OLD] FILE...", "say whether cellserver can replace a Redis, or validate data and policy files", check},
 		{[]string{"sync"}, syncArguments, "make customers' plans and billing days match a CSV file", syncCustomers},
 		{[]string{"restore"}, restoreArguments, "send the keys of a backup to a running server or cluster", restoreFiles},
 		{[]string{"ping"}, "[FILE] [--directive value]...", "ask the server that these arguments start whether it is well: 0 if so", ping},

@@ -30,8 +30,25 @@ func Open(url, password string, secure *tls.Config) (rueidis.Client, error) {
 
 // Open is [Open] for a URL that has been read. Later changes to t do not affect the client.
 func (t Target) Open(password string, secure *tls.Config) (rueidis.Client, error) {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	return rueidis.NewClient(rueidis.ClientOption{
+	return rueidis.NewClient(t.clientOption(password, secure, dialTimeout))
+}
+
+// OpenNode connects to exactly one server: one of the target's, or one that those have announced.
+// The client follows no redirection and repeats no command.
+func (t Target) OpenNode(addr string, secure *tls.Config, timeout time.Duration) (rueidis.Client, error) {
+	if !slices.Contains(t.Addrs, addr) {
+		t.Network = "tcp" // also if a server on a Unix socket has announced it
+	}
+	option := t.clientOption("", secure, timeout)
+	option.InitAddress, option.Sentinel = []string{addr}, rueidis.SentinelOption{}
+	option.ForceSingleClient, option.DisableRetry = true, true
+	option.ConnWriteTimeout = timeout
+	return rueidis.NewClient(option)
+}
+
+func (t Target) clientOption(password string, secure *tls.Config, timeout time.Duration) rueidis.ClientOption {
+	dialer := net.Dialer{Timeout: timeout}
+	return rueidis.ClientOption{
 		InitAddress: slices.Clone(t.Addrs), // rueidis may reorder them, and Dial needs the first
 		Username:    t.Username,
 		Password:    cmp.Or(t.Password, password),
@@ -46,5 +63,5 @@ func (t Target) Open(password string, secure *tls.Config) (rueidis.Client, error
 		ClientSetInfo:     rueidis.DisableClientSetInfo,
 		DisableCache:      true,
 		PipelineMultiplex: -1, // one connection
-	})
+	}
 }

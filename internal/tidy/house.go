@@ -95,6 +95,8 @@ var cellserver = house{
 		"internal/rediscli":  {row: 4, only: []string{"resp"}},
 		"internal/storeconn": {row: 2},
 
+		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn"}},
+
 		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},

@@ -1,0 +1,98 @@
+package redischeck
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/redis/rueidis"
+
+	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/config"
+)
+
+// checkSettings gives each of the server's settings to cellserver's own parser.
+func checkSettings(n *node, r *Report) {
+	settings, err := ask(n, (*rueidis.RedisMessage).AsStrMap, "CONFIG", "GET", "*")
+	if err == nil && len(settings) == 0 {
+		err = errors.New("CONFIG GET shows none")
+	}
+	if err != nil {
+		r.add(unseen, "the settings (%v)", err)
+		return
+	}
+	var unknown []string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		// These name files, which the parser would look for on this machine. A name with a dot belongs
+		// to a module.
+		if name == "dir" || strings.EqualFold(name, "include") || strings.Contains(name, ".") || settings[name] == "" {
+			continue
+		}
+		ours := config.Default()
+		_, known := ours.Lookup(name)
+		err := ours.Load([]string{"-"}, strings.NewReader(config.Quote(name)+" "+config.Quote(settings[name])))
+		if line, refused := errors.AsType[*config.Error](err); refused && known {
+			r.add(obstacle, "the setting %s, which you must leave out: %v", name, line.Err)
+		} else if err != nil {
+			unknown = append(unknown, name) // CONFIG GET cannot tell whether anyone has set it
+		}
+		for _, warning := range ours.Warnings {
+			r.add(note, "%s", warning)
+		}
+	}
+	if len(unknown) > 0 {
+		r.add(note, "cellserver does not start if its configuration names %s", list(unknown))
+	}
+	noteRisks(settings, r)
+}
+
+// noteRisks names settings that cellserver accepts, but whose effect may come as a surprise.
+func noteRisks(settings map[string]string, r *Report) {
+	if settings["stop-writes-on-bgsave-error"] == "yes" && settings["save"] != "" {
+		r.add(note, "do not copy stop-writes-on-bgsave-error yes: with it, a full disk stops all decisions")
+	}
+	if replicas := number(settings["min-replicas-to-write"]); replicas > 0 && settings["min-replicas-max-lag"] != "0" {
+		r.add(note, "min-replicas-to-write stops all decisions until cellserver has %s", count(replicas, "replica"))
+	}
+	if number(settings["maxmemory"]) > 0 && settings["maxmemory-policy"] == config.NoEviction {
+		r.add(note, "with maxmemory and noeviction, new callers get an error once the memory is full")
+	}
+	if settings["notify-keyspace-events"] != "" {
+		r.add(note, `notify-keyspace-events is on: in cellserver, CL.THROTTLE causes only the event "new", and "expired" can be late`)
+	}
+}
+
+// checkUsers gives each user's ACL rules to cellserver's own parser.
+func checkUsers(n *node, r *Report) {
+	if major, _, _ := strings.Cut(n.fields["redis_version"], "."); number(major) < 6 {
+		return // it has no ACLs
+	}
+	users, err := ask(n, (*rueidis.RedisMessage).AsStrSlice, "ACL", "LIST")
+	if err != nil {
+		r.add(unseen, "the ACL users (%v)", err)
+	}
+	var commands []acl.Command
+	for _, c := range command.All() {
+		commands = append(commands, acl.Command{Name: c.FullName(), Categories: c.CategoryNames()})
+	}
+	store := acl.NewStore(acl.NewCatalogue(commands))
+	var refused []string
+	for _, user := range users {
+		// Without the hashes of passwords, no error can show one.
+		words := slices.DeleteFunc(strings.Split(user, " "), func(word string) bool { return strings.HasPrefix(word, "#") })
+		if len(words) < 2 {
+			continue
+		}
+		err := store.SetUser(words[1], words[2:])
+		if wrong, ok := errors.AsType[*acl.RuleError](err); ok {
+			refused = append(refused, words[1]+" ("+wrong.Rule+")")
+		} else if err != nil {
+			refused = append(refused, words[1])
+		}
+	}
+	if len(refused) > 0 {
+		r.add(obstacle, "ACL users with a rule that cellserver refuses: %s", list(refused))
+	}
+}
