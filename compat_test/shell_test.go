@@ -17,12 +17,12 @@ import (
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	_, help, _ := exitCode(t, "--help")
-	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
+	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "help", "redis-cli -p 7379 CL.THROTTLE", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
 			t.Errorf("%s is missing from:\n%s", listed, help)
 		}
 	}
-	for _, hidden := range []string{"constant-reply", "--io "} {
+	for _, hidden := range []string{"constant-reply", "--io ", "the log "} {
 		if strings.Contains(help, hidden) {
 			t.Errorf("%s is shown", hidden)
 		}

@@ -14,7 +14,14 @@ func manual([]string) error {
 	fmt.Fprintf(&b, ".TH CELLSERVER 1 \"\" \"cellserver %s\"\n", server.Version)
 	fmt.Fprintf(&b, ".SH NAME\ncellserver \\- rate limiter that speaks Redis's protocol\n")
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B cellserver\n%s\n.br\n.B cellserver\n.I command\n", roff(synopsis))
-	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s\n.PP\n%s\n", roff(about), roff(strings.TrimSuffix(language, " Those asked for most:")))
+	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s\n.PP\n%s\n", roff(about), roff(language))
+	b.WriteString(".SH EXAMPLE\n")
+	for line := range strings.Lines(example + "\n") {
+		b.WriteString(roff(line))
+		if strings.HasPrefix(line, " ") { // a command
+			b.WriteString(".br\n")
+		}
+	}
 	b.WriteString(".SH COMMANDS\n")
 	for _, c := range commands() {
 		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR %s\n%s\n", roff(strings.Join(c.names, ", ")), roff(c.arguments), roff(c.help))
