@@ -36,12 +36,12 @@ func Server(t *testing.T, commit string) string {
 	return Build(t, commit, "cellserver", "./cmd/cellserver")
 }
 
-// Build compiles a package or a file with a commit's module, once for each name, and returns the program's path.
-func Build(t *testing.T, commit, name, main string) string {
+// Build compiles a package or files with a commit's module, once for each name, and returns the program's path.
+func Build(t *testing.T, commit, name string, main ...string) string {
 	t.Helper()
 	source := Source(t, commit)
 	return testenv.Build(t, commit+"-"+name, func(path string) error {
 		// With -trimpath, the next run finds it cached.
-		return testenv.RunIn(source, "go", "build", "-buildvcs=false", "-trimpath", "-o", path, main)
+		return testenv.RunIn(source, "go", append([]string{"build", "-buildvcs=false", "-trimpath", "-o", path}, main...)...)
 	})
 }

@@ -27,6 +27,7 @@ trial    month  0/month        fail open
 login    tries  2/15minutes log  ban 1h  fail closed
 tokens   total  1000/36500d window
 tokens   day    500/1d log
+streams  open   1 concurrent lease 1h
 `
 
 var clientAssignments = []string{
@@ -122,6 +123,20 @@ var callsSinceReservations = []clientCall{
 	{"rule i 1 0/month", "over, own has 0"},
 }
 
+// callsSinceTickets need the libraries of 0.6.0. hold reserves a place in streams for the identity, and
+// the cost for the caller org. release settles the last hold that passed. charge-once always has one ID.
+var callsSinceTickets = []clientCall{
+	{"hold alice 40 api", "allowed, streams/open has 0, api/month has 60"},
+	{"hold alice 10 api", "over for a while, streams/open has 0, api/month has 60"},
+	{"release alice 15 api", "settled"},
+	{"hold alice 90 api", "over for a while, streams/open has 1, api/month has 85"},
+	{"hold alice 10 api", "allowed, streams/open has 0, api/month has 75"},
+	{"release alice 30 api", "settled"},
+	{"check org 1 api", "allowed, api/month has 54"},
+	{"charge-once payer 30 api", "allowed, api/month has 70"},
+	{"charge-once payer 30 api", "allowed, api/month has 70"},
+}
+
 // clientReleases have the calls that only one release makes, or that it answers in its own way.
 var clientReleases = []struct {
 	number, commit       string
@@ -129,6 +144,7 @@ var clientReleases = []struct {
 }{
 	{"0.4.0", withoutCycles, nil, []clientCall{{"check off 1 api", "failed"}}},
 	{"0.5.0", "6c4dbd8", callsSinceReservations, []clientCall{{"check off 1 api", "over"}}},
+	{"0.6.0", "8be4364", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 }
 
 // TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.
@@ -206,7 +222,11 @@ func installed(t *testing.T, path, installer string) string {
 func oldGo(t *testing.T, commit string) []string {
 	main, err := filepath.Abs("testdata/clients/main.go")
 	check(t, err)
-	return []string{oldrelease.Build(t, commit, "client", main)}
+	files := []string{main}
+	if commit != withoutCycles && commit != "6c4dbd8" {
+		files = append(files, filepath.Join(filepath.Dir(main), "tickets.go"))
+	}
+	return []string{oldrelease.Build(t, commit, "client", files...)}
 }
 
 func oldPython(t *testing.T, commit string) []string {

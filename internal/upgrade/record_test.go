@@ -30,6 +30,9 @@ func hasPolicies() bool { return hasStrings() && *releaseFlag != "a24c71a" }
 // hasBilling reports whether the binary has billing days and top-ups.
 func hasBilling() bool { return hasPolicies() && *releaseFlag != withoutCycles }
 
+// hasTickets reports whether the binary has tickets, places and top-ups with a period.
+func hasTickets() bool { return hasBilling() && *releaseFlag != "6c4dbd8" }
+
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join("testdata", *releaseFlag), 0o755))
@@ -65,6 +68,9 @@ func TestRecord(t *testing.T) {
 	if hasBilling() {
 		t.Run("billing", recordBilling)
 	}
+	if hasTickets() {
+		t.Run("tickets", recordTickets)
+	}
 }
 
 func recordPolicies(t *testing.T) {
@@ -74,6 +80,11 @@ func recordPolicies(t *testing.T) {
 func recordBilling(t *testing.T) {
 	setClock(t, fixtureDir(t, "billing"))
 	recordCallers(t, "billing", billingFile, func(c *client) { c.script(billingCommands...) }, (*client).checkBilling)
+}
+
+func recordTickets(t *testing.T) {
+	setClock(t, fixtureDir(t, "tickets"))
+	recordCallers(t, "tickets", ticketFile, func(c *client) { c.script(ticketCommands...) }, (*client).checkTickets)
 }
 
 // recordCallers records a policy file, and what fill stores under it.

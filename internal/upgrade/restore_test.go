@@ -41,13 +41,15 @@ func TestRestoredRDB(t *testing.T) {
 // TestRestoredPolicies decides on a replica of the server that got the keys.
 func TestRestoredPolicies(t *testing.T) {
 	t.Parallel()
-	for name, verify := range map[string]func(*client){"policies": (*client).checkPolicies, "billing": (*client).checkBilling} {
+	for name, verify := range map[string]func(*client){
+		"policies": (*client).checkPolicies, "billing": (*client).checkBilling, "tickets": (*client).checkTickets,
+	} {
 		eachRelease(t, name, func(t *testing.T, release string) {
 			dir, _ := fixture(t, release, name)
 			policies, err := os.ReadFile(filepath.Join(dir, "policies.conf"))
 			check(t, err)
 			masterDir := dirWithPolicies(t, string(policies))
-			if name == "billing" {
+			if name != "policies" {
 				setClock(t, masterDir)
 			}
 			master := start(t, masterDir, testenv.FreePort(t), strings.Fields(policyArgs)...)

@@ -28,6 +28,14 @@ async function answer(limiter, line) {
     case 'reserve-rule':
       reservation = await limiter.reserve(id, limit, { cost })
       return describe(reservation.decision)
+    case 'charge-once':
+      return describe(await limiter.charge(id, name, cost, { id: 'invoice' }))
+    case 'hold': {
+      const held = await limiter.reserve(id, ['streams', { policy: name, key: 'org', cost }])
+      if (held.decision.allowed) reservation = held
+      return describe(held.decision)
+    }
+    case 'release':
     case 'settle':
       await reservation.settle(cost)
       return 'settled'

@@ -36,7 +36,13 @@ type since050 interface {
 // reserved is the last decision, which settle corrects.
 var reserved limiter.Decision
 
+// laterVerbs is filled by files that only later releases can compile.
+var laterVerbs = map[string]func(l *limiter.Limiter, id string, cost int64, name string) string{}
+
 func answer(l *limiter.Limiter, verb, id string, cost int64, name string) string {
+	if later := laterVerbs[verb]; later != nil {
+		return later(l, id, cost, name)
+	}
 	switch verb {
 	case "settle":
 		return outcome("settled", l.Settle(context.Background(), reserved, name, cost))

@@ -33,7 +33,16 @@ with Limiter(sys.argv[1], timeout=60) as limiter:
                 answer = describe(reservation.take().decision)
             except cellserver.Refused as refused:  # not imported by name, since 0.4.0 lacks it
                 answer = describe(refused.decision)
-        elif verb == "settle":
+        elif verb == "charge-once":
+            answer = describe(limiter.charge(key, name, cost, id="invoice"))
+        elif verb == "hold":
+            budget = cellserver.Policy(name, cost=cost, key="org")
+            try:
+                reservation = limiter.reserve(key, "streams", budget).take()
+                answer = describe(reservation.decision)
+            except cellserver.Refused as refused:
+                answer = describe(refused.decision)
+        elif verb in ("settle", "release"):
             reservation.settle(cost)
             answer = "settled"
         elif verb == "reset":
