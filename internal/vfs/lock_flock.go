@@ -22,5 +22,12 @@ func (OS) Lock(dir string) (io.Closer, error) {
 		}
 		return nil, errors.Join(&os.PathError{Op: "lock", Path: dir, Err: err}, file.Close())
 	}
-	return file, nil
+	return folderLock{file}, nil
+}
+
+type folderLock struct{ file *os.File }
+
+// Close unlocks first, because a child that the program has just forked shares the open file.
+func (l folderLock) Close() error {
+	return errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close())
 }
