@@ -100,7 +100,7 @@ type Storage struct {
 	DBFilename               string
 	LimitsOnly               bool // plain strings are refused, and left out of files and of a master's stream
 	StopWritesOnBGSaveError  bool
-	AppendOnly               bool
+	AppendOnly               bool // false keeps a server from going on with an existing AOF only if it is Given
 	AppendDirname            string
 	AppendFilename           string
 	AppendFsync              string  // everysec, always or no

@@ -97,7 +97,7 @@ var working = []directive{
 	{name: "dbfilename", kind: fileName("dbfilename", "filename"), value: "dump.rdb", when: protected, field: func(c *Config) any { return &c.DBFilename }},
 	{name: "stop-writes-on-bgsave-error", kind: boolean{}, value: "no", field: func(c *Config) any { return &c.StopWritesOnBGSaveError },
 		givenMatters: true},
-	{name: "appendonly", kind: boolean{}, value: "no", help: "write every change to the append-only file (AOF)", field: func(c *Config) any { return &c.AppendOnly }},
+	{name: "appendonly", kind: boolean{}, value: "no", help: "write every change to the append-only file (AOF)", field: func(c *Config) any { return &c.AppendOnly }, givenMatters: true},
 	{name: "appenddirname", kind: fileName("appenddirname", "dirname"), value: "appendonlydir", when: atStart, field: func(c *Config) any { return &c.AppendDirname }},
 	{name: "appendfilename", kind: fileName("appendfilename", "filename"), value: "appendonly.aof", when: atStart, field: func(c *Config) any { return &c.AppendFilename }},
 	{name: "appendfsync", kind: choice{"everysec", "always", "no"}, value: "everysec", help: "when the AOF is synced to disk: everysec, always or no",

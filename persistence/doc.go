@@ -73,6 +73,7 @@
 //	loaded.go loghistory.go                    what is known of the files read so far
 //	aofreader.go aofpreload.go                 one file of a log; looking ahead for its keys
 //	load.go check.go                           all of them, at the start and for cellserver check
+//	stamp.go unloaded.go                       how recent files are; keeping those that were not loaded
 //	logdisk.go                                 the files of a log in use
 //	logwatch.go newbase.go                     other programs may change them; a new base takes their place
 //	log.go                                     what a server has of them

@@ -109,7 +109,7 @@ const leftOutSuffix = ".left-out"
 // gives each a second name, unless it has one, and returns these names.
 func (l *Loaded) KeepLeftOut(fsys vfs.FS) (names []string, err error) {
 	for _, path := range l.files {
-		name, err := keep(fsys, path)
+		name, err := keep(fsys, path, leftOutSuffix)
 		if err != nil {
 			return names, err
 		}
@@ -118,14 +118,14 @@ func (l *Loaded) KeepLeftOut(fsys vfs.FS) (names []string, err error) {
 	return names, nil
 }
 
-// keep links a file to the first free name of path.left-out, path.left-out.2, …, unless one of them already is that file.
-func keep(fsys vfs.FS, path string) (name string, err error) {
+// keep links a file to the first free name of path.suffix, path.suffix.2, …, unless one of them already is that file.
+func keep(fsys vfs.FS, path, suffix string) (name string, err error) {
 	file, err := fsys.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	name = path + leftOutSuffix
+	name = path + suffix
 	for i := 2; ; i++ {
 		err := fsys.Link(path, name)
 		if !errors.Is(err, fs.ErrExist) {
@@ -134,6 +134,6 @@ func keep(fsys vfs.FS, path string) (name string, err error) {
 		if own, err := fsys.Names(name, file); own || err != nil {
 			return name, err
 		}
-		name = fmt.Sprint(path, leftOutSuffix, ".", i)
+		name = fmt.Sprint(path, suffix, ".", i)
 	}
 }

@@ -40,6 +40,7 @@ type rdbReader struct {
 	version int
 	valkey  bool
 	strings bool // the file has auxStrings
+	mark    AOFMark
 
 	db           uint64
 	beyond       bool  // the file has a database that does not exist here
@@ -216,6 +217,8 @@ func (r *rdbReader) aux() error {
 	case auxStrings:
 		r.strings = true
 		return r.in.skipStrings(1)
+	case auxAOF:
+		return r.auxAOFMark()
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:

@@ -37,6 +37,7 @@ type RDBHeader struct {
 	AOFBase    bool   // the file is the base of a log
 	ForReplica bool   // the file goes to a replica
 	Stream     StreamPlace
+	AOF        AOFMark
 
 	// UsedBytes is written as used-mem.
 	//
@@ -92,6 +93,9 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		if !stream.SkipsStrings {
 			w.aux(auxStrings, "1")
 		}
+	}
+	if header.AOF.Relation != "" {
+		w.aux(auxAOF, header.AOF.text())
 	}
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
 	w.aux(auxClock, strconv.FormatInt(header.ClockNanos, 10))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/server/internal/durability"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -46,6 +47,9 @@ func (s *Server) tellInitialized() {
 	s.log.Notice("Persistence: %s", persistenceOf(config))
 	s.log.Notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()
+	for _, warning := range durability.WarningsAtStart(config) {
+		s.log.Warning("%s", warning)
+	}
 	s.store.Snapshots.TryOut(config)
 	process.WarnOfShards(s.log, config.Shards, cgroup.Cores())
 	s.log.Warning("Server initialized")

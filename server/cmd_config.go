@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/durability"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -191,6 +192,9 @@ func (s *Server) set(pairs []config.Pair, protectedToo bool) error {
 	s.tell(func(*loop) {}) // wakes resting loops, which may have work now
 	if s.member != nil {
 		s.learn() // some settings say what a node of a cluster answers
+	}
+	for _, warning := range durability.WarningsOfChange(before, next) {
+		s.log.Warning("%s", warning)
 	}
 	for _, note := range next.NotesSince(before) {
 		s.log.Notice("%s", note)

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,16 +16,6 @@ func (s *Server) keepCheckingDurability() {
 		if !s.endsSoon() { // a shutdown lets the replicas go
 			s.durability.Check(s.clock.Uptime())
 		}
-	}
-}
-
-// warnOfUnusedAOF is for a start that has left out the settings of the one before.
-func (s *Server) warnOfUnusedAOF() {
-	c := s.config()
-	folder := filepath.Join(c.Dir, c.AppendDirname)
-	if _, err := os.Stat(filepath.Join(folder, c.AppendFilename+".manifest")); err == nil && !c.AppendOnly {
-		s.log.Warning("WARNING: %s has an AOF, which was not loaded, because appendonly is no. A later start with appendonly yes "+
-			"would load it, and lose what changes until then. Restart with appendonly yes now, or remove that folder", folder)
 	}
 }
 

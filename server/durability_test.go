@@ -90,20 +90,6 @@ func TestLoadedAssignmentsAreAtRisk(t *testing.T) {
 	awaitRisk(t, startServer(t, func(c *Config) { c.Dir = first.config().Dir }), true)
 }
 
-func TestUnusedAOFIsReported(t *testing.T) {
-	parallel(t)
-	dir := t.TempDir()
-	for _, appendOnly := range []bool{true, true, false} {
-		s, logged := startLogged(t, func(c *Config) { c.Dir, c.AppendOnly = dir, appendOnly })
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(logged(), "has an AOF, which was not loaded") == appendOnly {
-			t.Errorf("with appendonly %v:\n%s", appendOnly, logged())
-		}
-	}
-}
-
 // TestNodeWithoutSlotsIsNotAtRisk: it is a master only until it joins a cluster as a replica.
 func TestNodeWithoutSlotsIsNotAtRisk(t *testing.T) {
 	parallel(t)

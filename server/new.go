@@ -58,6 +58,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.store = s.makeStore()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
+	s.store.AdoptAOF(&config)
 	s.acl = newACL(s.commands)
 	if err := s.users().LoadUsers(&config); err != nil {
 		return nil, err

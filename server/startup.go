@@ -30,7 +30,6 @@ func (s *Server) bringUp() error {
 	if err != nil {
 		return err
 	}
-	s.warnOfUnusedAOF()
 	s.store.SetLoading(false)
 	if impatient.Stop() {
 		s.startAccepting()

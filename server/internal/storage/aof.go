@@ -48,8 +48,14 @@ func WritesThrough(c *config.Config) bool {
 }
 
 // openAOF opens the AOF that was loaded, or a new one if found is nil.
-func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (*persistence.Log, error) {
-	aof, err := persistence.OpenLog(logPlace(c, s), LogSettings(c), found, s.Clock.Now())
+func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persistence.Log, err error) {
+	isSetAside := false
+	if found == nil && !s.includesAOF(c) {
+		if isSetAside, err = s.setAOFAside(c); err != nil {
+			return nil, err
+		}
+	}
+	aof, err = persistence.OpenLog(logPlace(c, s), LogSettings(c), found, s.Clock.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +63,10 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (*persisten
 	if s.GuardsReplicas() {
 		aof.RecordOffset(s.Stream.Offset())
 	}
-	s.tellOfUnlisted(aof)
+	s.includedAOF.Store(aofFolder(c))
+	if !isSetAside {
+		s.tellOfUnlisted(aof)
+	}
 	return aof, nil
 }
 
@@ -174,7 +183,7 @@ func (s *Store) ApplyAppendOnly(next *config.Config) error {
 		s.AttachAOF(nil)
 		s.logCloses.Go(func() {
 			if err := aof.Close(); err != nil {
-				s.Log.Warning("The AOF is off, and lacks changes: %v. A start with 'appendonly yes' would load it, not the snapshot.", err)
+				s.Log.Warning("The AOF is off, and lacks changes: %v. Only a snapshot can save them now.", err)
 			}
 		})
 	}

@@ -5,5 +5,8 @@
 // time between two passes of its loop. A load fills engines apart from the shards, which adopt them
 // when they are complete.
 //
+// A start chooses between the AOF and the snapshot (newest.go). If the other may have data that the
+// server lacks, it says so and keeps that file (unloaded.go).
+//
 // The shards append to the AOF themselves, and package server holds replies back until it is safe.
 package storage

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -37,6 +36,7 @@ func (s *Store) firstBase(aof *persistence.Log) error {
 type load struct {
 	store   *Store
 	config  *config.Config // as it was at the beginning: CONFIG SET must not redirect the load halfway
+	order   fileOrder
 	data    *shard.Load
 	options persistence.LoadOptions
 	told    time.Time // when progress was last logged
@@ -76,6 +76,7 @@ func newLoad(s *Store) *load {
 
 // run loads what is on disk, and returns the log to continue with.
 func (l *load) run() (*persistence.Log, error) {
+	l.order = l.store.orderOfFiles(l.config)
 	if l.config.AcceptMachineClock {
 		found, _, err := l.read(persistence.DiscardLike(l.data.KeepsString))
 		if err != nil {
@@ -90,8 +91,15 @@ func (l *load) run() (*persistence.Log, error) {
 	if err != nil {
 		return nil, err
 	}
+	if fromLog { // before finish lets any key expire
+		if err := l.passOverSnapshot(); err != nil {
+			return nil, err
+		}
+	}
 	l.finish(found)
+	l.warnOfOtherNames(found.ClockNanos)
 	if !fromLog {
+		l.passOverAOF()
 		l.resume(found.Stream)
 	}
 	if s := l.store; l.config.ReplicaOf == "" && !s.Config().ClusterEnabled { // see rollback.go in package server
@@ -113,17 +121,16 @@ func (l *load) run() (*persistence.Log, error) {
 	return aof, nil
 }
 
-// read reads the log if it is on and exists, or else the last snapshot if there is one. Redis starts with an empty keyspace if
-// the log is on but does not exist, and so ignores an existing snapshot.
+// read reads the log if it is on, exists and is not outdated, or else the last snapshot if there is one. Redis starts
+// with an empty keyspace if the log is on but does not exist, and so ignores an existing snapshot.
 func (l *load) read(sink persistence.Sink) (found *persistence.Loaded, fromLog bool, err error) {
-	if l.config.AppendOnly {
+	if l.config.AppendOnly && l.order != snapshotAhead {
 		found, err = persistence.LoadLog(logPlace(l.config, l.store), l.options, sink)
 		if !errors.Is(err, fs.ErrNotExist) {
 			return found, true, err
 		}
 	}
-	path := filepath.Join(l.config.Dir, l.config.DBFilename)
-	found, err = persistence.LoadSnapshot(l.store.Disk, path, l.options, sink)
+	found, err = persistence.LoadSnapshot(l.store.Disk, snapshotPath(l.config), l.options, sink)
 	if errors.Is(err, fs.ErrNotExist) {
 		return &persistence.Loaded{}, false, nil
 	}
@@ -168,10 +175,7 @@ func (l *load) finish(found *persistence.Loaded) {
 	}
 	s.Clock.NotBefore(found.ClockNanos - l.data.PutBackNanos)
 	l.data.Advance(s.Clock.Now())
-	changes, keys := l.data.ExactChanges(), 0
-	for db := range l.config.Databases {
-		keys += l.data.Len(db)
-	}
+	changes, keys := l.data.ExactChanges(), l.keys()
 	if l.data.PutBackNanos > 0 {
 		changes = 0 // the files have the old TATs
 	}
@@ -199,6 +203,13 @@ func (l *load) finish(found *persistence.Loaded) {
 		s.Log.Warning("The data is %v ahead of this machine's clock, so the store's clock is too: it never goes back. "+
 			"Start with accept-machine-clock yes to use the machine's clock instead.", ahead.Round(time.Millisecond))
 	}
+}
+
+func (l *load) keys() (n int) {
+	for db := range l.config.Databases {
+		n += l.data.Len(db)
+	}
+	return n
 }
 
 // resume continues the stream of a replica where its snapshot ends, so that the master need not send all keys again. A log does not say

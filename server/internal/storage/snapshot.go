@@ -150,7 +150,7 @@ func directly(_ int, encode func()) error {
 // write takes a snapshot. It accesses the shards through use.
 func (p *Snapshots) write(use UsePiece) error {
 	config := p.store.Config()
-	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion}
+	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion, AOF: p.store.markOfAOF(config)}
 	var swaps, edits uint64
 	var shadow *persistence.Shadow
 	if err := use(0, func() {

@@ -57,6 +57,8 @@ type Store struct {
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
 
+	includedAOF atomic.Value // a folder, since CONFIG SET can change dir: see includesAOF
+
 	countChanges     atomic.Uint64 // calls of CountsChanged
 	rewrittenChanges atomic.Uint64 // those before the last rewrite that has succeeded
 }
