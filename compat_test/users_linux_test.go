@@ -182,6 +182,8 @@ func (s userStore) useConsole(t *testing.T) {
 	command("CL.POLICY LIST", `"tokens"`)
 	command("CL.TOP", `"reply":[`)
 	command("CL.INSPECT "+id+" 0 1 3600", `"reply":[`)
+	post("/key", fields{"Name": id}, `"kind":"timestamp"`)
+	post("/ranking", fields{"By": "DENIED"}, `{`)
 	post("/masters", fields{}, `"nodes":[{`)
 	post("/scan", fields{"Node": node, "Filter": []string{"PLAN", "pro"}}, `"`+id+`"`)
 	post("/rows", fields{"IDs": []string{id}}, `"plan":"pro"`)

@@ -82,7 +82,7 @@ func TestConsoleSupport(t *testing.T) {
 	p.shows("dialog-preview", "That makes 2,200,000, of which 1,000,000 are left.")
 	p.await(`(document.getElementById("confirm")?.click(), !document.querySelector("dialog"))`)
 	p.shows("policies", "1,200,000 of 2,200,000 used", "Top-up of 1,100,000")
-	p.shows("verdict", "The next call passes")
+	p.shows("verdict", "The next call through a policy passes")
 	p.press("assignments", "Remove: tokens month: top-up of 1,100,000")
 	p.confirm()
 	p.shows("policies", "1,200,000 of 1,100,000 used")
@@ -147,10 +147,8 @@ func TestConsoleSupport(t *testing.T) {
 	p.confirm()
 	expectStatus(t, c, 0, "mallory", "login", "1")
 	p.find("nobody")
-	p.shows("verdict", "Nothing is stored for this ID")
-	p.enter("key", "k")
-	p.press("inspect", "Reset key")
-	p.confirmFails("The user support is not allowed to do this. It needs the permission +del.")
+	p.shows("verdict", "No policy has anything stored for this ID")
+	p.shows("find-note", "Keys were not searched.", "It needs the permission +cl.inspect.")
 
 	p.Eval(`document.getElementById("account").click()`)
 	p.shows("find-note", "This server needs a password.")
@@ -244,12 +242,10 @@ func TestConsoleSetups(t *testing.T) {
 	parallel(t)
 	p := openConsole(t, startServer(t, withMetrics(t)))
 	p.shows("policy-file", "none")
-	p.shows("find-note", "This server has no policy file")
-	p.find("acme")
-	p.press("find-note", "Inspect this name as a key")
-	p.shows("key-note", "enter the limit")
 	p.enter("search", "acme")
-	p.shows("top-note", "Nothing in this list matches.", "Find the customer acme")
+	p.shows("top-note", "Nothing in this list matches.", "Find acme")
+	p.press("top-note", "Find acme")
+	p.shows("key-verdict", "No key of this name was found")
 
 	var file strings.Builder
 	for i := range 1000 {

@@ -26,6 +26,7 @@ var awkwardKeys = map[string]string{
 	"id:\ufffd":          "id:\ufffd",
 	"":                   `""`,
 	"Zoë  日本":            "Zoë  日本",
+	"a*[l]?":             "a*[l]?",
 	"wait...":            "wait...",
 	`<img src="x">&amp;`: `<img src="x">&amp;`,
 
@@ -75,10 +76,9 @@ func TestConsoleKeyNames(t *testing.T) {
 	if buttons, images := p.count("#top button"), p.count("#top img"); buttons != fmt.Sprint(len(awkwardKeys)) || images != "0" {
 		t.Fatalf("%s buttons and %s images", buttons, images)
 	}
-	p.enter("limit", "1/1h")
 	reset := func(key string, left int) {
 		t.Helper()
-		p.press("inspect", "Reset key")
+		p.press("key", "Reset key")
 		p.confirm()
 		if exists, keys := c.do("EXISTS", key), c.run("DBSIZE"); exists != "0" || keys != fmt.Sprint(left) {
 			t.Fatalf("after the reset of %q: EXISTS %s, DBSIZE %s", key, exists, keys)
@@ -87,14 +87,18 @@ func TestConsoleKeyNames(t *testing.T) {
 	left := len(awkwardKeys)
 	for key, name := range awkwardKeys {
 		p.press("top", name)
-		p.shows("key-note", "The next call is refused.")
+		p.checkLimit("1/1h")
+		p.shows("key-note", "The next call is refused")
+		p.shows("key-verdict", "refused about 1 time")
+		if shown := p.text("key-name"); shown != name || p.count("img") != "1" { // the logo
+			t.Errorf("%q is shown as %q, with %s images", key, shown, p.count("img"))
+		}
 		reset(key, left)
 		left--
 	}
-	p.enter("key", long)
-	if p.Eval(`((key) => key.scrollWidth > key.clientWidth || key.scrollHeight > key.clientHeight)(document.getElementById("key"))`) != "false" {
-		t.Error("the field cuts off a long key")
-	}
+	p.find(long)
+	p.shows("key-verdict", "this name is too long for the ranking")
+	p.fitsWidths()
 	reset(long, 0)
 
 	for _, privacy := range []string{"cut", "hash"} {
@@ -111,7 +115,6 @@ func TestConsoleKeyNames(t *testing.T) {
 // The key k must be exhausted.
 func checkNeedsLimit(p consolePage, c *client) {
 	t := p.t
-	p.enter("limit", "")
 	noVerdict := func(when string) {
 		t.Helper()
 		if got := p.text("key-note") + p.text("standing"); strings.Contains(got, "next call") || strings.Contains(got, "Used") {
@@ -119,19 +122,19 @@ func checkNeedsLimit(p consolePage, c *client) {
 		}
 	}
 	p.press("top", "k")
-	p.shows("key-note", "enter the limit")
-	noVerdict("without a limit")
+	p.shows("key-name", "k")
+	noVerdict("with the limit of the key before")
 	for limit, understood := range map[string]string{"0 1 3600": "0 1 3600", "0 1 1h": "0 1 3600", "1/1h": "1 per hour"} {
 		p.enter("limit", limit)
 		noVerdict("after the limit has changed")
-		p.press("inspect", "Inspect")
-		p.shows("key-note", "The next call is refused. This assumes the limit that you entered: "+understood+".")
+		p.press("inspect", "Check")
+		p.shows("key-note", "The next call is refused", "the limit that you entered: "+understood+".")
 	}
 	p.enter("limit", "1m")
-	p.press("inspect", "Inspect")
+	p.press("inspect", "Check")
 	p.shows("key-note", "A rule begins with a count and a period")
 	p.enter("limit", "")
-	p.press("inspect", "Reset key")
+	p.press("key", "Reset key")
 	p.confirm()
 	p.shows("done", "The key k is reset.")
 	noVerdict("after a reset without a limit")

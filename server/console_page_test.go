@@ -156,6 +156,25 @@ func (p consolePage) find(id string) {
 	p.press("find", "Find")
 }
 
+// checkLimit waits for a key, and asks how it stands under a limit.
+func (p consolePage) checkLimit(limit string) {
+	p.t.Helper()
+	p.await(`document.getElementById("limit").checkVisibility()`)
+	p.enter("limit", limit)
+	p.press("inspect", "Check")
+}
+
+// lacks checks that none of these texts is visible on the page, in any case.
+func (p consolePage) lacks(texts ...string) {
+	p.t.Helper()
+	visible := p.Eval("document.body.innerText")
+	for _, text := range texts {
+		if strings.Contains(strings.ToLower(visible), strings.ToLower(text)) {
+			p.t.Errorf("the page has %q: %s", text, visible)
+		}
+	}
+}
+
 func (p consolePage) typeCredentials(user, password string) {
 	p.t.Helper()
 	p.Eval(`document.getElementById("account").click()`)

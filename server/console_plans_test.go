@@ -52,7 +52,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.enter("amount", "2,500")
 	p.confirm()
 	p.shows("policies", "1,000 of 3,500 used")
-	p.shows("verdict", "The next call passes, unless")
+	p.shows("verdict", "The next call through a policy passes, unless")
 	changePlan("pro", "this limit:api minute: 100 per minute (20 at once) becomes 1,000 per minute (200 at once)")
 	p.shows("policies", "1,000 of 52,500 used")
 	p.press("policies", "Raise: tokens month")
@@ -117,7 +117,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 
 	p.press("customer-footer", "Erase customer")
 	p.confirm()
-	p.shows("verdict", "Nothing is stored for this ID")
+	p.shows("verdict", "No policy has anything stored for this ID")
 	c.expect("DBSIZE", "0")
 }
 
@@ -148,7 +148,7 @@ func TestConsoleCustomerAddress(t *testing.T) {
 	p.find("second")
 	isShown("second")
 	p.find("second")
-	p.Eval(`document.querySelector('nav a[href="#key-title"]').click()`)
+	p.Eval(`document.querySelector('nav a[href="#traffic-title"]').click()`)
 	p.press("summary", "Block")
 	p.Eval("history.back()")
 	isShown("Acme Inc.")

@@ -47,14 +47,16 @@ func TestConsole(t *testing.T) {
 	p.typeCredentials("", "secret")
 	p.confirm()
 	p.shows("top", "user:88315")
-	p.enter("limit", "1/1h burst 3")
 	p.press("top", "user:8831")
-	p.shows("key-note", "The next call is refused.")
+	p.checkLimit("1/1h burst 3")
+	p.shows("key-note", "The next call is refused")
 	p.shows("standing", "3 of 3")
-	p.press("inspect", "Reset key")
+	p.press("key", "Reset key")
 	p.confirm()
 	c.expect("EXISTS user:8831", "0")
 	checkNeedsLimit(p, c)
+	p.find("busy")
+	p.shows("key-name", "busy")
 	checkReach(p)
 }
 
@@ -120,7 +122,7 @@ func checkReach(b consolePage) {
 		b.key("Tab")
 		reached += " " + b.Eval("document.activeElement.id")
 	}
-	for _, id := range []string{"account", "id", "ranking", "search", "key", "limit", "reset"} {
+	for _, id := range []string{"account", "id", "ranking", "search", "limit", "reset"} {
 		if !strings.Contains(reached+" ", " "+id+" ") {
 			t.Errorf("the tab key does not reach %s, only%s", id, reached)
 		}

@@ -55,7 +55,7 @@ var metricRows = slices.Concat(limitMetrics, commandMetrics, shardMetrics, clien
 
 var limitMetrics = []metricRow{
 	{"cellserver_decisions_total", "Limits that calls took tokens from (allowed) or that refused (refused); calls of CL.PROBE and its relatives (probe); " +
-		"calls of CL. commands that got an error (error).", counter, "outcome", func(_ *scrape, t *stats.Totals, tell tell) {
+		"calls of CL. commands, except CL.INSPECT and CL.USAGE, that got an error (error).", counter, "outcome", func(_ *scrape, t *stats.Totals, tell tell) {
 		tell(float64(t.Engine.Allowed), "allowed")
 		tell(float64(t.Engine.Limited), "refused")
 		probes, errors := limiterCalls(t)
@@ -86,7 +86,9 @@ func byDatabase(count func(t *stats.Totals, db int) int) func(*scrape, *stats.To
 func limiterCalls(t *stats.Totals) (probes, errors uint64) {
 	for i, c := range t.ByCommand {
 		cmd := command.All()[i]
-		if !strings.HasPrefix(cmd.Name, "cl.") {
+		// The last two decide nothing. An open console gets WRONGTYPE and MOVED from them, which
+		// must not raise an alert.
+		if !strings.HasPrefix(cmd.Name, "cl.") || cmd.Name == "cl.inspect" || cmd.Name == "cl.usage" {
 			continue
 		}
 		errors += c.Failed + c.Rejected

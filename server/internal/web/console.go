@@ -59,6 +59,8 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 	mux.Handle("POST /preview", posted(p, p.preview))
 	mux.Handle("POST /change", posted(p, p.change))
 	mux.Handle("POST /refusals", posted(p, p.findRefusals))
+	mux.Handle("POST /key", posted(p, p.findKey))
+	mux.Handle("POST /ranking", posted(p, p.rankAll))
 }
 
 // answerNodes answers /cluster as CLUSTER NODES does.

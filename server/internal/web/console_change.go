@@ -92,13 +92,10 @@ func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, 
 	return answer, err
 }
 
-// mayWatch reports whether the session may use a transaction. It goes by this node's users, since each
-// attempt that fails would be an entry in the ACL LOG.
+// mayWatch reports whether the session may use a transaction.
 func (p *Port) mayWatch(s *consoleSession, key string) bool {
-	user := p.ACL.User(s.user)
-	return user != nil && !slices.ContainsFunc([]string{"watch", "multi", "exec"}, func(name string) bool {
-		command, _ := p.ACL.Catalogue().ID(name)
-		return p.ACL.Check(user, &acl.Request{Command: command, Keys: []acl.Key{{Name: []byte(key)}}}) != nil
+	return !slices.ContainsFunc([]string{"WATCH", "MULTI", "EXEC"}, func(name string) bool {
+		return p.denial(s, []string{name}, acl.Key{Name: []byte(key)}) != nil
 	})
 }
 

@@ -33,6 +33,7 @@ type consoleKey struct {
 	Hashed   string `json:"hashed,omitempty"` // in place of Customer: the key prefix of a long identity
 	Limit    string `json:"limit,omitempty"`  // the policy and the limit, as far as they are known
 	Reason   string `json:"reason,omitempty"` // as in policy.Rank
+	DB       int    `json:"db,omitempty"`     // in an answer that covers all databases
 }
 
 // quoteKey returns a plain name as it is, and any other in quotes.

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/acl"
 )
 
 // This file decides with which rights a browser's request runs.
@@ -118,4 +120,20 @@ func (p *Port) signIn(s *consoleSession) error {
 	}
 	s.verified = hadPassword && hasPassword()
 	return nil
+}
+
+// denial returns why the session may not run a command, or nil. It goes by this node's users and
+// sends nothing, since each attempt that fails would be an entry in the ACL LOG.
+func (p *Port) denial(s *consoleSession, words []string, keys ...acl.Key) *acl.Denial {
+	name := strings.ToLower(words[0])
+	user := p.ACL.User(s.user)
+	if user == nil {
+		return &acl.Denial{Reason: acl.DeniedCommand, Object: name}
+	}
+	request := acl.Request{Keys: keys}
+	request.Command, _ = p.ACL.Catalogue().ID(name)
+	if len(words) > 1 {
+		request.FirstArgument = []byte(words[1])
+	}
+	return p.ACL.Check(user, &request)
 }

@@ -120,6 +120,7 @@ func (p *Port) keepHistory() {
 
 func (p *Port) read(sum *observe.Histogram) *reading {
 	totals := p.Stats.Collect()
+	p.databases.note(totals.Keys)
 	now := &reading{at: time.Now(), allowed: totals.Engine.Allowed, refused: totals.Engine.Limited, memoryBytes: p.UsedMemory()}
 	for _, keys := range totals.Keys {
 		now.keys += keys

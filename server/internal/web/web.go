@@ -25,6 +25,8 @@ type Port struct {
 	closing  sync.Once
 	history  history
 	sessions chan struct{} // the semaphore for maxConsoleCommands
+
+	databases usedDatabases
 }
 
 const (

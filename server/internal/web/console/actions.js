@@ -20,7 +20,7 @@ export const nothingLeft = (title) => ({ title, body: text("There is nothing lef
 export const reset = (customer, policy) => openChange(customer, ({ id }) => ({
   title: ["Reset the usage of ", name(id), "?"],
   body: text(`Usage in ${policy ? `the policy “${policy}”` : "every policy"} goes back to 0, and any ban there ends.`,
-    " This cannot be undone. The plan, top-ups, custom limits and blocks stay."),
+    " This cannot be undone. The plan, top-ups, custom limits and blocks stay, and so do the keys of CL.THROTTLE."),
   verb: "Reset usage",
   isDestructive: true,
   preview: false,
@@ -65,7 +65,11 @@ export const block = (customer) => openChange(customer, ({ id, now }) => {
   const ends = [ending("In 1 hour", now + hour), ending("In 24 hours", now + 24 * hour), { label: "When someone unblocks them", words: [] }];
   return {
     title: ["Block ", name(id), "?"],
-    body: [text("Every call of this customer will be refused, in every policy."), choice("The block ends", "end", ends)],
+    body: [
+      text("Every policy will refuse this customer's calls."),
+      text("A block reaches policies only. It does not stop calls that bring their own limit, such as CL.THROTTLE, even on a key of the same name."),
+      choice("The block ends", "end", ends),
+    ],
     verb: "Block",
     isDestructive: true,
     preview: false,
@@ -111,7 +115,7 @@ export const remove = (customer, assignment) => openChange(customer, ({ id, assi
 export const erase = (customer) => openChange(customer, ({ id }) => ({
   title: ["Erase ", name(id), "?"],
   body: [
-    text("This removes the plan, the billing day, top-ups, custom limits, any block or exemption, all usage and all bans. It cannot be undone."),
+    text("This removes the plan, the billing day, top-ups, custom limits, any block or exemption, and all usage and bans in policies. It cannot be undone."),
     text("If the ID calls again, it starts a new count in every limit, as a new customer. The server's log keeps the ID."),
   ],
   verb: "Erase customer",

@@ -11,6 +11,9 @@ export function setUser(credentials) {
   document.dispatchEvent(new Event("userchange"));
 }
 
+// How an error ends if the server, or another node, has not answered the console in time.
+const timeout = /(read|write|dial) .*i\/o timeout$/;
+
 // A Refusal is an error that the server has answered. `code` is its first word, such as NOPERM.
 class Refusal extends Error {
   constructor(text, command) {
@@ -18,6 +21,7 @@ class Refusal extends Error {
     super(explain(code, text, command));
     this.code = code;
     this.isDenied = ["NOAUTH", "NOPERM", "WRONGPASS", "DENIED"].includes(code); // asking again will not help
+    this.isUnanswered = timeout.test(text); // so the command may still run
   }
 }
 
@@ -37,6 +41,8 @@ function explain(code, text, command) {
       return "This server is a replica. Make the change in the console of its master.";
     case "LOADING":
       return "The server is still loading its data. Try again in a moment.";
+    case "BUSY":
+      return "A script keeps the server busy. Try again when it has ended.";
     case "MISCONF": {
       const cause = /AOF file: ([^.]*)/.exec(text)?.[1] ?? "A snapshot has failed";
       const state = text.includes("is in effect") ? "The change is in effect, but a restart may lose it" : "Nothing has changed";
@@ -47,7 +53,7 @@ function explain(code, text, command) {
     case "TRYAGAIN":
       return "This is being moved to another node. Try again in a moment.";
     default:
-      return sentence(text.replace(/^(ERR|CLUSTERDOWN|Cell error: Store error:) /, ""));
+      return sentence(text.replace(/^(ERR|CLUSTERDOWN|Cell error: Store error:) /, "").replace(timeout, "the server has not answered in time"));
   }
 }
 
@@ -55,7 +61,7 @@ const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (text.endsWit
 
 async function send(path, options) {
   const response = await fetch(path, { signal: AbortSignal.timeout(20000), ...options }).catch(() => {
-    throw new Error("The server does not answer.");
+    throw Object.assign(new Error("The server does not answer."), { isUnanswered: true });
   });
   // What a proxy says of an error is a page of HTML.
   if (!response.ok && response.headers.get("Content-Type")?.includes("html")) throw new Error(`The proxy answers with status ${response.status}.`);

@@ -1,11 +1,10 @@
 // The console's entry: it connects the parts of the page and keeps them up to date.
 import { setAddress } from "./address.js";
-import { followAddress, forgetCustomer, loadPlans, refreshCustomer } from "./customer.js";
 import { refreshDifferences } from "./differences.js";
 import { $ } from "./dom.js";
-import { forgetKey } from "./key.js";
 import { forgetList } from "./list.js";
 import { forgetRanking, refreshRanking } from "./ranking.js";
+import { followAddress, forgetSearch, prepareSearch, refreshSearch, repeatSearch } from "./search.js";
 import { refreshServer } from "./server.js";
 import { refreshTraffic } from "./traffic.js";
 
@@ -19,15 +18,14 @@ async function repeat(refresh, pauseMs) {
 
 // What one user or database showed must not stay on the page for another.
 function startOver() {
-  forgetKey();
   forgetList();
   forgetRanking();
-  forgetCustomer();
-  loadPlans();
+  forgetSearch();
+  prepareSearch();
   refreshRanking();
 }
 
-document.addEventListener("databasechange", startOver);
+document.addEventListener("databasechange", forgetList);
 $("db").addEventListener("change", () => {
   setAddress();
   startOver();
@@ -36,11 +34,11 @@ document.addEventListener("userchange", () => {
   startOver();
   refreshServer();
   refreshTraffic();
-  if ($("id").value) $("find").requestSubmit();
+  repeatSearch();
 });
 
 followAddress();
 repeat(() => refreshServer().then(refreshDifferences), 2000);
 repeat(refreshTraffic, 2000);
 repeat(refreshRanking, 4000);
-repeat(refreshCustomer, 4000);
+repeat(refreshSearch, 4000);

@@ -1,6 +1,7 @@
 // What the page shows of a customer. `customer` is the reply of CL.USAGE, with the functions that
 // customer.js adds.
 import { block, changeBillingDay, changePlan, endTemporary, erase, liftBan, remove, reset, unblock } from "./actions.js";
+import { fragmentOf } from "./address.js";
 import { button, el, name } from "./dom.js";
 import { assignmentEnd, assignmentText, billingDay, exact, moment, plural, until, wait } from "./format.js";
 import { mayRaise, raise } from "./raise.js";
@@ -19,7 +20,7 @@ export function summary(customer) {
     el("div", { class: "heading" },
       el("div", {}, el("h3", { id: "customer-name", tabindex: -1 }, name(customer.id)), el("p", { id: "plan", class: "note" }, planText(customer)),
         customer.cycle && el("p", { id: "cycle", class: "note" }, billingDay(customer.cycle))),
-      el("div", { class: "buttons" },
+      customer.policies.length > 0 && el("div", { class: "buttons" },
         action(customer, "Change plan", () => changePlan(customer)),
         action(customer, "Billing day", () => changeBillingDay(customer)),
         action(customer, "Reset all usage", () => reset(customer)),
@@ -113,5 +114,6 @@ export function assignmentList(customer) {
 
 // footer has what is seldom needed.
 export function footer(customer) {
-  return [el("a", { href: location.href }, "Link to this customer"), action(customer, "Erase customer", () => erase(customer))];
+  const href = fragmentOf({ id: customer.id, kind: "customer", db: customer.db });
+  return [el("a", { href }, "Link to this customer"), action(customer, "Erase customer", () => erase(customer))];
 }

@@ -119,7 +119,7 @@ export function openDialog(content) {
   dialog.addEventListener("close", () => {
     dialog.remove();
     // The button that opened the dialog may have gone with what it removed.
-    if (document.activeElement === document.body) $("customer-name")?.focus({ preventScroll: true });
+    if (document.activeElement === document.body) ($("customer-name") ?? $("key-name"))?.focus({ preventScroll: true });
   });
   form.addEventListener("input", ({ target }) => {
     entered.set(target.name, entryOf(target));

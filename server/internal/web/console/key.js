@@ -1,73 +1,79 @@
-// Inspecting and resetting one key, whose limit only its callers know.
-import { ask, fields } from "./api.js";
+// Reading and resetting a key, whose limit only its callers know.
+import { ask, fields, post } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { $, el, name, onSubmit, show, showFacts } from "./dom.js";
 import { exact } from "./format.js";
+import { keySummary, kinds } from "./key-view.js";
+import { server } from "./server.js";
 
-let changes = 0;
+let search, key; // what is on show
 
-// forgetKey clears what the page says about a key. The function that it returns tells whether that is
-// still the latest change: a late answer must not appear beside another key or limit.
-export function forgetKey() {
-  const mine = ++changes;
-  show($("key-note"));
-  showFacts($("standing"), []);
-  return () => mine === changes;
+// readKey returns the answer of /key, with the `state` in the database to show. If a limit has been entered for
+// this search, `check` has how the key stands under it.
+export async function readKey({ id, db: preferred, keyDB, limit }) {
+  const answer = { found: [], similar: [], ...(await post("key", { Name: id, DB: keyDB ?? preferred }, "CL.INSPECT")) };
+  const { found } = answer, db = keyDB ?? (found.find(({ kind }) => kind !== "none") ?? found[0])?.db;
+  answer.state = found.find((state) => state.db === db) ?? { kind: "none", db };
+  if (limit) {
+    answer.check = await ask(["CL.INSPECT", id], { DB: db, Limit: limit })
+      .then((inspected) => ({ limit, understood: inspected.limit, standing: fields(inspected.reply) }), (error) => ({ limit, error }));
+  }
+  return answer;
 }
 
-export function inspectKey(key) {
-  $("key").value = key;
-  $(key ? "limit" : "key").focus();
-  if (key) inspect();
+// showKey shows a key that a search has read, or none.
+export function showKey(ofSearch, answer) {
+  [search, key] = [ofSearch, answer];
+  // The form stays when the key expires, since a busy key comes and goes while someone types.
+  if (key && key.state.kind !== "none") search.limitHelp = !key.of_policies && kinds[key.state.kind].limitHelp;
+  $("key").hidden = !key;
+  $("key-limit").hidden = !search?.limitHelp;
+  show($("limit-help"), search?.limitHelp && search.limitHelp());
+  show($("key-summary"), key && keySummary(key, search.find, () => reset(ofSearch, answer)));
+  showCheck();
 }
 
 // roughly makes a time of CL.INSPECT, such as 9m37.44s, easier to read.
 const roughly = (time) => time?.replace(/\.\d+/, "").replace(/([hm])(?=\d)/g, "$1 ") ?? "–";
 
-async function inspect() {
-  const isLatest = forgetKey();
-  if (!$("limit").value.trim()) {
-    show($("key-note"), "To inspect the key, enter the limit that its callers use.");
-    return;
-  }
-  try {
-    const answer = await ask(["CL.INSPECT", $("key").value], { DB: Number($("db").value), Limit: $("limit").value });
-    if (!isLatest()) return;
-    const { remaining, limit, owed, next_token_in, full_in } = fields(answer.reply);
-    show($("key-note"), el("b", {}, remaining > 0 ? "The next call passes." : "The next call is refused."),
-      ` This assumes the limit that you entered: ${answer.limit}.`);
-    showFacts($("standing"), [
-      ["Used", `${exact(limit - remaining + owed)} of ${exact(limit)}`],
-      ["One more is free in", roughly(next_token_in)],
-      ["All are free in", roughly(full_in)],
-    ]);
-  } catch (error) {
-    if (isLatest()) show($("key-note"), el("span", { class: "bad" }, error.message));
-  }
+function showCheck() {
+  // A late answer must not appear beside another limit.
+  const { understood, standing, error } = key?.check && key.check.limit === search.limit ? key.check : {};
+  const passes = standing?.remaining > 0;
+  show($("key-note"),
+    error && el("p", { class: "bad" }, error.code === "WRONGTYPE" ? "This limit is of another algorithm than the key." : error.message),
+    standing && el("div", { class: passes ? "banner good" : "banner bad" }, el("b", {}, passes ? "The next call passes" : "The next call is refused"),
+      el("p", {}, `This assumes a cost of 1 and the limit that you entered: ${understood}.`)));
+  showFacts($("standing"), !standing ? [] : [
+    ["Used", `${exact(standing.limit - standing.remaining + standing.owed)} of ${exact(standing.limit)}`],
+    ["One more is free in", roughly(standing.next_token_in)],
+    ["All are free in", roughly(standing.full_in)],
+  ]);
 }
 
-function reset() {
-  if (!$("key").reportValidity()) return;
-  const key = $("key").value, db = Number($("db").value);
+function reset({ refresh }, { name: keyName, state: { kind, db } }) {
+  const [verb, done] = kind === "string" ? ["Delete", "deleted"] : ["Reset", "reset"];
+  const subject = [name(keyName), (db > 0 || server.hasDatabases) && ` in database ${db}`];
   openDialog({
-    title: ["Reset the key ", name(key), "?"],
-    body: el("p", {}, "This deletes the key, whatever it holds, so its limit starts with nothing used. It cannot be undone."),
-    verb: "Reset key",
+    title: [`${verb} the key `, subject, "?"],
+    body: el("p", {}, kinds[kind].effect ?? "This deletes the key, so its limit starts with nothing used.", " It cannot be undone."),
+    verb: `${verb} key`,
     isDestructive: true,
     async act() {
-      const { reply: deleted } = await ask(["DEL", key], { DB: db });
-      forgetKey();
-      return deleted ? ["The key ", name(key), " is reset."] : ["There is no key ", name(key), ", so there was nothing to reset."];
+      const { reply: deleted } = await ask(["DEL", keyName], { DB: db }).catch((error) => {
+        throw error.isUnanswered ? new Error(`${error.message} The key may or may not be ${done}.`) : error;
+      });
+      await refresh();
+      return ["The key ", subject, deleted ? ` is ${done}.` : " was gone already."];
     },
   });
 }
 
-onSubmit($("inspect"), inspect);
-$("inspect").addEventListener("input", forgetKey);
-$("reset").addEventListener("click", reset);
-// The key's field is a text area only so that a long name wraps.
-$("key").addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.isComposing) return;
-  event.preventDefault();
-  $("inspect").requestSubmit();
+onSubmit($("inspect"), () => {
+  search.limit = $("limit").value;
+  search.refresh();
+});
+$("limit").addEventListener("input", () => {
+  if (search) search.limit = undefined;
+  showCheck();
 });

@@ -1,9 +1,9 @@
 // Lists of customers, such as those who are blocked, over all masters.
 import { post } from "./api.js";
 import { downloadList, rowsOf } from "./csv.js";
-import { openCustomer } from "./customer.js";
 import { $, button, el, hashedName, name, onSubmit, show } from "./dom.js";
 import { exact, plural } from "./format.js";
+import { openName } from "./search.js";
 import { problem } from "./signin.js";
 
 const pageSize = 20;
@@ -149,7 +149,7 @@ function tableRow({ id, isHashed }) {
   const most = fullest(limits, list.filter[0] === "USED");
   const amount = most && (most.limit < 0 ? exact(most.used) : `${exact(most.used)} of ${exact(most.limit)}`);
   return el("tr", {},
-    el("td", {}, isHashed ? hashedName(id) : button(name(id), () => openCustomer(id), { class: "link" }),
+    el("td", {}, isHashed ? hashedName(id) : button(name(id), () => openName(id, { kind: "customer" }), { class: "link" }),
       plan && [" ", el("span", { class: "tag" }, `Plan ${plan}`)],
       states.map((state) => [" ", el("span", { class: `tag ${tones[state] ?? ""}` }, state[0].toUpperCase() + state.slice(1))])),
     el("td", { class: "use" }, failure ? el("span", { class: "bad" }, failure) : most ? [amount, el("small", {}, most.limit > 0 && `${exact(Math.floor((100 * most.used) / most.limit))}% of `, most.name)] : limits.length > 0 && "None"));

@@ -7,9 +7,11 @@ import { parse, Sample } from "./metrics.js";
 
 // server.master is the address of the master if changes must be made there. In a cluster they get
 // there from any node. server.differingNodes counts the nodes with another policy file.
-export const server = { master: "", differingNodes: 0 };
+// server.hasDatabases tells whether another database than 0 is in use.
+export const server = { master: "", differingNodes: 0, hasPolicies: false, hasDatabases: false };
 
 let last; // the sample before
+let lastDigest; // of the policy file
 
 export async function refreshServer() {
   try {
@@ -62,14 +64,15 @@ function showWarnings(m) {
       "This server has neither an append-only file nor a replica, so a crash loses all changes and usage since its last snapshot. ",
       "Run ", el("code", {}, "CONFIG SET appendonly yes"), ", and add ", el("code", {}, "appendonly yes"), " to its configuration."),
     server.master && warning("This server is a replica",
-      `You can look up customers here. To change anything, open the console of its master, the server at ${server.master}.`
+      `You can search here. To change anything, open the console of its master, the server at ${server.master}.`
       + (m.value("cellserver_master_link_up") ? "" : " The master is not connected, so what you see may be out of date.")));
 }
 
 // offerDatabase adds a database to the choice, which shows once it has another than 0. None is ever removed.
 export function offerDatabase(db) {
   if (![...$("db").options].some((option) => option.value === db)) $("db").append(el("option", { value: db }, "Database " + db));
-  $("db-field").hidden = $("db").length === 1;
+  server.hasDatabases = $("db").length > 1;
+  $("db-field").hidden = !server.hasDatabases;
 }
 
 function showDatabases(m) {
@@ -79,6 +82,11 @@ function showDatabases(m) {
 }
 
 function showPolicies(m) {
+  if (digest(m) !== lastDigest) {
+    lastDigest = digest(m);
+    server.hasPolicies = document.body.classList.toggle("has-policies", Boolean(lastDigest));
+    document.dispatchEvent(new Event("policieschange"));
+  }
   showFacts($("policy-file"), digest(m)
     ? [["File digest", el("code", {}, digest(m))], ["Last load", reloadFailed(m) ? el("span", { class: "bad" }, "failed") : "succeeded"]]
     : [["Policy file", "none"]]);

@@ -6,6 +6,9 @@ const nearlyUsed = 0.9; // the share of a quota from which large calls are likel
 
 export const isInUse = (policy) => policy.ban_ends_in_ms !== null || policy.limits.some((limit) => limit.used > 0 || limit.extra > 0 || limit.rule_from === "override");
 
+// isKnown tells whether policies have anything to say about a name.
+export const isKnown = (usage) => usage.assignments.length > 0 || usage.policies.some(isInUse) || usage.recent.refusals.length > 0;
+
 // isOff tells whether a limit of 0 refuses a policy's calls. That is how a plan leaves out a feature, so it is no alarm.
 export const isOff = (policy) => policy.refused_by === "limit" && policy.limits.some(({ limit, shadow }) => limit === 0 && !shadow);
 
@@ -14,15 +17,18 @@ export const active = (usage, kind) => usage.assignments.find((a) => a.kind === 
 
 // verdict returns { tone, title, lines } for a reply of CL.USAGE, whose field `recent` has the recent refusals.
 export function verdict(usage) {
+  if (usage.policies.length === 0) {
+    return { tone: "plain", title: "This server has no policies", lines: ["What is stored for this customer has no effect until it has a policy file again."] };
+  }
   const refusing = usage.policies.filter((policy) => policy.status !== 0 && !isOff(policy));
   const off = usage.policies.filter(isOff).map(({ policy }) => `“${policy}”`);
   const offLines = off.length === 0 ? [] : [`A limit of 0 refuses all calls in ${off.length > listed ? plural(off.length, "policy", "policies") : off.join(", ")}.`];
   if (usage.blocked) {
     const blocks = usage.assignments.filter(({ kind }) => kind === "block");
     const end = blocks.every(({ ends_at }) => ends_at !== null) ? until(blocks[0]) : "until someone unblocks this customer";
-    return { tone: "bad", title: "Blocked", lines: [`Every call is refused ${end}.`] };
+    return { tone: "bad", title: "Blocked", lines: [`Every call through a policy is refused ${end}.`] };
   }
-  if (usage.exempt) return { tone: "good", title: "Exempt from all limits", lines: ["Every call passes, and none is counted."] };
+  if (usage.exempt) return { tone: "good", title: "Exempt from all limits", lines: ["Every call through a policy passes, and none is counted."] };
   if (refusing.length > 0) {
     const lines = refusing.slice(0, listed).map((policy) => (refusing.length > 1 ? `${policy.policy}: ` : "") + reason(usage, policy));
     if (refusing.length > listed) lines.push(`And ${plural(refusing.length - listed, "more policy", "more policies")}.`);
@@ -40,19 +46,18 @@ export function verdict(usage) {
     const lines = [...refusals.map((refusal) => recentRefusal(refusal, limits)),
       ...others.map((limit) => `The limit “${limit.subject}” is nearly used up. ${left(limit)}`)];
     if (lines.length > listed) lines.splice(listed, Infinity, `And ${plural(lines.length - listed, "more limit")}.`);
-    const title = `The next call passes${low.length > 0 ? " if it is small" : ""}${refusals.length > 0 ? ", but recent calls were refused" : ""}`;
+    const title = `The next call through a policy passes${low.length > 0 ? " if it is small" : ""}${refusals.length > 0 ? ", but recent calls were refused" : ""}`;
     return { tone: "warn", title, lines: [...lines, ...notes] };
   }
-  if (usage.assignments.length === 0 && !usage.policies.some(isInUse)) {
+  if (!isKnown(usage)) {
     return {
       tone: "plain",
-      title: "Nothing is stored for this ID",
-      lines: [`${off.length ? "" : "Its next call passes. "}Either it has made no calls lately, or the ID is spelled differently: capitals and spaces count.`,
-        ...notes],
+      title: "No policy has anything stored for this ID",
+      lines: ["Either it has made no calls lately, or the name is another: capitals and spaces count, and a key needs its whole name.", ...notes],
     };
   }
-  if (off.length > 0) return { tone: "good", title: "The next call passes, unless its policy is switched off", lines: notes };
-  return { tone: "good", title: "The next call passes", lines: ["A call is refused only if it costs more than is left.", ...notes] };
+  if (off.length > 0) return { tone: "good", title: "The next call through a policy passes, unless that policy is switched off", lines: notes };
+  return { tone: "good", title: "The next call through a policy passes", lines: ["A call is refused only if it costs more than is left.", ...notes] };
 }
 
 const left = ({ remaining }) => `It has ${exact(remaining)} left, and refuses a call that costs more.`;
