@@ -30,6 +30,9 @@ func (b *bench) onClientCores(calls func() error) error {
 // that its tables and its allocator have grown.
 func (b *bench) startFilled(ctx context.Context, name string, c contender, form string) (*server, error) {
 	fmt.Fprintf(b.progress, "starting and filling %s\n", name)
+	if c.kind == redisIncrex {
+		form = increx
+	}
 	f, err := loadgen.FormNamed(form)
 	if err != nil {
 		return nil, err
@@ -83,10 +86,17 @@ func (b *bench) generate(s *server, connected func(), loop func() (loadgen.Resul
 
 // closedLoop returns the turn of a row whose clients each keep a pipeline of depth calls in flight.
 func (b *bench) closedLoop(s *server, depth int) func(context.Context) (figures, error) {
+	return b.costOfLoop(s, func(ctx context.Context) (loadgen.Result, error) {
+		return s.calls.Closed(ctx, b.clients, depth, b.length)
+	})
+}
+
+// costOfLoop returns the turn of a row that measures the CPU time of a loop of the server's generator.
+func (b *bench) costOfLoop(s *server, loop func(context.Context) (loadgen.Result, error)) func(context.Context) (figures, error) {
 	return func(ctx context.Context) (figures, error) {
 		var r loadgen.Result
 		cpu, err := s.cpuOf(ctx, func(begin func()) (err error) {
-			r, err = b.generate(s, begin, func() (loadgen.Result, error) { return s.calls.Closed(ctx, b.clients, depth, b.length) })
+			r, err = b.generate(s, begin, func() (loadgen.Result, error) { return loop(ctx) })
 			return err
 		})
 		return cpuFigures(r.Calls, cpu, r.Elapsed), err

@@ -9,12 +9,13 @@ import (
 
 // The kinds of servers, as -references and the report spell them.
 const (
-	cellserver = "cellserver"
-	baseline   = "baseline"
-	null       = "null"
-	plainRedis = "redis"
-	redisCell  = "redis-cell"
-	redisLua   = "redis-lua"
+	cellserver  = "cellserver"
+	baseline    = "baseline"
+	null        = "null"
+	plainRedis  = "redis"
+	redisCell   = "redis-cell"
+	redisLua    = "redis-lua"
+	redisIncrex = "redis-increx"
 )
 
 //go:embed gcra.lua
@@ -82,12 +83,13 @@ const policyFile = "policies.conf"
 func (p plan) argv(c contender) []string {
 	shards := strconv.Itoa(p.shards)
 	argv := map[string][]string{
-		cellserver: {p.cellserver, "--shards", shards},
-		baseline:   {p.baseline, "--shards", shards},
-		null:       {p.cellserver, "--shards", shards, "--constant-reply", "yes"},
-		plainRedis: {"redis-server"},
-		redisCell:  {"redis-server", "--loadmodule", p.cellModule},
-		redisLua:   {"redis-server"},
+		cellserver:  {p.cellserver, "--shards", shards},
+		baseline:    {p.baseline, "--shards", shards},
+		null:        {p.cellserver, "--shards", shards, "--constant-reply", "yes"},
+		plainRedis:  {"redis-server"},
+		redisCell:   {"redis-server", "--loadmodule", p.cellModule},
+		redisLua:    {"redis-server"},
+		redisIncrex: {"redis-server"},
 	}[c.kind]
 	add := func(wanted bool, flags ...string) {
 		if wanted {

@@ -2,6 +2,7 @@
 // figures of docs/performance.md, and prints them as Markdown.
 //
 //	go run ./bench/compare               # CPU time of CL.THROTTLE
+//	go run ./bench/compare shapes        # the same in transactions and scripts, and on new connections
 //	go run ./bench/compare deployed      # what a user, TLS, a replica and the AOF add to that
 //	go run ./bench/compare latency       # latency against offered load, for the plot
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
@@ -23,6 +24,7 @@
 //	             It is the floor: what is left between it and cellserver is the decision and the table.
 //	redis-cell   redis-server with the module that REDIS_CELL_SO names
 //	redis-lua    redis-server and gcra.lua by EVALSHA, which stands in for redis-cell without that variable
+//	redis-increx redis-server 8.8 or later, which counts a fixed window by INCREX
 //	redis        redis-server alone
 //
 // # Rounds and ratios
@@ -62,13 +64,23 @@
 //	check-bare                CL.CHECK by a policy of 100/1m burst 20 and 10000/month
 //	check        check-bare   the same, with the AOF as deploy/durable.conf has it
 //
+// # Mode shapes
+//
+// The servers and keys are those of mode throughput, and -rows selects from:
+//
+//	multi-1, multi-16     MULTI, one call and EXEC, in pipelines of 1 and of 16 transactions
+//	redis-py              MULTI, ten calls and EXEC, which is what redis-py's pipeline() sends by default
+//	script-1, script-16   EVALSHA of a script that only makes the call, in pipelines of 1 and of 16
+//	connect               a new connection for each call, ten at once; accepting and closing it count
+//	handshake             the same, with a round trip each for AUTH and SELECT before the call
+//
 // # Modes latency and steady
 //
 // Package loadgen runs an open loop. A figure is the median over the rounds of each round's percentile.
 // Syncs and rewrites share the server's core. Bytes to the disk are write_bytes in /proc/PID/io, which
 // are 0 on tmpfs.
 //
-// Mode latency measures the row all above, on cellserver and on Redis, and a bare cellserver. A replica
+// Mode latency measures the rows bare and all above, on cellserver and on Redis. A replica
 // runs on the clients' core in the scheduling class SCHED_IDLE. So that it gets any time, the generator
 // sleeps between calls to such a server, and waking up counts as latency. The replica's lag is the part of
 // a round's changes that it lacks at the end, as a time. Above 100 ms, the rate cannot last.
@@ -115,6 +127,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	policies.go algorithms.go startup.go library.go cellgate.go cellgate_client.go
+//	shapes.go policies.go algorithms.go startup.go library.go cellgate.go cellgate_client.go
 //	                                the other modes
 package main

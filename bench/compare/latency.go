@@ -54,9 +54,9 @@ func (b *bench) latency(ctx context.Context) error {
 	deployed := advised
 	deployed.idleReplica = true
 	peerName := map[string]string{redisCell: "Redis + redis-cell", redisLua: "Redis + Lua"}[b.peer()]
-	names := []string{"cellserver, deployed", peerName + ", deployed", "cellserver, bare"}
+	names := []string{"cellserver, deployed", peerName + ", deployed", "cellserver, bare", peerName + ", bare"}
 	var curves []*curve
-	for i, c := range []contender{{kind: cellserver, deployment: deployed}, {kind: b.peer(), deployment: deployed}, {kind: cellserver}} {
+	for i, c := range []contender{{kind: cellserver, deployment: deployed}, {kind: b.peer(), deployment: deployed}, {kind: cellserver}, {kind: b.peer()}} {
 		s, err := b.startFilled(ctx, names[i], c, longLived)
 		if err != nil {
 			return err

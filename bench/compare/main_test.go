@@ -108,8 +108,9 @@ func TestModesMiniature(t *testing.T) {
 		lines     int // of tables, with the two of each head
 	}{
 		{"throughput -seconds 0.02 -depths 1,16 -form short-lived -baseline " + binary, 2 * (2 + 4 + 2 + 3)},
+		{"shapes -seconds 0.02", len(shapes) * (2 + 2 + 2 + 1)},
 		{"deployed -seconds 0.02 -rows user,replica,all,check", 2 + 7 + 2 + 4},
-		{"latency -seconds 0.05 -rates 2000", 2 + 3},
+		{"latency -seconds 0.05 -rates 2000", 2 + 4},
 		{"steady -seconds 0.05 -rate 2000 -rows check-bare,check-rewrite,check", 2 + 3 + 2 + 2},
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
 		{"algorithms -memory-calls 1000", 2 * (2 + 7)},

@@ -26,6 +26,7 @@ type mode struct {
 // modes has the default mode first.
 var modes = []mode{
 	{"throughput", (*bench).throughput, defineThroughput, 11, 2_000_000, 50, 500 * time.Millisecond},
+	{"shapes", (*bench).shapes, defineShapes, 11, 2_000_000, 50, 500 * time.Millisecond},
 	{"deployed", (*bench).deployed, defineDeployed, 15, 2_000_000, 50, 500 * time.Millisecond},
 	{"latency", (*bench).latency, defineLatency, 3, 2_000_000, 4, 8 * time.Second},
 	{"steady", (*bench).steady, defineSteady, 5, 2_000_000, 4, 8 * time.Second},

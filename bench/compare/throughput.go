@@ -13,6 +13,7 @@ const (
 	longLived  = "plain"
 	shortLived = "short-lived"
 	check      = "check"
+	increx     = "increx"
 )
 
 func cpuTable(title string) *table {
@@ -22,24 +23,32 @@ func cpuTable(title string) *table {
 func defineThroughput(p *plan, flags *flag.FlagSet) {
 	p.depths, p.references = []int{1, 16, 128}, []string{p.peer(), null}
 	defineCounts(flags, &p.depths, "depths", "lengths of the pipelines")
-	defineNames(flags, &p.references, "references", slices.Compact([]string{p.peer(), redisLua, null}))
+	defineNames(flags, &p.references, "references", slices.Compact([]string{p.peer(), redisLua, redisIncrex, null}))
 	flags.StringVar(&p.form, "form", longLived, "of the calls: plain or short-lived; without references, any that bench/load has")
 	defineBaseline(p, flags)
 }
 
-// throughput measures the CPU time of a call on bare servers, at each depth.
-func (b *bench) throughput(ctx context.Context) error {
-	kinds := append([]string{cellserver}, b.references...)
+// startBare starts and fills a bare cellserver, the references and the baseline, in that order.
+func (b *bench) startBare(ctx context.Context, form string) (kinds []string, servers []*server, err error) {
+	kinds = append([]string{cellserver}, b.references...)
 	if b.baseline != "" {
 		kinds = append(kinds, baseline)
 	}
-	var servers []*server
 	for _, kind := range kinds {
-		s, err := b.startFilled(ctx, kind, contender{kind: kind}, b.form)
+		s, err := b.startFilled(ctx, kind, contender{kind: kind}, form)
 		if err != nil {
-			return err
+			return nil, nil, err
 		}
 		servers = append(servers, s)
+	}
+	return kinds, servers, nil
+}
+
+// throughput measures the CPU time of a call on bare servers, at each depth.
+func (b *bench) throughput(ctx context.Context) error {
+	kinds, servers, err := b.startBare(ctx, b.form)
+	if err != nil {
+		return err
 	}
 	for _, depth := range b.depths {
 		t := cpuTable(fmt.Sprintf("Pipelines of %d", depth))

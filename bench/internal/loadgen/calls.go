@@ -66,6 +66,7 @@ type totals struct {
 type source struct {
 	usual, excessive template
 	fills            []template // for Fill, by the key's number
+	namespace        int
 	distribution     Distribution
 	keys             uint32 // key numbers
 	refused          float64
@@ -87,7 +88,7 @@ func newSource(w Workload) *source {
 	s := &source{
 		usual: newTemplate(w.Form.Words, w.Namespace), excessive: withQuantity(w.Form.Limit + 1),
 		distribution: w.Distribution, keys: uint32(w.Keys / max(1, w.Form.Limits)), refused: w.Refused,
-		random: rand.New(rand.NewPCG(1, 2)),
+		namespace: w.Namespace, random: rand.New(rand.NewPCG(1, 2)),
 	}
 	if s.fills = []template{s.usual}; w.Form.Policy != "" {
 		// Callers begin with 1 to 10 tokens. If all had the same usage, aof-slack-percent 0.1 would write

@@ -5,12 +5,15 @@ package loadgen
 import (
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 )
 
 var errNotUnix = errors.New("the load generator needs Linux, macOS or another Unix")
 
 func descriptor(net.Conn) (int, error)  { return 0, errNotUnix }
+func dial(netip.AddrPort) (int, error)  { return 0, errNotUnix }
+func closeNow(int)                      {}
 func readNow(int, []byte) (int, error)  { return 0, errNotUnix }
 func writeNow(int, []byte) (int, error) { return 0, errNotUnix }
 

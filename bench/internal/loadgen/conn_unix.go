@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"syscall"
 	"time"
 	"unsafe"
@@ -22,6 +23,21 @@ func descriptor(c net.Conn) (fd int, err error) {
 	err = raw.Control(func(d uintptr) { fd = int(d) })
 	return fd, err
 }
+
+// dial connects without the runtime's poller, whose threads would run on the server's core. The
+// socket blocks, so read it only when it is ready.
+func dial(address netip.AddrPort) (fd int, err error) {
+	if fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0); err != nil {
+		return 0, err
+	}
+	unix.CloseOnExec(fd)
+	if err = unix.Connect(fd, &unix.SockaddrInet4{Addr: address.Addr().As4(), Port: int(address.Port())}); err != nil {
+		closeNow(fd)
+	}
+	return fd, err
+}
+
+func closeNow(fd int) { unix.Close(fd) }
 
 func readNow(fd int, p []byte) (int, error) {
 	n, err := unix.Read(fd, p)

@@ -29,6 +29,7 @@
 //	workload.go               forms of calls, and how keys are chosen
 //	calls.go replies.go       writing calls; reading and checking replies
 //	generator.go              the closed and the open loop
+//	shape.go reconnect.go     calls in transactions and scripts, and on new connections
 //	steps.go                  calls of any command
 //	access.go                 TLS and logging in
 //	conn.go conn_*.go         connections that never block

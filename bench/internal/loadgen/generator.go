@@ -38,6 +38,9 @@ type Generator struct {
 	calls   *source
 	replies checker
 	clock   func() time.Duration
+
+	transaction int    // as in Shape
+	queued      []byte // what a transaction answers before its first result
 }
 
 // New returns a generator for the server at a TCP address.
@@ -208,7 +211,7 @@ func (r *run) serve(c *conn, readable bool, next schedule) (more bool, err error
 	}
 	more = next(c, now)
 	if n := len(c.due) - before; n > 0 {
-		c.out = r.calls.append(c.out, n)
+		c.out = r.appendCalls(c.out, n)
 		c.batches = append(c.batches, n)
 	}
 	return more || len(c.batches) > 0, c.flush()
@@ -221,7 +224,7 @@ func (r *run) receive(c *conn) error {
 	}
 	now := r.clock() - r.began
 	for {
-		n, err := r.replies.next(in)
+		n, err := r.nextReply(in, c.answered)
 		if n == 0 {
 			c.in = append(c.in[:0], in...)
 			return err

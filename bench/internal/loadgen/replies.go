@@ -32,6 +32,12 @@ func (c *checker) next(in []byte) (int, error) {
 		limited = c.verdict(&r)
 	case c.form.Limits > 0:
 		limited, remaining = c.decisions(&r)
+	case c.form.Words[0] == "INCREX":
+		r.require(r.integer('*') == 2)
+		remaining = c.form.Limit - r.integer(':')
+		if added := r.integer(':'); added == 0 {
+			limited = 1
+		}
 	default:
 		var limit int64
 		r.require(r.integer('*') == 5)

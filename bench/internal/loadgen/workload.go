@@ -51,6 +51,7 @@ func Forms() []Form {
 		long("signs", "CL.THROTTLE "+key+" +9999 +1 +3600 +1"),
 		long("tag", "CL.THROTTLE "+tag+":a 9999 1 3600 1"),
 		three,
+		long("increx", "INCREX "+key+" UBOUND 10000 EX 86400 ENX BYINT 1"),
 		// A key lives for 60 ms after a call, so most calls create theirs.
 		{Name: "short-lived", Words: strings.Fields("CL.THROTTLE " + key + " 100 1000 60 1"), Limit: 101, Quantity: 1},
 		{Name: "check", Words: strings.Fields("CL.CHECK " + key + " load 1"), Limit: 20, Quantity: 1,
