@@ -56,7 +56,7 @@
 //	tls_linux.go                   TLS on a socket that a loop polls
 //	carrier.go                     the input and the memory of a TLS connection
 //	release.go                     connections that leave their loop
-//	accept.go                      accepting by goroutines
+//	accept.go accept_linux.go      accepting by goroutines, and by a loop
 //	goroutines.go epoll_linux.go   the two front ends
 //	handshake.go                   TLS handshakes
 //	backlog_unix.go backlog_other.go   how many connections may wait to be accepted

@@ -2,8 +2,7 @@ package netio
 
 import (
 	"fmt"
-	"io"
-	"net"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -31,8 +30,9 @@ type epoll struct {
 	events    [maxEvents]unix.EpollEvent
 	handles   []Handle // by descriptor
 	acceptor  *Acceptor
-	listeners []int
-	resting   time.Time // when accepting resumes; zero: it is not paused
+	listeners []*listeningSocket
+	accepting atomic.Bool // Wait is accepting connections, and will return without waiting again
+	resting   time.Time   // when accepting resumes; zero: it is not paused
 }
 
 func newEpoll() (Poller, error) {
@@ -125,7 +125,9 @@ func (p *epoll) Wait(ready []Handle, timeout time.Duration, idle bool) []Handle 
 			var count [8]byte
 			_, _ = rawRead(p.eventFD, count[:]) // EAGAIN at worst
 		default:
+			p.accepting.Store(true)
 			p.acceptOn(fd)
+			p.accepting.Store(false)
 		}
 	}
 	return ready
@@ -169,6 +171,9 @@ func (p *epoll) pollIdle(timeout time.Duration) (uintptr, syscall.Errno) {
 }
 
 func (p *epoll) Wake() {
+	if p.accepting.Load() { // as when a loop hands a new connection to itself
+		return
+	}
 	one := [8]byte{0: 1}
 	_, _ = rawWrite(p.eventFD, one[:]) // EAGAIN at worst: it is readable already
 }
@@ -176,84 +181,4 @@ func (p *epoll) Wake() {
 func (p *epoll) Close() {
 	unix.Close(p.fd)
 	unix.Close(p.eventFD)
-}
-
-// Accept takes over the listeners: it closes them and polls duplicates of their descriptors.
-func (p *epoll) Accept(listeners []net.Listener, by *Acceptor) error {
-	p.acceptor, by.secure = by, newTLSSocket
-	for _, listener := range listeners {
-		fd, err := duplicate(listener)
-		if err != nil {
-			return fmt.Errorf("cannot use the listener on %s: %w", listener.Addr(), err)
-		}
-		p.listeners = append(p.listeners, fd)
-	}
-	return p.watchListeners()
-}
-
-// duplicate takes over the descriptor of a listener or a connection from the Go runtime, whose own
-// poller would wake up for every event.
-func duplicate(original io.Closer) (fd int, err error) {
-	raw, err := original.(syscall.Conn).SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	controlErr := raw.Control(func(descriptor uintptr) {
-		fd, err = unix.FcntlInt(descriptor, unix.F_DUPFD_CLOEXEC, 0)
-	})
-	if controlErr != nil {
-		return 0, controlErr
-	}
-	if err != nil {
-		return 0, err
-	}
-	_ = original.Close() // a shutdown may have closed it already; fd must not be lost over that
-	return fd, nil
-}
-
-func (p *epoll) watchListeners() error {
-	p.resting = time.Time{}
-	for i, fd := range p.listeners {
-		if err := p.watch(fd, unix.EPOLLIN); err != nil {
-			for _, watched := range p.listeners[:i] {
-				changeWatch(p.fd, watched, 0)
-			}
-			return err
-		}
-	}
-	return nil
-}
-
-// rest stops accepting for a while.
-func (p *epoll) rest(err error) {
-	p.acceptor.Rests(err)
-	p.resting = time.Now().Add(AcceptPause)
-}
-
-func (p *epoll) StopAccepting() {
-	for _, fd := range p.listeners {
-		unwatch(p.fd, fd)
-		unix.Close(fd)
-	}
-	p.listeners = nil
-}
-
-// acceptOn accepts the connections that wait on a listener. After an error that a retry would only repeat, accepting pauses.
-func (p *epoll) acceptOn(listener int) {
-	for range maxAccepts {
-		fd, _, err := unix.Accept4(listener, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
-		switch err {
-		case nil:
-			p.acceptor.Take(newSocket(fd, p.acceptor.KeepAliveSeconds()))
-		case unix.EAGAIN:
-			return
-		case unix.EINTR, unix.ECONNABORTED:
-		default:
-			for _, fd := range p.listeners {
-				changeWatch(p.fd, fd, 0)
-			}
-			p.rest(err)
-			return
-		}
-	}
 }

@@ -42,7 +42,7 @@ func TestAcceptingRests(t *testing.T) {
 func TestClosedDescriptorsAreUnwatched(t *testing.T) {
 	l := newLoop(t, Epoll)
 	p, c := l.poller.(*epoll), l.connect()
-	for _, fd := range []int{c.transport.(*socket).fd, p.listeners[0]} {
+	for _, fd := range []int{c.transport.(*socket).fd, p.listeners[0].fd} {
 		duplicate, err := unix.Dup(fd)
 		if err != nil {
 			t.Fatal(err)

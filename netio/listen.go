@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
@@ -24,7 +25,11 @@ func ListenTCP(host string, port, backlog int) (net.Listener, error) {
 	case "":
 		return nil, &net.DNSError{IsNotFound: true} // net.Listen would listen on all addresses
 	}
-	listener, err := net.Listen(network, net.JoinHostPort(host, strconv.Itoa(port)))
+	// Package net would listen with Multipath TCP, which makes each ordinary connection cost more,
+	// and passes on only some of a listener's options. A client that offers it falls back to TCP.
+	var plain net.ListenConfig
+	plain.SetMultipathTCP(false)
+	listener, err := plain.Listen(context.Background(), network, net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,19 @@ func MemoryBytes(t Transport) int {
 	return 0
 }
 
+// IsLocal reports whether a transport's peer uses a Unix socket or has a loopback address.
+func IsLocal(t Transport) bool {
+	if t.IsUnix() {
+		return true
+	}
+	if s, knows := t.(interface{ isLoopback() bool }); knows {
+		return s.isLoopback()
+	}
+	peer, _, _ := t.Describe()
+	host, _, err := net.SplitHostPort(peer)
+	return err == nil && net.ParseIP(host).IsLoopback()
+}
+
 // An Interest is a set of bits, any of which makes a connection ready.
 type Interest int
 

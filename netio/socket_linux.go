@@ -13,26 +13,21 @@ import (
 
 // A socket is the transport of a connection that a loop serves itself.
 type socket struct {
-	fd    int
-	unix  bool
-	epoll int // the instance that watches it
+	fd       int
+	unix     bool
+	loopback bool // the peer has a loopback address
+	epoll    int  // the instance that watches it
 }
 
-func newSocket(fd, keepAliveSeconds int) *socket {
-	t := &socket{fd: fd}
-	family, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
-	t.unix = family == unix.AF_UNIX
-	if !t.unix {
-		// The connection works without these options too.
-		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
-		if keepAliveSeconds > 0 {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
-			_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds)
-			_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, probeInterval(keepAliveSeconds))
-			_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
-		}
+// setTCPOptions sets the options of a connection or a listener. Both work without them too.
+func setTCPOptions(fd, keepAliveSeconds int) {
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, min(keepAliveSeconds, 1))
+	if keepAliveSeconds > 0 {
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds)
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, probeInterval(keepAliveSeconds))
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes)
 	}
-	return t
 }
 
 func (t *socket) Read(p []byte) (int, error) {
@@ -91,7 +86,8 @@ func (t *socket) HasLeft() bool {
 	return err == nil && n > 0
 }
 
-func (t *socket) Close() { unix.Close(t.fd) }
+// Close never blocks, since SO_LINGER is not set.
+func (t *socket) Close() { _, _, _ = syscall.RawSyscall(unix.SYS_CLOSE, uintptr(t.fd), 0, 0) }
 
 func (t *socket) Release() (net.Conn, error) {
 	unwatch(t.epoll, t.fd) // it would go on, since the connection stays open
@@ -101,6 +97,8 @@ func (t *socket) Release() (net.Conn, error) {
 }
 
 func (t *socket) IsUnix() bool { return t.unix }
+
+func (t *socket) isLoopback() bool { return t.loopback }
 
 func (t *socket) Describe() (peer, local string, fd int) {
 	peerAddress, _ := unix.Getpeername(t.fd)

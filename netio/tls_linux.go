@@ -41,12 +41,13 @@ func newTLSSocket(tc *tls.Conn, keepAliveSeconds int) Transport {
 	if !isTCP {
 		return nil
 	}
-	_ = tcp.SetKeepAlive(false) // package net's default; newSocket sets ours
 	fd, err := duplicate(tcp)
 	if err != nil {
 		return nil
 	}
-	records := &recordConn{Conn: tcp, socket: newSocket(fd, keepAliveSeconds)}
+	setTCPOptions(fd, keepAliveSeconds)
+	peer, _ := tcp.RemoteAddr().(*net.TCPAddr)
+	records := &recordConn{Conn: tcp, socket: &socket{fd: fd, loopback: peer != nil && peer.IP.IsLoopback()}}
 	below.Conn = records
 	below.returnBuffer()
 	return &tlsSocket{socket: records.socket, conn: tc, carrier: below, records: records}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"net"
 	"strings"
 
 	"github.com/cellserver/cellserver/netio"
@@ -96,11 +95,4 @@ func (c *conn) redirect() int64 {
 }
 
 // isLocal reports whether the peer is certainly on this machine: on a Unix socket or a loopback address.
-func isLocal(t netio.Transport) bool {
-	if t.IsUnix() {
-		return true
-	}
-	peer, _, _ := t.Describe()
-	host, _, err := net.SplitHostPort(peer)
-	return err == nil && net.ParseIP(host).IsLoopback()
-}
+func isLocal(t netio.Transport) bool { return netio.IsLocal(t) }
