@@ -82,6 +82,8 @@ type batch struct {
 	changes     []changeReply    // to those, and to transactions and scripts that have made any
 	parkedNs    int64            // when the batch began to wait for replicas
 
+	transactions []shortTransaction
+
 	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
 	calendars   calendar.Recent                  // of the short calls
 }
@@ -142,7 +144,12 @@ func (b *batch) reset() {
 	b.staged, b.looks, b.asking = false, false, nil
 	b.ownWords, b.isFollowed = false, false
 	b.hasChanges, b.changes = false, nil
+	b.transactions = b.transactions[:0]
 }
+
+// replicatesAtOnce reports whether some changes of the batch belong together, so that a replica must
+// not show one without the others.
+func (b *batch) replicatesAtOnce() bool { return b.furtherKeys > 0 || len(b.transactions) > 0 }
 
 // callsAtOnce returns how many calls are announced together: as many as fit into a Preload with their keys. The batch must not
 // be empty.

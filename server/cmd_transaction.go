@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -44,26 +45,12 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	case transaction.refused:
 		w.Error(errExecAborted)
 	default:
-		l.exclusively(l.shardsOfTransaction(c), func() {
+		l.exclusively(l.shardsOfTransaction(c, make([]int, 0, 8)), func() {
 			if l.watchedChanged(c) {
 				w.NullArray()
 				return
 			}
-			w.Array(len(transaction.commands))
-			for _, queued := range transaction.commands {
-				c.multi = transaction // so that the ACL log says that a refused command was in a transaction
-				err := l.judge(c, queued.command, queued.words, byExec)
-				c.multi = nil
-				if err != nil {
-					w.Error(err.Error())
-				} else {
-					l.carryOut(&c.session, queued.command, queued.words, w)
-					if l.monitored {
-						l.feedMonitors(c, queued.command, queued.words)
-					}
-				}
-				w.Version = c.version // HELLO may have changed it
-			}
+			l.runQueued(c, transaction, w)
 		})
 	}
 	c.multi = transaction
@@ -72,21 +59,59 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	l.unwatch(c)
 }
 
-func (l *loop) shardsOfTransaction(c *conn) []int {
-	used := make(map[int]bool)
+// runQueued executes the commands of a transaction. The loop holds their shards.
+//
+// The connection's turn ends afterwards only if one of them would have ended it by itself, so one write
+// answers a whole pipeline of short transactions.
+func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
+	ranSlow := false
+	w.Array(len(transaction.commands))
+	for _, queued := range transaction.commands {
+		c.multi = transaction // so that the ACL log says that a refused command was in a transaction
+		err := l.judge(c, queued.command, queued.words, byExec)
+		c.multi = nil
+		if err != nil {
+			w.Error(err.Error())
+			continue
+		}
+		l.ranSlow = queued.command.Slow()
+		l.carryOut(&c.session, queued.command, queued.words, w)
+		ranSlow = ranSlow || l.ranSlow
+		if l.monitored {
+			l.feedMonitors(c, queued.command, queued.words)
+		}
+		w.Version = c.version // HELLO may have changed it
+	}
+	l.ranSlow = ranSlow
+}
+
+// shardsOfTransaction returns the shards that EXEC needs, in ascending order and each once. It uses
+// the memory of buffer if that is large enough.
+func (l *loop) shardsOfTransaction(c *conn, buffer []int) []int {
+	shards := buffer[:0]
 	for _, queued := range c.multi.commands {
-		l.addShards(used, queued.command, queued.words)
+		switch cmd := queued.command; cmd.Needs {
+		case command.AllShards:
+			return l.server.shards.All()
+		case command.ItsKeys:
+			for i := cmd.Keys.First; i < cmd.Keys.End(len(queued.words)); i += cmd.Keys.Step {
+				shards = withShard(shards, l.server.shards.OfKey(queued.words[i]))
+			}
+		}
 	}
 	for shard, watched := range c.watched {
 		if len(watched.list) > 0 {
-			used[shard] = true
+			shards = withShard(shards, shard)
 		}
 	}
-	var shards []int
-	for shard := range used {
-		shards = append(shards, shard)
+	return shards
+}
+
+// withShard adds a shard to an ascending list, unless it is there.
+func withShard(shards []int, shard int) []int {
+	if at, found := slices.BinarySearch(shards, shard); !found {
+		return slices.Insert(shards, at, shard)
 	}
-	slices.Sort(shards)
 	return shards
 }
 

@@ -41,7 +41,7 @@ func (l *loop) execute(b *batch) {
 		l.dispatch(b)
 	}
 	l.shard.Engine().Advance(l.now)
-	if b.furtherKeys > 0 {
+	if b.replicatesAtOnce() {
 		l.shard.AtOnce()
 	}
 	for calls := range slices.Chunk(b.calls, b.callsAtOnce()) {
@@ -167,7 +167,7 @@ func (l *loop) executeParcel(p *parcel, of *loop) {
 	l.server.makeRoom(of, l.now)
 	e := of.shard.Engine()
 	e.Advance(l.now)
-	if p.batch.furtherKeys > 0 {
+	if p.batch.replicatesAtOnce() {
 		of.shard.AtOnce()
 	}
 	again := p.batch.mustJudgeAgain(l.server)
@@ -223,6 +223,9 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 // durable before a reply may leave is made durable before the first flush.
 func (l *loop) finish(b *batch) {
 	l.bookBatch(b)
+	if len(b.transactions) > 0 {
+		l.finishTransactions(b)
+	}
 	l.publish(!l.refusing)
 	if b.hasChanges {
 		b.appendReplies()

@@ -41,6 +41,7 @@ type execution struct {
 	asked          bool             // ASKING came before the command, or the one that runs the script
 	looks          *cluster.Request // the command is on a slot that moves, so it depends on the keys that are here; nil: it does not
 	holds          []bool           // the shards that the loop holds for the current step; nil: there is no step
+	lastHolds      []bool           // of the previous step, whose memory the next one uses
 
 	words     [][]byte      // of the command being parsed
 	ownWords  bool          // the current command's words are a copy, which stays valid

@@ -57,7 +57,7 @@ func (l *loop) exclusively(shards []int, step func()) {
 
 func (l *loop) takeShards(shards []int, step func()) {
 	set := l.server.shards
-	l.holds = make([]bool, set.Count())
+	l.holds = append(l.lastHolds[:0], make([]bool, set.Count())...)
 	for _, i := range shards {
 		l.holds[i] = true
 	}
@@ -74,7 +74,7 @@ func (l *loop) takeShards(shards []int, step func()) {
 			l.server.loops[i].publishShard(l.now)
 		}
 	})
-	l.holds = nil
+	l.holds, l.lastHolds = nil, l.holds
 	if after := l.server.logPosition(); after != before {
 		l.stepped.Log = after
 	}

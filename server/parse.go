@@ -28,6 +28,10 @@ func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool,
 			if data = l.addShortCalls(b, c, data); len(b.calls) == cap(b.calls) {
 				continue
 			}
+			if n := l.addShortTransaction(b, c, data); n > 0 {
+				data = data[n:]
+				continue
+			}
 		}
 		words, n, err := l.next(c, data)
 		data = data[n:]

@@ -11,15 +11,19 @@ import (
 // commands take would put the same calls into the batch.
 
 // shortCommands are the operations by resp.ShortCommand. One is nil if its command was renamed.
-type shortCommands [shortCheck + 1]*operation
+type shortCommands [shortExec + 1]*operation
 
-// shortCheck is the place of CL.CHECK, which has a parser of its own.
-const shortCheck = resp.ShortMThrottle + 1
+// The places of the commands that NextShortCall does not know.
+const (
+	shortCheck = resp.ShortMThrottle + 1 + iota
+	shortMulti
+	shortExec
+)
 
 func findShortCommands(commands *operations) (found shortCommands) {
 	for short, name := range map[resp.ShortCommand]string{
 		resp.ShortThrottle: "cl.throttle", resp.ShortPThrottle: "cl.pthrottle", resp.ShortMThrottle: "cl.mthrottle",
-		shortCheck: "cl.check",
+		shortCheck: "cl.check", shortMulti: "multi", shortExec: "exec",
 	} {
 		if cmd := commands.named([]byte(name)); cmd != nil && cmd.Name == name {
 			found[short] = cmd

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -58,20 +57,6 @@ func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp
 		l.hasChanged = true
 	}
 	*one = call{}
-}
-
-// addShards adds to a set the shards that a command uses.
-func (l *loop) addShards(used map[int]bool, cmd *operation, words [][]byte) {
-	var shards []int
-	switch cmd.Needs {
-	case command.ItsKeys:
-		shards = l.shardsOf(cmd, words)
-	case command.AllShards:
-		shards = l.server.shards.All()
-	}
-	for _, shard := range shards {
-		used[shard] = true
-	}
 }
 
 // answer appends the reply to a command that runs outside a batch, unless the client wants none. Anything pushed to the

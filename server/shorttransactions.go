@@ -1,0 +1,91 @@
+package server
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/resp"
+)
+
+// This file lets a transaction of short calls join a batch. A batch executes a connection's calls on
+// one shard in order, at one time and with no other command between them, which is all that EXEC
+// promises. So if the whole transaction has arrived, nothing needs to be queued, and no shard taken.
+
+const (
+	multiCommand = "*1\r\n$5\r\nmulti\r\n"
+	execCommand  = "*1\r\n$4\r\nexec\r\n"
+)
+
+// A shortTransaction is the calls of a batch that came between MULTI and EXEC.
+type shortTransaction struct{ first, calls int }
+
+// addShortTransaction adds the transaction at the start of data, and returns its length. It returns 0
+// and leaves the batch as it was, unless all its commands are short calls on one shard that fit into
+// the batch. The connection must take short calls.
+func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
+	if !startsWithCommand(data, multiCommand) || !l.takesShortTransaction(c) {
+		return 0
+	}
+	first, words, requests, keys, last := len(b.calls), len(b.words), len(b.requests), b.furtherKeys, c.last
+	rest := l.addShortCalls(b, c, data[len(multiCommand):])
+	calls := b.calls[first:]
+	if len(calls) > 0 && startsWithCommand(rest, execCommand) && l.areTogether(calls) {
+		b.transactions = append(b.transactions, shortTransaction{first, len(calls)})
+		b.staged, c.last = true, l.server.short[shortExec]
+		return len(data) - len(rest) + len(execCommand)
+	}
+	for i := range calls {
+		if calls[i].check != nil {
+			b.checks.RemoveLast()
+		}
+		calls[i].several, calls[i].check = nil, nil
+	}
+	b.calls, b.words, b.requests = b.calls[:first], b.words[:words], b.requests[:requests]
+	b.furtherKeys, c.last = keys, last
+	return 0
+}
+
+func startsWithCommand(data []byte, command string) bool {
+	return len(data) >= len(command) && bytes.EqualFold(data[:len(command)], []byte(command))
+}
+
+// takesShortTransaction reports whether MULTI and EXEC are certain to succeed, and to be left out of
+// SLOWLOG.
+func (l *loop) takesShortTransaction(c *conn) bool {
+	multi, exec := l.server.short[shortMulti], l.server.short[shortExec]
+	if multi == nil || exec == nil || c.watched != nil || l.server.isSlow(0) {
+		return false
+	}
+	return c.user.Unrestricted() || c.user.MayUpdate(multi.aclID) && c.user.MayUpdate(exec.aclID)
+}
+
+// areTogether reports whether calls are on one shard and, in a cluster, on one slot.
+func (l *loop) areTogether(calls []call) bool {
+	for i := 1; i < len(calls); i++ {
+		if calls[i].shard != calls[0].shard || !l.servesWith(calls[i].key.Hash, calls[0].key.Hash) {
+			return false
+		}
+	}
+	return true
+}
+
+// finishTransactions counts MULTI and EXEC for an executed batch. In front of each transaction's first
+// reply, it puts those to MULTI and to the queued commands, and the head of EXEC's.
+func (l *loop) finishTransactions(b *batch) {
+	head := resp.Writer{Buf: l.outputs.take()}
+	calls := 0
+	for _, t := range b.transactions {
+		head.Buf = append(head.Buf[:0], "+OK\r\n"...)
+		for range t.calls {
+			head.Buf = append(head.Buf, "+QUEUED\r\n"...)
+		}
+		head.Array(t.calls)
+		first := &b.calls[t.first]
+		first.reply = slices.Insert(first.reply, 0, head.Buf...)
+		calls += t.calls
+	}
+	l.outputs.give(head.Buf)
+	l.book(l.server.short[shortMulti], len(b.transactions), 0)
+	l.book(l.server.short[shortExec], len(b.transactions), b.spent*time.Duration(calls)/time.Duration(len(b.calls)))
+}
