@@ -80,13 +80,23 @@ func (f *funcState) store(t target, value int) {
 	case *ast.IdentExpr:
 		switch v := f.visible[e.Value]; {
 		case v == nil:
-			f.emitBx(e.Line(), lua.OP_SETGLOBAL, value, f.constant(lua.LString(e.Value)))
+			f.refuseGlobal(e.Line(), value)
 		case v.owner == f:
 			f.move(e.Line(), v.register, value)
 		default:
 			f.emit(e.Line(), lua.OP_SETUPVAL, value, f.upvalue(v), 0)
 		}
 	}
+}
+
+// refuseGlobal stands for an assignment to a global variable. Functions read the real table of
+// globals, which saves two lookups each time, so no code may have the instruction SETGLOBAL. This
+// assigns to a field of the frozen _G instead, which raises the same error for any key.
+func (f *funcState) refuseGlobal(line, value int) {
+	frozen := f.reserve(1)
+	f.emitBx(line, lua.OP_GETGLOBAL, frozen, f.constant(lua.LString("_G")))
+	f.emit(line, lua.OP_SETTABLE, frozen, frozen, value)
+	f.free = frozen
 }
 
 // setOpcode is the instruction that sets a field: there is a faster one for keys that are strings.

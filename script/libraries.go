@@ -20,7 +20,7 @@ func newSandbox(r *Runtime) *sandbox {
 	s.step, s.protected = L.NewFunction(ipairsStep), L.NewFunction(protected)
 	s.env = s.freeze(s.globals)
 	L.Env = s.env
-	s.main = &lua.LFunction{Env: s.env}
+	s.main = &lua.LFunction{Env: s.globals} // see refuseGlobal
 	s.keys.name, s.argv.name = "KEYS", "ARGV"
 
 	missing := L.NewTable()

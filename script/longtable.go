@@ -14,6 +14,8 @@ import (
 // add sets element i of a table that is being made, the elements before it being set.
 func (r *Runtime) add(L *lua.LState, t *lua.LTable, i int, v lua.LValue) {
 	switch {
+	case i < maxArrayIndex:
+		t.RawSetInt(i, v)
 	case i == maxArrayIndex && v != lua.LNil && t.RawGetInt(i-1) != lua.LNil:
 		t.Metatable = r.sandbox.long
 		t.Append(v)

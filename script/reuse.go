@@ -42,9 +42,7 @@ func (s *sandbox) takeBack() {
 	for i := range s.tables[:s.lent] {
 		t := &s.tables[i]
 		*t.table = t.blank
-		for element := range lentElements {
-			t.table.RawSetInt(element+1, lua.LNil)
-		}
+		t.table.RawSetInt(lentElements, lua.LNil) // which sets all elements before it to nil too
 		*t.table = t.blank
 	}
 	s.lent = 0

@@ -334,3 +334,19 @@ func TestMemoryIsNotShown(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// Functions read the real table of globals, and no form of assignment may reach it.
+func TestGlobalsCannotBeAssigned(t *testing.T) {
+	r := New(Options{})
+	for _, body := range []string{
+		"x = 1", "redis = nil", "_G = {}", "local _G = {} redis = 1", "local a; a, redis = 1, 2", "function type() end",
+		"(function() redis = 1 end)()", "loadstring('redis = 1')()", "coroutine.wrap(function() redis = 1 end)()",
+	} {
+		if got := run(r, body); !strings.Contains(got, "Attempt to modify a readonly table") {
+			t.Errorf("%s: %q", body, got)
+		}
+		if got := run(r, "return type(redis)"); got != "$5\r\ntable\r\n" {
+			t.Fatalf("after %s: %q", body, got)
+		}
+	}
+}
