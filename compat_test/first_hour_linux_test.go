@@ -40,57 +40,92 @@ func pasted(t *testing.T, folder, script string, environment ...string) *exec.Cm
 	return shell
 }
 
-// TestReadmeCommands pastes the README's commands in order. Each port becomes one free port, so two
-// programs that would clash there clash here too.
+// terminals paste a page's commands in a fresh clone. Each port becomes one free port, so two programs
+// that would clash on the page clash here too.
+type terminals struct {
+	t                  *testing.T
+	clone, store, gate string
+	ports              *strings.Replacer
+}
+
+func openTerminals(t *testing.T) terminals {
+	realredis.Tool(t, "redis-cli")
+	freePort := func() string { return strconv.Itoa(testenv.FreePort(t)) }
+	store, gate := freePort(), freePort()
+	return terminals{t, freshClone(t), store, gate,
+		strings.NewReplacer("6379", store, "9121", freePort(), "8080", gate, "redis-cli", "redis-cli -p "+store)}
+}
+
+// serve pastes a go run, and returns when the program listens. The channel is closed when it has ended.
+func (s terminals) serve(command, port string) <-chan struct{} {
+	// go run compiles first, which on a busy machine takes longer than a wait may.
+	if err := testenv.RunIn(s.clone, "go", "build", "-o", os.DevNull, strings.Fields(command)[2]); err != nil {
+		s.t.Fatal(err)
+	}
+	if port == s.store {
+		command += " --port 6379"
+	}
+	shell := pasted(s.t, s.clone, s.ports.Replace(command),
+		"PORT="+s.gate, "GRPC_PORT=0", "DEBUG_PORT=0", "CELLGATE_STORE_TIMEOUT=1m", "GOTMPDIR="+s.t.TempDir())
+	shell.Stdout, shell.Stderr = os.Stderr, os.Stderr
+	if err := shell.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() { shell.Wait(); close(ended) }()
+	waitFor(s.t, command+" to listen", func() bool {
+		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
+		return err == nil && conn.Close() == nil
+	})
+	return ended
+}
+
+func (s terminals) prints(command, pattern string) {
+	waitFor(s.t, command+" to print "+pattern, func() bool {
+		output, err := pasted(s.t, s.clone, s.ports.Replace(command)).Output()
+		return err == nil && regexp.MustCompile(pattern).Match(output)
+	})
+}
+
 func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	realredis.Tool(t, "redis-cli")
+	lines := indentedCommands(readText(t, "../README.md"))
+	if len(lines) != 11 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
+		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests and three commands on a policy: %q", lines)
+	}
+	reply := ""
+	for _, line := range lines[2:7] {
+		reply += strings.Fields(line)[2] + `\n`
+	}
+	s := openTerminals(t)
+	ended := s.serve(lines[0], s.store)
+	s.prints(strings.TrimPrefix(lines[1], "$ "), "^"+reply+"$")
+	s.prints("redis-cli SHUTDOWN", `^$`)
+	<-ended
+	s.serve(lines[8], s.store)
+	s.prints(lines[9], `^OK\n$`)
+	s.prints(lines[10], `(?s)^0\n.*burst 200`)
+}
+
+func TestPolicyTourCommands(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
 	realredis.Tool(t, "curl")
-	readme, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
+	page := readText(t, "../docs/start/policy.md")
+	commands := indentedCommands(page)
+	if len(commands) != 5 {
+		t.Fatalf("want five commands: %q", commands)
 	}
-	commands := indentedCommands(string(readme))
-	if len(commands) != 6 || commands[1] != "go test ./..." {
-		t.Fatalf("want six commands, with the tests second: %q", commands)
-	}
-	clone := freshClone(t)
-	freePort := func() string { return strconv.Itoa(testenv.FreePort(t)) }
-	store, console, gate := freePort(), freePort(), freePort()
-	ports := strings.NewReplacer("6379", store, "9121", console, "8080", gate,
-		"--policy-file", "--port "+store+" --policy-file", "redis-cli", "redis-cli -p "+store)
-	serve := func(command, port string) {
-		// go run compiles first, which on a busy machine takes longer than a wait may.
-		if err := testenv.RunIn(clone, "go", "build", "-o", os.DevNull, strings.Fields(command)[2]); err != nil {
-			t.Fatal(err)
-		}
-		shell := pasted(t, clone, ports.Replace(command),
-			"PORT="+gate, "GRPC_PORT=0", "DEBUG_PORT=0", "CELLGATE_STORE_TIMEOUT=1m", "GOTMPDIR="+t.TempDir())
-		shell.Stdout, shell.Stderr = os.Stderr, os.Stderr
-		if err := shell.Start(); err != nil {
-			t.Fatal(err)
-		}
-		go shell.Wait()
-		waitFor(t, command+" to listen", func() bool {
-			conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-			return err == nil && conn.Close() == nil
-		})
-	}
-	prints := func(command, pattern string) {
-		waitFor(t, command+" to print "+pattern, func() bool {
-			output, err := pasted(t, clone, ports.Replace(command)).Output()
-			return err == nil && regexp.MustCompile(pattern).Match(output)
-		})
-	}
-	serve(commands[0], store)
-	serve(commands[2], gate)
-	prints(commands[3], `429\n`)
-	prints("curl -sf "+regexp.MustCompile(`http://localhost\S*`).FindString(string(readme)), `(?i)<html`)
-	prints(commands[4], `^OK\n$`)
-	prints(commands[3], `^(200\n){30}$`)
-	prints(commands[5], `^1\n$`)
-	prints(commands[3], `429\n`)
+	s := openTerminals(t)
+	s.serve(commands[0], s.store)
+	s.serve(commands[1], s.gate)
+	s.prints(commands[2], `429\n`)
+	s.prints("curl -sf "+regexp.MustCompile(`http://localhost\S*`).FindString(page), `(?i)<html`)
+	s.prints(commands[3], `^OK\n$`)
+	s.prints(commands[2], `^(200\n){30}$`)
+	s.prints(commands[4], `^1\n$`)
+	s.prints(commands[2], `429\n`)
 }
 
 // TestInstallSteps pastes each start page's install step, and then uses what it has installed.
