@@ -109,7 +109,7 @@
 // The path of a call:
 //
 //	accept.go input.go parse.go shortcalls.go limits.go gates.go route.go execute.go commit.go changes.go output.go unsent.go
-//	shorttransactions.go                                transactions that join a batch
+//	shorttransactions.go lookahead.go                   pipelines of transactions, and of scripts
 //	run.go pass.go turns.go rest.go bustle.go check.go  the loop itself
 //	step.go ownership.go busy.go transaction.go         commands as one step over shards
 //	task.go background.go chores.go                     work in pieces, or on another goroutine

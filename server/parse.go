@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
@@ -56,6 +57,9 @@ func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool,
 		}
 		if len(b.calls) == before || l.ownWords { // a call can't change the answer, but a held command can
 			short = l.takesShortCalls(c)
+		}
+		if commands == 0 && short && len(data) > 0 && c.last != nil && strings.HasPrefix(c.last.Name, "eval") {
+			l.preloadScripts(c, data) // with all gates open, the loop has its shard
 		}
 	}
 	return nil, false, others
