@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -66,7 +67,10 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 	ranSlow := false
 	w.Array(len(transaction.commands))
-	for _, queued := range transaction.commands {
+	for i, queued := range transaction.commands {
+		if i%keyspace.PreloadKeys == 0 {
+			l.preloadQueued(c, transaction.commands[i:])
+		}
 		c.multi = transaction // so that the ACL log says that a refused command was in a transaction
 		err := l.judge(c, queued.command, queued.words, byExec)
 		c.multi = nil

@@ -1,6 +1,9 @@
 package server
 
-import "github.com/cellserver/cellserver/resp"
+import (
+	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/resp"
+)
 
 // lookaheadBytes is how much of a pipeline preloadScripts reads: some 30 calls of EVALSHA, which is
 // about as many as one turn runs.
@@ -29,5 +32,21 @@ func (l *loop) preloadScripts(c *conn, data []byte) {
 			}
 		}
 		data = data[n:]
+	}
+}
+
+// preloadQueued does the same for the next decisions of a transaction, whose shards the loop holds.
+func (l *loop) preloadQueued(c *conn, commands []queuedCommand) {
+	shards := l.server.shards
+	for _, queued := range commands[:min(len(commands), keyspace.PreloadKeys)] {
+		if queued.command.decide != nil {
+			key := shards.Key(c.db, queued.words[1])
+			shards.EngineOf(key).Announce(&key)
+		}
+	}
+	for shard, held := range l.holds {
+		if held {
+			shards.At(shard).Engine().Preload()
+		}
 	}
 }
