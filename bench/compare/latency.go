@@ -54,9 +54,10 @@ func (b *bench) latency(ctx context.Context) error {
 	deployed := advised
 	deployed.idleReplica = true
 	peerName := map[string]string{redisCell: "Redis + redis-cell", redisLua: "Redis + Lua"}[b.peer()]
-	names := []string{"cellserver, deployed", peerName + ", deployed", "cellserver, bare", peerName + ", bare"}
+	names := []string{"cellserver, bare", peerName + ", bare", "cellserver, deployed", peerName + ", deployed"}
+	contenders := []contender{{kind: cellserver}, {kind: b.peer()}, {kind: cellserver, deployment: deployed}, {kind: b.peer(), deployment: deployed}}
 	var curves []*curve
-	for i, c := range []contender{{kind: cellserver, deployment: deployed}, {kind: b.peer(), deployment: deployed}, {kind: cellserver}, {kind: b.peer()}} {
+	for i, c := range contenders {
 		s, err := b.startFilled(ctx, names[i], c, longLived)
 		if err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 
 // A curve is one server's latency against offered load.
 type curve struct {
-	server string
+	server string // its name and its setup: "cellserver, bare"
 	points []point
 }
 
@@ -78,30 +78,64 @@ func (c curve) summary() string {
 
 // The layout, in pixels, and the range of latencies, in microseconds. Curves leave it at the top.
 const (
-	chartLeft, chartRight, chartTop, chartBottom = 66, 620, 62, 342
-	labelHeight                                  = 42
-	lowestMicros, highestMicros                  = 10.0, 100_000.0
+	chartLeft, chartGap, chartTop, chartBottom = 66, 36, 132, 382
+	lowestMicros, highestMicros                = 10.0, 100_000.0
 )
 
 const latencyStyle = style + `
 text{font-size:13px}.name{font-size:15px}.title{font-size:18px;font-weight:700}.end{text-anchor:end}
-.grid{stroke:#808a96;stroke-opacity:.22}.goal{stroke-dasharray:6 4}
-.c0{color:#2f7fe0}.c1{color:#d25f14}.c2{color:#1a9160}.c3{color:#737d8a}.ink{fill:currentColor}
-.p99,.p50,.leader{fill:none;stroke:currentColor;stroke-width:2.75;stroke-linejoin:round;stroke-linecap:round}
-.p50{stroke-width:1.25;stroke-opacity:.7}.leader{stroke-width:1;stroke-dasharray:1 4}`
+.grid{stroke:#808a96;stroke-opacity:.22}
+.c0{color:#2f7fe0}.c1{color:#d25f14}.ink{fill:currentColor}
+.p99,.p50{fill:none;stroke:currentColor;stroke-width:2.75;stroke-linejoin:round;stroke-linecap:round}
+.p50{stroke-width:1.25;stroke-opacity:.7}`
+
+var latencyLabels = []string{"10 µs", "100 µs", "1 ms", "10 ms", "100 ms"}
 
 func yOfLatency(micros float64) int {
 	share := math.Log(max(micros, lowestMicros)/lowestMicros) / math.Log(highestMicros/lowestMicros)
 	return chartBottom - int(math.Round(share*(chartBottom-chartTop)))
 }
 
-// drawLatency returns the plot of the points as an SVG document.
+// drawLatency returns the plot of the points as an SVG document. Each setup has a chart of its own, so
+// that only servers that are set up alike stand beside each other.
 func drawLatency(points string) (string, error) {
 	captions, curves, err := readCurves(points)
 	if err != nil {
 		return "", err
 	}
-	var rates []float64
+	var setups []string
+	bySetup := map[string][]curve{}
+	for _, c := range curves {
+		_, setup, _ := strings.Cut(c.server, ", ")
+		if bySetup[setup] == nil {
+			setups = append(setups, setup)
+		}
+		bySetup[setup] = append(bySetup[setup], c)
+	}
+
+	const title = "Latency against offered load"
+	var p picture
+	p.begin(chartBottom+64+18*len(captions), title, latencyStyle)
+	p.text(8, 22, "title", title)
+	p.text(8, 42, "", "Thick lines are the 99th percentile, thin lines the median. Lower is better.")
+	for i, label := range latencyLabels {
+		p.text(chartLeft-8, yOfLatency(lowestMicros*math.Pow10(i))+5, "end", label)
+	}
+	each := (width - chartLeft) / len(setups)
+	for i, setup := range setups {
+		p.chart(chartLeft+i*each, chartLeft+(i+1)*each-chartGap, bySetup[setup])
+	}
+	for i, caption := range captions {
+		p.text(8, chartBottom+68+18*i, "", caption)
+	}
+	p.WriteString("</svg>\n")
+	return p.String(), nil
+}
+
+// chart draws two curves between left and right, below their names. Apart from the grid, every line
+// in it is data.
+func (p *picture) chart(left, right int, curves []curve) {
+	rates := []float64{0}
 	for _, c := range curves {
 		for _, pt := range c.points {
 			rates = append(rates, pt.rate)
@@ -109,62 +143,38 @@ func drawLatency(points string) (string, error) {
 	}
 	slices.Sort(rates)
 	rates = slices.Compact(rates)
-	xOfRate := func(rate float64) int { return chartLeft + int(rate/rates[len(rates)-1]*(chartRight-chartLeft)) }
-
-	const title = "Latency against offered load"
-	var p picture
-	p.begin(chartBottom+60+18*len(captions), title, latencyStyle)
-	p.text(8, 22, "title", title)
-	p.text(8, 42, "", "Thick lines are the 99th percentile, thin lines the median. Lower is better.")
-	for i, label := range []string{"10 µs", "100 µs", "1 ms", "10 ms", "100 ms"} {
-		micros := lowestMicros * math.Pow10(i)
-		line, text := "grid", "end"
-		if micros == goalMicros {
-			line, text = "span goal", "end name"
-		}
-		p.path(line, "M%d %d.5H%d", chartLeft, yOfLatency(micros), chartRight)
-		p.text(chartLeft-8, yOfLatency(micros)+5, text, label)
+	xOfRate := func(rate float64) int { return left + int(rate/rates[len(rates)-1]*float64(right-left)) }
+	for i := range latencyLabels {
+		p.path("grid", "M%d %d.5H%d", left, yOfLatency(lowestMicros*math.Pow10(i)), right)
 	}
 	labelled := 0 // where the last label is
 	for _, rate := range rates {
-		p.path("grid", "M%d.5 %dV%d", xOfRate(rate), chartTop, chartBottom+4)
 		if xOfRate(rate)-labelled >= 36 {
 			labelled = xOfRate(rate)
-			p.text(labelled, chartBottom+19, "middle", fmt.Sprintf("%gk", rate/1000))
-		}
-	}
-	p.text(chartRight+24, chartBottom+19, "", "calls a second")
-	for i, caption := range captions {
-		p.text(8, chartBottom+52+18*i, "", caption)
-	}
-
-	type end struct{ curve, x, y int }
-	var ends []end
-	for i, c := range curves {
-		p.curve(fmt.Sprint("p50 c", i%4), c, xOfRate, func(pt point) float64 { return pt.p50 })
-		x, y := p.curve(fmt.Sprint("p99 c", i%4), c, xOfRate, func(pt point) float64 { return pt.p99 })
-		for _, pt := range c.points {
-			if pt.p99 <= highestMicros {
-				p.path(fmt.Sprint("ink c", i%4), "M%d %dm-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0", xOfRate(pt.rate), yOfLatency(pt.p99))
+			p.path("grid", "M%d.5 %dV%d", labelled, chartTop, chartBottom+4)
+			if rate > 0 {
+				p.text(labelled, chartBottom+19, "middle", fmt.Sprintf("%gk", rate/1000))
 			}
 		}
-		ends = append(ends, end{i, x, y})
 	}
-	// Each label is level with the end of its curve, or as little below it as the others allow.
-	slices.SortFunc(ends, func(a, b end) int { return (a.y-b.y)*width + a.x - b.x })
-	y := chartTop - labelHeight
-	for _, e := range ends {
-		y = max(e.y, y+labelHeight)
-		p.path(fmt.Sprint("leader c", e.curve%4), "M%d %dH%dL%d %d", e.x, e.y, chartRight, chartRight+18, y)
-		p.text(chartRight+24, y+5, fmt.Sprint("name ink c", e.curve%4), curves[e.curve].server)
-		p.text(chartRight+24, y+22, "", curves[e.curve].summary())
+	p.text((left+right)/2, chartBottom+38, "middle", "calls a second")
+	for i, c := range curves {
+		colour := fmt.Sprint(" c", i%2)
+		p.text(left, chartTop-40+22*i, "name ink"+colour, c.server)
+		p.text(right, chartTop-40+22*i, "end", c.summary())
+		p.curve("p50"+colour, c, xOfRate, func(pt point) float64 { return pt.p50 })
+		p.curve("p99"+colour, c, xOfRate, func(pt point) float64 { return pt.p99 })
+		for _, pt := range c.points {
+			if pt.p99 <= highestMicros {
+				p.path("ink"+colour, "M%d %dm-4 0a4 4 0 0 0 8 0a4 4 0 0 0-8 0", xOfRate(pt.rate), yOfLatency(pt.p99))
+			}
+		}
 	}
-	p.WriteString("</svg>\n")
-	return p.String(), nil
 }
 
-// curve draws one percentile until it leaves the chart, and returns where it ends.
-func (p *picture) curve(class string, c curve, xOfRate func(float64) int, micros func(point) float64) (x, y int) {
+// curve draws one percentile until it leaves the chart.
+func (p *picture) curve(class string, c curve, xOfRate func(float64) int, micros func(point) float64) {
+	var x, y int
 	var line []string
 	for i, pt := range c.points {
 		nextX, nextY := xOfRate(pt.rate), yOfLatency(micros(pt))
@@ -177,5 +187,4 @@ func (p *picture) curve(class string, c curve, xOfRate func(float64) int, micros
 		}
 	}
 	p.path(class, "M%s", strings.Join(line, "L"))
-	return x, y
 }

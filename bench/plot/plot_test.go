@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/xml"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -140,5 +141,25 @@ func TestLatencyPlot(t *testing.T) {
 		if _, err := drawLatency(bad); err == nil {
 			t.Errorf("%q was drawn", bad)
 		}
+	}
+}
+
+// The README's plot is drawn from its points, and has a peer beside cellserver in each setup.
+func TestLatencyPlotComparesLikeWithLike(t *testing.T) {
+	points, pointsErr := os.ReadFile("../../docs/latency.csv")
+	committed, plotErr := os.ReadFile("../../docs/latency.svg")
+	_, curves, err := readCurves(string(points))
+	if err := errors.Join(pointsErr, plotErr, err); err != nil {
+		t.Fatal(err)
+	}
+	if drawn, _ := drawLatency(string(points)); drawn != string(committed) {
+		t.Error("docs/latency.svg is not what the code draws from docs/latency.csv")
+	}
+	var names []string
+	for _, c := range curves {
+		names = append(names, c.server)
+	}
+	if want := []string{"cellserver, bare", "Redis + redis-cell, bare", "cellserver, deployed", "Redis + redis-cell, deployed"}; !slices.Equal(names, want) {
+		t.Errorf("curves %q, want %q", names, want)
 	}
 }
