@@ -63,6 +63,14 @@ func (c *limitCall) words() (words [][]byte) {
 	return words
 }
 
+// errorReply returns the reply for an error. Only CL.THROTTLE has redis-cell's prefix.
+func (c *limitCall) errorReply(err error) string {
+	if c.command == "CL.THROTTLE" {
+		return "-" + err.Error()
+	}
+	return "-" + strings.Replace(err.Error(), "Cell error: Store error:", "ERR", 1)
+}
+
 // limitTwin answers calls as the server does, by a map and one key after another.
 type limitTwin struct {
 	stored map[string]int64
@@ -109,7 +117,7 @@ func (twin *limitTwin) answer(c *limitCall) string {
 	}
 	d, err := twin.decide(decide, c, 0, c.quantities[0])
 	if err != nil {
-		return "-" + err.Error()
+		return c.errorReply(err)
 	}
 	if !strings.HasSuffix(c.command, "PROBE") {
 		twin.write(c.keys[0], d)
@@ -127,7 +135,7 @@ func (twin *limitTwin) answerSeveral(c *limitCall) string {
 	for i := range c.keys {
 		d, err := twin.decide(gcra.Decide, c, i, c.quantities[i])
 		if err != nil {
-			return "-" + err.Error()
+			return c.errorReply(err)
 		}
 		all = append(all, d)
 		isRefused = isRefused || d.Limited
