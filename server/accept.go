@@ -56,7 +56,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		t.Refuse("-" + errMaxClients.Error() + "\r\n")
 		return nil
 	}
-	if s.protects() && !isLocal(t) {
+	if s.protects() && !netio.IsLocal(t) {
 		s.rejected.Add(1)
 		s.strangers.Add(1)
 		t.Refuse("-" + errProtected + "\r\n")

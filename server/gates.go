@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
@@ -102,7 +103,7 @@ func judgeDebug(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	if cmd.Name == "debug" {
 		allowed, refusal = l.server.config().EnableDebugCommand, errDebugOff
 	}
-	if allowed == debugForAll || allowed == debugForLocal && isLocal(c.transport) {
+	if allowed == debugForAll || allowed == debugForLocal && netio.IsLocal(c.transport) {
 		return nil
 	}
 	return refusal

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
@@ -93,6 +92,3 @@ func (c *conn) redirect() int64 {
 	}
 	return -1
 }
-
-// isLocal reports whether the peer is certainly on this machine: on a Unix socket or a loopback address.
-func isLocal(t netio.Transport) bool { return netio.IsLocal(t) }
