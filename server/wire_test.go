@@ -63,7 +63,7 @@ func TestProtocolErrors(t *testing.T) {
 
 // TestLenientInput has the rows of 5.1 that are no errors.
 func TestLenientInput(t *testing.T) {
-	parallel(t)
+	// Not parallel: beside other tests on a busy machine, a million arguments can take over a minute.
 	rows := []struct {
 		name, sent string
 		replies    []string
