@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import json
 import os
 import threading
 import traceback
@@ -9,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 import pytest
-from servers import LONG, eventually
+from servers import LONG, ROOT, eventually
 
 from cellserver import ClientAddress, Header, Limit, Limiter, Policy
 from cellserver._charge import Charge
@@ -105,9 +106,11 @@ def test_a_billing_day_a_top_up_and_a_late_charge(limiter, unreachable, server):
 
 
 def test_a_server_without_ago_gets_the_charge_without_its_age(limiter, monkeypatch, caplog):
+    error = json.loads((ROOT / "clients/testdata/replies.json").read_text())["ago_error"]
+
     def as_for_0_4_0(charge, now, words=Charge.words):
         sent = words(charge, now)
-        return sent[:2] if "AGO" in sent else sent  # which gets the same error
+        return ("EVAL", "return {err = ARGV[1]}", 0, error) if "AGO" in sent else sent
 
     monkeypatch.setattr(Charge, "words", as_for_0_4_0)
     for left in 999_993, 999_986:
