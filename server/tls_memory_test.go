@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"crypto/tls"
+	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -28,9 +29,28 @@ func liveHeapBytes() int {
 	return heapBytes()
 }
 
+// ranInOwnProcess runs the test in a new process, and returns false in that process. Timers keep the
+// servers of earlier tests in this one's heap for a while, so it can shrink at any moment.
+func ranInOwnProcess(t *testing.T) bool {
+	const variable = "CELLSERVER_OWN_PROCESS"
+	if os.Getenv(variable) != "" {
+		return false
+	}
+	parallel(t)
+	child := testenv.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), variable+"=1")
+	if output, err := child.CombinedOutput(); err != nil || !strings.Contains(string(output), "--- PASS") {
+		t.Errorf("%v\n%s", err, output)
+	}
+	return true
+}
+
 // TestTLSConnectionsAreChargedWhatTheyHold compares the charge with the heap, so it notices if a new
 // version of crypto/tls keeps more. The charge may be higher, since it includes goroutines' stacks.
 func TestTLSConnectionsAreChargedWhatTheyHold(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
 	a := newAuthority(t)
 	a.sign("server", a.cert)
 	pair, err := tls.LoadX509KeyPair(a.file("server.crt"), a.file("server.key"))
