@@ -292,7 +292,7 @@ func TestKeysOnTheirWay(t *testing.T) {
 	other := addNeighbour(t, s)
 	c, mover := dial(t, s), dial(t, s)
 	dialogue{{"CLUSTER ADDSLOTSRANGE 0 14999", "OK"}, {"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 3600]"}, {"CLUSTER SETSLOT 12182 MIGRATING " + other, "OK"}}.run(t, c)
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	silent, err := listenOnLoopback(t)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,11 +5,11 @@ import (
 	"math"
 	"net"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/longlock"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/nodelist"
@@ -23,7 +23,7 @@ type clustering struct {
 	node    *clustercmd.Node             // the server as the CLUSTER commands see it
 	listed  *nodelist.List               // nil without cluster-nodes
 	view    atomic.Pointer[cluster.View] // what the loops go by. It changes within a step over all shards
-	viewing sync.Mutex                   // held to change it
+	viewing longlock.Mutex               // held to change it
 	learned chan struct{}                // there is another map
 	held    atomic.Pointer[heldSlots]    // slots that are being handed over
 	yields  atomic.Bool                  // a replica is about to take over: all clients wait
@@ -53,10 +53,10 @@ func (s *Server) followsInCluster() bool {
 // server is at address.
 func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.Node, secured bool) (net.Conn, error) {
 	if node == nil {
-		return peer.DialServer(ctx, s.config(), address, secured)
+		return peer.DialServer(ctx, s.machine.network, s.config(), address, secured)
 	}
 	return s.member.Connect(ctx, node, func(at *cluster.Node) (net.Conn, error) {
-		return peer.DialServer(ctx, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
+		return peer.DialServer(ctx, s.machine.network, s.config(), net.JoinHostPort(at.Host, strconv.Itoa(at.PortFor(secured))), secured)
 	})
 }
 

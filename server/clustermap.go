@@ -8,7 +8,6 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/peer"
@@ -26,13 +25,13 @@ func (s *Server) joinCluster(c *Config) (err error) {
 	}
 	s.learned = make(chan struct{}, 1)
 	s.member, err = topology.Open(topology.Options{
-		Disk:  vfs.OS{},
+		Disk:  s.machine.disk,
 		Path:  c.Path(c.ClusterConfigFile),
 		Self:  selfInCluster(c),
 		NewID: identity.NewID,
 		Learn: s.learn,
 		Dial: func(ctx context.Context, to *cluster.Node) (net.Conn, error) {
-			return peer.DialNode(ctx, s.config(), to)
+			return peer.DialNode(ctx, s.machine.network, s.config(), to)
 		},
 		NodeTimeout: s.nodeTimeout,
 		Log:         func(line string) { s.log.Warning("Cluster: %s", line) },

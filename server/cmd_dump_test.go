@@ -156,7 +156,7 @@ func TestMigrateWhileCalled(t *testing.T) {
 	s := startServer(t, nil)
 	c, caller := dial(t, s), dial(t, s)
 	c.expect("CL.THROTTLE k 9 1 3600", "[0 10 9 -1 3600]")
-	target, err := net.Listen("tcp", "127.0.0.1:0")
+	target, err := listenOnLoopback(t)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -91,7 +91,7 @@ func (a *authority) presented(s *Server) string {
 			}
 		}
 	}()
-	conn, err := peer.DialServer(a.t.Context(), s.config(), listener.Addr().String(), true)
+	conn, err := peer.DialServer(a.t.Context(), s.machine.network, s.config(), listener.Addr().String(), true)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func TestBindSourceAddr(t *testing.T) {
 	// 192.0.2.1 is reserved for documentation, so no machine has it.
 	for source, want := range map[string]string{"127.0.0.2": "127.0.0.2", "192.0.2.1": "127.0.0.1", "::1": "127.0.0.1", "x y": "127.0.0.1"} {
 		dial(t, s).do("CONFIG", "SET", "bind-source-addr", source)
-		conn, err := peer.DialServer(t.Context(), s.config(), testenv.Address(s.config().Port), false)
+		conn, err := peer.DialServer(t.Context(), s.machine.network, s.config(), testenv.Address(s.config().Port), false)
 		if err != nil {
 			t.Fatal(source, err)
 		}

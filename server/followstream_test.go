@@ -31,7 +31,7 @@ func playMaster(t *testing.T, s *Server) fakeMaster {
 // listenAsMaster makes a server follow the test.
 func listenAsMaster(t *testing.T, s *Server) net.Listener {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := listenOnLoopback(t)
 	if err != nil {
 		t.Fatal(err)
 	}

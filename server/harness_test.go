@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/boottime"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
@@ -25,6 +26,7 @@ var heavy = testenv.Heavy()
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
+	boottime.FollowFakeTime()
 	testenv.Main(m)
 }
 
@@ -97,7 +99,7 @@ func newServer(t testing.TB, configure func(*Config)) *Server {
 	var err error
 	// After a restart, a child that another test has just forked may still hold the old listener.
 	eventually(t, "the port is free", func() bool {
-		s, err = New(config)
+		s, err = newOn(machineOf(t, config.Bind[0]), config)
 		return err == nil || !strings.Contains(err.Error(), "already in use")
 	})
 	if err != nil {
@@ -178,7 +180,7 @@ func dial(t testing.TB, s *Server) *client {
 
 func dialTo(t testing.TB, network, address string) *client {
 	t.Helper()
-	nc, err := net.Dial(network, address)
+	nc, err := dialerOf(t)(context.Background(), network, address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,6 +189,22 @@ func dialTo(t testing.TB, network, address string) *client {
 		t.Fatal(err)
 	}
 	return &client{t: t, Conn: nc, in: bufio.NewReader(nc)}
+}
+
+// dialerOf returns net.Dialer's DialContext for the test's network.
+func dialerOf(t testing.TB) func(ctx context.Context, network, address string) (net.Conn, error) {
+	n := fakeNetworkOf(t)
+	if n == nil {
+		return new(net.Dialer).DialContext
+	}
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		return n.NewHost("127.0.0.1").Dial(ctx, "", address)
+	}
+}
+
+// listenOnLoopback listens on a free port of the test's network.
+func listenOnLoopback(t testing.TB) (net.Listener, error) {
+	return machineOf(t, "127.0.0.1").network.Listen("127.0.0.1", 0, 128)
 }
 
 func (c *client) send(bytes string) {

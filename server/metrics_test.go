@@ -30,7 +30,8 @@ func get200(t testing.TB, s *Server, path string) string {
 
 func getWeb(t testing.TB, s *Server, path string) (status int, body string) {
 	t.Helper()
-	response, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d%s", s.config().MetricsPort, path))
+	web := http.Client{Transport: &http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}}
+	response, err := web.Get(fmt.Sprintf("http://127.0.0.1:%d%s", s.config().MetricsPort, path))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 
-	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
@@ -21,12 +20,14 @@ import (
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
-func New(config Config) (*Server, error) {
+func New(config Config) (*Server, error) { return newOn(realMachine, config) }
+
+func newOn(m machine, config Config) (*Server, error) {
 	log, err := logging.New(&config)
 	if err != nil {
 		return nil, err
 	}
-	s, err := newWithLog(config, log)
+	s, err := newWithLog(m, config, log)
 	if err != nil {
 		fatal(log, err)
 		return nil, err
@@ -35,10 +36,11 @@ func New(config Config) (*Server, error) {
 }
 
 // newWithLog makes the server with a log that already works, so that any obstacle can be logged.
-func newWithLog(config Config, log *logging.Logger) (*Server, error) {
+func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) {
 	s := &Server{
 		lifetime: lifetime{endRequested: make(chan struct{}), stopped: make(chan struct{}), ended: make(chan struct{})},
 		log:      log,
+		machine:  m,
 		shards:   newShards(&config),
 		commands: newOperations(&config),
 		bounds:   process.BoundsWithin(process.AllowedMemory()),
@@ -87,7 +89,7 @@ func newWithLog(config Config, log *logging.Logger) (*Server, error) {
 	s.boundMemory(&config)
 	s.settings.Store(&config)
 	s.store.ApplySkipping()
-	listeners, err := listen.Open(&config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
+	listeners, err := listen.Open(m.network, &config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +122,7 @@ func (s *Server) findShortCalls() {
 }
 
 func (s *Server) newLoop(index int) (*loop, error) {
-	p, err := netio.NewPoller(s.config().IO)
+	p, err := s.machine.newPoller(s.config().IO)
 	if err != nil {
 		return nil, fmt.Errorf("cannot start event loop %d: %w", index, err)
 	}

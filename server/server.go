@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/internal/longlock"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
@@ -38,6 +39,7 @@ type Server struct {
 	settings atomic.Pointer[Config] // read by config
 	setting  sync.Mutex             // held to change settings
 	log      *logging.Logger
+	machine  machine
 	clock    clock.Clock
 	acl      *acl.Store
 	commands *operations
@@ -99,8 +101,8 @@ type replicating struct {
 // A lifetime says how close the server is to its end.
 type lifetime struct {
 	endOnce      sync.Once
-	endRequested chan struct{} // closed by SHUTDOWN
-	leaving      sync.Mutex    // held to take over from a master that ends, or to end without saving
+	endRequested chan struct{}  // closed by SHUTDOWN
+	leaving      longlock.Mutex // held to take over from a master that ends, or to end without saving
 	closing      atomic.Bool
 	leavesAtOnce atomic.Bool    // without waiting for replicas
 	handedOver   atomic.Bool    // a replica has taken over for the shutdown

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
@@ -23,7 +22,7 @@ import (
 
 func (s *Server) makeStore() *storage.Store {
 	return storage.New(storage.Options{
-		Disk:   vfs.OS{},
+		Disk:   s.machine.disk,
 		Config: s.config,
 		Log:    s.log,
 		Clock:  &s.clock,
@@ -58,6 +57,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Drift:  &s.policies.Drift,
 
 		Dial:        s.dialMaster,
+		LookUp:      s.machine.network.LookUp,
 		InStep:      s.inStep,
 		Play:        s.play,
 		CutReplicas: s.cutReplicas,
@@ -99,6 +99,7 @@ func (s *Server) makeNode() *clustercmd.Node {
 		Member:    s.member,
 		Shards:    s.shards,
 		Stream:    s.stream,
+		Network:   s.machine.network,
 		ShownView: s.shownView,
 		LinkState: func() (isReplica, linkIsUp bool) {
 			link := s.link.Load()
@@ -117,9 +118,10 @@ func (s *Server) makeNode() *clustercmd.Node {
 
 func (s *Server) makeNodeList() (*nodelist.List, error) {
 	return nodelist.New(nodelist.Options{
-		Config: s.config,
-		Log:    s.log,
-		Member: s.member,
+		Config:  s.config,
+		Log:     s.log,
+		Member:  s.member,
+		Network: s.machine.network,
 
 		IsLoading: s.store.IsLoading,
 		IsEnding:  s.endsSoon,

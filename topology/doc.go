@@ -13,8 +13,7 @@
 //	record.go store.go machine.go    the file; the Raft directory; the log's state
 //	reserve.go                       room for the log on a full disk
 //	stream.go transport.go commit.go raft's connections and calls
-//	clock_linux.go clock_other.go grumble.go steady.go
-//	                                 the time of leases; what raft logs, and its votes
+//	grumble.go steady.go             what raft logs, and its votes
 //	group.go reign.go leader.go      a node's part in the log, and what its leader does
 //	bus.go cargo.go connections.go   what nodes say to each other
 //	handshake.go dial.go addressbook.go discover.go

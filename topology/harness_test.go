@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/boottime"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -28,8 +29,7 @@ const testPatience = time.Minute
 
 func TestMain(m *testing.M) {
 	testenv.SetParallel(8)
-	booted := time.Date(1999, time.December, 31, 0, 0, 0, 0, time.UTC) // fake time begins a day later
-	bootTime = func() time.Duration { return time.Since(booted) }
+	boottime.FollowFakeTime()
 	os.Exit(m.Run())
 }
 

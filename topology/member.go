@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/boottime"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -98,8 +99,8 @@ func (m *Member) self(id string) *cluster.Node {
 	return &n
 }
 
-// bootTime is the clock of leases. Tests replace it by one that follows fake time.
-var bootTime = systemBootTime
+// bootTime is the clock of leases.
+func bootTime() time.Duration { return boottime.Now() }
 
 // A lease is a node's right to decide, by bootTime.
 type lease struct {

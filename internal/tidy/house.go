@@ -63,6 +63,7 @@ var cellserver = house{
 		"server/internal/identity":   {row: 4, only: ofServer},
 		"server/internal/logging":    {row: 4, only: ofServer},
 		"server/internal/longdouble": {row: 4, only: ofServer},
+		"server/internal/network":    {row: 4, only: ofServer},
 
 		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
@@ -82,6 +83,7 @@ var cellserver = house{
 		"netio":       {row: 0, clock: "waits for sockets: accepting pauses after an error, handshakes and last words have deadlines"},
 		"internal/*":  {row: 0},
 
+		"internal/boottime":   {row: 0, clock: "is the clock of leases"},
 		"internal/staging":    {row: 1, only: []string{"internal/slab"}, pure: true},
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
@@ -127,6 +129,7 @@ var cellserver = house{
 		"internal/testenv":    {row: testSupport},
 
 		"cmd/cellgate/internal/gatetest": {row: testSupport},
+		"server/internal/fakenet":        {row: testSupport},
 		"server/internal/unittest":       {row: testSupport},
 
 		"bench":   {row: outside},

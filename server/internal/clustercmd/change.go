@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"context"
 	"fmt"
 	"net"
 
@@ -52,11 +53,11 @@ func clusterMeet(c Call, args [][]byte, w *resp.Writer) {
 	host := string(args[2])
 	c.Caller.InBackground(args, w, func() func(w *resp.Writer) {
 		if net.ParseIP(host) == nil { // Redis takes no names
-			found, err := net.LookupHost(host)
+			found, err := c.Node.Network.LookUp(context.Background(), host)
 			if err != nil {
 				return func(w *resp.Writer) { w.Error(invalid) }
 			}
-			host = found[0]
+			host = found[0].Unmap().String()
 		}
 		if err := c.Node.Member.Meet(host, int(port)); err != nil {
 			return func(w *resp.Writer) { w.Error(err.Error()) }

@@ -6,15 +6,17 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
 )
 
 // A Node is what the commands use of a server in cluster mode.
 type Node struct {
-	Member *topology.Member
-	Shards *shard.Set
-	Stream *replication.Stream
+	Member  *topology.Member
+	Shards  *shard.Set
+	Stream  *replication.Stream
+	Network network.Network
 
 	// ShownView returns the latest map, as commands describe it.
 	ShownView func() *cluster.View

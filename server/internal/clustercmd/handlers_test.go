@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 	"github.com/cellserver/cellserver/topology"
@@ -54,7 +55,8 @@ func newFixture(t *testing.T) *fixture {
 	t.Cleanup(func() { member.Close() })
 	f := &fixture{t: t}
 	f.Node = Node{
-		Member: member, Shards: shard.NewForSlots(2),
+		Network: network.OS{},
+		Member:  member, Shards: shard.NewForSlots(2),
 		ShownView: func() *cluster.View {
 			current, id := member.Map()
 			return cluster.NewView(current, id, cluster.Rules{Endpoint: cluster.ByIP})

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 // An Error says why the server can't listen as configured. Its text is the explanation, and Summary is the last line of the
@@ -31,28 +32,28 @@ type Listeners struct {
 }
 
 // Open opens all configured addresses, or none. It calls loadTLS before it opens tls-port.
-func Open(config *config.Config, log *logging.Logger, loadTLS func() error) (*Listeners, error) {
+func Open(on network.Network, config *config.Config, log *logging.Logger, loadTLS func() error) (*Listeners, error) {
 	l := &Listeners{path: config.UnixSocket}
-	if err := l.listenEverywhere(config, log, loadTLS); err != nil {
+	if err := l.listenEverywhere(on, config, log, loadTLS); err != nil {
 		l.CloseAll()
 		return nil, err
 	}
 	return l, nil
 }
 
-func (l *Listeners) listenEverywhere(config *config.Config, log *logging.Logger, loadTLS func() error) (err error) {
-	if l.Plain, err = listenTCP(config, log, config.Bind, config.Port, "TCP", "port"); err != nil {
+func (l *Listeners) listenEverywhere(on network.Network, config *config.Config, log *logging.Logger, loadTLS func() error) (err error) {
+	if l.Plain, err = listenTCP(on, config, log, config.Bind, config.Port, "TCP", "port"); err != nil {
 		return err
 	}
 	if config.TLSPort != 0 {
 		if err := loadTLS(); err != nil {
 			return err
 		}
-		if l.TLS, err = listenTCP(config, log, config.Bind, config.TLSPort, "TLS", "tls-port"); err != nil {
+		if l.TLS, err = listenTCP(on, config, log, config.Bind, config.TLSPort, "TLS", "tls-port"); err != nil {
 			return err
 		}
 	}
-	if l.Metrics, err = listenTCP(config, log, config.MetricsBind, config.MetricsPort, "metrics", "metrics-port"); err != nil {
+	if l.Metrics, err = listenTCP(on, config, log, config.MetricsBind, config.MetricsPort, "metrics", "metrics-port"); err != nil {
 		return err
 	}
 	if path := config.UnixSocket; path != "" {
@@ -79,13 +80,13 @@ func (l *Listeners) listenEverywhere(config *config.Config, log *logging.Logger,
 
 // listenTCP listens on a port of all addresses; port 0 disables it. An optional address may be missing on this machine,
 // and so may all addresses of a family that the machine does not support.
-func listenTCP(config *config.Config, log *logging.Logger, addresses []string, port int, use, directive string) (listeners []net.Listener, err error) {
+func listenTCP(on network.Network, config *config.Config, log *logging.Logger, addresses []string, port int, use, directive string) (listeners []net.Listener, err error) {
 	if port == 0 {
 		return nil, nil
 	}
 	for _, address := range addresses {
 		host, optional := strings.CutPrefix(address, "-")
-		listener, err := netio.ListenTCP(host, port, config.TCPBacklog)
+		listener, err := on.Listen(host, port, config.TCPBacklog)
 		if err == nil {
 			listeners = append(listeners, listener)
 			continue

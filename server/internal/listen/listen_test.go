@@ -13,6 +13,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -32,7 +33,7 @@ func everywhere(t *testing.T) *config.Config {
 
 func open(t *testing.T, c *config.Config, tlsErr error) (*Listeners, error) {
 	log, _ := unittest.Log(t)
-	l, err := Open(c, log, func() error { return tlsErr })
+	l, err := Open(network.OS{}, c, log, func() error { return tlsErr })
 	if err == nil {
 		t.Cleanup(l.CloseAll)
 	}

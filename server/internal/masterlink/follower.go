@@ -29,6 +29,8 @@ type Options struct {
 
 	// Dial connects to the master.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// LookUp resolves the master's name.
+	LookUp func(ctx context.Context, host string) ([]netip.Addr, error)
 	// InStep runs step while nothing else uses any shard. It returns false, and has done nothing, if
 	// the server no longer follows the master of that link.
 	InStep func(k *Link, step func(nowNanos int64)) (follows bool)
@@ -55,7 +57,6 @@ type Follower struct {
 
 	ctx     context.Context // of all links: ends with the loops
 	end     context.CancelFunc
-	lookUp  func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	skewNs  atomic.Int64 // how far the store's clock was ahead of the master's when the master last told its own
 	hasSkew atomic.Bool  // the master tells its clock
 
@@ -81,7 +82,7 @@ type Failover func() (settle func(refusal error))
 // New returns a Follower that follows no master yet.
 func New(options Options) *Follower {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Follower{Options: options, ctx: ctx, end: cancel, lookUp: net.DefaultResolver.LookupNetIP}
+	return &Follower{Options: options, ctx: ctx, end: cancel}
 }
 
 // Close ends all links.

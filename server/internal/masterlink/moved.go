@@ -37,7 +37,7 @@ func (f *Follower) watchName(k *Link, conn net.Conn) (stop func()) {
 			if !isSilent() {
 				continue
 			}
-			if ips, err := f.lookUp(ctx, "ip", k.Host); err == nil && !slices.ContainsFunc(ips, isConnected) && isSilent() {
+			if ips, err := f.LookUp(ctx, k.Host); err == nil && !slices.ContainsFunc(ips, isConnected) && isSilent() {
 				f.Log.Warning("MASTER %s is silent at %s, and its name no longer leads there", k.Host, connected.Addr().Unmap())
 				_ = conn.Close()
 				return

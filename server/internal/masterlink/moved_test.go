@@ -25,7 +25,7 @@ func TestMasterMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		var address atomic.Value
-		f.lookUp = func(context.Context, string, string) ([]netip.Addr, error) {
+		f.LookUp = func(context.Context, string) ([]netip.Addr, error) {
 			if ip, err := netip.ParseAddr(address.Load().(string)); err == nil {
 				return []netip.Addr{netip.MustParseAddr("127.0.0.9"), ip}, nil
 			}

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 // loneMember is the only node of its cluster, so its changes need no vote.
@@ -25,6 +26,7 @@ func TestNodeServesItsSlotsBeforeItIsReady(t *testing.T) {
 	l, err := New(Options{
 		Config:  func() *config.Config { return &c },
 		Log:     quietLog(t),
+		Network: network.OS{},
 		Member:  member,
 		HasKeys: func() bool { return false },
 		ShowMap: func() {

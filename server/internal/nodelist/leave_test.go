@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 type fixedMap struct {
@@ -81,6 +82,7 @@ func TestTwoNodesDoNotLeaveTogether(t *testing.T) {
 	l := &List{layout: layout{nodes: nodes, self: 1, masters: 1}, Options: Options{
 		Config:      func() *config.Config { return &c },
 		Log:         quietLog(t),
+		Network:     network.OS{},
 		Member:      fixedMap{topology: topology},
 		IsLoading:   func() bool { return false },
 		IsInService: func() bool { return true },

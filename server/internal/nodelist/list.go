@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 const (
@@ -31,9 +32,10 @@ type Member interface {
 
 // Options are what a List needs of a server. Its functions are called from many goroutines.
 type Options struct {
-	Config func() *config.Config
-	Log    *logging.Logger
-	Member Member
+	Config  func() *config.Config
+	Log     *logging.Logger
+	Member  Member
+	Network network.Network
 
 	IsLoading func() bool
 	IsEnding  func() bool // a shutdown has begun, and can no longer fail

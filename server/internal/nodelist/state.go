@@ -125,7 +125,7 @@ const maxInfoBytes = 4 << 10
 // ask fills in an answer. It logs in as the cluster bus does.
 func (l *List) ask(ctx context.Context, a *answer) error {
 	c := l.Config()
-	conn, err := peer.DialServer(ctx, c, a.address.String(), c.TLSCluster)
+	conn, err := peer.DialServer(ctx, l.Network, c, a.address.String(), c.TLSCluster)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 // This file connects this node to others of its cluster. It comes to another's port like a client, authenticates, and says CLUSTER BUS. From
@@ -16,9 +17,9 @@ import (
 // that is busy keeps no node waiting. So there is one port, with one set of rules for who may come.
 
 // DialNode connects to the bus of another node. Package topology chooses the address, and checks who answers.
-func DialNode(ctx context.Context, c *config.Config, to *cluster.Node) (net.Conn, error) {
+func DialNode(ctx context.Context, over network.Network, c *config.Config, to *cluster.Node) (net.Conn, error) {
 	port := strconv.Itoa(to.PortFor(c.TLSCluster))
-	conn, err := DialServer(ctx, c, net.JoinHostPort(to.Host, port), c.TLSCluster)
+	conn, err := DialServer(ctx, over, c, net.JoinHostPort(to.Host, port), c.TLSCluster)
 	if err != nil {
 		return nil, err
 	}

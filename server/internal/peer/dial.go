@@ -4,25 +4,24 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
-	"os"
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/network"
 )
 
 // This file begins the conversation with another server: a master, a node of the same cluster, or a target of MIGRATE.
 
 // DialServer connects to another server, over TLS if it is to be secured: see masterTLS.
-func DialServer(ctx context.Context, c *config.Config, address string, secured bool) (net.Conn, error) {
-	conn, err := redial(ctx, func(ctx context.Context) (net.Conn, error) { return dialFrom(ctx, c.BindSourceAddr, address) })
+func DialServer(ctx context.Context, over network.Network, c *config.Config, address string, secured bool) (net.Conn, error) {
+	conn, err := redial(ctx, func(ctx context.Context) (net.Conn, error) { return over.Dial(ctx, c.BindSourceAddr, address) })
 	if err != nil || !secured {
 		return conn, err
 	}
@@ -35,21 +34,6 @@ func DialServer(ctx context.Context, c *config.Config, address string, secured b
 	}
 	_ = conn.Close()
 	return nil, fmt.Errorf("TLS: %w", err)
-}
-
-// dialFrom connects from the address of bind-source-addr. As in Redis, the system chooses another one where that
-// cannot be used.
-func dialFrom(ctx context.Context, source, address string) (net.Conn, error) {
-	if ip, err := netip.ParseAddr(source); err == nil {
-		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))}
-		conn, err := dialer.DialContext(ctx, "tcp", address)
-		_, otherFamily := errors.AsType[*net.AddrError](err)
-		call, failed := errors.AsType[*os.SyscallError](err)
-		if !otherFamily && (!failed || call.Syscall != "bind") {
-			return conn, err
-		}
-	}
-	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
 // CheckSourceAddress warns if connections cannot come from bind-source-addr.

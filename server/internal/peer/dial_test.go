@@ -13,6 +13,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -91,7 +92,7 @@ func TestDialNode(t *testing.T) {
 	} {
 		handle, heard := script(row.replies...)
 		node := &cluster.Node{Host: "127.0.0.1", Port: serve(t, nil, handle)}
-		conn, err := DialNode(t.Context(), unittest.Config(t, row.lines), node)
+		conn, err := DialNode(t.Context(), network.OS{}, unittest.Config(t, row.lines), node)
 		if fmt.Sprint(err) != row.err {
 			t.Fatalf("%+v: %v", row, err)
 		}
@@ -112,7 +113,7 @@ func TestDialNodeGivesUpWithItsContext(t *testing.T) {
 		cancel()
 		_, _ = io.Copy(io.Discard, conn)
 	})
-	_, err := DialNode(ctx, unittest.Config(t), &cluster.Node{Host: "127.0.0.1", Port: port})
+	_, err := DialNode(ctx, network.OS{}, unittest.Config(t), &cluster.Node{Host: "127.0.0.1", Port: port})
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("the error is %v", err)
 	}

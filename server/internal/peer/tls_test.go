@@ -18,6 +18,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -112,7 +113,7 @@ func TestDialServerOverTLS(t *testing.T) {
 				presented <- secured.ConnectionState().PeerCertificates[0].Subject.CommonName
 			}
 		})
-		conn, err := DialServer(t.Context(), c, testenv.Address(port), true)
+		conn, err := DialServer(t.Context(), network.OS{}, c, testenv.Address(port), true)
 		if fmt.Sprint(err) != row.err {
 			t.Fatalf("%+v: %v", row, err)
 		}

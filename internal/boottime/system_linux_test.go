@@ -1,4 +1,4 @@
-package topology
+package boottime
 
 import (
 	"testing"

@@ -1,0 +1,16 @@
+package server
+
+import (
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/network"
+)
+
+// A machine is what a server uses of the operating system. Tests replace it to run in fake time.
+type machine struct {
+	network   network.Network
+	disk      vfs.FS // has the AOF, snapshots and nodes.conf, but not the Raft directory
+	newPoller func(frontEnd string) (netio.Poller, error)
+}
+
+var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, newPoller: netio.NewPoller}
