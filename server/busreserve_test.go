@@ -8,7 +8,7 @@ import (
 // TestBusReserve: a full node refuses clients, silent ones too, and lets other nodes in.
 func TestBusReserve(t *testing.T) {
 	parallel(t)
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		withPassword := func(c *Config) {
 			configure(c)
 			inCluster(c)

@@ -45,8 +45,7 @@ func startOnDisk(t *testing.T, seed uint64, policy string, savePoints bool) *dis
 
 func (d *diskServer) start() {
 	d.disk.FailWith(nil)
-	s, served := newServer(d.t, d.configure), make(chan error, 1)
-	s.store.Disk = d.disk
+	s, served := newServerOn(d.t, d.disk, d.configure), make(chan error, 1)
 	s.clock.Start(time.Until(frozenTime(d.t).AddDate(0, 0, -1)))
 	d.Server, d.served = s, served
 	go func() { served <- s.Serve() }()
@@ -171,31 +170,33 @@ func TestFirstFailingWriteGetsNoOK(t *testing.T) {
 		"muted":       {{"CLIENT REPLY SKIP", ""}, {assign, ""}, {call, "[0 10 9 *"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := startOnDisk(t, 1, "no", false)
-			c := dial(t, d.Server)
-			d.fail(vfs.OpWrite)
-			var all string
-			for _, each := range pipeline {
-				all += encode(strings.Fields(each[0])...)
-			}
-			c.send(all)
-			failed := false // a later change may be in a later batch, which is refused at once
-			for _, each := range pipeline {
-				if each[1] == "" {
-					continue
+			inFakeTime(t, func(t *testing.T) {
+				d := startOnDisk(t, 1, "no", false)
+				c := dial(t, d.Server)
+				d.fail(vfs.OpWrite)
+				var all string
+				for _, each := range pipeline {
+					all += encode(strings.Fields(each[0])...)
 				}
-				got := c.reply()
-				if !fits(each[1], got) && !(failed && got == diskRefusal) {
-					t.Errorf("%s: %s, want %s", each[0], got, each[1])
+				c.send(all)
+				failed := false // a later change may be in a later batch, which is refused at once
+				for _, each := range pipeline {
+					if each[1] == "" {
+						continue
+					}
+					got := c.reply()
+					if !fits(each[1], got) && !(failed && got == diskRefusal) {
+						t.Errorf("%s: %s, want %s", each[0], got, each[1])
+					}
+					failed = failed || got == diskDoubt
 				}
-				failed = failed || got == diskDoubt
-			}
-			expectReplies(t, c, "CL.CHECK a api 1 => [2 *\n"+assign+" => "+diskRefusal)
-			d.repair()
-			c.expect(assign, "OK")
-			d.kill()
-			d.start()
-			expectReplies(t, dial(t, d.Server), "CL.CHECK a api 1 => [2 *")
+				expectReplies(t, c, "CL.CHECK a api 1 => [2 *\n"+assign+" => "+diskRefusal)
+				d.repair()
+				c.expect(assign, "OK")
+				d.kill()
+				d.start()
+				expectReplies(t, dial(t, d.Server), "CL.CHECK a api 1 => [2 *")
+			})
 		})
 	}
 }
@@ -226,38 +227,40 @@ func TestAOFIsTurnedOffAndOnWhileItFails(t *testing.T) {
 // shutdown does not wait for the next retry.
 func TestShutdownWhileAOFFails(t *testing.T) {
 	parallel(t)
-	for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync} {
-		for _, last := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE", "SHUTDOWN FORCE"} {
-			d := startOnDisk(t, 1, "everysec", true)
-			d.disk.FailWith(func(op vfs.Operation) error {
-				if op.Kind == kind && strings.Contains(op.Name, "appendonly") {
-					return syscall.ENOSPC
+	inFakeTime(t, func(t *testing.T) {
+		for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync} {
+			for _, last := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE", "SHUTDOWN FORCE"} {
+				d := startOnDisk(t, 1, "everysec", true)
+				d.disk.FailWith(func(op vfs.Operation) error {
+					if op.Kind == kind && strings.Contains(op.Name, "appendonly") {
+						return syscall.ENOSPC
+					}
+					return nil
+				})
+				c := dial(t, d.Server)
+				c.run("CL.THROTTLE k 9 1 3600")
+				d.await(true)
+				expectReplies(t, c, "CL.THROTTLE k 9 1 3600 => [0 10 8 *\nSAVE => OK")
+				if d.mayEnd("SHUTDOWN") || d.mayEnd("SHUTDOWN SAVE") {
+					t.Fatal("the server ends")
 				}
-				return nil
-			})
-			c := dial(t, d.Server)
-			c.run("CL.THROTTLE k 9 1 3600")
-			d.await(true)
-			expectReplies(t, c, "CL.THROTTLE k 9 1 3600 => [0 10 8 *\nSAVE => OK")
-			if d.mayEnd("SHUTDOWN") || d.mayEnd("SHUTDOWN SAVE") {
-				t.Fatal("the server ends")
-			}
-			if last != "SHUTDOWN" {
-				if !d.mayEnd(last) {
-					t.Error(last, "is refused")
+				if last != "SHUTDOWN" {
+					if !d.mayEnd(last) {
+						t.Error(last, "is refused")
+					}
+					continue
 				}
-				continue
+				d.disk.FailWith(nil)
+				if !d.mayEnd(last) && kind == vfs.OpWrite {
+					t.Fatal("the server stays although the disk works")
+				}
+				eventually(t, "no rewrite is in the way", func() bool { return d.endsSoon() || d.mayEnd(last) })
+				d.end()
+				d.start()
+				dial(t, d.Server).expect("CL.THROTTLE k 9 1 3600", "[0 10 7 -1 10800]")
 			}
-			d.disk.FailWith(nil)
-			if !d.mayEnd(last) && kind == vfs.OpWrite {
-				t.Fatal("the server stays although the disk works")
-			}
-			eventually(t, "no rewrite is in the way", func() bool { return d.endsSoon() || d.mayEnd(last) })
-			d.end()
-			d.start()
-			dial(t, d.Server).expect("CL.THROTTLE k 9 1 3600", "[0 10 7 -1 10800]")
 		}
-	}
+	})
 }
 
 // TestDiskFailsDuringShutdown: it is too late to stay up, so a call that can't be written is not answered.
@@ -307,24 +310,26 @@ func breakAOF(t *testing.T, s *Server) (repair func()) {
 // TestKeysDoNotMoveToFailingAOF, since the source would delete the only copy that is on a disk.
 func TestKeysDoNotMoveToFailingAOF(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, withLog("everysec", nil), "bar")
-	repair := breakAOF(t, m.nodes[1])
-	m.want(m.source, "-ERR Target instance replied with error: MISCONF *", m.migrate("bar", "")...)
-	m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, withLog("everysec", nil), "bar")
+		repair := breakAOF(t, m.nodes[1])
+		m.want(m.source, "-ERR Target instance replied with error: MISCONF *", m.migrate("bar", "")...)
+		m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
 
-	for _, c := range []*client{m.source, m.target} {
-		c.expect(fmt.Sprintf("CLUSTER SETSLOT %d STABLE", m.slot), "OK")
-	}
-	if err := m.nodes[1].persistAOF(); err == nil {
-		t.Error("the target would confirm the keys of a slot job")
-	}
-	target := idsOf(m.nodes)[1]
-	m.source.expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE %d %[1]d NODE %s", m.slot, target), "OK")
-	repair()
-	eventually(t, "the slot has moved", func() bool { return m.nodes[1].view.Load().Owner(m.slot).ID == target })
-	if countInAOF(m.nodes[1], "cl:{bar}") == 0 {
-		t.Error("the target owns the customer without having written it")
-	}
+		for _, c := range []*client{m.source, m.target} {
+			c.expect(fmt.Sprintf("CLUSTER SETSLOT %d STABLE", m.slot), "OK")
+		}
+		if err := m.nodes[1].persistAOF(); err == nil {
+			t.Error("the target would confirm the keys of a slot job")
+		}
+		target := idsOf(m.nodes)[1]
+		m.source.expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE %d %[1]d NODE %s", m.slot, target), "OK")
+		repair()
+		eventually(t, "the slot has moved", func() bool { return m.nodes[1].view.Load().Owner(m.slot).ID == target })
+		if countInAOF(m.nodes[1], "cl:{bar}") == 0 {
+			t.Error("the target owns the customer without having written it")
+		}
+	})
 }
 
 // TestConsoleWhileAOFFails says whether the change was made, and that it has to be repeated.

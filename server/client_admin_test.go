@@ -168,8 +168,7 @@ func TestPausedInputIsBounded(t *testing.T) {
 // TestTimeout closes idle connections, but none of those that may be silent.
 func TestTimeout(t *testing.T) {
 	parallel(t)
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		t.Parallel()
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {
 			configure(c)
 			c.TimeoutSeconds = 3 // a pause of the process must not make the busy client idle

@@ -231,7 +231,7 @@ func TestNodeRestarts(t *testing.T) {
 // TestMigrate moves a slot's keys with all that they owe, as redis-cli does, while clients use them.
 func TestMigrate(t *testing.T) {
 	parallel(t)
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		nodes := startCluster(t, 2, 0, configure)
 		a, b := dial(t, nodes[0]), dial(t, nodes[1])
 		idA, idB := strings.Trim(a.run("CLUSTER MYID"), `"`), strings.Trim(b.run("CLUSTER MYID"), `"`)

@@ -32,7 +32,7 @@ func startCluster(t *testing.T, masters, replicas int, configure func(*Config)) 
 			c.expect(fmt.Sprintf("CLUSTER ADDSLOTSRANGE %d %d", slot.Count*i/masters, slot.Count*(i+1)/masters-1), "OK")
 		}
 		if i > 0 {
-			c.expect(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d", nodes[0].config().Port), "OK")
+			c.expect(fmt.Sprintf("CLUSTER MEET %s %d", ipOf(nodes[0].config()), nodes[0].config().Port), "OK")
 		}
 		if i >= masters {
 			c.expect("CLUSTER REPLICATE "+ids[(i-masters)%masters], "OK")
@@ -43,6 +43,9 @@ func startCluster(t *testing.T, masters, replicas int, configure func(*Config)) 
 			view := s.view.Load()
 			return len(view.Nodes()) == masters+replicas && !view.IsDown && (s.isReplica() == !view.Self.IsMaster())
 		})
+	}
+	if fakeNetworkOf(t) != nil {
+		time.Sleep(2 * time.Second) // the founder is the only voter until it has looked at the group again
 	}
 	return nodes
 }
@@ -108,24 +111,26 @@ func TestClientFindsKeys(t *testing.T) {
 // TestReplicasOfACluster: a replica has what its master has, sends others there, and answers reads for those who ask for that.
 func TestReplicasOfACluster(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 2, quickFailover)
-	master, replica := dial(t, nodes[0]), dial(t, nodes[2])
-	master.expect("CL.THROTTLE bar 1 1 60", "[0 2 1 -1 60]")
-	moved := fmt.Sprintf("-MOVED 5061 127.0.0.1:%d", nodes[0].config().Port)
-	replica.expect("EXISTS bar", moved)
-	replica.expect("READONLY", "OK")
-	eventually(t, "the replica has the key", func() bool { return replica.run("EXISTS bar") == "1" })
-	replica.expect("CL.THROTTLE bar 1 1 60", moved)
-	replica.expect("READWRITE", "OK")
-	replica.expect("EXISTS bar", moved)
-	if got := replica.run("CLUSTER FAILOVER FORCE"); got != "OK" {
-		t.Fatal(got)
-	}
-	if got := replica.run("CL.THROTTLE bar 1 1 60"); !fits("[0 2 0 -1 *]", got) {
-		t.Errorf("after it has taken over: %s", got)
-	}
-	eventually(t, "the old master follows", func() bool {
-		return master.run("EXISTS bar") == fmt.Sprintf("-MOVED 5061 127.0.0.1:%d", nodes[2].config().Port) && nodes[0].isReplica()
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 2, quickFailover)
+		master, replica := dial(t, nodes[0]), dial(t, nodes[2])
+		master.expect("CL.THROTTLE bar 1 1 60", "[0 2 1 -1 60]")
+		moved := fmt.Sprintf("-MOVED 5061 127.0.0.1:%d", nodes[0].config().Port)
+		replica.expect("EXISTS bar", moved)
+		replica.expect("READONLY", "OK")
+		eventually(t, "the replica has the key", func() bool { return replica.run("EXISTS bar") == "1" })
+		replica.expect("CL.THROTTLE bar 1 1 60", moved)
+		replica.expect("READWRITE", "OK")
+		replica.expect("EXISTS bar", moved)
+		if got := replica.run("CLUSTER FAILOVER FORCE"); got != "OK" {
+			t.Fatal(got)
+		}
+		if got := replica.run("CL.THROTTLE bar 1 1 60"); !fits("[0 2 0 -1 *]", got) {
+			t.Errorf("after it has taken over: %s", got)
+		}
+		eventually(t, "the old master follows", func() bool {
+			return master.run("EXISTS bar") == fmt.Sprintf("-MOVED 5061 127.0.0.1:%d", nodes[2].config().Port) && nodes[0].isReplica()
+		})
 	})
 }
 
@@ -168,119 +173,129 @@ func TestPlannedFailover(t *testing.T) {
 // TestMasterIsLost: when a master has gone, its replica takes over what it had.
 func TestMasterIsLost(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 3, 1, quickFailover)
-	client, ctx := clusterClient(t, nodes[1]), t.Context()
-	if err := client.Do(ctx, "CL.THROTTLE", "bar", 1, 1, 3600).Err(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the replica has the key", func() bool {
-		c := dial(t, nodes[3])
-		c.expect("READONLY", "OK")
-		return c.run("EXISTS bar") == "1"
-	})
-	if err := nodes[0].Shutdown(ctx); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the replica decides", func() bool {
-		client.ReloadState(ctx) // it would do so by itself, but only once in a while
-		got, err := client.Do(ctx, "CL.THROTTLE", "bar", 1, 1, 3600).Int64Slice()
-		return err == nil && got[2] == 0
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, 1, quickFailover)
+		client, ctx := clusterClient(t, nodes[1]), t.Context()
+		if err := client.Do(ctx, "CL.THROTTLE", "bar", 1, 1, 3600).Err(); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the replica has the key", func() bool {
+			c := dial(t, nodes[3])
+			c.expect("READONLY", "OK")
+			return c.run("EXISTS bar") == "1"
+		})
+		if err := nodes[0].Shutdown(ctx); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the replica decides", func() bool {
+			client.ReloadState(ctx) // it would do so by itself, but only once in a while
+			got, err := client.Do(ctx, "CL.THROTTLE", "bar", 1, 1, 3600).Int64Slice()
+			return err == nil && got[2] == 0
+		})
 	})
 }
 
 // TestNoMajority: a node that is left alone refuses to decide, unless the configuration wants otherwise.
 func TestNoMajority(t *testing.T) {
 	parallel(t)
-	for _, lease := range []string{"strict", "loose"} {
-		nodes := startCluster(t, 3, 0, func(c *Config) { c.ClusterLease, c.ClusterRequireFullCoverage = lease, false; quickFailover(c) })
-		c := dial(t, nodes[0])
-		c.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]")
-		for _, s := range nodes[1:] {
-			if err := s.Shutdown(t.Context()); err != nil {
-				t.Fatal(err)
+	inFakeTime(t, func(t *testing.T) {
+		for _, lease := range []string{"strict", "loose"} {
+			nodes := startCluster(t, 3, 0, func(c *Config) { c.ClusterLease, c.ClusterRequireFullCoverage = lease, false; quickFailover(c) })
+			c := dial(t, nodes[0])
+			c.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]")
+			for _, s := range nodes[1:] {
+				if err := s.Shutdown(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if lease == "strict" {
+				// Not by polling c: a call that is under way when the lease ends costs its connection.
+				eventually(t, "the lease ends", func() bool { return !nodes[0].mayDecide() })
+				c.expect("TTL bar", "-"+cluster.ErrDown)
+				c.expect("CL.THROTTLE bar 1 1 3600", "-"+cluster.ErrDown)
+				c.expect("PSYNC ? -1", "-NOMASTERLINK Can't SYNC before it is clear that this node is still the master")
+				continue
+			}
+			time.Sleep(nodes[0].nodeTimeout() * 3 / 2)
+			if got := c.run("CL.THROTTLE bar 1 1 3600"); !fits("[0 2 0 -1 *]", got) {
+				t.Errorf("loose: %s", got)
 			}
 		}
-		if lease == "strict" {
-			// Not by polling c: a call that is under way when the lease ends costs its connection.
-			eventually(t, "the lease ends", func() bool { return !nodes[0].mayDecide() })
-			c.expect("TTL bar", "-"+cluster.ErrDown)
-			c.expect("CL.THROTTLE bar 1 1 3600", "-"+cluster.ErrDown)
-			c.expect("PSYNC ? -1", "-NOMASTERLINK Can't SYNC before it is clear that this node is still the master")
-			continue
-		}
-		time.Sleep(nodes[0].nodeTimeout() * 3 / 2)
-		if got := c.run("CL.THROTTLE bar 1 1 3600"); !fits("[0 2 0 -1 *]", got) {
-			t.Errorf("loose: %s", got)
-		}
-	}
+	})
 }
 
 // TestChangesInTransactions: redis-cli repairs slots by transactions. Their loop waits for others of the cluster, and these for it.
 func TestChangesInTransactions(t *testing.T) {
 	parallel(t)
-	for _, s := range startCluster(t, 3, 0, func(c *Config) { c.ClusterRequireFullCoverage = false }) {
-		c := dial(t, s)
-		slots, _ := s.member.Map()
-		slot := slots.Slots(strings.Trim(c.run("CLUSTER MYID"), `"`))[0].First
-		dialogue{
-			{"MULTI", "OK"}, {fmt.Sprintf("CLUSTER DELSLOTS %d", slot), "QUEUED"}, {fmt.Sprintf("CLUSTER ADDSLOTS %d", slot), "QUEUED"},
-			{"CLUSTER BUMPEPOCH", "QUEUED"}, {"EXEC", "[OK OK *]"},
-		}.run(t, c)
-		for _, line := range []string{"CLUSTER MEET 127.0.0.1 7000", "CLUSTER RESET", "CLUSTER FAILOVER", fmt.Sprintf("CLUSTER SETSLOT %d NODE x", slot),
-			"MIGRATE 127.0.0.1 7000 bar 0 1000"} {
-			c.expect("MULTI", "OK")
-			if got := c.run(line); strings.HasPrefix(got, "-MOVED") {
-				c.expect("DISCARD", "OK")
-				continue
-			}
-			if got := c.run("EXEC"); !strings.HasPrefix(got, "[-ERR") {
-				t.Errorf("%s in a transaction: %s", line, got)
+	inFakeTime(t, func(t *testing.T) {
+		for _, s := range startCluster(t, 3, 0, func(c *Config) { c.ClusterRequireFullCoverage = false }) {
+			c := dial(t, s)
+			slots, _ := s.member.Map()
+			slot := slots.Slots(strings.Trim(c.run("CLUSTER MYID"), `"`))[0].First
+			dialogue{
+				{"MULTI", "OK"}, {fmt.Sprintf("CLUSTER DELSLOTS %d", slot), "QUEUED"}, {fmt.Sprintf("CLUSTER ADDSLOTS %d", slot), "QUEUED"},
+				{"CLUSTER BUMPEPOCH", "QUEUED"}, {"EXEC", "[OK OK *]"},
+			}.run(t, c)
+			for _, line := range []string{"CLUSTER MEET 127.0.0.1 7000", "CLUSTER RESET", "CLUSTER FAILOVER", fmt.Sprintf("CLUSTER SETSLOT %d NODE x", slot),
+				"MIGRATE 127.0.0.1 7000 bar 0 1000"} {
+				c.expect("MULTI", "OK")
+				if got := c.run(line); strings.HasPrefix(got, "-MOVED") {
+					c.expect("DISCARD", "OK")
+					continue
+				}
+				if got := c.run("EXEC"); !strings.HasPrefix(got, "[-ERR") {
+					t.Errorf("%s in a transaction: %s", line, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestMessagesInCluster: PUBLISH reaches the subscribers at all nodes, replicas included, once. A shard channel goes where its slot goes.
 func TestMessagesInCluster(t *testing.T) {
-	// Not parallel: a node that takes 100 ms to accept a message misses it.
-	nodes := startCluster(t, 2, 1, nil)
-	var subscribers []*client
-	for _, s := range nodes {
-		c := dial(t, s)
-		c.expect("SUBSCRIBE news", `["subscribe" "news" 1]`)
-		subscribers = append(subscribers, c)
-	}
-	shard := dial(t, nodes[0])
-	shard.expect("SSUBSCRIBE bar", `["ssubscribe" "bar" 1]`)
-	c := dial(t, nodes[0])
-	c.expect("PUBLISH news 1", "1")
-	c.expect("PUBLISH news 2", "1")
-	for _, s := range subscribers {
-		s.expectReplies("PUBLISH", `["message" "news" "1"] ["message" "news" "2"]`)
-	}
-	c.expect("SPUBLISH bar x", "1")
-	shard.expectReplies("SPUBLISH", `["smessage" "bar" "x"]`)
-	_, other := nodes[1].member.Map()
-	c.expect("CLUSTER SETSLOT 5061 NODE "+other, "OK")
-	shard.expectReplies("SETSLOT", `["sunsubscribe" "bar" 0]`)
-	c.expect("SPUBLISH bar x", fmt.Sprintf("-ASK 5061 127.0.0.1:%d", nodes[1].config().Port))
+	parallel(t)
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 1, nil)
+		var subscribers []*client
+		for _, s := range nodes {
+			c := dial(t, s)
+			c.expect("SUBSCRIBE news", `["subscribe" "news" 1]`)
+			subscribers = append(subscribers, c)
+		}
+		shard := dial(t, nodes[0])
+		shard.expect("SSUBSCRIBE bar", `["ssubscribe" "bar" 1]`)
+		c := dial(t, nodes[0])
+		c.expect("PUBLISH news 1", "1")
+		c.expect("PUBLISH news 2", "1")
+		for _, s := range subscribers {
+			s.expectReplies("PUBLISH", `["message" "news" "1"] ["message" "news" "2"]`)
+		}
+		c.expect("SPUBLISH bar x", "1")
+		shard.expectReplies("SPUBLISH", `["smessage" "bar" "x"]`)
+		_, other := nodes[1].member.Map()
+		c.expect("CLUSTER SETSLOT 5061 NODE "+other, "OK")
+		shard.expectReplies("SETSLOT", `["sunsubscribe" "bar" 0]`)
+		c.expect("SPUBLISH bar x", fmt.Sprintf("-ASK 5061 127.0.0.1:%d", nodes[1].config().Port))
+	})
 }
 
 // TestClusterLinks: a node lists its connections to another and from it, until they are closed.
 func TestClusterLinks(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, nil)
-	ids := idsOf(nodes)
-	for i, s := range nodes {
-		for _, direction := range []string{"to", "from"} {
-			want := fmt.Sprintf(`*["direction" "%s" "node" "%s" "create-time" 1* "events" "r" "send-buffer-allocated" 0 "send-buffer-used" 0]*`, direction, ids[1-i])
-			eventually(t, "there is a link "+direction+" the other", func() bool { return fits(want, dial(t, s).run("CLUSTER LINKS")) })
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, nil)
+		ids := idsOf(nodes)
+		for i, s := range nodes {
+			for _, direction := range []string{"to", "from"} {
+				want := fmt.Sprintf(`*["direction" "%s" "node" "%s" "create-time" 1* "events" "r" "send-buffer-allocated" 0 "send-buffer-used" 0]*`, direction, ids[1-i])
+				eventually(t, "there is a link "+direction+" the other", func() bool { return fits(want, dial(t, s).run("CLUSTER LINKS")) })
+			}
 		}
-	}
-	if err := nodes[1].Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "those from the other are gone", func() bool { return !strings.Contains(dial(t, nodes[0]).run("CLUSTER LINKS"), "from") })
+		if err := nodes[1].Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "those from the other are gone", func() bool { return !strings.Contains(dial(t, nodes[0]).run("CLUSTER LINKS"), "from") })
+	})
 }
 
 // TestIdleNodesRest: what nodes tell each other does not keep their loops awake, which would cost far more than the messages.
@@ -303,50 +318,56 @@ func TestIdleNodesRest(t *testing.T) {
 // which must not answer MOVED in turn.
 func TestAskUntilNewOwnerKnows(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, nil)
-	source, target, ids := dial(t, nodes[1]), dial(t, nodes[0]), idsOf(nodes)
-	target.expect("CLUSTER SETSLOT 12182 IMPORTING "+ids[1], "OK")
-	source.expect("CLUSTER SETSLOT 12182 MIGRATING "+ids[0], "OK")
-	func() {
-		nodes[0].viewing.Lock()
-		defer nodes[0].viewing.Unlock()
-		source.expect("CLUSTER SETSLOT 12182 NODE "+ids[0], "OK")
-		time.Sleep(300 * time.Millisecond) // longer than ASK lasts in any case
-		nodes[1].showMap()
-		target.expect("GET foo", "-MOVED 12182 "+clientAddressOf(nodes[1]))
-		source.expect("GET foo", "-ASK 12182 "+clientAddressOf(nodes[0]))
-	}()
-	eventually(t, "the source answers MOVED", func() bool { return strings.HasPrefix(source.run("GET foo"), "-MOVED 12182") })
-	target.expect("EXISTS foo", "0")
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, nil)
+		source, target, ids := dial(t, nodes[1]), dial(t, nodes[0]), idsOf(nodes)
+		target.expect("CLUSTER SETSLOT 12182 IMPORTING "+ids[1], "OK")
+		source.expect("CLUSTER SETSLOT 12182 MIGRATING "+ids[0], "OK")
+		func() {
+			nodes[0].viewing.Lock()
+			defer nodes[0].viewing.Unlock()
+			source.expect("CLUSTER SETSLOT 12182 NODE "+ids[0], "OK")
+			time.Sleep(300 * time.Millisecond) // longer than ASK lasts in any case
+			nodes[1].showMap()
+			target.expect("GET foo", "-MOVED 12182 "+clientAddressOf(nodes[1]))
+			source.expect("GET foo", "-ASK 12182 "+clientAddressOf(nodes[0]))
+		}()
+		eventually(t, "the source answers MOVED", func() bool { return strings.HasPrefix(source.run("GET foo"), "-MOVED 12182") })
+		target.expect("EXISTS foo", "0")
+	})
 }
 
 // TestMigrateToWrongNode: keys stay if the address leads to a server that would accept them, but is not
 // the slot's target.
 func TestMigrateToWrongNode(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, nil)
-	foreign, standalone := startCluster(t, 1, 0, nil)[0], startServer(t, nil)
-	_, target := nodes[0].member.Map()
-	to := func(s *Server) string { return fmt.Sprintf("MIGRATE 127.0.0.1 %d foo 0 60000", s.config().Port) }
-	dialogue{
-		{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"},
-		{"CLUSTER SETSLOT 12182 MIGRATING " + target, "OK"},
-		{to(foreign), "-ERR The target is not the other end of the slot's move: wrong node at *"},
-		{to(nodes[1]), "-ERR The target is not the other end of the slot's move: wrong node at *"},
-		{to(standalone), "-ERR Target instance replied with error: ERR This instance has cluster support disabled"},
-		{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"},
-	}.run(t, dial(t, nodes[1]))
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, nil)
+		foreign, standalone := startCluster(t, 1, 0, nil)[0], startServer(t, nil)
+		_, target := nodes[0].member.Map()
+		to := func(s *Server) string { return fmt.Sprintf("MIGRATE 127.0.0.1 %d foo 0 60000", s.config().Port) }
+		dialogue{
+			{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"},
+			{"CLUSTER SETSLOT 12182 MIGRATING " + target, "OK"},
+			{to(foreign), "-ERR The target is not the other end of the slot's move: wrong node at *"},
+			{to(nodes[1]), "-ERR The target is not the other end of the slot's move: wrong node at *"},
+			{to(standalone), "-ERR Target instance replied with error: ERR This instance has cluster support disabled"},
+			{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"},
+		}.run(t, dial(t, nodes[1]))
+	})
 }
 
 // TestReplicaOfMovedMaster: a replica that can't reach its master's new address can still take over.
 func TestReplicaOfMovedMaster(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 1, 1, nil)
-	eventually(t, "the replica has synced", func() bool { return nodes[1].reportToLeader().IsCopy })
-	port := startServer(t, nil).config().Port
-	dial(t, nodes[0]).expect(fmt.Sprint("CONFIG SET cluster-announce-port ", port), "OK")
-	eventually(t, "it looks for the master there", func() bool { return nodes[1].link.Load().Port == port })
-	if !nodes[1].reportToLeader().IsCopy {
-		t.Error("its keys no longer count")
-	}
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 1, 1, nil)
+		eventually(t, "the replica has synced", func() bool { return nodes[1].reportToLeader().IsCopy })
+		port := startServer(t, nil).config().Port
+		dial(t, nodes[0]).expect(fmt.Sprint("CONFIG SET cluster-announce-port ", port), "OK")
+		eventually(t, "it looks for the master there", func() bool { return nodes[1].link.Load().Port == port })
+		if !nodes[1].reportToLeader().IsCopy {
+			t.Error("its keys no longer count")
+		}
+	})
 }

@@ -69,13 +69,15 @@ func TestDebugProtection(t *testing.T) {
 // TestSetActiveExpire: without sweeping a dead key stays counted, and with it goes.
 func TestSetActiveExpire(t *testing.T) {
 	parallel(t)
-	c := dial(t, startRealTimeServer(t, func(c *Config) { c.EnableDebugCommand = debugForAll }))
-	c.run("DEBUG SET-ACTIVE-EXPIRE 0")
-	c.run("CL.THROTTLE k 5 100 1")
-	time.Sleep(300 * time.Millisecond)
-	if got := c.run("DBSIZE"); got != "1" {
-		t.Error("swept nevertheless: DBSIZE", got)
-	}
-	c.run("DEBUG SET-ACTIVE-EXPIRE 1")
-	eventually(t, "swept", func() bool { return c.run("DBSIZE") == "0" })
+	inFakeTime(t, func(t *testing.T) {
+		c := dial(t, startRealTimeServer(t, func(c *Config) { c.EnableDebugCommand = debugForAll }))
+		c.run("DEBUG SET-ACTIVE-EXPIRE 0")
+		c.run("CL.THROTTLE k 5 100 1")
+		time.Sleep(300 * time.Millisecond)
+		if got := c.run("DBSIZE"); got != "1" {
+			t.Error("swept nevertheless: DBSIZE", got)
+		}
+		c.run("DEBUG SET-ACTIVE-EXPIRE 1")
+		eventually(t, "swept", func() bool { return c.run("DBSIZE") == "0" })
+	})
 }

@@ -91,16 +91,18 @@ func TestDigestsAreNotAskedInVain(t *testing.T) {
 
 func TestNodesCompareDigests(t *testing.T) {
 	parallel(t)
-	files := []string{withPro, withoutPro, ""}
-	nodes := startCluster(t, 2, 1, func(c *Config) {
-		if files[0] != "" {
-			policyFileWith(t, files[0])(c)
-		}
-		files = files[1:]
+	inFakeTime(t, func(t *testing.T) {
+		files := []string{withPro, withoutPro, ""}
+		nodes := startCluster(t, 2, 1, func(c *Config) {
+			if files[0] != "" {
+				policyFileWith(t, files[0])(c)
+			}
+			files = files[1:]
+		})
+		a, b, lacking := nodes[0], nodes[1], nodes[2]
+		expectDiffering(t, map[*Server][]*Server{a: {b, lacking}, b: {a, lacking}, lacking: {a, b}})
+		replaceFile(t, b.config().PolicyFile, withPro)
+		b.Reload()
+		expectDiffering(t, map[*Server][]*Server{a: {lacking}, b: {lacking}, lacking: {a, b}})
 	})
-	a, b, lacking := nodes[0], nodes[1], nodes[2]
-	expectDiffering(t, map[*Server][]*Server{a: {b, lacking}, b: {a, lacking}, lacking: {a, b}})
-	replaceFile(t, b.config().PolicyFile, withPro)
-	b.Reload()
-	expectDiffering(t, map[*Server][]*Server{a: {lacking}, b: {lacking}, lacking: {a, b}})
 }

@@ -60,94 +60,98 @@ func TestFailoverErrors(t *testing.T) {
 // master, and what was acknowledged before is there.
 func TestFailover(t *testing.T) {
 	parallel(t)
-	a, b := startServer(t, nil), startServer(t, nil)
-	follows(t, b, address(a))
-	servers := []*Server{a, b}
-	var acknowledged atomic.Int64
-	var callers sync.WaitGroup
-	done := make(chan struct{})
-	for i := range 3 {
-		clients := []*client{dial(t, a), dial(t, b)}
-		callers.Go(func() {
-			for n, at := 0, 0; ; {
-				select {
-				case <-done:
-					return
-				default:
+	inFakeTime(t, func(t *testing.T) {
+		a, b := startServer(t, nil), startServer(t, nil)
+		follows(t, b, address(a))
+		servers := []*Server{a, b}
+		var acknowledged atomic.Int64
+		var callers sync.WaitGroup
+		done := make(chan struct{})
+		for i := range 3 {
+			clients := []*client{dial(t, a), dial(t, b)}
+			callers.Go(func() {
+				for n, at := 0, 0; ; {
+					select {
+					case <-done:
+						return
+					default:
+					}
+					switch reply := clients[at].do("CL.THROTTLE", fmt.Sprint(i, ":", n), "0", "1", "1000"); {
+					case strings.HasPrefix(reply, "[0 "):
+						n++
+						acknowledged.Add(1)
+					case reply == "-"+errReadOnly.Error():
+						at = 1 - at
+					default:
+						t.Errorf("CL.THROTTLE: %s", reply)
+						return
+					}
 				}
-				switch reply := clients[at].do("CL.THROTTLE", fmt.Sprint(i, ":", n), "0", "1", "1000"); {
-				case strings.HasPrefix(reply, "[0 "):
-					n++
-					acknowledged.Add(1)
-				case reply == "-"+errReadOnly.Error():
-					at = 1 - at
-				default:
-					t.Errorf("CL.THROTTLE: %s", reply)
-					return
-				}
-			}
-		})
-	}
-	for round := range 6 {
-		from, to := servers[round%2], servers[1-round%2]
-		c := dial(t, from)
-		time.Sleep(20 * time.Millisecond)
-		if got := c.run("FAILOVER"); got != "OK" {
-			t.Fatal(got)
+			})
 		}
-		hasRole(c, "slave")
-		hasRole(dial(t, to), "master")
-		linkIsUp(t, from)
-	}
-	close(done)
-	callers.Wait()
-	sameDigest(t, a, b)
-	if got, want := dial(t, a).do("DBSIZE"), fmt.Sprint(acknowledged.Load()); got != want {
-		t.Errorf("there are %s keys after %s calls", got, want)
-	}
-	if a.replicas.copies.Load()+b.replicas.copies.Load() != 1 {
-		t.Error("a server needed a copy after it had handed over")
-	}
+		for round := range 6 {
+			from, to := servers[round%2], servers[1-round%2]
+			c := dial(t, from)
+			time.Sleep(20 * time.Millisecond)
+			if got := c.run("FAILOVER"); got != "OK" {
+				t.Fatal(got)
+			}
+			hasRole(c, "slave")
+			hasRole(dial(t, to), "master")
+			linkIsUp(t, from)
+		}
+		close(done)
+		callers.Wait()
+		sameDigest(t, a, b)
+		if got, want := dial(t, a).do("DBSIZE"), fmt.Sprint(acknowledged.Load()); got != want {
+			t.Errorf("there are %s keys after %s calls", got, want)
+		}
+		if a.replicas.copies.Load()+b.replicas.copies.Load() != 1 {
+			t.Error("a server needed a copy after it had handed over")
+		}
+	})
 }
 
 // TestFailoverEnds: a replica that never gets to the end of the stream does not become the master, and callers wait no longer than that.
 func TestFailoverEnds(t *testing.T) {
 	parallel(t)
-	s := startServer(t, nil)
-	lazy := newFakeReplica(t, s)
-	lazy.attach()
-	c := dial(t, s)
-	c.run("CL.THROTTLE k 5 1 100")
-	for _, end := range []struct {
-		command string
-		abort   string
-	}{{"FAILOVER TIMEOUT 100", ""}, {"FAILOVER", "FAILOVER ABORT"}} {
-		if got := c.run(end.command); got != "OK" {
-			t.Fatal(got)
-		}
-		if end.abort != "" { // on a busy machine, the other may have timed out already
-			if got := c.run("FAILOVER"); got != "-ERR FAILOVER already in progress." {
-				t.Errorf("a second FAILOVER: %s", got)
+	inFakeTime(t, func(t *testing.T) {
+		s := startServer(t, nil)
+		lazy := newFakeReplica(t, s)
+		lazy.attach()
+		c := dial(t, s)
+		c.run("CL.THROTTLE k 5 1 100")
+		for _, end := range []struct {
+			command string
+			abort   string
+		}{{"FAILOVER TIMEOUT 100", ""}, {"FAILOVER", "FAILOVER ABORT"}} {
+			if got := c.run(end.command); got != "OK" {
+				t.Fatal(got)
 			}
-			if got := c.run("REPLICAOF NO ONE"); got != "-ERR REPLICAOF not allowed while failing over." {
-				t.Errorf("REPLICAOF: %s", got)
+			if end.abort != "" { // on a busy machine, the other may have timed out already
+				if got := c.run("FAILOVER"); got != "-ERR FAILOVER already in progress." {
+					t.Errorf("a second FAILOVER: %s", got)
+				}
+				if got := c.run("REPLICAOF NO ONE"); got != "-ERR REPLICAOF not allowed while failing over." {
+					t.Errorf("REPLICAOF: %s", got)
+				}
+				if got := field(c, "replication", "master_failover_state"); got != "waiting-for-sync" {
+					t.Errorf("the failover's state is %s", got)
+				}
 			}
-			if got := field(c, "replication", "master_failover_state"); got != "waiting-for-sync" {
-				t.Errorf("the failover's state is %s", got)
+			waits := dial(t, s)
+			waits.send(encode("CL.THROTTLE", "k", "5", "1", "100"))
+			if end.abort != "" {
+				time.Sleep(20 * time.Millisecond)
+				if got := c.run(end.abort); got != "OK" {
+					t.Error(got)
+				}
+			}
+			if got := waits.reply(); !strings.HasPrefix(got, "[0 6 ") {
+				t.Errorf("after %s: %s", end.command, got)
 			}
 		}
-		waits := dial(t, s)
-		waits.send(encode("CL.THROTTLE", "k", "5", "1", "100"))
-		if end.abort != "" {
-			time.Sleep(20 * time.Millisecond)
-			if got := c.run(end.abort); got != "OK" {
-				t.Error(got)
-			}
-		}
-		if got := waits.reply(); !strings.HasPrefix(got, "[0 6 ") {
-			t.Errorf("after %s: %s", end.command, got)
-		}
-	}
+	})
 }
 
 // TestFailoverWithRedis hands over to a real Redis, which hands back.

@@ -18,6 +18,8 @@ var fakeNetworks sync.Map // by test
 func inFakeTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		// The clock starts in 2000, when a TAT had too few digits to be told from a counter.
+		time.Sleep(time.Until(time.Date(2026, time.June, 10, 12, 0, 0, 0, time.UTC)))
 		fakeNetworks.Store(t, fakenet.New())
 		t.Cleanup(func() {
 			time.Sleep(patience) // some goroutines of raft end only after their last timeout

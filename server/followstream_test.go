@@ -154,21 +154,23 @@ func TestOffsetForSentinel(t *testing.T) {
 // TestMasterClock: the store's clock is never behind the master's, and never goes back.
 func TestMasterClock(t *testing.T) {
 	parallel(t)
-	s := startRealTimeServer(t, nil)
-	m := playMaster(t, s)
-	now := time.Now().UnixNano()
-	for _, c := range []struct{ told, ahead time.Duration }{{time.Hour, time.Hour}, {-time.Hour, time.Hour}, {2 * time.Hour, 2 * time.Hour}} {
-		m.send(encode("PING", strconv.FormatInt(now+int64(c.told), 10)))
-		m.reply()
-		if off := time.Duration(s.clock.Now()-time.Now().UnixNano()) - c.ahead; off < -time.Minute || off > time.Minute {
-			t.Errorf("after hearing of %v the clock is %v off", c.told, off)
+	inFakeTime(t, func(t *testing.T) {
+		s := startRealTimeServer(t, nil)
+		m := playMaster(t, s)
+		now := time.Now().UnixNano()
+		for _, c := range []struct{ told, ahead time.Duration }{{time.Hour, time.Hour}, {-time.Hour, time.Hour}, {2 * time.Hour, 2 * time.Hour}} {
+			m.send(encode("PING", strconv.FormatInt(now+int64(c.told), 10)))
+			m.reply()
+			if off := time.Duration(s.clock.Now()-time.Now().UnixNano()) - c.ahead; off < -time.Minute || off > time.Minute {
+				t.Errorf("after hearing of %v the clock is %v off", c.told, off)
+			}
 		}
-	}
-	m.send(encode("PING", "9223372036854775807") + encode("PING", "hello"))
-	m.reply()
-	if s.clock.Now() > now+int64(3*time.Hour) {
-		t.Error("the clock shows what no clock can show")
-	}
+		m.send(encode("PING", "9223372036854775807") + encode("PING", "hello"))
+		m.reply()
+		if s.clock.Now() > now+int64(3*time.Hour) {
+			t.Error("the clock shows what no clock can show")
+		}
+	})
 }
 
 // TestMasterPublishes: what clients of the master publish reaches the replica's subscribers, and commands that no limiter needs do no harm.

@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/internal/boottime"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -85,6 +86,11 @@ func setTime(s *Server, at time.Time) {
 // newServer makes a server on a free port of loopback.
 func newServer(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
+	return newServerOn(t, vfs.OS{}, configure)
+}
+
+func newServerOn(t testing.TB, disk vfs.FS, configure func(*Config)) *Server {
+	t.Helper()
 	config := DefaultConfig()
 	config.Bind = []string{"127.0.0.1"}
 	config.Port = testenv.FreePort(t)
@@ -95,11 +101,13 @@ func newServer(t testing.TB, configure func(*Config)) *Server {
 	if err := config.Validate(); err != nil {
 		t.Fatal(err)
 	}
+	m := machineOf(t, ipOf(&config))
+	m.disk = disk
 	var s *Server
 	var err error
 	// After a restart, a child that another test has just forked may still hold the old listener.
 	eventually(t, "the port is free", func() bool {
-		s, err = newOn(machineOf(t, config.Bind[0]), config)
+		s, err = newOn(m, config)
 		return err == nil || !strings.Contains(err.Error(), "already in use")
 	})
 	if err != nil {
@@ -175,7 +183,15 @@ type client struct {
 
 func dial(t testing.TB, s *Server) *client {
 	t.Helper()
-	return dialTo(t, "tcp", fmt.Sprintf("127.0.0.1:%d", s.config().Port))
+	return dialTo(t, "tcp", fmt.Sprintf("%s:%d", ipOf(s.config()), s.config().Port))
+}
+
+// ipOf returns the loopback address at which a server is reached.
+func ipOf(c *Config) string {
+	if ip := firstAddress(c.Bind); ip.IsLoopback() {
+		return ip.String()
+	}
+	return "127.0.0.1"
 }
 
 func dialTo(t testing.TB, network, address string) *client {

@@ -206,173 +206,181 @@ func TestStreamAtOnce(t *testing.T) {
 // TestWait: WAIT answers how many replicas have all changes, as soon as there are enough of them or the time is up.
 func TestWait(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) { c.Shards = 2 })
-	c, other := dial(t, s), dial(t, s)
-	if got := c.run("WAIT 0 0"); got != "0" {
-		t.Errorf("without replicas: %s", got)
-	}
-	if got := c.run("WAIT 1 20"); got != "0" {
-		t.Errorf("in vain: %s", got)
-	}
-	f := newFakeReplica(t, s)
-	f.attach()
-	c.run("CL.THROTTLE k 5 1 100")
-	c.send(encode("WAIT", "1", "0") + encode("PING"))
-	f.expect("[SELECT 0]", "[SET k]")
-	before := f.offset
-	f.expect("[REPLCONF GETACK *]")
-	f.acknowledge(f.offset - before + 1)
-	if got := other.run("PING"); got != "PONG" {
-		t.Errorf("others are kept waiting: %s", got)
-	}
-	f.acknowledge(0)
-	if got := c.reply() + " " + c.reply(); got != "1 PONG" {
-		t.Errorf("after the answer: %s", got)
-	}
-
-	c.run("DEL k")
-	c.run("MULTI")
-	c.run("WAIT 1 0")
-	if got := c.run("EXEC"); got != "[0]" {
-		t.Errorf("in a transaction: %s", got)
-	}
-	id := c.run("CLIENT ID")
-	for _, row := range []struct{ how, want string }{{"TIMEOUT", "0"}, {"ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK"}} {
-		c.send(encode("WAIT", "2", "0"))
-		eventually(t, "it waits", func() bool { return other.do("CLIENT", "UNBLOCK", id, row.how) == "1" })
-		if got := c.reply(); got != row.want {
-			t.Errorf("CLIENT UNBLOCK %s: %s, want %s", row.how, got, row.want)
+	inFakeTime(t, func(t *testing.T) {
+		s := startServer(t, func(c *Config) { c.Shards = 2 })
+		c, other := dial(t, s), dial(t, s)
+		if got := c.run("WAIT 0 0"); got != "0" {
+			t.Errorf("without replicas: %s", got)
 		}
-	}
+		if got := c.run("WAIT 1 20"); got != "0" {
+			t.Errorf("in vain: %s", got)
+		}
+		f := newFakeReplica(t, s)
+		f.attach()
+		c.run("CL.THROTTLE k 5 1 100")
+		c.send(encode("WAIT", "1", "0") + encode("PING"))
+		f.expect("[SELECT 0]", "[SET k]")
+		before := f.offset
+		f.expect("[REPLCONF GETACK *]")
+		f.acknowledge(f.offset - before + 1)
+		if got := other.run("PING"); got != "PONG" {
+			t.Errorf("others are kept waiting: %s", got)
+		}
+		f.acknowledge(0)
+		if got := c.reply() + " " + c.reply(); got != "1 PONG" {
+			t.Errorf("after the answer: %s", got)
+		}
+
+		c.run("DEL k")
+		c.run("MULTI")
+		c.run("WAIT 1 0")
+		if got := c.run("EXEC"); got != "[0]" {
+			t.Errorf("in a transaction: %s", got)
+		}
+		id := c.run("CLIENT ID")
+		for _, row := range []struct{ how, want string }{{"TIMEOUT", "0"}, {"ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK"}} {
+			c.send(encode("WAIT", "2", "0"))
+			eventually(t, "it waits", func() bool { return other.do("CLIENT", "UNBLOCK", id, row.how) == "1" })
+			if got := c.reply(); got != row.want {
+				t.Errorf("CLIENT UNBLOCK %s: %s, want %s", row.how, got, row.want)
+			}
+		}
+	})
 }
 
 // TestWaitInVain: waiting for a replica that is not there costs the stream one question, and ends when the client leaves.
 func TestWaitInVain(t *testing.T) {
 	parallel(t)
-	s, replica := startServer(t, nil), startServer(t, nil)
-	follows(t, replica, address(s))
-	c := dial(t, s)
-	c.run("CL.THROTTLE k 5 1 100")
-	before := s.stream.Offset()
-	if got := c.run("WAIT 2 300"); got != "1" {
-		t.Errorf("WAIT: %s", got)
-	}
-	if grown, most := s.stream.Offset()-before, int64(len(encode("REPLCONF", "GETACK", "*"))); grown > most {
-		t.Errorf("the stream has grown by %d bytes, and a question has %d", grown, most)
-	}
-	clients := s.clients()
-	gone := dial(t, s)
-	gone.send(encode("WAIT", "2", "0") + encode("PING"))
-	eventually(t, "it waits", func() bool { return strings.Contains(c.run("CLIENT LIST"), "cmd=wait") })
-	gone.Close()
-	eventually(t, "the client is forgotten", func() bool { return s.clients() == clients })
+	inFakeTime(t, func(t *testing.T) {
+		s, replica := startServer(t, nil), startServer(t, nil)
+		follows(t, replica, address(s))
+		c := dial(t, s)
+		c.run("CL.THROTTLE k 5 1 100")
+		before := s.stream.Offset()
+		if got := c.run("WAIT 2 300"); got != "1" {
+			t.Errorf("WAIT: %s", got)
+		}
+		if grown, most := s.stream.Offset()-before, int64(len(encode("REPLCONF", "GETACK", "*"))); grown > most {
+			t.Errorf("the stream has grown by %d bytes, and a question has %d", grown, most)
+		}
+		clients := s.clients()
+		gone := dial(t, s)
+		gone.send(encode("WAIT", "2", "0") + encode("PING"))
+		eventually(t, "it waits", func() bool { return strings.Contains(c.run("CLIENT LIST"), "cmd=wait") })
+		gone.Close()
+		eventually(t, "the client is forgotten", func() bool { return s.clients() == clients })
+	})
 }
 
 // TestWaitForDisks: WAITAOF answers when the changes are on disk, here and at replicas, and not before.
 func TestWaitForDisks(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) { c.Shards, c.AppendOnly = 2, true })
-	replica := startServer(t, func(c *Config) { c.AppendOnly = true })
-	lazy := startServer(t, nil)
-	c := dial(t, s)
-	c.run("CL.THROTTLE k 5 1 100")
-	if got := c.run("WAITAOF 1 0 0"); got != "[1 0]" {
-		t.Errorf("without replicas: %s", got)
-	}
-	follows(t, replica, address(s))
-	follows(t, lazy, address(s))
-	for range 3 {
+	inFakeTime(t, func(t *testing.T) {
+		s := startServer(t, func(c *Config) { c.Shards, c.AppendOnly = 2, true })
+		replica := startServer(t, func(c *Config) { c.AppendOnly = true })
+		lazy := startServer(t, nil)
+		c := dial(t, s)
 		c.run("CL.THROTTLE k 5 1 100")
-		if got := c.run("WAITAOF 1 1 0"); got != "[1 1]" {
-			t.Errorf("with a replica that has a log: %s", got)
+		if got := c.run("WAITAOF 1 0 0"); got != "[1 0]" {
+			t.Errorf("without replicas: %s", got)
 		}
-		if position := replica.store.AOF(); !position.IsSynced(position.Position()) {
-			t.Error("the replica's log is not on disk")
+		follows(t, replica, address(s))
+		follows(t, lazy, address(s))
+		for range 3 {
+			c.run("CL.THROTTLE k 5 1 100")
+			if got := c.run("WAITAOF 1 1 0"); got != "[1 1]" {
+				t.Errorf("with a replica that has a log: %s", got)
+			}
+			if position := replica.store.AOF(); !position.IsSynced(position.Position()) {
+				t.Error("the replica's log is not on disk")
+			}
 		}
-	}
-	if got := c.run("WAITAOF 0 2 50"); got != "[1 1]" {
-		t.Errorf("with a replica that has no log: %s", got)
-	}
-	c.run("CONFIG SET appendfsync no")
-	c.run("CL.THROTTLE k 5 1 100")
-	if got := c.run("WAITAOF 1 0 50"); got != "[0 1]" && got != "[0 0]" {
-		t.Errorf("nothing syncs the log, but WAITAOF says %s", got)
-	}
-	c.run("CONFIG SET appendfsync everysec")
-	if got := c.run("WAITAOF 1 0 0"); !strings.HasPrefix(got, "[1 ") {
-		t.Errorf("the log is synced again, but WAITAOF says %s", got)
-	}
-	for command, want := range map[string]string{
-		"WAITAOF 2 0 0":  "-ERR value is out of range, must be between 0 and 1",
-		"WAITAOF 0 -1 0": "-ERR value is out of range, must be positive",
-		"WAITAOF 0 0 x":  "-ERR timeout is not an integer or out of range",
-	} {
-		if got := c.run(command); got != want {
-			t.Errorf("%s: got %s, want %s", command, got, want)
+		if got := c.run("WAITAOF 0 2 50"); got != "[1 1]" {
+			t.Errorf("with a replica that has no log: %s", got)
 		}
-	}
-	if got := dial(t, lazy).run("WAITAOF 0 0 0"); !strings.HasPrefix(got, "-ERR WAITAOF cannot be used with replica instances.") {
-		t.Errorf("at a replica: %s", got)
-	}
-	if got := dial(t, startServer(t, nil)).run("WAITAOF 1 0 0"); got != "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled." {
-		t.Errorf("without a log: %s", got)
-	}
+		c.run("CONFIG SET appendfsync no")
+		c.run("CL.THROTTLE k 5 1 100")
+		if got := c.run("WAITAOF 1 0 50"); got != "[0 1]" && got != "[0 0]" {
+			t.Errorf("nothing syncs the log, but WAITAOF says %s", got)
+		}
+		c.run("CONFIG SET appendfsync everysec")
+		if got := c.run("WAITAOF 1 0 0"); !strings.HasPrefix(got, "[1 ") {
+			t.Errorf("the log is synced again, but WAITAOF says %s", got)
+		}
+		for command, want := range map[string]string{
+			"WAITAOF 2 0 0":  "-ERR value is out of range, must be between 0 and 1",
+			"WAITAOF 0 -1 0": "-ERR value is out of range, must be positive",
+			"WAITAOF 0 0 x":  "-ERR timeout is not an integer or out of range",
+		} {
+			if got := c.run(command); got != want {
+				t.Errorf("%s: got %s, want %s", command, got, want)
+			}
+		}
+		if got := dial(t, lazy).run("WAITAOF 0 0 0"); !strings.HasPrefix(got, "-ERR WAITAOF cannot be used with replica instances.") {
+			t.Errorf("at a replica: %s", got)
+		}
+		if got := dial(t, startServer(t, nil)).run("WAITAOF 1 0 0"); got != "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled." {
+			t.Errorf("without a log: %s", got)
+		}
+	})
 }
 
 // TestSyncReplicas: with sync-replicas, a change is answered when a replica has it, whichever way it came; it is refused without replicas, and
 // its connection is closed if they take too long. What changes nothing is answered at once.
 func TestSyncReplicas(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) {
-		c.Shards, c.SyncReplicas, c.MinReplicasMaxLagSeconds, c.ReplPingReplicaPeriodSeconds = 2, 1, 2, 1000
+	inFakeTime(t, func(t *testing.T) {
+		s := startServer(t, func(c *Config) {
+			c.Shards, c.SyncReplicas, c.MinReplicasMaxLagSeconds, c.ReplPingReplicaPeriodSeconds = 2, 1, 2, 1000
+		})
+		c, other := dial(t, s), dial(t, s)
+		if got := c.run("CL.THROTTLE k 5 1 100"); got != "-"+errNoReplicas.Error() {
+			t.Errorf("without replicas: %s", got)
+		}
+		f := newFakeReplica(t, s)
+		f.attach()
+		eventually(t, "the replica counts", func() bool { return s.replicas.reached(f.offset, false) == 1 })
+		for _, step := range []struct{ words, stream, reply string }{
+			{"CL.THROTTLE k 0 1 100", "[SELECT 0] [SET k]", "[0 1 0 -1 100]"},
+			{"CL.MTHROTTLE {t}a 5 1 100 1 {t}b 5 1 100 1", "[MULTI] [SET {t}a] [SET {t}b] [EXEC]", ""},
+			{"DEL {t}a {t}b k", "[MULTI] [DEL", "3"},
+			{"EVAL return(redis.call('CL.THROTTLE','k',0,1,100)) 0", "[SET k]", ""},
+			{"FLUSHALL", "", "OK"},
+		} {
+			c.send(encode(strings.Fields(step.words)...))
+			var seen strings.Builder
+			for {
+				command := f.next()
+				if command == "[REPLCONF GETACK *]" {
+					break
+				}
+				fmt.Fprintf(&seen, "%s ", command)
+			}
+			if !strings.HasPrefix(seen.String(), step.stream) {
+				t.Errorf("%s: the stream has %s", step.words, seen.String())
+			}
+			for _, looks := range []string{"PING", "GET nothing", "CL.PROBE k 0 1 100"} {
+				if got := other.run(looks); strings.HasPrefix(got, "-") {
+					t.Errorf("%s meanwhile: %s", looks, got)
+				}
+			}
+			if err := c.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := c.in.Peek(1); err == nil {
+				t.Errorf("%s is answered before the replica has it: %q", step.words, got)
+			}
+			if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+				t.Fatal(err)
+			}
+			f.acknowledge(0)
+			if got := c.reply(); step.reply != "" && got != step.reply {
+				t.Errorf("%s: %s, want %s", step.words, got, step.reply)
+			}
+		}
+		c.send(encode("CL.THROTTLE", "late", "5", "1", "100"))
+		c.closed()
 	})
-	c, other := dial(t, s), dial(t, s)
-	if got := c.run("CL.THROTTLE k 5 1 100"); got != "-"+errNoReplicas.Error() {
-		t.Errorf("without replicas: %s", got)
-	}
-	f := newFakeReplica(t, s)
-	f.attach()
-	eventually(t, "the replica counts", func() bool { return s.replicas.reached(f.offset, false) == 1 })
-	for _, step := range []struct{ words, stream, reply string }{
-		{"CL.THROTTLE k 0 1 100", "[SELECT 0] [SET k]", "[0 1 0 -1 100]"},
-		{"CL.MTHROTTLE {t}a 5 1 100 1 {t}b 5 1 100 1", "[MULTI] [SET {t}a] [SET {t}b] [EXEC]", ""},
-		{"DEL {t}a {t}b k", "[MULTI] [DEL", "3"},
-		{"EVAL return(redis.call('CL.THROTTLE','k',0,1,100)) 0", "[SET k]", ""},
-		{"FLUSHALL", "", "OK"},
-	} {
-		c.send(encode(strings.Fields(step.words)...))
-		var seen strings.Builder
-		for {
-			command := f.next()
-			if command == "[REPLCONF GETACK *]" {
-				break
-			}
-			fmt.Fprintf(&seen, "%s ", command)
-		}
-		if !strings.HasPrefix(seen.String(), step.stream) {
-			t.Errorf("%s: the stream has %s", step.words, seen.String())
-		}
-		for _, looks := range []string{"PING", "GET nothing", "CL.PROBE k 0 1 100"} {
-			if got := other.run(looks); strings.HasPrefix(got, "-") {
-				t.Errorf("%s meanwhile: %s", looks, got)
-			}
-		}
-		if err := c.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := c.in.Peek(1); err == nil {
-			t.Errorf("%s is answered before the replica has it: %q", step.words, got)
-		}
-		if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
-			t.Fatal(err)
-		}
-		f.acknowledge(0)
-		if got := c.reply(); step.reply != "" && got != step.reply {
-			t.Errorf("%s: %s, want %s", step.words, got, step.reply)
-		}
-	}
-	c.send(encode("CL.THROTTLE", "late", "5", "1", "100"))
-	c.closed()
 }
 
 // TestSyncReplicaIsHeard: a replica's answers are read while a call waits for them that came at the same time as an earlier answer.
@@ -472,31 +480,33 @@ func TestOldReplicas(t *testing.T) {
 	parallel(t)
 	for _, old := range []bool{false, true} {
 		t.Run(map[bool]string{false: "PSYNC", true: "SYNC"}[old], func(t *testing.T) {
-			s := startServer(t, func(c *Config) { c.Shards, c.ReplPingReplicaPeriodSeconds = 2, 1000 })
-			c := dial(t, s)
-			for i := range 5000 {
-				c.run(fmt.Sprintf("CL.THROTTLE k%d 5 1 1000", i))
-			}
-			replica := dial(t, s)
-			f := &fakeReplica{Link: replication.NewLink(replica), t: t}
-			if old {
-				replica.send(encode("SYNC"))
-			} else if answer, err := f.Ask("", 0, false); err != nil || !answer.Full {
-				t.Fatal(answer, err)
-			}
-			payload, err := f.Payload()
-			if err != nil || payload.Length < 5000*10 {
-				t.Fatal(payload, err)
-			}
-			if found := readCopy(t, payload); found.Entries != 5000 {
-				t.Errorf("%d keys", found.Entries)
-			}
-			eventually(t, "it is online", func() bool { return s.replicas.good(s.clock.Now(), patience) == 1 })
-			c.run("DEL k1")
-			f.expect("[SELECT 0]", "[DEL k1]")
-			if left, err := os.ReadDir(s.config().Dir); err != nil || len(left) > 0 {
-				t.Errorf("files are left: %v, %v", left, err)
-			}
+			inFakeTime(t, func(t *testing.T) {
+				s := startServer(t, func(c *Config) { c.Shards, c.ReplPingReplicaPeriodSeconds = 2, 1000 })
+				c := dial(t, s)
+				for i := range 5000 {
+					c.run(fmt.Sprintf("CL.THROTTLE k%d 5 1 1000", i))
+				}
+				replica := dial(t, s)
+				f := &fakeReplica{Link: replication.NewLink(replica), t: t}
+				if old {
+					replica.send(encode("SYNC"))
+				} else if answer, err := f.Ask("", 0, false); err != nil || !answer.Full {
+					t.Fatal(answer, err)
+				}
+				payload, err := f.Payload()
+				if err != nil || payload.Length < 5000*10 {
+					t.Fatal(payload, err)
+				}
+				if found := readCopy(t, payload); found.Entries != 5000 {
+					t.Errorf("%d keys", found.Entries)
+				}
+				eventually(t, "it is online", func() bool { return s.replicas.good(s.clock.Now(), patience) == 1 })
+				c.run("DEL k1")
+				f.expect("[SELECT 0]", "[DEL k1]")
+				if left, err := os.ReadDir(s.config().Dir); err != nil || len(left) > 0 {
+					t.Errorf("files are left: %v, %v", left, err)
+				}
+			})
 		})
 	}
 }
@@ -532,28 +542,32 @@ func TestReplicaFallsBehind(t *testing.T) {
 // TestReplicasLeaveLast: at the end of the server its replicas have everything.
 func TestReplicasLeaveLast(t *testing.T) {
 	parallel(t)
-	for range 5 {
-		s := newServer(t, func(c *Config) { c.Shards = 2 })
-		serve(t, s)
-		replica := startServer(t, nil)
-		follows(t, replica, fmt.Sprintf("127.0.0.1:%d", s.config().Port))
-		c := dial(t, s)
-		c.send(strings.Repeat(encode("CL.THROTTLE", "k", "1000000", "1", "1"), 10_000))
-		for range 1000 {
-			c.reply()
+	inFakeTime(t, func(t *testing.T) {
+		for range 5 {
+			s := newServer(t, func(c *Config) { c.Shards = 2 })
+			serve(t, s)
+			replica := startServer(t, nil)
+			follows(t, replica, fmt.Sprintf("127.0.0.1:%d", s.config().Port))
+			c := dial(t, s)
+			c.send(strings.Repeat(encode("CL.THROTTLE", "k", "1000000", "1", "1"), 10_000))
+			for range 1000 {
+				c.reply()
+			}
+			s.EndFor("SIGTERM")
+			<-s.EndRequested()
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			if err := s.Shutdown(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if digest(replica) != digest(s) {
+				t.Error("the replica has other keys")
+			}
+			// A replica that has confirmed every change is not sent the last request to do so.
+			request := int64(len(encode("REPLCONF", "GETACK", "*")))
+			if got, want := replica.stream.Offset(), s.stream.Offset(); got != want && got != want-request {
+				t.Errorf("the replica has %d bytes of the stream, the master had %d", got, want)
+			}
 		}
-		s.EndFor("SIGTERM")
-		<-s.EndRequested()
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		if err := s.Shutdown(ctx); err != nil {
-			t.Fatal(err)
-		}
-		if got, want := replica.stream.Offset(), s.stream.Offset(); got != want {
-			t.Errorf("the replica has %d bytes of the stream, the master had %d", got, want)
-		}
-		if digest(replica) != digest(s) {
-			t.Error("the replica has other keys")
-		}
-	}
+	})
 }

@@ -25,46 +25,48 @@ func clusterFigures(t testing.TB, s *Server) string {
 // TestClusterMetrics: each node tells how its cluster is, and whether it may take part in it.
 func TestClusterMetrics(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 1, func(c *Config) { withMetrics(t)(c); quickFailover(c) })
-	const shape = `failed_nodes=%d leader_known=%d may_decide=%d moving_slots=%d nodes{role="master"}=2 nodes{role="replica"}=1 ok=%d replicas=%d size=2 ` +
-		`slots{served_by="nobody"}=%d slots{served_by="others"}=%d slots{served_by="this"}=%d`
-	shows := func(s *Server, figures ...any) {
-		t.Helper()
-		replicas := 0
-		if s == nodes[0] {
-			replicas = 1
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 1, func(c *Config) { withMetrics(t)(c); quickFailover(c) })
+		const shape = `failed_nodes=%d leader_known=%d may_decide=%d moving_slots=%d nodes{role="master"}=2 nodes{role="replica"}=1 ok=%d replicas=%d size=2 ` +
+			`slots{served_by="nobody"}=%d slots{served_by="others"}=%d slots{served_by="this"}=%d`
+		shows := func(s *Server, figures ...any) {
+			t.Helper()
+			replicas := 0
+			if s == nodes[0] {
+				replicas = 1
+			}
+			want, got := fmt.Sprintf(shape, slices.Insert(figures, 5, any(replicas))...), ""
+			eventually(t, want, func() bool {
+				got = clusterFigures(t, s)
+				return got == want
+			})
 		}
-		want, got := fmt.Sprintf(shape, slices.Insert(figures, 5, any(replicas))...), ""
-		eventually(t, want, func() bool {
-			got = clusterFigures(t, s)
-			return got == want
+		for i, own := range []int{8192, 8192, 0} {
+			shows(nodes[i], 0, 1, 1, 0, 1, 0, 16384-own, own)
+		}
+		lint(t, get200(t, nodes[0], "/metrics"))
+
+		c := dial(t, nodes[0])
+		_, other := nodes[1].member.Map()
+		c.expect("CLUSTER SETSLOT 5 MIGRATING "+other, "OK")
+		c.expect("CLUSTER DELSLOTS 7", "OK")
+		shows(nodes[1], 0, 1, 1, 1, 0, 1, 8191, 8192)
+		c.expect("CLUSTER ADDSLOTS 7", "OK")
+		shows(nodes[1], 0, 1, 1, 1, 1, 0, 8192, 8192)
+
+		get200(t, nodes[0], "/readyz")
+		for _, s := range nodes[1:] {
+			if err := s.Shutdown(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eventually(t, "the node is alone, and not ready", func() bool {
+			status, reasons := getWeb(t, nodes[0], "/readyz")
+			return status == http.StatusServiceUnavailable && strings.Contains(reasons, "may decide")
 		})
-	}
-	for i, own := range []int{8192, 8192, 0} {
-		shows(nodes[i], 0, 1, 1, 0, 1, 0, 16384-own, own)
-	}
-	lint(t, get200(t, nodes[0], "/metrics"))
-
-	c := dial(t, nodes[0])
-	_, other := nodes[1].member.Map()
-	c.expect("CLUSTER SETSLOT 5 MIGRATING "+other, "OK")
-	c.expect("CLUSTER DELSLOTS 7", "OK")
-	shows(nodes[1], 0, 1, 1, 1, 0, 1, 8191, 8192)
-	c.expect("CLUSTER ADDSLOTS 7", "OK")
-	shows(nodes[1], 0, 1, 1, 1, 1, 0, 8192, 8192)
-
-	get200(t, nodes[0], "/readyz")
-	for _, s := range nodes[1:] {
-		if err := s.Shutdown(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	eventually(t, "the node is alone, and not ready", func() bool {
-		status, reasons := getWeb(t, nodes[0], "/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(reasons, "may decide")
-	})
-	eventually(t, "it says so", func() bool {
-		return strings.Contains(clusterFigures(t, nodes[0]), "leader_known=0 may_decide=0 moving_slots=1") && strings.Contains(clusterFigures(t, nodes[0]), " ok=0 ")
+		eventually(t, "it says so", func() bool {
+			return strings.Contains(clusterFigures(t, nodes[0]), "leader_known=0 may_decide=0 moving_slots=1") && strings.Contains(clusterFigures(t, nodes[0]), " ok=0 ")
+		})
 	})
 }
 

@@ -147,7 +147,7 @@ func TestMinTTLSkippedCallsNeedNoDisk(t *testing.T) {
 func TestMinTTLSkippedCallsAreWrittenLater(t *testing.T) {
 	parallel(t)
 	const calls = "CL.THROTTLE lostBucket 19 100 60\nCL.THROTTLE lostLog LOG 10 5\n"
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		for _, how := range []string{
 			"CONFIG SET aof-min-ttl 0",
 			"CONFIG SET aof-min-ttl 4",
@@ -204,18 +204,20 @@ func TestMinTTLAtRunTime(t *testing.T) {
 // TestMinTTLKeepsNothingFromOthers: replicas, their own AOF and WATCH get every change.
 func TestMinTTLKeepsNothingFromOthers(t *testing.T) {
 	parallel(t)
-	master, m := startSkipping(t, "everysec", nil)
-	replica, r := startSkipping(t, "everysec", nil)
-	runAll(t, m, "CL.THROTTLE lostBefore 19 100 60")
-	follows(t, replica, address(master))
-	runAll(t, m, "CL.THROTTLE lostBucket 19 100 60\nCL.THROTTLE lostLog LOG 10 5")
-	sameKeys(t, m, r)
-	expectReplies(t, m, "WAITAOF 1 1 0 => [1 1]")
-	wantLost(t, "on the master", master)
-	eventually(t, "the replica's rewrite is over", func() bool { return !replica.store.AOF().Stats().Rewriting })
-	wantKeys(t, "on the replica", keysAfterKill(t, replica), allKeys(m))
+	inFakeTime(t, func(t *testing.T) {
+		master, m := startSkipping(t, "everysec", nil)
+		replica, r := startSkipping(t, "everysec", nil)
+		runAll(t, m, "CL.THROTTLE lostBefore 19 100 60")
+		follows(t, replica, address(master))
+		runAll(t, m, "CL.THROTTLE lostBucket 19 100 60\nCL.THROTTLE lostLog LOG 10 5")
+		sameKeys(t, m, r)
+		expectReplies(t, m, "WAITAOF 1 1 0 => [1 1]")
+		wantLost(t, "on the master", master)
+		eventually(t, "the replica's rewrite is over", func() bool { return !replica.store.AOF().Stats().Rewriting })
+		wantKeys(t, "on the replica", keysAfterKill(t, replica), allKeys(m))
 
-	runAll(t, m, "WATCH lostBucket")
-	runAll(t, dial(t, master), "CL.THROTTLE lostBucket 19 100 60")
-	expectReplies(t, m, "MULTI => OK\nEXEC => nil")
+		runAll(t, m, "WATCH lostBucket")
+		runAll(t, dial(t, master), "CL.THROTTLE lostBucket 19 100 60")
+		expectReplies(t, m, "MULTI => OK\nEXEC => nil")
+	})
 }

@@ -99,51 +99,55 @@ func TestMigrateStrings(t *testing.T) {
 // TestStringsMoveWithTheirSlot: by a job, in several cargoes, and back by MIGRATE. {bar} has slot 5061.
 func TestStringsMoveWithTheirSlot(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, func(c *Config) { c.Shards = 2 })
-	a, b, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
-	keys := storeMixed(t, a, "{bar}")
-	for i := range cargoBytes/engine.MaxStringBytes + 2 {
-		keys = append(keys, fmt.Sprint("{bar}long", i))
-		a.expect(fmt.Sprintf("SETRANGE {bar}long%d %d x", i, engine.MaxStringBytes-1), fmt.Sprint(engine.MaxStringBytes))
-	}
-	contents := contentsOf(a, keys)
-	expectAt := func(owner, other *client) {
-		t.Helper()
-		eventually(t, "the keys have moved", func() bool { return other.run("DBSIZE") == "0" && owner.run("EXISTS "+keys[0]) == "1" })
-		owner.expect("CLUSTER COUNTKEYSINSLOT 5061", fmt.Sprint(len(keys)))
-		if contentsOf(owner, keys) != contents {
-			t.Fatal("the keys have changed")
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, func(c *Config) { c.Shards = 2 })
+		a, b, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
+		keys := storeMixed(t, a, "{bar}")
+		for i := range cargoBytes/engine.MaxStringBytes + 2 {
+			keys = append(keys, fmt.Sprint("{bar}long", i))
+			a.expect(fmt.Sprintf("SETRANGE {bar}long%d %d x", i, engine.MaxStringBytes-1), fmt.Sprint(engine.MaxStringBytes))
 		}
-	}
-	a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
-	expectAt(b, a)
+		contents := contentsOf(a, keys)
+		expectAt := func(owner, other *client) {
+			t.Helper()
+			eventually(t, "the keys have moved", func() bool { return other.run("DBSIZE") == "0" && owner.run("EXISTS "+keys[0]) == "1" })
+			owner.expect("CLUSTER COUNTKEYSINSLOT 5061", fmt.Sprint(len(keys)))
+			if contentsOf(owner, keys) != contents {
+				t.Fatal("the keys have changed")
+			}
+		}
+		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
+		expectAt(b, a)
 
-	a.expect("CLUSTER SETSLOT 5061 IMPORTING "+ids[1], "OK")
-	b.expect("CLUSTER SETSLOT 5061 MIGRATING "+ids[0], "OK")
-	last := len(keys) - 1
-	if got := migrateTo(b, clientAddressOf(nodes[0]), keys[:last]); got != "OK" {
-		t.Fatal(got)
-	}
-	b.expect("CLUSTER GETKEYSINSLOT 5061 10", fmt.Sprintf("[%q]", keys[last]))
-	a.expect("CLUSTER SETSLOT 5061 NODE "+ids[0], "-ERR Can't assign hashslot 5061 to a different node while I still hold keys for this hash slot.")
-	if got := migrateTo(b, clientAddressOf(nodes[0]), keys[last:]); got != "OK" {
-		t.Fatal(got)
-	}
-	a.expect("CLUSTER SETSLOT 5061 NODE "+ids[0], "OK")
-	expectAt(a, b)
+		a.expect("CLUSTER SETSLOT 5061 IMPORTING "+ids[1], "OK")
+		b.expect("CLUSTER SETSLOT 5061 MIGRATING "+ids[0], "OK")
+		last := len(keys) - 1
+		if got := migrateTo(b, clientAddressOf(nodes[0]), keys[:last]); got != "OK" {
+			t.Fatal(got)
+		}
+		b.expect("CLUSTER GETKEYSINSLOT 5061 10", fmt.Sprintf("[%q]", keys[last]))
+		a.expect("CLUSTER SETSLOT 5061 NODE "+ids[0], "-ERR Can't assign hashslot 5061 to a different node while I still hold keys for this hash slot.")
+		if got := migrateTo(b, clientAddressOf(nodes[0]), keys[last:]); got != "OK" {
+			t.Fatal(got)
+		}
+		a.expect("CLUSTER SETSLOT 5061 NODE "+ids[0], "OK")
+		expectAt(a, b)
+	})
 }
 
 // TestLimitsOnlyTarget takes limits of every kind. A plain string ends the job, and its slot stays whole.
 func TestLimitsOnlyTarget(t *testing.T) {
 	parallel(t)
-	started := 0
-	nodes := startCluster(t, 2, 0, func(c *Config) { started++; c.LimitsOnly = started == 2 })
-	a, b, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
-	limits, mixed := storeLimits(t, a, "{baz}"), storeMixed(t, a, "{bar}") // slots 4813 and 5061
-	moved, kept := contentsOf(a, limits), contentsOf(a, mixed)
-	a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 4813 4813 NODE "+ids[1]+" SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
-	const failed = `*"state" "failed" "message" "the target cannot keep the strings: it has limits-only, and key *{bar}plain*`
-	eventually(t, "the job fails", func() bool { return fits(failed, b.run("CLUSTER GETSLOTMIGRATIONS")) })
-	expectOwnKeys(t, nodes)
-	eventually(t, "each node serves its slot", func() bool { return contentsOf(b, limits) == moved && contentsOf(a, mixed) == kept })
+	inFakeTime(t, func(t *testing.T) {
+		started := 0
+		nodes := startCluster(t, 2, 0, func(c *Config) { started++; c.LimitsOnly = started == 2 })
+		a, b, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
+		limits, mixed := storeLimits(t, a, "{baz}"), storeMixed(t, a, "{bar}") // slots 4813 and 5061
+		moved, kept := contentsOf(a, limits), contentsOf(a, mixed)
+		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 4813 4813 NODE "+ids[1]+" SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
+		const failed = `*"state" "failed" "message" "the target cannot keep the strings: it has limits-only, and key *{bar}plain*`
+		eventually(t, "the job fails", func() bool { return fits(failed, b.run("CLUSTER GETSLOTMIGRATIONS")) })
+		expectOwnKeys(t, nodes)
+		eventually(t, "each node serves its slot", func() bool { return contentsOf(b, limits) == moved && contentsOf(a, mixed) == kept })
+	})
 }

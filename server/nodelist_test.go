@@ -59,48 +59,54 @@ func leaveKeys(t *testing.T, configure func(*Config)) {
 
 func TestListedNodesFormCluster(t *testing.T) {
 	parallel(t)
-	configs := listedConfigs(t, 4, 2)
-	nodes := startListed(t, configs[:3]...)
-	awaitObstacle(t, nodes[0], "does not answer") // the missing node could be in a cluster
-	nodes = append(nodes, startListed(t, configs[3])...)
-	awaitUp(t, nodes...)
-	for i, want := range []string{"[{0 8191}]", "[{8192 16383}]"} {
-		master, replica := nodes[2*i].view.Load(), nodes[2*i+1].view.Load()
-		if got := fmt.Sprint(master.Slots(master.Self.ID)); got != want || replica.Self.Master != master.Self.ID {
-			t.Errorf("master %d has the slots %s, and its replica follows %q", i, got, replica.Self.Master)
+	inFakeTime(t, func(t *testing.T) {
+		configs := listedConfigs(t, 4, 2)
+		nodes := startListed(t, configs[:3]...)
+		awaitObstacle(t, nodes[0], "does not answer") // the missing node could be in a cluster
+		nodes = append(nodes, startListed(t, configs[3])...)
+		awaitUp(t, nodes...)
+		for i, want := range []string{"[{0 8191}]", "[{8192 16383}]"} {
+			master, replica := nodes[2*i].view.Load(), nodes[2*i+1].view.Load()
+			if got := fmt.Sprint(master.Slots(master.Self.ID)); got != want || replica.Self.Master != master.Self.ID {
+				t.Errorf("master %d has the slots %s, and its replica follows %q", i, got, replica.Self.Master)
+			}
 		}
-	}
 
-	dial(t, nodes[3]).expect("CLUSTER RESET", "OK")
-	awaitObstacle(t, nodes[3], "in no cluster")
-	nodes[1].EndFor("SIGTERM")
-	eventually(t, "a shutdown does not wait for a node that was removed", nodes[1].endsSoon)
+		dial(t, nodes[3]).expect("CLUSTER RESET", "OK")
+		awaitObstacle(t, nodes[3], "in no cluster")
+		nodes[1].EndFor("SIGTERM")
+		eventually(t, "a shutdown does not wait for a node that was removed", nodes[1].endsSoon)
+	})
 }
 
 // A single server can become the first node, and then keeps all its keys, whatever its share.
 func TestFirstListedNodeKeepsItsKeys(t *testing.T) {
 	parallel(t)
-	configs := listedConfigs(t, 4, 2)
-	leaveKeys(t, configs[0])
-	nodes := startListed(t, configs...)
-	awaitUp(t, nodes...)
-	for key, value := range map[string]string{"a": `"1"`, "b": `"2"`, "c": `"3"`} {
-		dial(t, nodes[0]).expect("GET "+key, value)
-	}
-	dial(t, nodes[1]).expect("DBSIZE", "3")
+	inFakeTime(t, func(t *testing.T) {
+		configs := listedConfigs(t, 4, 2)
+		leaveKeys(t, configs[0])
+		nodes := startListed(t, configs...)
+		awaitUp(t, nodes...)
+		for key, value := range map[string]string{"a": `"1"`, "b": `"2"`, "c": `"3"`} {
+			dial(t, nodes[0]).expect("GET "+key, value)
+		}
+		dial(t, nodes[1]).expect("DBSIZE", "3")
+	})
 }
 
 func TestListedNodeWithKeysStopsTheFounding(t *testing.T) {
 	parallel(t)
-	configs := listedConfigs(t, 3, 1)
-	leaveKeys(t, configs[1])
-	nodes := startListed(t, configs...)
-	awaitObstacle(t, nodes[0], "is in no cluster, but has keys")
-	awaitObstacle(t, nodes[1], "this node has keys")
-	dial(t, nodes[1]).expect("DBSIZE", "3")
+	inFakeTime(t, func(t *testing.T) {
+		configs := listedConfigs(t, 3, 1)
+		leaveKeys(t, configs[1])
+		nodes := startListed(t, configs...)
+		awaitObstacle(t, nodes[0], "is in no cluster, but has keys")
+		awaitObstacle(t, nodes[1], "this node has keys")
+		dial(t, nodes[1]).expect("DBSIZE", "3")
 
-	dial(t, nodes[1]).expect("FLUSHALL", "OK")
-	awaitUp(t, nodes...)
+		dial(t, nodes[1]).expect("FLUSHALL", "OK")
+		awaitUp(t, nodes...)
+	})
 }
 
 func TestNodeMustBeListed(t *testing.T) {
@@ -114,28 +120,30 @@ func TestNodeMustBeListed(t *testing.T) {
 
 func TestSafeShutdownWaitsForNodeThatIsDown(t *testing.T) {
 	parallel(t)
-	configs := listedConfigs(t, 3, 1)
-	nodes := startListed(t, configs...)
-	awaitUp(t, nodes...)
-	if err := nodes[1].Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	nodes[2].EndFor("SIGTERM")
-	eventually(t, "the node waits", func() bool { return strings.Contains(dial(t, nodes[2]).run("INFO cluster"), "node_state:waiting") })
+	inFakeTime(t, func(t *testing.T) {
+		configs := listedConfigs(t, 3, 1)
+		nodes := startListed(t, configs...)
+		awaitUp(t, nodes...)
+		if err := nodes[1].Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		nodes[2].EndFor("SIGTERM")
+		eventually(t, "the node waits", func() bool { return strings.Contains(dial(t, nodes[2]).run("INFO cluster"), "node_state:waiting") })
 
-	// The master needs its vote for a change, and its copy for WAIT.
-	master := dial(t, nodes[0])
-	master.expect("CLUSTER SETSLOT 0 STABLE", "OK")
-	eventually(t, "the master decides", func() bool { return master.run("SET k 1") == "OK" })
-	master.expect("WAIT 1 0", "1")
-	if nodes[2].endsSoon() {
-		t.Fatal("the node stops while another is down")
-	}
-	returned := startListed(t, configs[1])[0]
-	eventually(t, "the node stops", nodes[2].endsSoon)
-	if state := returned.listed.State(); state != "up" {
-		t.Errorf("it stops while the other is %s", state)
-	}
+		// The master needs its vote for a change, and its copy for WAIT.
+		master := dial(t, nodes[0])
+		master.expect("CLUSTER SETSLOT 0 STABLE", "OK")
+		eventually(t, "the master decides", func() bool { return master.run("SET k 1") == "OK" })
+		master.expect("WAIT 1 0", "1")
+		if nodes[2].endsSoon() {
+			t.Fatal("the node stops while another is down")
+		}
+		returned := startListed(t, configs[1])[0]
+		eventually(t, "the node stops", nodes[2].endsSoon)
+		if state := returned.listed.State(); state != "up" {
+			t.Errorf("it stops while the other is %s", state)
+		}
+	})
 }
 
 // Each node has put itself first, and would found a cluster of its own.

@@ -95,7 +95,7 @@ func (m *slotMove) migrate(id, suffix string, options ...string) []string {
 // One node serves the identity at each step, in all ways in which a command comes.
 func TestIdentityMovesWhole(t *testing.T) {
 	parallel(t)
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		long := "{bar}" + strings.Repeat("x", 60_000)
 		identities := []string{"bar", "{bar}", "\x00\xff\r\n{bar}:api", long + "1", long + "2"}
 		suffixes := []string{"", ":api:bucket:1/1h", ":api:window:w/1d", ":api:log:l/1d", ":api:never:1/1s"}
@@ -141,73 +141,81 @@ func TestIdentityMovesWhole(t *testing.T) {
 // others. An identity without a key begins at the target, also in a transaction.
 func TestIdentityStaysWithAnyKey(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, nil, "bar")
-	m.want(m.source, "3", "CL.RESET", "bar")
-	m.want(m.source, proLeft(9), "CL.CHECK", "bar", "api", "1")
-	m.want(m.source, "1", "CL.UNASSIGN", "bar", "PLAN")
-	m.want(m.source, "2", "DEL", "cl:{bar}:api:bucket:1/1h", "cl:{bar}:api:window:w/1d")
-	m.want(m.source, `[0 0 -1 [["api" "bucket" * 5 4 * 100 99 * 100 98 *`, "CL.CHECK", "bar", "api", "1")
-	m.want(m.source, "OK", "CL.ASSIGN", "bar", "BLOCK")
-	m.wantKeys(4, 0)
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, nil, "bar")
+		m.want(m.source, "3", "CL.RESET", "bar")
+		m.want(m.source, proLeft(9), "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, "1", "CL.UNASSIGN", "bar", "PLAN")
+		m.want(m.source, "2", "DEL", "cl:{bar}:api:bucket:1/1h", "cl:{bar}:api:window:w/1d")
+		m.want(m.source, `[0 0 -1 [["api" "bucket" * 5 4 * 100 99 * 100 98 *`, "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, "OK", "CL.ASSIGN", "bar", "BLOCK")
+		m.wantKeys(4, 0)
 
-	m.want(m.source, m.ask, "CL.ASSIGN", "{bar}new", "PLAN", "pro")
-	m.wantAsking("OK", "MULTI")
-	m.want(m.target, "QUEUED", "CL.ASSIGN", "{bar}new", "PLAN", "pro")
-	m.want(m.target, "QUEUED", "CL.CHECK", "{bar}new", "api", "1")
-	m.want(m.target, "[OK "+proLeft(9)+"]", "EXEC")
-	m.wantKeys(4, 4)
+		m.want(m.source, m.ask, "CL.ASSIGN", "{bar}new", "PLAN", "pro")
+		m.wantAsking("OK", "MULTI")
+		m.want(m.target, "QUEUED", "CL.ASSIGN", "{bar}new", "PLAN", "pro")
+		m.want(m.target, "QUEUED", "CL.CHECK", "{bar}new", "api", "1")
+		m.want(m.target, "[OK "+proLeft(9)+"]", "EXEC")
+		m.wantKeys(4, 4)
 
-	m.want(m.source, "OK", "MULTI")
-	m.want(m.source, "QUEUED", "CL.CHECK", "bar", "api", "1")
-	m.want(m.source, m.ask, "CL.CHECK", "{bar}new", "api", "1")
+		m.want(m.source, "OK", "MULTI")
+		m.want(m.source, "QUEUED", "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, m.ask, "CL.CHECK", "{bar}new", "api", "1")
+	})
 }
 
 // TestIdentityRefusedInPart: an identity stays whole at the source if the target refuses one of its
 // keys, and the target keeps no copy that could undo a later change.
 func TestIdentityRefusedInPart(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, nil, "bar", "{bar}2")
-	other := string(policy.AppendPrefix(nil, []byte("{bar}2")))
-	m.target.expect("ACL SETUSER mover on >secret +@all ~cl:{bar} ~cl:{bar}:api:log:* ~"+other[:len("cl:{abc}")]+"*", "OK")
-	words := m.migrate("bar", "", "AUTH2", "mover", "secret", "KEYS", "cl:{bar}", other)
-	words[3] = ""
-	m.want(m.source, "-ERR Target instance replied with error: NOPERM *", words...)
-	m.wantKeys(4, 4)
-	m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
-	m.want(m.source, m.ask, "CL.CHECK", "{bar}2", "api", "1")
-	m.wantAsking(proLeft(8), "CL.CHECK", "{bar}2", "api", "1")
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, nil, "bar", "{bar}2")
+		other := string(policy.AppendPrefix(nil, []byte("{bar}2")))
+		m.target.expect("ACL SETUSER mover on >secret +@all ~cl:{bar} ~cl:{bar}:api:log:* ~"+other[:len("cl:{abc}")]+"*", "OK")
+		words := m.migrate("bar", "", "AUTH2", "mover", "secret", "KEYS", "cl:{bar}", other)
+		words[3] = ""
+		m.want(m.source, "-ERR Target instance replied with error: NOPERM *", words...)
+		m.wantKeys(4, 4)
+		m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, m.ask, "CL.CHECK", "{bar}2", "api", "1")
+		m.wantAsking(proLeft(8), "CL.CHECK", "{bar}2", "api", "1")
 
-	m.want(m.source, "1", "CL.UNASSIGN", "bar", "PLAN")
-	m.want(m.source, "OK", m.migrate("bar", ":api:log:l/1d")...)
-	m.wantAsking(`[0 0 -1 [["api" "bucket" * 5 2 * 100 97 * 100 97 *`, "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, "1", "CL.UNASSIGN", "bar", "PLAN")
+		m.want(m.source, "OK", m.migrate("bar", ":api:log:l/1d")...)
+		m.wantAsking(`[0 0 -1 [["api" "bucket" * 5 2 * 100 97 * 100 97 *`, "CL.CHECK", "bar", "api", "1")
+	})
 }
 
 // TestIdentityCopied: COPY takes all keys too. The source goes on, and a later move replaces the copy.
 func TestIdentityCopied(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, nil, "bar")
-	m.want(m.source, "OK", m.migrate("bar", ":api:log:l/1d", "COPY")...)
-	m.wantKeys(4, 4)
-	m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
-	m.want(m.source, "OK", m.migrate("bar", "")...)
-	m.wantKeys(0, 4)
-	m.wantAsking(proLeft(7), "CL.CHECK", "bar", "api", "1")
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, nil, "bar")
+		m.want(m.source, "OK", m.migrate("bar", ":api:log:l/1d", "COPY")...)
+		m.wantKeys(4, 4)
+		m.want(m.source, proLeft(8), "CL.CHECK", "bar", "api", "1")
+		m.want(m.source, "OK", m.migrate("bar", "")...)
+		m.wantKeys(0, 4)
+		m.wantAsking(proLeft(7), "CL.CHECK", "bar", "api", "1")
+	})
 }
 
 // TestIdentityLeavesReplicasAtOnce: a replica that takes over has all keys of an identity or none.
 func TestIdentityLeavesReplicasAtOnce(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, func(c *Config) { c.ReplPingReplicaPeriodSeconds = 1000 }, "bar")
-	replica := newFakeReplica(t, m.nodes[0])
-	replica.attach()
-	m.want(m.source, "OK", m.migrate("bar", "")...)
-	var stream string
-	for strings.Count(stream, "[DEL ") < 4 {
-		stream += replica.next()
-	}
-	if !fits("*[MULTI][DEL *", stream) || strings.Contains(stream, "[EXEC]") {
-		t.Error(stream)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, func(c *Config) { c.ReplPingReplicaPeriodSeconds = 1000 }, "bar")
+		replica := newFakeReplica(t, m.nodes[0])
+		replica.attach()
+		m.want(m.source, "OK", m.migrate("bar", "")...)
+		var stream string
+		for strings.Count(stream, "[DEL ") < 4 {
+			stream += replica.next()
+		}
+		if !fits("*[MULTI][DEL *", stream) || strings.Contains(stream, "[EXEC]") {
+			t.Error(stream)
+		}
+	})
 }
 
 // TestIdentityOnItsWay: while its keys are being sent, commands and scripts on an identity wait as
@@ -221,24 +229,26 @@ func TestIdentityOnItsWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			parallel(t)
-			m := startSlotMove(t, nil, "bar", "{bar}2")
-			mover, began := dial(t, m.nodes[0]), time.Now()
-			m.target.expect("CLIENT PAUSE 60000 WRITE", "OK")
-			mover.send(encode(m.migrate("bar", ":api:log:l/1d")...))
-			eventually(t, "the identity is on its way", func() bool {
-				moves, _ := m.nodes[0].migrator.InTransit([][]byte{[]byte("cl:{bar}")}, 0)
-				return moves
+			inFakeTime(t, func(t *testing.T) {
+				m := startSlotMove(t, nil, "bar", "{bar}2")
+				mover, began := dial(t, m.nodes[0]), time.Now()
+				m.target.expect("CLIENT PAUSE 60000 WRITE", "OK")
+				mover.send(encode(m.migrate("bar", ":api:log:l/1d")...))
+				eventually(t, "the identity is on its way", func() bool {
+					moves, _ := m.nodes[0].migrator.InTransit([][]byte{[]byte("cl:{bar}")}, 0)
+					return moves
+				})
+				m.want(m.source, "-"+cluster.ErrTryAgain, words...)
+				if waited := time.Since(began); waited < leastWait {
+					t.Errorf("it was told to try again after %v", waited)
+				}
+				m.want(m.source, "-"+cluster.ErrTryAgain, "CL.ASSIGN", "bar", "BLOCK")
+				m.want(m.source, proLeft(8), "CL.CHECK", "{bar}2", "api", "1")
+				m.target.expect("CLIENT UNPAUSE", "OK")
+				mover.expectReplies("MIGRATE", "OK")
+				m.want(m.source, m.ask, words...)
+				m.wantAsking(proLeft(8), words...)
 			})
-			m.want(m.source, "-"+cluster.ErrTryAgain, words...)
-			if waited := time.Since(began); waited < leastWait {
-				t.Errorf("it was told to try again after %v", waited)
-			}
-			m.want(m.source, "-"+cluster.ErrTryAgain, "CL.ASSIGN", "bar", "BLOCK")
-			m.want(m.source, proLeft(8), "CL.CHECK", "{bar}2", "api", "1")
-			m.target.expect("CLIENT UNPAUSE", "OK")
-			mover.expectReplies("MIGRATE", "OK")
-			m.want(m.source, m.ask, words...)
-			m.wantAsking(proLeft(8), words...)
 		})
 	}
 }

@@ -71,10 +71,12 @@ func TestReportsOnWaitingClients(t *testing.T) {
 
 func TestReportsOnCluster(t *testing.T) {
 	parallel(t)
-	c := dial(t, startCluster(t, 2, 0, nil)[0])
-	eventually(t, "the bus is counted", func() bool { return field(c, "clients", "cluster_connections") != "0" })
-	c.expect("READONLY", "OK")
-	expectPart(c, "CLIENT INFO", " flags=r ")
+	inFakeTime(t, func(t *testing.T) {
+		c := dial(t, startCluster(t, 2, 0, nil)[0])
+		eventually(t, "the bus is counted", func() bool { return field(c, "clients", "cluster_connections") != "0" })
+		c.expect("READONLY", "OK")
+		expectPart(c, "CLIENT INFO", " flags=r ")
+	})
 }
 
 func TestReportsOnMigration(t *testing.T) {

@@ -134,7 +134,7 @@ const slackCalls = "19 CL.CHECK acme api 1; 9 CL.THROTTLE k SLIDING 10000 3600"
 
 func TestSlackIsWrittenLater(t *testing.T) {
 	parallel(t)
-	everySetting(t, func(t *testing.T, configure func(*Config)) {
+	everyShardCount(t, func(t *testing.T, configure func(*Config)) {
 		for _, how := range []string{"CONFIG SET aof-slack-percent 0", "CONFIG SET aof-slack-percent 0.09", "CONFIG SET sync-replicas 1"} {
 			s, c := startWithSlack(t, configure)
 			runTimes(t, c, slackCalls+"; "+how)
@@ -169,18 +169,20 @@ func TestSlackIsWrittenAfterAnEditOfThePolicies(t *testing.T) {
 // TestSlackIsWrittenByAFormerMaster: it would not hear that its new master has written a caller's counters.
 func TestSlackIsWrittenByAFormerMaster(t *testing.T) {
 	parallel(t)
-	master, m := startWithSlack(t, nil)
-	replica, r := startWithSlack(t, nil)
-	follows(t, replica, address(master))
-	runTimes(t, m, slackCalls)
-	sameKeys(t, m, r)
-	before := master.store.AOF().Stats().Rewrites
-	runAll(t, m, "FAILOVER")
-	eventually(t, "the AOF is rewritten", func() bool { return master.store.AOF().Stats().Rewrites > before })
-	wantKeys(t, "after the failover", allKeys(afterKill(t, master, midMonth)), allKeys(r))
-	if got := field(r, "stats", "sync_full"); got != "0" {
-		t.Errorf("sync_full is %s, and would explain the rewrite", got)
-	}
+	inFakeTime(t, func(t *testing.T) {
+		master, m := startWithSlack(t, nil)
+		replica, r := startWithSlack(t, nil)
+		follows(t, replica, address(master))
+		runTimes(t, m, slackCalls)
+		sameKeys(t, m, r)
+		before := master.store.AOF().Stats().Rewrites
+		runAll(t, m, "FAILOVER")
+		eventually(t, "the AOF is rewritten", func() bool { return master.store.AOF().Stats().Rewrites > before })
+		wantKeys(t, "after the failover", allKeys(afterKill(t, master, midMonth)), allKeys(r))
+		if got := field(r, "stats", "sync_full"); got != "0" {
+			t.Errorf("sync_full is %s, and would explain the rewrite", got)
+		}
+	})
 }
 
 func TestSlackAtRunTime(t *testing.T) {
@@ -210,16 +212,18 @@ func TestSlackAtRunTime(t *testing.T) {
 // TestSlackKeepsNothingFromOthers: replicas, their own AOF and WATCH get every change.
 func TestSlackKeepsNothingFromOthers(t *testing.T) {
 	parallel(t)
-	master, m := startWithSlack(t, nil)
-	replica, r := startWithSlack(t, nil)
-	follows(t, replica, address(master))
-	runTimes(t, m, slackCalls)
-	sameKeys(t, m, r)
-	expectReplies(t, m, "WAITAOF 1 1 0 => [1 1]")
-	eventually(t, "the replica's rewrite is over", func() bool { return !replica.store.AOF().Stats().Rewriting })
-	wantKeys(t, "on the replica", allKeys(afterKill(t, replica, midMonth)), allKeys(m))
+	inFakeTime(t, func(t *testing.T) {
+		master, m := startWithSlack(t, nil)
+		replica, r := startWithSlack(t, nil)
+		follows(t, replica, address(master))
+		runTimes(t, m, slackCalls)
+		sameKeys(t, m, r)
+		expectReplies(t, m, "WAITAOF 1 1 0 => [1 1]")
+		eventually(t, "the replica's rewrite is over", func() bool { return !replica.store.AOF().Stats().Rewriting })
+		wantKeys(t, "on the replica", allKeys(afterKill(t, replica, midMonth)), allKeys(m))
 
-	runAll(t, m, "WATCH w")
-	runAll(t, dial(t, master), "CL.THROTTLE w WINDOW 10000 MONTH")
-	expectReplies(t, m, "MULTI => OK\nEXEC => nil")
+		runAll(t, m, "WATCH w")
+		runAll(t, dial(t, master), "CL.THROTTLE w WINDOW 10000 MONTH")
+		expectReplies(t, m, "MULTI => OK\nEXEC => nil")
+	})
 }

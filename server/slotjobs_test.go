@@ -25,47 +25,49 @@ func idsOf(nodes []*Server) (ids []string) {
 // TestSlotJobsRefused: Valkey's and Redis's refusals in their words.
 func TestSlotJobsRefused(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 3, 1, nil)
-	ids := idsOf(nodes)
-	a, b, d := dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[3])
-	dialogue{
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE", "-ERR wrong number of arguments for 'cluster|migrateslots' command"},
-		{"CLUSTER MIGRATESLOTS INVALID 0 1", "-ERR syntax error"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE\x00 0", "-ERR No end slot for final slot range"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0", "-ERR No end slot for final slot range"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 16380 16388", "-ERR Invalid or out of range slot"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 a", "-ERR Invalid or out of range slot"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE a 0", "-ERR No slot ranges specified"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 0", "-ERR Start slot number 1 is greater than end slot number 0."},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383", "-ERR Requested slots span multiple shards"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 3 6 0 5", "-ERR Slot range 0-5 overlaps with previous range 3-6."},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE", "-ERR syntax error"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE blah", "-ERR Invalid node name: blah"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + strings.Repeat("f", 40), "-ERR Unknown node name: " + strings.Repeat("f", 40)},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[0], "-ERR Target node can not be this node."},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 16000 16000 NODE " + ids[1], "-ERR Slots are not served by this node."},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 1 NODE " + ids[1] + " SLOTSRANGE 0 2 NODE " + ids[2], "-ERR Slot ranges in migrations overlap"},
-		{"CLUSTER CANCELSLOTMIGRATIONS", "-ERR No migrations ongoing"},
-		{"CLUSTER GETSLOTMIGRATIONS", "[]"},
-		{"CLUSTER MIGRATION IMPORT 1", "-ERR wrong number of arguments for 'cluster|migration' command"},
-		{"CLUSTER MIGRATION IMPORT 200 100", "-ERR start slot number 200 is greater than end slot number 100"},
-		{"CLUSTER MIGRATION IMPORT 5000 6000", "-ERR slots belong to different source nodes"},
-		{"CLUSTER MIGRATION IMPORT 1 2", "-ERR this node is already the owner of the slot range"},
-		{"CLUSTER MIGRATION LIST x", "-ERR unknown argument"},
-		{"CLUSTER MIGRATION STATUS ID", "-ERR wrong number of arguments for 'cluster|migration' command"},
-		{"CLUSTER MIGRATION STATUS ALL", "[]"},
-		{"CLUSTER MIGRATION CANCEL ID x", "0"},
-		{"CLUSTER SETSLOT 0 MIGRATING " + ids[1], "OK"},
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 5 NODE " + ids[1], "-ERR Slot 0 is already on its way"},
-	}.run(t, a)
-	dialogue{
-		{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[1], "-ERR Slot migration can only be used on primary nodes."},
-		{"CLUSTER MIGRATION IMPORT 6000 6000", "-ERR slot migration not allowed on replica."},
-	}.run(t, d)
-	a.expect("CLUSTER SETSLOT 0 STABLE", "OK")
-	a.expect("CLUSTER DELSLOTS 0", "OK")
-	a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0", "-ERR Slot 0 has no node served.")
-	eventually(t, "b knows it", func() bool { return b.run("CLUSTER MIGRATION IMPORT 0 0") == "-ERR slot has no owner: 0" })
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, 1, nil)
+		ids := idsOf(nodes)
+		a, b, d := dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[3])
+		dialogue{
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE", "-ERR wrong number of arguments for 'cluster|migrateslots' command"},
+			{"CLUSTER MIGRATESLOTS INVALID 0 1", "-ERR syntax error"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE\x00 0", "-ERR No end slot for final slot range"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0", "-ERR No end slot for final slot range"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 16380 16388", "-ERR Invalid or out of range slot"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 a", "-ERR Invalid or out of range slot"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE a 0", "-ERR No slot ranges specified"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 0", "-ERR Start slot number 1 is greater than end slot number 0."},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383", "-ERR Requested slots span multiple shards"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 3 6 0 5", "-ERR Slot range 0-5 overlaps with previous range 3-6."},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE", "-ERR syntax error"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE blah", "-ERR Invalid node name: blah"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + strings.Repeat("f", 40), "-ERR Unknown node name: " + strings.Repeat("f", 40)},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[0], "-ERR Target node can not be this node."},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 16000 16000 NODE " + ids[1], "-ERR Slots are not served by this node."},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 1 NODE " + ids[1] + " SLOTSRANGE 0 2 NODE " + ids[2], "-ERR Slot ranges in migrations overlap"},
+			{"CLUSTER CANCELSLOTMIGRATIONS", "-ERR No migrations ongoing"},
+			{"CLUSTER GETSLOTMIGRATIONS", "[]"},
+			{"CLUSTER MIGRATION IMPORT 1", "-ERR wrong number of arguments for 'cluster|migration' command"},
+			{"CLUSTER MIGRATION IMPORT 200 100", "-ERR start slot number 200 is greater than end slot number 100"},
+			{"CLUSTER MIGRATION IMPORT 5000 6000", "-ERR slots belong to different source nodes"},
+			{"CLUSTER MIGRATION IMPORT 1 2", "-ERR this node is already the owner of the slot range"},
+			{"CLUSTER MIGRATION LIST x", "-ERR unknown argument"},
+			{"CLUSTER MIGRATION STATUS ID", "-ERR wrong number of arguments for 'cluster|migration' command"},
+			{"CLUSTER MIGRATION STATUS ALL", "[]"},
+			{"CLUSTER MIGRATION CANCEL ID x", "0"},
+			{"CLUSTER SETSLOT 0 MIGRATING " + ids[1], "OK"},
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 5 NODE " + ids[1], "-ERR Slot 0 is already on its way"},
+		}.run(t, a)
+		dialogue{
+			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[1], "-ERR Slot migration can only be used on primary nodes."},
+			{"CLUSTER MIGRATION IMPORT 6000 6000", "-ERR slot migration not allowed on replica."},
+		}.run(t, d)
+		a.expect("CLUSTER SETSLOT 0 STABLE", "OK")
+		a.expect("CLUSTER DELSLOTS 0", "OK")
+		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0", "-ERR Slot 0 has no node served.")
+		eventually(t, "b knows it", func() bool { return b.run("CLUSTER MIGRATION IMPORT 0 0") == "-ERR slot has no owner: 0" })
+	})
 }
 
 // TestMoveSlotsUnderLoad moves slots back and forth by the commands of Valkey and Redis while clients call. No call fails, is forgotten or
@@ -164,8 +166,7 @@ func halfway(t *testing.T, a, b *Server, count int) {
 	})
 }
 
-// awaitJob waits for the success of the only job as long as that makes progress. On a busy machine
-// it moves one slot at a time.
+// awaitJob waits for the success of the only job as long as that makes progress.
 func awaitJob(t *testing.T, s *Server) {
 	t.Helper()
 	var job cluster.Job
@@ -186,20 +187,22 @@ func awaitJob(t *testing.T, s *Server) {
 // TestSlotJobCancelled: what has moved stays moved, the rest stays where it is, and nobody has keys of the other.
 func TestSlotJobCancelled(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, nil)
-	a, b := dial(t, nodes[0]), dial(t, nodes[1])
-	expect := owe(t, nodes[0])
-	const count = 8000 // far more than move before the cancellation arrives
-	halfway(t, nodes[0], nodes[1], count)
-	a.expect("CLUSTER CANCELSLOTMIGRATIONS", "OK")
-	for c, want := range map[*client]string{a: `*"state" "cancelled"*`, b: `*"operation" "IMPORT"*"state" "cancelled"*`} {
-		eventually(t, "both know it", func() bool { return fits(want, c.run("CLUSTER GETSLOTMIGRATIONS")) })
-	}
-	if current, self := nodes[0].member.Map(); current.Owner(count-1).ID != self {
-		t.Error("all have moved")
-	}
-	expectOwnKeys(t, nodes)
-	expect(nodes[0])
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, nil)
+		a, b := dial(t, nodes[0]), dial(t, nodes[1])
+		expect := owe(t, nodes[0])
+		const count = 8000 // far more than move before the cancellation arrives
+		halfway(t, nodes[0], nodes[1], count)
+		a.expect("CLUSTER CANCELSLOTMIGRATIONS", "OK")
+		for c, want := range map[*client]string{a: `*"state" "cancelled"*`, b: `*"operation" "IMPORT"*"state" "cancelled"*`} {
+			eventually(t, "both know it", func() bool { return fits(want, c.run("CLUSTER GETSLOTMIGRATIONS")) })
+		}
+		if current, self := nodes[0].member.Map(); current.Owner(count-1).ID != self {
+			t.Error("all have moved")
+		}
+		expectOwnKeys(t, nodes)
+		expect(nodes[0])
+	})
 }
 
 // expectOwnKeys waits until no master has keys of another.
@@ -224,24 +227,20 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 	parallel(t)
 	for end, name := range []string{"source", "target"} {
 		t.Run(name, func(t *testing.T) {
-			nodes := startCluster(t, 2, 2, quickFailover)
-			expect := owe(t, nodes[0])
-			dial(t, nodes[0]).expect("WAIT 1 0", "1")
-			halfway(t, nodes[0], nodes[1], movedSlots)
-			nodes[end].leavesAtOnce.Store(true)
-			if err := nodes[end].Shutdown(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			heir := nodes[2+end]
-			eventually(t, "the replica takes over", func() bool { return !heir.isReplica() })
-			// On a busy machine the job takes a minute, and a node that misses the short timeout ends it.
-			for i, s := range nodes {
-				if i != end {
-					dial(t, s).expect("CONFIG SET cluster-node-timeout 20000", "OK")
+			inFakeTime(t, func(t *testing.T) {
+				nodes := startCluster(t, 2, 2, quickFailover)
+				expect := owe(t, nodes[0])
+				dial(t, nodes[0]).expect("WAIT 1 0", "1")
+				halfway(t, nodes[0], nodes[1], movedSlots)
+				nodes[end].leavesAtOnce.Store(true)
+				if err := nodes[end].Shutdown(t.Context()); err != nil {
+					t.Fatal(err)
 				}
-			}
-			awaitJob(t, heir)
-			expect(heir)
+				heir := nodes[2+end]
+				eventually(t, "the replica takes over", func() bool { return !heir.isReplica() })
+				awaitJob(t, heir)
+				expect(heir)
+			})
 		})
 	}
 }
@@ -249,45 +248,49 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 // TestSlotJobWaitsForFailover: a target that has stopped for its replica takes nothing in, for the replica may take over without it.
 func TestSlotJobWaitsForFailover(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 2, 0, nil)
-	expect := owe(t, nodes[0])
-	if _, err := nodes[1].yield(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	dial(t, nodes[0]).expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 159 NODE "+idsOf(nodes)[1], "OK")
-	job := func() *cluster.Job {
-		current, _ := nodes[0].member.Map()
-		return &current.Jobs()[0]
-	}
-	eventually(t, "the job says why it waits", func() bool { return job().Why == errYields.Error() })
-	nodes[1].resume()
-	awaitJob(t, nodes[0])
-	expect(nodes[0])
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 2, 0, nil)
+		expect := owe(t, nodes[0])
+		if _, err := nodes[1].yield(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		dial(t, nodes[0]).expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 159 NODE "+idsOf(nodes)[1], "OK")
+		job := func() *cluster.Job {
+			current, _ := nodes[0].member.Map()
+			return &current.Jobs()[0]
+		}
+		eventually(t, "the job says why it waits", func() bool { return job().Why == errYields.Error() })
+		nodes[1].resume()
+		awaitJob(t, nodes[0])
+		expect(nodes[0])
+	})
 }
 
 // TestSlotJobTargetIsLost: the source goes on deciding on what it has not handed over, and the job says why it has failed.
 func TestSlotJobTargetIsLost(t *testing.T) {
 	parallel(t)
-	nodes := startCluster(t, 3, 0, func(c *Config) {
-		c.ClusterRequireFullCoverage, c.ClusterLease = false, "loose" // a short lease may end in any pause
-		quickFailover(c)
+	inFakeTime(t, func(t *testing.T) {
+		nodes := startCluster(t, 3, 0, func(c *Config) {
+			c.ClusterRequireFullCoverage, c.ClusterLease = false, "loose" // a short lease may end in any pause
+			quickFailover(c)
+		})
+		ids := idsOf(nodes)
+		a := dial(t, nodes[0])
+		a.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]") // slot 5061
+		// A target that has yielded takes nothing in, so the job cannot end before the target does.
+		if _, err := nodes[2].yield(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 5061 NODE "+ids[2], "OK")
+		nodes[2].leavesAtOnce.Store(true)
+		if err := nodes[2].Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the job has failed", func() bool {
+			return fits(`*"state" "failed" "message" "The target has failed"*`, a.run("CLUSTER GETSLOTMIGRATIONS"))
+		})
+		dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
 	})
-	ids := idsOf(nodes)
-	a := dial(t, nodes[0])
-	a.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]") // slot 5061
-	// A target that has yielded takes nothing in, so the job cannot end before the target does.
-	if _, err := nodes[2].yield(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 5061 NODE "+ids[2], "OK")
-	nodes[2].leavesAtOnce.Store(true)
-	if err := nodes[2].Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the job has failed", func() bool {
-		return fits(`*"state" "failed" "message" "The target has failed"*`, a.run("CLUSTER GETSLOTMIGRATIONS"))
-	})
-	dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
 }
 
 // TestSlotJobWaitsForSafeEnds: no slot moves while an end is loading its keys, or the target lacks the
@@ -299,26 +302,28 @@ func TestSlotJobWaitsForSafeEnds(t *testing.T) {
 		why argv.ReplyError
 	}{"source loads": {1, errLoading}, "target loads": {0, errLoading}, "target lacks replicas": {0, errNoReplicas}} {
 		t.Run(name, func(t *testing.T) {
-			nodes := startCluster(t, 2, 0, nil)
-			end, target := nodes[row.end], dial(t, nodes[0])
-			hinder := func(level int) {
-				if row.why == errLoading {
-					end.store.SetLoading(level > 0)
-				} else {
-					target.expect(fmt.Sprint("CONFIG SET sync-replicas ", level), "OK")
+			inFakeTime(t, func(t *testing.T) {
+				nodes := startCluster(t, 2, 0, nil)
+				end, target := nodes[row.end], dial(t, nodes[0])
+				hinder := func(level int) {
+					if row.why == errLoading {
+						end.store.SetLoading(level > 0)
+					} else {
+						target.expect(fmt.Sprint("CONFIG SET sync-replicas ", level), "OK")
+					}
 				}
-			}
-			dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"}}.run(t, dial(t, nodes[1]))
-			hinder(1)
-			if row.why == errLoading && end.vacates(0) {
-				t.Error("a node that is loading says that a slot is empty")
-			}
-			target.run("CLUSTER MIGRATION IMPORT 12182 12182")
-			job := func() cluster.Job { return nodes[0].view.Load().Jobs()[0] }
-			eventually(t, "the job is held up", func() bool { return job().Why == row.why.Error() })
-			hinder(0)
-			eventually(t, "the job is done", func() bool { return job().State == cluster.Done })
-			dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"}}.run(t, target)
+				dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 9 -1 *]"}}.run(t, dial(t, nodes[1]))
+				hinder(1)
+				if row.why == errLoading && end.vacates(0) {
+					t.Error("a node that is loading says that a slot is empty")
+				}
+				target.run("CLUSTER MIGRATION IMPORT 12182 12182")
+				job := func() cluster.Job { return nodes[0].view.Load().Jobs()[0] }
+				eventually(t, "the job is held up", func() bool { return job().Why == row.why.Error() })
+				hinder(0)
+				eventually(t, "the job is done", func() bool { return job().State == cluster.Done })
+				dialogue{{"CL.THROTTLE foo 9 1 3600", "[0 10 8 -1 *]"}}.run(t, target)
+			})
 		})
 	}
 }

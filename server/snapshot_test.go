@@ -71,17 +71,19 @@ func TestSnapshotBringsKeysBack(t *testing.T) {
 // TestSavePoint: a snapshot is taken once there were enough changes, and not before.
 func TestSavePoint(t *testing.T) {
 	parallel(t)
-	s := startServer(t, func(c *Config) { c.Save = []config.SavePoint{{Seconds: 1, Changes: 3}} })
-	c := dial(t, s)
-	c.run("CL.THROTTLE a 15 30 60")
-	c.run("CL.THROTTLE b 15 30 60")
-	time.Sleep(time.Second + 3*clock.Tick)
-	path := filepath.Join(s.config().Dir, s.config().DBFilename)
-	if _, err := os.Stat(path); err == nil {
-		t.Error("a snapshot after 2 changes of 3")
-	}
-	c.run("CL.THROTTLE c 0 1 60")
-	eventually(t, "a snapshot after the third change", func() bool { _, err := os.Stat(path); return err == nil })
+	inFakeTime(t, func(t *testing.T) {
+		s := startServer(t, func(c *Config) { c.Save = []config.SavePoint{{Seconds: 1, Changes: 3}} })
+		c := dial(t, s)
+		c.run("CL.THROTTLE a 15 30 60")
+		c.run("CL.THROTTLE b 15 30 60")
+		time.Sleep(time.Second + 3*clock.Tick)
+		path := filepath.Join(s.config().Dir, s.config().DBFilename)
+		if _, err := os.Stat(path); err == nil {
+			t.Error("a snapshot after 2 changes of 3")
+		}
+		c.run("CL.THROTTLE c 0 1 60")
+		eventually(t, "a snapshot after the third change", func() bool { _, err := os.Stat(path); return err == nil })
+	})
 }
 
 // TestSnapshotThatFails leaves the last good one in its place, and says so.

@@ -253,12 +253,14 @@ func TestRedirectingEnds(t *testing.T) {
 // pause, and has to log in for it.
 func TestNodesConnectDuringHandover(t *testing.T) {
 	parallel(t)
-	s := startCluster(t, 1, 0, nil)[0]
-	dial(t, s).expect("CONFIG SET requirepass secret", "OK")
-	if _, err := s.yield(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	node := dial(t, s)
-	node.expect("AUTH secret", "OK")
-	node.expect("CLUSTER BUS", "OK")
+	inFakeTime(t, func(t *testing.T) {
+		s := startCluster(t, 1, 0, nil)[0]
+		dial(t, s).expect("CONFIG SET requirepass secret", "OK")
+		if _, err := s.yield(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		node := dial(t, s)
+		node.expect("AUTH secret", "OK")
+		node.expect("CLUSTER BUS", "OK")
+	})
 }

@@ -188,45 +188,47 @@ func TestTicketsAreCounted(t *testing.T) {
 // caller's counters, whichever key MIGRATE names, so no request counts twice.
 func TestTicketMovesWithItsCaller(t *testing.T) {
 	parallel(t)
-	m := startSlotMove(t, nil, "bar", "{bar}alice")
-	both := []string{"{bar}alice", "api", "1", "bar", "api", "1"}
-	reserve, settle := append([]string{"CL.RESERVE", "both", "60000"}, both...), append([]string{"CL.SETTLE", "both", "60000", "0"}, both...)
-	m.want(m.source, "-CROSSSLOT *", "CL.MCHECK", "bar", "api", "1", "foo", "api", "1")
-	m.want(m.source, "[0 *", "CL.RESERVE", "open", "60000", "bar", "api", "3")
-	m.want(m.source, "[0 *", "CL.SETTLE", "settled", "60000", "0", "bar", "api", "1")
-	m.want(m.source, "[0 *", reserve...)
-	m.wantKeys(4+2+4+1, 0)
+	inFakeTime(t, func(t *testing.T) {
+		m := startSlotMove(t, nil, "bar", "{bar}alice")
+		both := []string{"{bar}alice", "api", "1", "bar", "api", "1"}
+		reserve, settle := append([]string{"CL.RESERVE", "both", "60000"}, both...), append([]string{"CL.SETTLE", "both", "60000", "0"}, both...)
+		m.want(m.source, "-CROSSSLOT *", "CL.MCHECK", "bar", "api", "1", "foo", "api", "1")
+		m.want(m.source, "[0 *", "CL.RESERVE", "open", "60000", "bar", "api", "3")
+		m.want(m.source, "[0 *", "CL.SETTLE", "settled", "60000", "0", "bar", "api", "1")
+		m.want(m.source, "[0 *", reserve...)
+		m.wantKeys(4+2+4+1, 0)
 
-	m.want(m.source, "OK", m.migrate("bar", ":api:window:w/1d")...)
-	m.wantKeys(4+1, 4+2)
-	m.want(m.source, m.ask, "CL.SETTLE", "open", "60000", "0", "bar", "api", "1")
-	m.wantAsking("[0 *", "CL.SETTLE", "open", "60000", "0", "bar", "api", "1")
-	m.wantAsking("[0 *", "CL.SETTLE", "settled", "60000", "0", "bar", "api", "1")
-	m.want(m.source, "-TRYAGAIN *", settle...)
-	m.wantAsking("-TRYAGAIN *", settle...)
+		m.want(m.source, "OK", m.migrate("bar", ":api:window:w/1d")...)
+		m.wantKeys(4+1, 4+2)
+		m.want(m.source, m.ask, "CL.SETTLE", "open", "60000", "0", "bar", "api", "1")
+		m.wantAsking("[0 *", "CL.SETTLE", "open", "60000", "0", "bar", "api", "1")
+		m.wantAsking("[0 *", "CL.SETTLE", "settled", "60000", "0", "bar", "api", "1")
+		m.want(m.source, "-TRYAGAIN *", settle...)
+		m.wantAsking("-TRYAGAIN *", settle...)
 
-	ticket := ""
-	for _, key := range strings.Split(strings.Trim(m.source.run("KEYS *"), `["]`), `" "`) {
-		if slot.IsTicket([]byte(key)) {
-			ticket = key
+		ticket := ""
+		for _, key := range strings.Split(strings.Trim(m.source.run("KEYS *"), `["]`), `" "`) {
+			if slot.IsTicket([]byte(key)) {
+				ticket = key
+			}
 		}
-	}
-	m.want(m.source, "OK", "MIGRATE", "127.0.0.1", fmt.Sprint(m.nodes[1].config().Port), ticket, "0", "60000")
-	m.wantKeys(0, 4+2+4+1)
-	m.want(m.source, m.ask, settle...)
-	m.wantAsking("[0 *", reserve...)
-	m.wantAsking("[0 *", settle...)
-	m.wantAsking(proLeft(5), "CL.CHECK", "bar", "api", "1")
-	m.wantAsking(proLeft(7), "CL.CHECK", "{bar}alice", "api", "1")
+		m.want(m.source, "OK", "MIGRATE", "127.0.0.1", fmt.Sprint(m.nodes[1].config().Port), ticket, "0", "60000")
+		m.wantKeys(0, 4+2+4+1)
+		m.want(m.source, m.ask, settle...)
+		m.wantAsking("[0 *", reserve...)
+		m.wantAsking("[0 *", settle...)
+		m.wantAsking(proLeft(5), "CL.CHECK", "bar", "api", "1")
+		m.wantAsking(proLeft(7), "CL.CHECK", "{bar}alice", "api", "1")
 
-	// A caller that has nothing but a ticket stays with it.
-	m.target.expect(fmt.Sprintf("CLUSTER SETSLOT %d NODE %s", m.slot, idsOf(m.nodes)[1]), "OK")
-	m.want(m.target, "[0 *", "CL.SETTLE", "free", "60000", "0", "{bar}bob", "api", "0")
-	eventually(t, "the slot moves back", func() bool {
-		return m.source.run(fmt.Sprintf("CLUSTER SETSLOT %d IMPORTING %s", m.slot, idsOf(m.nodes)[1])) == "OK"
+		// A caller that has nothing but a ticket stays with it.
+		m.target.expect(fmt.Sprintf("CLUSTER SETSLOT %d NODE %s", m.slot, idsOf(m.nodes)[1]), "OK")
+		m.want(m.target, "[0 *", "CL.SETTLE", "free", "60000", "0", "{bar}bob", "api", "0")
+		eventually(t, "the slot moves back", func() bool {
+			return m.source.run(fmt.Sprintf("CLUSTER SETSLOT %d IMPORTING %s", m.slot, idsOf(m.nodes)[1])) == "OK"
+		})
+		m.target.expect(fmt.Sprintf("CLUSTER SETSLOT %d MIGRATING %s", m.slot, idsOf(m.nodes)[0]), "OK")
+		m.want(m.target, `[0 0 -1 [["api" "bucket" * 5 5 *`, "CL.RESERVE", "free", "60000", "{bar}bob", "api", "1")
 	})
-	m.target.expect(fmt.Sprintf("CLUSTER SETSLOT %d MIGRATING %s", m.slot, idsOf(m.nodes)[0]), "OK")
-	m.want(m.target, `[0 0 -1 [["api" "bucket" * 5 5 *`, "CL.RESERVE", "free", "60000", "{bar}bob", "api", "1")
 }
 
 // TestOpenTicketsGoLast: no flood of other keys evicts one. When they alone fill the memory, they

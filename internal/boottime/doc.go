@@ -1,4 +1,6 @@
 // Package boottime is the clock of a cluster's leases.
+//
+// A lease must end on time even if the machine sleeps meanwhile, which Go's monotonic clock overlooks.
 package boottime
 
 import "time"

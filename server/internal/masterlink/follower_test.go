@@ -19,6 +19,7 @@ import (
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/drift"
+	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -54,6 +55,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 		Stream: replication.NewStream(replication.History{ID: ownID, Offset: 100}, 1<<10),
 		Drift:  &drift.Tracker{Options: drift.Options{Digest: func() string { return "" }}},
 
+		LookUp: network.OS{}.LookUp,
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			replica, master := net.Pipe()
 			select {

@@ -1,4 +1,7 @@
-// Package network is a server's access to TCP and to names. Tests replace it with package fakenet.
+// Package network is a server's access to TCP and to names.
+//
+// Listeners and connections to other servers all come from it, so that tests can replace it with
+// package fakenet. Unix sockets do not.
 package network
 
 import (
