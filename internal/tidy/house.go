@@ -135,6 +135,8 @@ var cellserver = house{
 		"bench":   {row: outside},
 		"bench/*": {row: outside},
 
+		"server/internal/web/consoletest": {row: outside},
+
 		"bench/internal/loadgen": {row: outside},
 
 		"compat_test": {row: outside},

@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"crypto/tls"
@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,21 +24,21 @@ type consoleProxy struct {
 }
 
 // startConsoleProxy runs the shipped file after edits, which are pairs of old and new text.
-func startConsoleProxy(t *testing.T, s *Server, edits ...string) consoleProxy {
+func startConsoleProxy(t *testing.T, s *testServer, edits ...string) consoleProxy {
 	t.Helper()
-	program, a, port := realredis.Tool(t, "nginx"), newAuthority(t), testenv.FreePort(t)
-	a.sign("console", a.cert)
-	shipped, err := os.ReadFile("../deploy/nginx-console.conf")
+	program, dir, port := realredis.Tool(t, "nginx"), t.TempDir(), testenv.FreePort(t)
+	certificate := writeCertificate(t, filepath.Join(dir, "console"), x509.ExtKeyUsageServerAuth)
+	shipped, err := os.ReadFile(root + "deploy/nginx-console.conf")
 	if err != nil {
 		t.Fatal(err)
 	}
 	// No worker outlives a killed nginx. Its default group, nobody, may not exist.
-	edits = append(edits, "8443", fmt.Sprint(port), "9121", fmt.Sprint(s.config().MetricsPort),
+	edits = append(edits, "8443", fmt.Sprint(port), "9121", fmt.Sprint(s.config.MetricsPort),
 		"daemon off;", "daemon off; master_process off; user daemon;")
-	if err := os.WriteFile(a.file("nginx.conf"), []byte(strings.NewReplacer(edits...).Replace(string(shipped))), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(strings.NewReplacer(edits...).Replace(string(shipped))), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nginx := testenv.Command(program, "-p", a.dir, "-e", "stderr", "-c", "nginx.conf")
+	nginx := testenv.Command(program, "-p", dir, "-e", "stderr", "-c", "nginx.conf")
 	nginx.Stderr = t.Output()
 	if err := nginx.Start(); err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func startConsoleProxy(t *testing.T, s *Server, edits ...string) consoleProxy {
 		return err == nil && conn.Close() == nil
 	})
 	roots := x509.NewCertPool()
-	roots.AddCert(a.cert)
+	roots.AppendCertsFromPEM([]byte(certificate))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
 	return consoleProxy{t, "https://" + testenv.Address(port) + "/limits/", &http.Client{Transport: transport}}
 }
@@ -85,7 +86,7 @@ func (p consoleProxy) expect(path, body string, isForged bool, want string) {
 // client.
 func TestConsoleBehindAPlainProxy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
 	c := dial(t, s)
 	c.expect("ACL SETUSER support on >right ~* +@all", "OK")
@@ -103,9 +104,9 @@ func TestConsoleBehindAPlainProxy(t *testing.T) {
 // of it.
 func TestConsoleBehindTheShippedProxy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.expect("ACL SETUSER support on >r%i&g+h:té ~* +cl.usage +cl.assign +cl.policy|list", "OK")
 	c.expect("CONFIG SET requirepass other", "OK")
 	proxy := startConsoleProxy(t, s)

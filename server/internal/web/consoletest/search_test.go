@@ -1,8 +1,9 @@
-package server
+package consoletest
 
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 // expectKey searches for a key as the user support, and checks the answer's fields after the name.
-func expectKey(t *testing.T, s *Server, name, want string) {
+func expectKey(t *testing.T, s *testServer, name, want string) {
 	t.Helper()
 	var got json.RawMessage
 	postAsSupport(t, s, "/key", map[string]any{"Name": name}, &got)
@@ -21,18 +22,20 @@ func expectKey(t *testing.T, s *Server, name, want string) {
 }
 
 // exhaustIn is exhaust in another database. It waits until the statistics have that database.
-func exhaustIn(t *testing.T, s *Server, db int, key string) {
+func exhaustIn(t *testing.T, s *testServer, db int, key string) {
 	t.Helper()
 	c := dial(t, s)
 	c.expect(fmt.Sprint("SELECT ", db), "OK")
 	exhaust(c, key)
-	eventually(t, "the database has keys", func() bool { return s.stats.Collect().Keys[db] > 0 })
+	eventually(t, "the database has keys", func() bool {
+		return regexp.MustCompile(fmt.Sprintf(`cellserver_keys\{db="%d"\} [1-9]`, db)).MatchString(get200(t, s, "/metrics"))
+	})
 }
 
 // TestConsoleReadsEveryKindOfKey: the manual's user learns what a key holds. That changes no key,
 // and leaves nothing that an operator would take for an attack or a failed decision.
 func TestConsoleReadsEveryKindOfKey(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	start := frozenTime(t).Truncate(time.Hour)
 	s := startFrozenServer(t, start, withMetrics(t))
 	c := dial(t, s)
@@ -64,7 +67,7 @@ func TestConsoleReadsEveryKindOfKey(t *testing.T) {
 			t.Errorf("%s was %s, and is %s", key, before, after)
 		}
 	}
-	setTime(s, start.Add(time.Hour))
+	s.hooks.SetTime(start.Add(time.Hour))
 	for _, name := range []string{"bucket", "window", "permits", "sliding", "log", "token", "unknown", "*"} {
 		expectKey(t, s, name, "")
 	}
@@ -78,7 +81,7 @@ func TestConsoleReadsEveryKindOfKey(t *testing.T) {
 // TestConsoleSearchesAllDatabases: the search and the ranking cover what the user may see, and name
 // the rest.
 func TestConsoleSearchesAllDatabases(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
 	addSupportUser(t, s)
@@ -119,10 +122,10 @@ func TestConsoleSearchesAllDatabases(t *testing.T) {
 // TestConsoleFindsAKeyAtAnyNode: every node shows the master's key and refusals, and follows a key
 // whose slot is moving.
 func TestConsoleFindsAKeyAtAnyNode(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 2, 1, withMetrics(t))
 	n := slot.Of([]byte("alice"))
-	if view := nodes[0].view.Load(); view.Owner(n) != view.Self {
+	if view := nodes[0].hooks.View(); view.Owner(n) != view.Self {
 		nodes[0], nodes[1] = nodes[1], nodes[0]
 	}
 	owner, next, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
@@ -134,7 +137,7 @@ func TestConsoleFindsAKeyAtAnyNode(t *testing.T) {
 	for _, s := range nodes {
 		addSupportUser(t, s)
 		eventually(t, "the node knows of the move", func() bool {
-			move, _ := s.view.Load().Move(n)
+			move, _ := s.hooks.View().Move(n)
 			return move.Migrating
 		})
 	}

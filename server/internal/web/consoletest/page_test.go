@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"encoding/json"
@@ -19,7 +19,7 @@ type consolePage struct {
 	t *testing.T
 }
 
-func openConsole(t *testing.T, s *Server) consolePage {
+func openConsole(t *testing.T, s *testServer) consolePage {
 	t.Helper()
 	p := openBrowser(t)
 	p.visit(s)
@@ -49,23 +49,12 @@ func (p consolePage) load(address string) {
 	}
 }
 
-func (p consolePage) visit(s *Server) {
+func (p consolePage) visit(s *testServer) {
 	p.t.Helper()
-	port := strconv.Itoa(s.config().MetricsPort)
+	port := strconv.Itoa(s.config.MetricsPort)
 	p.Call("Page.navigate", map[string]any{"url": "http://127.0.0.1:" + port + "/"})
 	p.await(`location.port === "` + port + `"`)
 	p.shows("state", "Ready")
-}
-
-// dialBesideBrowser is dial for a test that has the connection for many steps of a browser, each of
-// which may be slow.
-func dialBesideBrowser(t *testing.T, s *Server) *client {
-	t.Helper()
-	c := dial(t, s)
-	if err := c.SetDeadline(time.Now().Add(10 * patience)); err != nil {
-		t.Fatal(err)
-	}
-	return c
 }
 
 // jsString returns a string literal.

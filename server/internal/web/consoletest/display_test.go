@@ -1,6 +1,8 @@
-package server
+package consoletest
 
 import (
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,9 +14,9 @@ import (
 // snapshot.
 func TestConsoleLastSnapshot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.expect("CONFIG SET stop-writes-on-bgsave-error no", "OK") // the page would log /readyz's 503
 	p := openConsole(t, s)
 	p.shows("persistence", "Last snapshotnone since the server started")
@@ -27,11 +29,29 @@ func TestConsoleLastSnapshot(t *testing.T) {
 	})
 }
 
+// failSnapshot has a snapshot fail, by putting a folder in the place of its file. repair saves one.
+func failSnapshot(t *testing.T, s *testServer) (repair func()) {
+	t.Helper()
+	path := filepath.Join(s.config.Dir, s.config.DBFilename)
+	if err := os.MkdirAll(filepath.Join(path, "in the way"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, s)
+	c.expect("BGSAVE", "Background saving started")
+	awaitInfo(t, s, "rdb_last_bgsave_status:err")
+	return func() {
+		if err := os.RemoveAll(path); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "no retry is under way", func() bool { return c.run("SAVE") == "OK" })
+	}
+}
+
 // TestConsoleIsLegible: at any width, no word of a table's head is broken, the plots' labels have
 // their full size, and a long key does not widen the page.
 func TestConsoleIsLegible(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	exhaust(dial(t, s), strings.Repeat("x", 100))
 	exhaust(dial(t, s), strings.Repeat("y", 200))

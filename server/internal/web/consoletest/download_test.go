@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"strings"
@@ -14,18 +14,16 @@ import (
 // list of those near a quota begins with the nearest.
 func TestConsoleDownloadsWhatTheSyncReads(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withPlanPolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	ids := []string{"1042", "007", "+4915112345678", "=1+1", "a;=1+1", "1,000", "NULL", "a\n\xff", " a", `"a"`, `Zoë, "Z"`}
 	for _, id := range ids {
 		c.do("CL.ASSIGN", id, "PLAN", "pro")
 	}
-	expectReplies(t, c, `
-		CL.ASSIGN 1042 CYCLE 15@Europe/Berlin => OK
-		CL.ASSIGN 1042 PLAN max EX 86400 => OK
-		CL.ASSIGN trial PLAN pro EX 86400 => OK
-	`)
+	c.expect("CL.ASSIGN 1042 CYCLE 15@Europe/Berlin", "OK")
+	c.expect("CL.ASSIGN 1042 PLAN max EX 86400", "OK")
+	c.expect("CL.ASSIGN trial PLAN pro EX 86400", "OK")
 	c.do("CL.ASSIGN", strings.Repeat("x", 300), "PLAN", "pro")
 	p := openConsole(t, s)
 	p.list("", "13 customers.")

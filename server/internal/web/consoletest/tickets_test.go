@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"testing"
@@ -9,9 +9,9 @@ import (
 // TestConsoleShowsReservations: support sees what is reserved and the places in use, and can raise those.
 func TestConsoleShowsReservations(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.run("CL.CHARGE acme tokens 400000")
 	for _, ticket := range []string{"a", "b", "c", "d", "e", "refused"} {
 		c.run("CL.RESERVE " + ticket + " 60000 acme streams 1 acme tokens 2000")

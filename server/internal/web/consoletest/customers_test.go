@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 
 // withConsolePolicies configures the metrics port and the shipped policy file.
 func withConsolePolicies(t *testing.T) func(*Config) {
-	path, err := filepath.Abs("../deploy/policies.conf")
+	path, err := filepath.Abs(root + "deploy/policies.conf")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,9 +36,9 @@ func expectStatus(t *testing.T, c *client, want int, words ...string) {
 // and types no number.
 func TestConsoleSupport(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.expect("ACL SETUSER support on >right ~* +cl.usage +cl.reset +cl.assign +cl.unassign +cl.policy|list", "OK")
 	c.expect("ACL SETUSER reader on >right ~acme +cl.usage", "OK")
 	c.expect("CONFIG SET requirepass other", "OK")
@@ -168,13 +168,13 @@ func TestConsoleSupport(t *testing.T) {
 // TestConsoleCustomerNames: an ID of any bytes is shown as text, and a button acts on that ID alone.
 func TestConsoleCustomerNames(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
 	ids := map[string]string{"a}b{": "a}b{", `</bdi><img src=x>`: `</bdi><img src=x>`, "Alice": "Alice"}
 	for id, name := range awkwardKeys {
 		ids[id] = name
 	}
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	for id := range ids {
 		expectStatus(t, c, 0, id, "tokens", "1000000")
 		expectStatus(t, c, 1, id, "tokens", "1")
@@ -239,7 +239,7 @@ func TestConsoleCustomerNames(t *testing.T) {
 // database, after a failed reload, on a replica and in a cluster.
 func TestConsoleSetups(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	p := openConsole(t, startServer(t, withMetrics(t)))
 	p.shows("policy-file", "none")
 	p.enter("search", "acme")
@@ -263,7 +263,7 @@ func TestConsoleSetups(t *testing.T) {
 		c.PolicyFile = path
 	}
 	master, replica := startServer(t, configure), startServer(t, configure)
-	c := dialBesideBrowser(t, master)
+	c := dial(t, master)
 	c.run("CL.CHARGE acme p900 5")
 	c.expect("SELECT 3", "OK")
 	c.run("CL.CHARGE acme p7 2")
@@ -289,9 +289,9 @@ func TestConsoleSetups(t *testing.T) {
 	p.shows("warnings", "The policy file could not be reloaded")
 	p.shows("policy-file", digest[:16], "failed")
 
-	follows(t, replica, testenv.Address(master.config().Port))
+	follows(t, replica, testenv.Address(master.config.Port))
 	p.visit(replica)
-	p.shows("warnings", "open the console of its master, the server at "+testenv.Address(master.config().Port))
+	p.shows("warnings", "open the console of its master, the server at "+testenv.Address(master.config.Port))
 	p.find("acme")
 	p.shows("verdict", "refused by the policy “p900”")
 	if got := p.count("#summary button:enabled"); got != "0" {
@@ -310,18 +310,18 @@ func TestConsoleSetups(t *testing.T) {
 // TestConsoleFindsTheNode: any node of a cluster serves any customer, also while the slot moves, under
 // the ACL of the node that has the customer.
 func TestConsoleFindsTheNode(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 2, 1, withConsolePolicies(t))
 	first, second := dial(t, nodes[0]), dial(t, nodes[1])
 	acme := slot.Of([]byte("acme"))
-	expect := func(at *Server, user, words, want string) {
+	expect := func(at *testServer, user, words, want string) {
 		t.Helper()
 		body := fmt.Sprintf(`{"User":%q,"Password":%[1]q,"Quoted":true,"Follow":true,"Words":[%s]}`, user, words)
 		if got := askWebAs(t, at, "localhost", "POST", "/command", body); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", body, got, want)
 		}
 	}
-	if nodes[0].view.Load().Owner(acme) != nodes[0].view.Load().Self {
+	if nodes[0].hooks.View().Owner(acme) != nodes[0].hooks.View().Self {
 		first, second, nodes[0], nodes[1] = second, first, nodes[1], nodes[0]
 	}
 	for _, s := range nodes {
@@ -341,7 +341,7 @@ func TestConsoleFindsTheNode(t *testing.T) {
 	first.expect(fmt.Sprintf("CLUSTER SETSLOT %d MIGRATING %s", acme, ids[1]), "OK")
 	for _, s := range nodes {
 		eventually(t, "the node knows of the move", func() bool {
-			move, _ := s.view.Load().Move(acme)
+			move, _ := s.hooks.View().Move(acme)
 			return move.Migrating
 		})
 		expect(s, "", `"CL.ASSIGN","acme","BLOCK"`, `{"reply":"OK"}`)
@@ -353,16 +353,17 @@ func TestConsoleFindsTheNode(t *testing.T) {
 // TestConsoleFindsTheNodeOverTLS: the node's certificate serves only a user who has a password.
 func TestConsoleFindsTheNodeOverTLS(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
-	_, options := separateCertificates(t)
+	t.Parallel()
+	withTLS := withSeparateCertificates(t)
 	configure := func(c *Config) {
 		withConsolePolicies(t)(c)
+		withTLS(c)
 		c.ClusterEnabled, c.TLSCluster = true, true
 	}
-	owner, other := startTLS(t, configure, options), startTLS(t, configure, options)
+	owner, other := startServer(t, configure), startServer(t, configure)
 	dial(t, owner).expect("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
-	dial(t, other).expect(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d", owner.config().TLSPort), "OK")
-	for _, s := range []*Server{owner, other} {
+	dial(t, other).expect(fmt.Sprintf("CLUSTER MEET 127.0.0.1 %d", owner.config.TLSPort), "OK")
+	for _, s := range []*testServer{owner, other} {
 		dial(t, s).expect("ACL SETUSER ann on >secret ~* +cl.usage", "OK")
 	}
 	for credentials, want := range map[string]string{``: "sign in with a password", `"User":"ann","Password":"secret",`: `"plan"`} {

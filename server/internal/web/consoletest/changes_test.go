@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"encoding/json"
@@ -17,9 +17,9 @@ import (
 
 // addSupportUser gives a server the user support as the manual has it, with the password "secret" and any
 // further rules.
-func addSupportUser(t *testing.T, s *Server, rules ...string) {
+func addSupportUser(t *testing.T, s *testServer, rules ...string) {
 	t.Helper()
-	manual, err := os.ReadFile("../docs/operate/users.md")
+	manual, err := os.ReadFile(root + "docs/operate/users.md")
 	line := regexp.MustCompile(`user support on >\w+ (.*)`).FindSubmatch(manual)
 	if line == nil {
 		t.Fatal("the manual has no user support: ", err)
@@ -28,7 +28,7 @@ func addSupportUser(t *testing.T, s *Server, rules ...string) {
 }
 
 // postAsSupport sends a request as the page does, and returns the answer's error.
-func postAsSupport(t *testing.T, s *Server, path string, request map[string]any, answer any) (failure string) {
+func postAsSupport(t *testing.T, s *testServer, path string, request map[string]any, answer any) (failure string) {
 	t.Helper()
 	request["User"], request["Password"] = "support", "secret"
 	body, _ := json.Marshal(request) // of strings, which cannot fail
@@ -51,7 +51,7 @@ func consoleCommands(lines string) (commands [][]string) {
 }
 
 // seenByConsole returns the version of a customer's assignments, and the top-up among them.
-func seenByConsole(t *testing.T, s *Server, id string) (version string, topUp int) {
+func seenByConsole(t *testing.T, s *testServer, id string) (version string, topUp int) {
 	var answer struct {
 		Usage struct {
 			Version     string
@@ -70,7 +70,7 @@ func seenByConsole(t *testing.T, s *Server, id string) (version string, topUp in
 }
 
 // changeInConsole returns "done", "outdated" or the error.
-func changeInConsole(t *testing.T, s *Server, id, version, lines string) string {
+func changeInConsole(t *testing.T, s *testServer, id, version, lines string) string {
 	var answer struct{ Outdated bool }
 	request := map[string]any{"ID": id, "Version": version, "Policy": "api", "Commands": consoleCommands(lines)}
 	if failure := postAsSupport(t, s, "/change", request, &answer); failure != "" {
@@ -80,7 +80,7 @@ func changeInConsole(t *testing.T, s *Server, id, version, lines string) string 
 }
 
 // raiseAtOnce has several consoles add to one top-up at the same time, and expects that no addition is lost.
-func raiseAtOnce(t *testing.T, s *Server, id string) {
+func raiseAtOnce(t *testing.T, s *testServer, id string) {
 	const consoles, raises = 4, 10
 	_, before := seenByConsole(t, s, id)
 	var running sync.WaitGroup
@@ -104,7 +104,7 @@ func raiseAtOnce(t *testing.T, s *Server, id string) {
 
 // TestConsoleChangesOnlyWhatItHasSeen: the check and the change are one step for the manual's user.
 func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withPlanPolicies(t))
 	addSupportUser(t, s)
 	c := dial(t, s)
@@ -126,7 +126,7 @@ func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 	}
 	version, _ := seenByConsole(t, s, "acme")
 	c.run("CL.CHARGE acme tokens 5")
-	setTime(s, frozenTime(t).Add(time.Millisecond))
+	s.hooks.SetTime(frozenTime(t).Add(time.Millisecond))
 	expect(version, "ASSIGN PLAN gold", "ERR unknown plan 'gold'")
 	expect(version, "ASSIGN LIMIT api minute 5/1M", "*means minutes*")
 	for _, lines := range []string{"", "CHARGE tokens 1", "RESET; RESET; RESET"} {
@@ -141,7 +141,7 @@ func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 
 // TestConsoleRaisesBetweenWebhooks: a raise has no EXAT, which must not make the paid top-up before it count as spent.
 func TestConsoleRaisesBetweenWebhooks(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, policyFileWith(t, "tokens month 1000/month", withMetrics(t)))
 	addSupportUser(t, s)
 	c := dial(t, s)
@@ -167,12 +167,12 @@ func TestConsoleRaisesBetweenWebhooks(t *testing.T) {
 // TestConsoleChangesAtAnotherNode: the check holds there too, and is one step with the change if the user may
 // use transactions.
 func TestConsoleChangesAtAnotherNode(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 2, 0, withPlanPolicies(t))
 	acme := slot.Of([]byte("acme"))
 	at := acme * 2 / slot.Count
 	owner, other := nodes[at], nodes[1-at]
-	check := func(s *Server) {
+	check := func(s *testServer) {
 		t.Helper()
 		version, _ := seenByConsole(t, s, "acme")
 		for _, want := range []string{"done", "outdated"} {
@@ -200,7 +200,7 @@ func TestConsoleChangesAtAnotherNode(t *testing.T) {
 	dial(t, owner).expect(fmt.Sprintf("CLUSTER SETSLOT %d MIGRATING %s", acme, ids[1-at]), "OK")
 	for _, s := range nodes {
 		eventually(t, "the node knows of the move", func() bool {
-			move, _ := s.view.Load().Move(acme)
+			move, _ := s.hooks.View().Move(acme)
 			return move.Migrating
 		})
 		check(s) // first while the customer is still at the owner, and then as a new one at the other
@@ -210,7 +210,7 @@ func TestConsoleChangesAtAnotherNode(t *testing.T) {
 // TestConsolePreviewsAChange: the preview names the limits that then refuse, and the top-ups that then are
 // suspended or end at another time.
 func TestConsolePreviewsAChange(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, policyFileWith(t, `
 		api          minute  10/1h
 		api:pro      minute  10/1h burst 100
@@ -305,7 +305,7 @@ func TestConsolePreviewsAChange(t *testing.T) {
 
 // TestConsoleFindsRecentRefusals: any node finds those of a customer, and of no other.
 func TestConsoleFindsRecentRefusals(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 2, 0, withPlanPolicies(t))
 	client := clusterClient(t, nodes[0])
 	long, hashed := strings.Repeat("x", 200), strings.Repeat("x", 300)
@@ -318,7 +318,7 @@ func TestConsoleFindsRecentRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect := func(s *Server, id, want string) {
+	expect := func(s *testServer, id, want string) {
 		t.Helper()
 		var answer struct {
 			Refusals []struct{ Limit string }

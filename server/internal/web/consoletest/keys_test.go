@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ var awkwardKeys = map[string]string{
 
 // TestConsoleQuotedIsOptional: a request without Quoted has no escapes, and no keys in its answer.
 func TestConsoleQuotedIsOptional(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	dial(t, s).do("CL.THROTTLE", `"k"`, "0", "1", "3600", "2")
 	dial(t, s).do("CL.THROTTLE", `"k"`, "0", "1", "3600")
@@ -63,9 +63,9 @@ func exhaust(c *client, key string) {
 // nothing for a name that is cut or masked.
 func TestConsoleKeyNames(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	long := strings.Repeat("x", topk.MaxKeyBytes+1)
 	exhaust(c, long)
 	for key := range awkwardKeys {

@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 )
 
 // openConsoleAsSupport signs in as the manual's user.
-func openConsoleAsSupport(t *testing.T, s *Server) consolePage {
+func openConsoleAsSupport(t *testing.T, s *testServer) consolePage {
 	t.Helper()
 	addSupportUser(t, s)
 	p := openConsole(t, s)
@@ -29,9 +29,9 @@ func (p consolePage) confirmIsOutdated(wants ...string) {
 // TestConsoleDialogsOverwriteNothing: each dialog tells of a change that was made while it was open, and asks again.
 func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withPlanPolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	p := openConsoleAsSupport(t, s)
 
 	p.find("acme")
@@ -101,7 +101,7 @@ func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 		p.press("policies", "Raise: tokens month")
 		end := frozenTime(t).Add(time.Duration(i+1) * time.Second)
 		time.Sleep(time.Until(end))
-		if setTime(s, end); row.notice != "" {
+		if s.hooks.SetTime(end); row.notice != "" {
 			p.confirmIsOutdated(row.notice)
 		}
 		p.confirm()
@@ -113,14 +113,14 @@ func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 // TestConsoleSaysWhatRefuses: before a change, and after calls that cost more than is left.
 func TestConsoleSaysWhatRefuses(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, policyFileWith(t, `
 		tokens        quota  1000000/year
 		tokens:pro    quota  50000000/year
 		tokens:daily  quota  100/day
 		soft          month  1000/month shadow
 		login         tries  2/1h log ban 1h`, withMetrics(t)))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	p := openConsoleAsSupport(t, s)
 	hasPlans := func(want string) {
 		t.Helper()

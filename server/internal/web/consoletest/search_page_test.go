@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"net"
@@ -11,9 +11,9 @@ import (
 // verdict only for a limit that was entered, and offers only what works.
 func TestConsoleWithOnlyKeys(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	addSupportUser(t, s)
 	exhaustIn(t, s, 5, "user123")
 	exhaustIn(t, s, 8, "user123")
@@ -70,7 +70,7 @@ func TestConsoleWithOnlyKeys(t *testing.T) {
 	p.shows("key-summary", "in database 8", "Reset key")
 
 	replica := startServer(t, withMetrics(t))
-	follows(t, replica, testenv.Address(s.config().Port))
+	follows(t, replica, testenv.Address(s.config.Port))
 	p.visit(replica)
 	p.find("user123")
 	p.shows("key-summary", "This key is in use", "only the master knows", "this server is a replica")
@@ -81,9 +81,9 @@ func TestConsoleWithOnlyKeys(t *testing.T) {
 // customer's too, each button changes only its own.
 func TestConsoleKeyBesideCustomer(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	exhaust(c, "user123")
 	exhaustIn(t, s, 2, "elsewhere")
 	p := openConsole(t, s)
@@ -119,7 +119,7 @@ func TestConsoleKeyBesideCustomer(t *testing.T) {
 // parts about customers once the server is back with a policy file.
 func TestConsoleFollowsARestart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	exhaust(dial(t, s), "acme")
 	p := openBrowser(t, "Failed to load resource")
@@ -127,7 +127,7 @@ func TestConsoleFollowsARestart(t *testing.T) {
 	p.find("acme")
 	p.shows("key-verdict", "Recent calls were refused")
 
-	port := s.config().MetricsPort
+	port := s.config.MetricsPort
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}

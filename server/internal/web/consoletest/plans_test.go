@@ -1,10 +1,12 @@
-package server
+package consoletest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server/internal/drift"
 )
 
 // withPlanPolicies configures the metrics port and a file with rules of 0 and unlimited.
@@ -25,9 +27,9 @@ search minute 2/1m sliding shadow
 // before each change that starts a new count, and before no other.
 func TestConsoleFollowsACustomer(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withPlanPolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.run("CL.CHARGE acme tokens 1000")
 	p := openConsole(t, s)
 	p.find("acme")
@@ -125,9 +127,9 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 // sign-in, and by Back and Forward.
 func TestConsoleCustomerAddress(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	p := openConsole(t, s)
 	isShown := func(name string) {
 		t.Helper()
@@ -170,9 +172,9 @@ func TestConsoleCustomerAddress(t *testing.T) {
 // TestConsoleRanksAllRefusals: blocks, bans and shadow limits are marked, and open the customer.
 func TestConsoleRanksAllRefusals(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withPlanPolicies(t))
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	for _, id := range []string{"spammer", strings.Repeat("x", 300)} {
 		c.do("CL.ASSIGN", id, "BLOCK")
 		expectStatus(t, c, 2, id, "api", "1")
@@ -194,15 +196,34 @@ func TestConsoleRanksAllRefusals(t *testing.T) {
 
 func TestConsoleWarnsOfDifferentFiles(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
+	const withPro, withoutPro = "api month 5/month\napi:pro month 9/month\n", "api month 5/month\n"
 	master := startServer(t, policyFileWith(t, withPro, withMetrics(t)))
 	replica := startServer(t, policyFileWith(t, withoutPro))
 	follows(t, replica, address(master))
-	expectDiffering(t, map[*Server][]*Server{master: {replica}, replica: {master}})
+	expectDiffering(t, map[*testServer][]string{master: {address(replica)}, replica: {address(master)}})
 	p := openConsole(t, master)
 	p.shows("differences", "The nodes have different policy files", "differs from that of "+address(replica))
-	replaceFile(t, replica.config().PolicyFile, withPro)
+	replaceFile(t, replica.config.PolicyFile, withPro)
 	replica.Reload()
-	expectDiffering(t, map[*Server][]*Server{master: nil, replica: nil})
+	expectDiffering(t, map[*testServer][]string{master: nil, replica: nil})
 	p.await(`document.getElementById("differences").textContent === ""`)
+}
+
+// expectDiffering lets time pass for the servers, until each lists the addresses that want has for it.
+func expectDiffering(t *testing.T, want map[*testServer][]string) {
+	t.Helper()
+	clients := map[*testServer]*client{}
+	for s := range want {
+		clients[s] = dial(t, s)
+	}
+	eventually(t, "the servers know who differs", func() bool {
+		all := true
+		for s, others := range want {
+			s.hooks.Clock.NotBefore(s.hooks.Clock.Now() + int64(drift.Interval))
+			s.hooks.CompareDigests()
+			all = all && strings.HasSuffix(clients[s].run("CL.POLICY LIST"), fmt.Sprintf(`"differs" %q]`, others))
+		}
+		return all
+	})
 }

@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"bufio"
@@ -12,18 +12,20 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/server"
 )
 
 // TestConsole: the page shows what the server did, says who was refused, and resets a key for who has the password.
 func TestConsole(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.Shards, c.RequirePass = 2, "secret"
 	})
-	c := dialBesideBrowser(t, s)
+	c := dial(t, s)
 	c.run("AUTH secret")
 	for range 8 {
 		c.run("CL.THROTTLE user:8831 2 1 3600")
@@ -37,7 +39,7 @@ func TestConsole(t *testing.T) {
 		return regexp.MustCompile(`"refused":(0\.|[1-9]).*"refused":\d`).MatchString(get200(t, s, "/history"))
 	})
 	p := openConsole(t, s)
-	p.shows("state", "Ready: master, version "+Version)
+	p.shows("state", "Ready: master, version "+server.Version)
 	p.shows("keys", "1,203")
 	if p.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) != "true" {
 		t.Error("the first chart lacks the calls from before the page was opened")
@@ -63,24 +65,30 @@ func TestConsole(t *testing.T) {
 // TestConsoleOfCluster: at a node the page shows all nodes, who serves how many slots, and what is wrong.
 func TestConsoleOfCluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.ClusterEnabled = true
 	})
 	change := func(c cluster.Change) {
 		t.Helper()
-		if err := s.member.Change(&c); err != nil {
+		if err := s.hooks.ChangeMap(&c); err != nil {
 			t.Fatal(err)
 		}
 	}
 	dial(t, s).expect("CLUSTER ADDSLOTSRANGE 0 14999", "OK")
-	neighbour, replica := addNeighbour(t, s), strings.Repeat("c", 40)
-	change(cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: replica, Host: "127.0.0.3", Port: 7, Hostname: "localhost"}})
+	neighbour, replica := strings.Repeat("b", 40), strings.Repeat("c", 40)
+	neighbourPort, replicaPort := testenv.FreePort(t), testenv.FreePort(t) // these nodes are only in the map
+	neighbourAt, replicaAt := testenv.Address(neighbourPort), testenv.Address(replicaPort)
+	change(cluster.Change{
+		Action: cluster.Join, Joins: &cluster.Node{ID: neighbour, Host: "127.0.0.1", Port: neighbourPort},
+		Slots: []cluster.Range{{First: 15000, Last: 16383}},
+	})
+	change(cluster.Change{Action: cluster.Join, Joins: &cluster.Node{ID: replica, Host: "127.0.0.1", Port: replicaPort, Hostname: "localhost"}})
 	change(cluster.Change{Action: cluster.Replicate, By: replica, Node: neighbour})
 	b := chromium.Open(t, realredis.Tool(t, "chromium"))
 	b.Call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 360, "height": 700, "deviceScaleFactor": 2, "mobile": true})
-	b.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", s.config().MetricsPort)})
+	b.Call("Page.navigate", map[string]any{"url": fmt.Sprintf("http://127.0.0.1:%d/", s.config.MetricsPort)})
 	shows := func(want ...string) {
 		t.Helper()
 		for _, want := range want {
@@ -89,13 +97,13 @@ func TestConsoleOfCluster(t *testing.T) {
 			})
 		}
 	}
-	shows("Ready: master", "answers calls", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config().Port),
-		"127.0.0.2:7, master | 1,384 | ok", "localhost (127.0.0.3:7), replica of 127.0.0.2:7 | – | ok")
+	shows("Ready: master", "answers calls", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config.Port),
+		neighbourAt+", master | 1,384 | ok", "localhost ("+replicaAt+"), replica of "+neighbourAt+" | – | ok")
 	if got := b.Eval("document.documentElement.scrollWidth"); got != "360" {
 		t.Errorf("on a phone the page is %s wide", got)
 	}
 	change(cluster.Change{Action: cluster.Fail, Node: neighbour})
-	shows("The cluster is down", "nobody serves 1,384 of them", "127.0.0.2:7, master | 1,384 | failed")
+	shows("The cluster is down", "nobody serves 1,384 of them", neighbourAt+", master | 1,384 | failed")
 	for _, problem := range b.Problems {
 		t.Error(problem)
 	}
@@ -131,11 +139,11 @@ func checkReach(b consolePage) {
 
 // TestConsoleCommands: the console's commands have the rights of who signs in, from where the browser is, and no page of another site gets in.
 func TestConsoleCommands(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	ask := func(change func(r *http.Request), body string) string {
 		t.Helper()
-		r, err := http.NewRequest("POST", fmt.Sprintf("http://127.0.0.1:%d/command", s.config().MetricsPort), strings.NewReader(body))
+		r, err := http.NewRequest("POST", fmt.Sprintf("http://127.0.0.1:%d/command", s.config.MetricsPort), strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -182,8 +190,8 @@ func TestConsoleCommands(t *testing.T) {
 	}
 	browser, served := net.Pipe()
 	defer browser.Close()
-	go s.acceptInProcess(fromAnotherMachine{served})
-	if reply, err := readReply(bufio.NewReader(browser)); !strings.HasPrefix(reply, "-DENIED") {
+	go s.hooks.Accept(fromAnotherMachine{served})
+	if reply, err := respclient.Read(bufio.NewReader(browser)); !strings.HasPrefix(reply.String(), "-DENIED") {
 		t.Errorf("protected-mode lets a browser on another machine in: %v %v", reply, err)
 	}
 	c.run("CONFIG SET maxclients 1")

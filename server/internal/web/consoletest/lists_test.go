@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"encoding/csv"
@@ -57,7 +57,7 @@ func (p consolePage) download() (name string, records [][]string) {
 // see them, or says that it is incomplete.
 func TestConsoleListsOverACluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 3, 1, withPlanPolicies(t))
 	pipeline, customers := clusterClient(t, nodes[0]).Pipeline(), testenv.Size(2000, 100_000)
 	do := func(id string, words ...any) {
@@ -141,7 +141,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 	}
 	p.typeCredentials("ann", "ann")
 	p.confirm()
-	p.list("", "This list is incomplete", "The node "+testenv.Address(nodes[0].config().Port), "At least")
+	p.list("", "This list is incomplete", "The node "+testenv.Address(nodes[0].config.Port), "At least")
 	dial(t, nodes[0]).expect(addUser, "OK")
 	p.list("", "10 customers.")
 	if got := p.text("list-note"); got != "10 customers." {
@@ -151,7 +151,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 	ids, moved := idsOf(nodes), slot.Count-1
 	dial(t, nodes[0]).expect(fmt.Sprintf("CLUSTER SETSLOT %d IMPORTING %s", moved, ids[2]), "OK")
 	eventually(t, "the replica knows of the move", func() bool {
-		_, isOpen := nodes[3].view.Load().Move(moved)
+		_, isOpen := nodes[3].hooks.View().Move(moved)
 		return isOpen
 	})
 	p.list("", "may have moved between nodes", "At least 10 customers.")
@@ -168,13 +168,13 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		}
 	}
 	p.shows("list-note", "it lacks the usage of")
-	p.list("", "The node "+testenv.Address(nodes[1].config().Port)+" could not be searched")
+	p.list("", "The node "+testenv.Address(nodes[1].config.Port)+" could not be searched")
 }
 
 // TestConsoleChangesAreLoggedWithTheUser: the node that has the customer names who signed in, and an
 // address that no header can change.
 func TestConsoleChangesAreLoggedWithTheUser(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	nodes := startCluster(t, 2, 0, func(c *Config) {
 		withConsolePolicies(t)(c)
 		c.LogFile, c.ProtectedMode = "cell.log", false
@@ -197,7 +197,7 @@ func TestConsoleChangesAreLoggedWithTheUser(t *testing.T) {
 		if got := askWebAs(t, nodes[row.at], "localhost", "POST", "/command", body, row.header, "192.0.2.7"); !strings.Contains(got, row.answer) {
 			t.Fatalf("%+v: %s", row, got)
 		}
-		content, err := os.ReadFile(filepath.Join(nodes[owner].config().Dir, "cell.log"))
+		content, err := os.ReadFile(filepath.Join(nodes[owner].config.Dir, "cell.log"))
 		last := string(content[max(0, strings.LastIndex(string(content), "CL.ASSIGN")):])
 		if last, _, _ = strings.Cut(last, "\n"); err != nil || !strings.Contains(last, "ann") || !strings.Contains(last, row.from) {
 			t.Errorf("%+v: %s %v", row, last, err)

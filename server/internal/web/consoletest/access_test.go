@@ -1,4 +1,4 @@
-package server
+package consoletest
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 
 // askWebAs sends a request to the metrics port with the given Host header, and returns the body.
 // headers alternate further names and values.
-func askWebAs(t testing.TB, s *Server, host, method, path, body string, headers ...string) string {
+func askWebAs(t testing.TB, s *testServer, host, method, path, body string, headers ...string) string {
 	t.Helper()
-	url := fmt.Sprintf("http://127.0.0.1:%d%s", s.config().MetricsPort, path)
+	url := fmt.Sprintf("http://127.0.0.1:%d%s", s.config.MetricsPort, path)
 	r, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func askWebAs(t testing.TB, s *Server, host, method, path, body string, headers 
 
 // TestConsoleByHostName: under a host name, only a password that was verified gives access to keys.
 func TestConsoleByHostName(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
 	c.expect("ACL SETUSER open on nopass ~* +@all", "OK")
@@ -78,7 +78,7 @@ func TestConsoleByHostName(t *testing.T) {
 // TestOpenRoutesShowNoKeys: scrapers and probes use host names and no password, so what they can
 // reach must not name a key.
 func TestOpenRoutesShowNoKeys(t *testing.T) {
-	parallel(t)
+	t.Parallel()
 	s := startServer(t, func(c *Config) {
 		withMetrics(t)(c)
 		c.ClusterEnabled = true
