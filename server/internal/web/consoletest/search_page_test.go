@@ -74,6 +74,7 @@ func TestConsoleWithOnlyKeys(t *testing.T) {
 	p.visit(replica)
 	p.find("user123")
 	p.shows("key-summary", "This key is in use", "only the master knows", "this server is a replica")
+	p.shows("top-note", "Only the master knows") // the first ranking may come before the role
 	p.lacks("customer", "Reset key", "refused nobody")
 }
 

@@ -22,7 +22,7 @@ import (
 const root = "../../../../"
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(4) // each test may have a browser
+	testenv.SetParallel(3) // each test may have a browser, and more of those starve the servers
 	m.Run()
 }
 
@@ -106,7 +106,7 @@ func startCluster(t *testing.T, masters, replicas int, configure func(*Config)) 
 	t.Helper()
 	for i := range masters + replicas {
 		nodes = append(nodes, startServer(t, func(c *Config) {
-			c.ClusterEnabled, c.ClusterNodeTimeoutMillis, c.Shards, c.Save = true, 20_000, 1, nil
+			c.ClusterEnabled, c.ClusterNodeTimeoutMillis, c.Shards, c.Save = true, 60_000, 1, nil
 			configure(c)
 		}))
 		c := dial(t, nodes[i])
