@@ -146,6 +146,7 @@ func TestConsoleCustomerAddress(t *testing.T) {
 		}
 		p.load(address)
 		isShown(name)
+		p.shows("find-title", "customer") // until the page knows of the policies, a search has a key's address
 	}
 
 	p.find("second")
