@@ -57,11 +57,11 @@ plot:
 
 clients:
 	compat_test/clients/install
-	CELLSERVER_ALL=1 go test -count=1 -run TestClient ./compat_test
+	CELLSERVER_ALL=1 go test -count=1 -run TestClient ./compat_test/clients
 
 # The picture of the console in the docs. It needs Debian's chromium and fonts-roboto-unhinted.
 screenshot:
-	CELLSERVER_ALL=1 CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test
+	CELLSERVER_ALL=1 CELLSERVER_SCREENSHOT=$(CURDIR)/docs/console.png go test -count=1 -run '^TestScreenshot$$' ./compat_test/deploy
 
 lint:
 	.ci/run format vet foreign_vet staticcheck

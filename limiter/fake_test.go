@@ -26,7 +26,7 @@ import (
 )
 
 // A fakeStore is the server's engine behind in-memory connections, so that tests can run on the
-// clock of testing/synctest. compat_test has the tests with real servers.
+// clock of testing/synctest. compat_test/library has the tests with real servers.
 type fakeStore struct {
 	mu        sync.Mutex
 	hasher    keyspace.Hasher

@@ -319,7 +319,7 @@ func TestExtremeLimitsAreDecided(t *testing.T) {
 }
 
 // With time passing and windows ending, a Limiter decides the same in process, on a server, on a
-// cluster, and with the deny cache. compat_test compares it with a real server.
+// cluster, and with the deny cache. compat_test/library compares it with a real server.
 func TestModesAgreeOnRandomHistories(t *testing.T) {
 	for seed := range testenv.Size[uint64](10, 30) {
 		synctest.Test(t, func(t *testing.T) {

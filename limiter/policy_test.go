@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// compat_test has the tests of policies against the server. These need no store, a clock that can be
+// compat_test/library has the tests of policies against the server. These need no store, a clock that can be
 // moved, or a reply that today's server does not give.
 
 var apiPolicy = Policy{Name: "api"}

@@ -10,7 +10,7 @@ import (
 )
 
 // A ticketStore answers the commands of triples without counting. It allows all but the callers in
-// refused and blocked. compat_test has the tests in which a real server counts.
+// refused and blocked. compat_test/library has the tests in which a real server counts.
 type ticketStore struct {
 	*fakeStore
 	refused, blocked []string

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"fmt"
@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
-	exampleBudget = "--rules=../deploy/cellgate/budget.yaml"
+	exampleBudget = "--rules=../../deploy/cellgate/budget.yaml"
 	demoKey       = "X-Api-Key: demo"
 )
 
@@ -24,11 +25,11 @@ var nginxBudget = proxyKind{
 // longChargeTimeouts is the edit that lets a charge outlast a pause of the machine.
 var longChargeTimeouts = []string{"timeout 1s", "timeout 60s"}
 
-// charged waits until so many tokens are charged in all. nginx sends a cost after the response.
-func (g *gateProcess) charged(tokens float64) {
-	g.t.Helper()
-	waitFor(g.t, fmt.Sprint(tokens, " tokens are charged"), func() bool {
-		return g.metric("ratelimit_service_rate_limit_total_hits") == tokens
+// awaitCharged waits until so many tokens are charged in all. nginx sends a cost after the response.
+func awaitCharged(g *harness.Gate, tokens float64) {
+	g.T.Helper()
+	harness.WaitFor(g.T, fmt.Sprint(tokens, " tokens are charged"), func() bool {
+		return g.Metric("ratelimit_service_rate_limit_total_hits") == tokens
 	})
 }
 
@@ -54,23 +55,23 @@ func TestCellgateNginxBudget(t *testing.T) {
 	p.passes(500, "GET /?cost=none&status=500", claims...)
 	p.passes(200, "GET /?cost=none", claims...)
 	p.passes(200, "GET /?cost=many", claims...)
-	g.logs("cost=none")
-	g.logs("cost=many")
-	if n := g.metric(`cellgate_misconfigured_requests_total{reason="bad_cost"`); n != 2 {
+	g.Logs("cost=none")
+	g.Logs("cost=many")
+	if n := g.Metric(`cellgate_misconfigured_requests_total{reason="bad_cost"`); n != 2 {
 		t.Errorf("%v bad costs, want 2", n)
 	}
 
 	p.wantTokens(p.passes(200, "POST /?cost=600 a prompt", claims...), "tokens", 1000)
-	g.charged(600)
+	awaitCharged(g, 600)
 	p.wantTokens(p.passes(500, "GET /?cost=600&status=500", claims...), "tokens", 400)
-	g.charged(1200)
+	awaitCharged(g, 1200)
 	third := p.refuses(429, "POST /?cost=600 a prompt", claims...)
 	if p.wantTokens(third, "tokens", 0); third.header.Get("Retry-After") == "" {
 		t.Error("there is no Retry-After")
 	}
-	g.logs(`rule=llm.customer descriptor="customer=acme" reason=over_limit limit=tokens`)
+	g.Logs(`rule=llm.customer descriptor="customer=acme" reason=over_limit limit=tokens`)
 
-	g.kill()
+	g.Kill()
 	p.passes(200, "POST /?cost=600 a prompt", demoKey)
 }
 
@@ -97,7 +98,7 @@ func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: a\r\n"+demoKey+"\r\n\r\n")
-	waitFor(t, "the request reaches the application", func() bool {
+	harness.WaitFor(t, "the request reaches the application", func() bool {
 		select {
 		case <-arrived:
 			return true
@@ -108,5 +109,5 @@ func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
 	conn.Close()
 	p.refuses(401, "GET /") // nginx has seen the first connection end by now
 	close(gone)
-	g.charged(600)
+	awaitCharged(g, 600)
 }

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"net"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -62,7 +63,7 @@ func relayTo(t *testing.T, gate, from string, see func(*http.Response)) (address
 }
 
 // wantOneLimitEach requires that each client can log in once, whatever it claims.
-func (p *frontProxy) wantOneLimitEach(g *gateProcess) {
+func (p *frontProxy) wantOneLimitEach(g *harness.Gate) {
 	p.t.Helper()
 	for _, address := range []string{"127.0.0.2", "127.0.0.3"} {
 		client := p.from(address)
@@ -72,7 +73,7 @@ func (p *frontProxy) wantOneLimitEach(g *gateProcess) {
 	}
 	// The clients here are on loopback, which cellgate takes for a sign of a proxy.
 	for _, reason := range []string{"missing_header", "untrusted_proxy"} {
-		if n := g.metric(`cellgate_misconfigured_requests_total{reason="` + reason); n > 0 {
+		if n := g.Metric(`cellgate_misconfigured_requests_total{reason="` + reason); n > 0 {
 			p.t.Errorf("%v checks with %s", n, reason)
 		}
 	}
@@ -88,13 +89,13 @@ func TestCellgateProxiesWithContainers(t *testing.T) {
 		realredis.Tool(t, kind.program)
 		for file, peer := range map[string]string{"compose-cellgate.yaml": "127.172.0.1", "chart/values.yaml": "127.10.0.1"} {
 			t.Run(file, func(t *testing.T) {
-				text, err := os.ReadFile("../deploy/" + file)
+				text, err := os.ReadFile("../../deploy/" + file)
 				trusted := regexp.MustCompile(`(?:CELLGATE_TRUSTED_PROXIES|trustedProxies): (.+)`).FindSubmatch(text)
 				if trusted == nil {
 					t.Fatalf("no trusted proxies: %v", err)
 				}
-				g := startCellgate(t, "--rules="+writeGateRules(t, callerRules), "--trusted-proxies="+standIns.Replace(string(trusted[1])))
-				kind.start(t, relayTo(t, g.http, peer, func(*http.Response) {}), kind.timeout, "60s").wantOneLimitEach(g)
+				g := harness.StartCellgate(t, "--rules="+harness.WriteGateRules(t, callerRules), "--trusted-proxies="+standIns.Replace(string(trusted[1])))
+				kind.start(t, relayTo(t, g.HTTP, peer, func(*http.Response) {}), kind.timeout, "60s").wantOneLimitEach(g)
 			})
 		}
 	})
@@ -106,7 +107,7 @@ func TestCellgateBehindLoadBalancer(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	needLoopbackAddresses(t)
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
-		flags := []string{"--rules=" + writeGateRules(t, callerRules), "--trusted-proxies=127.0.0.1,127.0.0.9"}
+		flags := []string{"--rules=" + harness.WriteGateRules(t, callerRules), "--trusted-proxies=127.0.0.1,127.0.0.9"}
 		p, g := kind.startWithCellgate(t, flags, kind.behindBalancer...)
 		target, err := url.Parse(p.url)
 		if err != nil {
@@ -126,7 +127,7 @@ func TestCellgateBehindLoadBalancer(t *testing.T) {
 func TestCellgateSeesTheHeadersOfTheApplication(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
-		p, _ := kind.startWithCellgate(t, []string{"--rules=" + writeGateRules(t, callerRules)})
+		p, _ := kind.startWithCellgate(t, []string{"--rules=" + harness.WriteGateRules(t, callerRules)})
 		p.passes(200, "GET /", "X-Api-Key: a")
 		for _, connection := range []string{"X-Api-Key", "x-api-key, Upgrade"} {
 			reply := p.send("GET /", "X-Api-Key: a", "Connection: "+connection, "Upgrade: websocket")
@@ -147,12 +148,12 @@ func TestCellgateWithIngressHeaders(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	needLoopbackAddresses(t)
 	t.Parallel()
-	page, err := os.ReadFile("../docs/reference/proxies.md")
+	page, err := os.ReadFile("../../docs/reference/proxies.md")
 	setting := regexp.MustCompile(`--proxy-headers (\S*X-Original-URL\S*)`).FindSubmatch(page)
 	if setting == nil {
 		t.Fatalf("the manual has no setting: %v", err)
 	}
-	flags := []string{"--rules=" + writeGateRules(t, callerRules), "--proxy-headers=" + string(setting[1])}
+	flags := []string{"--rules=" + harness.WriteGateRules(t, callerRules), "--proxy-headers=" + string(setting[1])}
 	p, g := nginxProxy.startWithCellgate(t, flags,
 		"X-Forwarded-Method $request_method", "X-Original-Method $request_method",
 		"X-Forwarded-Uri $request_uri", "X-Original-URL $scheme://$http_host$request_uri",

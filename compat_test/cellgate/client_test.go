@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
 // A gateClient calls ShouldRateLimit on one connection, as Envoy does.
@@ -19,22 +21,22 @@ type gateClient struct {
 	conn *grpc.ClientConn
 }
 
-// client returns a client without TLS, which is closed with the test.
-func (g *gateProcess) client() gateClient { return g.clientWith(insecure.NewCredentials()) }
+// grpcClient returns a client without TLS, which is closed with the test.
+func grpcClient(g *harness.Gate) gateClient { return grpcClientWith(g, insecure.NewCredentials()) }
 
-func (g *gateProcess) clientWith(transport credentials.TransportCredentials) gateClient {
-	g.t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+g.grpc, grpc.WithTransportCredentials(transport), grpc.WithNoProxy())
+func grpcClientWith(g *harness.Gate, transport credentials.TransportCredentials) gateClient {
+	g.T.Helper()
+	conn, err := grpc.NewClient("passthrough:///"+g.GRPC, grpc.WithTransportCredentials(transport), grpc.WithNoProxy())
 	if err != nil {
-		g.t.Fatal(err)
+		g.T.Fatal(err)
 	}
-	g.t.Cleanup(func() { conn.Close() })
-	return gateClient{g.t, conn}
+	g.T.Cleanup(func() { conn.Close() })
+	return gateClient{g.T, conn}
 }
 
 // acceptsGRPC reports whether the gRPC port is open.
-func (g *gateProcess) acceptsGRPC() bool {
-	conn, err := net.Dial("tcp", g.grpc)
+func acceptsGRPC(g *harness.Gate) bool {
+	conn, err := net.Dial("tcp", g.GRPC)
 	if err == nil {
 		conn.Close()
 	}
@@ -42,7 +44,7 @@ func (g *gateProcess) acceptsGRPC() bool {
 }
 
 func (c gateClient) call(request *rlsv3.RateLimitRequest) (*rlsv3.RateLimitResponse, error) {
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), harness.Patience)
 	defer cancel()
 	return rlsv3.NewRateLimitServiceClient(c.conn).ShouldRateLimit(ctx, request)
 }

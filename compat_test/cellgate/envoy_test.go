@@ -2,13 +2,15 @@
 
 // These tests need the path of an Envoy binary:
 //
-//	CELLSERVER_ENVOY=/path/to/envoy go test -tags envoy -run Envoy ./compat_test
+//	CELLSERVER_ENVOY=/path/to/envoy go test -tags envoy -run Envoy ./compat_test/cellgate
 
-package compat_test
+package cellgate_test
 
 import (
 	"os"
 	"testing"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
 func envoyProxy(t *testing.T) proxyKind {
@@ -58,14 +60,14 @@ func TestCellgateEnvoyFailureModeDeny(t *testing.T) {
 		"failure_mode_deny: false", "failure_mode_deny: true")
 	p.refuses(503, "GET /export", "X-Api-Key: a")
 	p.passes(200, "GET /")
-	g.kill()
+	g.Kill()
 	p.refuses(503, "GET /")
 }
 
 // TestCellgateEnvoyBudget: Envoy looks at a budget of 100 before each request, and charges 70 when
 // the response has ended. The second request overdraws it, and the third is refused.
 func TestCellgateEnvoyBudget(t *testing.T) {
-	rules := writeGateRules(t, `
+	rules := harness.WriteGateRules(t, `
 domain: api
 descriptors:
   - key: remote_address
@@ -81,8 +83,8 @@ descriptors:
 `, "                            - actions:\n                                - remote_address: {}\n\n", "\n")
 	for i, remaining := range []int{100, 30} {
 		p.wantQuota(p.passes(200, "GET /"), remaining)
-		waitFor(t, "the cost has arrived", func() bool {
-			return g.metric("ratelimit_service_rate_limit_total_hits") == float64(70*(i+1))
+		harness.WaitFor(t, "the cost has arrived", func() bool {
+			return g.Metric("ratelimit_service_rate_limit_total_hits") == float64(70*(i+1))
 		})
 	}
 	p.wantQuota(p.refuses(429, "GET /"), 0)

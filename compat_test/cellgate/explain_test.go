@@ -1,35 +1,14 @@
-package compat_test
+package cellgate_test
 
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
-
-var explainedWait = regexp.MustCompile(`(in|another) (\d+[dhms])+`)
-
-// explain runs cellgate explain, and returns its output, with WAIT for each time, and its exit code.
-func explain(t *testing.T, environment []string, arguments ...string) (string, int) {
-	t.Helper()
-	g := launchGate(t, cellgateBinary(t), environment, append([]string{"explain"}, arguments...)...)
-	code := g.exitCode()
-	return explainedWait.ReplaceAllString(g.log(), "$1 WAIT"), code
-}
-
-// wantExplained requires that explain succeeds, and that its output has each text.
-func wantExplained(t *testing.T, arguments []string, texts ...string) {
-	t.Helper()
-	got, code := explain(t, nil, arguments...)
-	for _, text := range texts {
-		if code != 0 || !strings.Contains(got, text) {
-			t.Errorf("explain %q: want %q, got exit code %d and\n%s", arguments, text, code, got)
-		}
-	}
-}
 
 const everyAlgorithm = `domain: api
 descriptors:
@@ -47,35 +26,35 @@ descriptors:
 func TestCellgateExplainsUsage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store := startSingleStore(t)
-	flags := []string{"--rules=" + writeGateRules(t, everyAlgorithm), "--store=" + store[0].url()}
-	g := startCellgate(t, append(flags, longStoreTimeout)...)
+	store := harness.StartSingleStore(t)
+	flags := []string{"--rules=" + harness.WriteGateRules(t, everyAlgorithm), "--store=" + store[0].URL()}
+	g := harness.StartCellgate(t, append(flags, harness.LongStoreTimeout)...)
 
 	// This user can change nothing.
-	store.addUser(t, "~gate:* +cl.inspect +cl.pprobe")
+	store.AddUser(t, "~gate:* +cl.inspect +cl.pprobe")
 	about := func(descriptors ...string) []string {
-		return append([]string{flags[0], "--store=" + storeURL("redis", appUser, appPassword, store[0].address)}, descriptors...)
+		return append([]string{flags[0], "--store=" + harness.StoreURL("redis", harness.AppUser, harness.AppPassword, store[0].Address)}, descriptors...)
 	}
 	const passes = "The next such request passes.\n"
 	for _, key := range []string{"bucket", "window", "sliding", "log", "calendar", "billing"} {
-		g.client().wantVerdicts("++", key+"=ada")
-		wantExplained(t, about(key+"=ada"), "  usage  2 of 3 used, 1 remaining, reset in WAIT\n"+passes)
-		status, body := askGate(http.MethodPost, "http://"+g.http+"/json", fmt.Sprintf(
+		grpcClient(g).wantVerdicts("++", key+"=ada")
+		harness.WantExplained(t, about(key+"=ada"), "  usage  2 of 3 used, 1 remaining, reset in WAIT\n"+passes)
+		status, body := harness.AskGate(http.MethodPost, "http://"+g.HTTP+"/json", fmt.Sprintf(
 			`{"domain": "api", "descriptors": [{"entries": [{"key": %q, "value": "ada"}], "hitsAddend": 5}]}`, key))
 		if status != http.StatusTooManyRequests {
 			t.Fatalf("%d %s", status, body)
 		}
-		wantExplained(t, about(key+"=ada"), "  usage  7 of 3 used, 0 remaining, reset in WAIT; the request does not fit\n"+
+		harness.WantExplained(t, about(key+"=ada"), "  usage  7 of 3 used, 0 remaining, reset in WAIT; the request does not fit\n"+
 			"The next such request is refused by "+key+", for another WAIT.\n")
 	}
-	g.client().wantVerdicts("++-", "low=ada")
-	wantExplained(t, about("low=ada"), "2 of 3 used, 1 remaining", "refused by low")
-	g.client().wantVerdicts("++", "window=bob")
-	wantExplained(t, about("window=bob", "window=bob"), "refused by window")
-	wantExplained(t, about("window=new", "trial=ada"), "  usage  0 of 3 used, 3 remaining\n", passes)
-	wantExplained(t, about("never=ada"), "refused by never, and waiting does not help")
+	grpcClient(g).wantVerdicts("++-", "low=ada")
+	harness.WantExplained(t, about("low=ada"), "2 of 3 used, 1 remaining", "refused by low")
+	grpcClient(g).wantVerdicts("++", "window=bob")
+	harness.WantExplained(t, about("window=bob", "window=bob"), "refused by window")
+	harness.WantExplained(t, about("window=new", "trial=ada"), "  usage  0 of 3 used, 3 remaining\n", passes)
+	harness.WantExplained(t, about("never=ada"), "refused by never, and waiting does not help")
 
-	if got, code := explain(t, nil, flags[0], storeThatIsDown(t), "window=ada"); code != 1 || !strings.Contains(got, "cannot use the store") {
+	if got, code := harness.Explain(t, nil, flags[0], storeThatIsDown(t), "window=ada"); code != 1 || !strings.Contains(got, "cannot use the store") {
 		t.Errorf("without its store: exit code %d and %s", code, got)
 	}
 }
@@ -83,13 +62,13 @@ func TestCellgateExplainsUsage(t *testing.T) {
 func TestCellgateExplainsUsageInACluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	flags := []string{"--rules=" + writeGateRules(t, yearlyRules(3, "user")), "--store=" + startClusterStore(t)[0].url()}
+	flags := []string{"--rules=" + harness.WriteGateRules(t, yearlyRules(3, "user")), "--store=" + harness.StartClusterStore(t)[0].URL()}
 	var users []string
 	for i := range 12 {
 		users = append(users, fmt.Sprint("user=", i))
 	}
-	startCellgate(t, append(flags, longStoreTimeout)...).client().wantVerdicts("+", users...)
-	if got, _ := explain(t, nil, append(flags, users...)...); strings.Count(got, "1 of 3 used") != len(users) {
+	grpcClient(harness.StartCellgate(t, append(flags, harness.LongStoreTimeout)...)).wantVerdicts("+", users...)
+	if got, _ := harness.Explain(t, nil, append(flags, users...)...); strings.Count(got, "1 of 3 used") != len(users) {
 		t.Errorf("got %s", got)
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"bytes"
@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,13 +17,8 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
-)
-
-// podBytes is the memory limit in deploy/, and podHeap the collector's limit that cellgate makes of it.
-const (
-	podBytes = 256 << 20
-	podHeap  = "GOMEMLIMIT=192MiB"
 )
 
 // podRules has a rule that is cheap to meet, and one that is as costly as a rule can be.
@@ -40,46 +34,24 @@ descriptors:
 
 // startInPod starts cellgate with the memory of its shipped pod, and fails the test if it ever takes
 // more. If CELLSERVER_CGROUP names a control group that may get children, the kernel enforces the limit.
-func startInPod(t *testing.T, rules string) *gateProcess {
-	path := writeGateRules(t, rules)
-	program, environment, flags := cellgateBinary(t), []string{podHeap}, []string{"--rules", path}
+func startInPod(t *testing.T, rules string) *harness.Gate {
+	path := harness.WriteGateRules(t, rules)
+	program, environment, flags := harness.CellgateBinary(t), []string{harness.PodHeap}, []string{"--rules", path}
 	if parent := os.Getenv("CELLSERVER_CGROUP"); parent != "" {
-		program, environment, flags = "/bin/sh", nil, append(inLimitedGroup(t, parent, program), flags...)
+		program, environment, flags = "/bin/sh", nil, append(harness.InLimitedGroup(t, parent, program), flags...)
 	}
-	g := launchGate(t, program, environment, flags...)
-	waitFor(t, "cellgate is ready or has ended", func() bool { return g.hasEnded() || gateReadyLine.MatchString(g.log()) })
+	g := harness.LaunchGate(t, program, environment, flags...)
+	harness.WaitFor(t, "cellgate is ready or has ended", func() bool { return g.HasEnded() || harness.GateReadyLine.MatchString(g.Log()) })
 	t.Cleanup(func() {
-		if g.hasEnded() {
-			t.Fatalf("cellgate has ended: %v", g.command.ProcessState)
+		if g.HasEnded() {
+			t.Fatalf("cellgate has ended: %v", g.Command.ProcessState)
 		}
-		peak := peakResidentBytes(t, g.command.Process.Pid)
-		if t.Logf("peak RSS %d MiB", peak>>20); peak > podBytes {
+		peak := harness.PeakResidentBytes(t, g.Command.Process.Pid)
+		if t.Logf("peak RSS %d MiB", peak>>20); peak > harness.PodBytes {
 			t.Error("that is more than the pod has")
 		}
 	})
 	return g
-}
-
-// inLimitedGroup returns the arguments with which a shell runs a program in a new limitedGroup.
-func inLimitedGroup(t *testing.T, parent, program string) []string {
-	return []string{"-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(limitedGroup(t, parent), "cgroup.procs"), program}
-}
-
-// limitedGroup makes a control group of either version with a limit of podBytes.
-func limitedGroup(t *testing.T, parent string) string {
-	group, err := os.MkdirTemp(parent, "cellgate")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.Remove(group) })
-	limit := filepath.Join(group, "memory.max")
-	if _, err := os.Stat(limit); err != nil {
-		limit = filepath.Join(group, "memory.limit_in_bytes")
-	}
-	if err := os.WriteFile(limit, fmt.Append(nil, podBytes), 0); err != nil {
-		t.Fatal(err)
-	}
-	return group
 }
 
 // A flood is the same bytes on many connections, which stay open.
@@ -162,10 +134,10 @@ func rawCalls(n int, message []byte, missing int) []byte {
 }
 
 // send returns when each connection has sent all, has been closed, or has not been read for a while.
-func (f flood) send(t *testing.T, g *gateProcess) {
-	address := g.http
+func (f flood) send(t *testing.T, g *harness.Gate) {
+	address := g.HTTP
 	if f.grpc {
-		address = g.grpc
+		address = g.GRPC
 	}
 	var sending sync.WaitGroup
 	defer sending.Wait()
@@ -197,20 +169,20 @@ func (f flood) send(t *testing.T, g *gateProcess) {
 
 // wantServedDuring makes ordinary requests in both protocols while load runs, on connections that
 // it keeps as a proxy does, and then on new ones.
-func (g *gateProcess) wantServedDuring(load func()) {
+func wantServedDuring(g *harness.Gate, load func()) {
 	ask := func(client gateClient, web *http.Client) {
 		client.wantVerdicts("+", "user=ada")
 		const request = `{"domain":"api","descriptors":[{"entries":[{"key":"user","value":"ada"}]}]}`
-		response, err := web.Post("http://"+g.http+"/json", "application/json", strings.NewReader(request))
+		response, err := web.Post("http://"+g.HTTP+"/json", "application/json", strings.NewReader(request))
 		if err != nil {
-			g.t.Fatal(err)
+			g.T.Fatal(err)
 		}
 		defer response.Body.Close()
 		if reply, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
-			g.t.Fatalf("an ordinary request gets %s: %s", response.Status, reply)
+			g.T.Fatalf("an ordinary request gets %s: %s", response.Status, reply)
 		}
 	}
-	client, web := g.client(), &http.Client{Timeout: patience, Transport: &http.Transport{}}
+	client, web := grpcClient(g), &http.Client{Timeout: harness.Patience, Transport: &http.Transport{}}
 	defer web.CloseIdleConnections()
 	ask(client, web)
 
@@ -224,7 +196,7 @@ func (g *gateProcess) wantServedDuring(load func()) {
 	for {
 		select {
 		case <-done:
-			ask(g.client(), gateHTTP)
+			ask(grpcClient(g), harness.GateHTTP)
 			return
 		case <-time.After(20 * time.Millisecond):
 			ask(client, web)
@@ -233,8 +205,8 @@ func (g *gateProcess) wantServedDuring(load func()) {
 }
 
 // sendLargeCalls makes calls of the largest size at once, on one connection, and wants each answered.
-func sendLargeCalls(t *testing.T, g *gateProcess) {
-	client, request := g.client(), gateRequest("api", "user="+strings.Repeat("x", 4<<20-100))
+func sendLargeCalls(t *testing.T, g *harness.Gate) {
+	client, request := grpcClient(g), gateRequest("api", "user="+strings.Repeat("x", 4<<20-100))
 	var calls sync.WaitGroup
 	for range testenv.Size(20, 100) {
 		calls.Go(func() {
@@ -251,10 +223,10 @@ func sendLargeCalls(t *testing.T, g *gateProcess) {
 	calls.Wait()
 }
 
-func (g *gateProcess) reloadAndWait() {
-	loads := strings.Count(g.log(), "loaded the rules")
-	g.signal(syscall.SIGHUP)
-	waitFor(g.t, "the rules are loaded again", func() bool { return g.hasEnded() || strings.Count(g.log(), "loaded the rules") > loads })
+func reloadAndWait(g *harness.Gate) {
+	loads := strings.Count(g.Log(), "loaded the rules")
+	g.Signal(syscall.SIGHUP)
+	harness.WaitFor(g.T, "the rules are loaded again", func() bool { return g.HasEnded() || strings.Count(g.Log(), "loaded the rules") > loads })
 }
 
 func plainRules(n int) string {
@@ -266,20 +238,20 @@ func TestCellgateFitsItsPod(t *testing.T) {
 	for name, f := range floods() {
 		t.Run(name, func(t *testing.T) {
 			g := startInPod(t, podRules)
-			g.wantServedDuring(func() { f.send(t, g) })
+			wantServedDuring(g, func() { f.send(t, g) })
 		})
 	}
 	t.Run("large calls", func(t *testing.T) {
 		g := startInPod(t, podRules)
-		g.wantServedDuring(func() { sendLargeCalls(t, g) })
+		wantServedDuring(g, func() { sendLargeCalls(t, g) })
 	})
 	t.Run("all at once", func(t *testing.T) {
 		g := startInPod(t, plainRules(testenv.Size(1000, 10_000)))
-		client := g.client()
+		client := grpcClient(g)
 		for round := range testenv.Size(20, 2000) { // two million keys fill the counts
 			client.ask(strings.Fields(formatEach(1000, fmt.Sprint("user=", round, "-%d ")))...)
 		}
-		g.wantServedDuring(func() {
+		wantServedDuring(g, func() {
 			var all sync.WaitGroup
 			for _, f := range floods() {
 				f.connections, f.answer = min(f.connections, testenv.Size(300, 3000)), ""
@@ -287,7 +259,7 @@ func TestCellgateFitsItsPod(t *testing.T) {
 			}
 			all.Go(func() {
 				for range 5 {
-					g.reloadAndWait()
+					reloadAndWait(g)
 				}
 			})
 			all.Wait()
@@ -310,13 +282,13 @@ func TestCellgateReloadsLargeRulesInItsPod(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := startInPod(t, c.rules)
-			t.Logf("peak RSS at the start %d MiB", peakResidentBytes(t, g.command.Process.Pid)>>20)
+			t.Logf("peak RSS at the start %d MiB", harness.PeakResidentBytes(t, g.Command.Process.Pid)>>20)
 			for range testenv.Size(1, 3) {
-				g.reloadAndWait()
+				reloadAndWait(g)
 			}
 			if c.warns {
-				g.logs(warning)
-			} else if strings.Contains(g.log(), warning) {
+				g.Logs(warning)
+			} else if strings.Contains(g.Log(), warning) {
 				t.Error("there is a warning")
 			}
 		})

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"errors"
@@ -16,6 +16,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -44,18 +45,18 @@ descriptors:
     metadata: {cellserver: {on_failure: closed}}
 `
 
-// awaitStore waits until the store decides, which alone can allow a call that fails closed.
+// AwaitStore waits until the store decides, which alone can allow a call that fails closed.
 func (c gateClient) awaitStore() {
 	c.t.Helper()
-	waitFor(c.t, "the store decides", func() bool { return c.verdicts(1, "closed="+newIdentity()) == "+" })
+	harness.WaitFor(c.t, "the store decides", func() bool { return c.verdicts(1, "closed="+harness.NewIdentity()) == "+" })
 }
 
 // wantFailureModes checks each rule of failureModeRules while the store does not answer.
 func (c gateClient) wantFailureModes() {
 	c.t.Helper()
-	c.wantVerdicts("++-", "local="+newIdentity())
-	c.wantVerdicts("+++", "open="+newIdentity())
-	c.wantVerdicts("-", "closed="+newIdentity())
+	c.wantVerdicts("++-", "local="+harness.NewIdentity())
+	c.wantVerdicts("+++", "open="+harness.NewIdentity())
+	c.wantVerdicts("-", "closed="+harness.NewIdentity())
 }
 
 // health asks gRPC's health service.
@@ -65,12 +66,12 @@ func (c gateClient) health(service string) (healthv1.HealthCheckResponse_Serving
 }
 
 // awaitHealth waits until /healthcheck and gRPC's health service both say healthy, or both do not.
-func (g *gateProcess) awaitHealth(healthy bool) {
-	g.t.Helper()
-	client := g.client()
-	waitFor(g.t, fmt.Sprint("healthy is ", healthy), func() bool {
+func awaitHealth(g *harness.Gate, healthy bool) {
+	g.T.Helper()
+	client := grpcClient(g)
+	harness.WaitFor(g.T, fmt.Sprint("healthy is ", healthy), func() bool {
 		overGRPC, err := client.health("ratelimit")
-		overHTTP := g.health()
+		overHTTP := g.Health()
 		return err == nil && overHTTP != 0 &&
 			(overGRPC == healthv1.HealthCheckResponse_SERVING) == healthy && (overHTTP == http.StatusOK) == healthy
 	})
@@ -79,9 +80,9 @@ func (g *gateProcess) awaitHealth(healthy bool) {
 func TestCellgatesShareLimit(t *testing.T) {
 	t.Parallel()
 	const limit, callers, callsEach = 100, 16, 20
-	store := startSingleStore(t)
-	flags := []string{"--rules", writeGateRules(t, yearlyRules(limit, "user")), "--store", store.url(), longStoreTimeout}
-	clients := []gateClient{startCellgate(t, flags...).client(), startCellgate(t, flags...).client()}
+	store := harness.StartSingleStore(t)
+	flags := []string{"--rules", harness.WriteGateRules(t, yearlyRules(limit, "user")), "--store", store.URL(), harness.LongStoreTimeout}
+	clients := []gateClient{grpcClient(harness.StartCellgate(t, flags...)), grpcClient(harness.StartCellgate(t, flags...))}
 	var allowed atomic.Int64
 	var running sync.WaitGroup
 	for i := range callers {
@@ -101,7 +102,7 @@ func TestCellgatesShareLimit(t *testing.T) {
 	if allowed.Load() != limit {
 		t.Errorf("%d calls are allowed, want %d", allowed.Load(), limit)
 	}
-	if top := store[0].do(t, "CL.TOP", 1); !strings.HasPrefix(top, "[gate:{api:user=bob}:w/") {
+	if top := store[0].Do(t, "CL.TOP", 1); !strings.HasPrefix(top, "[gate:{api:user=bob}:w/") {
 		t.Errorf("CL.TOP is %s, want a key that names the domain and the user", top)
 	}
 }
@@ -110,10 +111,10 @@ func TestCellgatesShareLimit(t *testing.T) {
 func TestCellgateOnCluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store := startClusterStore(t)
-	client := startCellgateWithEnv(t, []string{
-		"REDIS_TYPE=cluster", "REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + store[0].address + "," + store[1].address,
-	}, "--rules", writeGateRules(t, yearlyRules(3, "user")), longStoreTimeout).client()
+	store := harness.StartClusterStore(t)
+	client := grpcClient(harness.StartCellgateWithEnv(t, []string{
+		"REDIS_TYPE=cluster", "REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + store[0].Address + "," + store[1].Address,
+	}, "--rules", harness.WriteGateRules(t, yearlyRules(3, "user")), harness.LongStoreTimeout))
 	var users []string
 	for i := range 12 {
 		users = append(users, fmt.Sprint("user=", i))
@@ -122,45 +123,45 @@ func TestCellgateOnCluster(t *testing.T) {
 	client.wantVerdicts("++--", users...)
 	client.wantVerdicts("+-", users[1:]...)
 	for _, n := range store {
-		if n.do(t, "DBSIZE") == "0" {
-			t.Errorf("%s has no key", n.address)
+		if n.Do(t, "DBSIZE") == "0" {
+			t.Errorf("%s has no key", n.Address)
 		}
 	}
 }
 
 func TestCellgateStartsWithoutStore(t *testing.T) {
 	t.Parallel()
-	store := startSingleStore(t)[0]
-	store.kill()
-	flags := []string{"--rules", writeGateRules(t, failureModeRules), "--store", store.url(), "--store-timeout=50ms"}
-	lenient := startCellgate(t, append(flags, "--failure-mode-deny")...)
-	strict := startCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"}, flags...)
+	store := harness.StartSingleStore(t)[0]
+	store.Kill()
+	flags := []string{"--rules", harness.WriteGateRules(t, failureModeRules), "--store", store.URL(), "--store-timeout=50ms"}
+	lenient := harness.StartCellgate(t, append(flags, "--failure-mode-deny")...)
+	strict := harness.StartCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"}, flags...)
 
-	strict.awaitHealth(false)
-	strict.client().wantFailureModes()
+	awaitHealth(strict, false)
+	grpcClient(strict).wantFailureModes()
 	const closed = `{"domain": "api", "descriptors": [{"entries": [{"key": "closed", "value": "a"}]}]}`
-	if code, body := askGate(http.MethodPost, "http://"+strict.http+"/json", closed); code != http.StatusServiceUnavailable {
+	if code, body := harness.AskGate(http.MethodPost, "http://"+strict.HTTP+"/json", closed); code != http.StatusServiceUnavailable {
 		t.Errorf("/json answers %d %s, want 503", code, body)
 	}
-	if _, err := lenient.client().call(gateRequest("api", "closed=a")); status.Code(err) != codes.Unavailable {
+	if _, err := grpcClient(lenient).call(gateRequest("api", "closed=a")); status.Code(err) != codes.Unavailable {
 		t.Errorf("with --failure-mode-deny the error is %v, want Unavailable", err)
 	}
-	lenient.awaitHealth(true)
+	awaitHealth(lenient, true)
 
-	store.start(t)
-	strict.awaitHealth(true) // without calls, as an unhealthy instance gets none
-	strict.client().awaitStore()
+	store.Start(t)
+	awaitHealth(strict, true) // without calls, as an unhealthy instance gets none
+	grpcClient(strict).awaitStore()
 }
 
 func TestCellgateRefusesFaultyRules(t *testing.T) {
 	t.Parallel()
-	path := writeGateRules(t, strings.Replace(yearlyRules(1, "user"), "year", "decade", 1))
-	g := launchGate(t, cellgateBinary(t), nil, "--rules", path)
-	if code := g.exitCode(); code != 1 {
+	path := harness.WriteGateRules(t, strings.Replace(yearlyRules(1, "user"), "year", "decade", 1))
+	g := harness.LaunchGate(t, harness.CellgateBinary(t), nil, "--rules", path)
+	if code := g.ExitCode(); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
 	for _, want := range []string{"cellgate: ", "rules.yaml:4: ", "decade"} {
-		if !strings.Contains(g.log(), want) {
+		if !strings.Contains(g.Log(), want) {
 			t.Errorf("the message lacks %q", want)
 		}
 	}
@@ -171,10 +172,10 @@ func TestCellgateRefusesFaultyRules(t *testing.T) {
 func TestCellgateRefusesPlainRedis(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	g := launchGate(t, cellgateBinary(t), []string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + realredis.Start(t).Address},
-		"--rules", writeGateRules(t, yearlyRules(1, "user")), longStoreTimeout)
-	g.logs("must be cellserver")
-	if code := g.exitCode(); code != 1 {
+	g := harness.LaunchGate(t, harness.CellgateBinary(t), []string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + realredis.Start(t).Address},
+		"--rules", harness.WriteGateRules(t, yearlyRules(1, "user")), harness.LongStoreTimeout)
+	g.Logs("must be cellserver")
+	if code := g.ExitCode(); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
 }
@@ -182,7 +183,7 @@ func TestCellgateRefusesPlainRedis(t *testing.T) {
 func TestCellgateHealthNames(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	client := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user"))).client()
+	client := grpcClient(harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, yearlyRules(1, "user"))))
 	for _, service := range []string{"", "ratelimit", rlsv3.RateLimitService_ServiceDesc.ServiceName} {
 		if got, err := client.health(service); got != healthv1.HealthCheckResponse_SERVING {
 			t.Errorf("%q is %v, %v", service, got, err)
@@ -216,16 +217,16 @@ func TestCellgateFollowsConfigMap(t *testing.T) {
 	if err := os.Symlink(filepath.Join("..data", "rules.yaml"), in("rules.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	client := startCellgateWithEnv(t, []string{
+	client := grpcClient(harness.StartCellgateWithEnv(t, []string{
 		"RUNTIME_ROOT=" + root, "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false", "RUNTIME_IGNOREDOTFILES=true",
-	}).client()
+	}))
 	client.wantVerdicts("++-", "user=bob")
 
 	publish("..2026_02", 3)
 	if err := os.RemoveAll(in("..2026_01")); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 3 })
+	harness.WaitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 3 })
 	client.wantVerdicts("+-", "user=bob")
 }
 
@@ -240,11 +241,11 @@ descriptors:
   - {key: leased, rate_limit: *limit, metadata: {cellserver: {lease: true}}}
   - {key: team, rate_limit: {unit: year, requests_per_unit: 1000}}
 `
-	g := startCellgate(t, "--rules", writeGateRules(t, rules), "--store", startSingleStore(t)[0].url(), longStoreTimeout, "--deny-cache")
-	client := g.client()
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, rules), "--store", harness.StartSingleStore(t)[0].URL(), harness.LongStoreTimeout, "--deny-cache")
+	client := grpcClient(g)
 	for _, key := range []string{"cached", "leased"} {
 		allowed, refused := uint32(0), 0
-		waitFor(t, key+" is used up", func() bool {
+		harness.WaitFor(t, key+" is used up", func() bool {
 			for range 100 {
 				response := client.ask(key+"=bob", "team="+key)
 				if response.GetOverallCode() == rlsv3.RateLimitResponse_OK {
@@ -259,7 +260,7 @@ descriptors:
 			return allowed == 200 && refused >= 100
 		})
 	}
-	if g.metric(`cellgate_decisions_total{result="refused",source="cache"}`) == 0 {
+	if g.Metric(`cellgate_decisions_total{result="refused",source="cache"}`) == 0 {
 		t.Error("the deny cache has refused nothing")
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"cmp"
@@ -15,11 +15,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-const exampleRules = "../deploy/cellgate/rules.yaml"
+const exampleRules = "../../deploy/cellgate/rules.yaml"
 
 var quotaHeaders = []string{
 	"X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset", "RateLimit", "RateLimit-Policy",
@@ -82,13 +83,13 @@ type frontProxy struct {
 
 // startWithCellgate starts cellgate and the proxy. Timeouts are long, so that a busy machine does
 // not make the proxy fail open.
-func (k proxyKind) startWithCellgate(t *testing.T, flags []string, edits ...string) (*frontProxy, *gateProcess) {
+func (k proxyKind) startWithCellgate(t *testing.T, flags []string, edits ...string) (*frontProxy, *harness.Gate) {
 	t.Helper()
 	realredis.Tool(t, k.program)
-	g := startCellgate(t, append([]string{longStoreTimeout, "--headers=quota"}, flags...)...)
-	address := g.http
+	g := harness.StartCellgate(t, append([]string{harness.LongStoreTimeout, "--headers=quota"}, flags...)...)
+	address := g.HTTP
 	if k.grpc {
-		address = g.grpc
+		address = g.GRPC
 	}
 	return k.start(t, address, append(edits, k.timeout, "60s")...), g
 }
@@ -98,7 +99,7 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 	t.Helper()
 	program, dir := realredis.Tool(t, k.program), t.TempDir()
 	port := testenv.FreePort(t)
-	p := &frontProxy{proxyKind: k, t: t, url: "http://" + testenv.Address(port), client: gateHTTP, served: new(atomic.Int64)}
+	p := &frontProxy{proxyKind: k, t: t, url: "http://" + testenv.Address(port), client: harness.GateHTTP, served: new(atomic.Int64)}
 	application := httptest.NewServer(http.HandlerFunc(p.serveApplication))
 	t.Cleanup(application.Close)
 	_, applicationPort, _ := net.SplitHostPort(application.Listener.Addr().String())
@@ -113,7 +114,7 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 	)...)
 	all := ""
 	for _, name := range k.files {
-		text, err := os.ReadFile(filepath.Join("../deploy/cellgate", name))
+		text, err := os.ReadFile(filepath.Join("../../deploy/cellgate", name))
 		if err == nil {
 			err = os.WriteFile(filepath.Join(dir, name), []byte(local.Replace(string(text))), 0o600)
 		}
@@ -132,16 +133,16 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 	for i := range arguments {
 		arguments[i] = strings.Replace(arguments[i], "DIR", dir, 1)
 	}
-	process := launchGate(t, program, []string{"HOME=" + dir}, arguments...)
+	process := harness.LaunchGate(t, program, []string{"HOME=" + dir}, arguments...)
 
-	waitFor(t, "the proxy listens or has ended", func() bool {
+	harness.WaitFor(t, "the proxy listens or has ended", func() bool {
 		conn, err := net.Dial("tcp", testenv.Address(port))
 		if err == nil {
 			conn.Close()
 		}
-		return err == nil || process.hasEnded()
+		return err == nil || process.HasEnded()
 	})
-	if process.hasEnded() {
+	if process.HasEnded() {
 		t.Fatalf("%s does not start", k.program)
 	}
 	return p
@@ -171,7 +172,7 @@ func (p *frontProxy) from(address string) *frontProxy {
 	other := *p
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	other.client = &http.Client{
-		Timeout:   patience,
+		Timeout:   harness.Patience,
 		Transport: &http.Transport{DisableKeepAlives: true, DialContext: dialer.DialContext},
 	}
 	return &other
@@ -188,7 +189,7 @@ type proxyReply struct {
 func (p *frontProxy) send(line string, headers ...string) (reply proxyReply) {
 	p.t.Helper()
 	words := append(strings.SplitN(line, " ", 3), "")
-	waitFor(p.t, "the proxy has its routes", func() bool {
+	harness.WaitFor(p.t, "the proxy has its routes", func() bool {
 		request, err := http.NewRequest(words[0], p.url+words[1], strings.NewReader(words[2]))
 		if err != nil {
 			p.t.Fatal(err)
@@ -275,7 +276,7 @@ func slowExampleRules(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return "--rules=" + writeGateRules(t, strings.Replace(string(text), "rule: 3/1m", "rule: 3/1d", 1))
+	return "--rules=" + harness.WriteGateRules(t, strings.Replace(string(text), "rule: 3/1m", "rule: 3/1d", 1))
 }
 
 // storeThatIsDown returns the flag for a store on a port where nothing listens.
@@ -286,7 +287,7 @@ func storeThatIsDown(t *testing.T) string {
 // TestCellgateExample follows the comments in the example rules.
 func TestCellgateExample(t *testing.T) {
 	t.Parallel()
-	g := startCellgate(t, "--rules", exampleRules)
+	g := harness.StartCellgate(t, "--rules", exampleRules)
 	user := `{"domain": "api", "descriptors": [{"entries": [{"key": "user", "value": "bob"}]}]}`
 	for _, c := range []struct {
 		method, path, body string
@@ -294,7 +295,7 @@ func TestCellgateExample(t *testing.T) {
 	}{{"GET", "/check", "", 3}, {"POST", "/json", user, 2}} {
 		// A few more may pass if the machine stalls or the hour ends.
 		for passed := 0; ; passed++ {
-			status, reply := askGate(c.method, "http://"+g.http+c.path, c.body)
+			status, reply := harness.AskGate(c.method, "http://"+g.HTTP+c.path, c.body)
 			if status == http.StatusTooManyRequests && passed >= c.allowed {
 				break
 			}
@@ -336,7 +337,7 @@ func testProxyLimits(t *testing.T, kind proxyKind) {
 		other.passes(200, "GET /export", "X-Api-Key: b") // the refusals cost nothing
 	}
 
-	g.kill()
+	g.Kill()
 	p.wantNoQuota(p.passes(200, "POST /a?b=c "+strings.Repeat("x", 100_000)))
 	p.passes(403, "GET /?status=403")
 }
@@ -445,7 +446,7 @@ func TestCellgateNginxLocations(t *testing.T) {
 func TestCellgateNginxKeepsARefusal(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	rules := "--rules=" + writeGateRules(t, `
+	rules := "--rules=" + harness.WriteGateRules(t, `
 domain: api
 descriptors: [{key: client, rate_limit: {unit: day, requests_per_unit: 0}}]
 check: {descriptors: [{entries: [{key: client, from: address}]}]}

@@ -1,6 +1,6 @@
 //go:build ratelimit
 
-package compat_test
+package cellgate_test
 
 import (
 	"fmt"

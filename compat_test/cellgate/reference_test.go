@@ -2,9 +2,9 @@
 
 // These tests compare cellgate with envoyproxy/ratelimit on Redis:
 //
-//	CELLSERVER_RATELIMIT=/path/ratelimit go test -tags ratelimit -run TestCellgateBeside ./compat_test
+//	CELLSERVER_RATELIMIT=/path/ratelimit go test -tags ratelimit -run TestCellgateBeside ./compat_test/cellgate
 
-package compat_test
+package cellgate_test
 
 import (
 	"cmp"
@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -45,19 +46,19 @@ func runtimeWith(t *testing.T, rules string) []string {
 }
 
 // startReference starts envoyproxy/ratelimit and waits until it serves.
-func startReference(t *testing.T, redisAddress string, environment []string) *gateProcess {
+func startReference(t *testing.T, redisAddress string, environment []string) *harness.Gate {
 	t.Helper()
 	program := os.Getenv("CELLSERVER_RATELIMIT")
 	if program == "" {
 		t.Fatal("CELLSERVER_RATELIMIT must name the binary of envoyproxy/ratelimit")
 	}
-	g := launchGate(t, program, append([]string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + redisAddress}, environment...))
-	waitFor(t, "envoyproxy/ratelimit serves", func() bool {
-		if g.hasEnded() {
+	g := harness.LaunchGate(t, program, append([]string{"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + redisAddress}, environment...))
+	harness.WaitFor(t, "envoyproxy/ratelimit serves", func() bool {
+		if g.HasEnded() {
 			t.Fatal("envoyproxy/ratelimit has ended")
 		}
-		debug, _ := askGate(http.MethodGet, "http://"+g.debug+"/", "")
-		return debug != 0 && g.health() == http.StatusOK && g.acceptsGRPC()
+		debug, _ := harness.AskGate(http.MethodGet, "http://"+g.Debug+"/", "")
+		return debug != 0 && g.Health() == http.StatusOK && acceptsGRPC(g)
 	})
 	return g
 }
@@ -92,17 +93,17 @@ func compareWithReference(t *testing.T, seed uint64) {
 			t.Logf("under %v and the rules\n%s", environment[len(environment)-4:], rules)
 		}
 	}()
-	theirStore := redis.NewClient(&redis.Options{Addr: realredis.Start(t, "--save", "").Address, ReadTimeout: patience})
+	theirStore := redis.NewClient(&redis.Options{Addr: realredis.Start(t, "--save", "").Address, ReadTimeout: harness.Patience})
 	defer theirStore.Close()
-	theirMetrics, ourStore := testenv.Address(testenv.FreePort(t)), startSingleStore(t)[0]
+	theirMetrics, ourStore := testenv.Address(testenv.FreePort(t)), harness.StartSingleStore(t)[0]
 	theirs := startReference(t, theirStore.Options().Addr,
 		append([]string{"USE_PROMETHEUS=true", "PROMETHEUS_ADDR=" + theirMetrics, "STATS_FLUSH_INTERVAL=100ms"}, environment...))
-	ours := startCellgateWithEnv(t, environment, "--store", ourStore.url(), longStoreTimeout)
-	if difference := lineDifference(ours.debugPage("/rlconfig"), theirs.debugPage("/rlconfig")); difference != "" {
+	ours := harness.StartCellgateWithEnv(t, environment, "--store", ourStore.URL(), harness.LongStoreTimeout)
+	if difference := lineDifference(ours.DebugPage("/rlconfig"), theirs.DebugPage("/rlconfig")); difference != "" {
 		t.Errorf("/rlconfig differs:\n%s", difference)
 	}
 
-	ourClient, theirClient := ours.client(), theirs.client()
+	ourClient, theirClient := grpcClient(ours), grpcClient(theirs)
 	var history []string // since the stores were empty
 	for range 300 {
 		request := random.request()
@@ -125,7 +126,7 @@ func compareWithReference(t *testing.T, seed uint64) {
 		}
 		if over {
 			history = nil
-			ourStore.do(t, "FLUSHALL")
+			ourStore.Do(t, "FLUSHALL")
 			if err := theirStore.FlushAll(t.Context()).Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -135,8 +136,8 @@ func compareWithReference(t *testing.T, seed uint64) {
 	// The reference publishes its counts in batches.
 	var difference string
 	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		_, published := askGate(http.MethodGet, "http://"+theirMetrics+"/metrics", "")
-		difference = lineDifference(sharedMetrics(ours.debugPage("/metrics"), random.sameSplit), sharedMetrics(published, random.sameSplit))
+		_, published := harness.AskGate(http.MethodGet, "http://"+theirMetrics+"/metrics", "")
+		difference = lineDifference(sharedMetrics(ours.DebugPage("/metrics"), random.sameSplit), sharedMetrics(published, random.sameSplit))
 		if difference == "" {
 			return
 		}

@@ -1,11 +1,12 @@
 //go:build ratelimit
 
-package compat_test
+package cellgate_test
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 )
 
@@ -110,20 +111,20 @@ func TestCellgateBesideReferenceFiles(t *testing.T) {
 			environment := runtimeWith(t, text)
 			// Without rules the reference runs, and fails every call.
 			theirs := startReference(t, redisAddress, environment)
-			_, err := theirs.client().call(gateRequest("none", "k=v"))
-			ours := launchGate(t, cellgateBinary(t), environment)
-			waitFor(t, "cellgate is ready or has ended", func() bool { return ours.hasEnded() || gateReadyLine.MatchString(ours.log()) })
+			_, err := grpcClient(theirs).call(gateRequest("none", "k=v"))
+			ours := harness.LaunchGate(t, harness.CellgateBinary(t), environment)
+			harness.WaitFor(t, "cellgate is ready or has ended", func() bool { return ours.HasEnded() || harness.GateReadyLine.MatchString(ours.Log()) })
 
 			var difference string
-			switch weAccept, theyAccept := !ours.hasEnded(), err == nil; {
+			switch weAccept, theyAccept := !ours.HasEnded(), err == nil; {
 			case weAccept && theyAccept:
-				difference = lineDifference(ours.debugPage("/rlconfig"), theirs.debugPage("/rlconfig"))
+				difference = lineDifference(ours.DebugPage("/rlconfig"), theirs.DebugPage("/rlconfig"))
 			case theyAccept:
 				difference = "cellgate refuses it"
 			case weAccept:
 				t.Log("only cellgate accepts it")
-			case ours.exitCode() != 1:
-				difference = "cellgate ends with " + ours.command.ProcessState.String()
+			case ours.ExitCode() != 1:
+				difference = "cellgate ends with " + ours.Command.ProcessState.String()
 			}
 			if _, intended := intendedFileDifferences[name]; intended && difference == "" {
 				t.Error("it is listed as a difference, and is none")

@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"bytes"
@@ -11,45 +11,46 @@ import (
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestCellgateSurvivesStoppedStore(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store := startSingleStore(t)[0]
-	g := startCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"},
-		"--rules", writeGateRules(t, failureModeRules), "--store", store.url(), "--store-timeout=20ms")
-	client := g.client()
+	store := harness.StartSingleStore(t)[0]
+	g := harness.StartCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"},
+		"--rules", harness.WriteGateRules(t, failureModeRules), "--store", store.URL(), "--store-timeout=20ms")
+	client := grpcClient(g)
 	client.awaitStore()
 
-	store.suspend(t)
+	store.Suspend(t)
 	client.wantFailureModes()
-	waitFor(t, "cellgate gives up on the store", func() bool {
+	harness.WaitFor(t, "cellgate gives up on the store", func() bool {
 		client.ask("open=a")
-		return g.health() >= 500
+		return g.Health() >= 500
 	})
-	g.awaitHealth(false)
+	awaitHealth(g, false)
 	client.wantFailureModes()
-	if g.metric(`cellgate_decisions_total{result="refused",source="local"}`) == 0 {
+	if g.Metric(`cellgate_decisions_total{result="refused",source="local"}`) == 0 {
 		t.Error("no refusal is counted as local")
 	}
 
-	store.resume(t)
-	g.awaitHealth(true) // without calls, as an unhealthy instance gets none
+	store.Resume(t)
+	awaitHealth(g, true) // without calls, as an unhealthy instance gets none
 	client.awaitStore()
 }
 
 func TestCellgateServesDuringDrainDelay(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	g := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(2, "user")), "--drain-delay=1h")
-	client := g.client()
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, yearlyRules(2, "user")), "--drain-delay=1h")
+	client := grpcClient(g)
 	client.wantVerdicts("+", "user=bob")
-	g.signal(syscall.SIGTERM)
-	g.awaitHealth(false)
+	g.Signal(syscall.SIGTERM)
+	awaitHealth(g, false)
 	client.wantVerdicts("+", "user=bob")
-	g.client().wantVerdicts("-", "user=bob") // on a new connection
+	grpcClient(g).wantVerdicts("-", "user=bob") // on a new connection
 }
 
 func TestCellgateFinishesCallsInFlight(t *testing.T) {
@@ -57,16 +58,16 @@ func TestCellgateFinishesCallsInFlight(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	var held atomic.Bool
-	proxy := startFaultyProxy(t, startSingleStore(t)[0].address, func(input []byte) replyFate {
+	proxy := harness.StartFaultyProxy(t, harness.StartSingleStore(t)[0].Address, func(input []byte) harness.ReplyFate {
 		if bytes.Contains(input, []byte("closed=held")) {
 			held.Store(true)
 			<-release
 		}
-		return deliverReplies
+		return harness.DeliverReplies
 	})
-	g := startCellgate(t, "--rules", writeGateRules(t, failureModeRules), "--store", "redis://"+proxy.address,
-		longStoreTimeout, "--drain-delay=10ms")
-	client := g.client()
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, failureModeRules), "--store", "redis://"+proxy.Address,
+		harness.LongStoreTimeout, "--drain-delay=10ms")
+	client := grpcClient(g)
 	var inFlight sync.WaitGroup
 	inFlight.Go(func() {
 		response, err := client.call(gateRequest("api", "closed=held"))
@@ -74,13 +75,13 @@ func TestCellgateFinishesCallsInFlight(t *testing.T) {
 			t.Errorf("the call in flight gets %v, %v", response, err)
 		}
 	})
-	waitFor(t, "the call reaches the store", held.Load)
+	harness.WaitFor(t, "the call reaches the store", held.Load)
 
-	g.signal(syscall.SIGTERM)
-	waitFor(t, "the gRPC port is closed", func() bool { return !g.acceptsGRPC() })
+	g.Signal(syscall.SIGTERM)
+	harness.WaitFor(t, "the gRPC port is closed", func() bool { return !acceptsGRPC(g) })
 	close(release)
 	inFlight.Wait()
-	if code := g.exitCode(); code != 0 {
+	if code := g.ExitCode(); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 }
@@ -88,34 +89,34 @@ func TestCellgateFinishesCallsInFlight(t *testing.T) {
 func TestCellgateReloadsOnSIGHUP(t *testing.T) {
 	t.Parallel()
 	const loads = "ratelimit_service_config_load_success"
-	path := writeGateRules(t, yearlyRules(1, "user"))
-	g := startCellgate(t, "--rules", path)
-	client := g.client()
+	path := harness.WriteGateRules(t, yearlyRules(1, "user"))
+	g := harness.StartCellgate(t, "--rules", path)
+	client := grpcClient(g)
 
 	// Polling finds no change here, so this load is the signal's.
-	before := g.metric(loads)
-	g.signal(syscall.SIGHUP)
-	waitFor(t, "the rules are loaded again", func() bool { return g.metric(loads) > before })
+	before := g.Metric(loads)
+	g.Signal(syscall.SIGHUP)
+	harness.WaitFor(t, "the rules are loaded again", func() bool { return g.Metric(loads) > before })
 
-	if err := os.Rename(writeGateRules(t, yearlyRules(2, "user")), path); err != nil {
+	if err := os.Rename(harness.WriteGateRules(t, yearlyRules(2, "user")), path); err != nil {
 		t.Fatal(err)
 	}
-	g.signal(syscall.SIGHUP)
-	waitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 2 })
+	g.Signal(syscall.SIGHUP)
+	harness.WaitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 2 })
 }
 
 func TestCellgateEndsDespiteSilentConnection(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	g := startCellgate(t, "--rules", writeGateRules(t, yearlyRules(1, "user")))
-	silent, err := net.Dial("tcp", g.grpc)
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, yearlyRules(1, "user")))
+	silent, err := net.Dial("tcp", g.GRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	g.client().wantVerdicts("+", "user=bob") // so the earlier connection has been accepted
-	g.signal(syscall.SIGTERM)
-	if code := g.exitCode(); code != 0 {
+	grpcClient(g).wantVerdicts("+", "user=bob") // so the earlier connection has been accepted
+	g.Signal(syscall.SIGTERM)
+	if code := g.ExitCode(); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 }

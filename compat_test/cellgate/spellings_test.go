@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -75,18 +76,18 @@ func startServeMux(t *testing.T) (address string) {
 
 func startExpress(t *testing.T) (address string) {
 	node := realredis.Tool(t, "node")
-	installed, err := installedClients()
+	installed, err := harness.InstalledClients()
 	if err != nil {
 		realredis.Missing(t, err)
 	}
-	needInstalled(t, filepath.Join(installed, "node"), "package-lock.json")
-	arguments := []string{"clients/node/routes.cjs"}
+	harness.NeedInstalled(t, filepath.Join(installed, "node"), "package-lock.json")
+	arguments := []string{"../clients/node/routes.cjs"}
 	for _, r := range spelledRoutes {
 		arguments = append(arguments, r.method+" "+r.express+" "+r.name)
 	}
-	app := launchGate(t, node, []string{"NODE_PATH=" + filepath.Join(installed, "node/node_modules")}, append(arguments, "ALL  other")...)
-	app.logs("listening")
-	return app.http
+	app := harness.LaunchGate(t, node, []string{"NODE_PATH=" + filepath.Join(installed, "node/node_modules")}, append(arguments, "ALL  other")...)
+	app.Logs("listening")
+	return app.HTTP
 }
 
 // respell returns the request line of a route after a few random changes.
@@ -143,7 +144,7 @@ func (p *frontProxy) sendRaw(line string) http.Header {
 		p.t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(harness.Patience))
 	fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", line)
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
@@ -168,11 +169,11 @@ func TestCellgateCountsEverySpelling(t *testing.T) {
 
 func testSpellings(t *testing.T, kind proxyKind) {
 	realredis.Tool(t, kind.program)
-	g := startCellgate(t, "--rules="+writeGateRules(t, spelledRules()))
+	g := harness.StartCellgate(t, "--rules="+harness.WriteGateRules(t, spelledRules()))
 
 	// Not every proxy shows the client what cellgate has charged, so its answers are read on their way.
 	charged := make(chan string, 100)
-	tap := relayTo(t, g.http, "127.0.0.1", func(answer *http.Response) { charged <- answer.Header.Get("RateLimit") })
+	tap := relayTo(t, g.HTTP, "127.0.0.1", func(answer *http.Response) { charged <- answer.Header.Get("RateLimit") })
 	p := kind.start(t, tap, kind.timeout, "60s")
 	p.send("GET /health")
 	<-charged

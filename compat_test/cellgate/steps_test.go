@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -29,29 +30,29 @@ descriptors:
 `
 
 // startStepGate returns a cellgate whose user has the documented rights for rules, and more.
-func startStepGate(t *testing.T, start func(testing.TB, ...string) limiterStore, more string) (limiterStore, gateClient) {
+func startStepGate(t *testing.T, start func(testing.TB, ...string) harness.Store, more string) (harness.Store, gateClient) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "policies.conf")
 	if err := os.WriteFile(path, []byte(stepPolicies), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	store := start(t, "--policy-file", path)
-	store.addUser(t, cellgateUser+" "+more)
-	return store, startCellgate(t, "--rules="+writeGateRules(t, stepRules), longStoreTimeout, "--deny-cache=false",
-		"--store="+storeURL("redis", appUser, appPassword, store[0].address)).client()
+	store.AddUser(t, cellgateUser+" "+more)
+	return store, grpcClient(harness.StartCellgate(t, "--rules="+harness.WriteGateRules(t, stepRules), harness.LongStoreTimeout, "--deny-cache=false",
+		"--store="+harness.StoreURL("redis", harness.AppUser, harness.AppPassword, store[0].Address)))
 }
 
 func TestCellgateDecidesInOneCommand(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store, client := startStepGate(t, startSingleStore, cellgatePolicyUser)
-	store[0].do(t, "CL.ASSIGN", "eve", "BLOCK")
-	store[0].do(t, "CONFIG", "RESETSTAT")
+	store, client := startStepGate(t, harness.StartSingleStore, cellgatePolicyUser)
+	store[0].Do(t, "CL.ASSIGN", "eve", "BLOCK")
+	store[0].Do(t, "CONFIG", "RESETSTAT")
 	client.wantVerdicts("+", "user=ada", "org=acme")
 	client.wantVerdicts("+", "user-rule=ada", "org=acme", "user=ada", "org-rule=acme")
 	client.wantVerdicts("-", "org=acme", "user=eve")
 
-	got := regexp.MustCompile(`cmdstat_cl\.\w+:calls=\d+`).FindAllString(store[0].do(t, "INFO", "commandstats"), -1)
+	got := regexp.MustCompile(`cmdstat_cl\.\w+:calls=\d+`).FindAllString(store[0].Do(t, "INFO", "commandstats"), -1)
 	if !slices.Equal(got, []string{"cmdstat_cl.mcheck:calls=3"}) {
 		t.Errorf("the store got %q", got)
 	}
@@ -68,10 +69,10 @@ func TestCellgateDecidesInOneCommand(t *testing.T) {
 func TestCellgateCountsBesideAnUnknownPolicy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store, client := startStepGate(t, startSingleStore, cellgatePolicyUser)
+	store, client := startStepGate(t, harness.StartSingleStore, cellgatePolicyUser)
 	client.wantVerdicts("+++", "user-rule=ada", "typo=ada", "org=acme")
 	left := client.ask("user-rule=ada").GetStatuses()[0].GetLimitRemaining()
-	if used := store[0].used(t, "acme shared"); used != 3 || left != 4996 {
+	if used := store[0].Used(t, "acme shared"); used != 3 || left != 4996 {
 		t.Errorf("the organisation has used %d, and the user has %d left", used, left)
 	}
 }
@@ -82,12 +83,12 @@ func TestCellgateRetriesStarveNobody(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for name, setting := range map[string]struct {
-		start  func(testing.TB, ...string) limiterStore
+		start  func(testing.TB, ...string) harness.Store
 		rights string
 	}{
-		"one server":        {startSingleStore, cellgatePolicyUser},
-		"a cluster":         {startClusterStore, cellgatePolicyUser + " +cluster|slots +asking"},
-		"without CL.MCHECK": {startSingleStore, "~* +cl.check +cl.charge"},
+		"one server":        {harness.StartSingleStore, cellgatePolicyUser},
+		"a cluster":         {harness.StartClusterStore, cellgatePolicyUser + " +cluster|slots +asking"},
+		"without CL.MCHECK": {harness.StartSingleStore, "~* +cl.check +cl.charge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -1,9 +1,10 @@
-package compat_test
+package cellgate_test
 
 import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -20,7 +21,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/limiter"
 )
 
 // A clientIdentity is a self-signed client certificate, in memory and in files.
@@ -31,7 +35,7 @@ type clientIdentity struct {
 
 func makeClientIdentity(t *testing.T) clientIdentity {
 	t.Helper()
-	certificate, certificateFile := makeClientCertificate(t)
+	certificate, certificateFile := harness.MakeClientCertificate(t)
 	key, err := x509.MarshalPKCS8PrivateKey(certificate.PrivateKey)
 	if err != nil {
 		t.Fatal(err)
@@ -44,71 +48,71 @@ func makeClientIdentity(t *testing.T) clientIdentity {
 }
 
 // tlsClient returns a client that trusts the authority of files, and shows the certificates.
-func (g *gateProcess) tlsClient(t *testing.T, files certificates, shown ...tls.Certificate) gateClient {
+func tlsClient(t *testing.T, g *harness.Gate, files harness.Certificates, shown ...tls.Certificate) gateClient {
 	t.Helper()
-	return g.clientWith(credentials.NewTLS(&tls.Config{RootCAs: rootsOf(t, files), Certificates: shown}))
+	return grpcClientWith(g, credentials.NewTLS(&tls.Config{RootCAs: harness.RootsOf(t, files), Certificates: shown}))
 }
 
 func TestCellgateMutualTLS(t *testing.T) {
 	t.Parallel()
-	files, known, stranger := makeCertificates(t), makeClientIdentity(t), makeClientIdentity(t)
-	g := startCellgateWithEnv(t, []string{
-		"GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT=" + files.certificate, "GRPC_SERVER_TLS_KEY=" + files.key,
+	files, known, stranger := harness.MakeCertificates(t), makeClientIdentity(t), makeClientIdentity(t)
+	g := harness.StartCellgateWithEnv(t, []string{
+		"GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT=" + files.Certificate, "GRPC_SERVER_TLS_KEY=" + files.Key,
 		"GRPC_CLIENT_TLS_CACERT=" + known.certificateFile,
-	}, "--rules", writeGateRules(t, yearlyRules(1, "user")))
+	}, "--rules", harness.WriteGateRules(t, yearlyRules(1, "user")))
 	for name, client := range map[string]gateClient{
-		"without TLS":                 g.client(),
-		"without a certificate":       g.tlsClient(t, files),
-		"with an unknown certificate": g.tlsClient(t, files, stranger.Certificate),
+		"without TLS":                 grpcClient(g),
+		"without a certificate":       tlsClient(t, g, files),
+		"with an unknown certificate": tlsClient(t, g, files, stranger.Certificate),
 	} {
 		if _, err := client.call(gateRequest("api", "user=bob")); err == nil {
 			t.Errorf("a client %s is served", name)
 		}
 	}
-	g.tlsClient(t, files, known.Certificate).wantVerdicts("+-", "user=bob")
+	tlsClient(t, g, files, known.Certificate).wantVerdicts("+-", "user=bob")
 }
 
 func TestCellgateStoreAccess(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	files, identity := makeCertificates(t), makeClientIdentity(t)
+	files, identity := harness.MakeCertificates(t), makeClientIdentity(t)
 	const password = "the/right/secret@100%" // a colon would end a user's name
-	store, address := startTLSStore(t, 1, []string{
-		"--requirepass", password, "--tls-cert-file", files.certificate, "--tls-key-file", files.key,
+	store, address := harness.StartTLSStore(t, 1, []string{
+		"--requirepass", password, "--tls-cert-file", files.Certificate, "--tls-key-file", files.Key,
 		"--tls-ca-cert-file", identity.certificateFile, "--tls-auth-clients", "yes",
 	})
-	store[0].do(t, "ACL", "SETUSER", appUser, "on", ">"+appPassword, "~gate:*", "+@all")
-	for auth, want := range map[string]string{password: "++-", appUser + ":" + appPassword: "++-", "wrong-secret": "---"} {
+	store[0].Do(t, "ACL", "SETUSER", harness.AppUser, "on", ">"+harness.AppPassword, "~gate:*", "+@all")
+	for auth, want := range map[string]string{password: "++-", harness.AppUser + ":" + harness.AppPassword: "++-", "wrong-secret": "---"} {
 		environment := []string{
 			"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + address, "REDIS_AUTH=" + auth,
-			"REDIS_TLS=true", "REDIS_TLS_CACERT=" + files.authority,
+			"REDIS_TLS=true", "REDIS_TLS_CACERT=" + files.Authority,
 			"REDIS_TLS_CLIENT_CERT=" + identity.certificateFile, "REDIS_TLS_CLIENT_KEY=" + identity.keyFile,
 			"LOG_LEVEL=debug",
 		}
-		rules, descriptor := "--rules="+writeGateRules(t, failureModeRules), "closed="+newIdentity()
-		g := startCellgateWithEnv(t, environment, rules, longStoreTimeout)
-		g.client().wantVerdicts(want, descriptor)
-		explained, _ := explain(t, environment, rules, "--usage", descriptor)
+		rules, descriptor := "--rules="+harness.WriteGateRules(t, failureModeRules), "closed="+harness.NewIdentity()
+		g := harness.StartCellgateWithEnv(t, environment, rules, harness.LongStoreTimeout)
+		grpcClient(g).wantVerdicts(want, descriptor)
+		explained, _ := harness.Explain(t, environment, rules, "--usage", descriptor)
 		if strings.Contains(explained, "2 of 2 used") != (want == "++-") {
 			t.Errorf("explain says %s", explained)
 		}
-		if strings.Contains(g.log()+explained, secretWord) {
+		if strings.Contains(g.Log()+explained, harness.SecretWord) {
 			t.Error("the log has the password")
 		}
 	}
 }
 
 // startManagementServer serves a cache by ADS with mutual TLS, as Envoy Gateway does.
-func startManagementServer(t *testing.T, files certificates, client clientIdentity) (cache.SnapshotCache, string) {
+func startManagementServer(t *testing.T, files harness.Certificates, client clientIdentity) (cache.SnapshotCache, string) {
 	t.Helper()
-	certificate, err := tls.LoadX509KeyPair(files.certificate, files.key)
+	certificate, err := tls.LoadX509KeyPair(files.Certificate, files.Key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{
 		Certificates: []tls.Certificate{certificate},
 		ClientAuth:   tls.RequireAndVerifyClientCert,
-		ClientCAs:    rootsOf(t, certificates{authority: client.certificateFile}),
+		ClientCAs:    harness.RootsOf(t, harness.Certificates{Authority: client.certificateFile}),
 	})))
 	snapshots := cache.NewSnapshotCache(false, cache.IDHash{}, nil)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(server, xdsserver.NewServer(t.Context(), snapshots, nil))
@@ -127,27 +131,27 @@ func TestCellgateUnderEnvoyGateway(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const node, domain, route = "envoy-ratelimit", "default/eg/http", "httproute/default/backend/rule/0/match/0/*"
-	files, identity := makeCertificates(t), makeClientIdentity(t)
+	files, identity := harness.MakeCertificates(t), makeClientIdentity(t)
 	snapshots, management := startManagementServer(t, files, identity)
 	prometheus := testenv.Address(testenv.FreePort(t))
-	g := startCellgateWithEnv(t, []string{
+	g := harness.StartCellgateWithEnv(t, []string{
 		"RUNTIME_ROOT=" + filepath.Join(t.TempDir(), "absent"), "RUNTIME_SUBDIRECTORY=ratelimit",
 		"RUNTIME_IGNOREDOTFILES=true", "RUNTIME_WATCH_ROOT=false", "LOG_LEVEL=info", "USE_STATSD=false",
 		"CONFIG_TYPE=GRPC_XDS_SOTW", "CONFIG_GRPC_XDS_SERVER_URL=" + management, "CONFIG_GRPC_XDS_NODE_ID=" + node,
-		"GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT=" + files.certificate, "GRPC_SERVER_TLS_KEY=" + files.key,
-		"GRPC_SERVER_TLS_CA_CERT=" + files.authority,
-		"CONFIG_GRPC_XDS_SERVER_USE_TLS=true", "CONFIG_GRPC_XDS_SERVER_TLS_CACERT=" + files.authority,
+		"GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT=" + files.Certificate, "GRPC_SERVER_TLS_KEY=" + files.Key,
+		"GRPC_SERVER_TLS_CA_CERT=" + files.Authority,
+		"CONFIG_GRPC_XDS_SERVER_USE_TLS=true", "CONFIG_GRPC_XDS_SERVER_TLS_CACERT=" + files.Authority,
 		"CONFIG_GRPC_XDS_CLIENT_TLS_CERT=" + identity.certificateFile, "CONFIG_GRPC_XDS_CLIENT_TLS_KEY=" + identity.keyFile,
 		"FORCE_START_WITHOUT_INITIAL_CONFIG=true",
-		"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + startSingleStore(t)[0].address,
+		"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + harness.StartSingleStore(t)[0].Address,
 		"USE_PROMETHEUS=true", "PROMETHEUS_ADDR=" + prometheus,
-		"PROMETHEUS_MAPPER_YAML=" + writeGateRules(t, "mappings: []\n"),
-	}, longStoreTimeout)
-	if code := g.health(); code != http.StatusOK {
+		"PROMETHEUS_MAPPER_YAML=" + harness.WriteGateRules(t, "mappings: []\n"),
+	}, harness.LongStoreTimeout)
+	if code := g.Health(); code != http.StatusOK {
 		t.Errorf("before the first rules, /healthcheck answers %d", code)
 	}
 
-	client := g.tlsClient(t, files)
+	client := tlsClient(t, g, files)
 	publish := func(version string, count uint32) {
 		snapshot, err := cache.NewSnapshot(version, map[resource.Type][]types.Resource{
 			resource.RateLimitConfigType: {&configv3.RateLimitConfig{
@@ -167,7 +171,7 @@ func TestCellgateUnderEnvoyGateway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, "version "+version+" holds", func() bool {
+		harness.WaitFor(t, "version "+version+" holds", func() bool {
 			response, err := client.call(gateRequest(domain, route+"="+route+",rule-0-match-0=probe"))
 			return err == nil && response.GetStatuses()[0].GetCurrentLimit().GetRequestsPerUnit() == count
 		})
@@ -185,7 +189,48 @@ func TestCellgateUnderEnvoyGateway(t *testing.T) {
 	publish("2", 3)
 	wantCodes("OK", "OVER_LIMIT")
 	const series = `ratelimit_service_rate_limit_over_limit{domain="` + domain
-	if _, text := askGate(http.MethodGet, "http://"+prometheus+"/metrics", ""); !strings.Contains(text, series) {
+	if _, text := harness.AskGate(http.MethodGet, "http://"+prometheus+"/metrics", ""); !strings.Contains(text, series) {
 		t.Errorf("PROMETHEUS_ADDR serves no %s:\n%s", series, text)
+	}
+}
+
+// TestTLSToAnAnnouncedAddress: a Sentinel that the URL calls localhost announces 127.0.0.1, and the
+// certificate of the master may be for either.
+func TestTLSToAnAnnouncedAddress(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	loopback, other := net.IPv4(127, 0, 0, 1), net.IPv4(192, 0, 2, 1)
+	for name, test := range map[string]struct {
+		name    string
+		address net.IP
+	}{"by name": {"localhost", other}, "by address": {"master.test", loopback}, "by neither": {"master.test", other}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			seed, files := harness.MakeCertificatesFor(t, "localhost", other), harness.MakeCertificatesFor(t, test.name, test.address)
+			_, master := harness.StartTLSStore(t, 1, []string{
+				"--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-auth-clients", "no",
+			})
+			authorities := filepath.Join(t.TempDir(), "authorities.pem")
+			first, _ := os.ReadFile(seed.Authority)
+			second, _ := os.ReadFile(files.Authority)
+			if err := os.WriteFile(authorities, append(first, second...), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			port := testenv.FreePort(t)
+			realredis.StartSentinel(t, fmt.Sprint("tls-port ", port), "tls-replication yes", "tls-auth-clients no",
+				"tls-cert-file "+seed.Certificate, "tls-key-file "+seed.Key, "tls-ca-cert-file "+authorities,
+				fmt.Sprintf("sentinel monitor %s %s 1", harness.Monitored, strings.Replace(master, ":", " ", 1)))
+			url := fmt.Sprintf("rediss://localhost:%d?master_set=%s", port, harness.Monitored)
+			config := limiter.Config{URL: url, TLS: &tls.Config{RootCAs: harness.RootsOf(t, harness.Certificates{Authority: authorities})}}
+			g := harness.StartCellgateWithEnv(t, []string{"REDIS_TLS_CACERT=" + authorities},
+				"--store", url, "--rules", harness.WriteGateRules(t, failureModeRules), harness.LongStoreTimeout)
+			if name == "by neither" {
+				harness.WantNoAccess(t, config, "certificate is valid for")
+				grpcClient(g).wantVerdicts("---", "closed=a")
+				return
+			}
+			harness.OpenLimiter(t, config).AwaitStore(t)
+			grpcClient(g).awaitStore()
+		})
 	}
 }

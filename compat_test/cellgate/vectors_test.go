@@ -1,4 +1,4 @@
-package compat_test
+package cellgate_test
 
 import (
 	"encoding/json"
@@ -15,6 +15,8 @@ import (
 
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
 // A gateScenario is a line of testdata/envoy-ratelimit.jsonl, which was recorded from /json of
@@ -61,7 +63,7 @@ var errWindowEnded = errors.New("a window ended inside the scenario")
 // envoyproxy/ratelimit.
 func TestCellgateVectors(t *testing.T) {
 	t.Parallel()
-	store := startSingleStore(t)[0].address
+	store := harness.StartSingleStore(t)[0].Address
 	for name, way := range map[string]gateReplay{
 		"json":       {store: store},
 		"grpc":       {store: store, overGRPC: true},
@@ -115,7 +117,7 @@ type gateReplay struct {
 	t           *testing.T
 	root        string
 	environment []string
-	gate        *gateProcess // nil after a start that was refused
+	gate        *harness.Gate // nil after a start that was refused
 	client      gateClient
 	windows     map[string]int64 // for each unit, the number of the window that has been counted in
 }
@@ -125,7 +127,7 @@ func (r gateReplay) run(t *testing.T, s gateScenario) error {
 	r.t, r.root, r.windows = t, t.TempDir(), map[string]int64{}
 	r.environment = []string{
 		"RUNTIME_ROOT=" + r.root, "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false",
-		"USE_STATSD=false", "CACHE_KEY_PREFIX=" + newIdentity() + ":",
+		"USE_STATSD=false", "CACHE_KEY_PREFIX=" + harness.NewIdentity() + ":",
 	}
 	if r.store != "" {
 		r.environment = append(r.environment, "REDIS_SOCKET_TYPE=tcp", "REDIS_URL="+r.store, "CELLGATE_STORE_TIMEOUT=1m")
@@ -160,7 +162,7 @@ func (r *gateReplay) folder() string { return filepath.Join(r.root, "ratelimit",
 
 func (r *gateReplay) restart(step gateStep) error {
 	if r.gate != nil {
-		r.gate.kill()
+		r.gate.Kill()
 		r.gate = nil
 	}
 	if err := errors.Join(os.RemoveAll(r.folder()), os.MkdirAll(r.folder(), 0o700)); err != nil {
@@ -168,12 +170,12 @@ func (r *gateReplay) restart(step gateStep) error {
 	}
 	r.writeFiles(step.StartWithFiles)
 	if step.ConfigIsRejected == "" {
-		r.gate = startCellgateWithEnv(r.t, r.environment)
-		r.client = r.gate.client()
+		r.gate = harness.StartCellgateWithEnv(r.t, r.environment)
+		r.client = grpcClient(r.gate)
 		return nil
 	}
-	g := launchGate(r.t, cellgateBinary(r.t), r.environment)
-	if code := g.exitCode(); code != 1 || !strings.Contains(g.log(), ".yaml:") {
+	g := harness.LaunchGate(r.t, harness.CellgateBinary(r.t), r.environment)
+	if code := g.ExitCode(); code != 1 || !strings.Contains(g.Log(), ".yaml:") {
 		return fmt.Errorf("%s: exit code %d, want 1 and the file's name", step.ConfigIsRejected, code)
 	}
 	return nil
@@ -182,7 +184,7 @@ func (r *gateReplay) restart(step gateStep) error {
 // writeFiles replaces each file in one step, so that cellgate never reads half of one.
 func (r *gateReplay) writeFiles(files map[string]string) {
 	for name, text := range files {
-		if err := os.Rename(writeGateRules(r.t, text), filepath.Join(r.folder(), name)); err != nil {
+		if err := os.Rename(harness.WriteGateRules(r.t, text), filepath.Join(r.folder(), name)); err != nil {
 			r.t.Fatal(err)
 		}
 	}
@@ -191,9 +193,9 @@ func (r *gateReplay) writeFiles(files map[string]string) {
 // reload changes files, and waits until cellgate has loaded or rejected them.
 func (r *gateReplay) reload(files map[string]string) {
 	const loads = "ratelimit_service_config_load_"
-	before := r.gate.metric(loads)
+	before := r.gate.Metric(loads)
 	r.writeFiles(files)
-	waitFor(r.t, "cellgate reads the changed files", func() bool { return r.gate.metric(loads) > before })
+	harness.WaitFor(r.t, "cellgate reads the changed files", func() bool { return r.gate.Metric(loads) > before })
 }
 
 func (r *gateReplay) ask(step gateStep, want gateAnswer) error {
@@ -242,7 +244,7 @@ func (r *gateReplay) send(step gateStep) (answer gateAnswer, err error) {
 			answer.Status = http.StatusTooManyRequests
 		}
 	} else {
-		answer.Status, body = askGate(http.MethodPost, "http://"+r.gate.http+"/json", string(step.Request)+step.RawBody)
+		answer.Status, body = harness.AskGate(http.MethodPost, "http://"+r.gate.HTTP+"/json", string(step.Request)+step.RawBody)
 	}
 	if answer.Status == http.StatusOK || answer.Status == http.StatusTooManyRequests {
 		err = json.Unmarshal([]byte(body), &answer.Body)

@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"encoding/json"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -21,7 +22,7 @@ func TestBudgetsPageInCluster(t *testing.T) {
 	t.Parallel()
 	var commands string
 	var want []string
-	for _, step := range regexp.MustCompile(`(?m)^> (.*)\n(\[.*(?:\n .*)*)`).FindAllStringSubmatch(readText(t, "../docs/how-to/budgets.md"), -1) {
+	for _, step := range regexp.MustCompile(`(?m)^> (.*)\n(\[.*(?:\n .*)*)`).FindAllStringSubmatch(harness.ReadText(t, "../../docs/how-to/budgets.md"), -1) {
 		commands += step[1] + "\n"
 		withCommas := regexp.MustCompile(`"[^"]*"|\d+|\]`).ReplaceAllString(step[2], "$0,")
 		want = append(want, outcomeOf(t, strings.TrimSuffix(strings.ReplaceAll(withCommas, ",]", "]"), ",")))
@@ -31,12 +32,12 @@ func TestBudgetsPageInCluster(t *testing.T) {
 	}
 	policies := filepath.Join(t.TempDir(), "policies.conf")
 	// No month ends during the test.
-	if err := os.WriteFile(policies, []byte(strings.ReplaceAll(readText(t, "../deploy/policies.conf"), "/month", "/10000d window")), 0o600); err != nil {
+	if err := os.WriteFile(policies, []byte(strings.ReplaceAll(harness.ReadText(t, "../../deploy/policies.conf"), "/month", "/10000d window")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes := createCluster(t, 3, 0, "--policy-file", policies, "--shards", "2")
-	_, port, _ := net.SplitHostPort(nodes[0].address)
-	for _, program := range [][]string{{"ruby", "clients/ruby/budgets.rb"}, {"redis-cli", "-c", "--json", "-p", port}} {
+	nodes := harness.CreateCluster(t, 3, 0, "--policy-file", policies, "--shards", "2")
+	_, port, _ := net.SplitHostPort(nodes[0].Address)
+	for _, program := range [][]string{{"ruby", "ruby/budgets.rb"}, {"redis-cli", "-c", "--json", "-p", port}} {
 		t.Run(program[0], func(t *testing.T) {
 			command := testenv.Command(realredis.Tool(t, program[0]), program[1:]...)
 			command.Env, command.Stdin = append(os.Environ(), "CELLSERVER_HOST=127.0.0.1", "CELLSERVER_PORT="+port), strings.NewReader(commands)
@@ -51,7 +52,7 @@ func TestBudgetsPageInCluster(t *testing.T) {
 				t.Errorf("%v: %s\n got %q\nwant %q", err, out, got, want)
 			}
 			for _, p := range nodes {
-				node := goRedis(t, p, nil)
+				node := harness.GoRedis(t, p, nil)
 				if errors := node.Info(t.Context(), "errorstats").Val(); program[0] == "ruby" && strings.Contains(errors, "MOVED") {
 					t.Errorf("redis-rb has asked the wrong node: %s", errors)
 				}
@@ -78,13 +79,4 @@ func outcomeOf(t *testing.T, reply string) string {
 		}
 	}
 	return outcome
-}
-
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }

@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -25,7 +26,7 @@ func TestGoRedis(t *testing.T) {
 				if frontEnd != "" {
 					arguments = append(arguments, "--io", frontEnd)
 				}
-				client := goRedis(t, start(t, arguments...), func(o *redis.Options) { o.Protocol = version })
+				client := harness.GoRedis(t, harness.Start(t, arguments...), func(o *redis.Options) { o.Protocol = version })
 				testGoRedis(t, client)
 			})
 		}
@@ -36,11 +37,11 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 	ctx := context.Background()
 	began := time.Now()
 	for want := int64(2); want >= 0; want-- {
-		if reply := throttle(t, client, "user", 2, 1, 60); reply[0] != 0 || reply[2] != want {
+		if reply := harness.Throttle(t, client, "user", 2, 1, 60); reply[0] != 0 || reply[2] != want {
 			t.Errorf("%v, want %d remaining", reply, want)
 		}
 	}
-	reply := throttle(t, client, "user", 2, 1, 60)
+	reply := harness.Throttle(t, client, "user", 2, 1, 60)
 	passed := 60 - reply[3] // whole seconds since the first call
 	if passed < 0 || passed > int64(time.Since(began).Seconds()+0.001) || !slices.Equal(reply, []int64{1, 3, 0, 60 - passed, 180 - passed}) {
 		t.Errorf("limited: %v", reply)
@@ -84,7 +85,7 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 	if n, err := client.Del(ctx, "user", "pipelined1", "pipelined2", "missing").Result(); n != 3 || err != nil {
 		t.Error("DEL", n, err)
 	}
-	if reply := throttle(t, client, "user", 2, 1, 60); reply[2] != 2 {
+	if reply := harness.Throttle(t, client, "user", 2, 1, 60); reply[2] != 2 {
 		t.Error("after DEL:", reply)
 	}
 }
@@ -93,16 +94,16 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 func TestDatabases(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	p := start(t, "--shards", "2")
-	inDatabase := func(number int) *redis.Client { return goRedis(t, p, func(o *redis.Options) { o.DB = number }) }
+	p := harness.Start(t, "--shards", "2")
+	inDatabase := func(number int) *redis.Client { return harness.GoRedis(t, p, func(o *redis.Options) { o.DB = number }) }
 	for number := range 16 {
 		client := inDatabase(number)
 		for range number + 1 {
-			throttle(t, client, "k", 99, 1, 60)
+			harness.Throttle(t, client, "k", 99, 1, 60)
 		}
 	}
 	for number := range 16 {
-		if reply := throttle(t, inDatabase(number), "k", 99, 1, 60, 0); reply[2] != int64(99-number) {
+		if reply := harness.Throttle(t, inDatabase(number), "k", 99, 1, 60, 0); reply[2] != int64(99-number) {
 			t.Errorf("database %d: %v", number, reply)
 		}
 	}
@@ -120,8 +121,8 @@ func TestDatabases(t *testing.T) {
 func TestRedisCli(t *testing.T) {
 	t.Parallel()
 	cli := realredis.Tool(t, "redis-cli")
-	p := start(t)
-	port := p.address[strings.LastIndex(p.address, ":")+1:]
+	p := harness.Start(t)
+	port := p.Address[strings.LastIndex(p.Address, ":")+1:]
 	run := func(input string, arguments ...string) string {
 		t.Helper()
 		command := testenv.Command(cli, append([]string{"-p", port}, arguments...)...)
@@ -165,8 +166,8 @@ func TestRedisBenchmark(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	benchmark := realredis.Tool(t, "redis-benchmark")
-	p := start(t, "--shards", "2")
-	port := p.address[strings.LastIndex(p.address, ":")+1:]
+	p := harness.Start(t, "--shards", "2")
+	port := p.Address[strings.LastIndex(p.Address, ":")+1:]
 	out, err := testenv.Command(benchmark, "-p", port, "-c", "50", "-n", "20000", "-t", "ping", "--csv").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), `"PING_INLINE"`) || !strings.Contains(string(out), `"PING_MBULK"`) {
 		t.Errorf("ping: %v\n%s", err, out)

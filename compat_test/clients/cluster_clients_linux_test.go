@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -37,21 +38,21 @@ func TestClusterClients(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const secret = "correct horse"
-	files := makeCertificates(t)
-	var nodes []*process
+	files := harness.MakeCertificates(t)
+	var nodes []*harness.Process
 	var encrypted string // the port for TLS of the second node
 	for i := range 6 {
 		port := fmt.Sprint(testenv.FreePort(t))
 		if i == 1 {
 			encrypted = port
 		}
-		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t),
-			"--tls-port", port, "--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", files.authority,
+		nodes = append(nodes, harness.StartNode(t, t.TempDir(), testenv.FreePort(t),
+			"--tls-port", port, "--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.Authority,
 			"--tls-auth-clients", "no", "--user", "app", "on", ">"+secret, "~go-redis:*", "~rueidis:*", "+@all", "-@admin", "-@dangerous"))
 	}
-	joinNodes(t, nodes, 1)
-	_, plain, _ := net.SplitHostPort(nodes[1].address)
-	restricted := []string{"CELLSERVER_CA=" + files.authority, "CELLSERVER_USER=app", "CELLSERVER_PASSWORD=" + secret}
+	harness.JoinNodes(t, nodes, 1)
+	_, plain, _ := net.SplitHostPort(nodes[1].Address)
+	restricted := []string{"CELLSERVER_CA=" + files.Authority, "CELLSERVER_USER=app", "CELLSERVER_PASSWORD=" + secret}
 
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -80,8 +81,8 @@ func TestClusterClients(t *testing.T) {
 	close(stop)
 	<-stopped
 	for _, redirection := range []string{"ASK", "MOVED"} {
-		if !slices.ContainsFunc(nodes, func(p *process) bool {
-			return strings.Contains(goRedis(t, p, nil).Info(t.Context(), "errorstats").Val(), "errorstat_"+redirection+":")
+		if !slices.ContainsFunc(nodes, func(p *harness.Process) bool {
+			return strings.Contains(harness.GoRedis(t, p, nil).Info(t.Context(), "errorstats").Val(), "errorstat_"+redirection+":")
 		}) {
 			t.Errorf("no client has met %s", redirection)
 		}
@@ -107,10 +108,10 @@ func throttleCluster(t *testing.T, program []string, library, port string, envir
 }
 
 // moveSlots has redis-cli move the first slots from master to master, in a circle, until it is told to stop.
-func moveSlots(t *testing.T, masters []*process, stop <-chan struct{}) {
+func moveSlots(t *testing.T, masters []*harness.Process, stop <-chan struct{}) {
 	var ids []string
 	for _, p := range masters {
-		id, err := goRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Text()
+		id, err := harness.GoRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Text()
 		if err != nil {
 			t.Error(err)
 			return
@@ -123,7 +124,7 @@ func moveSlots(t *testing.T, masters []*process, stop <-chan struct{}) {
 			return
 		default:
 		}
-		out, err := testenv.Command("redis-cli", "--cluster", "reshard", masters[0].address, "--cluster-from", ids[i%len(ids)],
+		out, err := testenv.Command("redis-cli", "--cluster", "reshard", masters[0].Address, "--cluster-from", ids[i%len(ids)],
 			"--cluster-to", ids[(i+1)%len(ids)], "--cluster-slots", strconv.Itoa(movingSlots), "--cluster-yes").CombinedOutput()
 		switch {
 		case err == nil:

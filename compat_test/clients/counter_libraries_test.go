@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"bytes"
@@ -66,7 +66,7 @@ func counterProgram(t *testing.T, folder string) []string {
 	}
 	program := languageIn(folder).program(t)
 	main := &program[len(program)-1]
-	*main = filepath.Join("clients", folder, "limiters"+filepath.Ext(*main))
+	*main = filepath.Join(folder, "limiters"+filepath.Ext(*main))
 	return program
 }
 
@@ -106,12 +106,12 @@ func TestLibraryThatNeedsLists(t *testing.T) {
 // TestCounterLibraryVersions: the versions that the page names are those in use.
 func TestCounterLibraryVersions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/reference/limiter-libraries.md")
+	page, err := os.ReadFile("../../docs/reference/limiter-libraries.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, language := range counterLanguages {
-		file := filepath.Join("clients", language.folder, languageIn(language.folder).pins)
+		file := filepath.Join(language.folder, languageIn(language.folder).pins)
 		pins, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

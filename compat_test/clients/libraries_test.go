@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -102,7 +103,7 @@ var clientSteps = []string{"ok connect", "ok throttle", "ok pipeline", "ok trans
 func TestClientLibraries(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	files, appRules := makeCertificates(t), strings.Fields(shippedUsers(t)["app"])
+	files, appRules := harness.MakeCertificates(t), strings.Fields(harness.ShippedUsers(t)["app"])
 	if os.Getenv("CELLSERVER_REFERENCE") != "" {
 		appRules = []string{"~*", "+@all"} // Redis refuses rules for commands that it lacks
 	}
@@ -125,14 +126,14 @@ func TestClientLibraries(t *testing.T) {
 // TestClientVersions: the versions that the tests claim are those in use, and those that the document names.
 func TestClientVersions(t *testing.T) {
 	t.Parallel()
-	document, err := os.ReadFile("../docs/dev/compatibility.md")
+	document, err := os.ReadFile("../../docs/dev/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, language := range languages {
 		var pins []byte
 		if language.pins != "" {
-			if pins, err = os.ReadFile(filepath.Join("clients", language.folder, language.pins)); err != nil {
+			if pins, err = os.ReadFile(filepath.Join(language.folder, language.pins)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -156,14 +157,14 @@ type access struct {
 }
 
 // accesses are the ways in which each library is tested.
-func (l library) accesses(files certificates, appRules []string) []access {
+func (l library) accesses(files harness.Certificates, appRules []string) []access {
 	defaults := access{name: "plain"}
 	const secret = "correct horse"
 	requirePassword := []string{"--requirepass", secret}
 	sendPassword := []string{"CELLSERVER_PASSWORD=" + secret}
-	trust := []string{"CELLSERVER_CA=" + files.authority}
+	trust := []string{"CELLSERVER_CA=" + files.Authority}
 	encrypt := []string{
-		"--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", files.authority,
+		"--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-ca-cert-file", files.Authority,
 		"--tls-auth-clients", "no",
 	}
 	modes := []access{

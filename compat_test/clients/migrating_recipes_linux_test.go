@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -51,15 +52,15 @@ func TestExpressRecipes(t *testing.T) {
 	for window-time.Now().UnixMilli()%window < time.Hour.Milliseconds() {
 		window -= time.Minute.Milliseconds()
 	}
-	runRecipe(t, append(program, fmt.Sprint(window)), start(t).address)
+	runRecipe(t, append(program, fmt.Sprint(window)), harness.Start(t).Address)
 }
 
 // TestRateLimitRedisAfterAFailedStart runs the recipe of docs/reference/limiter-libraries.md.
 func TestRateLimitRedisAfterAFailedStart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store := codeBlocks(t, "reference/limiter-libraries.md", "rate-limit-redis with a timeout", 1)[0]
-	runRecipe(t, recipeProgram(t, "rate-limit-redis.cjs", "@STORE@", store), start(t).address)
+	store := harness.CodeBlocks(t, "reference/limiter-libraries.md", "rate-limit-redis with a timeout", 1)[0]
+	runRecipe(t, recipeProgram(t, "rate-limit-redis.cjs", "@STORE@", store), harness.Start(t).Address)
 }
 
 // A libraryStep is a call by a row of the table, with n for its quantity.
@@ -143,7 +144,7 @@ func (l *goLibrary) compare(t *testing.T, client *redis.Client, steps []libraryS
 	const shortestInterval = 2 * time.Second // of the table's limits
 	var want, got []libraryResult
 	var took time.Duration
-	waitFor(t, "a run is shorter than an emission interval", func() bool {
+	harness.WaitFor(t, "a run is shorter than an emission interval", func() bool {
 		began := time.Now()
 		key := fmt.Sprint(began.UnixNano())
 		want, got = l.askLibrary(t, key, steps), nil
@@ -178,7 +179,7 @@ func TestRedisRateRecipes(t *testing.T) {
 	store := realredis.Start(t)
 	l := newGoLibrary(t, "redis_rate", map[string]int{"r": 4, "b": 7, "b-1": 6, "p": 3600})
 	l.redis = store.Address
-	client := goRedis(t, start(t), nil)
+	client := harness.GoRedis(t, harness.Start(t), nil)
 	const limit, perMinute, allowN, allowAtMost, reset = 0, 1, 2, 3, 4
 	l.compare(t, client, pastTheBurst(limit))
 	l.compare(t, client, slices.Concat(pastTheBurst(perMinute), []libraryStep{{reset, 0}, {perMinute, 1}}))
@@ -193,7 +194,7 @@ func TestThrottledRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	l := newGoLibrary(t, "throttled", map[string]int{"b": 7, "n": 4, "d": 90_500})
-	client := goRedis(t, start(t), nil)
+	client := harness.GoRedis(t, harness.Start(t), nil)
 	for row := range l.commands {
 		l.compare(t, client, pastTheBurst(row))
 	}

@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"math/rand/v2"

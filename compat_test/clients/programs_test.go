@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -28,39 +29,17 @@ func (l language) program(t *testing.T) []string {
 			realredis.Missing(t, fmt.Sprintf("no library: %v\n%s", err, out))
 		}
 	}
-	installed, err := installedClients()
+	installed, err := harness.InstalledClients()
 	if err != nil {
 		realredis.Missing(t, err)
 	}
 	return l.build(t, filepath.Join(installed, l.folder))
 }
 
-// installedClients is the folder into which compat_test/clients/install installs.
-func installedClients() (string, error) {
-	if folder := os.Getenv("CELLSERVER_CLIENTS"); folder != "" {
-		return folder, nil
-	}
-	cache, err := os.UserCacheDir()
-	return filepath.Join(cache, "cellserver-clients"), err
-}
-
-// needInstalled ends the test unless the versions that the language's file pins are installed.
-func needInstalled(t *testing.T, installed, pins string) {
-	t.Helper()
-	want, err := os.ReadFile(filepath.Join("clients", filepath.Base(installed), pins))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := os.ReadFile(filepath.Join(installed, pins+".installed"))
-	if err != nil || !bytes.Equal(got, want) {
-		realredis.Missing(t, "not installed, or other versions: run compat_test/clients/install ", filepath.Base(installed))
-	}
-}
-
 // asIs is for programs that need no building and no installing.
 func asIs(interpreter, file string) func(*testing.T, string) []string {
 	return func(*testing.T, string) []string {
-		return []string{interpreter, filepath.Join("clients", interpreter, file)}
+		return []string{interpreter, filepath.Join(interpreter, file)}
 	}
 }
 
@@ -69,24 +48,24 @@ func buildGo(t *testing.T, _ string) []string { return goProgram(t, "client", ".
 // goProgram builds a package of clients/go.
 func goProgram(t *testing.T, name, source string) []string {
 	return []string{testenv.Build(t, "go-"+name, func(path string) error {
-		return testenv.RunIn("clients/go", "go", "build", "-o", path, source)
+		return testenv.RunIn("go", "go", "build", "-o", path, source)
 	})}
 }
 
 func buildPython(t *testing.T, installed string) []string {
-	needInstalled(t, installed, "requirements.txt")
-	return []string{filepath.Join(installed, "bin", "python"), "clients/python/main.py"}
+	harness.NeedInstalled(t, installed, "requirements.txt")
+	return []string{filepath.Join(installed, "bin", "python"), "python/main.py"}
 }
 
 func buildNode(t *testing.T, installed string) []string {
-	needInstalled(t, installed, "package-lock.json")
+	harness.NeedInstalled(t, installed, "package-lock.json")
 	// Modules are looked for beside the program, and then here.
-	return []string{"env", "NODE_PATH=" + filepath.Join(installed, "node_modules"), "node", "clients/node/main.cjs"}
+	return []string{"env", "NODE_PATH=" + filepath.Join(installed, "node_modules"), "node", "node/main.cjs"}
 }
 
 func buildJava(t *testing.T, installed string) []string {
-	needInstalled(t, installed, "pom.xml")
-	sources, err := filepath.Glob("clients/java/*.java")
+	harness.NeedInstalled(t, installed, "pom.xml")
+	sources, err := filepath.Glob("java/*.java")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,20 +78,20 @@ func buildJava(t *testing.T, installed string) []string {
 }
 
 func buildRust(t *testing.T, installed string) []string {
-	needInstalled(t, installed, "Cargo.lock")
+	harness.NeedInstalled(t, installed, "Cargo.lock")
 	target := filepath.Join(installed, "target")
 	return []string{testenv.Build(t, "rust-client", func(path string) error {
 		// Cargo compares the files' times, and would consider another checkout's build up to date.
 		return errors.Join(
-			testenv.RunIn("clients/rust", "cargo", "clean", "--quiet", "--offline", "--locked", "--package", "clients", "--target-dir", target),
-			testenv.RunIn("clients/rust", "cargo", "build", "--quiet", "--offline", "--locked", "--target-dir", target),
+			testenv.RunIn("rust", "cargo", "clean", "--quiet", "--offline", "--locked", "--package", "clients", "--target-dir", target),
+			testenv.RunIn("rust", "cargo", "build", "--quiet", "--offline", "--locked", "--target-dir", target),
 			testenv.RunIn(".", "cp", filepath.Join(target, "debug", "clients"), path))
 	})}
 }
 
 func buildC(t *testing.T, _ string) []string {
 	return []string{testenv.Build(t, "c-client", func(path string) error {
-		return testenv.RunIn("clients/c", "gcc", "-Wall", "-Wextra", "-Werror", "-o", path, "main.c", "-lhiredis")
+		return testenv.RunIn("c", "gcc", "-Wall", "-Wextra", "-Werror", "-o", path, "main.c", "-lhiredis")
 	})}
 }
 
@@ -132,7 +111,7 @@ func startForClient(t *testing.T, access access) *clientServer {
 	t.Helper()
 	words := strings.Fields(os.Getenv("CELLSERVER_REFERENCE"))
 	if len(words) == 0 {
-		words = []string{binary(t, false)}
+		words = []string{harness.Binary(t, false)}
 	}
 	port := fmt.Sprint(testenv.FreePort(t))
 	words = append(words, "--bind", "127.0.0.1")
@@ -174,7 +153,7 @@ func (s *clientServer) start() {
 
 // stop ends the server, cleanly if possible.
 func (s *clientServer) stop() {
-	defer time.AfterFunc(patience, func() { _ = s.command.Process.Kill() }).Stop()
+	defer time.AfterFunc(harness.Patience, func() { _ = s.command.Process.Kill() }).Stop()
 	_ = s.command.Process.Signal(syscall.SIGTERM) // fails only where it has ended
 	<-s.ended
 }

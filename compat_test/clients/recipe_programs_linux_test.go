@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -19,7 +20,7 @@ import (
 // caller says how many rows it runs, so one that is added there cannot go untested.
 func tableRows(t *testing.T, page, heading string, want int) (rows [][]string) {
 	t.Helper()
-	section := docSection(t, page, heading)
+	section := harness.DocSection(t, page, heading)
 	for _, line := range regexp.MustCompile(`(?m)^\| (.*) \|$`).FindAllStringSubmatch(section, -1) {
 		rows = append(rows, strings.Split(line[1], " | "))
 	}
@@ -41,7 +42,7 @@ func codeSpans(text string) (spans []string) {
 // fills are pairs of a placeholder and its code.
 func recipeProgram(t *testing.T, template string, fills ...string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("clients", "recipes", template+".in"))
+	text, err := os.ReadFile(filepath.Join("recipes", template+".in"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,17 +53,17 @@ func recipeProgram(t *testing.T, template string, fills ...string) []string {
 	}
 	switch extension {
 	case ".go":
-		if err := testenv.RunIn("clients/go", "go", "build", "-o", source+".exe", source); err != nil {
+		if err := testenv.RunIn("go", "go", "build", "-o", source+".exe", source); err != nil {
 			t.Fatal(err)
 		}
 		return []string{source + ".exe"}
 	case ".java":
 		realredis.Tool(t, "javac")
-		installed, err := installedClients()
+		installed, err := harness.InstalledClients()
 		if err != nil {
 			realredis.Missing(t, err)
 		}
-		needInstalled(t, filepath.Join(installed, "java"), "pom.xml")
+		harness.NeedInstalled(t, filepath.Join(installed, "java"), "pom.xml")
 		libraries := filepath.Join(installed, "java", "lib", "*")
 		return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", libraries, source}
 	}

@@ -1,4 +1,4 @@
-package compat_test
+package clients_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -16,8 +17,8 @@ import (
 func TestFirstCallRecipe(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	program := recipeProgram(t, "first-call.py", "@1@", codeBlocks(t, "start/redis-clients.md", "Limit requests", 1)[0])
-	runRecipe(t, program, start(t).address)
+	program := recipeProgram(t, "first-call.py", "@1@", harness.CodeBlocks(t, "start/redis-clients.md", "Limit requests", 1)[0])
+	runRecipe(t, program, harness.Start(t).Address)
 }
 
 // TestTimeoutRecipes: with the settings in docs/reference/redis-clients.md, a call whose reply is late or lost fails,
@@ -32,7 +33,7 @@ func TestTimeoutRecipes(t *testing.T) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
-			p := start(t)
+			p := harness.Start(t)
 			for _, disconnects := range []bool{false, true} {
 				// A timeout that passes before the client has reconnected would hide a resend.
 				timeout := strings.NewReplacer()
@@ -44,10 +45,10 @@ func TestTimeoutRecipes(t *testing.T) {
 					fills = append(fills, fmt.Sprintf("@%d@", i+1), timeout.Replace(code))
 				}
 				program := recipeProgram(t, "timeout-"+library+extensions[library], fills...)
-				proxy := &replyLoser{target: p.address, disconnects: disconnects}
+				proxy := &replyLoser{target: p.Address, disconnects: disconnects}
 				address := proxy.listen(t)
 				// On a busy machine the timeout can pass before the call is sent.
-				waitFor(t, "the call is sent", func() bool {
+				harness.WaitFor(t, "the call is sent", func() bool {
 					runRecipe(t, program, address)
 					return proxy.calls.Load() > 0
 				})
@@ -103,19 +104,19 @@ func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := codeBlocks(t, "reference/redis-clients.md", "Sentinel and Cluster", len(templates))
-	nodes := createCluster(t, 3, 0)
+	blocks := harness.CodeBlocks(t, "reference/redis-clients.md", "Sentinel and Cluster", len(templates))
+	nodes := harness.CreateCluster(t, 3, 0)
 	for _, p := range nodes {
-		client := goRedis(t, p, nil)
-		waitFor(t, "the cluster is up", func() bool {
+		client := harness.GoRedis(t, p, nil)
+		harness.WaitFor(t, "the cluster is up", func() bool {
 			return strings.Contains(client.ClusterInfo(t.Context()).Val(), "cluster_state:ok")
 		})
 	}
 	for i, template := range templates {
 		t.Run(template, func(t *testing.T) {
-			runRecipe(t, recipeProgram(t, "cluster-"+template, "@1@", blocks[i]), nodes[0].address)
+			runRecipe(t, recipeProgram(t, "cluster-"+template, "@1@", blocks[i]), nodes[0].Address)
 			for _, p := range nodes {
-				client := goRedis(t, p, nil)
+				client := harness.GoRedis(t, p, nil)
 				if errors := client.Info(t.Context(), "errorstats").Val(); strings.Contains(errors, "MOVED") {
 					t.Errorf("calls were redirected: %s", errors)
 				}

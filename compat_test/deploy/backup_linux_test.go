@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -16,7 +17,7 @@ import (
 // backupSteps returns the steps of a procedure on the page about backups, as one script.
 func backupSteps(t *testing.T, heading string, steps int) string {
 	t.Helper()
-	return strings.Join(codeBlocks(t, "operate/backup.md", heading, steps), "")
+	return strings.Join(harness.CodeBlocks(t, "operate/backup.md", heading, steps), "")
 }
 
 // backUp backs up the cluster of the node at an address, and returns the directory.
@@ -29,7 +30,7 @@ func (f *fleet) backUp(address string) (backup string) {
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(backupSteps(f.t, "Restoring", 2), "NODE="+f.nodes[0].address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Restoring", 2), "NODE="+f.nodes[0].Address, "BACKUP="+backup)
 }
 
 // testRestores restores a backup into a new cluster. Its keys had admitted so many calls.
@@ -52,12 +53,12 @@ func TestRunbookBackup(t *testing.T) {
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
 	f.spend()
-	testRestores(t, f.backUp(masters[0].address), f.admitted)
+	testRestores(t, f.backUp(masters[0].Address), f.admitted)
 
 	// The recipe for one master, taken from a master or its replica, into a single server.
 	single, backup := newFleet(t), t.TempDir()
 	for i, n := range []*managedNode{masters[0].replica(), masters[1], masters[2]} {
-		f.run(backupSteps(t, "One master", 2), "NODE="+n.address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
+		f.run(backupSteps(t, "One master", 2), "NODE="+n.Address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
 	}
 	single.add(t.TempDir(), "--requirepass", f.password)
 	single.importBackup(backup)
@@ -84,7 +85,7 @@ func TestRunbookFromRedisCluster(t *testing.T) {
 	for key := range fleetKeys {
 		f.admitted[key] = 1 + key%fleetLimit
 		tat := time.Now().Add(time.Duration(f.admitted[key]) * time.Hour)
-		waitFor(t, "Redis stores the keys", func() bool {
+		harness.WaitFor(t, "Redis stores the keys", func() bool {
 			return old.Do(ctx, "SET", fleetKey(key), tat.UnixNano(), "PXAT", tat.UnixMilli()).Err() == nil &&
 				old.HSet(ctx, fmt.Sprint("profile:", key), "name", "x").Err() == nil
 		})

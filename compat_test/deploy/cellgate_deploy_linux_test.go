@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -43,7 +44,7 @@ func newGateImage(t *testing.T) *gateImage {
 	_, err := fmt.Sscan(i.line(`USER (\d+):\d+`), &i.user)
 	must(err)
 	must(os.Chmod(i.root, 0o755))
-	copyFile(t, staticBinary(t, "cellgate"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellgate (.*)`)))
+	copyFile(t, harness.StaticBinary(t, "cellgate"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellgate (.*)`)))
 
 	bin := filepath.Join(i.root, i.line(`COPY --from=build /out/bin (.*)`))
 	target, name, _ := strings.Cut(submatch(t, `RUN ln -s (.*)`, dockerfile), " /out/bin/")
@@ -54,7 +55,7 @@ func newGateImage(t *testing.T) *gateImage {
 
 // A gateContainer is a cellgate that runs in a gateImage.
 type gateContainer struct {
-	*gateProcess
+	*harness.Gate
 	metrics string // host:port
 	healthy func() bool
 }
@@ -63,13 +64,13 @@ type gateContainer struct {
 func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	t := i.t
 	t.Helper()
-	g := &gateProcess{t: t, ended: make(chan struct{})}
+	g := &harness.Gate{T: t, Ended: make(chan struct{})}
 	metricsPort := testenv.FreePort(t)
 	var all []string
 	for _, variable := range i.environment {
 		all = append(all, strings.Replace(variable, "=:9090", fmt.Sprint("=:", metricsPort), 1))
 	}
-	for name, address := range map[string]*string{"PORT": &g.http, "GRPC_PORT": &g.grpc, "DEBUG_PORT": &g.debug} {
+	for name, address := range map[string]*string{"PORT": &g.HTTP, "GRPC_PORT": &g.GRPC, "DEBUG_PORT": &g.Debug} {
 		port := testenv.FreePort(t)
 		*address = testenv.Address(port)
 		all = append(all, fmt.Sprint(name, "=", port))
@@ -88,35 +89,35 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	if words == nil {
 		words = jsonWords(t, i.line(`ENTRYPOINT (.*)`))
 	}
-	g.command = inside(words)
-	g.command.Stdout, g.command.Stderr = g, g
-	if err := g.command.Start(); err != nil {
+	g.Command = inside(words)
+	g.Command.Stdout, g.Command.Stderr = g, g
+	if err := g.Command.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = g.command.Wait() // ProcessState tells how it ended
-		close(g.ended)
+		_ = g.Command.Wait() // ProcessState tells how it ended
+		close(g.Ended)
 	}()
-	t.Cleanup(g.kill)
-	waitFor(t, "the container is healthy or has ended", func() bool { return g.hasEnded() || healthy() })
-	if g.hasEnded() {
-		t.Fatalf("it does not start: %s", g.log())
+	t.Cleanup(g.Kill)
+	harness.WaitFor(t, "the container is healthy or has ended", func() bool { return g.HasEnded() || healthy() })
+	if g.HasEnded() {
+		t.Fatalf("it does not start: %s", g.Log())
 	}
 	return gateContainer{g, testenv.Address(metricsPort), healthy}
 }
 
 // countsIn requires that a request to /check passes and leaves a key in the store.
-func (c gateContainer) countsIn(store *process, password string) {
-	c.t.Helper()
-	client := goRedis(c.t, store, func(o *redis.Options) { o.Password = password })
-	waitFor(c.t, "the store has a key", func() bool {
-		if status, reply := askGate("GET", "http://"+c.http+"/check", ""); status != 200 && status != 429 {
-			c.t.Fatalf("/check: %d %s", status, reply)
+func (c gateContainer) countsIn(store *harness.Process, password string) {
+	c.T.Helper()
+	client := harness.GoRedis(c.T, store, func(o *redis.Options) { o.Password = password })
+	harness.WaitFor(c.T, "the store has a key", func() bool {
+		if status, reply := harness.AskGate("GET", "http://"+c.HTTP+"/check", ""); status != 200 && status != 429 {
+			c.T.Fatalf("/check: %d %s", status, reply)
 		}
-		return len(client.Keys(c.t.Context(), "gate:*").Val()) > 0
+		return len(client.Keys(c.T.Context(), "gate:*").Val()) > 0
 	})
-	if strings.Contains(c.log(), awkwardPassword) {
-		c.t.Errorf("the log has the password: %s", c.log())
+	if strings.Contains(c.Log(), awkwardPassword) {
+		c.T.Errorf("the log has the password: %s", c.Log())
 	}
 }
 
@@ -140,14 +141,14 @@ func TestCellgateImage(t *testing.T) {
 
 	// An address other than loopback's first shows that it listens for others, too.
 	outside := strings.NewReplacer("127.0.0.1", "127.0.0.2")
-	for _, page := range []string{c.http + "/check", c.debug + "/rlconfig", c.metrics + "/metrics"} {
+	for _, page := range []string{c.HTTP + "/check", c.Debug + "/rlconfig", c.metrics + "/metrics"} {
 		isFine(t, "http://"+outside.Replace(page))
 	}
-	(&process{t: t, address: outside.Replace(c.grpc)}).dial().Close()
+	(&harness.Process{T: t, Address: outside.Replace(c.GRPC)}).Dial().Close()
 
-	c.signal(syscall.SIGTERM)
-	if code := c.exitCode(); code != 0 {
-		t.Errorf("exit code %d: %s", code, c.log())
+	c.Signal(syscall.SIGTERM)
+	if code := c.ExitCode(); code != 0 {
+		t.Errorf("exit code %d: %s", code, c.Log())
 	}
 }
 
@@ -155,9 +156,9 @@ func TestCellgateCompose(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	i, text := newGateImage(t), deployed(t, "compose-cellgate.yaml")
-	store := start(t, "--requirepass", awkwardPassword)
+	store := harness.Start(t, "--requirepass", awkwardPassword)
 	i.addFile(submatch(t, `"\./cellgate:(.*):ro"`, text)+"/rules.yaml", deployed(t, "cellgate/rules.yaml"))
-	local := strings.NewReplacer("${PASSWORD}", awkwardPassword, "cellserver:6379", store.address)
+	local := strings.NewReplacer("${PASSWORD}", awkwardPassword, "cellserver:6379", store.Address)
 	i.run(variablesIn(text, `(?m)^ +([A-Z_]+): (.*)$`, local)).countsIn(store, awkwardPassword)
 }
 
@@ -184,24 +185,24 @@ check: {descriptors: [{entries: [{key: remote_address, from: address}]}]}}`
 		}
 	}
 	for name, value := range c.variables(gate, "") {
-		i.environment = append(i.environment, name+"="+strings.Replace(value, "cellserver:6379", store.address, 1))
+		i.environment = append(i.environment, name+"="+strings.Replace(value, "cellserver:6379", store.Address, 1))
 	}
 	pod := i.run(nil, gate.Command...)
-	pod.countsIn(store.process, chartPassword("admin"))
+	pod.countsIn(store.Process, chartPassword("admin"))
 	isFine(t, "http://"+pod.metrics+"/metrics")
 
 	// The probes pass without the store.
-	store.kill()
-	check := "http://" + pod.http + "/check"
+	store.Kill()
+	check := "http://" + pod.HTTP + "/check"
 	isFine(t, check)
 	for _, probe := range []chartProbe{gate.LivenessProbe, gate.ReadinessProbe} {
-		isFine(t, "http://"+pod.http+probe.HTTPGet.Path)
+		isFine(t, "http://"+pod.HTTP+probe.HTTPGet.Path)
 	}
 
 	// A draining pod is not ready, and serves on.
-	pod.signal(syscall.SIGTERM)
-	waitFor(t, "the pod is not ready", func() bool { return !pod.healthy() })
-	if status, reply := askGate("GET", check, ""); status != http.StatusOK {
+	pod.Signal(syscall.SIGTERM)
+	harness.WaitFor(t, "the pod is not ready", func() bool { return !pod.healthy() })
+	if status, reply := harness.AskGate("GET", check, ""); status != http.StatusOK {
 		t.Errorf("while draining: %d %s", status, reply)
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -74,7 +75,7 @@ type chart struct {
 // unless the arguments name one.
 func helmTemplate(t *testing.T, arguments ...string) ([]byte, error) {
 	t.Helper()
-	helm := testenv.Command(realredis.Tool(t, "helm"), append([]string{"template", "cellserver", "../deploy/chart"}, arguments...)...)
+	helm := testenv.Command(realredis.Tool(t, "helm"), append([]string{"template", "cellserver", "../../deploy/chart"}, arguments...)...)
 	var complaint bytes.Buffer
 	helm.Env, helm.Stderr = []string{"HOME=" + t.TempDir()}, &complaint
 	out, err := helm.Output()
@@ -160,14 +161,14 @@ func (c *chart) command(container chartContainer, pod string) (words []string) {
 // become local ones, and so do the pairs of old and new texts.
 func (c *chart) mount(configMap string, pairs ...string) (dir string) {
 	dir = c.t.TempDir()
-	durable, err := filepath.Abs("../deploy/durable.conf")
+	durable, err := filepath.Abs("../../deploy/durable.conf")
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	local := strings.NewReplacer(append(pairs, "/etc/durable.conf", durable, "/etc/cellserver", dir,
 		"dir /data", "dir "+c.t.TempDir(), "* -::*", "127.0.0.1")...)
 	for name, content := range c.find("ConfigMap", configMap).Data {
-		writeText(c.t, filepath.Join(dir, name), local.Replace(content))
+		harness.WriteText(c.t, filepath.Join(dir, name), local.Replace(content))
 	}
 	return dir
 }
@@ -230,8 +231,8 @@ func (r *release) start(pods ...*managedNode) {
 // awaitNotReady waits until a pod fails its readiness probe for a reason.
 func (r *release) awaitNotReady(pod *managedNode, reason string) {
 	r.t.Helper()
-	waitFor(r.t, "the pod is not ready because "+reason, func() bool {
-		status, reply := askGate("GET", pod.httpURL+r.chart.server().ReadinessProbe.HTTPGet.Path, "")
+	harness.WaitFor(r.t, "the pod is not ready because "+reason, func() bool {
+		status, reply := harness.AskGate("GET", pod.httpURL+r.chart.server().ReadinessProbe.HTTPGet.Path, "")
 		return status == http.StatusServiceUnavailable && strings.Contains(reply, reason)
 	})
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -11,15 +11,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-const shippedPolicies = "--set-file=policies=../deploy/policies.conf"
+const shippedPolicies = "--set-file=policies=../../deploy/policies.conf"
 
 // as returns a cluster client of one of the chart's users.
 func (r *release) as(user string) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: []string{r.nodes[0].address}, Username: user, Password: chartPassword(user), ReadTimeout: patience,
+		Addrs: []string{r.nodes[0].Address}, Username: user, Password: chartPassword(user), ReadTimeout: harness.Patience,
 	})
 	r.t.Cleanup(func() { client.Close() })
 	return client
@@ -37,7 +38,7 @@ func TestChartCluster(t *testing.T) {
 	r.start(r.pods[2])
 	r.awaitRoles(1, 2)
 	r.spend()
-	if err := goRedis(t, r.pods[0].process, nil).Ping(t.Context()).Err(); !redis.HasErrorPrefix(err, "NOAUTH") {
+	if err := harness.GoRedis(t, r.pods[0].Process, nil).Ping(t.Context()).Err(); !redis.HasErrorPrefix(err, "NOAUTH") {
 		t.Errorf("without a password: %v", err)
 	}
 	if err := r.as("app").Do(t.Context(), "CL.CHECK", "acme", "api", 1).Err(); err != nil {
@@ -49,13 +50,13 @@ func TestChartCluster(t *testing.T) {
 
 	// A rollout begins while a pod is down.
 	r.lose(r.pods[1])
-	if err := r.pods[2].command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := r.pods[2].Command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the pod waits", func() bool { return r.pods[2].says("cluster_node_state:waiting", "INFO", "cluster") })
+	harness.WaitFor(t, "the pod waits", func() bool { return r.pods[2].says("cluster_node_state:waiting", "INFO", "cluster") })
 	r.spend()
 	r.start(r.pods[1])
-	r.pods[2].endsAfter("SIGTERM")
+	r.pods[2].EndsAfter("SIGTERM")
 	r.start(r.pods[2])
 	r.rollingRestart()
 	masters, _ := r.awaitRoles(1, 2)
@@ -83,18 +84,18 @@ func TestChartWithSeveralMasters(t *testing.T) {
 	r.wantExact()
 	for _, pod := range r.pods {
 		if len(pod.keys()) == 0 {
-			t.Errorf("%s has no keys", pod.address)
+			t.Errorf("%s has no keys", pod.Address)
 		}
 	}
 
 	// When a release is removed, no pod waits for the others.
 	for _, pod := range r.pods {
-		if err := pod.command.Process.Signal(syscall.SIGTERM); err != nil {
+		if err := pod.Command.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, pod := range r.pods {
-		pod.endsAfter("SIGTERM")
+		pod.EndsAfter("SIGTERM")
 	}
 }
 
@@ -105,7 +106,7 @@ func TestChartSinglePod(t *testing.T) {
 	r := renderChart(t, shippedPolicies, "--set=single=true").install()
 	pod := r.pods[0]
 	as := func(user string, words ...any) string {
-		client := goRedis(t, pod.process, func(o *redis.Options) { o.Username, o.Password = user, chartPassword(user) })
+		client := harness.GoRedis(t, pod.Process, func(o *redis.Options) { o.Username, o.Password = user, chartPassword(user) })
 		defer client.Close()
 		return fmt.Sprint(client.Do(t.Context(), words...).Result())
 	}
@@ -121,7 +122,7 @@ func TestChartSinglePod(t *testing.T) {
 
 	edited := filepath.Join(t.TempDir(), "policies.conf")
 	const policies = "\ufeff# \"{{ .Values }}\" 🙂\r\n  new day 5/day\r\nnew:pro day 777/day\r\n"
-	writeText(t, edited, policies)
+	harness.WriteText(t, edited, policies)
 	upgrade := renderChart(t, "--set-file=policies="+edited, "--set=single=true")
 	if got := upgrade.find("ConfigMap", "cellserver").Data["policies.conf"]; got != policies {
 		t.Fatalf("the ConfigMap has %q", got)
@@ -129,8 +130,8 @@ func TestChartSinglePod(t *testing.T) {
 	if !maps.Equal(podAnnotations(upgrade), podAnnotations(r.chart)) {
 		t.Error("new policies restart the pod")
 	}
-	writeText(t, filepath.Join(r.configDir, "policies.conf"), policies)
-	waitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
+	harness.WriteText(t, filepath.Join(r.configDir, "policies.conf"), policies)
+	harness.WaitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
 
 	if maps.Equal(podAnnotations(renderChart(t, shippedPolicies, "--set=single=true,config=loglevel debug")), podAnnotations(r.chart)) {
 		t.Error("a new directive does not restart the pod")
@@ -145,7 +146,7 @@ func podAnnotations(c *chart) map[string]string {
 func TestChartChecksFiles(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	const rules = "--set-file=cellgate.rules=../deploy/cellgate/policy.yaml"
+	const rules = "--set-file=cellgate.rules=../../deploy/cellgate/policy.yaml"
 	for _, row := range []struct {
 		values []string
 		fault  string
@@ -163,7 +164,7 @@ func TestChartChecksFiles(t *testing.T) {
 		dir, faults := c.mount(job.Spec.Template.Spec.Volumes[0].ConfigMap.Name), ""
 		for _, container := range job.Spec.Template.Spec.Containers {
 			words := strings.Split(strings.ReplaceAll(strings.Join(container.Command, "\n"), container.VolumeMounts[0].MountPath+"/", dir+"/"), "\n")
-			if out, err := testenv.Command(staticBinary(t, words[0][1:]), words[1:]...).CombinedOutput(); err != nil {
+			if out, err := testenv.Command(harness.StaticBinary(t, words[0][1:]), words[1:]...).CombinedOutput(); err != nil {
 				faults += fmt.Sprint(err, ": ", string(out))
 			}
 		}

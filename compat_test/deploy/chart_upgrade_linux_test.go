@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"encoding/base64"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -57,7 +58,7 @@ func upgradeFrom(t *testing.T, installed *chart) []string {
 	}))
 	t.Cleanup(api.Close)
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	writeText(t, kubeconfig, fmt.Sprintf(`{"current-context": "test", "contexts": [{"name": "test", "context": {"cluster": "test"}}],
+	harness.WriteText(t, kubeconfig, fmt.Sprintf(`{"current-context": "test", "contexts": [{"name": "test", "context": {"cluster": "test"}}],
 		"clusters": [{"name": "test", "cluster": {"server": %q}}]}`, api.URL))
 	return []string{"--kubeconfig", kubeconfig, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation"}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -18,10 +19,10 @@ import (
 func TestShippedClusters(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := codeBlocks(t, "operate/cluster.md", "Creating a cluster", 3)
+	steps := harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 3)
 	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(steps[0]))
 	compose := jsonWords(t, submatch(t, `(?s)entrypoint:\s+(\[.*?\])`, deployed(t, "compose-cluster.yaml")))
-	repository, err := filepath.Abs("..")
+	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,16 +49,14 @@ func TestShippedClusters(t *testing.T) {
 				n.start()
 			}
 			masters, _ := f.awaitRoles(1, 2)
-			waitFor(t, "all nodes vote, which can take a second after they have joined", func() bool {
+			harness.WaitFor(t, "all nodes vote, which can take a second after they have joined", func() bool {
 				return slices.ContainsFunc(nodes, func(n *managedNode) bool {
-					n.mu.Lock()
-					defer n.mu.Unlock()
-					return strings.Contains(n.stdout, "the number of voters is now 3")
+					return n.HasLogged("the number of voters is now 3")
 				})
 			})
-			f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].address)
+			f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].Address)
 			// The step's key is one of the fleet's, whose calls are counted.
-			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].address)
+			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)
 			f.spend()
 			f.lose(masters[0])
 			f.spend()
@@ -79,21 +78,21 @@ func TestRecipeResharding(t *testing.T) {
 	first := f.create(0, passwordLines)[0] // it has the slots that the page moves
 	f.spend()
 	added, replica := f.addNode(t.TempDir(), passwordLines), f.addNode(t.TempDir(), passwordLines)
-	variables := []string{"NODE=" + first.address, "NEW=" + added.address, "REPLICA=" + replica.address}
-	steps := codeBlocks(t, "operate/cluster.md", "Resharding", 4)
+	variables := []string{"NODE=" + first.Address, "NEW=" + added.Address, "REPLICA=" + replica.Address}
+	steps := harness.CodeBlocks(t, "operate/cluster.md", "Resharding", 4)
 	f.wantOutput(nodeAdded, steps[0], variables...)
 	f.wantOutput(nodeAdded, steps[1], variables...)
 	f.run(steps[2], variables...)
-	waitFor(t, "the job has ended", func() bool { return strings.Contains(f.run(steps[3], variables...), "state\ncompleted") })
+	harness.WaitFor(t, "the job has ended", func() bool { return strings.Contains(f.run(steps[3], variables...), "state\ncompleted") })
 	f.awaitRoles(4, 1)
 	f.spend()
 
-	steps = codeBlocks(t, "operate/cluster.md", "Removing a master", 3)
+	steps = harness.CodeBlocks(t, "operate/cluster.md", "Removing a master", 3)
 	f.run(steps[0], variables...)
 	withoutSlots := regexp.MustCompile("(?m)^" + added.id() + " .* connected$")
-	waitFor(t, "the slots are back", func() bool { return withoutSlots.MatchString(f.run(steps[1], variables...)) })
+	harness.WaitFor(t, "the slots are back", func() bool { return withoutSlots.MatchString(f.run(steps[1], variables...)) })
 	for _, n := range []*managedNode{replica, added} {
-		f.wantOutput(nodeDeleted, steps[2], "NODE="+first.address, "OLD_ID="+n.id())
+		f.wantOutput(nodeDeleted, steps[2], "NODE="+first.Address, "OLD_ID="+n.id())
 		f.lose(n)
 	}
 	f.awaitRoles(3, 0)
@@ -109,8 +108,8 @@ func TestRecipeImport(t *testing.T) {
 	old.spend()
 	f := newFleet(t)
 	f.admitted = old.admitted
-	variables := []string{"NODE=" + f.create(0, passwordLines)[0].address, "OLD=" + source.address, "OLD_PASSWORD=" + old.password}
-	steps := codeBlocks(t, "operate/cluster.md", "Importing a standalone server", 2)
+	variables := []string{"NODE=" + f.create(0, passwordLines)[0].Address, "OLD=" + source.Address, "OLD_PASSWORD=" + old.password}
+	steps := harness.CodeBlocks(t, "operate/cluster.md", "Importing a standalone server", 2)
 	f.wantOutput("Migrating user:1 to ", steps[0], variables...)
 	if left := f.run(steps[1], variables...); left != "0\n" {
 		t.Errorf("keys left on the old server: %q", left)
@@ -127,8 +126,8 @@ func TestRecipeFailingDisk(t *testing.T) {
 	f.spend()
 	const healthy = "rdb_last_bgsave_status:ok\r\naof_last_write_status:ok"
 	want, replica := []string{healthy, "OK", healthy}, master.replica()
-	for i, step := range codeBlocks(t, "operate/cluster-failures.md", "A full or failing disk", len(want)) {
-		f.wantOutput(want[i], step, "MASTER="+master.address, "REPLICA="+replica.address)
+	for i, step := range harness.CodeBlocks(t, "operate/cluster-failures.md", "A full or failing disk", len(want)) {
+		f.wantOutput(want[i], step, "MASTER="+master.Address, "REPLICA="+replica.Address)
 	}
 	f.wantExact()
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"net/http"
@@ -8,9 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // mostExposure is what systemd-analyze may find the unit's exposure to be, in tenths: "OK" ends at 50, and network access alone is 11.
@@ -22,7 +23,7 @@ func TestSystemdUnit(t *testing.T) {
 	t.Parallel()
 	analyze := realredis.Tool(t, "systemd-analyze")
 	unit := filepath.Join(t.TempDir(), "cellserver.service")
-	installed := strings.ReplaceAll(deployed(t, "cellserver.service"), "/usr/local/bin/cellserver", binary(t, false))
+	installed := strings.ReplaceAll(deployed(t, "cellserver.service"), "/usr/local/bin/cellserver", harness.Binary(t, false))
 	if err := os.WriteFile(unit, []byte(installed), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -40,12 +41,12 @@ func TestSystemdUnit(t *testing.T) {
 func TestVersionIsTheSame(t *testing.T) {
 	t.Parallel()
 	for name, line := range map[string]string{
-		"compose.yaml":          "image: cellserver:" + server.Version + "\n",
-		"compose-cluster.yaml":  "image: cellserver:" + server.Version + "\n",
-		"compose-cellgate.yaml": "image: cellserver:" + server.Version + "\n",
-		"chart/values.yaml":     "image: cellserver:" + server.Version + "\n",
-		"chart/Chart.yaml":      "version: " + server.Version + "\nappVersion: " + server.Version + "\n",
-		"../CHANGELOG.md":       "\n## " + server.Version + "\n",
+		"compose.yaml":          "image: cellserver:" + version.Number + "\n",
+		"compose-cluster.yaml":  "image: cellserver:" + version.Number + "\n",
+		"compose-cellgate.yaml": "image: cellserver:" + version.Number + "\n",
+		"chart/values.yaml":     "image: cellserver:" + version.Number + "\n",
+		"chart/Chart.yaml":      "version: " + version.Number + "\nappVersion: " + version.Number + "\n",
+		"../CHANGELOG.md":       "\n## " + version.Number + "\n",
 	} {
 		if !strings.Contains(deployed(t, name), line) {
 			t.Errorf("%s has no %q", name, line)
@@ -56,7 +57,7 @@ func TestVersionIsTheSame(t *testing.T) {
 // isFine waits until a page answers with 200.
 func isFine(t *testing.T, url string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(harness.Patience); ; time.Sleep(10 * time.Millisecond) {
 		answer, err := http.Get(url)
 		if err == nil {
 			answer.Body.Close()
@@ -73,7 +74,7 @@ func isFine(t *testing.T, url string) {
 // deployed returns a file of deploy/.
 func deployed(t *testing.T, name string) string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join("..", "deploy", name))
+	content, err := os.ReadFile(filepath.Join("../..", "deploy", name))
 	if err != nil {
 		t.Fatal(err)
 	}

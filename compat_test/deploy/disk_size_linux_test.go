@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -33,7 +34,7 @@ func numbersIn(t *testing.T, text, pattern string) (numbers []int) {
 // diskMiB returns the size of the disk that the manual gives a server with the AOF.
 func diskMiB(t *testing.T, maxMemoryMiB, rewriteMinMiB int) int {
 	t.Helper()
-	page, err := os.ReadFile("../docs/operate/persistence.md")
+	page, err := os.ReadFile("../../docs/operate/persistence.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,10 +82,10 @@ func TestFullServerFitsItsDisk(t *testing.T) {
 			}
 		})
 	}
-	p := start(t, "--dir", dir, "--appendonly", "yes", "--shards", "1", "--save", "1 1", "--maxmemory-policy", "volatile-ttl",
+	p := harness.Start(t, "--dir", dir, "--appendonly", "yes", "--shards", "1", "--save", "1 1", "--maxmemory-policy", "volatile-ttl",
 		"--maxmemory", fmt.Sprint(maxMemoryMiB, "mb"), "--auto-aof-rewrite-min-size", fmt.Sprint(rewriteMinMiB, "mb"))
 	const recordBytes = 90 // at least, so the calls append more than the disk holds
-	flood := testenv.Command(benchmark, "-p", p.address[len("127.0.0.1:"):], "-q", "-c", "20", "-P", "200", "-r", "1000000000",
+	flood := testenv.Command(benchmark, "-p", p.Address[len("127.0.0.1:"):], "-q", "-c", "20", "-P", "200", "-r", "1000000000",
 		"-n", fmt.Sprint(capMiB<<20/recordBytes), "CL.THROTTLE", "usr:__rand_int__", "15", "1", "3600")
 	flooded := make(chan error, 1)
 	go func() { flooded <- flood.Run() }()
@@ -96,14 +97,14 @@ func TestFullServerFitsItsDisk(t *testing.T) {
 	if err := <-flooded; err != nil {
 		t.Error("redis-benchmark:", err)
 	}
-	client := goRedis(t, p, nil)
-	rewrites, baseMiB := infoNumber(t, client, "aof_rewrites"), infoNumber(t, client, "aof_base_size")>>20
+	client := harness.GoRedis(t, p, nil)
+	rewrites, baseMiB := harness.InfoNumber(t, client, "aof_rewrites"), harness.InfoNumber(t, client, "aof_base_size")>>20
 	t.Logf("%d of %d MiB were used, with %d rewrites and a base of %d MiB", peakMiB, capMiB, rewrites, baseMiB)
-	if infoNumber(t, client, "evicted_keys") == 0 {
+	if harness.InfoNumber(t, client, "evicted_keys") == 0 {
 		t.Error("the server was never full")
 	}
-	p.stop(unix.SIGTERM)
-	if peakMiB > capMiB || strings.Contains(p.stdout, unix.ENOSPC.Error()) {
-		t.Errorf("the disk was full:\n%s", p.stdout)
+	p.Stop(unix.SIGTERM)
+	if peakMiB > capMiB || strings.Contains(p.Stdout, unix.ENOSPC.Error()) {
+		t.Errorf("the disk was full:\n%s", p.Stdout)
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -28,10 +29,10 @@ func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *
 			}
 		}
 	}
-	old := start(t, shippedPolicyArguments(t)...)
-	use(goRedis(t, old, nil), "caller-0")
-	old.stop(os.Interrupt)
-	copyFile(t, filepath.Join(old.command.Dir, "dump.rdb"), filepath.Join(folder, "dump.rdb"))
+	old := harness.Start(t, harness.ShippedPolicyArguments(t)...)
+	use(harness.GoRedis(t, old, nil), "caller-0")
+	old.Stop(os.Interrupt)
+	copyFile(t, filepath.Join(old.Command.Dir, "dump.rdb"), filepath.Join(folder, "dump.rdb"))
 
 	for starts := 1; starts <= 3; starts++ {
 		port := testenv.FreePort(t)
@@ -45,8 +46,8 @@ func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *
 			_ = server.Wait()
 		}
 		t.Cleanup(kill)
-		client := goRedis(t, &process{address: testenv.Address(port)}, func(o *redis.Options) { o.Password = "x" })
-		waitFor(t, "the server has loaded", func() bool { return client.DBSize(t.Context()).Err() == nil })
+		client := harness.GoRedis(t, &harness.Process{Address: testenv.Address(port)}, func(o *redis.Options) { o.Password = "x" })
+		harness.WaitFor(t, "the server has loaded", func() bool { return client.DBSize(t.Context()).Err() == nil })
 		for n := range starts {
 			id := fmt.Sprint("caller-", n)
 			got := fmt.Sprint(client.Do(t.Context(), "CL.CHECK", id, "api", 0), client.Do(t.Context(), "CL.CHECK", id, "tokens", 0))
@@ -62,11 +63,11 @@ func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *
 // archiveFolder returns a folder with the server and the files that .ci/dist copies into the archive.
 func archiveFolder(t *testing.T) string {
 	folder := t.TempDir()
-	copies := regexp.MustCompile(`(?m)^  (mkdir -p "\$folder"|cp [a-zA-Z]).*$`).FindAllString(readText(t, "../.ci/dist"), -1)
-	if err := testenv.RunIn("..", "bash", "-ec", "folder=$0\n"+strings.Join(copies, "\n"), folder); err != nil {
+	copies := regexp.MustCompile(`(?m)^  (mkdir -p "\$folder"|cp [a-zA-Z]).*$`).FindAllString(harness.ReadText(t, "../../.ci/dist"), -1)
+	if err := testenv.RunIn("../..", "bash", "-ec", "folder=$0\n"+strings.Join(copies, "\n"), folder); err != nil {
 		t.Fatal(err)
 	}
-	copyFile(t, staticBinary(t, "cellserver"), filepath.Join(folder, "cellserver"))
+	copyFile(t, harness.StaticBinary(t, "cellserver"), filepath.Join(folder, "cellserver"))
 	return folder
 }
 
@@ -77,9 +78,9 @@ func TestRecipesKeepBudgets(t *testing.T) {
 	t.Parallel()
 	pages := map[string]string{} // by the command's arguments
 	for _, pattern := range []string{"README.md", "docs/start/*", "docs/how-to/*", "docs/operate/monitoring.md", "deploy/*.conf", "deploy/archive/*", "deploy/cellgate/*"} {
-		files, _ := filepath.Glob("../" + pattern)
+		files, _ := filepath.Glob("../../" + pattern)
 		for _, file := range files {
-			for _, found := range regexp.MustCompile("cellserver ([^`\n]*--policy-file deploy/[^`\n]*)").FindAllStringSubmatch(readText(t, file), -1) {
+			for _, found := range regexp.MustCompile("cellserver ([^`\n]*--policy-file deploy/[^`\n]*)").FindAllStringSubmatch(harness.ReadText(t, file), -1) {
 				pages[found[1]] = file
 			}
 		}
@@ -91,13 +92,13 @@ func TestRecipesKeepBudgets(t *testing.T) {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			folder := archiveFolder(t)
 			wantBudgetsKept(t, folder, func(more ...string) *exec.Cmd {
-				server := testenv.Command(binary(t, false), append(strings.Fields(arguments), more...)...)
+				server := testenv.Command(harness.Binary(t, false), append(strings.Fields(arguments), more...)...)
 				server.Dir = folder
 				return server
 			})
-			for _, ignored := range []string{"../.gitignore", "../.dockerignore"} {
+			for _, ignored := range []string{"../../.gitignore", "../../.dockerignore"} {
 				for _, written := range []string{"dump.rdb", "appendonlydir"} {
-					if _, err := os.Stat(filepath.Join(folder, written)); err != nil || !strings.Contains(readText(t, ignored), written) {
+					if _, err := os.Stat(filepath.Join(folder, written)); err != nil || !strings.Contains(harness.ReadText(t, ignored), written) {
 						t.Errorf("%s is not written, or not in %s: %v", written, ignored, err)
 					}
 				}
@@ -143,7 +144,7 @@ func TestDeploymentsKeepBudgets(t *testing.T) {
 		"compose cellgate": func(i *imageRoot) []string { return composeWords(i, "compose-cellgate.yaml") },
 		"systemd":          unitWords,
 		"docker run": func(i *imageRoot) []string {
-			file := readText(i.t, "../Dockerfile")
+			file := harness.ReadText(i.t, "../../Dockerfile")
 			i.addFile(submatch(i.t, `-v "\$PWD/deploy:(.*):ro"`, file)+"/policies.conf", deployed(i.t, "policies.conf"))
 			example := submatch(i.t, `docker run .*:/data cellserver (.*)`, file) + submatch(i.t, `(?m)^#( --policy-file \S+)\.$`, file)
 			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), strings.Fields(example)...)

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"net"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -18,7 +19,7 @@ import (
 func freshClone(t *testing.T) string {
 	realredis.Tool(t, "git")
 	clone := t.TempDir()
-	if err := testenv.RunIn("..", "sh", "-c", `git ls-files -z | xargs -0 cp --parents -t "$0"`, clone); err != nil {
+	if err := testenv.RunIn("../..", "sh", "-c", `git ls-files -z | xargs -0 cp --parents -t "$0"`, clone); err != nil {
 		t.Fatal(err)
 	}
 	return clone
@@ -73,7 +74,7 @@ func (s terminals) serve(command, port string) <-chan struct{} {
 	}
 	ended := make(chan struct{})
 	go func() { shell.Wait(); close(ended) }()
-	waitFor(s.t, command+" to listen", func() bool {
+	harness.WaitFor(s.t, command+" to listen", func() bool {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && conn.Close() == nil
 	})
@@ -81,7 +82,7 @@ func (s terminals) serve(command, port string) <-chan struct{} {
 }
 
 func (s terminals) prints(command, pattern string) {
-	waitFor(s.t, command+" to print "+pattern, func() bool {
+	harness.WaitFor(s.t, command+" to print "+pattern, func() bool {
 		output, err := pasted(s.t, s.clone, s.ports.Replace(command)).Output()
 		return err == nil && regexp.MustCompile(pattern).Match(output)
 	})
@@ -90,7 +91,7 @@ func (s terminals) prints(command, pattern string) {
 func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	lines := indentedCommands(readText(t, "../README.md"))
+	lines := indentedCommands(harness.ReadText(t, "../../README.md"))
 	if len(lines) != 11 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
 		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests and three commands on a policy: %q", lines)
 	}
@@ -112,7 +113,7 @@ func TestPolicyTourCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	realredis.Tool(t, "curl")
-	page := readText(t, "../docs/start/policy.md")
+	page := harness.ReadText(t, "../../docs/start/policy.md")
 	commands := indentedCommands(page)
 	if len(commands) != 5 {
 		t.Fatalf("want five commands: %q", commands)
@@ -132,7 +133,7 @@ func TestPolicyTourCommands(t *testing.T) {
 func TestInstallSteps(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	program := codeBlocks(t, "start/go.md", "Limit requests", 1)[0]
+	program := harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0]
 	for _, step := range []struct{ page, tool, use string }{
 		{"install.md", "go", `"$GOBIN/cellserver" check deploy/policies.conf && "$GOBIN/cellgate" validate deploy/cellgate/rules.yaml`},
 		{"go.md", "go", `printf %s "$PROGRAM" >main.go && go mod tidy && go build`},
@@ -142,13 +143,13 @@ func TestInstallSteps(t *testing.T) {
 		t.Run(step.page, func(t *testing.T) {
 			realredis.Tool(t, step.tool)
 			clone := freshClone(t)
-			script := strings.Join(indentedCommands(docSection(t, "start/"+step.page, "Install")), "\n")
+			script := strings.Join(indentedCommands(harness.DocSection(t, "start/"+step.page, "Install")), "\n")
 			folder := clone
 			if strings.Contains(script, "/path/to/clone") {
 				folder, script = t.TempDir(), strings.ReplaceAll(script, "/path/to/clone", clone)
 			}
 			// Without a package.json, npm would take any folder above that has one for the project.
-			writeText(t, filepath.Join(folder, "package.json"), "{}")
+			harness.WriteText(t, filepath.Join(folder, "package.json"), "{}")
 			shell := pasted(t, folder, script+"\n"+step.use, "GOBIN="+t.TempDir(), "PROGRAM="+program)
 			if output, err := shell.CombinedOutput(); err != nil {
 				t.Fatalf("%s\n%v\n%s", script, err, output)

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -31,7 +32,7 @@ type fleet struct {
 
 // A managedNode is a server of a fleet. It keeps its address and directory over restarts.
 type managedNode struct {
-	*process
+	*harness.Process
 	fleet     *fleet
 	dir       string
 	port      int
@@ -58,7 +59,7 @@ func (f *fleet) add(dir string, arguments ...string) *managedNode {
 func (f *fleet) addNode(dir, lines string) *managedNode {
 	f.t.Helper()
 	path := filepath.Join(f.t.TempDir(), "node.conf")
-	writeText(f.t, path, lines)
+	harness.WriteText(f.t, path, lines)
 	return f.add(dir, path, "--cluster-enabled", "yes", "--cluster-node-timeout", "2000",
 		"--shards", "1", "--appendonly", "yes", "--save", "")
 }
@@ -68,7 +69,7 @@ func (f *fleet) create(replicas int, lines string) (masters []*managedNode) {
 	f.t.Helper()
 	var addresses []string
 	for range 3 + 3*replicas {
-		addresses = append(addresses, f.addNode(f.t.TempDir(), lines).address)
+		addresses = append(addresses, f.addNode(f.t.TempDir(), lines).Address)
 	}
 	f.join(addresses, replicas)
 	masters, _ = f.awaitRoles(3, 3*replicas)
@@ -84,13 +85,13 @@ func (f *fleet) join(addresses []string, replicas int) {
 func (n *managedNode) start() {
 	t := n.fleet.t
 	t.Helper()
-	p := launch(t, false, n.port, n.arguments)
+	p := harness.Launch(t, false, n.port, n.arguments)
 	t.Cleanup(func() {
-		if p.kill(); t.Failed() {
-			t.Logf("log of %s:\n%s%s", p.address, p.stdout, p.stderr)
+		if p.Kill(); t.Failed() {
+			t.Logf("log of %s:\n%s%s", p.Address, p.Stdout, p.Stderr)
 		}
 	})
-	n.process = p
+	n.Process = p
 	if !slices.Contains(n.fleet.nodes, n) {
 		n.fleet.nodes = append(n.fleet.nodes, n)
 	}
@@ -99,7 +100,7 @@ func (n *managedNode) start() {
 // lose kills nodes.
 func (f *fleet) lose(nodes ...*managedNode) {
 	for _, n := range nodes {
-		n.kill()
+		n.Kill()
 	}
 	f.nodes = slices.DeleteFunc(slices.Clone(f.nodes), func(n *managedNode) bool {
 		return slices.Contains(nodes, n)
@@ -110,7 +111,7 @@ func (f *fleet) lose(nodes ...*managedNode) {
 func (f *fleet) rollingRestart() {
 	f.t.Helper()
 	for _, n := range f.nodes {
-		n.stop(syscall.SIGTERM)
+		n.Stop(syscall.SIGTERM)
 		n.start()
 		isFine(f.t, n.httpURL+"/readyz")
 	}
@@ -119,24 +120,24 @@ func (f *fleet) rollingRestart() {
 // connect returns a client with one connection. It never repeats a call, which would count twice.
 func (f *fleet) connect(address string) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: address, Password: f.password, Protocol: 2, PoolSize: 1, MaxRetries: -1, ReadTimeout: patience,
+		Addr: address, Password: f.password, Protocol: 2, PoolSize: 1, MaxRetries: -1, ReadTimeout: harness.Patience,
 	})
 }
 
 // try sends one command on a new connection.
 func (n *managedNode) try(words ...any) (string, error) {
-	client := n.fleet.connect(n.address)
+	client := n.fleet.connect(n.Address)
 	defer client.Close()
-	reply, err := client.Do(n.t.Context(), words...).Result()
+	reply, err := client.Do(n.T.Context(), words...).Result()
 	return fmt.Sprint(reply), err
 }
 
 // do is try for a command that must succeed.
 func (n *managedNode) do(words ...any) string {
-	n.t.Helper()
+	n.T.Helper()
 	reply, err := n.try(words...)
 	if err != nil {
-		n.t.Fatalf("%v at %s: %v", words, n.address, err)
+		n.T.Fatalf("%v at %s: %v", words, n.Address, err)
 	}
 	return reply
 }
@@ -153,13 +154,13 @@ func (n *managedNode) says(text string, words ...any) bool {
 
 // replica returns a running replica of a master.
 func (n *managedNode) replica() *managedNode {
-	n.t.Helper()
+	n.T.Helper()
 	for _, other := range n.fleet.nodes {
 		if other.says(fmt.Sprintf("master_port:%d\r", n.port), "INFO", "replication") {
 			return other
 		}
 	}
-	n.t.Fatalf("%s has no replica", n.address)
+	n.T.Fatalf("%s has no replica", n.Address)
 	return nil
 }
 
@@ -168,7 +169,7 @@ func (n *managedNode) replica() *managedNode {
 func (f *fleet) awaitRoles(wantMasters, wantReplicas int) (masters, replicas []*managedNode) {
 	f.t.Helper()
 	known := fmt.Sprintf("cluster_known_nodes:%d\r", len(f.nodes))
-	waitFor(f.t, fmt.Sprintf("%d masters and %d replicas are healthy", wantMasters, wantReplicas), func() bool {
+	harness.WaitFor(f.t, fmt.Sprintf("%d masters and %d replicas are healthy", wantMasters, wantReplicas), func() bool {
 		masters, replicas = nil, nil
 		for _, n := range f.nodes {
 			switch {
@@ -192,7 +193,7 @@ func (f *fleet) moveSlot(from, to *managedNode) {
 	slot := from.do("CLUSTER", "KEYSLOT", slices.Min(from.keys()))
 	to.do("CLUSTER", "MIGRATION", "IMPORT", slot, slot)
 	for _, n := range f.nodes {
-		waitFor(f.t, "slot "+slot+" has moved", func() bool {
+		harness.WaitFor(f.t, "slot "+slot+" has moved", func() bool {
 			return n.says(fmt.Sprintf("[%s %s [127.0.0.1 %d ", slot, slot, to.port), "CLUSTER", "SLOTS")
 		})
 	}
@@ -204,7 +205,7 @@ func (f *fleet) offer(keys []int) (unserved []int) {
 	f.t.Helper()
 	ctx, served := f.t.Context(), map[int]bool{}
 	for _, n := range f.nodes {
-		client, before := f.connect(n.address), f.admitted
+		client, before := f.connect(n.Address), f.admitted
 		pipeline, calls := client.Pipeline(), map[int]*redis.Cmd{}
 		for _, key := range keys {
 			calls[key] = pipeline.Do(ctx, "CL.THROTTLE", fleetKey(key), fleetLimit-1, 1, 3600)
@@ -216,11 +217,11 @@ func (f *fleet) offer(keys []int) (unserved []int) {
 				f.admitted[key] += 1 - int(reply[0])
 			}
 		}
-		waitFor(f.t, "the replicas have the calls", func() bool {
+		harness.WaitFor(f.t, "the replicas have the calls", func() bool {
 			if f.admitted == before {
 				return true
 			}
-			replicas := infoNumber(f.t, client, "connected_slaves")
+			replicas := harness.InfoNumber(f.t, client, "connected_slaves")
 			acknowledged, _ := client.Do(ctx, "WAIT", replicas, 1000).Int()
 			return acknowledged >= replicas
 		})
@@ -240,7 +241,7 @@ func allFleetKeys() (keys []int) {
 func (f *fleet) spend() {
 	f.t.Helper()
 	keys := allFleetKeys()
-	waitFor(f.t, "every key is served", func() bool {
+	harness.WaitFor(f.t, "every key is served", func() bool {
 		keys = f.offer(keys)
 		return len(keys) == 0
 	})

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -18,21 +19,21 @@ func TestImageCLIAgreesWithRedis(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	// The certificate does not name the address that is dialled.
-	files, stranger := makeCertificatesFor(t, "redis", net.IPv4(127, 0, 0, 9)), makeCertificates(t)
+	files, stranger := harness.MakeCertificatesFor(t, "redis", net.IPv4(127, 0, 0, 9)), harness.MakeCertificates(t)
 	folder := t.TempDir()
 	if err := testenv.RunIn(folder, realredis.Tool(t, "openssl"), strings.Fields(
 		"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=client -out crt -keyout key")...); err != nil {
 		t.Fatal(err)
 	}
-	if err := testenv.RunIn(filepath.Dir(files.authority), "openssl", "rehash", "."); err != nil {
+	if err := testenv.RunIn(filepath.Dir(files.Authority), "openssl", "rehash", "."); err != nil {
 		t.Fatal(err)
 	}
 	open, locked, secure := testenv.FreePort(t), testenv.FreePort(t), fmt.Sprint(testenv.FreePort(t))
-	startAs(t, false, open, "--unixsocket", filepath.Join(folder, "s"), "--tls-port", secure,
-		"--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-ca-cert-file", filepath.Join(folder, "crt"))
-	startAs(t, false, locked, "--requirepass", "x", "--user app on >p@ss +ping")
+	harness.StartAs(t, false, open, "--unixsocket", filepath.Join(folder, "s"), "--tls-port", secure,
+		"--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-ca-cert-file", filepath.Join(folder, "crt"))
+	harness.StartAs(t, false, locked, "--requirepass", "x", "--user app on >p@ss +ping")
 	expand := strings.NewReplacer("OPEN", fmt.Sprint(open), "LOCKED", fmt.Sprint(locked), "SECURE", secure,
-		"CLOSED", fmt.Sprint(testenv.FreePort(t)), "CADIR", filepath.Dir(files.authority), "CA", files.authority, "STRANGER", stranger.authority)
+		"CLOSED", fmt.Sprint(testenv.FreePort(t)), "CADIR", filepath.Dir(files.Authority), "CA", files.Authority, "STRANGER", stranger.Authority)
 
 	type outcome struct {
 		code           int

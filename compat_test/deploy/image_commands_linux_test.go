@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -62,7 +63,7 @@ func (s *service) up(server *exec.Cmd) {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 		if s.t.Failed() {
-			s.t.Log(readText(s.t, s.logFile))
+			s.t.Log(harness.ReadText(s.t, s.logFile))
 		}
 	})
 	s.awaitLog("Ready to accept connections", 1)
@@ -71,7 +72,7 @@ func (s *service) up(server *exec.Cmd) {
 
 func (s *service) awaitLog(text string, times int) {
 	s.t.Helper()
-	waitFor(s.t, "the log says "+text, func() bool { return strings.Count(readText(s.t, s.logFile), text) >= times })
+	harness.WaitFor(s.t, "the log says "+text, func() bool { return strings.Count(harness.ReadText(s.t, s.logFile), text) >= times })
 }
 
 // stop signals only the first process, as docker stop does.
@@ -161,9 +162,9 @@ func TestLinkOutsideTheImageListensOnLoopback(t *testing.T) {
 func TestImageHealthCheckFindsTheServer(t *testing.T) {
 	t.Parallel()
 	s := newService(t)
-	files, port := makeCertificatesFor(t, "redis", net.IPv4(127, 0, 0, 9)), testenv.FreePort(t)
-	s.addFile("/tls/crt", readText(t, files.certificate))
-	s.addFile("/tls/key", readText(t, files.key))
+	files, port := harness.MakeCertificatesFor(t, "redis", net.IPv4(127, 0, 0, 9)), testenv.FreePort(t)
+	s.addFile("/tls/crt", harness.ReadText(t, files.Certificate))
+	s.addFile("/tls/key", harness.ReadText(t, files.Key))
 	for _, options := range []string{
 		fmt.Sprint("--requirepass x --port ", port),
 		"--user default off",
@@ -189,7 +190,7 @@ func TestImageReplacesRedis(t *testing.T) {
 	<-old.Ended
 	s.prepare("chown -R 999:999 data; chmod 755 data; chmod -R go= data/*")
 
-	page := strings.ReplaceAll(readText(t, "../docs/operate/server.md"), "${PASSWORD}", "x")
+	page := strings.ReplaceAll(harness.ReadText(t, "../../docs/operate/server.md"), "${PASSWORD}", "x")
 	command := strings.Fields(submatch(t, `\+ +command: (.*)`, page))
 	check := "redis-cli -p " + s.port + submatch(t, `test: redis-cli(.*)`, page)
 	s.want(s.entry(command...), 1, userLine)
@@ -252,7 +253,7 @@ func TestImageNamesTheLineToAdd(t *testing.T) {
 	s.user = usual
 	s.up(s.entry())
 	s.stop()
-	if strings.Contains(readText(t, s.logFile), "permission") {
+	if strings.Contains(harness.ReadText(t, s.logFile), "permission") {
 		t.Error("the server still complains")
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"encoding/json"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -34,7 +35,7 @@ func newImage(t *testing.T) *imageRoot {
 	if os.Getuid() != 0 {
 		realredis.Missing(t, "only root may change the root folder")
 	}
-	content, err := os.ReadFile("../Dockerfile")
+	content, err := os.ReadFile("../../Dockerfile")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,9 +50,9 @@ func newImage(t *testing.T) *imageRoot {
 		t.Fatal(err)
 	}
 	// The image has no C library, so the binary is the static one.
-	copyFile(t, staticBinary(t, "cellserver"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
-	copyFile(t, "../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
-	copyFile(t, "../deploy/durable.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/deploy/durable.conf (.*)`)))
+	copyFile(t, harness.StaticBinary(t, "cellserver"), filepath.Join(i.root, i.line(`COPY --from=build /out/cellserver (.*)`)))
+	copyFile(t, "../../cellserver.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/cellserver.conf (.*)`)))
+	copyFile(t, "../../deploy/durable.conf", filepath.Join(i.root, i.line(`COPY --from=build /src/deploy/durable.conf (.*)`)))
 	i.data = i.line(`WORKDIR (.*)`)
 	out := t.TempDir()
 	for _, step := range regexp.MustCompile(`(?m)^RUN ((?:mkdir|for) .*)$`).FindAllStringSubmatch(string(content), -1) {
@@ -133,7 +134,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 		return jsonWords(t, submatch(t, `(?s)`+key+`:\s+(\[.*?\])`, text))
 	}
 	pod := func(i *imageRoot, values string) []string {
-		c := renderChart(i.t, "--set="+values, "--set-file=policies=../deploy/policies.conf")
+		c := renderChart(i.t, "--set="+values, "--set-file=policies=../../deploy/policies.conf")
 		for name, content := range c.find("ConfigMap", "cellserver").Data {
 			// The other pods do not exist, and are not to be looked for.
 			i.addFile("/etc/cellserver/"+name, regexp.MustCompile(`(?m)^cluster-nodes .*$`).ReplaceAllString(content, ""))
@@ -168,7 +169,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 			client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, Password: "x"})
 			defer client.Close()
 			var got map[string]string
-			waitFor(t, "the server answers", func() bool {
+			harness.WaitFor(t, "the server answers", func() bool {
 				got = client.ConfigGet(t.Context(), "*").Val()
 				return len(got) > 0
 			})
@@ -204,7 +205,7 @@ func TestImage(t *testing.T) {
 	}
 	var out []byte
 	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(harness.Patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if out, err = inside(health, "/etc/cellserver.conf", "--port", port).CombinedOutput(); err == nil {
 			break
 		}
@@ -216,7 +217,7 @@ func TestImage(t *testing.T) {
 	if conn, err := net.Dial("tcp", "127.0.0.2:"+port); err != nil {
 		t.Error(err)
 	} else {
-		fmt.Fprint(conn, encode("AUTH", "x")+encode("CL.THROTTLE", "k", "15", "30", "60")+encode("SHUTDOWN"))
+		fmt.Fprint(conn, harness.Encode("AUTH", "x")+harness.Encode("CL.THROTTLE", "k", "15", "30", "60")+harness.Encode("SHUTDOWN"))
 		replies, _ := io.ReadAll(conn)
 		if want := "+OK\r\n*5\r\n:0\r\n:16\r\n:15\r\n:-1\r\n:2\r\n"; string(replies) != want {
 			t.Errorf("%q", replies)

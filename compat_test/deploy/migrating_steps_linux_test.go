@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"bufio"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -44,9 +45,9 @@ func TestMigrationSteps(t *testing.T) {
 	t.Parallel()
 	masterPort, links := mockRedisCell(t)
 	port, file := testenv.FreePort(t), filepath.Join(t.TempDir(), "cell.conf")
-	writeText(t, file, "limits-only yes\nappendonly yes\n")
+	harness.WriteText(t, file, "limits-only yes\nappendonly yes\n")
 	page := strings.NewReplacer("cell.conf", file, "DIR", t.TempDir(), "7379", fmt.Sprint(port), "REDIS 6379", fmt.Sprint("127.0.0.1 ", masterPort)).
-		Replace(docSection(t, "how-to/migrating.md", "By replication"))
+		Replace(harness.DocSection(t, "how-to/migrating.md", "By replication"))
 	steps := regexp.MustCompile(`(?m)^ {7}(cellserver|redis-cli -p) .*`).FindAllString(page, -1)
 	if len(steps) != 5 {
 		t.Fatalf("the page's commands are %q", steps)
@@ -55,25 +56,25 @@ func TestMigrationSteps(t *testing.T) {
 		out, _ := realredis.CLI(t, strings.Fields(step)[1:]...).CombinedOutput()
 		return string(out)
 	}
-	p := launch(t, false, port, strings.Fields(steps[0])[1:])
-	waitFor(t, "it has the keys", func() bool { return strings.Contains(cli(steps[1]), "master_link_status:up") })
-	link, client := <-links, goRedis(t, p, nil)
-	usage := func() int64 { return 100 - throttle(t, client, "k", 99, 1, 86400, 0)[2] }
+	p := harness.Launch(t, false, port, strings.Fields(steps[0])[1:])
+	harness.WaitFor(t, "it has the keys", func() bool { return strings.Contains(cli(steps[1]), "master_link_status:up") })
+	link, client := <-links, harness.GoRedis(t, p, nil)
+	usage := func() int64 { return 100 - harness.Throttle(t, client, "k", 99, 1, 86400, 0)[2] }
 	for range 10 {
-		fmt.Fprint(link, encode("HSET", "h", "a", "b"), encode("CL.THROTTLE", "k", "99", "1", "86400", "3"))
-		throttle(t, client, "k", 99, 1, 86400, 2)
+		fmt.Fprint(link, harness.Encode("HSET", "h", "a", "b"), harness.Encode("CL.THROTTLE", "k", "99", "1", "86400", "3"))
+		harness.Throttle(t, client, "k", 99, 1, 86400, 2)
 	}
-	waitFor(t, "it counts the calls to both servers", func() bool { return usage() == 50 })
+	harness.WaitFor(t, "it counts the calls to both servers", func() bool { return usage() == 50 })
 	for _, step := range steps[2:] {
 		if out := cli(step); out != "OK\n" {
 			t.Fatal(step, out)
 		}
 	}
-	waitFor(t, "the AOF is complete", func() bool {
-		return infoNumber(t, client, "aof_rewrite_scheduled")+infoNumber(t, client, "aof_rewrite_in_progress") == 0
+	harness.WaitFor(t, "the AOF is complete", func() bool {
+		return harness.InfoNumber(t, client, "aof_rewrite_scheduled")+harness.InfoNumber(t, client, "aof_rewrite_in_progress") == 0
 	})
-	p.kill()
-	client = goRedis(t, launch(t, false, port, []string{file}), nil)
+	p.Kill()
+	client = harness.GoRedis(t, harness.Launch(t, false, port, []string{file}), nil)
 	if info := cli(steps[1]); usage() != 50 || !strings.Contains(info, "role:master") {
 		t.Error(usage(), info)
 	}

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"encoding/json"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -26,7 +27,7 @@ type prometheus struct {
 func startPrometheus(t testing.TB, ports ...int) *prometheus {
 	t.Helper()
 	program := realredis.Tool(t, "prometheus")
-	rules, err := filepath.Abs("../deploy/prometheus/alerts.yml")
+	rules, err := filepath.Abs("../../deploy/prometheus/alerts.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func (p *prometheus) series(query string) (n int, fault string) {
 
 // await waits until the condition holds, and reports whether it does.
 func await(condition func() bool) bool {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(harness.Patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if condition() {
 			return true
 		}
@@ -90,12 +91,12 @@ func TestDashboard(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	masterMetrics, replicaMetrics, nodeMetrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
-	master := start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
-	host, port, _ := strings.Cut(master.address, ":")
-	start(t, "--metrics-port", fmt.Sprint(replicaMetrics), "--replicaof", host, port)
-	start(t, "--metrics-port", fmt.Sprint(nodeMetrics), "--cluster-enabled", "yes")
+	master := harness.Start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
+	host, port, _ := strings.Cut(master.Address, ":")
+	harness.Start(t, "--metrics-port", fmt.Sprint(replicaMetrics), "--replicaof", host, port)
+	harness.Start(t, "--metrics-port", fmt.Sprint(nodeMetrics), "--cluster-enabled", "yes")
 	p := startPrometheus(t, masterMetrics, replicaMetrics, nodeMetrics)
-	text, err := os.ReadFile("../deploy/grafana/cellserver.json")
+	text, err := os.ReadFile("../../deploy/grafana/cellserver.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,14 +109,14 @@ func TestDashboard(t *testing.T) {
 	if err := json.Unmarshal(text, &dashboard); err != nil {
 		t.Fatal(err)
 	}
-	client := goRedis(t, master, nil)
+	client := harness.GoRedis(t, master, nil)
 	queries := 0
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
 			queries++
 			query, fault := strings.NewReplacer("$instance", ".*", "$__rate_interval", "10s").Replace(target.Expr), ""
 			if !await(func() bool {
-				throttle(t, client, "k", 1, 1, 3600)
+				harness.Throttle(t, client, "k", 1, 1, 3600)
 				n := 0
 				n, fault = p.series(query)
 				return n > 0
@@ -133,11 +134,11 @@ func TestDashboard(t *testing.T) {
 func TestAlerts(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	if out, err := testenv.Command(realredis.Tool(t, "promtool"), "test", "rules", "../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
+	if out, err := testenv.Command(realredis.Tool(t, "promtool"), "test", "rules", "../../deploy/prometheus/alerts_test.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 	port := testenv.FreePort(t)
-	start(t, "--metrics-port", fmt.Sprint(port))
+	harness.Start(t, "--metrics-port", fmt.Sprint(port))
 	p := startPrometheus(t, port)
 	if !await(func() bool {
 		n, _ := p.series("cellserver_ready == 1")

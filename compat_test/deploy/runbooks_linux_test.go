@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"os"
@@ -7,19 +7,20 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func runbook(t *testing.T, heading string, steps int) []string {
 	t.Helper()
-	return codeBlocks(t, "operate/runbooks.md", heading, steps)
+	return harness.CodeBlocks(t, "operate/runbooks.md", heading, steps)
 }
 
 // addReplica makes an empty node the replica of a master.
 func (f *fleet) addReplica(empty, master *managedNode) {
 	f.t.Helper()
 	steps := runbook(f.t, "A running node", 5)
-	f.run(steps[0]+steps[1], "NODE="+master.address, "NEW="+empty.address, "MASTER_ID="+master.id())
+	f.run(steps[0]+steps[1], "NODE="+master.Address, "NEW="+empty.Address, "MASTER_ID="+master.id())
 }
 
 // wantOutput runs a step, and checks that it prints what its page tells the reader to expect.
@@ -39,7 +40,7 @@ func (f *fleet) wantFirstPasswordRefused() {
 	f.t.Helper()
 	for _, n := range f.nodes {
 		if _, err := n.try("AUTH", firstPassword); !redis.HasErrorPrefix(err, "WRONGPASS") {
-			f.t.Errorf("the old password at %s: %v", n.address, err)
+			f.t.Errorf("the old password at %s: %v", n.Address, err)
 		}
 	}
 }
@@ -53,14 +54,14 @@ func TestRunbookPassword(t *testing.T) {
 	masters := f.create(1, passwordLines)
 	for i, step := range runbook(t, "Changing the password", 3) {
 		f.spend()
-		out := f.run(step, "NODE="+masters[0].address, "NEW_PASSWORD=NEW")
+		out := f.run(step, "NODE="+masters[0].Address, "NEW_PASSWORD=NEW")
 		if strings.Count(out, ": OK") != 2*len(f.nodes) {
 			t.Fatalf("not every node answered OK:\n%s", out)
 		}
 		if i == 2 {
 			f.password = "NEW"
 		}
-		masters[i].stop(os.Interrupt)
+		masters[i].Stop(os.Interrupt)
 		masters[i].start()
 		masters, _ = f.awaitRoles(3, 3)
 	}
@@ -76,7 +77,7 @@ func TestRunbookPasswordByRestarts(t *testing.T) {
 	for _, lines := range runbook(t, "With a read-only configuration", 3) {
 		f.spend()
 		for _, n := range f.nodes {
-			writeText(t, n.arguments[0], lines)
+			harness.WriteText(t, n.arguments[0], lines)
 		}
 		f.rollingRestart()
 		f.password = "NEW"
@@ -94,7 +95,7 @@ func TestRunbookNodeUser(t *testing.T) {
 	masters := f.create(1, passwordLines+strings.Join(runbook(t, "A user for the nodes", 2), ""))
 	f.spend()
 	for _, step := range runbook(t, "Changing the password of the nodes' user", 3) {
-		out := f.run(step, "NODE="+masters[0].address, "OLD_PASSWORD=SECRET", "NEW_PASSWORD=NEW")
+		out := f.run(step, "NODE="+masters[0].Address, "OLD_PASSWORD=SECRET", "NEW_PASSWORD=NEW")
 		if strings.Count(out, ": OK") != 2*len(f.nodes) {
 			t.Fatalf("not every node answered OK:\n%s", out)
 		}
@@ -105,7 +106,7 @@ func TestRunbookNodeUser(t *testing.T) {
 	f.wantExact()
 	for _, n := range f.nodes {
 		if denied := n.do("ACL", "LOG"); strings.Contains(denied, "username node") {
-			t.Errorf("%s denied %s", n.address, denied)
+			t.Errorf("%s denied %s", n.Address, denied)
 		}
 	}
 }
@@ -119,10 +120,10 @@ func TestRunbookReplaceRunningNode(t *testing.T) {
 	for _, old := range []*managedNode{master.replica(), master} {
 		empty := f.addNode(t.TempDir(), passwordLines)
 		variables := []string{
-			"NODE=" + masters[1].address, "NEW=" + empty.address, "OLD_ID=" + old.id(), "MASTER_ID=" + master.id(),
+			"NODE=" + masters[1].Address, "NEW=" + empty.Address, "OLD_ID=" + old.id(), "MASTER_ID=" + master.id(),
 		}
 		const promotion = 2
-		want := []string{nodeAdded, "", "OK", nodeDeleted, empty.address}
+		want := []string{nodeAdded, "", "OK", nodeDeleted, empty.Address}
 		f.wantOutput(old.id(), runbook(t, "Before you start", 2)[1], variables...)
 		for i, step := range runbook(t, "A running node", len(want)) {
 			if f.spend(); i != promotion || old == master {

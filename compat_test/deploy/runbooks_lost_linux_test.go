@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"os"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -26,7 +27,7 @@ func (f *fleet) replaceMasters(ids ...string) {
 	for _, id := range ids {
 		empty := f.addNode(f.t.TempDir(), passwordLines)
 		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 6)[:4], ""),
-			"NODE="+f.nodes[0].address, "NEW="+empty.address, "OLD_ID="+id)
+			"NODE="+f.nodes[0].Address, "NEW="+empty.Address, "OLD_ID="+id)
 	}
 }
 
@@ -36,12 +37,12 @@ func TestRunbookDamagedRaftLog(t *testing.T) {
 	f := newFleet(t)
 	damaged := f.create(0, passwordLines)[0]
 	f.spend()
-	damaged.stop(os.Interrupt)
-	writeText(t, filepath.Join(damaged.dir, "nodes.conf.raft", "log.db"), "damaged")
+	damaged.Stop(os.Interrupt)
+	harness.WriteText(t, filepath.Join(damaged.dir, "nodes.conf.raft", "log.db"), "damaged")
 	steps := runbook(t, "A damaged Raft log", 2)
 	f.run(steps[0], "DIR="+damaged.dir)
 	damaged.start()
-	f.run(steps[1], "REPAIRED="+damaged.address)
+	f.run(steps[1], "REPAIRED="+damaged.Address)
 	f.awaitRoles(3, 0)
 	f.wantExact()
 }
@@ -65,7 +66,7 @@ func TestRunbookReplaceLostNode(t *testing.T) {
 	}
 	lost.start()
 	f.wantOutput(nodeAdded, strings.Join(runbook(t, "A lost node", 5), ""),
-		"NODE="+masters[1].address, "OLD_ID="+id, "NEW="+lost.address, "MASTER_ID="+replica.id())
+		"NODE="+masters[1].Address, "OLD_ID="+id, "NEW="+lost.Address, "MASTER_ID="+replica.id())
 	f.awaitRoles(3, 3)
 	f.spend()
 	lost.do("CLUSTER", "FAILOVER")
@@ -80,7 +81,7 @@ func TestRunbookLostMaster(t *testing.T) {
 	lost := f.create(0, passwordLines)[0]
 	f.spend()
 	f.moveSlot(f.nodes[1], lost) // CLUSTER NODES has another form for a single slot
-	id, backup := lost.id(), f.backUp(lost.address)
+	id, backup := lost.id(), f.backUp(lost.Address)
 	f.lose(lost)
 	f.replaceMasters(id)
 	f.awaitRoles(3, 0)
@@ -89,8 +90,8 @@ func TestRunbookLostMaster(t *testing.T) {
 		t.Fatalf("the lost master's files in the backup: %q", files)
 	}
 	steps, added := runbook(t, "A lost master without a replica", 6), f.nodes[len(f.nodes)-1]
-	f.wantOutput("restored ", steps[4], "NODE="+f.nodes[0].address, "FILE="+files[0])
-	f.wantOutput(nodeAdded, steps[5], "NEW="+added.address, "REPLICA="+f.addNode(t.TempDir(), passwordLines).address)
+	f.wantOutput("restored ", steps[4], "NODE="+f.nodes[0].Address, "FILE="+files[0])
+	f.wantOutput(nodeAdded, steps[5], "NEW="+added.Address, "REPLICA="+f.addNode(t.TempDir(), passwordLines).Address)
 	f.awaitRoles(3, 1)
 	f.wantExact()
 }
@@ -103,7 +104,7 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 	}
 	f.lose(nodes...)
 	for _, n := range f.nodes {
-		waitFor(f.t, "the cluster is down", func() bool { return n.says("cluster_state:fail", "CLUSTER", "INFO") })
+		harness.WaitFor(f.t, "the cluster is down", func() bool { return n.says("cluster_state:fail", "CLUSTER", "INFO") })
 	}
 	return ids
 }
@@ -121,8 +122,8 @@ func TestRunbookLostMajority(t *testing.T) {
 		masters := f.create(1, passwordLines)
 		f.spend()
 		ids := f.loseMajority(masters...)
-		node := "NODE=" + f.nodes[0].address
-		waitFor(t, "the missing nodes are flagged", func() bool { return strings.Contains(f.run(listNodes, node), "fail?") })
+		node := "NODE=" + f.nodes[0].Address
+		harness.WaitFor(t, "the missing nodes are flagged", func() bool { return strings.Contains(f.run(listNodes, node), "fail?") })
 		if out := f.run(takeOver+listUnserved+awaitService, node); out != "OK\n" {
 			t.Fatalf("the recovery printed %q", out)
 		}
@@ -130,7 +131,7 @@ func TestRunbookLostMajority(t *testing.T) {
 			f.run(forget, node, "OLD_ID="+id)
 		}
 		f.spend()
-		f.wantOutput(nodeAdded, addNode, node, "NEW="+f.addNode(t.TempDir(), passwordLines).address, "MASTER_ID="+f.nodes[0].id())
+		f.wantOutput(nodeAdded, addNode, node, "NEW="+f.addNode(t.TempDir(), passwordLines).Address, "MASTER_ID="+f.nodes[0].id())
 		f.awaitRoles(3, 1)
 		f.rollingRestart()
 		f.awaitRoles(3, 1)
@@ -144,11 +145,11 @@ func TestRunbookLostMajority(t *testing.T) {
 		f.spend()
 		f.loseMajority(masters...)
 		for _, n := range f.nodes {
-			n.stop(os.Interrupt)
+			n.Stop(os.Interrupt)
 			n.start()
 		}
 		for _, n := range f.nodes {
-			f.run(takeOver, "NODE="+n.address)
+			f.run(takeOver, "NODE="+n.Address)
 		}
 		f.wantExact()
 	})
@@ -161,7 +162,7 @@ func TestRunbookLostMajority(t *testing.T) {
 		f.expectLoss(masters[0])
 		f.expectLoss(masters[1])
 		ids := f.loseMajority(masters[:2]...)
-		node := "NODE=" + masters[2].address
+		node := "NODE=" + masters[2].Address
 		f.run(takeOver, node)
 		for _, id := range ids {
 			f.wantOutput(id, listUnserved, node)
@@ -189,7 +190,7 @@ func TestRunbookLostMajority(t *testing.T) {
 			f.loseMajority(masters...)
 			survivors := "SURVIVORS="
 			for _, n := range f.nodes {
-				survivors += " " + n.address
+				survivors += " " + n.Address
 			}
 			f.run(script, survivors)
 			f.wantExact()
@@ -197,7 +198,7 @@ func TestRunbookLostMajority(t *testing.T) {
 				n.start()
 			}
 			for _, n := range masters {
-				waitFor(t, "the old master is a replica", func() bool {
+				harness.WaitFor(t, "the old master is a replica", func() bool {
 					f.offer(allFleetKeys())
 					return n.says("master_link_status:up", "INFO", "replication")
 				})

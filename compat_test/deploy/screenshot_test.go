@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/chromium"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -21,13 +22,13 @@ import (
 func TestScreenshot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	policies, err := filepath.Abs("../deploy/policies.conf")
+	policies, err := filepath.Abs("../../deploy/policies.conf")
 	if err != nil {
 		t.Fatal(err)
 	}
 	port := testenv.FreePort(t)
-	p := start(t, "--shards", "2", "--appendonly", "yes", "--metrics-port", fmt.Sprint(port), "--policy-file", policies)
-	client, random := goRedis(t, p, nil), rand.New(rand.NewPCG(1, 2))
+	p := harness.Start(t, "--shards", "2", "--appendonly", "yes", "--metrics-port", fmt.Sprint(port), "--policy-file", policies)
+	client, random := harness.GoRedis(t, p, nil), rand.New(rand.NewPCG(1, 2))
 	pipeline := client.Pipeline()
 	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro")
 	pipeline.Do(t.Context(), "CL.ASSIGN", "acme", "CYCLE", 15)
@@ -62,7 +63,7 @@ func TestScreenshot(t *testing.T) {
 		`document.querySelector("#verdict.bad")`,
 		`document.querySelector("#state.good") && (document.activeElement.blur(), true)`,
 	} {
-		waitFor(t, step, func() bool { return page.Eval("Boolean("+step+")") == "true" })
+		harness.WaitFor(t, step, func() bool { return page.Eval("Boolean("+step+")") == "true" })
 	}
 	picture, err := base64.StdEncoding.DecodeString(page.Call("Page.captureScreenshot", nil)["data"].(string))
 	if err != nil {

@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"net"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -16,7 +17,7 @@ import (
 func TestSystemd(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	path := socketPath(t)
+	path := harness.SocketPath(t)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
@@ -25,36 +26,36 @@ func TestSystemd(t *testing.T) {
 	expect := func(when, pattern string) {
 		t.Helper()
 		message := make([]byte, 200)
-		_ = systemd.SetReadDeadline(time.Now().Add(patience))
+		_ = systemd.SetReadDeadline(time.Now().Add(harness.Patience))
 		n, err := systemd.Read(message)
 		if err != nil || !regexp.MustCompile("^"+pattern+"$").Match(message[:n]) {
 			t.Errorf("%s: %q, %v", when, message[:n], err)
 		}
 	}
 	dir := t.TempDir()
-	p := startWithEnv(t, "NOTIFY_SOCKET="+path, "--supervised", "auto", "--dir", dir, "--save", "3600 1")
+	p := harness.StartWithEnv(t, "NOTIFY_SOCKET="+path, "--supervised", "auto", "--dir", dir, "--save", "3600 1")
 	expect("at the start", "STATUS=Ready to accept connections\nREADY=1\n")
 	for range 2 {
-		if err := p.command.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := p.Command.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		expect("before a reload", `RELOADING=1\nMONOTONIC_USEC=[1-9]\d+\n`)
 		expect("after it", `READY=1\n`)
 	}
-	client := goRedis(t, p, nil)
-	throttle(t, client, "k", 15, 30, 3600)
+	client := harness.GoRedis(t, p, nil)
+	harness.Throttle(t, client, "k", 15, 30, 3600)
 	inTheWay := dir + "/temp-dump.rdb"
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	expect("where the server can't end", `STATUS=Error trying to save the DB, can't exit.\n`)
-	throttle(t, client, "k", 15, 30, 3600)
+	harness.Throttle(t, client, "k", 15, 30, 3600)
 	if err := client.ConfigSet(t.Context(), "shutdown-on-sigterm", "force").Err(); err != nil {
 		t.Fatal(err)
 	}
-	p.stop(syscall.SIGTERM)
+	p.Stop(syscall.SIGTERM)
 	expect("at the end", `STOPPING=1\nEXTEND_TIMEOUT_USEC=\d+\n`)
 }

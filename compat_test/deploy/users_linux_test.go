@@ -1,4 +1,4 @@
-package compat_test
+package deploy_test
 
 import (
 	"bytes"
@@ -15,18 +15,19 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // documentedUsers returns the lines of the configuration that the page on users gives.
 func documentedUsers(t *testing.T) []string {
-	return indentedCommands(docSection(t, "operate/users.md", "Permissions"))
+	return indentedCommands(harness.DocSection(t, "operate/users.md", "Permissions"))
 }
 
 func TestManualHasTheShippedUsers(t *testing.T) {
 	t.Parallel()
-	users := shippedUsers(t)
+	users := harness.ShippedUsers(t)
 	var want []string
 	for _, name := range []string{"app", "support", "sync", "cellgate"} {
 		want = append(want, fmt.Sprintf("user %s on >%s_PASSWORD %s", name, strings.ToUpper(name), users[name]))
@@ -40,7 +41,7 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 		"reference/libraries.md": "app", "reference/go-library.md": "app", "operate/cellgate.md": "cellgate",
 	} {
 		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
-		text := strings.ReplaceAll(readText(t, "../docs/"+page), `\|`, "|") // as a table's cell has it
+		text := strings.ReplaceAll(harness.ReadText(t, "../../docs/"+page), `\|`, "|") // as a table's cell has it
 		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
 			if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
 				t.Errorf("%s asks for %s, which %s lacks", page, right[1], user)
@@ -51,21 +52,21 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 
 // A userStore is a store with the documented users, and with the policies of the recipes.
 type userStore struct {
-	limiterStore
+	harness.Store
 	console string // the URL of the first node's
 }
 
 func userPassword(user string) string { return strings.ToUpper(user) + "_PASSWORD" }
 
 func (s userStore) urlAs(user string) string {
-	return storeURL("redis", user, userPassword(user), s.limiterStore[0].address)
+	return harness.StoreURL("redis", user, userPassword(user), s.Store[0].Address)
 }
 
 // clientAs follows redirections in a cluster, and retries nothing else.
 func (s userStore) clientAs(t *testing.T, user string) redis.UniversalClient {
 	client := redis.NewUniversalClient(&redis.UniversalOptions{
-		Addrs: []string{s.limiterStore[0].address}, IsClusterMode: len(s.limiterStore) > 1,
-		Username: user, Password: userPassword(user), ReadTimeout: patience, MaxRetries: -1,
+		Addrs: []string{s.Store[0].Address}, IsClusterMode: len(s.Store) > 1,
+		Username: user, Password: userPassword(user), ReadTimeout: harness.Patience, MaxRetries: -1,
 	})
 	t.Cleanup(func() { client.Close() })
 	return client
@@ -74,20 +75,20 @@ func (s userStore) clientAs(t *testing.T, user string) redis.UniversalClient {
 func startUserStore(t *testing.T, nodes int) userStore {
 	dir, port := t.TempDir(), testenv.FreePort(t)
 	users, policies := filepath.Join(dir, "users.conf"), filepath.Join(dir, "policies.conf")
-	writeText(t, users, strings.Join(documentedUsers(t), "\n"))
-	logins := submatch(t, "(?s)```conf\n(.*?)```", readText(t, "../docs/how-to/logins.md"))
-	writeText(t, policies, deployed(t, "policies.conf")+logins)
-	arguments := append(passwordArguments(), "--include", users, "--policy-file", policies)
+	harness.WriteText(t, users, strings.Join(documentedUsers(t), "\n"))
+	logins := submatch(t, "(?s)```conf\n(.*?)```", harness.ReadText(t, "../../docs/how-to/logins.md"))
+	harness.WriteText(t, policies, deployed(t, "policies.conf")+logins)
+	arguments := append(harness.PasswordArguments(), "--include", users, "--policy-file", policies)
 	first := append(slices.Clone(arguments), "--metrics-port", fmt.Sprint(port))
 	s := userStore{console: "http://" + testenv.Address(port)}
 	if nodes == 1 {
-		s.limiterStore = startSingleStore(t, first...)
+		s.Store = harness.StartSingleStore(t, first...)
 		return s
 	}
-	for _, own := range [clusterMasters][]string{first, arguments, arguments} {
-		s.limiterStore = append(s.limiterStore, startClusterNode(t, testenv.FreePort(t), own...))
+	for _, own := range [harness.ClusterMasters][]string{first, arguments, arguments} {
+		s.Store = append(s.Store, harness.StartClusterNode(t, testenv.FreePort(t), own...))
 	}
-	s.formCluster(t)
+	s.FormCluster(t)
 	return s
 }
 
@@ -95,13 +96,13 @@ func startUserStore(t *testing.T, nodes int) userStore {
 func TestShippedUsers(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for name, nodes := range map[string]int{"single": 1, "cluster": clusterMasters} {
+	for name, nodes := range map[string]int{"single": 1, "cluster": harness.ClusterMasters} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := startUserStore(t, nodes)
 			s.useLibrary(t)
 			s.useConsole(t)
-			s.wantNothingRefused(t)
+			s.WantNothingRefused(t)
 			s.useTools(t)
 			s.typeRecipes(t)
 			s.wantLimited(t)
@@ -113,7 +114,7 @@ func TestShippedUsers(t *testing.T) {
 func (s userStore) typeRecipes(t *testing.T) {
 	app, support := s.clientAs(t, "app"), s.clientAs(t, "support")
 	for _, page := range []string{"plans.md", "logins.md", "budgets.md"} {
-		steps := regexp.MustCompile(`(?m)^> (CL\..*)`).FindAllStringSubmatch(readText(t, "../docs/how-to/"+page), -1)
+		steps := regexp.MustCompile(`(?m)^> (CL\..*)`).FindAllStringSubmatch(harness.ReadText(t, "../../docs/how-to/"+page), -1)
 		if len(steps) == 0 {
 			t.Fatalf("%s has no commands", page)
 		}
@@ -138,8 +139,8 @@ func (s userStore) typeRecipes(t *testing.T) {
 
 func (s userStore) useLibrary(t *testing.T) {
 	config := limiter.Config{URL: s.urlAs("app")}
-	useEveryFeature(t, config)
-	l, login, tokens := openLimiter(t, config), limiter.Policy{Name: "login-account"}, limiter.Policy{Name: "tokens"}
+	harness.UseEveryFeature(t, config)
+	l, login, tokens := harness.OpenLimiter(t, config), limiter.Policy{Name: "login-account"}, limiter.Policy{Name: "tokens"}
 	for range 6 { // one more than the limit
 		if d := l.Check(t.Context(), "account:bob", login); !d.Allowed || d.Err != nil {
 			t.Fatalf("a correct login: %+v", d)
@@ -172,11 +173,11 @@ func (s userStore) useConsole(t *testing.T) {
 		}
 	}
 	command := func(line, want string) { post("/command", fields{"Words": strings.Fields(line)}, want) }
-	last, id, node := s.limiterStore[len(s.limiterStore)-1], identityOn(clusterMasters-1), ""
-	if len(s.limiterStore) > 1 {
-		node = last.id(t)
+	last, id, node := s.Store[len(s.Store)-1], harness.IdentityOn(harness.ClusterMasters-1), ""
+	if len(s.Store) > 1 {
+		node = last.ID(t)
 	}
-	last.do(t, "CL.THROTTLE", id, 0, 1, 3600)
+	last.Do(t, "CL.THROTTLE", id, 0, 1, 3600)
 	command("CL.ASSIGN "+id+" PLAN pro", `"OK"`)
 	command("CL.USAGE "+id, `"pro"`)
 	command("CL.POLICY LIST", `"tokens"`)
@@ -195,24 +196,30 @@ func (s userStore) useConsole(t *testing.T) {
 
 // useTools runs the sync, and cellgate with a rule of its own and one with a policy.
 func (s userStore) useTools(t *testing.T) {
-	sync := syncRun{url: s.urlAs("sync")}
-	sync.want(t, manyCustomers(20, "pro"), 0, ": 20 changed")
-	sync.want(t, manyCustomers(20, ""), 0, ": 20 changed")
+	sync := harness.SyncRun{URL: s.urlAs("sync")}
+	sync.Want(t, harness.ManyCustomers(20, "pro"), 0, ": 20 changed")
+	sync.Want(t, harness.ManyCustomers(20, ""), 0, ": 20 changed")
 
-	flags := []string{"--store=" + s.urlAs("cellgate"), "--rules=" + writeGateRules(t, `domain: api
+	flags := []string{"--store=" + s.urlAs("cellgate"), "--rules=" + harness.WriteGateRules(t, `domain: api
 descriptors:
   - {key: own, rate_limit: {rule: 1/1000d}}
   - {key: user, metadata: {cellserver: {policy: login}}}
 `)}
-	g := startCellgate(t, append(slices.Clone(flags), longStoreTimeout)...)
-	for master := range clusterMasters {
-		id := identityOn(master)
-		g.client().wantVerdicts("+-", "own="+id, "user="+id)
-		wantExplained(t, append(slices.Clone(flags), "own="+id), "1 of 1 used")
-		wantExplained(t, append(slices.Clone(flags), "user="+id), "1 of 5 used")
+	g := harness.StartCellgate(t, append(slices.Clone(flags), harness.LongStoreTimeout)...)
+	for master := range harness.ClusterMasters {
+		id := harness.IdentityOn(master)
+		request := fmt.Sprintf(`{"domain": "api", "descriptors": [
+			{"entries": [{"key": "own", "value": %q}]}, {"entries": [{"key": "user", "value": %[1]q}]}]}`, id)
+		for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
+			if status, reply := harness.AskGate(http.MethodPost, "http://"+g.HTTP+"/json", request); status != want {
+				t.Errorf("%s: got %d %s, want %d", id, status, reply, want)
+			}
+		}
+		harness.WantExplained(t, append(slices.Clone(flags), "own="+id), "1 of 1 used")
+		harness.WantExplained(t, append(slices.Clone(flags), "user="+id), "1 of 5 used")
 	}
-	if g.metric("cellgate_store_degraded") != 0 {
-		t.Errorf("cellgate is degraded: %s", g.log())
+	if g.Metric("cellgate_store_degraded") != 0 {
+		t.Errorf("cellgate is degraded: %s", g.Log())
 	}
 }
 
@@ -224,7 +231,7 @@ func (s userStore) wantLimited(t *testing.T) {
 		"sync":     {"CL.RESET acme", "CL.CHARGE acme tokens 1", "EVAL return 0"},
 		"cellgate": {"CL.ASSIGN acme PLAN pro", "CL.RESET acme"},
 	} {
-		client := goRedis(t, s.limiterStore[0].process, func(o *redis.Options) { o.Username, o.Password = user, userPassword(user) })
+		client := harness.GoRedis(t, s.Store[0].Process, func(o *redis.Options) { o.Username, o.Password = user, userPassword(user) })
 		for _, command := range slices.Concat(own, everyone) {
 			var words []any
 			for word := range strings.FieldsSeq(command) {

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -20,14 +21,14 @@ const historyStep = 10 * time.Minute
 // are multiples of historyStep, so the seconds that the test itself takes change no decision.
 func TestLimiterAgreesInProcess(t *testing.T) {
 	t.Parallel()
-	server := start(t, "--save", "")
-	admin := goRedis(t, server, nil)
+	server := harness.Start(t, "--save", "")
+	admin := harness.GoRedis(t, server, nil)
 	for seed := range testenv.Size[uint64](2, 8) {
-		config := limiter.Config{Prefix: fmt.Sprint(seed, ":"), Timeout: patience, DisableDenyCache: true}
+		config := limiter.Config{Prefix: fmt.Sprint(seed, ":"), Timeout: harness.Patience, DisableDenyCache: true}
 		var want []string
 		synctest.Test(t, func(t *testing.T) { want = limiterHistory(t, config, seed, func(d time.Duration) { time.Sleep(d) }) })
 
-		config.URL = "redis://" + server.address
+		config.URL = "redis://" + server.Address
 		got := limiterHistory(t, config, seed, func(d time.Duration) {
 			for _, key := range admin.Keys(t.Context(), config.Prefix+"*:bucket*").Val() {
 				tat, err := admin.Get(t.Context(), key).Int64()

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -16,7 +17,7 @@ import (
 // default settings, while other goroutines use all the CPU. The target is 99%.
 func BenchmarkLimiterInBusyProcess(b *testing.B) {
 	loads := map[string]func(){"spinning": func() {}, "yielding": runtime.Gosched}
-	url := startSingleStore(b).url()
+	url := harness.StartSingleStore(b).URL()
 	for name, between := range loads {
 		for _, goroutines := range []int{4, 16} {
 			for _, mode := range []limiter.FailureMode{limiter.FailLocal, limiter.FailClosed} {
@@ -42,7 +43,7 @@ func BenchmarkLimiterInBusyProcess(b *testing.B) {
 						for range 16 {
 							all.Go(func() {
 								for ; time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-									lim := limiter.Limit{Name: "api", Key: newIdentity(), Count: 5, Period: time.Second, OnFailure: mode}
+									lim := limiter.Limit{Name: "api", Key: harness.NewIdentity(), Count: 5, Period: time.Second, OnFailure: mode}
 									if calls.Add(1); l.Allow(b.Context(), lim).Source == limiter.SourceStore {
 										byStore.Add(1)
 									}

@@ -1,26 +1,27 @@
-package compat_test
+package library_test
 
 import (
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // openTwenty returns twenty Limiters, as twenty instances of a service would have.
-func openTwenty(t testing.TB, url string) (limiters []*watchedLimiter) {
+func openTwenty(t testing.TB, url string) (limiters []*harness.WatchedLimiter) {
 	t.Helper()
 	for i := range 20 {
-		limiters = append(limiters, openLimiter(t, limiter.Config{URL: url, DisableDenyCache: i%2 == 0}))
+		limiters = append(limiters, harness.OpenLimiter(t, limiter.Config{URL: url, DisableDenyCache: i%2 == 0}))
 	}
 	return limiters
 }
 
 // offerCalls divides calls among the Limiters, which make them all at once. It returns how many
 // were allowed, and how many of those by a lease.
-func offerCalls(t testing.TB, limiters []*watchedLimiter, calls int64, limits ...limiter.Limit) (allowed, leased int64) {
+func offerCalls(t testing.TB, limiters []*harness.WatchedLimiter, calls int64, limits ...limiter.Limit) (allowed, leased int64) {
 	var callers sync.WaitGroup
 	const callersEach = 2
 	for i := range callersEach * len(limiters) {
@@ -28,7 +29,7 @@ func offerCalls(t testing.TB, limiters []*watchedLimiter, calls int64, limits ..
 			for range calls / int64(callersEach*len(limiters)) {
 				d := limiters[i/callersEach].Allow(t.Context(), limits...)
 				if d.Err != nil {
-					t.Error(verdictOf(d))
+					t.Error(harness.VerdictOf(d))
 					return
 				}
 				if d.Allowed {
@@ -48,16 +49,16 @@ func offerCalls(t testing.TB, limiters []*watchedLimiter, calls int64, limits ..
 func TestLimiterAdmitsExactly(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	onBothStores(t, func(t *testing.T, start storeStarter) {
+	harness.OnBothStores(t, func(t *testing.T, start harness.StoreStarter) {
 		s := start(t)
-		limiters := openTwenty(t, s.url())
-		for algorithm, name := range algorithmNames {
+		limiters := openTwenty(t, s.URL())
+		for algorithm, name := range harness.AlgorithmNames {
 			t.Run(name, func(t *testing.T) { testAdmitsExactly(t, s, limiters, algorithm) })
 		}
 	})
 }
 
-func testAdmitsExactly(t *testing.T, s limiterStore, limiters []*watchedLimiter, algorithm limiter.Algorithm) {
+func testAdmitsExactly(t *testing.T, s harness.Store, limiters []*harness.WatchedLimiter, algorithm limiter.Algorithm) {
 	count := testenv.Size[int64](500, 20_000)
 	admits := func(t *testing.T, want int64, limits ...limiter.Limit) {
 		t.Helper()
@@ -66,37 +67,37 @@ func testAdmitsExactly(t *testing.T, s limiterStore, limiters []*watchedLimiter,
 		}
 	}
 	t.Run("one limit", func(t *testing.T) {
-		lim := longLimit(algorithm, "api", newIdentity(), count)
+		lim := harness.LongLimit(algorithm, "api", harness.NewIdentity(), count)
 		admits(t, count, lim)
-		s.wantCharged(t, lim, count)
+		s.WantCharged(t, lim, count)
 	})
 	t.Run("costs", func(t *testing.T) {
-		lim := longLimit(algorithm, "api", newIdentity(), count)
+		lim := harness.LongLimit(algorithm, "api", harness.NewIdentity(), count)
 		lim.Cost = 7
 		admits(t, count/7, lim)
 		lim.Cost = 1 // a cached refusal of the larger cost must not keep the rest from being used
 		admits(t, count%7, lim)
 	})
 	t.Run("headroom", func(t *testing.T) {
-		lim := longLimit(algorithm, "api", newIdentity(), count)
+		lim := harness.LongLimit(algorithm, "api", harness.NewIdentity(), count)
 		lim.Headroom = 0.2
 		admits(t, count*4/5, lim)
 		lim.Headroom = 0
 		admits(t, count/5, lim)
 	})
 	t.Run("split", func(t *testing.T) {
-		lim := longLimit(algorithm, "api", newIdentity(), count)
+		lim := harness.LongLimit(algorithm, "api", harness.NewIdentity(), count)
 		lim.Split = 7 // does not divide the count
 		admits(t, count, lim)
 	})
 	t.Run("several limits", func(t *testing.T) {
-		id := identityOn(0)
-		tight := longLimit(algorithm, "tight", id, count)
-		bucket := longLimit(limiter.GCRA, "bucket", id, 100*count)
-		tenant := longLimit(limiter.Window, "tenant", identityOn(1), 100*count)
+		id := harness.IdentityOn(0)
+		tight := harness.LongLimit(algorithm, "tight", id, count)
+		bucket := harness.LongLimit(limiter.GCRA, "bucket", id, 100*count)
+		tenant := harness.LongLimit(limiter.Window, "tenant", harness.IdentityOn(1), 100*count)
 		tenant.Cost = 3
 		admits(t, count, bucket, tenant, tight)
-		s.wantCharged(t, bucket, count)
-		s.wantCharged(t, tenant, 3*count)
+		s.WantCharged(t, bucket, count)
+		s.WantCharged(t, tenant, 3*count)
 	})
 }

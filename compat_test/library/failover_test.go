@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -6,17 +6,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // startClusterWithReplica starts a cluster whose last node is a replica of the first.
-func startClusterWithReplica(t *testing.T, arguments ...string) (s limiterStore) {
+func startClusterWithReplica(t *testing.T, arguments ...string) (s harness.Store) {
 	t.Helper()
-	for range clusterMasters + 1 {
-		s = append(s, startClusterNode(t, testenv.FreePort(t), arguments...))
+	for range harness.ClusterMasters + 1 {
+		s = append(s, harness.StartClusterNode(t, testenv.FreePort(t), arguments...))
 	}
-	s.formCluster(t)
+	s.FormCluster(t)
 	return s
 }
 
@@ -25,18 +26,18 @@ func TestLimiterClusterFailover(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterWithReplica(t)
-	l := openLimiter(t, limiter.Config{URL: s.url()})
-	traffic := startTraffic(t, l, newIdentity)
-	master, replica := s[0], s[clusterMasters]
+	l := harness.OpenLimiter(t, limiter.Config{URL: s.URL()})
+	traffic := startTraffic(t, l, harness.NewIdentity)
+	master, replica := s[0], s[harness.ClusterMasters]
 	for range testenv.Size(2, 20) {
 		traffic.flows(t)
-		waitFor(t, "the replica takes over", func() bool { // a failover that is slow is abandoned
-			replica.client.ClusterFailover(t.Context())
-			return replica.client.InfoMap(t.Context(), "replication").Item("Replication", "role") == "master"
+		harness.WaitFor(t, "the replica takes over", func() bool { // a failover that is slow is abandoned
+			replica.Client.ClusterFailover(t.Context())
+			return replica.Client.InfoMap(t.Context(), "replication").Item("Replication", "role") == "master"
 		})
-		master.await(t, "master_link_status:up", "INFO", "replication")
+		master.Await(t, "master_link_status:up", "INFO", "replication")
 		master, replica = replica, master
-		l.awaitStore(t)
+		l.AwaitStore(t)
 	}
 	traffic.flows(t)
 	traffic.wantChargedOnce(t, s)
@@ -47,20 +48,20 @@ func TestLimiterClusterMasterKilled(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterWithReplica(t, "--cluster-node-timeout", "2000")
-	s[0].do(t, "CONFIG", "SET", "sync-replicas", "1") // so the failover forgets no allowed call
-	l := openLimiter(t, limiter.Config{URL: s.url()})
-	traffic := startTraffic(t, l, newIdentity)
-	l.awaitStore(t)
+	s[0].Do(t, "CONFIG", "SET", "sync-replicas", "1") // so the failover forgets no allowed call
+	l := harness.OpenLimiter(t, limiter.Config{URL: s.URL()})
+	traffic := startTraffic(t, l, harness.NewIdentity)
+	l.AwaitStore(t)
 	traffic.flows(t)
-	s[0].kill()
-	l.awaitStore(t)
+	s[0].Kill()
+	l.AwaitStore(t)
 	traffic.flows(t)
 	traffic.wantChargedOnce(t, s[1:])
-	waitFor(t, "no master is still reported as failed", func() bool {
+	harness.WaitFor(t, "no master is still reported as failed", func() bool {
 		failed := map[string]bool{}
-		for _, report := range l.healthReports() {
-			if failed[report.addr] = true; report.err == nil {
-				delete(failed, report.addr)
+		for _, report := range l.HealthReports() {
+			if failed[report.Addr] = true; report.Err == nil {
+				delete(failed, report.Addr)
 			}
 		}
 		return len(failed) == 0
@@ -72,20 +73,20 @@ func TestLimiterReservationsThroughFailovers(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startClusterWithReplica(t, limiterPolicyArguments(t, "--cluster-node-timeout", "2000")...)
-	master, replica := s[0], s[clusterMasters]
-	l := openLimiter(t, limiter.Config{URL: s[1].url(), Timeout: time.Second})
-	rule := longLimit(limiter.Window, "calls", "", 1000)
+	master, replica := s[0], s[harness.ClusterMasters]
+	l := harness.OpenLimiter(t, limiter.Config{URL: s[1].URL(), Timeout: time.Second})
+	rule := harness.LongLimit(limiter.Window, "calls", "", 1000)
 	rule.OnFailure = limiter.FailOpen
 	costs := map[string]int64{}
 	during := func(change func()) {
 		var streams sync.WaitGroup
 		reservations := make([]*limiter.Reservation, 100)
 		for i := range reservations {
-			org, cost := identityOn(0), int64(i%30)
+			org, cost := harness.IdentityOn(0), int64(i%30)
 			costs[org] = cost
 			reservations[i] = l.Reserve(t.Context(), "{"+org+"}user", rule, limiter.Policy{Name: "tokens", Key: org, Cost: 15, OnFailure: limiter.FailOpen})
 			if err := reservations[i].Add(cost); err != nil || !reservations[i].Allowed {
-				t.Fatalf("%s, %v", verdictOf(reservations[i].Decision), err)
+				t.Fatalf("%s, %v", harness.VerdictOf(reservations[i].Decision), err)
 			}
 		}
 		for i, r := range reservations {
@@ -97,21 +98,21 @@ func TestLimiterReservationsThroughFailovers(t *testing.T) {
 		change()
 		streams.Wait()
 		for org, cost := range costs {
-			waitFor(t, fmt.Sprint(org, " is charged ", cost), func() bool { return replica.used(t, org+" tokens") == cost })
+			harness.WaitFor(t, fmt.Sprint(org, " is charged ", cost), func() bool { return replica.Used(t, org+" tokens") == cost })
 		}
 	}
 	during(func() {
-		waitFor(t, "the replica takes over", func() bool {
-			replica.client.ClusterFailover(t.Context())
-			return replica.client.InfoMap(t.Context(), "replication").Item("Replication", "role") == "master"
+		harness.WaitFor(t, "the replica takes over", func() bool {
+			replica.Client.ClusterFailover(t.Context())
+			return replica.Client.InfoMap(t.Context(), "replication").Item("Replication", "role") == "master"
 		})
 	})
-	master.await(t, "master_link_status:up", "INFO", "replication")
+	master.Await(t, "master_link_status:up", "INFO", "replication")
 	master, replica = replica, master
-	master.do(t, "CONFIG", "SET", "sync-replicas", "1")
-	l.awaitStore(t)
-	during(master.kill)
-	if dropped := l.droppedByName(); len(dropped) > 0 {
+	master.Do(t, "CONFIG", "SET", "sync-replicas", "1")
+	l.AwaitStore(t)
+	during(master.Kill)
+	if dropped := l.DroppedByName(); len(dropped) > 0 {
 		t.Errorf("dropped %v", dropped)
 	}
 }

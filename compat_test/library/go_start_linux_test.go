@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -17,14 +18,14 @@ import (
 func TestGoStartPage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	withLimit := codeBlocks(t, "start/go.md", "Limit requests", 1)[0]
+	withLimit := harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0]
 	withPolicy := regexp.MustCompile(`Limits: .*\n`).ReplaceAllLiteralString(
-		strings.Replace(withLimit, "\t\"time\"\n", "", 1), codeBlocks(t, "start/go.md", "Use a policy", 1)[0])
+		strings.Replace(withLimit, "\t\"time\"\n", "", 1), harness.CodeBlocks(t, "start/go.md", "Use a policy", 1)[0])
 	for name, source := range map[string]string{"api": withLimit, "api/minute": withPolicy} {
 		t.Run(name, func(t *testing.T) {
-			server, address := startSingleStore(t, shippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
+			server, address := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
 			// A busy machine can miss the default timeout. 60e9 is a minute, without package time.
-			source = strings.NewReplacer(`127.0.0.1:6379"`, server.address+`", Timeout: 60e9`, "127.0.0.1:8080", address).Replace(source)
+			source = strings.NewReplacer(`127.0.0.1:6379"`, server.Address+`", Timeout: 60e9`, "127.0.0.1:8080", address).Replace(source)
 			startGoProgram(t, source)
 
 			var response *http.Response
@@ -35,11 +36,11 @@ func TestGoStartPage(t *testing.T) {
 				}
 				return err == nil
 			}
-			waitFor(t, "the program to listen", get)
+			harness.WaitFor(t, "the program to listen", get)
 			if got, want := response.Header.Get("RateLimit"), `"`+name+`";r=19;`; !strings.Contains(got, want) {
 				t.Errorf("the first response has RateLimit: %s, want %s", got, want)
 			}
-			waitFor(t, "a refusal", func() bool { return get() && response.StatusCode == http.StatusTooManyRequests })
+			harness.WaitFor(t, "a refusal", func() bool { return get() && response.StatusCode == http.StatusTooManyRequests })
 		})
 	}
 }
@@ -48,13 +49,13 @@ func TestGoStartPage(t *testing.T) {
 func TestGoStreamShutsDown(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n, address := startSingleStore(t, shippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
+	n, address := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
 	app := startGoProgram(t, strings.NewReplacer(
-		`127.0.0.1:6379"`, n.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
+		`127.0.0.1:6379"`, n.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
 		"After(time.Second)", "After(time.Hour)", "10*time.Second", "time.Millisecond",
-	).Replace(codeBlocks(t, "reference/go-library.md", "A streamed response", 1)[0]))
+	).Replace(harness.CodeBlocks(t, "reference/go-library.md", "A streamed response", 1)[0]))
 	stream := func() (response *http.Response) {
-		waitFor(t, "the first word", func() bool {
+		harness.WaitFor(t, "the first word", func() bool {
 			var err error
 			response, err = http.Get("http://" + address)
 			return err == nil
@@ -62,10 +63,10 @@ func TestGoStreamShutsDown(t *testing.T) {
 		return response
 	}
 	has := func(tokens, places int64) bool {
-		return n.used(t, "acme tokens") == tokens && n.used(t, "{acme}alice streams") == places
+		return n.Used(t, "acme tokens") == tokens && n.Used(t, "{acme}alice streams") == places
 	}
 	stream().Body.Close()
-	waitFor(t, "a hang-up is settled", func() bool { return has(100, 0) })
+	harness.WaitFor(t, "a hang-up is settled", func() bool { return has(100, 0) })
 	defer stream().Body.Close()
 	if !has(2100, 1) {
 		t.Error("the stream does not hold its estimate and a place")
@@ -73,21 +74,13 @@ func TestGoStreamShutsDown(t *testing.T) {
 	if err := errors.Join(app.Process.Signal(syscall.SIGTERM), app.Wait()); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the stream is settled", func() bool { return has(200, 0) })
-}
-
-func shippedPolicyArguments(t *testing.T) []string {
-	policies, err := filepath.Abs("../deploy/policies.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return []string{"--policy-file", policies}
+	harness.WaitFor(t, "the stream is settled", func() bool { return has(200, 0) })
 }
 
 // startGoProgram builds and starts a program, which is killed when the test ends.
 func startGoProgram(t *testing.T, source string) *exec.Cmd {
 	main, program := filepath.Join(t.TempDir(), "main.go"), filepath.Join(t.TempDir(), "app")
-	writeText(t, main, source)
+	harness.WriteText(t, main, source)
 	if output, err := testenv.Command("go", "build", "-o", program, main).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -9,37 +9,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
-
-func leasedLimit(algorithm limiter.Algorithm, key string, count int64) limiter.Limit {
-	lim := longLimit(algorithm, "hot", key, count)
-	lim.Lease = true
-	return lim
-}
-
-// spendUntilLeased calls until a lease decides, and returns the number of calls. It fails if the
-// tokens run out first, which needs a machine so slow that the key never counts as busy.
-func spendUntilLeased(t testing.TB, l *watchedLimiter, lim limiter.Limit) (allowed int64, err error) {
-	for {
-		d := l.Allow(t.Context(), lim)
-		if !d.Allowed {
-			return allowed, fmt.Errorf("no lease in %d calls: %s", allowed, verdictOf(d))
-		}
-		if allowed++; d.Source == limiter.SourceLease {
-			return allowed, nil
-		}
-	}
-}
 
 // TestLimiterLeases checks the bounds that gcra/doc.go gives for leases, and that no token is lost.
 func TestLimiterLeases(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	onBothStores(t, func(t *testing.T, start storeStarter) {
+	harness.OnBothStores(t, func(t *testing.T, start harness.StoreStarter) {
 		s := start(t)
-		for algorithm, name := range algorithmNames {
+		for algorithm, name := range harness.AlgorithmNames {
 			t.Run(name+" is not exceeded", func(t *testing.T) { testLeasesAdmitExactly(t, s, algorithm) })
 			t.Run(name+" gets tokens back", func(t *testing.T) { testLeasesAreReturned(t, s, algorithm) })
 		}
@@ -47,10 +28,10 @@ func TestLimiterLeases(t *testing.T) {
 	})
 }
 
-func testLeasesAdmitExactly(t *testing.T, s limiterStore, algorithm limiter.Algorithm) {
+func testLeasesAdmitExactly(t *testing.T, s harness.Store, algorithm limiter.Algorithm) {
 	count := testenv.Size[int64](8000, 200_000)
-	waitFor(t, "leases are used", func() bool {
-		limiters, lim := openTwenty(t, s.url()), leasedLimit(algorithm, newIdentity(), count)
+	harness.WaitFor(t, "leases are used", func() bool {
+		limiters, lim := openTwenty(t, s.URL()), harness.LeasedLimit(algorithm, harness.NewIdentity(), count)
 		allowed, leased := offerCalls(t, limiters, 3*count/2, lim)
 		for _, l := range limiters {
 			l.Close()
@@ -58,35 +39,35 @@ func testLeasesAdmitExactly(t *testing.T, s limiterStore, algorithm limiter.Algo
 		if allowed > count {
 			t.Errorf("%d calls are allowed, and the limit is %d", allowed, count)
 		}
-		s.wantCharged(t, lim, allowed)
+		s.WantCharged(t, lim, allowed)
 		return leased > 0 || t.Failed()
 	})
 }
 
-func testLeasesAreReturned(t *testing.T, s limiterStore, algorithm limiter.Algorithm) {
-	l := openLimiter(t, limiter.Config{URL: s.url()})
-	lim := leasedLimit(algorithm, newIdentity(), 100_000)
-	first, err := spendUntilLeased(t, l, lim)
+func testLeasesAreReturned(t *testing.T, s harness.Store, algorithm limiter.Algorithm) {
+	l := harness.OpenLimiter(t, limiter.Config{URL: s.URL()})
+	lim := harness.LeasedLimit(algorithm, harness.NewIdentity(), 100_000)
+	first, err := harness.SpendUntilLeased(t, l, lim)
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "an idle holder returns its tokens", func() bool { return s.charged(t, lim)[0] == first })
-	second, err := spendUntilLeased(t, l, lim)
+	harness.WaitFor(t, "an idle holder returns its tokens", func() bool { return s.Charged(t, lim)[0] == first })
+	second, err := harness.SpendUntilLeased(t, l, lim)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
-	s.wantCharged(t, lim, first+second)
+	s.WantCharged(t, lim, first+second)
 }
 
 // A callSpan is the time within which a call was decided.
 type callSpan struct{ from, to time.Duration }
 
-func testLeaseBoundOverTime(t *testing.T, s limiterStore) {
+func testLeaseBoundOverTime(t *testing.T, s harness.Store) {
 	const burst, perSecond, holders = 800, 2000, 4
-	lim := leasedLimit(limiter.GCRA, newIdentity(), perSecond)
+	lim := harness.LeasedLimit(limiter.GCRA, harness.NewIdentity(), perSecond)
 	lim.Burst, lim.Period = burst, time.Second
 	var (
 		mu      sync.Mutex
@@ -95,7 +76,7 @@ func testLeaseBoundOverTime(t *testing.T, s limiterStore) {
 	)
 	began := time.Now()
 	for range holders {
-		l := openLimiter(t, limiter.Config{URL: s.url()})
+		l := harness.OpenLimiter(t, limiter.Config{URL: s.URL()})
 		callers.Go(func() {
 			for end := time.Now().Add(testenv.Size(time.Second, 5*time.Second)); time.Now().Before(end); {
 				from := time.Since(began)
@@ -141,36 +122,36 @@ const holderURLVariable = "CELLSERVER_TEST_LEASE_HOLDER"
 func TestLimiterKilledHolders(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	const burst, holders = 16_000, 4
-	lim := leasedLimit(limiter.GCRA, "shared", burst)
+	lim := harness.LeasedLimit(limiter.GCRA, "shared", burst)
 	if url := os.Getenv(holderURLVariable); url != "" {
 		dieHoldingLease(t, url, lim)
 	}
 	t.Parallel()
-	s := startSingleStore(t)
-	holderURL := s.addUser(t, limiterRules) // the user tells its connections from the test's
-	waitFor(t, "a holder dies with tokens", func() bool {
-		s[0].do(t, "FLUSHALL")
+	s := harness.StartSingleStore(t)
+	holderURL := s.AddUser(t, limiterRules) // the user tells its connections from the test's
+	harness.WaitFor(t, "a holder dies with tokens", func() bool {
+		s[0].Do(t, "FLUSHALL")
 		var allowed, lost int64
 		for range holders {
 			allowed += runHolder(t, s, holderURL)
-			loss := s.charged(t, lim)[0] - allowed - lost
+			loss := s.Charged(t, lim)[0] - allowed - lost
 			if loss < 0 || loss > burst/8 {
 				t.Fatalf("a holder took %d tokens more than it spent, want 0 to %d", loss, burst/8)
 			}
 			lost += loss
 		}
-		survivor, plain := openLimiter(t, limiter.Config{URL: s.url()}), lim
+		survivor, plain := harness.OpenLimiter(t, limiter.Config{URL: s.URL()}), lim
 		defer survivor.Close()
 		plain.Lease, plain.Cost = false, burst-allowed-lost
-		survivor.mustAllow(t, plain)
-		survivor.mustRefuse(t, lim)
+		survivor.MustAllow(t, plain)
+		survivor.MustRefuse(t, lim)
 		t.Logf("%d holders spent %d tokens and lost %d", holders, allowed, lost)
 		return lost > 0
 	})
 }
 
 // runHolder runs a holder until it is killed, and returns the number of calls that it allowed.
-func runHolder(t *testing.T, s limiterStore, url string) (allowed int64) {
+func runHolder(t *testing.T, s harness.Store, url string) (allowed int64) {
 	t.Helper()
 	holder := testenv.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 	// A killed process cannot remove its temporary folder.
@@ -179,8 +160,8 @@ func runHolder(t *testing.T, s limiterStore, url string) (allowed int64) {
 	if _, err := fmt.Sscanf(string(out), "allowed %d\n", &allowed); err != nil || ending == nil {
 		t.Fatalf("the holder ends with %v:\n%s", ending, out)
 	}
-	waitFor(t, "the holder's last commands have run", func() bool {
-		return !strings.Contains(s[0].do(t, "CLIENT", "LIST"), "user="+appUser)
+	harness.WaitFor(t, "the holder's last commands have run", func() bool {
+		return !strings.Contains(s[0].Do(t, "CLIENT", "LIST"), "user="+harness.AppUser)
 	})
 	return allowed
 }
@@ -188,10 +169,10 @@ func runHolder(t *testing.T, s limiterStore, url string) (allowed int64) {
 // dieHoldingLease kills its own process with SIGKILL. A signal from the parent would often come too
 // late, since an idle holder returns its tokens within milliseconds.
 func dieHoldingLease(t *testing.T, url string, lim limiter.Limit) {
-	l := openLimiter(t, limiter.Config{URL: url})
+	l := harness.OpenLimiter(t, limiter.Config{URL: url})
 	var allowed int64
 	for allowed < lim.Count/10 { // long enough for its leases to grow
-		calls, err := spendUntilLeased(t, l, lim)
+		calls, err := harness.SpendUntilLeased(t, l, lim)
 		if err != nil {
 			t.Fatal(err)
 		}

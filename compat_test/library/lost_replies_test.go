@@ -1,36 +1,37 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // onProxiedStores runs a test for a single server and for a cluster, which url reaches only through
 // proxies that obey trap.
-func onProxiedStores(t *testing.T, test func(t *testing.T, s limiterStore, url string, trap *replyTrap)) {
+func onProxiedStores(t *testing.T, test func(t *testing.T, s harness.Store, url string, trap *harness.ReplyTrap)) {
 	t.Run("single", func(t *testing.T) {
 		t.Parallel()
-		s, trap := startSingleStore(t), &replyTrap{}
-		test(t, s, "redis://"+startFaultyProxy(t, s[0].address, trap.judge).address, trap)
+		s, trap := harness.StartSingleStore(t), &harness.ReplyTrap{}
+		test(t, s, "redis://"+harness.StartFaultyProxy(t, s[0].Address, trap.Judge).Address, trap)
 	})
 	t.Run("cluster", func(t *testing.T) {
 		t.Parallel()
 		var (
-			s     limiterStore
-			trap  replyTrap
-			proxy faultyProxy
+			s     harness.Store
+			trap  harness.ReplyTrap
+			proxy harness.FaultyProxy
 		)
-		for range clusterMasters {
+		for range harness.ClusterMasters {
 			port := testenv.FreePort(t)
-			proxy = startFaultyProxy(t, testenv.Address(port), trap.judge)
-			s = append(s, startClusterNode(t, port, "--cluster-announce-port", fmt.Sprint(proxy.port)))
+			proxy = harness.StartFaultyProxy(t, testenv.Address(port), trap.Judge)
+			s = append(s, harness.StartClusterNode(t, port, "--cluster-announce-port", fmt.Sprint(proxy.Port)))
 		}
-		s.formCluster(t)
-		test(t, s, "redis://"+proxy.address, &trap)
+		s.FormCluster(t)
+		test(t, s, "redis://"+proxy.Address, &trap)
 	})
 }
 
@@ -39,19 +40,19 @@ func onProxiedStores(t *testing.T, test func(t *testing.T, s limiterStore, url s
 func TestLimiterCutConnections(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
-		l := openLimiter(t, limiter.Config{URL: url})
-		for algorithm, name := range algorithmNames {
+	onProxiedStores(t, func(t *testing.T, s harness.Store, url string, trap *harness.ReplyTrap) {
+		l := harness.OpenLimiter(t, limiter.Config{URL: url})
+		for algorithm, name := range harness.AlgorithmNames {
 			t.Run(name, func(t *testing.T) { testCutCommands(t, s, l, trap, algorithm) })
 		}
 		t.Run("under load", func(t *testing.T) {
-			traffic := startTraffic(t, l, newIdentity)
+			traffic := startTraffic(t, l, harness.NewIdentity)
 			for range testenv.Size(8, 100) {
 				traffic.flows(t)
-				trap.arm("CL.", cutAtReply)
-				waitFor(t, "a connection is cut", trap.hasStruck)
+				trap.Arm("CL.", harness.CutAtReply)
+				harness.WaitFor(t, "a connection is cut", trap.HasStruck)
 			}
-			l.awaitStore(t)
+			l.AwaitStore(t)
 			if len(traffic.wantChargedOnce(t, s)) == 0 {
 				t.Error("no call failed")
 			}
@@ -59,19 +60,19 @@ func TestLimiterCutConnections(t *testing.T) {
 	})
 }
 
-func testCutCommands(t *testing.T, s limiterStore, l *watchedLimiter, trap *replyTrap, algorithm limiter.Algorithm) {
+func testCutCommands(t *testing.T, s harness.Store, l *harness.WatchedLimiter, trap *harness.ReplyTrap, algorithm limiter.Algorithm) {
 	// cut gives a limit 10 tokens of debt, and loses the reply to the next command on it.
 	cut := func(what string, want int64, act func(limiter.Limit, limiter.Decision) error) {
 		t.Helper()
-		lim := longLimit(algorithm, "api", newIdentity(), 100)
+		lim := harness.LongLimit(algorithm, "api", harness.NewIdentity(), 100)
 		lim.Cost = 10
-		d := l.mustAllow(t, lim)
-		trap.arm(storedKeyOf(lim), cutAtReply)
-		if err := act(lim, d); err == nil || !trap.hasStruck() {
-			t.Fatalf("%s has the error %v; its reply was lost: %t", what, err, trap.hasStruck())
+		d := l.MustAllow(t, lim)
+		trap.Arm(harness.StoredKeyOf(lim), harness.CutAtReply)
+		if err := act(lim, d); err == nil || !trap.HasStruck() {
+			t.Fatalf("%s has the error %v; its reply was lost: %t", what, err, trap.HasStruck())
 		}
-		l.awaitStore(t)
-		if got := s.charged(t, lim)[0]; got != want {
+		l.AwaitStore(t)
+		if got := s.Charged(t, lim)[0]; got != want {
 			t.Errorf("after %s, %d tokens are charged, want %d", what, got, want)
 		}
 	}
@@ -79,7 +80,7 @@ func testCutCommands(t *testing.T, s limiterStore, l *watchedLimiter, trap *repl
 		return l.Allow(t.Context(), lim).Err
 	})
 	cut("Allow with two limits", 20, func(lim limiter.Limit, _ limiter.Decision) error {
-		return l.Allow(t.Context(), lim, longLimit(algorithm, "second", lim.Key, 100)).Err
+		return l.Allow(t.Context(), lim, harness.LongLimit(algorithm, "second", lim.Key, 100)).Err
 	})
 	cut("Wait", 20, func(lim limiter.Limit, _ limiter.Decision) error {
 		return l.Wait(t.Context(), lim).Err
@@ -97,14 +98,14 @@ func testCutCommands(t *testing.T, s limiterStore, l *watchedLimiter, trap *repl
 func TestLimiterDroppedReplies(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	onProxiedStores(t, func(t *testing.T, s limiterStore, url string, trap *replyTrap) {
-		l := openLimiter(t, limiter.Config{URL: url, Timeout: time.Second, ConnectTimeout: time.Second})
-		traffic := startTraffic(t, l, newIdentity)
+	onProxiedStores(t, func(t *testing.T, s harness.Store, url string, trap *harness.ReplyTrap) {
+		l := harness.OpenLimiter(t, limiter.Config{URL: url, Timeout: time.Second, ConnectTimeout: time.Second})
+		traffic := startTraffic(t, l, harness.NewIdentity)
 		for range testenv.Size(1, 5) {
 			traffic.flows(t)
-			trap.arm("CL.", dropReplies)
-			waitFor(t, "a connection is silent", trap.hasStruck)
-			l.awaitStore(t)
+			trap.Arm("CL.", harness.DropReplies)
+			harness.WaitFor(t, "a connection is silent", trap.HasStruck)
+			l.AwaitStore(t)
 		}
 		traffic.flows(t)
 		if len(traffic.wantChargedOnce(t, s)) == 0 {

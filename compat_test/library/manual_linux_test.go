@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -55,16 +56,16 @@ func main() {
 func TestLimiterCodeInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	server, address := start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
-	responses := codeBlocks(t, "reference/libraries.md", "Responses", 1)
-	source := fmt.Sprintf(limiterProgram, codeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
-		codeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
+	server, address := harness.Start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
+	responses := harness.CodeBlocks(t, "reference/libraries.md", "Responses", 1)
+	source := fmt.Sprintf(limiterProgram, harness.CodeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
+		harness.CodeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
-		`127.0.0.1:6379"`, server.address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
+		`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
 	).Replace(source)
 	dir := t.TempDir()
-	writeText(t, filepath.Join(dir, "main.go"), source)
+	harness.WriteText(t, filepath.Join(dir, "main.go"), source)
 	if output, err := testenv.Command("go", "build", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
@@ -82,7 +83,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 		}
 		return err == nil
 	}
-	waitFor(t, "the program to listen", get)
+	harness.WaitFor(t, "the program to listen", get)
 	for i := range 100 {
 		if response.StatusCode != http.StatusOK || !get() {
 			t.Fatalf("request %d: %v, %v", i+1, response, err)
@@ -97,7 +98,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 			t.Errorf("the refusal lacks %s", name)
 		}
 	}
-	if n := goRedis(t, server, nil).Exists(t.Context(), "rl:{alice}:login:5/1h", "rl:{127.0.0.1}:api:100/100h").Val(); n != 2 {
+	if n := harness.GoRedis(t, server, nil).Exists(t.Context(), "rl:{alice}:login:5/1h", "rl:{127.0.0.1}:api:100/100h").Val(); n != 2 {
 		t.Errorf("the server has %d of the two keys", n)
 	}
 }
@@ -131,14 +132,14 @@ func main() {
 func TestLimiterBudgetsInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n := startSingleStore(t, shippedPolicyArguments(t)...)[0]
-	reserve := codeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 1)[0]
-	chargeOnce := codeBlocks(t, "reference/go-library.md", "Without a reservation", 1)[0]
-	decide := codeBlocks(t, "reference/go-library.md", "A user and an organisation", 1)[0]
-	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.url(), decide, reserve, chargeOnce)).Wait(); err != nil {
+	n := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0]
+	reserve := harness.CodeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 1)[0]
+	chargeOnce := harness.CodeBlocks(t, "reference/go-library.md", "Without a reservation", 1)[0]
+	decide := harness.CodeBlocks(t, "reference/go-library.md", "A user and an organisation", 1)[0]
+	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.URL(), decide, reserve, chargeOnce)).Wait(); err != nil {
 		t.Fatal(err)
 	}
-	if tokens, places := n.used(t, "acme tokens"), n.used(t, "{acme}alice streams"); tokens != 600+750+500 || places != 0 {
+	if tokens, places := n.Used(t, "acme tokens"), n.Used(t, "{acme}alice streams"); tokens != 600+750+500 || places != 0 {
 		t.Errorf("%d tokens and %d places are used", tokens, places)
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
@@ -39,7 +40,7 @@ func TestLimiterDependencies(t *testing.T) {
 		"./server":         {"rueidis"},
 		"./limiter":        {modulePath + "/server", "grpc", "prometheus", "go-redis"},
 	} {
-		for dependency := range strings.FieldsSeq(outputOf(t, "..", nil, "go", "list", "-deps", pkg)) {
+		for dependency := range strings.FieldsSeq(outputOf(t, "../..", nil, "go", "list", "-deps", pkg)) {
 			if slices.ContainsFunc(unwanted, func(name string) bool { return strings.Contains(dependency, name) }) {
 				t.Errorf("%s depends on %s", pkg, dependency)
 			}
@@ -79,7 +80,7 @@ func TestLimiterInAnotherModule(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const version = "v0.999.0"
-	root, err := filepath.Abs("..")
+	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,12 +93,12 @@ func TestLimiterInAnotherModule(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := startSingleStore(t)
+	s := harness.StartSingleStore(t)
 	const want = "true store <nil>\ntrue store <nil>\nfalse store <nil>"
-	if got := outputOf(t, program, environment, "go", "run", ".", s.url()); got != want {
+	if got := outputOf(t, program, environment, "go", "run", ".", s.URL()); got != want {
 		t.Errorf("the program prints:\n%s\nwant:\n%s", got, want)
 	}
-	s.wantCharged(t, longLimit(limiter.GCRA, "login", "alice", 2), 2)
+	s.WantCharged(t, harness.LongLimit(limiter.GCRA, "login", "alice", 2), 2)
 }
 
 // publishByGit commits a working tree to a temporary repository, and returns the variables with

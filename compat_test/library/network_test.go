@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"net"

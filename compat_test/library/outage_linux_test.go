@@ -1,8 +1,7 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
@@ -23,7 +23,7 @@ const (
 
 // A storeOutage is a way in which a store fails and recovers.
 type storeOutage struct {
-	store      limiterStore
+	store      harness.Store
 	url        string // if it is not the store's own
 	begin, end func() // without begin, the store has failed before New
 	cause      string // a part of the error
@@ -32,82 +32,82 @@ type storeOutage struct {
 
 var storeOutages = map[string]func(t *testing.T) storeOutage{
 	"killed": func(t *testing.T) storeOutage {
-		s := startSingleStore(t)
-		return storeOutage{store: s, begin: s[0].kill, end: func() { s[0].start(t) }}
+		s := harness.StartSingleStore(t)
+		return storeOutage{store: s, begin: s[0].Kill, end: func() { s[0].Start(t) }}
 	},
 	"down at New": func(t *testing.T) storeOutage {
-		s := startSingleStore(t)
-		s[0].kill()
-		return storeOutage{store: s, end: func() { s[0].start(t) }, cause: "refused"}
+		s := harness.StartSingleStore(t)
+		s[0].Kill()
+		return storeOutage{store: s, end: func() { s[0].Start(t) }, cause: "refused"}
 	},
 	"stopped": func(t *testing.T) storeOutage {
-		s := startSingleStore(t)
-		return storeOutage{store: s, silent: true, begin: func() { s[0].suspend(t) }, end: func() { s[0].resume(t) }}
+		s := harness.StartSingleStore(t)
+		return storeOutage{store: s, silent: true, begin: func() { s[0].Suspend(t) }, end: func() { s[0].Resume(t) }}
 	},
 	"stopped at New": func(t *testing.T) storeOutage {
-		s := startSingleStore(t)
-		s[0].suspend(t)
-		return storeOutage{store: s, silent: true, end: func() { s[0].resume(t) }}
+		s := harness.StartSingleStore(t)
+		s[0].Suspend(t)
+		return storeOutage{store: s, silent: true, end: func() { s[0].Resume(t) }}
 	},
 	"LOADING": loadingOutage,
 	"READONLY": func(t *testing.T) storeOutage {
-		return outageByCommands(t, startSingleStore(t), "READONLY",
+		return outageByCommands(t, harness.StartSingleStore(t), "READONLY",
 			[]any{"REPLICAOF", "127.0.0.1", testenv.FreePort(t)}, []any{"REPLICAOF", "NO", "ONE"})
 	},
 	"OOM": func(t *testing.T) storeOutage {
-		return outageByCommands(t, startSingleStore(t, "--maxmemory", "0"), "OOM",
+		return outageByCommands(t, harness.StartSingleStore(t, "--maxmemory", "0"), "OOM",
 			[]any{"CONFIG", "SET", "maxmemory", 1}, []any{"CONFIG", "SET", "maxmemory", 0})
 	},
 	"NOREPLICAS": func(t *testing.T) storeOutage {
-		return outageByCommands(t, startSingleStore(t), "NOREPLICAS",
+		return outageByCommands(t, harness.StartSingleStore(t), "NOREPLICAS",
 			[]any{"CONFIG", "SET", "min-replicas-to-write", 1}, []any{"CONFIG", "SET", "min-replicas-to-write", 0})
 	},
 	"CLUSTERDOWN": func(t *testing.T) storeOutage {
-		n := startClusterNode(t, testenv.FreePort(t))
-		n.await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", 0, slot.Count-1)
-		n.await(t, "0", "EXISTS", "any")
+		n := harness.StartClusterNode(t, testenv.FreePort(t))
+		n.Await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", 0, slot.Count-1)
+		n.Await(t, "0", "EXISTS", "any")
 		unused := slot.Of([]byte("no identity is in this slot"))
-		return outageByCommands(t, limiterStore{n}, "CLUSTERDOWN",
+		return outageByCommands(t, harness.Store{n}, "CLUSTERDOWN",
 			[]any{"CLUSTER", "DELSLOTS", unused}, []any{"CLUSTER", "ADDSLOTS", unused})
 	},
 	"wrong password": func(t *testing.T) storeOutage {
-		s := startSingleStore(t, passwordArguments()...)
+		s := harness.StartSingleStore(t, harness.PasswordArguments()...)
 		return storeOutage{
-			store: s, url: storeURL("redis", "", wrongPassword, s[0].address), cause: "WRONGPASS",
-			end: func() { s[0].do(t, "ACL", "SETUSER", "default", ">"+wrongPassword) },
+			store: s, url: harness.StoreURL("redis", "", harness.WrongPassword, s[0].Address), cause: "WRONGPASS",
+			end: func() { s[0].Do(t, "ACL", "SETUSER", "default", ">"+harness.WrongPassword) },
 		}
 	},
 	"no password": func(t *testing.T) storeOutage {
-		s := startSingleStore(t, passwordArguments()...)
-		return storeOutage{store: s, cause: "NOAUTH", end: func() { s[0].do(t, "ACL", "SETUSER", "default", "nopass") }}
+		s := harness.StartSingleStore(t, harness.PasswordArguments()...)
+		return storeOutage{store: s, cause: "NOAUTH", end: func() { s[0].Do(t, "ACL", "SETUSER", "default", "nopass") }}
 	},
 }
 
 // outageByCommands is an outage that one command begins and another ends.
-func outageByCommands(t *testing.T, s limiterStore, cause string, begin, end []any) storeOutage {
+func outageByCommands(t *testing.T, s harness.Store, cause string, begin, end []any) storeOutage {
 	return storeOutage{
 		store: s,
 		cause: cause,
 		begin: func() {
-			s[0].do(t, begin...)
-			waitFor(t, "the server answers "+cause, func() bool {
-				err := s[0].client.Do(t.Context(), "CL.THROTTLE", newIdentity(), 1, 1, 1).Err()
+			s[0].Do(t, begin...)
+			harness.WaitFor(t, "the server answers "+cause, func() bool {
+				err := s[0].Client.Do(t.Context(), "CL.THROTTLE", harness.NewIdentity(), 1, 1, 1).Err()
 				return strings.HasPrefix(fmt.Sprint(err), cause)
 			})
 		},
-		end: func() { s[0].do(t, end...) },
+		end: func() { s[0].Do(t, end...) },
 	}
 }
 
 // loadingOutage gives the server a named pipe as its snapshot, so that loading never ends. Such a
 // server never logs that it is ready, which the harness would wait for.
 func loadingOutage(t *testing.T) storeOutage {
-	dir, s := t.TempDir(), startSingleStore(t)
+	dir, s := t.TempDir(), harness.StartSingleStore(t)
 	if err := syscall.Mkfifo(filepath.Join(dir, "dump.rdb"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s[0].kill()
-	loading := testenv.Command(binary(t, false), "--bind", "127.0.0.1", "--port", fmt.Sprint(s[0].port), "--dir", dir)
+	s[0].Kill()
+	loading := testenv.Command(harness.Binary(t, false), "--bind", "127.0.0.1", "--port", fmt.Sprint(s[0].Port), "--dir", dir)
 	if err := loading.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -116,32 +116,8 @@ func loadingOutage(t *testing.T) storeOutage {
 		_ = loading.Wait()         // the error says that it was killed
 	})
 	t.Cleanup(kill)
-	s[0].await(t, "loading:1", "INFO", "persistence")
-	return storeOutage{store: s, cause: "LOADING", end: func() { kill(); s[0].start(t) }}
-}
-
-// suspend returns when the process has stopped, which is some time after the signal was sent.
-func (n *storeNode) suspend(t testing.TB) {
-	t.Helper()
-	if err := n.command.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "all threads have stopped", func() bool {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.command.Process.Pid))
-		for _, path := range threads {
-			if stat, _ := os.ReadFile(path); !strings.Contains(string(stat), ") T ") {
-				return false
-			}
-		}
-		return len(threads) > 0
-	})
-}
-
-func (n *storeNode) resume(t testing.TB) {
-	t.Helper()
-	if err := n.command.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+	s[0].Await(t, "loading:1", "INFO", "persistence")
+	return storeOutage{store: s, cause: "LOADING", end: func() { kill(); s[0].Start(t) }}
 }
 
 // TestLimiterOutages: whichever way the store fails, each limit's failure mode applies, the Limiter
@@ -155,28 +131,28 @@ func TestLimiterOutages(t *testing.T) {
 			outage := prepare(t)
 			config := limiter.Config{URL: outage.url, LocalShare: outageShare}
 			if config.URL == "" {
-				config.URL = outage.store.url()
+				config.URL = outage.store.URL()
 			}
 			if outage.silent {
 				config.Timeout, config.ConnectTimeout = outageTimeout, outageTimeout
 			}
-			l := openLimiter(t, config)
+			l := harness.OpenLimiter(t, config)
 			if outage.begin != nil {
-				l.mustAllow(t, longLimit(limiter.GCRA, "before", newIdentity(), 1))
+				l.MustAllow(t, harness.LongLimit(limiter.GCRA, "before", harness.NewIdentity(), 1))
 				outage.begin()
 			}
-			id := newIdentity()
-			calls := l.awaitDegraded(t, id, outage.cause)
-			wantFailureModes(t, l, newIdentity())
+			id := harness.NewIdentity()
+			calls := awaitDegraded(t, l, id, outage.cause)
+			wantFailureModes(t, l, harness.NewIdentity())
 			// Several probes fail meanwhile. None may be logged, or let a call pass.
 			for end := time.Now().Add(time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-				l.mustFailClosed(t, newIdentity())
+				mustFailClosed(t, l, harness.NewIdentity())
 			}
 			outage.end()
-			l.awaitStore(t)
-			l.wantOneOutage(t, outage.store[0].address)
+			l.AwaitStore(t)
+			wantOneOutage(t, l, outage.store[0].Address)
 			// Only a silent server can have carried out the calls that failed, and each only once.
-			if charged := outage.store.charged(t, closedLimit(id))[0]; charged > calls || charged > 0 && !outage.silent {
+			if charged := outage.store.Charged(t, closedLimit(id))[0]; charged > calls || charged > 0 && !outage.silent {
 				t.Errorf("%d failed calls are charged %d tokens", calls, charged)
 			}
 		})
@@ -187,61 +163,61 @@ func TestLimiterOutages(t *testing.T) {
 func TestLimiterStoppedMaster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	s := startClusterStore(t, "--cluster-node-timeout", "600000")
-	l := openLimiter(t, limiter.Config{URL: s.url(), Timeout: outageTimeout, LocalShare: outageShare})
-	l.awaitStore(t)
-	s[0].suspend(t)
-	traffic := startTraffic(t, l, func() string { return identityOn(1 + int(identityCount.Load()%2)) })
-	l.awaitDegraded(t, identityOn(0), "")
-	wantFailureModes(t, l, identityOn(0))
+	s := harness.StartClusterStore(t, "--cluster-node-timeout", "600000")
+	l := harness.OpenLimiter(t, limiter.Config{URL: s.URL(), Timeout: outageTimeout, LocalShare: outageShare})
+	l.AwaitStore(t)
+	s[0].Suspend(t)
+	traffic := startTraffic(t, l, func() string { return harness.IdentityOn(1 + int(harness.IdentityCount.Load()%2)) })
+	awaitDegraded(t, l, harness.IdentityOn(0), "")
+	wantFailureModes(t, l, harness.IdentityOn(0))
 
-	healthy := longLimit(limiter.Window, "healthy", identityOn(1), 10)
-	away := longLimit(limiter.Window, "away", identityOn(0), 10)
+	healthy := harness.LongLimit(limiter.Window, "healthy", harness.IdentityOn(1), 10)
+	away := harness.LongLimit(limiter.Window, "away", harness.IdentityOn(0), 10)
 	if d := l.Allow(t.Context(), healthy, away); d.Allowed || d.OverLimit() {
-		t.Errorf("a call with a limit that fails closed has %s", verdictOf(d))
+		t.Errorf("a call with a limit that fails closed has %s", harness.VerdictOf(d))
 	}
 	away.OnFailure = limiter.FailOpen
 	if d := l.Allow(t.Context(), healthy, away); !d.Allowed || d.Limits[0].Source != limiter.SourceStore {
-		t.Errorf("a call with a limit that fails open has %s", verdictOf(d))
+		t.Errorf("a call with a limit that fails open has %s", harness.VerdictOf(d))
 	}
 	traffic.flows(t)
 	traffic.wantAllChargedOnce(t, s[1:])
-	s[1:].wantCharged(t, healthy, 1)
+	s[1:].WantCharged(t, healthy, 1)
 
-	s[0].resume(t)
-	l.awaitStore(t)
-	l.wantOneOutage(t, s[0].address)
+	s[0].Resume(t)
+	l.AwaitStore(t)
+	wantOneOutage(t, l, s[0].Address)
 }
 
-func closedLimit(id string) limiter.Limit { return longLimit(limiter.GCRA, "closed", id, 1000) }
+func closedLimit(id string) limiter.Limit { return harness.LongLimit(limiter.GCRA, "closed", id, 1000) }
 
-func (l *watchedLimiter) mustFailClosed(t testing.TB, id string) limiter.Decision {
+func mustFailClosed(t testing.TB, l *harness.WatchedLimiter, id string) limiter.Decision {
 	t.Helper()
 	d := l.Allow(t.Context(), closedLimit(id))
 	if d.Allowed || d.OverLimit() || d.Source != limiter.SourceFailClosed || d.Err == nil {
-		t.Fatalf("want a call that fails closed, got %s", verdictOf(d))
+		t.Fatalf("want a call that fails closed, got %s", harness.VerdictOf(d))
 	}
 	return d
 }
 
 // awaitDegraded calls until the Limiter reports a failed master. All errors must name the cause.
-func (l *watchedLimiter) awaitDegraded(t testing.TB, id, cause string) (calls int64) {
+func awaitDegraded(t testing.TB, l *harness.WatchedLimiter, id, cause string) (calls int64) {
 	t.Helper()
-	waitFor(t, "the Limiter reports the failure", func() bool {
+	harness.WaitFor(t, "the Limiter reports the failure", func() bool {
 		calls++
-		if d := l.mustFailClosed(t, id); !strings.Contains(d.Err.Error(), cause) {
+		if d := mustFailClosed(t, l, id); !strings.Contains(d.Err.Error(), cause) {
 			t.Fatalf("the error %q does not say %s", d.Err, cause)
 		}
-		return len(l.healthReports()) > 0 && l.logged() != ""
+		return len(l.HealthReports()) > 0 && l.Logged() != ""
 	})
-	if !strings.Contains(l.logged(), cause) {
+	if !strings.Contains(l.Logged(), cause) {
 		t.Errorf("the log does not say %s", cause)
 	}
 	return calls
 }
 
 // wantFailureModes checks what each mode admits for an identity whose master has failed.
-func wantFailureModes(t *testing.T, l *watchedLimiter, id string) {
+func wantFailureModes(t *testing.T, l *harness.WatchedLimiter, id string) {
 	t.Helper()
 	const count, calls = 40, 100
 	for _, want := range []struct {
@@ -253,13 +229,13 @@ func wantFailureModes(t *testing.T, l *watchedLimiter, id string) {
 		{limiter.FailOpen, limiter.SourceFailOpen, calls},
 		{limiter.FailLocal, limiter.SourceLocal, count * outageShare},
 	} {
-		for algorithm, name := range algorithmNames {
-			lim, allowed := longLimit(algorithm, want.source.String(), id, count), 0
+		for algorithm, name := range harness.AlgorithmNames {
+			lim, allowed := harness.LongLimit(algorithm, want.source.String(), id, count), 0
 			lim.OnFailure = want.mode
 			for range calls {
 				d := l.Allow(t.Context(), lim)
 				if d.Source != want.source || d.Err == nil {
-					t.Fatalf("%s, %v: %s", name, want.source, verdictOf(d))
+					t.Fatalf("%s, %v: %s", name, want.source, harness.VerdictOf(d))
 				}
 				if d.Allowed {
 					allowed++
@@ -273,17 +249,17 @@ func wantFailureModes(t *testing.T, l *watchedLimiter, id string) {
 }
 
 // wantOneOutage checks that the Limiter has reported one failure of a master, and its recovery.
-func (l *watchedLimiter) wantOneOutage(t testing.TB, addr string) {
+func wantOneOutage(t testing.TB, l *harness.WatchedLimiter, addr string) {
 	t.Helper()
-	waitFor(t, "the Limiter reports the recovery", func() bool {
-		return len(l.healthReports()) >= 2 && strings.Contains(l.logged(), "level=INFO")
+	harness.WaitFor(t, "the Limiter reports the recovery", func() bool {
+		return len(l.HealthReports()) >= 2 && strings.Contains(l.Logged(), "level=INFO")
 	})
-	records := strings.Split(strings.TrimSpace(l.logged()), "\n")
+	records := strings.Split(strings.TrimSpace(l.Logged()), "\n")
 	if len(records) != 2 || !strings.Contains(records[0], "level=WARN") || !strings.Contains(records[0], addr) {
 		t.Errorf("want a warning that names %s, and then one record at level Info", addr)
 	}
-	reports := l.healthReports()
-	if len(reports) != 2 || reports[0].addr != addr || reports[0].err == nil || reports[1] != (healthReport{addr, nil}) {
+	reports := l.HealthReports()
+	if len(reports) != 2 || reports[0].Addr != addr || reports[0].Err == nil || reports[1] != (harness.HealthReport{Addr: addr, Err: nil}) {
 		t.Errorf("the Observer is told %v, want a failure of %s and its end", reports, addr)
 	}
 }

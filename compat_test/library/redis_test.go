@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"bytes"
@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
 // wantUnsupported checks that a call gives ErrUnsupported, and is decided by each failure mode.
-func wantUnsupported(t *testing.T, l *watchedLimiter, limits ...limiter.Limit) {
+func wantUnsupported(t *testing.T, l *harness.WatchedLimiter, limits ...limiter.Limit) {
 	t.Helper()
 	for mode, source := range map[limiter.FailureMode]limiter.Source{
 		limiter.FailClosed: limiter.SourceFailClosed,
@@ -25,7 +26,7 @@ func wantUnsupported(t *testing.T, l *watchedLimiter, limits ...limiter.Limit) {
 		}
 		d := l.Allow(t.Context(), limits...)
 		if !errors.Is(d.Err, limiter.ErrUnsupported) || d.Source != source || d.Allowed == (mode == limiter.FailClosed) {
-			t.Fatalf("want ErrUnsupported and source %v, got %s", source, verdictOf(d))
+			t.Fatalf("want ErrUnsupported and source %v, got %s", source, harness.VerdictOf(d))
 		}
 	}
 }
@@ -34,8 +35,8 @@ func wantUnsupported(t *testing.T, l *watchedLimiter, limits ...limiter.Limit) {
 func TestLimiterOnPlainRedis(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	l := openLimiter(t, limiter.Config{URL: "redis://" + realredis.Start(t).Address})
-	bucket, window := longLimit(limiter.GCRA, "bucket", "k", 10), longLimit(limiter.Window, "window", "k", 10)
+	l := harness.OpenLimiter(t, limiter.Config{URL: "redis://" + realredis.Start(t).Address})
+	bucket, window := harness.LongLimit(limiter.GCRA, "bucket", "k", 10), harness.LongLimit(limiter.Window, "window", "k", 10)
 	wantUnsupported(t, l, bucket)
 	wantUnsupported(t, l, window)
 	wantUnsupported(t, l, bucket, window)
@@ -55,10 +56,10 @@ func startRedisCell(t *testing.T) string {
 	} {
 		arguments = append(arguments, "--rename-command", "CL."+name, "")
 	}
-	return "redis://" + startFaultyProxy(t, start(t, arguments...).address, func(input []byte) replyFate {
+	return "redis://" + harness.StartFaultyProxy(t, harness.Start(t, arguments...).Address, func(input []byte) harness.ReplyFate {
 		copy(input, bytes.ReplaceAll(input, []byte("\nWINDOW\r"), []byte("\nWIND0W\r")))
-		return deliverReplies
-	}).address
+		return harness.DeliverReplies
+	}).Address
 }
 
 // TestLimiterOnRedisCell: single GCRA limits work there, and all else says that it does not.
@@ -68,7 +69,7 @@ func TestLimiterOnRedisCell(t *testing.T) {
 	url := startRedisCell(t)
 	// redis-cell computes in floating point, so its limits get an everyday period.
 	daily := func(name string, count int64) limiter.Limit {
-		lim := longLimit(limiter.GCRA, name, newIdentity(), count)
+		lim := harness.LongLimit(limiter.GCRA, name, harness.NewIdentity(), count)
 		lim.Period = time.Duration(count) * 24 * time.Hour
 		return lim
 	}
@@ -79,8 +80,8 @@ func TestLimiterOnRedisCell(t *testing.T) {
 
 	l, lim := limiters[1], daily("api", 10)
 	lim.Cost = 6
-	d := l.mustAllow(t, lim)
-	refusal := l.mustRefuse(t, lim)
+	d := l.MustAllow(t, lim)
+	refusal := l.MustRefuse(t, lim)
 	if d.Limits[0].Remaining != 4 || refusal.RetryAfter.Round(24*time.Hour) != 48*time.Hour {
 		t.Errorf("%d tokens remain and the wait is %v, want 4 and two days", d.Limits[0].Remaining, refusal.RetryAfter)
 	}
@@ -90,15 +91,15 @@ func TestLimiterOnRedisCell(t *testing.T) {
 	if err := l.Reset(t.Context(), lim); err != nil {
 		t.Error(err)
 	}
-	l.mustAllow(t, lim)
-	l.mustAllow(t, limiter.Limit{Name: "fast", Count: 1, Period: 1500 * time.Millisecond})
+	l.MustAllow(t, lim)
+	l.MustAllow(t, limiter.Limit{Name: "fast", Count: 1, Period: 1500 * time.Millisecond})
 
 	// A program that keeps asking for too much must not cut off its limits that work.
 	for end := time.Now().Add(300 * time.Millisecond); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		wantUnsupported(t, l, longLimit(limiter.Window, "window", newIdentity(), 10))
+		wantUnsupported(t, l, harness.LongLimit(limiter.Window, "window", harness.NewIdentity(), 10))
 		wantUnsupported(t, l, daily("first", 10), daily("second", 10))
 	}
-	l.mustAllow(t, daily("after", 10))
+	l.MustAllow(t, daily("after", 10))
 
 	// Lease has no effect, so the store decides each call.
 	leased := daily("leased", 300)
@@ -106,7 +107,7 @@ func TestLimiterOnRedisCell(t *testing.T) {
 	for i := range leased.Count + 1 {
 		d := l.Allow(t.Context(), leased)
 		if d.Allowed != (i < leased.Count) || d.Source != limiter.SourceStore || !errors.Is(d.Err, limiter.ErrUnsupported) {
-			t.Fatalf("call %d with Lease has %s", i, verdictOf(d))
+			t.Fatalf("call %d with Lease has %s", i, harness.VerdictOf(d))
 		}
 	}
 }
@@ -114,8 +115,8 @@ func TestLimiterOnRedisCell(t *testing.T) {
 func TestLimiterReservesOnRedisCell(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	l := openLimiter(t, limiter.Config{URL: startRedisCell(t)})
-	lim := longLimit(limiter.GCRA, "bucket", "", 2)
+	l := harness.OpenLimiter(t, limiter.Config{URL: startRedisCell(t)})
+	lim := harness.LongLimit(limiter.GCRA, "bucket", "", 2)
 	r := l.Reserve(t.Context(), "alice", lim)
 	wantPolicyOutcome(t, r.Decision, "allowed by store bucket=1")
 	if err := r.Settle(); err != nil {

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/httplimit"
@@ -26,10 +27,10 @@ const (
 // and settles when it ends.
 type streamService struct {
 	t         *testing.T
-	store     limiterStore
+	store     harness.Store
 	byPolicy  bool
 	byTicket  bool // it uses Config.Reserve, and not Limiter.Settle
-	instances []*watchedLimiter
+	instances []*harness.WatchedLimiter
 	urls      []string
 
 	finish   chan struct{} // closed when the responses may end
@@ -41,9 +42,9 @@ type streamService struct {
 
 func startStreamService(t *testing.T, byPolicy, byTicket bool, config limiter.Config) *streamService {
 	s := &streamService{t: t, byPolicy: byPolicy, byTicket: byTicket, finish: make(chan struct{})}
-	s.store = startSingleStore(t, limiterPolicyArguments(t)...)
-	config.URL = s.store.url()
-	rule := longLimit(limiter.Window, "tokens", "", streamBudget)
+	s.store = harness.StartSingleStore(t, limiterPolicyArguments(t)...)
+	config.URL = s.store.URL()
+	rule := harness.LongLimit(limiter.Window, "tokens", "", streamBudget)
 	rule.Cost, rule.OnFailure = streamEstimate, limiter.FailLocal
 	limits := httplimit.Config{Reserve: byTicket, Key: func(r *http.Request) string { return r.FormValue("customer") }}
 	if byPolicy {
@@ -52,8 +53,8 @@ func startStreamService(t *testing.T, byPolicy, byTicket bool, config limiter.Co
 		limits.Limits = []limiter.Limit{rule}
 	}
 	for range 4 {
-		l := openLimiter(t, config)
-		l.awaitStore(t)
+		l := harness.OpenLimiter(t, config)
+		l.AwaitStore(t)
 		limit, err := httplimit.New(l.Limiter, limits)
 		if err != nil {
 			t.Fatal(err)
@@ -69,7 +70,7 @@ func startStreamService(t *testing.T, byPolicy, byTicket bool, config limiter.Co
 	return s
 }
 
-func (s *streamService) handler(l *watchedLimiter) http.HandlerFunc {
+func (s *streamService) handler(l *harness.WatchedLimiter) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		cost, _ := strconv.ParseInt(r.FormValue("cost"), 10, 64)
 		s.admitted.Add(1)
@@ -124,9 +125,9 @@ func (s *streamService) end() {
 
 func (s *streamService) usage(customer string) int64 {
 	if !s.byPolicy {
-		return s.store.charged(s.t, longLimit(limiter.Window, "tokens", customer, streamBudget))[0]
+		return s.store.Charged(s.t, harness.LongLimit(limiter.Window, "tokens", customer, streamBudget))[0]
 	}
-	reply, err := s.store[0].client.Do(s.t.Context(), "CL.CHECK", customer, "tokens", 0).Slice()
+	reply, err := s.store[0].Client.Do(s.t.Context(), "CL.CHECK", customer, "tokens", 0).Slice()
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func (s *streamService) usage(customer string) int64 {
 
 func (s *streamService) dropped() (tokens int64) {
 	for _, l := range s.instances {
-		tokens += l.chargesDropped.Load()
+		tokens += l.ChargesDropped.Load()
 	}
 	return tokens
 }
@@ -182,15 +183,15 @@ func TestReservationsOutlastAStoppedStore(t *testing.T) {
 				}
 				s := startStreamService(t, byPolicy, false, config)
 				s.begin(0, streamedRequests/2, describe)
-				s.store[0].suspend(t)
+				s.store[0].Suspend(t)
 				s.begin(streamedRequests/2, streamedRequests, describe)
 				s.end()
 				if repliesAreLost {
-					waitFor(t, "a connection is given up", func() bool { return s.dropped() > 0 })
+					harness.WaitFor(t, "a connection is given up", func() bool { return s.dropped() > 0 })
 				}
-				s.store[0].resume(t)
+				s.store[0].Resume(t)
 				for _, l := range s.instances {
-					l.awaitStore(t)
+					l.AwaitStore(t)
 					l.Close()
 				}
 
@@ -220,13 +221,13 @@ func TestTicketsOutlastAStoppedStore(t *testing.T) {
 	forRulesAndPolicies(t, func(t *testing.T, byPolicy bool) {
 		s := startStreamService(t, byPolicy, true, limiter.Config{Timeout: 100 * time.Millisecond})
 		s.begin(0, streamedRequests/2, describe)
-		s.store[0].suspend(t)
+		s.store[0].Suspend(t)
 		s.begin(streamedRequests/2, streamedRequests, describe)
 		s.end()
-		s.store[0].resume(t)
+		s.store[0].Resume(t)
 		for i := range streamedRequests {
 			customer, cost := describe(i)
-			waitFor(t, fmt.Sprint(customer, " is charged ", cost), func() bool { return s.usage(customer) == cost })
+			harness.WaitFor(t, fmt.Sprint(customer, " is charged ", cost), func() bool { return s.usage(customer) == cost })
 		}
 		if s.dropped() != 0 {
 			t.Errorf("%d tokens are dropped", s.dropped())
@@ -239,23 +240,23 @@ func TestStallAcrossAWindowsEndLosesNoRefund(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for _, mode := range []limiter.FailureMode{limiter.FailLocal, limiter.FailClosed} {
-		n := startSingleStore(t)[0]
-		l := openLimiter(t, limiter.Config{URL: n.url(), Timeout: 200 * time.Millisecond})
-		l.awaitStore(t)
+		n := harness.StartSingleStore(t)[0]
+		l := harness.OpenLimiter(t, limiter.Config{URL: n.URL(), Timeout: 200 * time.Millisecond})
+		l.AwaitStore(t)
 		// A window's tokens would be gone before a busy machine has looked. In a sliding counter they count on.
 		lim := limiter.Limit{Name: "t", Count: 1000, Period: 2 * time.Second, Algorithm: limiter.Sliding, Cost: 900, OnFailure: mode}
-		n.suspend(t)
+		n.Suspend(t)
 		r := l.Reserve(t.Context(), "acme", lim)
 		time.Sleep(time.Until(time.Now().Truncate(lim.Period).Add(lim.Period + 50*time.Millisecond)))
-		n.resume(t)
+		n.Resume(t)
 		if err := r.Add(10); err != nil || r.Allowed != (mode == limiter.FailLocal) {
-			t.Fatalf("%v: %s, %v", mode, verdictOf(r.Decision), err)
+			t.Fatalf("%v: %s, %v", mode, harness.VerdictOf(r.Decision), err)
 		}
 		_ = r.Settle() // it may be kept
-		l.awaitStore(t)
+		l.AwaitStore(t)
 		l.Close()
-		if used := n.used(t, "rl:{acme}:t:s/2s 1000/2s sliding"); used > 10 || len(l.droppedByName()) > 0 {
-			t.Errorf("%v: %d tokens are used, and %v dropped", mode, used, l.droppedByName())
+		if used := n.Used(t, "rl:{acme}:t:s/2s 1000/2s sliding"); used > 10 || len(l.DroppedByName()) > 0 {
+			t.Errorf("%v: %d tokens are used, and %v dropped", mode, used, l.DroppedByName())
 		}
 	}
 }

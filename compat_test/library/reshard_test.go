@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -28,17 +29,17 @@ func TestLimiterSlotImport(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const slots = 20
-	s := startClusterStore(t)
-	traffic := startTraffic(t, openLimiter(t, limiter.Config{URL: s.url()}), identitiesBelow(slots))
+	s := harness.StartClusterStore(t)
+	traffic := startTraffic(t, harness.OpenLimiter(t, limiter.Config{URL: s.URL()}), identitiesBelow(slots))
 	for round := range testenv.Size(3, 30) {
 		traffic.flows(t)
 		target, last := s[(round+1)%len(s)], slots-1
 		if target == s[0] { // the slots join those that it has kept
-			last = firstSlotOf(1) - 1
+			last = harness.FirstSlotOf(1) - 1
 		}
-		target.await(t, "", "CLUSTER", "MIGRATION", "IMPORT", 0, slots-1)
+		target.Await(t, "", "CLUSTER", "MIGRATION", "IMPORT", 0, slots-1)
 		for _, n := range s {
-			n.await(t, fmt.Sprintf("[[0 %d [127.0.0.1 %d ", last, target.port), "CLUSTER", "SLOTS")
+			n.Await(t, fmt.Sprintf("[[0 %d [127.0.0.1 %d ", last, target.Port), "CLUSTER", "SLOTS")
 		}
 	}
 	traffic.flows(t)
@@ -50,10 +51,10 @@ func TestLimiterReshardByRedisCLI(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	slots := testenv.Size(10, 200)
-	s := startClusterStore(t)
-	reshard := realredis.CLI(t, "--cluster", "reshard", s[0].address, "--cluster-from", s[0].id(t),
-		"--cluster-to", s[1].id(t), "--cluster-slots", fmt.Sprint(slots), "--cluster-yes")
-	traffic := startTraffic(t, openLimiter(t, limiter.Config{URL: s.url()}), identitiesBelow(slots))
+	s := harness.StartClusterStore(t)
+	reshard := realredis.CLI(t, "--cluster", "reshard", s[0].Address, "--cluster-from", s[0].ID(t),
+		"--cluster-to", s[1].ID(t), "--cluster-slots", fmt.Sprint(slots), "--cluster-yes")
+	traffic := startTraffic(t, harness.OpenLimiter(t, limiter.Config{URL: s.URL()}), identitiesBelow(slots))
 	traffic.flows(t)
 	if out, err := reshard.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -66,47 +67,47 @@ func TestLimiterReshardByRedisCLI(t *testing.T) {
 func TestLimiterHalfMovedSlot(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	s := startClusterStore(t)
-	source, target, id := s[0], s[1], identityOn(0)
+	s := harness.StartClusterStore(t)
+	source, target, id := s[0], s[1], harness.IdentityOn(0)
 	at := slot.Of([]byte(id))
 	migrate := func(lim limiter.Limit) {
-		source.do(t, "MIGRATE", "127.0.0.1", target.port, storedKeyOf(lim), 0, patience.Milliseconds())
+		source.Do(t, "MIGRATE", "127.0.0.1", target.Port, harness.StoredKeyOf(lim), 0, harness.Patience.Milliseconds())
 	}
-	l := openLimiter(t, limiter.Config{URL: s.addUser(t, limiterClusterRules)})
-	moved, left := longLimit(limiter.GCRA, "moved", id, 100), longLimit(limiter.Window, "left", id, 100)
-	fresh := longLimit(limiter.Window, "fresh", id, 100)
-	l.mustAllow(t, moved, left)
-	target.do(t, "CLUSTER", "SETSLOT", at, "IMPORTING", source.id(t))
-	source.do(t, "CLUSTER", "SETSLOT", at, "MIGRATING", target.id(t))
+	l := harness.OpenLimiter(t, limiter.Config{URL: s.AddUser(t, limiterClusterRules)})
+	moved, left := harness.LongLimit(limiter.GCRA, "moved", id, 100), harness.LongLimit(limiter.Window, "left", id, 100)
+	fresh := harness.LongLimit(limiter.Window, "fresh", id, 100)
+	l.MustAllow(t, moved, left)
+	target.Do(t, "CLUSTER", "SETSLOT", at, "IMPORTING", source.ID(t))
+	source.Do(t, "CLUSTER", "SETSLOT", at, "MIGRATING", target.ID(t))
 	migrate(moved)
 
-	l.mustAllow(t, left)
-	l.mustAllow(t, fresh)
-	if err := l.Settle(t.Context(), l.mustAllow(t, moved), moved.Name, 5); err != nil {
+	l.MustAllow(t, left)
+	l.MustAllow(t, fresh)
+	if err := l.Settle(t.Context(), l.MustAllow(t, moved), moved.Name, 5); err != nil {
 		t.Error(err)
 	}
-	if stats := source.do(t, "INFO", "errorstats"); !strings.Contains(stats, "errorstat_ASK") {
+	if stats := source.Do(t, "INFO", "errorstats"); !strings.Contains(stats, "errorstat_ASK") {
 		t.Errorf("no call got ASK:\n%s", stats)
 	}
 
 	// Neither master can decide on both keys until the second has moved.
 	decided := make(chan limiter.Decision, 1)
 	go func() { decided <- l.Allow(t.Context(), moved, left) }()
-	source.await(t, "errorstat_TRYAGAIN", "INFO", "errorstats")
+	source.Await(t, "errorstat_TRYAGAIN", "INFO", "errorstats")
 	migrate(left)
 	if d := <-decided; !d.Allowed {
-		t.Fatalf("the call that got TRYAGAIN has %s", verdictOf(d))
+		t.Fatalf("the call that got TRYAGAIN has %s", harness.VerdictOf(d))
 	}
 
-	for _, n := range []*storeNode{target, source} {
-		n.do(t, "CLUSTER", "SETSLOT", at, "NODE", target.id(t))
+	for _, n := range []*harness.StoreNode{target, source} {
+		n.Do(t, "CLUSTER", "SETSLOT", at, "NODE", target.ID(t))
 	}
-	l.mustAllow(t, moved, left, fresh)
-	s.wantCharged(t, moved, 8)
-	s.wantCharged(t, left, 4)
-	s.wantCharged(t, fresh, 2)
-	s.wantNothingRefused(t)
-	if l.logged() != "" {
+	l.MustAllow(t, moved, left, fresh)
+	s.WantCharged(t, moved, 8)
+	s.WantCharged(t, left, 4)
+	s.WantCharged(t, fresh, 2)
+	s.WantNothingRefused(t)
+	if l.Logged() != "" {
 		t.Error("redirections count as failures of a master")
 	}
 }

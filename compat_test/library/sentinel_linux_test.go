@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
@@ -17,24 +18,24 @@ import (
 func TestLimiterLeavesASilentSentinel(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	var masters [2]*storeNode
+	var masters [2]*harness.StoreNode
 	var sentinels [2]*realredis.Server
 	for i := range masters {
-		masters[i] = startSingleStore(t)[0]
-		sentinels[i] = realredis.StartSentinel(t, fmt.Sprintf("sentinel monitor %s 127.0.0.1 %d 1", monitored, masters[i].port))
+		masters[i] = harness.StartSingleStore(t)[0]
+		sentinels[i] = realredis.StartSentinel(t, fmt.Sprintf("sentinel monitor %s 127.0.0.1 %d 1", harness.Monitored, masters[i].Port))
 	}
-	query := url.Values{"addr": {sentinels[1].Address}, "master_set": {monitored}}
-	l := openLimiter(t, limiter.Config{
+	query := url.Values{"addr": {sentinels[1].Address}, "master_set": {harness.Monitored}}
+	l := harness.OpenLimiter(t, limiter.Config{
 		URL: "redis://" + sentinels[0].Address + "?" + query.Encode(), Timeout: time.Second, ConnectTimeout: time.Second,
 	})
-	l.awaitStore(t)
+	l.AwaitStore(t)
 	inUse := 0
-	if masters[0].do(t, "DBSIZE") == "0" {
+	if masters[0].Do(t, "DBSIZE") == "0" {
 		inUse = 1
 	}
 	if err := syscall.Kill(sentinels[inUse].PID, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	masters[inUse].suspend(t)
-	l.awaitStore(t)
+	masters[inUse].Suspend(t)
+	l.AwaitStore(t)
 }

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -58,7 +59,7 @@ type sharedLimit struct {
 func TestLimiterSharedReservations(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	data, err := os.Open("../clients/testdata/reservations.json")
+	data, err := os.Open("../../clients/testdata/reservations.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,9 +83,9 @@ func TestLimiterSharedReservations(t *testing.T) {
 // A reservationRun is one scenario under way.
 type reservationRun struct {
 	t            *testing.T
-	node         *storeNode
+	node         *harness.StoreNode
 	network      *faultyNetwork
-	limiter      *watchedLimiter
+	limiter      *harness.WatchedLimiter
 	reservations map[string]*limiter.Reservation
 	dropped      map[string]int64 // as the steps have announced it
 }
@@ -94,19 +95,19 @@ func runReservations(t *testing.T, file *reservationFile, scenario reservationSc
 	r := &reservationRun{t: t, reservations: map[string]*limiter.Reservation{}, dropped: map[string]int64{}}
 	config := limiter.Config{Timeout: time.Duration(cmp.Or(scenario.TimeoutMs, file.TimeoutMs)) * time.Millisecond}
 	if !slices.ContainsFunc(scenario.Steps, func(s reservationStep) bool { return s.Network != "" }) {
-		config.Timeout = patience // nothing is meant to time out, however busy the machine is
+		config.Timeout = harness.Patience // nothing is meant to time out, however busy the machine is
 	}
 	if !scenario.NoURL {
 		config.URL = r.startStore(file.PolicyFile, scenario)
 	}
-	r.limiter = openLimiter(t, config)
+	r.limiter = harness.OpenLimiter(t, config)
 	for i, step := range scenario.Steps {
 		if err := r.do(step); err != nil {
 			t.Fatalf("step %d: %v", i+1, err)
 		}
 	}
 	r.limiter.Close()
-	if got := r.limiter.droppedByName(); !maps.Equal(got, r.dropped) {
+	if got := r.limiter.DroppedByName(); !maps.Equal(got, r.dropped) {
 		t.Errorf("dropped %v, want %v", got, r.dropped)
 	}
 }
@@ -114,20 +115,20 @@ func runReservations(t *testing.T, file *reservationFile, scenario reservationSc
 func (r *reservationRun) startStore(policies []string, scenario reservationScenario) (url string) {
 	t, directory := r.t, r.t.TempDir()
 	path := filepath.Join(directory, "policies.conf")
-	writeText(t, path, strings.Join(policies, "\n")+"\n")
+	harness.WriteText(t, path, strings.Join(policies, "\n")+"\n")
 	arguments := []string{"--policy-file", path, "--dir", directory, "--appendonly", "yes", "--appendfsync", "always"}
 	if scenario.Cluster {
-		r.node = startClusterNode(t, testenv.FreePort(t), arguments...)
-		r.node.await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-		r.node.await(t, "0", "EXISTS", "any")
-		return r.node.url()
+		r.node = harness.StartClusterNode(t, testenv.FreePort(t), arguments...)
+		r.node.Await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+		r.node.Await(t, "0", "EXISTS", "any")
+		return r.node.URL()
 	}
-	r.node = startStoreNode(t, testenv.FreePort(t), arguments...)
-	r.network = startFaultyNetwork(t, r.node.address)
+	r.node = harness.StartStoreNode(t, testenv.FreePort(t), arguments...)
+	r.network = startFaultyNetwork(t, r.node.Address)
 	if scenario.ACL == "" {
 		return "redis://" + r.network.address
 	}
-	return strings.Replace(limiterStore{r.node}.addUser(t, scenario.ACL), r.node.address, r.network.address, 1)
+	return strings.Replace(harness.Store{r.node}.AddUser(t, scenario.ACL), r.node.Address, r.network.address, 1)
 }
 
 func (r *reservationRun) do(step reservationStep) error {
@@ -155,21 +156,21 @@ func (r *reservationRun) do(step reservationStep) error {
 		l.Close()
 	case step.Network != "":
 		if r.network.set(step.Network); step.Network == "up" {
-			l.awaitStore(t)
+			l.AwaitStore(t)
 		}
 	case step.Restart:
-		r.node.kill()
-		r.node.start(t)
-		l.awaitStore(t)
+		r.node.Kill()
+		r.node.Start(t)
+		l.AwaitStore(t)
 	case step.Redis != nil:
-		r.node.do(t, step.Redis...)
+		r.node.Do(t, step.Redis...)
 	case step.Used != nil:
 		for what, want := range step.Used {
-			eventually(t, fmt.Sprint(what, " has used ", want), patience, func() bool { return r.node.used(t, what) == want })
+			harness.Eventually(t, fmt.Sprint(what, " has used ", want), harness.Patience, func() bool { return r.node.Used(t, what) == want })
 		}
 	case step.Dropped != nil:
 		maps.Copy(r.dropped, step.Dropped)
-		eventually(t, fmt.Sprint("dropped ", r.dropped), patience, func() bool { return maps.Equal(l.droppedByName(), r.dropped) })
+		harness.Eventually(t, fmt.Sprint("dropped ", r.dropped), harness.Patience, func() bool { return maps.Equal(l.DroppedByName(), r.dropped) })
 	default:
 		t.Fatal("a step does nothing")
 	}
@@ -242,23 +243,4 @@ func (s reservationStep) report(to func(int64, ...string) error) (err error) {
 		return fmt.Errorf("the error is %v", err)
 	}
 	return nil
-}
-
-// used returns what a caller has used of a policy's first limit, or a key of a rule. what is the two with
-// a space between them.
-func (n *storeNode) used(t *testing.T, what string) int64 {
-	caller, limit, _ := strings.Cut(what, " ")
-	if strings.Contains(limit, "/") {
-		reply, err := n.client.Do(t.Context(), "CL.MCHECK", caller, limit, 0).Slice()
-		if err != nil {
-			return -1
-		}
-		figures := reply[3].([]any)[0].([]any)
-		return figures[6].(int64) - figures[7].(int64)
-	}
-	usage, err := n.client.Do(t.Context(), "CL.USAGE", caller, limit).Result()
-	if err != nil {
-		return -1
-	}
-	return mapsIn(mapsIn(usage.(map[any]any), "policies")[0], "limits")[0]["used"].(int64)
 }

@@ -1,4 +1,4 @@
-package compat_test
+package library_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -20,7 +21,7 @@ type limiterTraffic struct {
 }
 
 // startTraffic calls in the background, for the identities that next returns. They may repeat.
-func startTraffic(t testing.TB, l *watchedLimiter, next func() string) *limiterTraffic {
+func startTraffic(t testing.TB, l *harness.WatchedLimiter, next func() string) *limiterTraffic {
 	running, cancel := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
 	traffic := &limiterTraffic{stop: func() { cancel(); callers.Wait() }}
@@ -28,10 +29,10 @@ func startTraffic(t testing.TB, l *watchedLimiter, next func() string) *limiterT
 	for caller := range 8 {
 		callers.Go(func() {
 			for ; running.Err() == nil; time.Sleep(4 * time.Millisecond) {
-				name, id := newIdentity(), next()
-				bucket := longLimit(limiter.GCRA, name, id, 10)
-				window := longLimit(limiter.Window, name, id, 10)
-				other := longLimit(limiter.Window, name+"-other", next(), 10)
+				name, id := harness.NewIdentity(), next()
+				bucket := harness.LongLimit(limiter.GCRA, name, id, 10)
+				window := harness.LongLimit(limiter.Window, name, id, 10)
+				other := harness.LongLimit(limiter.Window, name+"-other", next(), 10)
 				calls := [][]limiter.Limit{{bucket}, {window}, {bucket, window}, {bucket, other}}
 				traffic.record(l.Allow(t.Context(), calls[caller%len(calls)]...))
 			}
@@ -59,12 +60,12 @@ func (tr *limiterTraffic) allowedSoFar() int {
 func (tr *limiterTraffic) flows(t testing.TB) {
 	t.Helper()
 	want := tr.allowedSoFar() + 100
-	eventually(t, "calls are allowed", failoverPatience, func() bool { return tr.allowedSoFar() >= want })
+	harness.Eventually(t, "calls are allowed", harness.FailoverPatience, func() bool { return tr.allowedSoFar() >= want })
 }
 
 // wantChargedOnce ends the traffic. No call may be charged twice, and the store must remember each
 // that it allowed. It returns the calls that failed.
-func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s limiterStore) (failed []limiter.Decision) {
+func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s harness.Store) (failed []limiter.Decision) {
 	t.Helper()
 	tr.stop()
 	var limits []limiter.Limit
@@ -73,11 +74,11 @@ func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s limiterStore) (failed 
 			limits = append(limits, status.Limit)
 		}
 	}
-	charged := s.charged(t, limits...)
+	charged := s.Charged(t, limits...)
 	for _, d := range tr.decisions {
 		for i, tokens := range charged[:len(d.Limits)] {
 			if tokens > 1 || d.Allowed && tokens != 1 {
-				t.Fatalf("%s is charged %d times by a call with %s", storedKeyOf(d.Limits[i].Limit), tokens, verdictOf(d))
+				t.Fatalf("%s is charged %d times by a call with %s", harness.StoredKeyOf(d.Limits[i].Limit), tokens, harness.VerdictOf(d))
 			}
 		}
 		charged = charged[len(d.Limits):]
@@ -85,7 +86,7 @@ func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s limiterStore) (failed 
 			failed = append(failed, d)
 		}
 		if !d.Allowed && (d.Err == nil || d.Source != limiter.SourceFailClosed) {
-			t.Fatalf("a call within its limits has %s", verdictOf(d))
+			t.Fatalf("a call within its limits has %s", harness.VerdictOf(d))
 		}
 	}
 	t.Logf("%d of %d calls failed", len(failed), len(tr.decisions))
@@ -93,7 +94,7 @@ func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s limiterStore) (failed 
 }
 
 // wantAllChargedOnce is wantChargedOnce for events that callers should not notice.
-func (tr *limiterTraffic) wantAllChargedOnce(t testing.TB, s limiterStore) {
+func (tr *limiterTraffic) wantAllChargedOnce(t testing.TB, s harness.Store) {
 	t.Helper()
 	if failed := tr.wantChargedOnce(t, s); len(failed) > 0 {
 		t.Errorf("%d calls failed, the first with %v", len(failed), failed[0].Err)

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"os"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -50,7 +51,7 @@ func TestCheckAgainst(t *testing.T) {
 		has := func(got, want string) bool {
 			return strings.Contains(strings.ReplaceAll(got, dir, "@"), want) && (got == "") == (want == "")
 		}
-		if code, stdout, stderr := exitCode(t, args...); code != c.code || !has(stdout, c.stdout) || !has(stderr, c.stderr) {
+		if code, stdout, stderr := harness.ExitCode(t, args...); code != c.code || !has(stdout, c.stdout) || !has(stderr, c.stderr) {
 			t.Errorf("%s: %d, %q, %q", c.args, code, stdout, stderr)
 		}
 	}

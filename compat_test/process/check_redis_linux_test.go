@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -29,7 +30,7 @@ func startCheckedRedis(t *testing.T, options ...string) *checkedRedis {
 	r := &checkedRedis{t: t, Server: realredis.Start(t, append(options, "--repl-diskless-sync-delay", "0")...)}
 	r.url = "redis://" + r.Address
 	r.host, r.port, _ = net.SplitHostPort(r.Address)
-	r.client = redis.NewClient(&redis.Options{Addr: r.Address, ReadTimeout: patience, PoolSize: 1})
+	r.client = redis.NewClient(&redis.Options{Addr: r.Address, ReadTimeout: harness.Patience, PoolSize: 1})
 	t.Cleanup(func() { r.client.Close() })
 	return r
 }
@@ -43,11 +44,11 @@ func (r *checkedRedis) do(words ...any) {
 
 func (r *checkedRedis) info() string { return r.client.Info(r.t.Context(), "all").Val() }
 
-// addUser creates the manual's user, and returns its URL.
+// AddUser creates the manual's user, and returns its URL.
 func (r *checkedRedis) addUser() string {
 	realredis.Tool(r.t, "redis-cli")
 	script := strings.NewReplacer("REDIS", r.host+" -p "+r.port, "PASSWORD", checkPassword).
-		Replace(codeBlocks(r.t, "reference/migrating.md", "A user for the check", 1)[0])
+		Replace(harness.CodeBlocks(r.t, "reference/migrating.md", "A user for the check", 1)[0])
 	if out, err := testenv.Command("sh", "-c", script).CombinedOutput(); string(out) != "OK\n" {
 		r.t.Fatalf("%s: %v", out, err)
 	}
@@ -56,7 +57,7 @@ func (r *checkedRedis) addUser() string {
 
 func wantCheckAnswer(t *testing.T, answer, text string, arguments ...string) {
 	t.Helper()
-	code, out, stderr := exitCode(t, append([]string{"check"}, arguments...)...)
+	code, out, stderr := harness.ExitCode(t, append([]string{"check"}, arguments...)...)
 	wantCode := 1
 	if answer == "Yes" {
 		wantCode = 0
@@ -114,7 +115,7 @@ func TestCheckRedis(t *testing.T) {
 		r.do("XADD", "rare", "*", 1, 1)
 		r.do(reset...)
 		r.do("EVAL", "for i = 1, 5000 do redis.call('SETEX', i, 9999, 1) end", 0)
-		if code, out, _ := exitCode(t, "check", r.url, "--sample", "1"); code != 1 || !strings.Contains(out, "read 1 of 5001") {
+		if code, out, _ := harness.ExitCode(t, "check", r.url, "--sample", "1"); code != 1 || !strings.Contains(out, "read 1 of 5001") {
 			t.Error(code, out)
 		}
 		wantCheckAnswer(t, "No", `stream ("rare")`, "--sample=all", r.url)
@@ -163,10 +164,10 @@ func TestCheckRedisOnlyReads(t *testing.T) {
 func TestCheckRedisReplicas(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	socket := socketPath(t)
+	socket := harness.SocketPath(t)
 	master := startCheckedRedis(t, "--unixsocket", socket)
 	replica := startCheckedRedis(t, "--replicaof", master.host, master.port)
-	waitFor(t, "the replica is in sync", func() bool { return strings.Contains(replica.info(), "master_link_status:up") })
+	harness.WaitFor(t, "the replica is in sync", func() bool { return strings.Contains(replica.info(), "master_link_status:up") })
 	sentinel := "redis://" + realredis.StartSentinel(t, "sentinel monitor m "+master.host+" "+master.port+" 2").Address
 	everyWay := func(answer, text string) {
 		for _, url := range []string{master.url, replica.url, "unix://" + socket, sentinel + "?master_set=m"} {
@@ -194,7 +195,7 @@ func TestCheckRedisCluster(t *testing.T) {
 	first.do("CLUSTER", "ADDSLOTSRANGE", 0, 8000)
 	second.do("CLUSTER", "ADDSLOTSRANGE", 8001, 16383)
 	first.do("CLUSTER", "MEET", second.host, second.port, busPort)
-	waitFor(t, "both nodes serve", func() bool {
+	harness.WaitFor(t, "both nodes serve", func() bool {
 		return first.client.Incr(t.Context(), "b").Err() == nil && second.client.Incr(t.Context(), "a").Err() == nil
 	})
 	second.do("INCR", "d")
@@ -213,16 +214,16 @@ func TestCheckRedisCluster(t *testing.T) {
 func TestCheckRedisArguments(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	files, port := makeCertificates(t), testenv.FreePort(t)
-	r := startCheckedRedis(t, "--tls-port", fmt.Sprint(port), "--tls-cert-file", files.certificate,
-		"--tls-key-file", files.key, "--tls-auth-clients", "no")
+	files, port := harness.MakeCertificates(t), testenv.FreePort(t)
+	r := startCheckedRedis(t, "--tls-port", fmt.Sprint(port), "--tls-cert-file", files.Certificate,
+		"--tls-key-file", files.Key, "--tls-auth-clients", "no")
 	r.do("INCR", "n")
-	wantCheckAnswer(t, "Yes", "read 1 of 1", "--url", "rediss://"+testenv.Address(port), "--cacert", files.authority)
+	wantCheckAnswer(t, "Yes", "read 1 of 1", "--url", "rediss://"+testenv.Address(port), "--cacert", files.Authority)
 	wantCheckAnswer(t, "Unknown", "certificate", "rediss://"+testenv.Address(port))
-	wantCheckAnswer(t, "Unknown", "a cellserver already", "redis://"+start(t).address)
+	wantCheckAnswer(t, "Unknown", "a cellserver already", "redis://"+harness.Start(t).Address)
 
 	url := r.addUser()
-	command := testenv.Command(binary(t, false), "check", "redis://check@"+r.Address)
+	command := testenv.Command(harness.Binary(t, false), "check", "redis://check@"+r.Address)
 	command.Env = []string{"REDISCLI_AUTH=" + checkPassword}
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
@@ -231,7 +232,7 @@ func TestCheckRedisArguments(t *testing.T) {
 		{url, url}, {url, "dump.rdb"}, {"--fix", url}, {"--sample", url}, {url, "--sample", "0"}, {"--against", url},
 		{"x" + url}, {strings.TrimPrefix(url, "redis://")}, {url + "/x"}, {"--url"},
 	} {
-		code, out, stderr := exitCode(t, append([]string{"check"}, arguments...)...)
+		code, out, stderr := harness.ExitCode(t, append([]string{"check"}, arguments...)...)
 		if code != 1 || out != "" || !oneLine(stderr) || strings.Contains(stderr, checkPassword) {
 			t.Errorf("%q: %d, %q, %q", arguments, code, out, stderr)
 		}

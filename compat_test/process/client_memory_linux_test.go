@@ -1,7 +1,6 @@
-package compat_test
+package process_test
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net"
@@ -11,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -22,11 +21,11 @@ var greedyClients = map[string]func(nc net.Conn) error{
 		return err
 	},
 	"a transaction": func(nc net.Conn) error {
-		return pipeline(nc, encode("MULTI")+strings.Repeat(encode("SET", "a", "1"), 300_000), 300_001)
+		return harness.Pipeline(nc, harness.Encode("MULTI")+strings.Repeat(harness.Encode("SET", "a", "1"), 300_000), 300_001)
 	},
 	"watched keys": func(nc net.Conn) error {
 		for i := range 200 {
-			if err := pipeline(nc, encode(numbered("WATCH", 1000*i, 1000)...), 1); err != nil {
+			if err := harness.Pipeline(nc, harness.Encode(numbered("WATCH", 1000*i, 1000)...), 1); err != nil {
 				return err
 			}
 		}
@@ -34,7 +33,7 @@ var greedyClients = map[string]func(nc net.Conn) error{
 	},
 	"subscriptions": func(nc net.Conn) error {
 		for i := range 150 {
-			if err := pipeline(nc, encode(numbered("SUBSCRIBE", 1000*i, 1000)...), 1000); err != nil {
+			if err := harness.Pipeline(nc, harness.Encode(numbered("SUBSCRIBE", 1000*i, 1000)...), 1000); err != nil {
 				return err
 			}
 		}
@@ -49,18 +48,6 @@ func numbered(command string, first, n int) []string {
 		words = append(words, fmt.Sprint("word", first+i))
 	}
 	return words
-}
-
-// pipeline sends commands while it reads their replies.
-func pipeline(nc net.Conn, commands string, replies int) error {
-	go io.WriteString(nc, commands)
-	in := bufio.NewReader(nc)
-	for range replies {
-		if err := respclient.Skip(in); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // TestMemoryOfClosedClients: what clients had the server keep goes back to the system after they have gone.
@@ -89,13 +76,13 @@ func closeGreedyClients(t testing.TB, keep func(net.Conn) error) memoryProbe {
 	p := startMemoryProbe(t)
 	var conns []net.Conn
 	for range clients {
-		nc := p.dial()
+		nc := p.Dial()
 		if err := keep(nc); err != nil {
 			t.Fatal(err)
 		}
 		conns = append(conns, nc)
 	}
-	waitFor(t, "the clients take memory", func() bool { return p.grown() >= kept })
+	harness.WaitFor(t, "the clients take memory", func() bool { return p.grown() >= kept })
 	for _, nc := range conns {
 		nc.Close()
 	}
@@ -121,16 +108,16 @@ func flushManyScripts(t testing.TB) memoryProbe {
 	const scripts = 20_000
 	var b strings.Builder
 	for i := range scripts {
-		b.WriteString(encode("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 5000))))
+		b.WriteString(harness.Encode("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 5000))))
 	}
-	nc := p.dial()
-	if err := pipeline(nc, b.String(), scripts); err != nil {
+	nc := p.Dial()
+	if err := harness.Pipeline(nc, b.String(), scripts); err != nil {
 		t.Fatal(err)
 	}
 	if taken := p.grown(); taken <= leftBytes {
 		t.Fatalf("they take %d MiB", taken>>20)
 	}
-	if err := pipeline(nc, encode("SCRIPT", "FLUSH"), 1); err != nil {
+	if err := harness.Pipeline(nc, harness.Encode("SCRIPT", "FLUSH"), 1); err != nil {
 		t.Fatal(err)
 	}
 	p.givesBack()
@@ -139,29 +126,31 @@ func flushManyScripts(t testing.TB) memoryProbe {
 
 // A memoryProbe is a server together with the memory that it had at its start.
 type memoryProbe struct {
-	*process
+	*harness.Process
 	client      *redis.Client
 	mapped, rss int
 }
 
 func startMemoryProbe(t testing.TB) memoryProbe {
-	p := start(t)
-	client := goRedis(t, p, nil)
-	return memoryProbe{p, client, infoNumber(t, client, "allocator_resident"), residentBytes(t, p.command.Process.Pid)}
+	p := harness.Start(t)
+	client := harness.GoRedis(t, p, nil)
+	return memoryProbe{p, client, harness.InfoNumber(t, client, "allocator_resident"), harness.ResidentBytes(t, p.Command.Process.Pid)}
 }
 
 // grown returns how many more bytes the server has from the system, by its allocator's account.
-func (p memoryProbe) grown() int { return infoNumber(p.t, p.client, "allocator_resident") - p.mapped }
+func (p memoryProbe) grown() int {
+	return harness.InfoNumber(p.T, p.client, "allocator_resident") - p.mapped
+}
 
 // givesBack waits until the server has about as much memory as at its start.
 func (p memoryProbe) givesBack() {
-	p.t.Helper()
-	waitFor(p.t, "the memory is given back", func() bool { return p.grown() <= leftBytes })
+	p.T.Helper()
+	harness.WaitFor(p.T, "the memory is given back", func() bool { return p.grown() <= leftBytes })
 }
 
 // reportLeft reports the growth of the RSS.
 func (p memoryProbe) reportLeft(b *testing.B) {
 	b.Helper()
 	time.Sleep(200 * time.Millisecond) // givesBack returns while memory is still being released
-	testenv.Report(b, mebibytes(residentBytes(b, p.command.Process.Pid)-p.rss), mebibytes(leftBytes), "MiB-left")
+	testenv.Report(b, harness.Mebibytes(harness.ResidentBytes(b, p.Command.Process.Pid)-p.rss), harness.Mebibytes(leftBytes), "MiB-left")
 }

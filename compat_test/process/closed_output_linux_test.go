@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -22,7 +23,7 @@ func TestClosedOutput(t *testing.T) {
 	reader.Close()
 	defer writer.Close()
 	port := fmt.Sprint(testenv.FreePort(t))
-	server := testenv.Command(binary(t, false), "--bind", "127.0.0.1", "--port", port)
+	server := testenv.Command(harness.Binary(t, false), "--bind", "127.0.0.1", "--port", port)
 	server.Dir, server.Stdout, server.Stderr = t.TempDir(), writer, writer
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
@@ -30,8 +31,8 @@ func TestClosedOutput(t *testing.T) {
 	defer server.Process.Kill()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})
 	defer client.Close()
-	waitFor(t, "the server saves, which it logs", func() bool { return client.Save(t.Context()).Err() == nil })
-	if reply := throttle(t, client, "k", 15, 30, 60); reply[2] != 15 {
+	harness.WaitFor(t, "the server saves, which it logs", func() bool { return client.Save(t.Context()).Err() == nil })
+	if reply := harness.Throttle(t, client, "k", 15, 30, 60); reply[2] != 15 {
 		t.Errorf("CL.THROTTLE: %v", reply)
 	}
 	if err := server.Process.Signal(syscall.SIGTERM); err != nil {

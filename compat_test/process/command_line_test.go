@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bufio"
@@ -18,6 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -52,7 +53,7 @@ func TestCommandLine(t *testing.T) {
 	}
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
-			code, stdout, stderr := exitCode(t, row.arguments...)
+			code, stdout, stderr := harness.ExitCode(t, row.arguments...)
 			if code != row.code || !strings.HasPrefix(stdout, row.stdout) || !strings.HasPrefix(stderr, row.stderr) {
 				t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout, stderr)
 			}
@@ -72,25 +73,25 @@ func TestSignals(t *testing.T) {
 	}
 	for _, signal := range endSignals {
 		t.Run(signal.String(), func(t *testing.T) {
-			for _, frontEnd := range frontEnds {
-				p := start(t, frontEnd...)
-				idle, midway, busy := p.dial(), p.dial(), p.dial()
+			for _, frontEnd := range harness.FrontEnds {
+				p := harness.Start(t, frontEnd...)
+				idle, midway, busy := p.Dial(), p.Dial(), p.Dial()
 				_, _ = io.WriteString(midway, "*5\r\n$11\r\nCL.THRO")
 				answers, asking := make(chan int, 1), make(chan struct{})
 				go func() { answers <- askUntilClosed(busy, asking) }()
 				select {
 				case <-asking:
-				case <-time.After(patience):
+				case <-time.After(harness.Patience):
 					t.Fatal("a hundred calls are not answered")
 				}
-				p.stop(signal)
+				p.Stop(signal)
 				<-answers
 				if rest, err := io.ReadAll(idle); len(rest) > 0 || err != nil {
 					t.Errorf("an idle connection got %q, %v", rest, err)
 				}
-				_, ended, serves := strings.Cut(p.stdout, " serves tcp "+p.address+" (shards: ")
+				_, ended, serves := strings.Cut(p.Stdout, " serves tcp "+p.Address+" (shards: ")
 				if !serves || !strings.Contains(ended, "scheduling shutdown") {
-					t.Errorf("where it serves and the signal are not told: %s", p.stdout)
+					t.Errorf("where it serves and the signal are not told: %s", p.Stdout)
 				}
 			}
 		})
@@ -105,8 +106,8 @@ func askUntilClosed(nc net.Conn, asking chan struct{}) (answers int) {
 		if answers == 100 {
 			close(asking)
 		}
-		_, _ = io.WriteString(nc, encode("CL.THROTTLE", "k", "15", "30", "60"))
-		if _, err := readReply(in); err != nil {
+		_, _ = io.WriteString(nc, harness.Encode("CL.THROTTLE", "k", "15", "30", "60"))
+		if _, err := harness.ReadReply(in); err != nil {
 			return answers
 		}
 		answers++
@@ -120,15 +121,15 @@ func TestUnixSocketAlone(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	path := socketPath(t)
-	p := startAs(t, false, 0, "--unixsocket", path)
-	client := goRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })
-	if reply := throttle(t, client, "k", 15, 30, 60); fmt.Sprint(reply) != "[0 16 15 -1 2]" {
+	path := harness.SocketPath(t)
+	p := harness.StartAs(t, false, 0, "--unixsocket", path)
+	client := harness.GoRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })
+	if reply := harness.Throttle(t, client, "k", 15, 30, 60); fmt.Sprint(reply) != "[0 16 15 -1 2]" {
 		t.Error(reply)
 	}
-	p.stop(syscall.SIGTERM)
-	if !strings.Contains(p.stdout, " serves unix "+path+" (shards: ") {
-		t.Errorf("stdout %q", p.stdout)
+	p.Stop(syscall.SIGTERM)
+	if !strings.Contains(p.Stdout, " serves unix "+path+" (shards: ") {
+		t.Errorf("stdout %q", p.Stdout)
 	}
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Error("the socket is still there:", err)
@@ -141,16 +142,16 @@ func TestKillAndRestart(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	port, path := testenv.FreePort(t), socketPath(t)
-	p := startAs(t, false, port, "--unixsocket", path)
-	client := goRedis(t, p, nil)
-	local := goRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })
+	port, path := testenv.FreePort(t), harness.SocketPath(t)
+	p := harness.StartAs(t, false, port, "--unixsocket", path)
+	client := harness.GoRedis(t, p, nil)
+	local := harness.GoRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })
 	for round := range 3 {
 		for _, each := range []*redis.Client{client, local} {
 			// The first attempts may meet the connections of the server that was killed.
 			var reply []int64
 			var err error
-			for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+			for deadline := time.Now().Add(harness.Patience); time.Now().Before(deadline); {
 				reply, err = each.Do(context.Background(), "CL.THROTTLE", each.Options().Network, 15, 30, 60).Int64Slice()
 				if err == nil {
 					break
@@ -160,11 +161,11 @@ func TestKillAndRestart(t *testing.T) {
 				t.Errorf("round %d, %s: %v, %v", round, each.Options().Network, reply, err)
 			}
 		}
-		_ = p.command.Process.Kill()
-		<-p.ended
-		p = startAs(t, false, port, "--unixsocket", path)
+		_ = p.Command.Process.Kill()
+		<-p.Ended
+		p = harness.StartAs(t, false, port, "--unixsocket", path)
 	}
-	if code, _, stderr := exitCode(t, "--port", "0", "--unixsocket", path); code != 1 || !oneLine(stderr) {
+	if code, _, stderr := harness.ExitCode(t, "--port", "0", "--unixsocket", path); code != 1 || !oneLine(stderr) {
 		t.Errorf("a second server on a living socket: exit code %d, %q", code, stderr)
 	}
 }
@@ -184,7 +185,7 @@ func TestCheckGoesOn(t *testing.T) {
 	sound, absent := write("sound.aof", "*1\r\n$4\r\nPING\r\n"), filepath.Join(dir, "absent")
 	bad := write("bad.manifest", "file a\x1b[2J.aof seq 1 type i\n")
 	for _, row := range [][]string{{dir}, {absent}, {bad}, {dir, absent, bad}} {
-		code, stdout, stderr := exitCode(t, append(append([]string{"check"}, row...), sound)...)
+		code, stdout, stderr := harness.ExitCode(t, append(append([]string{"check"}, row...), sound)...)
 		if code != 1 || !strings.HasPrefix(stdout, sound+": ") || !strings.HasSuffix(stdout, ": sound\n") || !oneLine(stderr) || strings.Contains(stderr, "\x1b") {
 			t.Errorf("%q: %d, %q, %q", row, code, stdout, stderr)
 		}
@@ -194,7 +195,13 @@ func TestCheckGoesOn(t *testing.T) {
 			}
 		}
 	}
-	if code, stdout, stderr := exitCode(t, "check", sound, sound); code != 0 || strings.Count(stdout, ": sound\n") != 2 || stderr != "" {
+	if code, stdout, stderr := harness.ExitCode(t, "check", sound, sound); code != 0 || strings.Count(stdout, ": sound\n") != 2 || stderr != "" {
 		t.Errorf("%d, %q, %q", code, stdout, stderr)
 	}
 }
+
+func oneLine(text string) bool {
+	return strings.Count(text, "\n") == 1 && strings.HasSuffix(text, "\n")
+}
+
+var endSignals = []os.Signal{syscall.SIGTERM, syscall.SIGINT}

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -20,9 +21,9 @@ func TestConfigFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := testenv.FreePort(t)
-	p := startWithFile(t, path, port)
+	p := harness.StartWithFile(t, path, port)
 	ctx := context.Background()
-	client := goRedis(t, p, nil)
+	client := harness.GoRedis(t, p, nil)
 	if got, err := client.ConfigGet(ctx, "maxclients").Result(); err != nil || got["maxclients"] != "100" {
 		t.Error(got, err)
 	}
@@ -35,17 +36,17 @@ func TestConfigFile(t *testing.T) {
 	if err := client.ConfigRewrite(ctx).Err(); err != nil {
 		t.Error(err)
 	}
-	p.stop(syscall.SIGTERM)
+	p.Stop(syscall.SIGTERM)
 	for _, want := range []string{
 		" * loadmodule /usr/lib/redis/modules/libredis_cell.so: redis-cell's commands are built in; the file is not loaded\n",
 		" * 1 directive does not concern a rate limiter and has no effect: activerehashing\n",
 		" * CONFIG REWRITE executed with success.\n",
 	} {
-		if !strings.Contains(p.stdout, want) {
-			t.Errorf("no %q in %s", want, p.stdout)
+		if !strings.Contains(p.Stdout, want) {
+			t.Errorf("no %q in %s", want, p.Stdout)
 		}
 	}
-	again := goRedis(t, startWithFile(t, path, port), nil)
+	again := harness.GoRedis(t, harness.StartWithFile(t, path, port), nil)
 	if got, err := again.ConfigGet(ctx, "maxclients").Result(); err != nil || got["maxclients"] != "90" {
 		t.Error(got, err)
 	}
@@ -58,7 +59,7 @@ func TestBadConfigFile(t *testing.T) {
 	if err := os.WriteFile(path, []byte("port 7000\n\nnosuch 1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	code, stdout, stderr := exitCode(t, path)
+	code, stdout, stderr := harness.ExitCode(t, path)
 	want := "*** FATAL CONFIG FILE ERROR (cellserver) ***\nReading the configuration file " + path + ", at line 3\n>>> 'nosuch 1'\nBad directive or wrong number of arguments\n"
 	if code != 1 || stdout != "" || stderr != want {
 		t.Errorf("exit code %d, %q, %q", code, stdout, stderr)

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -20,7 +21,7 @@ func TestFewFiles(t *testing.T) {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			port := testenv.FreePort(t)
 			limited := testenv.Command("sh", "-c", fmt.Sprintf("ulimit -n 64; exec %s --bind 127.0.0.1 --port %d --shards %d",
-				binary(t, false), port, shards))
+				harness.Binary(t, false), port, shards))
 			if err := limited.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -29,13 +30,13 @@ func TestFewFiles(t *testing.T) {
 			served, refused := 0, 0
 			for range 50 {
 				var nc net.Conn
-				waitFor(t, "the server listens", func() bool {
+				harness.WaitFor(t, "the server listens", func() bool {
 					var err error
 					nc, err = net.Dial("tcp", address)
 					return err == nil
 				})
 				defer nc.Close()
-				_ = nc.SetDeadline(time.Now().Add(patience))
+				_ = nc.SetDeadline(time.Now().Add(harness.Patience))
 				_, _ = io.WriteString(nc, "PING\r\n")
 				reply := make([]byte, 64)
 				switch n, err := nc.Read(reply); {

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -32,8 +33,8 @@ func TestFullDiskOutside(t *testing.T) {
 			t.Parallel()
 			folder := t.TempDir()
 			arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", folder, "--auto-aof-rewrite-percentage", "0", "--shards", "1"}
-			p := start(t, arguments...)
-			client := goRedis(t, p, func(o *redis.Options) { o.MaxRetries = -1 })
+			p := harness.Start(t, arguments...)
+			client := harness.GoRedis(t, p, func(o *redis.Options) { o.MaxRetries = -1 })
 			limitFiles(t, p, fullDiskBytes)
 			answered := fillDisk(t, client)
 			if policy == "always" {
@@ -42,20 +43,20 @@ func TestFullDiskOutside(t *testing.T) {
 				t.Error("while the disk is full:", err)
 			}
 			limitFiles(t, p, unix.RLIM_INFINITY)
-			waitFor(t, "the log is written again", func() bool {
+			harness.WaitFor(t, "the log is written again", func() bool {
 				info, err := client.Info(context.Background(), "persistence").Result()
 				return err == nil && strings.Contains(info, "aof_last_write_status:ok")
 			})
-			waitFor(t, "changes are taken again", func() bool { return throttled(client, "after") == nil })
-			waitFor(t, "the last change is in the AOF", func() bool { return aofHas(folder, "after") })
-			p.logs("AOF write error looks solved") // it follows a sync, which writes do not wait for
-			p.kill()
+			harness.WaitFor(t, "changes are taken again", func() bool { return throttled(client, "after") == nil })
+			harness.WaitFor(t, "the last change is in the AOF", func() bool { return aofHas(folder, "after") })
+			p.Logs("AOF write error looks solved") // it follows a sync, which writes do not wait for
+			p.Kill()
 			for _, line := range []string{"Error writing to the AOF file: ", "AOF write error looks solved"} {
-				if strings.Count(p.stdout, line) != 1 {
-					t.Errorf("%q is not once in the log: %s", line, p.stdout)
+				if strings.Count(p.Stdout, line) != 1 {
+					t.Errorf("%q is not once in the log: %s", line, p.Stdout)
 				}
 			}
-			client = goRedis(t, start(t, arguments...), nil)
+			client = harness.GoRedis(t, harness.Start(t, arguments...), nil)
 			missing, err := client.Exists(context.Background(), append(answered, "after")...).Result()
 			if missing = int64(len(answered)+1) - missing; missing > 0 || err != nil {
 				t.Errorf("%d of %d keys are missing after the restart, %v", missing, len(answered)+1, err)
@@ -65,9 +66,9 @@ func TestFullDiskOutside(t *testing.T) {
 }
 
 // limitFiles sets how large files of a running server may become.
-func limitFiles(t *testing.T, p *process, bytes uint64) {
+func limitFiles(t *testing.T, p *harness.Process, bytes uint64) {
 	t.Helper()
-	if err := unix.Prlimit(p.command.Process.Pid, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil); err != nil {
+	if err := unix.Prlimit(p.Command.Process.Pid, unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: bytes, Max: unix.RLIM_INFINITY}, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -80,7 +81,7 @@ func throttled(client *redis.Client, key string) error {
 func fillDisk(t *testing.T, client *redis.Client) (answered []string) {
 	t.Helper()
 	ctx := context.Background()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(harness.Patience); time.Now().Before(deadline); {
 		pipe := client.Pipeline()
 		for range 500 {
 			pipe.Do(ctx, "CL.THROTTLE", fmt.Sprint("key", len(answered)+pipe.Len()), 15, 30, 3600)
@@ -137,25 +138,25 @@ func TestSyncOnFullDisk(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	arguments := withPlans(t, "--appendonly", "yes", "--save", "", "--dir", t.TempDir())
-	p := start(t, arguments...)
-	client, run := goRedis(t, p, nil), syncRun{url: "redis://" + p.address}
+	p := harness.Start(t, arguments...)
+	client, run := harness.GoRedis(t, p, nil), harness.SyncRun{URL: "redis://" + p.Address}
 	const file = "id,plan\nacme,pro\n"
 	limitFiles(t, p, 1)
-	run.want(t, file, 1, "broke off with 0 of 1", "MISCONF", "repeat it")
-	run.want(t, file, 1, "1 unchanged", "sync again", "MISCONF")
-	run.want(t, file+"initech,pro\n", 1, "broke off with 0 of 1", "MISCONF")
-	if err := p.command.Process.Signal(unix.SIGTERM); err != nil {
+	run.Want(t, file, 1, "broke off with 0 of 1", "MISCONF", "repeat it")
+	run.Want(t, file, 1, "1 unchanged", "sync again", "MISCONF")
+	run.Want(t, file+"initech,pro\n", 1, "broke off with 0 of 1", "MISCONF")
+	if err := p.Command.Process.Signal(unix.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	p.logs("can't exit: the AOF, which the next start loads, lacks changes")
+	p.Logs("can't exit: the AOF, which the next start loads, lacks changes")
 	if err := throttled(client, "meanwhile"); err != nil {
 		t.Error("after SIGTERM:", err)
 	}
 	limitFiles(t, p, unix.RLIM_INFINITY)
-	p.logs("AOF write error looks solved")
-	run.want(t, file+"initech,pro\n", 0, "1 changed, 1 unchanged")
-	p.kill()
-	if n, err := goRedis(t, start(t, arguments...), nil).Exists(t.Context(), "cl:{acme}", "cl:{initech}", "meanwhile").Result(); n != 3 {
+	p.Logs("AOF write error looks solved")
+	run.Want(t, file+"initech,pro\n", 0, "1 changed, 1 unchanged")
+	p.Kill()
+	if n, err := harness.GoRedis(t, harness.Start(t, arguments...), nil).Exists(t.Context(), "cl:{acme}", "cl:{initech}", "meanwhile").Result(); n != 3 {
 		t.Errorf("%d of 3 keys are left, %v", n, err)
 	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"errors"
@@ -14,13 +14,14 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A volumeNode is a server with the shipped settings, on a small file system of its own.
 type volumeNode struct {
-	*process
+	*harness.Process
 	t             *testing.T
 	client        *redis.Client
 	dir           string
@@ -34,9 +35,9 @@ func startOnVolume(t *testing.T, more ...string) *volumeNode {
 		realredis.Missing(t, fmt.Errorf("no file system can be mounted: %w", err))
 	}
 	t.Cleanup(func() { _ = unix.Unmount(n.dir, unix.MNT_DETACH) })
-	root, _ := filepath.Abs("..") // the test has a working directory
+	root, _ := filepath.Abs("../..") // the test has a working directory
 	policies := filepath.Join(t.TempDir(), "policies.conf")
-	writeText(t, policies, "api total 1000000/100000h window\napi:pro total 2000000/100000h window\n")
+	harness.WriteText(t, policies, "api total 1000000/100000h window\napi:pro total 2000000/100000h window\n")
 	n.arguments = append([]string{root + "/cellserver.conf", "--include", root + "/deploy/durable.conf", "--policy-file", policies,
 		"--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--metrics-port", fmt.Sprint(n.webPort), "--dir", n.dir, "--shards", "1"}, more...)
 	n.start()
@@ -44,14 +45,14 @@ func startOnVolume(t *testing.T, more ...string) *volumeNode {
 }
 
 func (n *volumeNode) start() {
-	p := launch(n.t, false, n.port, n.arguments)
-	n.process, n.client = p, goRedis(n.t, p, func(o *redis.Options) { o.MaxRetries = -1 })
+	p := harness.Launch(n.t, false, n.port, n.arguments)
+	n.Process, n.client = p, harness.GoRedis(n.t, p, func(o *redis.Options) { o.MaxRetries = -1 })
 	n.t.Cleanup(func() {
-		if p.kill(); n.t.Failed() {
-			n.t.Logf("log of %s:\n%s%s", p.address, p.stdout, p.stderr)
+		if p.Kill(); n.t.Failed() {
+			n.t.Logf("log of %s:\n%s%s", p.Address, p.Stdout, p.Stderr)
 		}
 	})
-	waitFor(n.t, "the server is ready", n.isReady)
+	harness.WaitFor(n.t, "the server is ready", n.isReady)
 }
 
 func (n *volumeNode) isReady() bool {
@@ -86,7 +87,7 @@ func (n *volumeNode) want(line, part string) {
 
 func (n *volumeNode) awaitInfo(text string) {
 	n.t.Helper()
-	waitFor(n.t, "INFO has "+text, func() bool { return strings.Contains(n.do("INFO"), text) })
+	harness.WaitFor(n.t, "INFO has "+text, func() bool { return strings.Contains(n.do("INFO"), text) })
 }
 
 // fill takes all room on the volume, and has a snapshot fail as it would at the next save point.
@@ -95,7 +96,7 @@ func (n *volumeNode) fill() {
 	if err := os.WriteFile(filepath.Join(n.dir, "filler"), make([]byte, 4<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 		n.t.Fatal("the volume is not full: ", err)
 	}
-	waitFor(n.t, "a snapshot fails", func() bool {
+	harness.WaitFor(n.t, "a snapshot fails", func() bool {
 		n.do("BGSAVE")
 		return strings.Contains(n.do("INFO"), "rdb_last_bgsave_status:err")
 	})
@@ -126,21 +127,21 @@ func TestFullVolume(t *testing.T) {
 		n.want("CL.RESERVE ticket 60000 acme api 50", " 0 0 2000000 1999940 ")
 		n.want("CL.SETTLE ticket 60000 0 acme api 10", " 0 0 2000000 1999980 ")
 		n.want("CL.ASSIGN acme BLOCK", "MISCONF ")
-		if err := n.command.Process.Signal(unix.SIGTERM); err != nil {
+		if err := n.Command.Process.Signal(unix.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		n.logs(cannotExit)
+		n.Logs(cannotExit)
 		if !n.isReady() {
 			t.Error("the server is not ready")
 		}
-		n.kill()
+		n.Kill()
 		n.start()
 	}
 	n.want(overflow, "OK")
 	n.want("CL.CHARGE acme api 10000", " 0 0 2000000 1990000 ") // more than the AOF may skip
 	n.makeRoom()
-	waitFor(t, "changes are accepted", func() bool { return n.do("CL.ASSIGN other PLAN pro") == "OK" })
-	n.kill()
+	harness.WaitFor(t, "changes are accepted", func() bool { return n.do("CL.ASSIGN other PLAN pro") == "OK" })
+	n.Kill()
 	n.start()
 	n.want("CL.CHECK acme api 1", " 0 0 2000000 1989999 ")
 }
@@ -172,7 +173,7 @@ func TestClusterOnFullVolumes(t *testing.T) {
 			// charge finds the master, and waits until both replicas have the charge.
 			charge := func() (master *volumeNode) {
 				t.Helper()
-				waitFor(t, "a master has two replicas", func() bool {
+				harness.WaitFor(t, "a master has two replicas", func() bool {
 					i := slices.IndexFunc(nodes, func(n *volumeNode) bool { return strings.Count(n.do("INFO replication"), "state=online") == 2 })
 					master = nodes[max(i, 0)]
 					return i >= 0
@@ -180,16 +181,16 @@ func TestClusterOnFullVolumes(t *testing.T) {
 				left--
 				master.want(overflow, "OK")
 				master.want("CL.CHARGE acme api 1", fmt.Sprintf(" 0 0 1000000 %d ", left))
-				waitFor(t, "the replicas have the charge", func() bool { return master.do("WAIT 2 100") == "2" })
+				harness.WaitFor(t, "the replicas have the charge", func() bool { return master.do("WAIT 2 100") == "2" })
 				return master
 			}
 			restart := func(n *volumeNode) {
-				n.stop(unix.SIGTERM)
+				n.Stop(unix.SIGTERM)
 				n.start()
 			}
 			charge()
 			for _, n := range nodes {
-				waitFor(t, "the Raft log has set room aside", func() bool {
+				harness.WaitFor(t, "the Raft log has set room aside", func() bool {
 					info, err := os.Stat(filepath.Join(n.dir, "nodes.conf.raft", "log.db"))
 					return err == nil && info.Size() >= 512<<10
 				})
@@ -213,13 +214,13 @@ func TestClusterOnFullVolumes(t *testing.T) {
 				n.makeRoom()
 			}
 			for _, n := range nodes {
-				n.stop(unix.SIGTERM)
+				n.Stop(unix.SIGTERM)
 			}
 			for _, n := range nodes {
-				n.process = launch(t, false, n.port, n.arguments)
+				n.Process = harness.Launch(t, false, n.port, n.arguments)
 			}
 			for _, n := range nodes {
-				waitFor(t, "the server is ready", n.isReady)
+				harness.WaitFor(t, "the server is ready", n.isReady)
 			}
 			charge()
 		})

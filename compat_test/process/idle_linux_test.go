@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bufio"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -31,18 +32,18 @@ func BenchmarkWakeUps(b *testing.B) {
 	}
 	for _, row := range rows {
 		b.Run(row.name, func(b *testing.B) {
-			p := start(b, append([]string{"--shards", "2"}, row.options...)...)
-			pid, redis := p.command.Process.Pid, realredis.Start(b, row.options...)
-			occupy(b, p.address, row.connections, row.keys, "CL.THROTTLE key%d 100 1 3600\r\n")
+			p := harness.Start(b, append([]string{"--shards", "2"}, row.options...)...)
+			pid, redis := p.Command.Process.Pid, realredis.Start(b, row.options...)
+			occupy(b, p.Address, row.connections, row.keys, "CL.THROTTLE key%d 100 1 3600\r\n")
 			occupy(b, redis.Address, row.connections, row.keys, "SET key%d 1 EX 3600\r\n")
 			time.Sleep(5 * time.Second) // until the loops have stopped ticking
-			ours, theirs, used := wakeUps(b, pid), wakeUps(b, redis.PID), processTime(b, pid)
+			ours, theirs, used := wakeUps(b, pid), wakeUps(b, redis.PID), harness.ProcessTime(b, pid)
 			for b.Loop() {
 				time.Sleep(span)
 			}
 			seconds := b.Elapsed().Seconds()
 			testenv.Report(b, float64(wakeUps(b, pid)-ours)/seconds, maxWakeUps, "wakeups/s")
-			testenv.Report(b, 100*(processTime(b, pid)-used).Seconds()/seconds, 0.3, "%core")
+			testenv.Report(b, 100*(harness.ProcessTime(b, pid)-used).Seconds()/seconds, 0.3, "%core")
 			b.ReportMetric(float64(wakeUps(b, redis.PID)-theirs)/seconds, "Redis-wakeups/s")
 		})
 	}
@@ -64,7 +65,7 @@ func occupy(t testing.TB, address string, connections, keys int, command string)
 	}
 	in := bufio.NewReader(nc)
 	for range keys {
-		if _, err := readReply(in); err != nil {
+		if _, err := harness.ReadReply(in); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -78,9 +79,9 @@ func TestBind(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	needIPv6(t)
-	files := makeCertificates(t)
-	testBind(t, "TCP", []string{binary(t, false)})
-	testBind(t, "TLS", []string{binary(t, false), "--tls-cert-file", files.certificate, "--tls-key-file", files.key, "--tls-auth-clients", "no"})
+	files := harness.MakeCertificates(t)
+	testBind(t, "TCP", []string{harness.Binary(t, false)})
+	testBind(t, "TLS", []string{harness.Binary(t, false), "--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-auth-clients", "no"})
 }
 
 // TestRedisAgreesOnBind holds the same table against redis-server.
@@ -126,7 +127,7 @@ func testBind(t *testing.T, use string, command []string) {
 // tryBind starts a server, probes where it listens once it is ready, and ends it. It returns what it wrote, too.
 func tryBind(t *testing.T, port, path string, arguments []string) (serves int, output string) {
 	t.Helper()
-	within, cancel := context.WithTimeout(context.Background(), patience)
+	within, cancel := context.WithTimeout(context.Background(), harness.Patience)
 	defer cancel()
 	command := testenv.CommandContext(within, path, arguments...)
 	command.Dir = t.TempDir()
@@ -149,7 +150,7 @@ func tryBind(t *testing.T, port, path string, arguments []string) (serves int, o
 		}
 		if serves == 0 && strings.Contains(text.String(), "Ready to accept connections\n") {
 			for i, address := range []string{"127.0.0.1", "127.0.0.2", "::1"} {
-				if nc, err := net.DialTimeout("tcp", net.JoinHostPort(address, port), patience); err == nil {
+				if nc, err := net.DialTimeout("tcp", net.JoinHostPort(address, port), harness.Patience); err == nil {
 					nc.Close()
 					serves |= 1 << i
 				}
@@ -201,7 +202,7 @@ func TestFailedListening(t *testing.T) {
 	}
 	for _, row := range rows {
 		started := time.Now()
-		code, stdout, stderr := exitCode(t, row.arguments...)
+		code, stdout, stderr := harness.ExitCode(t, row.arguments...)
 		if code != 1 || !strings.Contains(stdout, row.stdout) || stderr != "cellserver: "+row.stderr {
 			t.Errorf("%s: exit code %d after %v, stdout\n%sstderr\n%s", row.name, code, time.Since(started), stdout, stderr)
 		}
@@ -213,7 +214,7 @@ func TestCellgateNamesTheSettingOfATakenPort(t *testing.T) {
 	t.Parallel()
 	taken := testenv.ServeOnLoopback(t, func(net.Conn) {})
 	for variable, value := range map[string]any{"PORT": taken.Port, "GRPC_PORT": taken.Port, "DEBUG_PORT": taken.Port, "PROMETHEUS_ADDR": taken} {
-		gate := testenv.Command(testenv.Program(t, "cellgate"), "--rules", "../deploy/cellgate/rules.yaml")
+		gate := testenv.Command(testenv.Program(t, "cellgate"), "--rules", "../../deploy/cellgate/rules.yaml")
 		gate.Env = []string{"PORT=0", "GRPC_PORT=0", "DEBUG_PORT=0", "USE_PROMETHEUS=true", "PROMETHEUS_ADDR=127.0.0.1:0",
 			fmt.Sprint(variable, "=", value)}
 		out, err := gate.CombinedOutput()

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -32,17 +33,17 @@ func TestFilesOfPeer(t *testing.T) {
 			mustDo(t, peer, "DEBUG CONFIG-REWRITE-FORCE-ALL")
 			for range 2 {
 				p := startOnFilesOfPeer(t, conf)
-				if err := goRedis(t, p, nil).Ping(t.Context()).Err(); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
+				if err := harness.GoRedis(t, p, nil).Ping(t.Context()).Err(); err == nil || !strings.HasPrefix(err.Error(), "NOAUTH") {
 					t.Errorf("without the password: %v", err)
 				}
-				ours := goRedis(t, p, func(o *redis.Options) { o.Password = peerPassword })
+				ours := harness.GoRedis(t, p, func(o *redis.Options) { o.Password = peerPassword })
 				for i, got := range settingsAndRights(t, ours) {
 					if got != want[i] {
 						t.Errorf("got %s, want %s", got, want[i])
 					}
 				}
 				writeOwnFiles(t, ours, withACLFile)
-				p.stop(syscall.SIGTERM)
+				p.Stop(syscall.SIGTERM)
 			}
 
 			if peer.Do(t.Context(), "ACL", "SETUSER", "app", "db=1").Err() != nil {
@@ -50,7 +51,7 @@ func TestFilesOfPeer(t *testing.T) {
 			}
 			writeOwnFiles(t, peer, withACLFile)
 			// If the rule were accepted, the server would still end, because the peer has its port.
-			if code, _, stderr := exitCode(t, conf); code != 1 || !strings.Contains(stderr, "'db=1': cellserver cannot restrict") {
+			if code, _, stderr := harness.ExitCode(t, conf); code != 1 || !strings.Contains(stderr, "'db=1': cellserver cannot restrict") {
 				t.Errorf("exit code %d, %s", code, stderr)
 			}
 		})
@@ -59,10 +60,10 @@ func TestFilesOfPeer(t *testing.T) {
 
 const peerPassword = "a #b\u00a0\"c\""
 
-func startOnFilesOfPeer(t *testing.T, conf string) *process {
+func startOnFilesOfPeer(t *testing.T, conf string) *harness.Process {
 	t.Helper()
 	port := testenv.FreePort(t)
-	return launch(t, false, port, []string{conf, "--port", fmt.Sprint(port), "--dir", t.TempDir(), "--pidfile", ""})
+	return harness.Launch(t, false, port, []string{conf, "--port", fmt.Sprint(port), "--dir", t.TempDir(), "--pidfile", ""})
 }
 
 // startPeerWithFiles returns a connection to a redis-server, and the path of its configuration file.
@@ -88,9 +89,9 @@ func startPeerWithFiles(t *testing.T, withACLFile bool) (*redis.Client, string) 
 		_ = command.Wait()         // says that it was killed
 	})
 	// The default user takes any password until it has one.
-	client := redis.NewClient(&redis.Options{Addr: testenv.Address(port), Username: "default", Password: peerPassword, ReadTimeout: patience})
+	client := redis.NewClient(&redis.Options{Addr: testenv.Address(port), Username: "default", Password: peerPassword, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
-	waitFor(t, "the peer answers", func() bool { return client.Ping(t.Context()).Err() == nil })
+	harness.WaitFor(t, "the peer answers", func() bool { return client.Ping(t.Context()).Err() == nil })
 	return client, conf
 }
 

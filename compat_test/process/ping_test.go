@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -7,22 +7,23 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestPing: cellserver ping ends with 0 only if the server that the same arguments start serves, over each of its ways in.
 func TestPing(t *testing.T) {
-	files := makeCertificates(t)
-	port, secured, socket := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t)), socketPath(t)
+	files := harness.MakeCertificates(t)
+	port, secured, socket := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t)), harness.SocketPath(t)
 	conf := filepath.Join(t.TempDir(), "cell.conf")
-	content := "bind *\nrequirepass x\nport " + port + "\ntls-port " + secured + "\ntls-auth-clients no\ntls-cert-file " + files.certificate + "\ntls-key-file " + files.key
+	content := "bind *\nrequirepass x\nport " + port + "\ntls-port " + secured + "\ntls-auth-clients no\ntls-cert-file " + files.Certificate + "\ntls-key-file " + files.Key
 	if err := os.WriteFile(conf, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var number int
 	_, _ = fmt.Sscan(port, &number) // it was a number
-	startAs(t, false, number, "--tls-port", secured, "--requirepass", "x", "--tls-auth-clients", "no", "--tls-cert-file", files.certificate,
-		"--tls-key-file", files.key, "--unixsocket", socket)
+	harness.StartAs(t, false, number, "--tls-port", secured, "--requirepass", "x", "--tls-auth-clients", "no", "--tls-cert-file", files.Certificate,
+		"--tls-key-file", files.Key, "--unixsocket", socket)
 	stranger, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +56,7 @@ func TestPing(t *testing.T) {
 		{"", []string{"--port", "0"}, unwell + "it listens nowhere\n"},
 	} {
 		t.Setenv("REDISCLI_AUTH", row.password)
-		code, stdout, stderr := exitCode(t, append([]string{"ping"}, row.arguments...)...)
+		code, stdout, stderr := harness.ExitCode(t, append([]string{"ping"}, row.arguments...)...)
 		if row.stderr == "" && (code != 0 || stdout != "PONG\n" || stderr != "") ||
 			row.stderr != "" && (code != 1 || stdout != "" || !oneLine(stderr) || stderr[:min(len(stderr), len(row.stderr))] != row.stderr) {
 			t.Errorf("%q, password %q: %d, %q, %q", row.arguments, row.password, code, stdout, stderr)

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -37,14 +38,14 @@ func backupOf(t *testing.T, n int, databases ...int) []byte {
 
 func fileOf(t *testing.T, content []byte) string {
 	path := filepath.Join(t.TempDir(), "dump.rdb")
-	writeText(t, path, string(content))
+	harness.WriteText(t, path, string(content))
 	return path
 }
 
 // startRestore starts cellserver restore with a pipe as its standard input. The function that it returns
 // closes the pipe, and checks the exit code and that the output has each of the texts.
 func startRestore(t *testing.T, url string, files ...string) (stdin io.Writer, want func(code int, texts ...string)) {
-	command := testenv.Command(binary(t, false), append([]string{"restore", "--url", url}, files...)...)
+	command := testenv.Command(harness.Binary(t, false), append([]string{"restore", "--url", url}, files...)...)
 	var stdout, stderr strings.Builder
 	command.Env, command.Stdout, command.Stderr = append(os.Environ(), "REDISCLI_AUTH="), &stdout, &stderr
 	pipe, err := command.StdinPipe()
@@ -72,7 +73,7 @@ func wantRestore(t *testing.T, url string, content []byte, code int, texts ...st
 
 func TestRestoreFiles(t *testing.T) {
 	t.Parallel()
-	n := startSingleStore(t, "--databases", "4")[0]
+	n := harness.StartSingleStore(t, "--databases", "4")[0]
 	sound := backupOf(t, 3000, 0)
 	flipped := slices.Clone(sound)
 	flipped[len(flipped)-20] ^= 1
@@ -84,27 +85,27 @@ func TestRestoreFiles(t *testing.T) {
 		"more data follows":        slices.Concat(sound, sound),
 	}
 	for text, content := range faulty {
-		_, want := startRestore(t, n.url(), fileOf(t, sound), fileOf(t, content))
+		_, want := startRestore(t, n.URL(), fileOf(t, sound), fileOf(t, content))
 		want(1, "nothing was restored", text)
 	}
-	wantRestore(t, n.url(), backupOf(t, 0), 1, "has no limits or strings")
-	wantRestore(t, n.url()+"/1", sound, 1, "must not name a database")
-	if size := n.do(t, "DBSIZE"); size != "0" {
+	wantRestore(t, n.URL(), backupOf(t, 0), 1, "has no limits or strings")
+	wantRestore(t, n.URL()+"/1", sound, 1, "must not name a database")
+	if size := n.Do(t, "DBSIZE"); size != "0" {
 		t.Fatalf("faulty files have left %s keys", size)
 	}
 	for text, content := range faulty {
-		wantRestore(t, n.url(), content, 1, "broke off", text)
+		wantRestore(t, n.URL(), content, 1, "broke off", text)
 	}
 
-	n.do(t, "SET", "key:7", "newer")
-	n.do(t, "SET", "other", "stays")
-	wantRestore(t, n.url(), slices.Concat(sound, bytes.Repeat([]byte("f"), 40)), 0, "restored 3000 keys") // from redis-cli --rdb -
-	if got := strings.TrimSpace(n.do(t, "GET", "key:7")) + " " + n.do(t, "GET", "other"); got != "0 stays" {
+	n.Do(t, "SET", "key:7", "newer")
+	n.Do(t, "SET", "other", "stays")
+	wantRestore(t, n.URL(), slices.Concat(sound, bytes.Repeat([]byte("f"), 40)), 0, "restored 3000 keys") // from redis-cli --rdb -
+	if got := strings.TrimSpace(n.Do(t, "GET", "key:7")) + " " + n.Do(t, "GET", "other"); got != "0 stays" {
 		t.Errorf("got %q", got)
 	}
-	wantRestore(t, n.url(), backupOf(t, 5, 3, 0, 1), 0, "restored 15 keys")
-	n.await(t, "db3:keys=5,", "INFO", "keyspace")
-	wantRestore(t, n.url(), backupOf(t, 5, 4), 1, "cannot use database 4")
+	wantRestore(t, n.URL(), backupOf(t, 5, 3, 0, 1), 0, "restored 15 keys")
+	n.Await(t, "db3:keys=5,", "INFO", "keyspace")
+	wantRestore(t, n.URL(), backupOf(t, 5, 4), 1, "cannot use database 4")
 }
 
 func TestRestoreRefusals(t *testing.T) {
@@ -112,34 +113,34 @@ func TestRestoreRefusals(t *testing.T) {
 	t.Parallel()
 	small, large := backupOf(t, 5, 0), backupOf(t, 50_000, 0)
 	for policy, text := range map[string]string{"noeviction": "OOM", "volatile-ttl": "has reached maxmemory"} {
-		n := startSingleStore(t, "--shards", "1", "--maxmemory-policy", policy)[0]
-		n.do(t, "CONFIG", "SET", "maxmemory", infoNumber(t, n.client, "used_memory")+3<<20)
-		wantRestore(t, n.url(), large, 1, text)
+		n := harness.StartSingleStore(t, "--shards", "1", "--maxmemory-policy", policy)[0]
+		n.Do(t, "CONFIG", "SET", "maxmemory", harness.InfoNumber(t, n.Client, "used_memory")+3<<20)
+		wantRestore(t, n.URL(), large, 1, text)
 	}
 
-	n := startSingleStore(t, "--appendonly", "yes", "--dir", t.TempDir())[0]
-	limitFiles(t, n.process, fullDiskBytes)
-	wantRestore(t, n.url(), large, 1, "MISCONF")
-	n.kill()
+	n := harness.StartSingleStore(t, "--appendonly", "yes", "--dir", t.TempDir())[0]
+	limitFiles(t, n.Process, fullDiskBytes)
+	wantRestore(t, n.URL(), large, 1, "MISCONF")
+	n.Kill()
 
-	n = startSingleStore(t, "--limits-only", "yes")[0]
-	wantRestore(t, n.url(), small, 0, "left out: 5 plain strings", "restored 0 keys")
-	wantRestore(t, "redis://nobody:wrong@"+n.address, small, 1, "WRONGPASS")
-	replica := startSingleStore(t, "--replicaof", fmt.Sprint("127.0.0.1 ", n.port))[0]
-	wantRestore(t, replica.url(), small, 1, "give the URL of its master")
-	wantRestore(t, startClusterNode(t, testenv.FreePort(t)).url(), small, 1, "this node is in none")
+	n = harness.StartSingleStore(t, "--limits-only", "yes")[0]
+	wantRestore(t, n.URL(), small, 0, "left out: 5 plain strings", "restored 0 keys")
+	wantRestore(t, "redis://nobody:wrong@"+n.Address, small, 1, "WRONGPASS")
+	replica := harness.StartSingleStore(t, "--replicaof", fmt.Sprint("127.0.0.1 ", n.Port))[0]
+	wantRestore(t, replica.URL(), small, 1, "give the URL of its master")
+	wantRestore(t, harness.StartClusterNode(t, testenv.FreePort(t)).URL(), small, 1, "this node is in none")
 }
 
 // TestRestoreAcrossRestart: every key gets an OK, but the server has forgotten the first ones.
 func TestRestoreAcrossRestart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n, backup := startSingleStore(t)[0], backupOf(t, 1500, 0)
-	stdin, want := startRestore(t, n.url(), "-")
+	n, backup := harness.StartSingleStore(t)[0], backupOf(t, 1500, 0)
+	stdin, want := startRestore(t, n.URL(), "-")
 	_, _ = stdin.Write(backup[:len(backup)-1])
-	n.await(t, "1000", "DBSIZE")
-	n.kill()
-	n.start(t)
+	n.Await(t, "1000", "DBSIZE")
+	n.Kill()
+	n.Start(t)
 	_, _ = stdin.Write(backup[len(backup)-1:])
 	want(1, "a master has changed or restarted")
 }
@@ -148,14 +149,14 @@ func TestRestoreAcrossRestart(t *testing.T) {
 func TestRestoreWaitsForReplicas(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n := startSingleStore(t, "--repl-timeout", "3600")[0]
-	replica := startSingleStore(t, "--replicaof", fmt.Sprint("127.0.0.1 ", n.port))[0]
-	n.await(t, "state=online", "INFO", "replication")
-	if err := replica.command.Process.Signal(syscall.SIGSTOP); err != nil {
+	n := harness.StartSingleStore(t, "--repl-timeout", "3600")[0]
+	replica := harness.StartSingleStore(t, "--replicaof", fmt.Sprint("127.0.0.1 ", n.Port))[0]
+	n.Await(t, "state=online", "INFO", "replication")
+	if err := replica.Command.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	defer replica.kill()
-	wantRestore(t, n.url(), backupOf(t, 5, 0), 1, "only 0 of the 1 replicas")
+	defer replica.Kill()
+	wantRestore(t, n.URL(), backupOf(t, 5, 0), 1, "only 0 of the 1 replicas")
 }
 
 // TestRestoreIntoCluster moves a single server's state to three masters, by way of a replica and a user with
@@ -165,56 +166,56 @@ func TestRestoreIntoCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	policies := []string{"--policy-file", filepath.Join(dir, "policies.conf")}
-	writeText(t, policies[1], "tokens n 10/29220d window\ntokens:pro n 5000/29220d window\n")
-	old := startSingleStore(t, append(policies, "--dir", dir)...)[0]
-	var s limiterStore
-	_, rights, _ := strings.Cut(docSection(t, "operate/backup.md", "Restoring"), "`~* ")
+	harness.WriteText(t, policies[1], "tokens n 10/29220d window\ntokens:pro n 5000/29220d window\n")
+	old := harness.StartSingleStore(t, append(policies, "--dir", dir)...)[0]
+	var s harness.Store
+	_, rights, _ := strings.Cut(harness.DocSection(t, "operate/backup.md", "Restoring"), "`~* ")
 	rights, _, _ = strings.Cut(rights, "`")
-	for range clusterMasters + 1 {
-		s = append(s, startClusterNode(t, testenv.FreePort(t), append(policies, strings.Fields("--user restore on >secret ~* "+rights)...)...))
+	for range harness.ClusterMasters + 1 {
+		s = append(s, harness.StartClusterNode(t, testenv.FreePort(t), append(policies, strings.Fields("--user restore on >secret ~* "+rights)...)...))
 	}
-	s.formCluster(t)
-	replica := s[clusterMasters]
-	s[0].await(t, "state=online", "INFO", "replication")
-	url := "redis://restore:secret@" + replica.address
+	s.FormCluster(t)
+	replica := s[harness.ClusterMasters]
+	s[0].Await(t, "state=online", "INFO", "replication")
+	url := "redis://restore:secret@" + replica.Address
 
-	ids := []string{identityOn(0), identityOn(1), identityOn(2)}
+	ids := []string{harness.IdentityOn(0), harness.IdentityOn(1), harness.IdentityOn(2)}
 	for _, id := range ids {
-		old.do(t, "CL.ASSIGN", id, "PLAN", "pro")
-		old.do(t, "CL.RESERVE", "ticket", 3_600_000, id, "tokens", 2000)
-		old.do(t, "CL.ACQUIRE", "{"+id+"}exports", 1, 3_600_000, "job")
+		old.Do(t, "CL.ASSIGN", id, "PLAN", "pro")
+		old.Do(t, "CL.RESERVE", "ticket", 3_600_000, id, "tokens", 2000)
+		old.Do(t, "CL.ACQUIRE", "{"+id+"}exports", 1, 3_600_000, "job")
 	}
-	old.do(t, "SAVE")
+	old.Do(t, "SAVE")
 	_, want := startRestore(t, url, filepath.Join(dir, "dump.rdb"))
-	want(0, "restored "+old.do(t, "DBSIZE")+" keys")
-	if got := replica.do(t, "CL.SCAN", 0, "PLAN", "pro", "COUNT", 100_000); !strings.Contains(got, ids[0]) {
+	want(0, "restored "+old.Do(t, "DBSIZE")+" keys")
+	if got := replica.Do(t, "CL.SCAN", 0, "PLAN", "pro", "COUNT", 100_000); !strings.Contains(got, ids[0]) {
 		t.Errorf("CL.SCAN on the replica: %s", got)
 	}
 
 	backup := backupOf(t, 1500, 0)
 	stdin, want := startRestore(t, url, "-")
 	_, _ = stdin.Write(backup[:len(backup)-1])
-	waitFor(t, "the first keys have arrived", func() bool { return replica.do(t, "KEYS", "key:*") != "[]" })
-	replica.do(t, "CLUSTER", "FAILOVER")
-	replica.await(t, "role:master", "INFO", "replication")
+	harness.WaitFor(t, "the first keys have arrived", func() bool { return replica.Do(t, "KEYS", "key:*") != "[]" })
+	replica.Do(t, "CLUSTER", "FAILOVER")
+	replica.Await(t, "role:master", "INFO", "replication")
 	_, _ = stdin.Write(backup[len(backup)-1:])
 	want(1, "keys may be missing")
-	replica.await(t, "state=online", "INFO", "replication")
+	replica.Await(t, "state=online", "INFO", "replication")
 	wantRestore(t, url, backup, 0, "restored 1500 keys")
 	wantRestore(t, url, backupOf(t, 5, 0, 1), 1, "restored 5 keys, but not the 5 in other databases: a cluster has only database 0")
 
-	for i, master := range []*storeNode{replica, s[1], s[2]} {
-		if got := master.do(t, "CL.RELEASE", "{"+ids[i]+"}exports", "job"); got != "1" {
+	for i, master := range []*harness.StoreNode{replica, s[1], s[2]} {
+		if got := master.Do(t, "CL.RELEASE", "{"+ids[i]+"}exports", "job"); got != "1" {
 			t.Errorf("CL.RELEASE: %s", got)
 		}
-		master.do(t, "CL.SETTLE", "ticket", 60_000, 0, ids[i], "tokens", 750)
-		if got := master.do(t, "CL.USAGE", ids[i], "tokens"); !strings.Contains(got, "remaining:4250 ") {
+		master.Do(t, "CL.SETTLE", "ticket", 60_000, 0, ids[i], "tokens", 750)
+		if got := master.Do(t, "CL.USAGE", ids[i], "tokens"); !strings.Contains(got, "remaining:4250 ") {
 			t.Errorf("after the settlement: %s", got)
 		}
-		if got, want := master.do(t, "CL.RESET", ids[i]), old.do(t, "CL.RESET", ids[i]); got != want || got == "0" {
+		if got, want := master.Do(t, "CL.RESET", ids[i]), old.Do(t, "CL.RESET", ids[i]); got != want || got == "0" {
 			t.Errorf("CL.RESET: got %s, want %s", got, want)
 		}
 	}
-	s[2].kill()
+	s[2].Kill()
 	wantRestore(t, url, backup, 1, "nothing was restored")
 }

@@ -1,10 +1,11 @@
-package compat_test
+package process_test
 
 import (
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -60,22 +61,22 @@ func TestScriptMemory(t *testing.T) {
 func BenchmarkScriptMemory(b *testing.B) {
 	for b.Loop() {
 		p := runGreedyScripts(b)
-		grown := peakResidentBytes(b, p.command.Process.Pid) - p.rss
-		testenv.Report(b, mebibytes(grown), mebibytes(scriptGrowthBytes), "MiB-grown")
+		grown := harness.PeakResidentBytes(b, p.Command.Process.Pid) - p.rss
+		testenv.Report(b, harness.Mebibytes(grown), harness.Mebibytes(scriptGrowthBytes), "MiB-grown")
 		p.reportLeft(b)
 	}
 }
 
 func runGreedyScripts(t testing.TB) memoryProbe {
 	var scripts []string
-	if heavy {
+	if harness.Heavy {
 		for _, i := range rand.Perm(len(heavyGreedyScripts))[:heavyGreedyScriptsAtOnce] {
 			scripts = append(scripts, heavyGreedyScripts[i])
 		}
 	}
 	scripts = append(scripts, greedyScripts...)
 	p := startMemoryProbe(t)
-	c := respclient.New(p.dial())
+	c := respclient.New(p.Dial())
 	for _, body := range scripts {
 		if reply, err := c.Do("EVAL", body, "0"); !strings.HasPrefix(reply.Raw, "-ERR ") {
 			t.Fatalf("%s: %.200q %v", body, reply.Raw, err)

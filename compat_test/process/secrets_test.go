@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -26,8 +27,8 @@ func TestNoSecretIsTold(t *testing.T) {
 		t.Skip("Windows has no signal that makes a program crash")
 	}
 	ctx := context.Background()
-	master := start(t, "--requirepass", "secret-of-the-master")
-	_, masterPort, _ := strings.Cut(master.address, ":")
+	master := harness.Start(t, "--requirepass", "secret-of-the-master")
+	_, masterPort, _ := strings.Cut(master.Address, ":")
 	folder := t.TempDir()
 	conf := filepath.Join(folder, "cell.conf")
 	lines := "requirepass secret-1\nuser joe on >secret-2 ~* &* +@all\nprimaryauth secret-3\nreplicaof 127.0.0.1 " + masterPort +
@@ -37,16 +38,16 @@ func TestNoSecretIsTold(t *testing.T) {
 	}
 	metrics := fmt.Sprint(testenv.FreePort(t))
 	port := testenv.FreePort(t)
-	p := launch(t, false, port, []string{conf, "--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", metrics})
-	watcher := p.dial()
-	fmt.Fprint(watcher, encode("AUTH", "secret-1")+encode("MONITOR"))
+	p := harness.Launch(t, false, port, []string{conf, "--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", metrics})
+	watcher := p.Dial()
+	fmt.Fprint(watcher, harness.Encode("AUTH", "secret-1")+harness.Encode("MONITOR"))
 	feed := bufio.NewReader(watcher)
 	for range 2 {
-		if reply, err := readReply(feed); err != nil || reply != "OK" {
+		if reply, err := harness.ReadReply(feed); err != nil || reply != "OK" {
 			t.Fatalf("%q, %v", reply, err)
 		}
 	}
-	client := goRedis(t, p, func(o *redis.Options) { o.Username, o.Password = "joe", "secret-2" })
+	client := harness.GoRedis(t, p, func(o *redis.Options) { o.Username, o.Password = "joe", "secret-2" })
 	for _, words := range []string{
 		"AUTH joe secret-4", "AUTH secret-5", "AUTH joe secret-2", "HELLO 3 AUTH joe secret-2 SETNAME me", "HELLO 3 AUTH joe secret-6", "AUTH a secret-7 c",
 		"ACL SETUSER ann on >secret-8", "ACL SETUSER ann on secret-9", "CONFIG SET requirepass secret-10 timeout 100", "CONFIG SET masterauth secret-11",
@@ -82,7 +83,7 @@ func TestNoSecretIsTold(t *testing.T) {
 		_, _ = io.Copy(&told, answer.Body)
 		answer.Body.Close()
 	}
-	_ = watcher.SetReadDeadline(time.Now().Add(patience))
+	_ = watcher.SetReadDeadline(time.Now().Add(harness.Patience))
 	for line := ""; !strings.Contains(line, "the-end"); {
 		var err error
 		if line, err = feed.ReadString('\n'); err != nil {
@@ -90,11 +91,11 @@ func TestNoSecretIsTold(t *testing.T) {
 		}
 		told.WriteString("MONITOR: " + line)
 	}
-	if err := p.command.Process.Signal(syscall.SIGABRT); err != nil {
+	if err := p.Command.Process.Signal(syscall.SIGABRT); err != nil {
 		t.Fatal(err)
 	}
-	<-p.ended
-	told.WriteString(p.stdout + p.stderr.String())
+	<-p.Ended
+	told.WriteString(p.Stdout + p.Stderr.String())
 	for _, expected := range []string{"(redacted)", "MONITOR: +", "goroutine ", "cellserver_commands_total", "WRONGPASS", "the master refuses the password"} {
 		if !strings.Contains(told.String(), expected) {
 			t.Errorf("no %q: the test misses what it looks through", expected)

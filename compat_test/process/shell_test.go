@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"os"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -16,7 +17,7 @@ import (
 // TestHelp lists the commands and the directives, but not those that are for benchmarks alone.
 func TestHelp(t *testing.T) {
 	t.Parallel()
-	_, help, _ := exitCode(t, "--help")
+	_, help, _ := harness.ExitCode(t, "--help")
 	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "help", "redis-cli -p 7379 CL.THROTTLE", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
 			t.Errorf("%s is missing from:\n%s", listed, help)
@@ -33,7 +34,7 @@ func TestHelp(t *testing.T) {
 func TestManualPage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	_, page, _ := exitCode(t, "man")
+	_, page, _ := harness.ExitCode(t, "man")
 	command := testenv.Command(realredis.Tool(t, "groff"), "-man", "-ww", "-Tascii", "-P-cbou", "-rLL=250n")
 	command.Stdin = strings.NewReader(page)
 	var warnings strings.Builder
@@ -42,7 +43,7 @@ func TestManualPage(t *testing.T) {
 	if err != nil || warnings.Len() > 0 {
 		t.Fatalf("%v: %s", err, warnings.String())
 	}
-	_, help, _ := exitCode(t, "--help")
+	_, help, _ := harness.ExitCode(t, "--help")
 	text := strings.Join(strings.Fields(string(shown)), " ")
 	for line := range strings.Lines(help) {
 		if words := strings.Fields(line); strings.HasPrefix(line, "  ") && line[2] != ' ' && !strings.Contains(text, strings.Join(words, " ")) {
@@ -65,7 +66,7 @@ func TestCompletion(t *testing.T) {
 	}
 	for shell, complete := range shells {
 		realredis.Tool(t, shell)
-		_, script, _ := exitCode(t, "completion", shell)
+		_, script, _ := harness.ExitCode(t, "completion", shell)
 		path := filepath.Join(t.TempDir(), "completion")
 		if err := os.WriteFile(path, []byte(script), 0o600); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"io"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -17,13 +18,13 @@ import (
 func TestStopWithDeafClient(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
-			p := start(t, frontEnd...)
+			p := harness.Start(t, frontEnd...)
 			// More replies than the sockets hold.
-			go io.WriteString(p.dial(), strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 2000))
+			go io.WriteString(p.Dial(), strings.Repeat(harness.Encode("ECHO", strings.Repeat("x", 10_000)), 2000))
 			time.Sleep(300 * time.Millisecond)
-			p.stop(syscall.SIGTERM)
+			p.Stop(syscall.SIGTERM)
 		})
 	}
 }
@@ -31,17 +32,17 @@ func TestStopWithDeafClient(t *testing.T) {
 // TestShutdownEnds: SHUTDOWN ends the process with exit code 0, deaf clients or not, and without a reply.
 func TestShutdownEnds(t *testing.T) {
 	t.Parallel()
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
-			p := start(t, frontEnd...)
-			go io.WriteString(p.dial(), strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 2000))
-			c := p.dial()
-			io.WriteString(c, encode("PING")+encode("SHUTDOWN", "NOSAVE")+encode("PING"))
+			p := harness.Start(t, frontEnd...)
+			go io.WriteString(p.Dial(), strings.Repeat(harness.Encode("ECHO", strings.Repeat("x", 10_000)), 2000))
+			c := p.Dial()
+			io.WriteString(c, harness.Encode("PING")+harness.Encode("SHUTDOWN", "NOSAVE")+harness.Encode("PING"))
 			got, err := io.ReadAll(c)
 			if err != nil || string(got) != "+PONG\r\n" {
 				t.Errorf("%q, %v", got, err)
 			}
-			p.endsAfter("SHUTDOWN")
+			p.EndsAfter("SHUTDOWN")
 		})
 	}
 }
@@ -52,9 +53,9 @@ func TestShutdownAnswersLast(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for range 5 {
-		p := start(t, "--dir", dir, "--appendonly", "yes", "--save", "3600 1")
-		c := p.dial()
-		io.WriteString(c, strings.Repeat(encode("CL.THROTTLE", "k", "1000000", "1", "3600"), 1000)+encode("SHUTDOWN"))
+		p := harness.Start(t, "--dir", dir, "--appendonly", "yes", "--save", "3600 1")
+		c := p.Dial()
+		io.WriteString(c, strings.Repeat(harness.Encode("CL.THROTTLE", "k", "1000000", "1", "3600"), 1000)+harness.Encode("SHUTDOWN"))
 		if _, err := io.ReadAll(c); err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +67,7 @@ func TestStopAtOnce(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for range testenv.Size(10, 50) {
-		start(t).stop(syscall.SIGTERM)
+		harness.Start(t).Stop(syscall.SIGTERM)
 	}
 }
 
@@ -84,20 +85,20 @@ func TestSignalThatCannotSave(t *testing.T) {
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	p := start(t, "--dir", dir, "--save", "3600 1", "--stop-writes-on-bgsave-error", "no")
-	client := goRedis(t, p, nil)
-	throttle(t, client, "k", 15, 30, 3600)
-	if err := p.command.Process.Signal(syscall.SIGTERM); err != nil {
+	p := harness.Start(t, "--dir", dir, "--save", "3600 1", "--stop-writes-on-bgsave-error", "no")
+	client := harness.GoRedis(t, p, nil)
+	harness.Throttle(t, client, "k", 15, 30, 3600)
+	if err := p.Command.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	p.logs(cannotExit)
-	throttle(t, client, "k", 15, 30, 3600)
+	p.Logs(cannotExit)
+	harness.Throttle(t, client, "k", 15, 30, 3600)
 	if err := os.Remove(inTheWay); err != nil {
 		t.Fatal(err)
 	}
-	p.stop(syscall.SIGTERM)
-	client = goRedis(t, start(t, "--dir", dir), nil)
-	if got := throttle(t, client, "k", 15, 30, 3600); got[2] != 13 {
+	p.Stop(syscall.SIGTERM)
+	client = harness.GoRedis(t, harness.Start(t, "--dir", dir), nil)
+	if got := harness.Throttle(t, client, "k", 15, 30, 3600); got[2] != 13 {
 		t.Error("after the restart:", got)
 	}
 }
@@ -113,15 +114,15 @@ func TestSecondInterruptEnds(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "temp-dump.rdb"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	p := start(t, "--dir", dir, "--save", "3600 1")
+	p := harness.Start(t, "--dir", dir, "--save", "3600 1")
 	for range 2 {
-		if err := p.command.Process.Signal(syscall.SIGINT); err != nil {
+		if err := p.Command.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)
 		}
-		p.logs(cannotExit)
+		p.Logs(cannotExit)
 	}
-	<-p.ended
-	if code := p.command.ProcessState.ExitCode(); code != 1 {
+	<-p.Ended
+	if code := p.Command.ProcessState.ExitCode(); code != 1 {
 		t.Error("exit code", code)
 	}
 }
@@ -133,12 +134,12 @@ func TestFailedStartRemovesNothing(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	socket, file := socketPath(t), socketPath(t)
+	socket, file := harness.SocketPath(t), harness.SocketPath(t)
 	if err := os.WriteFile(file, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := start(t, "--unixsocket", socket)
-	port := p.address[strings.LastIndex(p.address, ":")+1:]
+	p := harness.Start(t, "--unixsocket", socket)
+	port := p.Address[strings.LastIndex(p.Address, ":")+1:]
 	for _, row := range []struct {
 		name string
 		port string
@@ -149,7 +150,7 @@ func TestFailedStartRemovesNothing(t *testing.T) {
 		{"a file", "0", file},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			code, _, stderr := exitCode(t, "--bind", "127.0.0.1", "--port", row.port, "--unixsocket", row.path)
+			code, _, stderr := harness.ExitCode(t, "--bind", "127.0.0.1", "--port", row.port, "--unixsocket", row.path)
 			if code != 1 || !oneLine(stderr) {
 				t.Errorf("exit code %d, %q", code, stderr)
 			}
@@ -167,13 +168,13 @@ func TestHangUpIsIgnored(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no signals to send")
 	}
-	p := start(t)
-	if err := p.command.Process.Signal(syscall.SIGHUP); err != nil {
+	p := harness.Start(t)
+	if err := p.Command.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(100 * time.Millisecond)
-	throttle(t, goRedis(t, p, nil), "k", 15, 30, 60)
-	p.stop(syscall.SIGTERM)
+	harness.Throttle(t, harness.GoRedis(t, p, nil), "k", 15, 30, 60)
+	p.Stop(syscall.SIGTERM)
 }
 
 // TestSocketOfSuccessorIsKept: when a server ends, it leaves alone a socket with which another server has replaced its own.
@@ -183,13 +184,13 @@ func TestSocketOfSuccessorIsKept(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	socket := socketPath(t)
-	first := start(t, "--unixsocket", socket)
+	socket := harness.SocketPath(t)
+	first := harness.Start(t, "--unixsocket", socket)
 	if err := os.Remove(socket); err != nil {
 		t.Fatal(err)
 	}
-	start(t, "--unixsocket", socket)
-	first.stop(syscall.SIGTERM)
+	harness.Start(t, "--unixsocket", socket)
+	first.Stop(syscall.SIGTERM)
 	if _, err := os.Lstat(socket); err != nil {
 		t.Error(err)
 	}

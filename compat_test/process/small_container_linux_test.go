@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -25,11 +26,11 @@ func TestSmallContainer(t *testing.T) {
 	for kind, abuse := range containerAbuses() {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			client := goRedis(t, abuseInContainer(t, abuse), nil)
-			waitFor(t, "clients and scripts hold at most half of the container", func() bool {
-				return infoNumber(t, client, "mem_clients_normal")+infoNumber(t, client, "used_memory_scripts") <= containerBytes/2
+			client := harness.GoRedis(t, abuseInContainer(t, abuse), nil)
+			harness.WaitFor(t, "clients and scripts hold at most half of the container", func() bool {
+				return harness.InfoNumber(t, client, "mem_clients_normal")+harness.InfoNumber(t, client, "used_memory_scripts") <= containerBytes/2
 			})
-			waitFor(t, "the server fits", func() bool { return infoNumber(t, client, "allocator_resident") <= containerBytes })
+			harness.WaitFor(t, "the server fits", func() bool { return harness.InfoNumber(t, client, "allocator_resident") <= containerBytes })
 		})
 	}
 }
@@ -39,59 +40,59 @@ func BenchmarkSmallContainer(b *testing.B) {
 		b.Run(kind, func(b *testing.B) {
 			for b.Loop() {
 				p := abuseInContainer(b, abuse)
-				pid := p.command.Process.Pid
-				testenv.Report(b, mebibytes(peakResidentBytes(b, pid)-fileBytes(b, pid)), mebibytes(containerBytes), "MiB-peak")
-				p.kill()
+				pid := p.Command.Process.Pid
+				testenv.Report(b, harness.Mebibytes(harness.PeakResidentBytes(b, pid)-fileBytes(b, pid)), harness.Mebibytes(containerBytes), "MiB-peak")
+				p.Kill()
 			}
 		})
 	}
 }
 
-func abuseInContainer(t testing.TB, abuse func(*process)) *process {
-	p := startWithEnv(t, "GOMEMLIMIT="+containerHeap)
+func abuseInContainer(t testing.TB, abuse func(*harness.Process)) *harness.Process {
+	p := harness.StartWithEnv(t, "GOMEMLIMIT="+containerHeap)
 	abuse(p)
-	pingUntil(p, time.Now())
+	harness.PingUntil(p, time.Now())
 	return p
 }
 
-func containerAbuses() map[string]func(*process) {
-	abuses := map[string]func(p *process){
+func containerAbuses() map[string]func(*harness.Process) {
+	abuses := map[string]func(p *harness.Process){
 		"hostile connections": openHostile,
-		"a script that takes 300 MB to compile": func(p *process) {
-			_ = pipeline(p.dial(), encode("SCRIPT", "LOAD", "return a"+strings.Repeat("..a", 300_000)), 1)
+		"a script that takes 300 MB to compile": func(p *harness.Process) {
+			_ = harness.Pipeline(p.Dial(), harness.Encode("SCRIPT", "LOAD", "return a"+strings.Repeat("..a", 300_000)), 1)
 		},
-		"very many scripts": func(p *process) {
+		"very many scripts": func(p *harness.Process) {
 			var b strings.Builder
 			for i := range 50_000 {
-				b.WriteString(encode("SCRIPT", "LOAD", fmt.Sprint("return ", i)))
+				b.WriteString(harness.Encode("SCRIPT", "LOAD", fmt.Sprint("return ", i)))
 			}
-			if err := pipeline(p.dial(), b.String(), 50_000); err != nil {
-				p.t.Error(err)
+			if err := harness.Pipeline(p.Dial(), b.String(), 50_000); err != nil {
+				p.T.Error(err)
 			}
 		},
-		"scripts that want all memory": func(p *process) {
+		"scripts that want all memory": func(p *harness.Process) {
 			bodies := greedyScripts
-			if heavy {
+			if harness.Heavy {
 				bodies = append(bodies, heavyGreedyScripts...)
 			}
 			for _, body := range bodies {
-				if err := pipeline(p.dial(), encode("EVAL", body, "0"), 1); err != nil {
-					p.t.Error(err)
+				if err := harness.Pipeline(p.Dial(), harness.Encode("EVAL", body, "0"), 1); err != nil {
+					p.T.Error(err)
 				}
 			}
 		},
 	}
 	for kind, keep := range greedyClients {
-		abuses["clients with "+kind] = func(p *process) {
+		abuses["clients with "+kind] = func(p *harness.Process) {
 			for range 3 {
-				_ = keep(p.dial()) // fails where the client is evicted
+				_ = keep(p.Dial()) // fails where the client is evicted
 			}
 		}
 	}
 	return abuses
 }
 
-// fileBytes returns how much of residentBytes is the program's file, which the kernel can drop.
+// fileBytes returns how much of ResidentBytes is the program's file, which the kernel can drop.
 func fileBytes(t testing.TB, pid int) int {
 	t.Helper()
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))

@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"bufio"
@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -27,7 +28,7 @@ type admission struct{ asked, answered time.Time }
 // A soak is a server under mixed load, and what its clients have seen.
 type soak struct {
 	t        *testing.T
-	process  *process
+	process  *harness.Process
 	mu       sync.Mutex
 	admitted map[string][]admission // by hot key
 	refused  map[string][]admission
@@ -40,15 +41,15 @@ func TestSoak(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lasting := time.Second
-	if heavy {
+	if harness.Heavy {
 		lasting = 15 * time.Second
 	}
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		t.Run(strings.Join(frontEnd, ""), func(t *testing.T) {
 			s := &soak{t: t, admitted: map[string][]admission{}, refused: map[string][]admission{}}
-			s.process = startAs(t, heavy, testenv.FreePort(t), append(frontEnd, "--shards", "2")...)
+			s.process = harness.StartAs(t, harness.Heavy, testenv.FreePort(t), append(frontEnd, "--shards", "2")...)
 			until := time.Now().Add(lasting)
 			var clients sync.WaitGroup
 			for number := range 24 {
@@ -68,18 +69,18 @@ func TestSoak(t *testing.T) {
 				s.checkWindows(key, admissions)
 			}
 			s.checkRefusals()
-			s.process.stop(syscall.SIGTERM) // a data race would show on stderr and in the exit code
+			s.process.Stop(syscall.SIGTERM) // a data race would show on stderr and in the exit code
 		})
 	}
 }
 
 func (s *soak) dial() net.Conn {
-	nc, err := net.Dial("tcp", s.process.address)
+	nc, err := net.Dial("tcp", s.process.Address)
 	if err != nil {
 		s.t.Error(err)
 		return nil
 	}
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(harness.Patience))
 	return nc
 }
 
@@ -108,7 +109,7 @@ func (s *soak) converse(random *rand.Rand, number int) {
 		asked := time.Now()
 		go io.WriteString(nc, sent.String()) // replies may fill the sockets before all is sent
 		for _, e := range exchanges {
-			reply, err := readReply(in)
+			reply, err := harness.ReadReply(in)
 			if err != nil || !e.check(reply) {
 				s.t.Errorf("%q got %q, %v", e.command, reply, err)
 				return
@@ -124,7 +125,7 @@ func (s *soak) converse(random *rand.Rand, number int) {
 			}
 		}
 	}
-	_, _ = io.WriteString(nc, encode("QUIT"))
+	_, _ = io.WriteString(nc, harness.Encode("QUIT"))
 	if rest, err := io.ReadAll(in); string(rest) != "+OK\r\n" || err != nil {
 		s.t.Errorf("after QUIT: %q, %v", rest, err)
 	}
@@ -138,29 +139,29 @@ func (s *soak) choose(random *rand.Rand, number int) exchange {
 	is := func(want string) func(string) bool { return func(reply string) bool { return reply == want } }
 	switch random.IntN(14) {
 	case 0:
-		return exchange{encode("ECHO", payload), is(strconv.Quote(payload)), ""}
+		return exchange{harness.Encode("ECHO", payload), is(strconv.Quote(payload)), ""}
 	case 1:
-		return exchange{encode("GET", cold), func(reply string) bool { return reply == "nil" || isInteger(strings.Trim(reply, `"`)) }, ""}
+		return exchange{harness.Encode("GET", cold), func(reply string) bool { return reply == "nil" || isInteger(strings.Trim(reply, `"`)) }, ""}
 	case 2:
-		return exchange{encode("DEL", cold, cold+"x", cold+"y"), isInteger, ""}
+		return exchange{harness.Encode("DEL", cold, cold+"x", cold+"y"), isInteger, ""}
 	case 3:
-		return exchange{encode("CL.PROBE", "hot:0", "4", "10", "1"), isFive, ""}
+		return exchange{harness.Encode("CL.PROBE", "hot:0", "4", "10", "1"), isFive, ""}
 	case 4:
-		return exchange{encode("SCAN", "0", "COUNT", "5"), func(reply string) bool { return strings.HasPrefix(reply, "[") }, ""}
+		return exchange{harness.Encode("SCAN", "0", "COUNT", "5"), func(reply string) bool { return strings.HasPrefix(reply, "[") }, ""}
 	case 5:
-		return exchange{encode("PING"), is("PONG"), ""}
+		return exchange{harness.Encode("PING"), is("PONG"), ""}
 	case 6:
-		return exchange{encode("NOSUCH", payload), func(reply string) bool { return strings.Contains(reply, payload) }, ""}
+		return exchange{harness.Encode("NOSUCH", payload), func(reply string) bool { return strings.Contains(reply, payload) }, ""}
 	case 7:
-		return exchange{encode("EXISTS", cold, cold+"x", "hot:0", "hot:1"), isInteger, ""}
+		return exchange{harness.Encode("EXISTS", cold, cold+"x", "hot:0", "hot:1"), isInteger, ""}
 	case 8:
-		return exchange{encode("INFO", "stats"), func(reply string) bool { return strings.HasPrefix(reply, `"# Stats`) }, ""}
+		return exchange{harness.Encode("INFO", "stats"), func(reply string) bool { return strings.HasPrefix(reply, `"# Stats`) }, ""}
 	case 9, 10:
-		return exchange{encode("CL.THROTTLE", cold, "5", "100", "1"), isFive, ""}
+		return exchange{harness.Encode("CL.THROTTLE", cold, "5", "100", "1"), isFive, ""}
 	}
 	i := random.IntN(len(soakLimits))
 	limit, key := soakLimits[i], fmt.Sprint("hot:", i)
-	command := encode("CL.THROTTLE", key, fmt.Sprint(limit.burst), fmt.Sprint(limit.count), fmt.Sprint(limit.period))
+	command := harness.Encode("CL.THROTTLE", key, fmt.Sprint(limit.burst), fmt.Sprint(limit.count), fmt.Sprint(limit.period))
 	return exchange{command, isFive, key}
 }
 
@@ -171,7 +172,7 @@ func (s *soak) disturb(random *rand.Rand) {
 		return
 	}
 	defer nc.Close()
-	command := encode("CL.THROTTLE", "disturbed", "5", "100", "1")
+	command := harness.Encode("CL.THROTTLE", "disturbed", "5", "100", "1")
 	switch random.IntN(4) {
 	case 0:
 		_, _ = io.WriteString(nc, strings.Repeat(command, 50)+command[:random.IntN(len(command))])
@@ -184,7 +185,7 @@ func (s *soak) disturb(random *rand.Rand) {
 	case 2:
 		_, _ = io.WriteString(nc, "*3\r\n$3\r\nSET\r\n$500000000\r\nx")
 	case 3:
-		_, _ = io.WriteString(nc, strings.Repeat(encode("KEYS", "*"), 20))
+		_, _ = io.WriteString(nc, strings.Repeat(harness.Encode("KEYS", "*"), 20))
 	}
 	time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
 }

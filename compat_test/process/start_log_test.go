@@ -1,4 +1,4 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
@@ -11,8 +11,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // readyPatterns are the regular expressions with which tools that start a server wait for its output, by the tool's name.
@@ -40,7 +41,7 @@ var failurePattern = regexp.MustCompile(`(?i)already\s+in\s+use|not\s+listen|err
 // TestReadyLines: tools that wait for Redis's lines find them, and nothing before that they take for a failure.
 func TestReadyLines(t *testing.T) {
 	t.Parallel()
-	path := socketPath(t)
+	path := harness.SocketPath(t)
 	for _, row := range []struct {
 		patterns map[string]string
 		port     int
@@ -50,16 +51,16 @@ func TestReadyLines(t *testing.T) {
 		{readyPatterns, testenv.FreePort(t), []string{"--unixsocket", path, "--appendonly", "yes", "--maxmemory-policy volatile-ttl"}},
 		{socketPatterns, 0, []string{"--unixsocket", path}},
 	} {
-		p := startAs(t, false, row.port, row.options...)
-		p.stop(syscall.SIGTERM)
+		p := harness.StartAs(t, false, row.port, row.options...)
+		p.Stop(syscall.SIGTERM)
 		for tool, pattern := range row.patterns {
-			if !regexp.MustCompile(pattern).MatchString(p.stdout) {
-				t.Errorf("%s waits for %s: %s", tool, pattern, p.stdout)
+			if !regexp.MustCompile(pattern).MatchString(p.Stdout) {
+				t.Errorf("%s waits for %s: %s", tool, pattern, p.Stdout)
 			}
 		}
-		before, _, _ := strings.Cut(p.stdout, "eady to accept")
+		before, _, _ := strings.Cut(p.Stdout, "eady to accept")
 		if found := failurePattern.FindString(before); found != "" {
-			t.Errorf("%q before it is ready: %s", found, p.stdout)
+			t.Errorf("%q before it is ready: %s", found, p.Stdout)
 		}
 	}
 }
@@ -69,31 +70,31 @@ func TestReadyLines(t *testing.T) {
 func TestStartIsTold(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	files := makeCertificates(t)
-	folder, socket := t.TempDir(), socketPath(t)
+	files := harness.MakeCertificates(t)
+	folder, socket := t.TempDir(), harness.SocketPath(t)
 	port, tlsPort := testenv.FreePort(t), testenv.FreePort(t)
 	conf := filepath.Join(folder, "cell.conf")
 	content := fmt.Sprintf("dir %s\ntls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-auth-clients no\nunixsocket %s\nshards 1\n",
-		folder, tlsPort, files.certificate, files.key, socket)
+		folder, tlsPort, files.Certificate, files.Key, socket)
 	if err := os.WriteFile(conf, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := startWithFile(t, conf, port)
-	client := goRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", socket })
-	throttle(t, client, "k", 15, 1, 3600)
-	p.stop(syscall.SIGTERM)
-	p = startWithFile(t, conf, port)
-	p.stop(syscall.SIGTERM)
-	rest := p.stdout
+	p := harness.StartWithFile(t, conf, port)
+	client := harness.GoRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", socket })
+	harness.Throttle(t, client, "k", 15, 1, 3600)
+	p.Stop(syscall.SIGTERM)
+	p = harness.StartWithFile(t, conf, port)
+	p.Stop(syscall.SIGTERM)
+	rest := p.Stdout
 	for _, want := range []string{
-		" # cellserver " + server.Version + ", Redis version=7.0.15, bits=64, commit=",
+		" # cellserver " + version.Number + ", Redis version=7.0.15, bits=64, commit=",
 		fmt.Sprintf(" # Configuration loaded from %s and the command line\n", conf),
 		fmt.Sprintf(" * Running mode=standalone, port=%d.\n", port),
 		fmt.Sprintf(" * Persistence: dir=%s, dbfilename=dump.rdb, save=\"3600 1 300 100 60 10000\", appendonly=no\n", folder),
 		" * Limits: maxclients=10000, maxmemory=0, maxmemory-policy=noeviction, timeout=0\n",
 		" # Server initialized\n",
 		" * DB loaded from " + filepath.Join(folder, "dump.rdb") + ": 1 keys (1 entries read, 0 CL.THROTTLE calls applied, 0 expired entries left out) in ",
-		fmt.Sprintf(" * cellserver %s serves tcp 127.0.0.1:%d, tls 127.0.0.1:%d, unix %s (shards: 1)\n", server.Version, port, tlsPort, socket),
+		fmt.Sprintf(" * cellserver %s serves tcp 127.0.0.1:%d, tls 127.0.0.1:%d, unix %s (shards: 1)\n", version.Number, port, tlsPort, socket),
 		" * Ready to accept connections\n",
 		" * The server is now ready to accept connections at " + socket + "\n",
 		" * Ready to accept connections tcp\n",
@@ -103,7 +104,7 @@ func TestStartIsTold(t *testing.T) {
 	} {
 		_, after, found := strings.Cut(rest, want)
 		if !found {
-			t.Errorf("no %q, or not in its place, in\n%s", want, p.stdout)
+			t.Errorf("no %q, or not in its place, in\n%s", want, p.Stdout)
 			continue
 		}
 		rest = after
@@ -113,12 +114,12 @@ func TestStartIsTold(t *testing.T) {
 // TestVersionLine: tools find the version of Redis and ours.
 func TestVersionLine(t *testing.T) {
 	t.Parallel()
-	_, line, _ := exitCode(t, "--version")
+	_, line, _ := harness.ExitCode(t, "--version")
 	for name, pattern := range map[string]string{
 		"pytest-redis":          `^\D*(7\.0\.15)`, // the first number with dots
 		"scripts with awk":      `^\S+ \S+ v=7\.0\.15 `,
 		"scripts with patterns": `^Redis server v=7\.0\.15 sha=[0-9a-f]{8}:[01] malloc=\S+ bits=(32|64) build=[0-9a-f]+ `,
-		"people":                ` cellserver=` + regexp.QuoteMeta(server.Version) + `\n$`,
+		"people":                ` cellserver=` + regexp.QuoteMeta(version.Number) + `\n$`,
 	} {
 		if !regexp.MustCompile(pattern).MatchString(line) {
 			t.Errorf("%s look for %s: %q", name, pattern, line)

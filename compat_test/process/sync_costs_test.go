@@ -1,52 +1,48 @@
-package compat_test
+package process_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-func (r syncRun) with(flags ...string) syncRun {
-	r.flags = flags
-	return r
-}
-
 func TestSyncSaysWhatItCosts(t *testing.T) {
 	t.Parallel()
-	n := startSingleStore(t, withPlans(t)...)[0]
-	run := syncRun{url: n.url()}
+	n := harness.StartSingleStore(t, withPlans(t)...)[0]
+	run := harness.SyncRun{URL: n.URL()}
 	const rows = 600 // more than one pipeline
-	run.want(t, manyCustomers(rows, "pro"), 0, "downgrades: 0\n", "counts that start anew: 580 (api month: 580)\n")
+	run.Want(t, harness.ManyCustomers(rows, "pro"), 0, "downgrades: 0\n", "counts that start anew: 580 (api month: 580)\n")
 
-	emptied, costs := manyCustomers(rows, ""), "downgrades: 600 (api month: 600)\ncounts that start anew: 0\n"
-	run.with("--dry-run").want(t, emptied, 0, costs,
+	emptied, costs := harness.ManyCustomers(rows, ""), "downgrades: 600 (api month: 600)\ncounts that start anew: 0\n"
+	run.With("--dry-run").Want(t, emptied, 0, costs,
 		"\"customer-1\": plan pro -> (none)\n  downgrade of api month: 20/month:2 -> 10/month:2\n")
-	run.with("--max-changes", "599").want(t, emptied, 1, costs, "600 to change", "nothing was changed", "allows 599")
-	run.with("--max-changes", "599", "--dry-run").want(t, emptied, 1, "allows 599")
-	run.with("--max-changes", "-1").want(t, emptied, 1, "0 or more")
-	run.with("--max-changes", "0").want(t, manyCustomers(rows, "pro"), 0, "0 changed, 600 unchanged")
-	run.with("--max-changes", "600").want(t, emptied, 0, costs, "600 changed")
+	run.With("--max-changes", "599").Want(t, emptied, 1, costs, "600 to change", "nothing was changed", "allows 599")
+	run.With("--max-changes", "599", "--dry-run").Want(t, emptied, 1, "allows 599")
+	run.With("--max-changes", "-1").Want(t, emptied, 1, "0 or more")
+	run.With("--max-changes", "0").Want(t, harness.ManyCustomers(rows, "pro"), 0, "0 changed, 600 unchanged")
+	run.With("--max-changes", "600").Want(t, emptied, 0, costs, "600 changed")
 
 	const export = "Nr,Customer ID,tier,billing_cycle_anchor,timezone\n7,acme,team,2026-01-15T23:30:00Z,Europe/Berlin\n"
-	run.with("--max-changes", "0").want(t, export, 1, "allows 0")
-	run.with("--max-changes", "1").want(t, export, 0, `columns used: "Customer ID" as the id, `, `columns ignored: "Nr"`)
-	n.wantRule(t, "acme", "30/month:16@Europe/Berlin")
-	run.with("--column", "id=Nr", "--column", "zone=").want(t, export, 0, "1 changed")
-	n.wantRule(t, "7", "30/month:15")
+	run.With("--max-changes", "0").Want(t, export, 1, "allows 0")
+	run.With("--max-changes", "1").Want(t, export, 0, `columns used: "Customer ID" as the id, `, `columns ignored: "Nr"`)
+	wantRule(t, n, "acme", "30/month:16@Europe/Berlin")
+	run.With("--column", "id=Nr", "--column", "zone=").Want(t, export, 0, "1 changed")
+	wantRule(t, n, "7", "30/month:15")
 }
 
 // TestSyncForetellsSuspension compares the sync's count with what the server then does.
 func TestSyncForetellsSuspension(t *testing.T) {
 	t.Parallel()
 	arguments := withPlans(t)
-	writeText(t, arguments[1], "api n 10/year\napi:daily n 1/day\napi:bucket n 1/1s\napi:pro n 20/year\n")
-	n := startSingleStore(t, arguments...)[0]
+	harness.WriteText(t, arguments[1], "api n 10/year\napi:daily n 1/day\napi:bucket n 1/1s\napi:pro n 20/year\n")
+	n := harness.StartSingleStore(t, arguments...)[0]
 	for plan, suspended := range map[string]int{"daily": 1, "bucket": 1, "pro": 0} {
-		n.do(t, "CL.ASSIGN", plan, "EXTRA", "api", "n", 5)
-		syncRun{url: n.url()}.want(t, "id,plan\n"+plan+","+plan+"\n", 0, fmt.Sprint("top-ups that are suspended: ", suspended))
-		if usage := n.do(t, "CL.USAGE", plan); strings.Contains(usage, "is suspended") != (suspended == 1) {
+		n.Do(t, "CL.ASSIGN", plan, "EXTRA", "api", "n", 5)
+		harness.SyncRun{URL: n.URL()}.Want(t, "id,plan\n"+plan+","+plan+"\n", 0, fmt.Sprint("top-ups that are suspended: ", suspended))
+		if usage := n.Do(t, "CL.USAGE", plan); strings.Contains(usage, "is suspended") != (suspended == 1) {
 			t.Errorf("%s: %s", plan, usage)
 		}
 	}
@@ -56,23 +52,23 @@ func TestSyncForetellsSuspension(t *testing.T) {
 func TestSyncAndCancellation(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n := startSingleStore(t, withPlans(t)...)[0]
-	limiterStore{n}.addUser(t, "~* +@connection +cl.usage +cl.scan +cl.reset +cl.assign +cl.unassign +cl.policy|list +eval")
-	run := syncRun{url: "redis://" + appUser + "@" + n.address, password: appPassword}
-	n.do(t, "CL.ASSIGN", "acme", "PLAN", "pro", "EX", 100_000)
-	cancelled := n.do(t, "GET", "cl:{acme}")
+	n := harness.StartSingleStore(t, withPlans(t)...)[0]
+	harness.Store{n}.AddUser(t, "~* +@connection +cl.usage +cl.scan +cl.reset +cl.assign +cl.unassign +cl.policy|list +eval")
+	run := harness.SyncRun{URL: "redis://" + harness.AppUser + "@" + n.Address, Password: harness.AppPassword}
+	n.Do(t, "CL.ASSIGN", "acme", "PLAN", "pro", "EX", 100_000)
+	cancelled := n.Do(t, "GET", "cl:{acme}")
 
 	const warning = `warning: "acme": a temporary plan becomes lasting, which undoes a cancellation`
-	run.want(t, "id,plan\nacme,\n", 0, "0 changed")
-	run.want(t, "id,plan in force,billing day,state,note\nacme,pro,,,\n", 0, "0 changed")
-	run.with("--dry-run").want(t, "id,plan\nacme,pro\n", 0, warning)
-	run.want(t, "id,plan\nacme,pro\n", 0, warning, "1 changed")
-	run.want(t, "id,plan\nacme,pro\n", 0, "0 changed")
-	run.want(t, "id,plan\nacme,\n", 0, "1 changed")
-	if n.do(t, "GET", "cl:{acme}") != cancelled {
-		t.Errorf("the cancellation has not come back: %s", n.do(t, "CL.USAGE", "acme"))
+	run.Want(t, "id,plan\nacme,\n", 0, "0 changed")
+	run.Want(t, "id,plan in force,billing day,state,note\nacme,pro,,,\n", 0, "0 changed")
+	run.With("--dry-run").Want(t, "id,plan\nacme,pro\n", 0, warning)
+	run.Want(t, "id,plan\nacme,pro\n", 0, warning, "1 changed")
+	run.Want(t, "id,plan\nacme,pro\n", 0, "0 changed")
+	run.Want(t, "id,plan\nacme,\n", 0, "1 changed")
+	if n.Do(t, "GET", "cl:{acme}") != cancelled {
+		t.Errorf("the cancellation has not come back: %s", n.Do(t, "CL.USAGE", "acme"))
 	}
-	if strings.Contains(n.do(t, "INFO", "commandstats"), "cmdstat_eval") {
+	if strings.Contains(n.Do(t, "INFO", "commandstats"), "cmdstat_eval") {
 		t.Error("the sync has run a script")
 	}
 }
@@ -80,28 +76,28 @@ func TestSyncAndCancellation(t *testing.T) {
 func TestSyncWithServerThatRefusesAll(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	n := startSingleStore(t, withPlans(t, "--maxmemory-policy", "noeviction")...)[0]
-	limiterStore{n}.addUser(t, "~* +@all")
-	run := syncRun{url: "redis://" + appUser + "@" + n.address, password: appPassword}
+	n := harness.StartSingleStore(t, withPlans(t, "--maxmemory-policy", "noeviction")...)[0]
+	harness.Store{n}.AddUser(t, "~* +@all")
+	run := harness.SyncRun{URL: "redis://" + harness.AppUser + "@" + n.Address, Password: harness.AppPassword}
 	send := func(line string) {
 		var words []any
 		for word := range strings.FieldsSeq(line) {
 			words = append(words, word)
 		}
-		n.do(t, words...)
+		n.Do(t, words...)
 	}
 	for _, c := range []struct{ want, cause, cure string }{
 		{"NOREPLICAS", "CONFIG SET min-replicas-to-write 1", "CONFIG SET min-replicas-to-write 0"},
 		{"OOM", "CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"},
 		{"READONLY", fmt.Sprint("REPLICAOF 127.0.0.1 ", testenv.FreePort(t)), "REPLICAOF NO ONE"},
-		{"NOPERM", "ACL SETUSER " + appUser + " -cl.assign", "ACL SETUSER " + appUser + " +cl.assign"},
-		{"and 1195 more were refused: NOPERM", "ACL SETUSER " + appUser + " resetkeys", "ACL SETUSER " + appUser + " allkeys"},
+		{"NOPERM", "ACL SETUSER " + harness.AppUser + " -cl.assign", "ACL SETUSER " + harness.AppUser + " +cl.assign"},
+		{"and 1195 more were refused: NOPERM", "ACL SETUSER " + harness.AppUser + " resetkeys", "ACL SETUSER " + harness.AppUser + " allkeys"},
 	} {
 		send(c.cause)
-		if out := run.want(t, manyCustomers(1200, "pro"), 1); strings.Count(out, c.want) != 1 || strings.Count(out, "\n") > 8 {
+		if out := run.Want(t, harness.ManyCustomers(1200, "pro"), 1); strings.Count(out, c.want) != 1 || strings.Count(out, "\n") > 8 {
 			t.Errorf("want one line with %s:\n%s", c.want, out)
 		}
 		send(c.cure)
 	}
-	run.want(t, manyCustomers(1200, "pro"), 0, "1200 changed")
+	run.Want(t, harness.ManyCustomers(1200, "pro"), 0, "1200 changed")
 }

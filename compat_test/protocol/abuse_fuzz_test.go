@@ -1,6 +1,6 @@
 //go:build linux
 
-package compat_test
+package protocol_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -36,18 +36,18 @@ var notFuzzed = []string{"shutdown", "debug", "client|kill", "client|pause", "co
 func TestFuzzedConnections(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		t.Run("io"+strings.Join(frontEnd, ""), func(t *testing.T) { fuzzConnections(t, frontEnd) })
 	}
 }
 
 func BenchmarkFuzzedConnections(b *testing.B) {
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		b.Run("io"+strings.Join(frontEnd, ""), func(b *testing.B) {
 			for b.Loop() {
 				pings, grown := fuzzConnections(b, frontEnd)
-				testenv.Report(b, millis(pings[len(pings)*999/1000]), 100, "ms-p99.9")
-				testenv.Report(b, mebibytes(grown), mebibytes(fuzzMemoryBound), "MiB-grown")
+				testenv.Report(b, harness.Millis(pings[len(pings)*999/1000]), 100, "ms-p99.9")
+				testenv.Report(b, harness.Mebibytes(grown), harness.Mebibytes(fuzzMemoryBound), "MiB-grown")
 			}
 		})
 	}
@@ -57,8 +57,8 @@ func BenchmarkFuzzedConnections(b *testing.B) {
 func fuzzConnections(t testing.TB, frontEnd []string) (pings []time.Duration, grown int) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
-	p := start(t, append(slices.Clone(frontEnd), "--shards", "2")...)
-	before := residentBytes(t, p.command.Process.Pid)
+	p := harness.Start(t, append(slices.Clone(frontEnd), "--shards", "2")...)
+	before := harness.ResidentBytes(t, p.Command.Process.Pid)
 	names := commandNames(t, p)
 	until := time.Now().Add(testenv.Size(time.Second, 20*time.Second))
 	var all sync.WaitGroup
@@ -66,26 +66,26 @@ func fuzzConnections(t testing.TB, frontEnd []string) (pings []time.Duration, gr
 		f := fuzzer{grammar{rand.New(rand.NewPCG(seed, uint64(number)))}, names}
 		all.Go(func() {
 			for more := true; more; more = time.Now().Before(until) && !t.Failed() {
-				f.converse(t, p.address)
+				f.converse(t, p.Address)
 			}
 		})
 	}
-	pings = pingUntil(p, until)
+	pings = harness.PingUntil(p, until)
 	all.Wait()
 	select {
-	case <-p.ended:
-		t.Fatalf("the server ended: %v\n%.3000s", p.err, p.stderr)
+	case <-p.Ended:
+		t.Fatalf("the server ended: %v\n%.3000s", p.Err, p.Stderr)
 	default:
 	}
-	grown = peakResidentBytes(t, p.command.Process.Pid) - before
-	p.stop(syscall.SIGTERM) // what it wrote on stderr would show
+	grown = harness.PeakResidentBytes(t, p.Command.Process.Pid) - before
+	p.Stop(syscall.SIGTERM) // what it wrote on stderr would show
 	return pings, grown
 }
 
 // commandNames asks the server for its commands, so that new ones are fuzzed too.
-func commandNames(t testing.TB, p *process) (names []string) {
+func commandNames(t testing.TB, p *harness.Process) (names []string) {
 	t.Helper()
-	all, err := goRedis(t, p, nil).Do(context.Background(), "COMMAND", "LIST").StringSlice()
+	all, err := harness.GoRedis(t, p, nil).Do(context.Background(), "COMMAND", "LIST").StringSlice()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,22 +96,6 @@ func commandNames(t testing.TB, p *process) (names []string) {
 		}
 	}
 	return names
-}
-
-// pingUntil sends PING after PING, at least one, and returns how long they took, sorted.
-func pingUntil(p *process, until time.Time) (pings []time.Duration) {
-	c := respclient.New(p.dial())
-	for more := true; more; more = time.Now().Before(until) && !p.t.Failed() {
-		asked := time.Now()
-		_ = c.SetDeadline(asked.Add(patience))
-		if reply, err := c.Do("PING"); reply.Text != "PONG" {
-			p.t.Errorf("a PING gets %v, %v", reply, err)
-		}
-		pings = append(pings, time.Since(asked))
-		time.Sleep(time.Millisecond)
-	}
-	slices.Sort(pings)
-	return pings
 }
 
 // A fuzzer generates what a broken or hostile client sends.
@@ -185,7 +169,7 @@ func (f fuzzer) pipeline() string {
 				words = append(words, f.argument())
 			}
 		}
-		b.WriteString(encode(words...))
+		b.WriteString(harness.Encode(words...))
 	}
 	return b.String()
 }

@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"context"
@@ -24,7 +24,7 @@ var absentCommands = []struct{ commands, reason string }{
 // TestAbsentCommandsAreDocumented: R-36 lists the words of absentCommands, in that order.
 func TestAbsentCommandsAreDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/dev/compatibility.md")
+	text, err := os.ReadFile("../../docs/dev/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}

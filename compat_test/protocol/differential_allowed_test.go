@@ -1,16 +1,18 @@
-package compat_test
+package protocol_test
 
 import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
 // An allowance is an intended difference between the replies of Redis and of cellserver.
 type allowance struct {
 	commands string // their names, as commandName gives them
 	reason   string
-	same     func(redis, cell reply) bool // called where the bytes differ
+	same     func(redis, cell harness.Reply) bool // called where the bytes differ
 }
 
 var allowances = []allowance{
@@ -36,10 +38,10 @@ var allowances = []allowance{
 }
 
 // sameBytes is the rule for everything else.
-func sameBytes(redis, cell reply) bool { return redis.Raw == cell.Raw }
+func sameBytes(redis, cell harness.Reply) bool { return redis.Raw == cell.Raw }
 
 // sameReply compares by the rule of a command.
-func sameReply(command string, redis, cell reply) bool {
+func sameReply(command string, redis, cell harness.Reply) bool {
 	if sameBytes(redis, cell) {
 		return true
 	}
@@ -70,11 +72,11 @@ func commandName(words []string) string {
 }
 
 // sameFirst compares the first elements of arrays whose others differ.
-func sameFirst(redis, cell reply) bool {
+func sameFirst(redis, cell harness.Reply) bool {
 	return redis.IsArray() && cell.IsArray() && len(cell.Elements) > 0 && sameBytes(redis.Elements[0], cell.Elements[0])
 }
 
-func bothIntegers(redis, cell reply) bool { return redis.Kind == ':' && cell.Kind == ':' }
+func bothIntegers(redis, cell harness.Reply) bool { return redis.Kind == ':' && cell.Kind == ':' }
 
 // unknownInScript is what cellserver appends to Redis's error for an unknown command in a script.
 var (
@@ -82,14 +84,14 @@ var (
 	bulkLength      = regexp.MustCompile(`\$\d+\r\n([^\r]*Unknown Redis command)`)
 )
 
-func sameUnknown(redis, cell reply) bool {
+func sameUnknown(redis, cell harness.Reply) bool {
 	own := unknownInScript.ReplaceAllString(cell.Raw, "$1")
 	return own != cell.Raw && bulkLength.ReplaceAllString(redis.Raw, "$1") == bulkLength.ReplaceAllString(own, "$1")
 }
 
 // near lets integers differ by up to the given amount.
-func near(most int64) func(redis, cell reply) bool {
-	return func(redis, cell reply) bool {
+func near(most int64) func(redis, cell harness.Reply) bool {
+	return func(redis, cell harness.Reply) bool {
 		r, isInteger := redis.Integer()
 		c, isIntegerToo := cell.Integer()
 		return isInteger && isIntegerToo && max(r-c, c-r) <= most && r >= 0 && c >= 0
@@ -97,16 +99,18 @@ func near(most int64) func(redis, cell reply) bool {
 }
 
 // bothOf lets these two replies differ, as wireForm shows them.
-func bothOf(redisSays, cellSays string) func(redis, cell reply) bool {
-	return func(redis, cell reply) bool { return wireForm(redis) == redisSays && wireForm(cell) == cellSays }
+func bothOf(redisSays, cellSays string) func(redis, cell harness.Reply) bool {
+	return func(redis, cell harness.Reply) bool {
+		return wireForm(redis) == redisSays && wireForm(cell) == cellSays
+	}
 }
 
-func sameElements(redis, cell reply) bool {
+func sameElements(redis, cell harness.Reply) bool {
 	return redis.Kind == cell.Kind && strings.Join(sortedElements(redis), "") == strings.Join(sortedElements(cell), "")
 }
 
 // samePairs compares what a map has in any order, in RESP2 too.
-func samePairs(redis, cell reply) bool {
+func samePairs(redis, cell harness.Reply) bool {
 	if redis.Kind != cell.Kind || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
@@ -119,7 +123,7 @@ func samePairs(redis, cell reply) bool {
 }
 
 // sameWords compares replies by the words in them, in any order.
-func sameWords(redis, cell reply) bool {
+func sameWords(redis, cell harness.Reply) bool {
 	r, c := strings.Fields(redis.Raw), strings.Fields(cell.Raw)
 	slices.Sort(r)
 	slices.Sort(c)
@@ -127,7 +131,7 @@ func sameWords(redis, cell reply) bool {
 }
 
 // sameSlowlog compares entries of number, time, duration, arguments, address and name by the arguments and the name.
-func sameSlowlog(redis, cell reply) bool {
+func sameSlowlog(redis, cell harness.Reply) bool {
 	if !redis.IsArray() || !cell.IsArray() || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
@@ -141,13 +145,13 @@ func sameSlowlog(redis, cell reply) bool {
 }
 
 // sameScan compares a cursor and keys.
-func sameScan(redis, cell reply) bool {
+func sameScan(redis, cell harness.Reply) bool {
 	return len(redis.Elements) == 2 && len(cell.Elements) == 2 && sameBytes(redis.Elements[0], cell.Elements[0]) &&
 		sameElements(redis.Elements[1], cell.Elements[1])
 }
 
 // shapeOf compares only types and numbers of elements.
-func shapeOf(redis, cell reply) bool {
+func shapeOf(redis, cell harness.Reply) bool {
 	same := redis.Kind == cell.Kind && len(redis.Elements) == len(cell.Elements)
 	for i := 0; same && i < len(redis.Elements); i++ {
 		same = shapeOf(redis.Elements[i], cell.Elements[i])
@@ -155,7 +159,7 @@ func shapeOf(redis, cell reply) bool {
 	return same
 }
 
-func sameHello(redis, cell reply) bool {
+func sameHello(redis, cell harness.Reply) bool {
 	if redis.Kind != cell.Kind || len(redis.Elements) != len(cell.Elements) {
 		return false
 	}
@@ -181,7 +185,9 @@ var (
 	laterField = regexp.MustCompile(` (lib-name|lib-ver)=\S*`)
 )
 
-func sameClientLines(redis, cell reply) bool {
-	plain := func(r reply) string { return laterField.ReplaceAllString(ownFields.ReplaceAllString(r.Text, "$1"), "") }
+func sameClientLines(redis, cell harness.Reply) bool {
+	plain := func(r harness.Reply) string {
+		return laterField.ReplaceAllString(ownFields.ReplaceAllString(r.Text, "$1"), "")
+	}
 	return redis.Kind == cell.Kind && plain(redis) == plain(cell)
 }

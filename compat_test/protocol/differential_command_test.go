@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -32,14 +33,14 @@ func TestDifferentialRandom(t *testing.T) {
 	}
 	t.Logf("CELLSERVER_SEED=%d", seed)
 	commands := 6_000
-	if heavy {
+	if harness.Heavy {
 		commands = 300_000
 	}
-	for i, frontEnd := range frontEnds {
+	for i, frontEnd := range harness.FrontEnds {
 		t.Run("io"+strings.Join(frontEnd, ""), func(t *testing.T) {
 			d := startDuel(t, append(slices.Clone(frontEnd), "--shards", "3"), nil)
-			for number := range commands / len(frontEnds) / randomSteps {
-				g := grammar{rand.New(rand.NewPCG(seed, uint64(number*len(frontEnds)+i)))}
+			for number := range commands / len(harness.FrontEnds) / randomSteps {
+				g := grammar{rand.New(rand.NewPCG(seed, uint64(number*len(harness.FrontEnds)+i)))}
 				s := sequence{steps: g.steps(randomSteps), pipelined: true, resp3: g.oneIn(2)}
 				if differences, _ := d.fight(s); len(differences) > 0 {
 					t.Fatalf("sequence %d\n%s\n%s", number, strings.Join(differences, "\n"), d.shrink(t, s))

@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -152,7 +153,7 @@ func (s step) bytes(p *session) string {
 	for _, word := range s.words {
 		words = append(words, fill(word, p)...)
 	}
-	return encode(words...)
+	return harness.Encode(words...)
 }
 
 // fill replaces placeholders with values. A placeholder that is a separate word can become several words.

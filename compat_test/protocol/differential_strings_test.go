@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -41,7 +42,7 @@ var lookupFields = regexp.MustCompile(`keyspace_(hits|misses):\d+`)
 // and the events that it has caused.
 func sideEffects(t *testing.T, server rival, s sequence) string {
 	p := &session{rival: server, conns: map[string]*sessionConn{}}
-	do := func(line string) reply {
+	do := func(line string) harness.Reply {
 		o := p.take(sequence{}, mustParseSteps(line))[0]
 		if o.err != nil {
 			t.Fatal(server.name, line, o.err)

@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"bufio"
@@ -10,11 +10,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -38,7 +40,7 @@ func startDuel(t testing.TB, cellOptions, shared []string) *duel {
 	t.Helper()
 	return &duel{
 		redis: rival{"redis", realredis.Start(t, append([]string{"--save", ""}, shared...)...).Address},
-		cell:  rival{"cellserver", start(t, append(slices.Clone(cellOptions), shared...)...).address},
+		cell:  rival{"cellserver", harness.Start(t, append(slices.Clone(cellOptions), shared...)...).Address},
 	}
 }
 
@@ -56,7 +58,7 @@ type sessionConn struct {
 
 // An outcome is the result of one step.
 type outcome struct {
-	replies []reply
+	replies []harness.Reply
 	err     error
 }
 
@@ -86,7 +88,7 @@ func perform(server rival, s sequence) []outcome {
 			end++
 		}
 		taken := p.take(s, s.steps[i:end])
-		for deadline := time.Now().Add(patience); s.steps[i].polls && !strings.Contains(taken[0].String(), s.steps[i].want) && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(harness.Patience); s.steps[i].polls && !strings.Contains(taken[0].String(), s.steps[i].want) && time.Now().Before(deadline); {
 			taken = p.take(s, s.steps[i:end])
 		}
 		outcomes = append(outcomes, taken...)
@@ -121,7 +123,7 @@ func (p *session) take(s sequence, steps []step) []outcome {
 	for _, step := range steps {
 		sent.WriteString(step.bytes(p))
 	}
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(harness.Patience))
 	if _, err := io.WriteString(c, sent.String()); err != nil && steps[0].replies != untilClosed {
 		return fail(err)
 	}
@@ -160,10 +162,10 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 	}
 	c := &sessionConn{Conn: nc, in: bufio.NewReader(nc)}
 	p.conns[name] = c
-	_ = nc.SetDeadline(time.Now().Add(patience))
-	ask := func(words ...string) (r reply) {
+	_ = nc.SetDeadline(time.Now().Add(harness.Patience))
+	ask := func(words ...string) (r harness.Reply) {
 		if err == nil {
-			_, _ = io.WriteString(nc, encode(words...)) // an error shows in the reply
+			_, _ = io.WriteString(nc, harness.Encode(words...)) // an error shows in the reply
 			r, err = respclient.Read(c.in)
 		}
 		return r
@@ -180,7 +182,7 @@ func (p *session) conn(s sequence, name string) (*sessionConn, error) {
 // finish says that no more input will come and returns what the server still had to send.
 func (c *sessionConn) finish() outcome {
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(harness.Patience))
 	if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 		return outcome{} // closed by the server before
 	}
@@ -188,7 +190,7 @@ func (c *sessionConn) finish() outcome {
 	if err = connError(err); errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return outcome{replies: []reply{{Raw: string(rest)}}, err: err}
+	return outcome{replies: []harness.Reply{{Raw: string(rest)}}, err: err}
 }
 
 // compareOutcomes returns a line for each step whose outcomes differ by more than is allowed.
@@ -216,7 +218,7 @@ func compareOutcomes(steps []step, redis, cell []outcome) (differences []string)
 	return differences
 }
 
-func (o outcome) difference(other outcome, same func(redis, cell reply) bool) string {
+func (o outcome) difference(other outcome, same func(redis, cell harness.Reply) bool) string {
 	equal := fmt.Sprint(o.err) == fmt.Sprint(other.err) && len(o.replies) == len(other.replies)
 	for i := 0; equal && i < len(o.replies); i++ {
 		equal = same(o.replies[i], other.replies[i])
@@ -246,7 +248,7 @@ func (s step) hasMessages() bool {
 // sorted returns the outcome with its replies in a fixed order.
 func (o outcome) sorted() outcome {
 	o.replies = slices.Clone(o.replies)
-	slices.SortFunc(o.replies, func(a, b reply) int { return strings.Compare(a.Raw, b.Raw) })
+	slices.SortFunc(o.replies, func(a, b harness.Reply) int { return strings.Compare(a.Raw, b.Raw) })
 	return o
 }
 
@@ -266,10 +268,10 @@ func (o outcome) String() string {
 type queue struct{ names []string }
 
 // rule returns how the replies of a step are to be compared, given what Redis said.
-func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool {
+func (q *queue) rule(words []string, redis outcome) func(redis, cell harness.Reply) bool {
 	name := commandName(words)
 	if len(redis.replies) != 1 {
-		return func(r, c reply) bool { return sameReply(name, r, c) }
+		return func(r, c harness.Reply) bool { return sameReply(name, r, c) }
 	}
 	r := redis.replies[0]
 	switch {
@@ -278,7 +280,7 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool
 	case name == "exec" && r.IsArray() && len(r.Elements) == len(q.names):
 		names := q.names
 		q.names = nil
-		return func(r, c reply) bool {
+		return func(r, c harness.Reply) bool {
 			if r.Kind != c.Kind || len(r.Elements) != len(c.Elements) {
 				return false
 			}
@@ -294,7 +296,7 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell reply) bool
 			q.names = nil
 		}
 	}
-	return func(r, c reply) bool { return sameReply(name, r, c) }
+	return func(r, c harness.Reply) bool { return sameReply(name, r, c) }
 }
 
 // TestDifferential runs the sequences of testdata/differential in both versions of the protocol, and on
@@ -306,7 +308,7 @@ func TestDifferential(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal("no sequences: ", err)
 	}
-	for _, frontEnd := range frontEnds {
+	for _, frontEnd := range harness.FrontEnds {
 		cellOptions := append(slices.Clone(frontEnd), "--shards", "3")
 		plain := startDuel(t, cellOptions, nil)
 		for _, file := range files {
@@ -367,4 +369,20 @@ func (d *duel) clean(t testing.TB) {
 			t.Log(server.name, "cannot be cleaned:", first.err)
 		}
 	}
+}
+
+// wireForm returns the bytes of a reply on one line: "*2 :1 $3 abc".
+func wireForm(r harness.Reply) string {
+	quoted := strconv.Quote(strings.TrimSuffix(strings.ReplaceAll(r.Raw, "\r\n", " "), " "))
+	return quoted[1 : len(quoted)-1]
+}
+
+// sortedElements returns the bytes of a reply's elements in a fixed order.
+func sortedElements(r harness.Reply) []string {
+	elements := make([]string, len(r.Elements))
+	for i, element := range r.Elements {
+		elements[i] = element.Raw
+	}
+	slices.Sort(elements)
+	return elements
 }

@@ -1,4 +1,4 @@
-package compat_test
+package protocol_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -18,8 +19,8 @@ func TestRedisLoadsSeveralLimits(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	ctx, folder := context.Background(), t.TempDir()
-	p := start(t, "--appendonly", "yes", "--dir", folder, "--shards", "2", "--save", "3600 1")
-	cell := goRedis(t, p, nil)
+	p := harness.Start(t, "--appendonly", "yes", "--dir", folder, "--shards", "2", "--save", "3600 1")
+	cell := harness.GoRedis(t, p, nil)
 	for _, line := range []string{
 		"CL.MTHROTTLE {u}:1 9 1 3600 1 {u}:2 9 1 3600 2", "CL.MTHROTTLE a 9 1 3600 1 b WINDOW 9 8640000 2 c 9 1 3600 3",
 		"CL.MTHROTTLE a 9 1 3600 1 refused 0 1 3600 2", "CL.TAKE taken 9 1 3600 99", "CL.DEBIT debited 9 1 3600 99", "CL.PTHROTTLE p 9 1 3600000",
@@ -44,7 +45,7 @@ func TestRedisLoadsSeveralLimits(t *testing.T) {
 	for _, key := range keys {
 		want[key] = stateOf(cell, key)
 	}
-	p.stop(syscall.SIGTERM)
+	p.Stop(syscall.SIGTERM)
 	for _, appendonly := range []string{"yes", "no"} {
 		real := redis.NewClient(&redis.Options{Addr: realredis.Start(t, "--save", "", "--dir", folder, "--appendonly", appendonly).Address})
 		defer real.Close()

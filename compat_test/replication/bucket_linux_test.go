@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -99,7 +100,7 @@ func TestPromotedHasTheSameBuckets(t *testing.T) {
 	t.Parallel()
 	const callers = 4
 	kills := 3
-	if heavy {
+	if harness.Heavy {
 		kills = 12
 	}
 	seed := rand.Uint64()
@@ -107,7 +108,7 @@ func TestPromotedHasTheSameBuckets(t *testing.T) {
 	servers := startTrio(t, "--sync-replicas", "1", "--min-replicas-max-lag", "1")
 	var master atomic.Pointer[redis.Client]
 	connect := func() {
-		master.Store(goRedis(t, servers.master, func(o *redis.Options) { o.MaxRetries, o.DialerRetries = -1, 1 }))
+		master.Store(harness.GoRedis(t, servers.master, func(o *redis.Options) { o.MaxRetries, o.DialerRetries = -1, 1 }))
 	}
 	connect()
 	histories, done := make([][]porcupine.Operation, callers), make(chan struct{})
@@ -149,7 +150,7 @@ func TestPromotedHasTheSameBuckets(t *testing.T) {
 			sound = append(sound, operation)
 		}
 	}
-	if result := porcupine.CheckOperationsTimeout(bucketModel.ToModel(), sound, patience); result != porcupine.Ok {
+	if result := porcupine.CheckOperationsTimeout(bucketModel.ToModel(), sound, harness.Patience); result != porcupine.Ok {
 		t.Errorf("after %d calls: %s", len(sound), result)
 	}
 	t.Logf("%d calls, of which %d count, %d masters killed", len(history), len(sound), kills)

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -19,12 +20,12 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	moves := 2
-	if heavy {
+	if harness.Heavy {
 		moves = 20
 	}
 	const limit, callers = 100, 4
 	moving := testenv.Size(20, 100)
-	nodes := createCluster(t, 3, 0)
+	nodes := harness.CreateCluster(t, 3, 0)
 	admitted := map[string]*atomic.Int64{}
 	for i := 0; len(admitted) < 2*moving; i++ {
 		if key := fmt.Sprint("user", i); slot.Of([]byte(key)) < moving {
@@ -34,7 +35,7 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 	var moved atomic.Bool
 	var calling sync.WaitGroup
 	for range callers {
-		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].address}, ReadTimeout: patience})
+		client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].Address}, ReadTimeout: harness.Patience})
 		defer client.Close()
 		calling.Go(func() {
 			for ended, refused := false, 0; !ended || refused < len(admitted); {
@@ -63,17 +64,17 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 		}
 	}
 	for _, p := range nodes {
-		if errors := goRedis(t, p, nil).Info(t.Context(), "errorstats").Val(); strings.Contains(errors, "TRYAGAIN") {
+		if errors := harness.GoRedis(t, p, nil).Info(t.Context(), "errorstats").Val(); strings.Contains(errors, "TRYAGAIN") {
 			t.Error("clients that don't try again have seen an error:", errors)
 		}
 	}
 }
 
 // moveByJobs moves the first slots from one of two nodes to the other and back, several times.
-func moveByJobs(t testing.TB, pair []*process, slots, times int) {
+func moveByJobs(t testing.TB, pair []*harness.Process, slots, times int) {
 	t.Helper()
 	for i := range times {
-		from, to := goRedis(t, pair[i%2], nil), goRedis(t, pair[1-i%2], nil)
+		from, to := harness.GoRedis(t, pair[i%2], nil), harness.GoRedis(t, pair[1-i%2], nil)
 		id, err := to.Do(t.Context(), "CLUSTER", "MYID").Text()
 		if err == nil {
 			err = from.Do(t.Context(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, slots-1, "NODE", id).Err()
@@ -82,7 +83,7 @@ func moveByJobs(t testing.TB, pair []*process, slots, times int) {
 			t.Error(err)
 			return
 		}
-		eventually(t, "the slots have moved", 5*patience, func() bool {
+		harness.Eventually(t, "the slots have moved", 5*harness.Patience, func() bool {
 			jobs := fmt.Sprint(to.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val())
 			if strings.Contains(jobs, "failed") {
 				t.Error(jobs)

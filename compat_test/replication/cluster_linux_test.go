@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -18,80 +19,28 @@ import (
 // seems to have failed on a busy machine.
 var quickFailover = []string{"--cluster-node-timeout", "1000"}
 
-// startNode starts a server that is a node of a cluster.
-func startNode(t testing.TB, folder string, port int, more ...string) *process {
-	t.Helper()
-	arguments := []string{"--cluster-enabled", "yes", "--shards", "1", "--save", ""}
-	p := startAs(t, false, port, slices.Concat(arguments, more, []string{"--dir", folder})...)
-	t.Cleanup(func() {
-		if t.Failed() {
-			p.kill()
-			t.Logf("log of %s:\n%s%s", p.address, p.stdout, p.stderr)
-		}
-	})
-	return p
-}
-
-// clusterCLI runs redis-cli --cluster.
-func clusterCLI(t testing.TB, arguments ...string) string {
-	t.Helper()
-	cli := testenv.Command(realredis.Tool(t, "redis-cli"), append([]string{"--cluster"}, arguments...)...)
-	cli.Stdin = strings.NewReader("yes\n") // fix asks even with --cluster-yes
-	out, err := cli.CombinedOutput()
-	if err != nil {
-		t.Fatalf("redis-cli --cluster %s: %v\n%s", strings.Join(arguments, " "), err, out)
-	}
-	return string(out)
-}
-
-// createCluster starts nodes and makes a cluster of them, with as many replicas for each master.
-func createCluster(t testing.TB, n, replicas int, more ...string) (nodes []*process) {
-	t.Helper()
-	for range n {
-		nodes = append(nodes, startNode(t, t.TempDir(), testenv.FreePort(t), more...))
-	}
-	joinNodes(t, nodes, replicas)
-	return nodes
-}
-
-// joinNodes has redis-cli make a cluster of nodes.
-func joinNodes(t testing.TB, nodes []*process, replicas int) {
-	t.Helper()
-	var addresses []string
-	for _, p := range nodes {
-		addresses = append(addresses, p.address)
-	}
-	join(t, addresses, replicas)
-}
-
-// join has redis-cli make a cluster of the nodes at some addresses, whatever servers they are.
-func join(t testing.TB, addresses []string, replicas int) {
-	t.Helper()
-	clusterCLI(t, slices.Concat([]string{"create"}, addresses, []string{"--cluster-replicas", fmt.Sprint(replicas), "--cluster-yes"})...)
-}
-
 // TestClusterByRedisCLI makes a cluster with redis-cli, and adds and removes a node.
 func TestClusterByRedisCLI(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	nodes := createCluster(t, 3, 0)
+	nodes := harness.CreateCluster(t, 3, 0)
 	const agree = "[OK] All 16384 slots covered."
-	if out := clusterCLI(t, "check", nodes[1].address); !strings.Contains(out, agree) {
+	if out := harness.ClusterCLI(t, "check", nodes[1].Address); !strings.Contains(out, agree) {
 		t.Error(out)
 	}
-	added := startNode(t, t.TempDir(), testenv.FreePort(t))
-	clusterCLI(t, "add-node", added.address, nodes[0].address)
-	id, err := goRedis(t, added, nil).Do(t.Context(), "CLUSTER", "MYID").Text()
+	added := harness.StartNode(t, t.TempDir(), testenv.FreePort(t))
+	harness.ClusterCLI(t, "add-node", added.Address, nodes[0].Address)
+	id, err := harness.GoRedis(t, added, nil).Do(t.Context(), "CLUSTER", "MYID").Text()
 	if err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "all nodes know the new one", func() bool {
-		return strings.Contains(clusterCLI(t, "info", nodes[2].address), added.address)
+	harness.WaitFor(t, "all nodes know the new one", func() bool {
+		return strings.Contains(harness.ClusterCLI(t, "info", nodes[2].Address), added.Address)
 	})
-	clusterCLI(t, "del-node", nodes[0].address, id)
-	waitFor(t, "the node has gone", func() bool {
-		out := clusterCLI(t, "check", nodes[0].address)
-		return !strings.Contains(out, added.address) && strings.Contains(out, agree)
+	harness.ClusterCLI(t, "del-node", nodes[0].Address, id)
+	harness.WaitFor(t, "the node has gone", func() bool {
+		out := harness.ClusterCLI(t, "check", nodes[0].Address)
+		return !strings.Contains(out, added.Address) && strings.Contains(out, agree)
 	})
 }
 
@@ -101,18 +50,18 @@ func TestClusterKill(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	rounds := 2
-	if heavy {
+	if harness.Heavy {
 		rounds = 8
 	}
-	nodes, folders := createCluster(t, 6, 1, quickFailover...), map[string]string{}
+	nodes, folders := harness.CreateCluster(t, 6, 1, quickFailover...), map[string]string{}
 	for _, p := range nodes {
-		folders[p.address] = p.command.Args[len(p.command.Args)-1]
+		folders[p.Address] = p.Command.Args[len(p.Command.Args)-1]
 	}
 	const burst = 1_000_000 // no token comes back during the test
 	var sent, acknowledged int64
 	// serves asks one node, since most clients would look for the new master only after a while.
-	serves := func(p *process, replicas int) bool {
-		c, err := respclient.Dial(t.Context(), p.address)
+	serves := func(p *harness.Process, replicas int) bool {
+		c, err := respclient.Dial(t.Context(), p.Address)
 		if err != nil {
 			return false
 		}
@@ -135,9 +84,9 @@ func TestClusterKill(t *testing.T) {
 		}
 		return replicas == 0
 	}
-	throttle := func(replicas int) (by *process) {
-		waitFor(t, "a node serves the key", func() bool {
-			return slices.ContainsFunc(nodes, func(p *process) bool { by = p; return serves(p, replicas) })
+	throttle := func(replicas int) (by *harness.Process) {
+		harness.WaitFor(t, "a node serves the key", func() bool {
+			return slices.ContainsFunc(nodes, func(p *harness.Process) bool { by = p; return serves(p, replicas) })
 		})
 		return by
 	}
@@ -146,13 +95,13 @@ func TestClusterKill(t *testing.T) {
 			throttle(1)
 		}
 		master := throttle(0)
-		master.kill()
+		master.Kill()
 		throttle(0)
 		for i, p := range nodes {
 			if p == master {
 				var port int
-				fmt.Sscanf(p.address, "127.0.0.1:%d", &port)
-				nodes[i] = startNode(t, folders[p.address], port, quickFailover...)
+				fmt.Sscanf(p.Address, "127.0.0.1:%d", &port)
+				nodes[i] = harness.StartNode(t, folders[p.Address], port, quickFailover...)
 			}
 		}
 	}
@@ -162,8 +111,8 @@ func TestClusterKill(t *testing.T) {
 func TestInterruptedMove(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	nodes := createCluster(t, 3, 0)
-	a, b := goRedis(t, nodes[0], nil), goRedis(t, nodes[1], nil)
+	nodes := harness.CreateCluster(t, 3, 0)
+	a, b := harness.GoRedis(t, nodes[0], nil), harness.GoRedis(t, nodes[1], nil)
 	ctx := t.Context()
 	do := func(client *redis.Client, words ...any) any {
 		t.Helper()
@@ -175,15 +124,15 @@ func TestInterruptedMove(t *testing.T) {
 	}
 	const keys = 20
 	for i := range keys {
-		throttle(t, a, fmt.Sprint("{bar}", i), 9, 1, 3600, 3)
+		harness.Throttle(t, a, fmt.Sprint("{bar}", i), 9, 1, 3600, 3)
 	}
 	do(b, "CLUSTER", "SETSLOT", 5061, "IMPORTING", do(a, "CLUSTER", "MYID"))
 	do(a, "CLUSTER", "SETSLOT", 5061, "MIGRATING", do(b, "CLUSTER", "MYID"))
-	_, port, _ := strings.Cut(nodes[1].address, ":")
-	do(a, append([]any{"MIGRATE", "127.0.0.1", port, "", 0, patience.Milliseconds(), "KEYS"}, do(a, "CLUSTER", "GETKEYSINSLOT", 5061, keys*3/4).([]any)...)...)
-	clusterCLI(t, "fix", nodes[2].address)
+	_, port, _ := strings.Cut(nodes[1].Address, ":")
+	do(a, append([]any{"MIGRATE", "127.0.0.1", port, "", 0, harness.Patience.Milliseconds(), "KEYS"}, do(a, "CLUSTER", "GETKEYSINSLOT", 5061, keys*3/4).([]any)...)...)
+	harness.ClusterCLI(t, "fix", nodes[2].Address)
 	for i := range keys {
-		if reply := throttle(t, b, fmt.Sprint("{bar}", i), 9, 1, 3600); reply[2] != 6 {
+		if reply := harness.Throttle(t, b, fmt.Sprint("{bar}", i), 9, 1, 3600); reply[2] != 6 {
 			t.Errorf("key %d: %v", i, reply)
 		}
 	}
@@ -193,10 +142,10 @@ func TestInterruptedMove(t *testing.T) {
 func TestImport(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	nodes := createCluster(t, 3, 0)
-	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}})
+	nodes := harness.CreateCluster(t, 3, 0)
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].Address}})
 	defer cluster.Close()
-	for name, from := range map[string]string{"cellserver": startAs(t, false, testenv.FreePort(t)).address, "redis": realredis.Start(t).Address} {
+	for name, from := range map[string]string{"cellserver": harness.StartAs(t, false, testenv.FreePort(t)).Address, "redis": realredis.Start(t).Address} {
 		source := redis.NewClient(&redis.Options{Addr: from})
 		defer source.Close()
 		const keys = 50
@@ -206,7 +155,7 @@ func TestImport(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		clusterCLI(t, "import", nodes[1].address, "--cluster-from", from)
+		harness.ClusterCLI(t, "import", nodes[1].Address, "--cluster-from", from)
 		for i := range keys {
 			if got, err := cluster.Do(t.Context(), "CL.THROTTLE", fmt.Sprint(name, i), 9, 1, 3600).Int64Slice(); err != nil || got[2] != 3 {
 				t.Errorf("%s%d: %v, %v", name, i, got, err)

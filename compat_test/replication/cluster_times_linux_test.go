@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -42,7 +43,7 @@ type killedNode struct {
 func BenchmarkUnservedAfterKill(b *testing.B) {
 	clusters := []*killedCluster{
 		{name: "cellserver", call: []any{"CL.THROTTLE", "k", 1000, 1000, 60}, start: func(folder string, port int) func() {
-			return startNode(b, folder, port, quickFailover...).kill
+			return harness.StartNode(b, folder, port, quickFailover...).Kill
 		}},
 		{name: "Redis", call: []any{"SET", "k", 1}, start: func(folder string, port int) func() {
 			server := startRedisNode(b, folder, port, quickFailover...)
@@ -70,7 +71,7 @@ func median(times []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(times))[len(times)/2]
 }
 
-// startRedisNode is startNode for Redis.
+// startRedisNode is StartNode for Redis.
 func startRedisNode(t testing.TB, folder string, port int, more ...string) *realredis.Server {
 	t.Helper()
 	return realredis.Start(t, slices.Concat([]string{"--dir", folder, "--port", fmt.Sprint(port), "--cluster-port", fmt.Sprint(testenv.FreePort(t)), "--save", "",
@@ -88,7 +89,7 @@ func (c *killedCluster) create(t testing.TB) {
 		t.Cleanup(func() { n.client.Close() })
 		c.nodes, addresses = append(c.nodes, n), append(addresses, address)
 	}
-	join(t, addresses, 1)
+	harness.Join(t, addresses, 1)
 }
 
 // server returns the node that serves the key, or nil.
@@ -105,7 +106,7 @@ func (c *killedCluster) server(t testing.TB) *killedNode {
 func (c *killedCluster) killMaster(t testing.TB) {
 	t.Helper()
 	var master *killedNode
-	waitFor(t, "the key's master has a replica", func() bool {
+	harness.WaitFor(t, "the key's master has a replica", func() bool {
 		master = c.server(t)
 		return master != nil && strings.Contains(master.client.Info(t.Context(), "replication").Val(), "state=online")
 	})
@@ -113,7 +114,7 @@ func (c *killedCluster) killMaster(t testing.TB) {
 	master.end()
 	master.end = nil
 	for c.server(t) == nil {
-		if time.Since(began) > patience {
+		if time.Since(began) > harness.Patience {
 			t.Fatalf("%s: no node takes over", c.name)
 		}
 		time.Sleep(callEvery)
@@ -131,7 +132,7 @@ type timedCall struct {
 // callSteadily has a cluster's client throttle random keys at a steady pace, however long earlier calls take, until stop is called. No call may
 // fail.
 func callSteadily(t testing.TB, address string, keys []string) (client *redis.ClusterClient, stop func() []timedCall) {
-	client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}, PoolSize: 1000, ReadTimeout: patience})
+	client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}, PoolSize: 1000, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
 	var stopped atomic.Bool
 	var calling sync.WaitGroup
@@ -187,33 +188,33 @@ func BenchmarkPlannedFailover(b *testing.B) {
 	for b.Loop() {
 		times := failOverUnderLoad(b)
 		b.Logf("%d calls during failovers: median %v, longest %v", len(times), median(times), slices.Max(times))
-		testenv.Report(b, millis(p99(times)), 50, "ms-p99")
+		testenv.Report(b, harness.Millis(p99(times)), 50, "ms-p99")
 	}
 }
 
 // failOverUnderLoad returns the sorted times of the calls that began during a failover.
 func failOverUnderLoad(t testing.TB) (times []time.Duration) {
 	failovers := testenv.Size(2, 20)
-	nodes := createCluster(t, 6, 1)
-	cluster, stop := callSteadily(t, nodes[0].address, []string{"k"})
+	nodes := harness.CreateCluster(t, 6, 1)
+	cluster, stop := callSteadily(t, nodes[0].Address, []string{"k"})
 	var spans [][2]time.Time
 	for range failovers {
 		var replica *redis.Client
-		waitFor(t, "there is a replica", func() bool {
+		harness.WaitFor(t, "there is a replica", func() bool {
 			cluster.ReloadState(t.Context())
 			var err error
 			replica, err = cluster.SlaveForKey(t.Context(), "k")
 			return err == nil && strings.Contains(replica.Info(t.Context(), "replication").Val(), "master_link_status:up")
 		})
 		began := time.Now()
-		waitFor(t, "the failover is accepted", func() bool {
+		harness.WaitFor(t, "the failover is accepted", func() bool {
 			err := replica.Do(t.Context(), "CLUSTER", "FAILOVER").Err()
 			if err != nil && !strings.HasSuffix(err.Error(), "try again") { // the map has changed meanwhile
 				t.Fatal(err)
 			}
 			return err == nil
 		})
-		waitFor(t, "the replica is the master", func() bool {
+		harness.WaitFor(t, "the replica is the master", func() bool {
 			return strings.Contains(replica.Info(t.Context(), "replication").Val(), "role:master")
 		})
 		spans = append(spans, [2]time.Time{began, time.Now()})
@@ -244,12 +245,12 @@ func BenchmarkCallsWhileSlotsMove(b *testing.B) {
 // moveUnderLoad returns the sorted times of the calls in a baseline period and during the move.
 func moveUnderLoad(t testing.TB, baseline time.Duration) (before, during []time.Duration) {
 	moving, keysPerSlot := 100, 100
-	if heavy {
+	if harness.Heavy {
 		moving, keysPerSlot = 1000, 1000
 	}
-	nodes := createCluster(t, 3, 0)
-	keys := fillSlots(t, goRedis(t, nodes[0], nil), moving, keysPerSlot)
-	_, stop := callSteadily(t, nodes[2].address, keys)
+	nodes := harness.CreateCluster(t, 3, 0)
+	keys := fillSlots(t, harness.GoRedis(t, nodes[0], nil), moving, keysPerSlot)
+	_, stop := callSteadily(t, nodes[2].Address, keys)
 	start := time.Now()
 	time.Sleep(baseline)
 	began := time.Now()
@@ -257,7 +258,7 @@ func moveUnderLoad(t testing.TB, baseline time.Duration) (before, during []time.
 	ended := time.Now()
 	calls := stop()
 	t.Logf("%d slots with %d keys moved in %v", moving, len(keys), ended.Sub(began))
-	if arrived := goRedis(t, nodes[1], nil).DBSize(t.Context()).Val(); arrived != int64(len(keys)) {
+	if arrived := harness.GoRedis(t, nodes[1], nil).DBSize(t.Context()).Val(); arrived != int64(len(keys)) {
 		t.Errorf("%d of %d keys have arrived", arrived, len(keys))
 	}
 	return timesOf(calls, start, began), timesOf(calls, began, ended)
@@ -298,8 +299,8 @@ func BenchmarkCostOfThreeMasters(b *testing.B) {
 		call  func(key int) []any
 	}{
 		{"cellserver", func() (int, string) {
-			p := startNode(b, b.TempDir(), testenv.FreePort(b))
-			return p.command.Process.Pid, p.address
+			p := harness.StartNode(b, b.TempDir(), testenv.FreePort(b))
+			return p.Command.Process.Pid, p.Address
 		}, func(key int) []any { return []any{"CL.THROTTLE", key, 100, 1000, 60} }},
 		{"Redis", func() (int, string) {
 			port := testenv.FreePort(b)
@@ -317,13 +318,13 @@ func BenchmarkCostOfThreeMasters(b *testing.B) {
 			first := redis.NewClient(&redis.Options{Addr: addresses[0]})
 			b.Cleanup(func() { first.Close() })
 			if nodes > 1 {
-				join(b, addresses, 0)
+				harness.Join(b, addresses, 0)
 			} else if err := first.ClusterAddSlotsRange(b.Context(), 0, slot.Count-1).Err(); err != nil {
 				b.Fatal(err)
 			}
 			clients[i] = redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses[:1]})
 			b.Cleanup(func() { clients[i].Close() })
-			waitFor(b, "the cluster answers", func() bool { return clients[i].Do(b.Context(), kind.call(1)...).Err() == nil })
+			harness.WaitFor(b, "the cluster answers", func() bool { return clients[i].Do(b.Context(), kind.call(1)...).Err() == nil })
 		}
 		b.Run(kind.name, func(b *testing.B) {
 			for b.Loop() {
@@ -337,7 +338,7 @@ func BenchmarkCostOfThreeMasters(b *testing.B) {
 func costRatio(t testing.TB, clients [2]*redis.ClusterClient, pids [2][]int, call func(key int) []any) float64 {
 	const calls, callers = 20_000, 50
 	rounds := 3
-	if heavy {
+	if harness.Heavy {
 		rounds = 15
 	}
 	var ratios []float64
@@ -368,7 +369,7 @@ func costRatio(t testing.TB, clients [2]*redis.ClusterClient, pids [2][]int, cal
 // processTimes returns the processor time of all.
 func processTimes(t testing.TB, pids []int) (total time.Duration) {
 	for _, pid := range pids {
-		total += processTime(t, pid)
+		total += harness.ProcessTime(t, pid)
 	}
 	return total
 }
@@ -379,7 +380,7 @@ func BenchmarkFix(b *testing.B) {
 	unowned := testenv.Size(100, 5461)
 	var ours, theirs []time.Duration
 	for b.Loop() {
-		ours = append(ours, fixSlots(b, unowned, func(port int) { startNode(b, b.TempDir(), port) }))
+		ours = append(ours, fixSlots(b, unowned, func(port int) { harness.StartNode(b, b.TempDir(), port) }))
 		theirs = append(theirs, fixSlots(b, unowned, func(port int) { startRedisNode(b, b.TempDir(), port) }))
 	}
 	testenv.Report(b, median(ours).Seconds(), 60, "s")
@@ -390,7 +391,7 @@ func BenchmarkFix(b *testing.B) {
 func TestFixUnownedSlots(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	fixSlots(t, 30, func(port int) { startNode(t, t.TempDir(), port) })
+	fixSlots(t, 30, func(port int) { harness.StartNode(t, t.TempDir(), port) })
 }
 
 // fixSlots creates a cluster, takes its first slots away, and returns how long it takes to fix that.
@@ -402,25 +403,25 @@ func fixSlots(t testing.TB, unowned int, start func(port int)) time.Duration {
 		port := testenv.FreePort(t)
 		start(port)
 		address := fmt.Sprint("127.0.0.1:", port)
-		client := redis.NewClient(&redis.Options{Addr: address, ReadTimeout: patience})
+		client := redis.NewClient(&redis.Options{Addr: address, ReadTimeout: harness.Patience})
 		defer client.Close()
 		addresses, clients = append(addresses, address), append(clients, client)
 	}
-	join(t, addresses, 0)
+	harness.Join(t, addresses, 0)
 	sees := func(client *redis.Client, assigned int) bool {
 		return strings.Contains(client.ClusterInfo(t.Context()).Val(), fmt.Sprintf("cluster_slots_assigned:%d\r", assigned))
 	}
 	for _, client := range clients { // each Redis node has to be told
-		eventually(t, "the slots have no owner", patience, func() bool {
+		harness.Eventually(t, "the slots have no owner", harness.Patience, func() bool {
 			client.Do(t.Context(), "CLUSTER", "DELSLOTSRANGE", 0, unowned-1)
 			return sees(client, 16384-unowned)
 		})
 	}
 	began := time.Now()
-	clusterCLI(t, "fix", addresses[0])
+	harness.ClusterCLI(t, "fix", addresses[0])
 	took := time.Since(began)
 	for _, client := range clients {
-		eventually(t, "all slots have an owner", patience, func() bool { return sees(client, 16384) })
+		harness.Eventually(t, "all slots have an owner", harness.Patience, func() bool { return sees(client, 16384) })
 	}
 	return took
 }

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -51,15 +52,15 @@ func killUnderLoad(t testing.TB, policy string, rounds int) {
 	arguments := []string{"--appendonly", "yes", "--appendfsync", policy, "--dir", t.TempDir(), "--shards", "2",
 		"--auto-aof-rewrite-min-size", "10kb", "--maxmemory", "3mb", "--maxmemory-policy", "volatile-ttl"}
 	clients := newKilledClients()
-	p := start(t, arguments...)
-	client := goRedis(t, p, nil)
+	p := harness.Start(t, arguments...)
+	client := harness.GoRedis(t, p, nil)
 	for range rounds {
 		confirmCalls(t, p, clients, "PING")
-		go makeKeys(p.dial())
-		waitFor(t, "new keys push out others", func() bool { return infoNumber(t, client, "evicted_keys") > 0 })
+		go makeKeys(p.Dial())
+		harness.WaitFor(t, "new keys push out others", func() bool { return harness.InfoNumber(t, client, "evicted_keys") > 0 })
 		throttleUntilKilled(t, p, clients, time.Duration(50+rand.IntN(300))*time.Millisecond)
-		p = start(t, arguments...)
-		client = goRedis(t, p, nil)
+		p = harness.Start(t, arguments...)
+		client = harness.GoRedis(t, p, nil)
 		for _, c := range clients {
 			c.verify(t, client, policy, true)
 		}
@@ -74,11 +75,11 @@ func newKilledClients() (clients []*killedClient) {
 }
 
 // confirmCalls has each client make a call, and sends a command that waits until these are safe.
-func confirmCalls(t testing.TB, p *process, clients []*killedClient, wait ...any) {
+func confirmCalls(t testing.TB, p *harness.Process, clients []*killedClient, wait ...any) {
 	t.Helper()
-	client := goRedis(t, p, func(o *redis.Options) { o.PoolSize, o.MaxRetries = 1, -1 })
+	client := harness.GoRedis(t, p, func(o *redis.Options) { o.PoolSize, o.MaxRetries = 1, -1 })
 	for _, c := range clients {
-		waitFor(t, "a call is answered", func() bool { return c.throttle(t, client) == nil })
+		harness.WaitFor(t, "a call is answered", func() bool { return c.throttle(t, client) == nil })
 		c.confirmed = c.allowed
 	}
 	if err := client.Do(t.Context(), wait...).Err(); err != nil {
@@ -90,17 +91,17 @@ func confirmCalls(t testing.TB, p *process, clients []*killedClient, wait ...any
 func makeKeys(nc net.Conn) {
 	go io.Copy(io.Discard, nc)
 	for out := bufio.NewWriter(nc); ; {
-		if _, err := out.WriteString(encode("CL.THROTTLE", fmt.Sprint("new", rand.Uint64()), "15", "1", "3600")); err != nil {
+		if _, err := out.WriteString(harness.Encode("CL.THROTTLE", fmt.Sprint("new", rand.Uint64()), "15", "1", "3600")); err != nil {
 			return
 		}
 	}
 }
 
 // throttleUntilKilled has all clients call until the server is killed.
-func throttleUntilKilled(t testing.TB, p *process, clients []*killedClient, lasting time.Duration) {
+func throttleUntilKilled(t testing.TB, p *harness.Process, clients []*killedClient, lasting time.Duration) {
 	var all sync.WaitGroup
 	for _, c := range clients {
-		client := redis.NewClient(&redis.Options{Addr: p.address, MaxRetries: -1, ReadTimeout: patience})
+		client := redis.NewClient(&redis.Options{Addr: p.Address, MaxRetries: -1, ReadTimeout: harness.Patience})
 		all.Go(func() {
 			defer client.Close()
 			for c.throttle(t, client) == nil {
@@ -108,7 +109,7 @@ func throttleUntilKilled(t testing.TB, p *process, clients []*killedClient, last
 		})
 	}
 	time.Sleep(lasting)
-	p.kill()
+	p.Kill()
 	all.Wait()
 	noteKill(clients)
 }

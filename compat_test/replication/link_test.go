@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"net"

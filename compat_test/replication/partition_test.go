@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -36,7 +37,7 @@ func TestPartition(t *testing.T) {
 		partition(t, newCellserver, nil, func(old, moved *redis.Client) {
 			for _, client := range []*redis.Client{old, moved} {
 				for limited := range int64(2) {
-					if got := throttle(t, client, "once", 0, 1, 3600); got[0] != limited {
+					if got := harness.Throttle(t, client, "once", 0, 1, 3600); got[0] != limited {
 						t.Errorf("call %d at %v: %v", limited, client, got)
 					}
 				}
@@ -46,7 +47,7 @@ func TestPartition(t *testing.T) {
 	t.Run("the old master needs a replica", func(t *testing.T) {
 		t.Parallel()
 		partition(t, newCellserver, needsReplica, func(old, _ *redis.Client) {
-			waitFor(t, "the old master refuses", func() bool {
+			harness.WaitFor(t, "the old master refuses", func() bool {
 				return redis.HasErrorPrefix(old.Do(t.Context(), "CL.THROTTLE", "once", 0, 1, 3600).Err(), "NOREPLICAS")
 			})
 		})
@@ -97,7 +98,7 @@ func partition(t testing.TB, newServer func(testing.TB, ...string) member, optio
 		replicas[i] = newServer(t, append(options, "--replicaof", "127.0.0.1 "+network.port)...)
 		replicas[i].follows(t, network.port)
 	}
-	moving := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: startSentinels(t, network.port)})
+	moving := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: harness.Monitored, SentinelAddrs: startSentinels(t, network.port)})
 	defer moving.Close()
 
 	began := time.Now()
@@ -115,7 +116,7 @@ func partition(t testing.TB, newServer func(testing.TB, ...string) member, optio
 		time.Sleep(cutFor)
 	} else {
 		promoted := -1
-		eventually(t, "a replica is promoted", failoverPatience, func() bool {
+		harness.Eventually(t, "a replica is promoted", harness.FailoverPatience, func() bool {
 			promoted = slices.IndexFunc(replicas[:], func(m member) bool { return m.replicationField("role") == "master" })
 			return promoted >= 0
 		})
@@ -123,7 +124,7 @@ func partition(t testing.TB, newServer func(testing.TB, ...string) member, optio
 	}
 	network.heal()
 	healed := time.Now()
-	eventually(t, "the old master is a replica", failoverPatience, func() bool { return old.replicationField("role") == "slave" })
+	harness.Eventually(t, "the old master is a replica", harness.FailoverPatience, func() bool { return old.replicationField("role") == "slave" })
 	demoted := time.Now()
 	stop()
 	callers.Wait()

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -14,20 +15,20 @@ import (
 func TestPoliciesInCluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	nodes := createCluster(t, 3, 0, withSlowPolicies(t)...)
+	nodes := harness.CreateCluster(t, 3, 0, withSlowPolicies(t)...)
 	var ids []string
 	for _, p := range nodes {
-		ids = append(ids, fmt.Sprint(goRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Val()))
+		ids = append(ids, fmt.Sprint(harness.GoRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Val()))
 	}
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].address}, ReadTimeout: patience})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].Address}, ReadTimeout: harness.Patience})
 	defer client.Close()
 	all := openAccounts(t, client)
-	wantOnlyAt := func(owner *process) {
+	wantOnlyAt := func(owner *harness.Process) {
 		t.Helper()
 		all.wantKept(t, client)
 		for _, p := range nodes {
-			node := goRedis(t, p, nil)
-			waitFor(t, "only the slots' owner has keys", func() bool { return (node.DBSize(t.Context()).Val() > 0) == (p == owner) })
+			node := harness.GoRedis(t, p, nil)
+			harness.WaitFor(t, "only the slots' owner has keys", func() bool { return (node.DBSize(t.Context()).Val() > 0) == (p == owner) })
 		}
 	}
 
@@ -39,18 +40,18 @@ func TestPoliciesInCluster(t *testing.T) {
 		from := owner
 		owner = (owner + 1) % len(nodes)
 		all.callDuring(t, client, func() {
-			clusterCLI(t, "reshard", nodes[0].address, "--cluster-from", ids[from], "--cluster-to", ids[owner],
+			harness.ClusterCLI(t, "reshard", nodes[0].Address, "--cluster-from", ids[from], "--cluster-to", ids[owner],
 				"--cluster-slots", fmt.Sprint(accountSlots), "--cluster-pipeline", "1", "--cluster-yes")
 		})
 		wantOnlyAt(nodes[owner])
 	}
 
-	added := startNode(t, t.TempDir(), testenv.FreePort(t), withSlowPolicies(t)...)
-	clusterCLI(t, "add-node", added.address, nodes[0].address, "--cluster-slave", "--cluster-master-id", ids[owner])
-	replica, master := goRedis(t, added, nil), goRedis(t, nodes[owner], nil)
+	added := harness.StartNode(t, t.TempDir(), testenv.FreePort(t), withSlowPolicies(t)...)
+	harness.ClusterCLI(t, "add-node", added.Address, nodes[0].Address, "--cluster-slave", "--cluster-master-id", ids[owner])
+	replica, master := harness.GoRedis(t, added, nil), harness.GoRedis(t, nodes[owner], nil)
 	all.callDuring(t, client, func() {
-		waitFor(t, "the replica can take over", func() bool { return replica.ClusterFailover(t.Context()).Err() == nil })
-		waitFor(t, "the master has become a replica", func() bool {
+		harness.WaitFor(t, "the replica can take over", func() bool { return replica.ClusterFailover(t.Context()).Err() == nil })
+		harness.WaitFor(t, "the master has become a replica", func() bool {
 			return master.InfoMap(t.Context(), "replication").Item("Replication", "role") == "slave"
 		})
 	})

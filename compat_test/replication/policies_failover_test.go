@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -38,7 +39,7 @@ func TestPoliciesSurviveFailover(t *testing.T) {
 	wantKeptBy := func(master member, replicas ...member) {
 		t.Helper()
 		for _, m := range replicas {
-			waitFor(t, "the replica has caught up", func() bool {
+			harness.WaitFor(t, "the replica has caught up", func() bool {
 				return m.replicationField("master_repl_offset") == master.replicationField("master_repl_offset")
 			})
 			all.wantKept(t, m.client)
@@ -65,12 +66,12 @@ func TestPoliciesSurviveFailover(t *testing.T) {
 	sentinels := startSentinels(t, second.port)
 	sentinel := redis.NewSentinelClient(&redis.Options{Addr: sentinels[0]})
 	defer sentinel.Close()
-	waitFor(t, "the Sentinel begins a failover", func() bool { return sentinel.Failover(t.Context(), monitored).Err() == nil })
-	eventually(t, "the Sentinel names another master", failoverPatience, func() bool {
-		address, err := sentinel.GetMasterAddrByName(t.Context(), monitored).Result()
+	harness.WaitFor(t, "the Sentinel begins a failover", func() bool { return sentinel.Failover(t.Context(), harness.Monitored).Err() == nil })
+	harness.Eventually(t, "the Sentinel names another master", harness.FailoverPatience, func() bool {
+		address, err := sentinel.GetMasterAddrByName(t.Context(), harness.Monitored).Result()
 		return err == nil && net.JoinHostPort(address[0], address[1]) != second.client.Options().Addr
 	})
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels[:1], ReadTimeout: patience})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: harness.Monitored, SentinelAddrs: sentinels[:1], ReadTimeout: harness.Patience})
 	defer client.Close()
 	all.wantExact(t, client)
 }

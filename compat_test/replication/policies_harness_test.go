@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -161,15 +162,8 @@ func (a *account) usage(t testing.TB, client doer) map[any]any {
 	return reply.(map[any]any)
 }
 
-func mapsIn(m map[any]any, field string) (list []map[any]any) {
-	for _, each := range m[field].([]any) {
-		list = append(list, each.(map[any]any))
-	}
-	return list
-}
-
 func describeAssignments(usage map[any]any) string {
-	list := mapsIn(usage, "assignments")
+	list := harness.MapsIn(usage, "assignments")
 	for _, each := range list {
 		delete(each, "ends_in_ms")
 	}
@@ -192,7 +186,7 @@ func (all accounts) wantKept(t testing.TB, client doer) {
 	t.Helper()
 	all.wantAssignments(t, client)
 	for _, a := range all {
-		for _, p := range mapsIn(a.usage(t, client), "policies") {
+		for _, p := range harness.MapsIn(a.usage(t, client), "policies") {
 			least, most := a.admitted.Load(), a.admitted.Load()
 			switch p["policy"] {
 			case "meter":
@@ -202,7 +196,7 @@ func (all accounts) wantKept(t testing.TB, client doer) {
 					t.Errorf("%.30q has lost its ban", a.id)
 				}
 			}
-			for _, l := range mapsIn(p, "limits") {
+			for _, l := range harness.MapsIn(p, "limits") {
 				if used := l["used"].(int64); used < least || used > most {
 					t.Errorf("%.30q has used %d of %s %s, want %d to %d", a.id, used, p["policy"], l["name"], least, most)
 				}
@@ -253,6 +247,6 @@ func (all accounts) callDuring(t testing.TB, client doer, change func()) {
 		})
 	}
 	before := all[0].metered.Load()
-	waitFor(t, "calls are answered", func() bool { return all[0].metered.Load() > before || t.Failed() })
+	harness.WaitFor(t, "calls are answered", func() bool { return all[0].metered.Load() > before || t.Failed() })
 	change()
 }

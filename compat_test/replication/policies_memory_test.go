@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -51,14 +52,14 @@ func TestPoliciesAtMaxMemory(t *testing.T) {
 	for _, eviction := range []string{"allkeys-lru", "allkeys-random", "volatile-ttl", "volatile-random", "noeviction"} {
 		t.Run(eviction, func(t *testing.T) {
 			t.Parallel()
-			client := goRedis(t, start(t, withSlowPolicies(t, "--save", "", "--maxmemory-policy", eviction)...), nil)
+			client := harness.GoRedis(t, harness.Start(t, withSlowPolicies(t, "--save", "", "--maxmemory-policy", eviction)...), nil)
 			all, f := openAccounts(t, client), &flooder{t: t, client: client}
-			if err := client.ConfigSet(t.Context(), "maxmemory", fmt.Sprint(infoNumber(t, client, "used_memory")+roomBytes)).Err(); err != nil {
+			if err := client.ConfigSet(t.Context(), "maxmemory", fmt.Sprint(harness.InfoNumber(t, client, "used_memory")+roomBytes)).Err(); err != nil {
 				t.Fatal(err)
 			}
 			evicts, keepsCallers := eviction != "noeviction", !strings.HasSuffix(eviction, "random")
 			for flood, words := range [][]any{{"login", 2}, {"api", 1}} { // the first stores nothing but bans
-				for evicts && infoNumber(t, client, "evicted_keys") < 2*roomKeys*(flood+1) {
+				for evicts && harness.InfoNumber(t, client, "evicted_keys") < 2*roomKeys*(flood+1) {
 					if _, isFull := f.send("CL.CHECK", words...); isFull {
 						t.Fatalf("the flood of %s is refused after %d calls", words[0], f.made)
 					}
@@ -98,7 +99,7 @@ func TestPoliciesAtMaxMemory(t *testing.T) {
 					t.Fatalf("assignment %d of %d was lost", i, len(assigned))
 				}
 			}
-			waitFor(t, "there is room again", func() bool {
+			harness.WaitFor(t, "there is room again", func() bool {
 				_, isFull := f.send("CL.CHECK", "api", 1)
 				return !isFull
 			})

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"sync"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -16,15 +17,15 @@ func TestPoliciesSurviveKill(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	arguments := withSlowPolicies(t, "--appendonly", "yes", "--save", "", "--dir", t.TempDir())
-	p := start(t, arguments...)
-	all := openAccounts(t, goRedis(t, p, nil))
+	p := harness.Start(t, arguments...)
+	all := openAccounts(t, harness.GoRedis(t, p, nil))
 	for round := range testenv.Size(2, 20) {
-		client := goRedis(t, p, func(o *redis.Options) { o.MaxRetries, o.PoolSize = -1, len(all) })
+		client := harness.GoRedis(t, p, func(o *redis.Options) { o.MaxRetries, o.PoolSize = -1, len(all) })
 		if round%2 == 1 {
 			if err := client.BgRewriteAOF(t.Context()).Err(); err != nil {
 				t.Fatal(err)
 			}
-			waitFor(t, "the AOF is rewritten", func() bool { return infoNumber(t, client, "aof_rewrite_in_progress") == 0 })
+			harness.WaitFor(t, "the AOF is rewritten", func() bool { return harness.InfoNumber(t, client, "aof_rewrite_in_progress") == 0 })
 		}
 		before := all[0].metered.Load()
 		var calling sync.WaitGroup
@@ -36,13 +37,13 @@ func TestPoliciesSurviveKill(t *testing.T) {
 				}
 			})
 		}
-		waitFor(t, "calls are answered", func() bool { return all[0].metered.Load() > before+20 })
-		p.kill()
+		harness.WaitFor(t, "calls are answered", func() bool { return all[0].metered.Load() > before+20 })
+		p.Kill()
 		calling.Wait()
 		p = startLoaded(t, arguments...)
-		all.wantKept(t, goRedis(t, p, nil))
+		all.wantKept(t, harness.GoRedis(t, p, nil))
 	}
-	all.wantExact(t, goRedis(t, p, nil))
+	all.wantExact(t, harness.GoRedis(t, p, nil))
 }
 
 // TestPoliciesSurviveRestart: by the RDB file, with another number of shards and with limits-only.
@@ -50,17 +51,17 @@ func TestPoliciesSurviveRestart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	arguments := withSlowPolicies(t, "--dir", t.TempDir())
-	p := start(t, arguments...)
-	all := openAccounts(t, goRedis(t, p, nil))
-	p.stop(syscall.SIGTERM)
-	all.wantExact(t, goRedis(t, startLoaded(t, append(arguments, "--shards", "2", "--limits-only", "yes")...), nil))
+	p := harness.Start(t, arguments...)
+	all := openAccounts(t, harness.GoRedis(t, p, nil))
+	p.Stop(syscall.SIGTERM)
+	all.wantExact(t, harness.GoRedis(t, startLoaded(t, append(arguments, "--shards", "2", "--limits-only", "yes")...), nil))
 }
 
 // startLoaded is start, and waits until the server has loaded its files.
-func startLoaded(t testing.TB, arguments ...string) *process {
+func startLoaded(t testing.TB, arguments ...string) *harness.Process {
 	t.Helper()
-	p := start(t, arguments...)
-	client := goRedis(t, p, nil)
-	waitFor(t, "the files are loaded", func() bool { return infoNumber(t, client, "loading") == 0 })
+	p := harness.Start(t, arguments...)
+	client := harness.GoRedis(t, p, nil)
+	harness.WaitFor(t, "the files are loaded", func() bool { return harness.InfoNumber(t, client, "loading") == 0 })
 	return p
 }

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"errors"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -27,45 +28,45 @@ const (
 type trio struct {
 	t        testing.TB
 	options  []string
-	master   *process
-	replicas []*process
+	master   *harness.Process
+	replicas []*harness.Process
 	link     *link // by which the replicas reach the master
 }
 
 func startTrio(t testing.TB, options ...string) *trio {
 	t.Helper()
 	s := &trio{t: t, options: options}
-	s.leads(start(t, options...))
-	s.replicas = []*process{s.startReplica(), s.startReplica()}
+	s.leads(harness.Start(t, options...))
+	s.replicas = []*harness.Process{s.startReplica(), s.startReplica()}
 	return s
 }
 
 // leads makes a server the master, as far as the test is concerned.
-func (s *trio) leads(master *process) {
-	s.master, s.link = master, linkTo(s.t, master.address, linkDelay)
+func (s *trio) leads(master *harness.Process) {
+	s.master, s.link = master, linkTo(s.t, master.Address, linkDelay)
 }
 
 // startReplica starts a replica of the master, without data, and waits until it has a copy.
-func (s *trio) startReplica() *process {
+func (s *trio) startReplica() *harness.Process {
 	s.t.Helper()
-	replica := start(s.t, append(slices.Clone(s.options), "--replicaof", "127.0.0.1 "+s.link.port)...)
+	replica := harness.Start(s.t, append(slices.Clone(s.options), "--replicaof", "127.0.0.1 "+s.link.port)...)
 	s.member(replica).follows(s.t, s.link.port)
 	return replica
 }
 
-func (s *trio) member(p *process) member { return member{client: goRedis(s.t, p, nil)} }
+func (s *trio) member(p *harness.Process) member { return member{client: harness.GoRedis(s.t, p, nil)} }
 
 // replaceReplica kills a replica and starts another.
 func (s *trio) replaceReplica(i int) {
 	s.t.Helper()
-	s.replicas[i].kill()
+	s.replicas[i].Kill()
 	s.replicas[i] = s.startReplica()
 }
 
 // killMaster loses what is under way to the replicas.
 func (s *trio) killMaster() {
 	s.link.cut()
-	s.master.kill()
+	s.master.Kill()
 }
 
 // promote does what Sentinel does when the master is dead: the replica with the highest offset takes its place, and the other one
@@ -112,7 +113,7 @@ func TestPromotionAfterKill(t *testing.T) {
 // BenchmarkPromotionAfterKill measures how old the answers are that a promoted replica lacks.
 func BenchmarkPromotionAfterKill(b *testing.B) {
 	for b.Loop() {
-		testenv.Report(b, millis(promoteAfterKills(b, 0)), millis(replicationLag), "ms-forgotten")
+		testenv.Report(b, harness.Millis(promoteAfterKills(b, 0)), harness.Millis(replicationLag), "ms-forgotten")
 	}
 }
 
@@ -126,7 +127,7 @@ func promoteAfterKills(t testing.TB, syncReplicas int) (forgot time.Duration) {
 	for range testenv.Size(3, 10) {
 		confirmCalls(t, servers.master, clients, "WAIT", 2, 0)
 		throttleUntilPromoted(t, servers, clients, random)
-		client := goRedis(t, servers.master, nil)
+		client := harness.GoRedis(t, servers.master, nil)
 		for _, c := range clients {
 			forgot = max(forgot, c.verify(t, client, t.Name(), syncReplicas > 0))
 		}
@@ -140,7 +141,7 @@ func throttleUntilPromoted(t testing.TB, servers *trio, clients []*killedClient,
 	killed := make(chan struct{})
 	var calling sync.WaitGroup
 	for _, c := range clients {
-		client := redis.NewClient(&redis.Options{Addr: servers.master.address, MaxRetries: -1, ReadTimeout: patience})
+		client := redis.NewClient(&redis.Options{Addr: servers.master.Address, MaxRetries: -1, ReadTimeout: harness.Patience})
 		calling.Go(func() {
 			defer client.Close()
 			for {

@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"fmt"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -23,7 +24,7 @@ type restartable struct {
 	t       *testing.T
 	dir     string
 	options []string
-	process *process
+	process *harness.Process
 }
 
 func newRestartable(t *testing.T, options ...string) *restartable {
@@ -31,11 +32,11 @@ func newRestartable(t *testing.T, options ...string) *restartable {
 	r := &restartable{t: t, dir: t.TempDir(), options: options}
 	port := testenv.FreePort(t)
 	r.port = strconv.Itoa(port)
-	r.kill = func() { r.process.kill() }
+	r.kill = func() { r.process.Kill() }
 	r.start = func() {
-		r.process = startAs(t, false, port, append([]string{"--dir", r.dir, "--shards", "2"}, r.options...)...)
-		r.client = goRedis(t, r.process, func(o *redis.Options) { o.MaxRetries = -1 })
-		r.process.logs("Ready to accept connections")
+		r.process = harness.StartAs(t, false, port, append([]string{"--dir", r.dir, "--shards", "2"}, r.options...)...)
+		r.client = harness.GoRedis(t, r.process, func(o *redis.Options) { o.MaxRetries = -1 })
+		r.process.Logs("Ready to accept connections")
 	}
 	r.start()
 	return r
@@ -55,7 +56,7 @@ func (r *restartable) do(words ...any) {
 
 func (r *restartable) awaitRewrite() {
 	r.t.Helper()
-	r.process.logs("Background AOF rewrite finished successfully")
+	r.process.Logs("Background AOF rewrite finished successfully")
 }
 
 // admitsPerKey waits until the server accepts writes, and makes so many calls on each of several keys
@@ -63,7 +64,7 @@ func (r *restartable) awaitRewrite() {
 func admitsPerKey(t *testing.T, client *redis.Client, calls, want int) {
 	t.Helper()
 	ctx := t.Context()
-	waitFor(t, "writes are accepted", func() bool { return client.Del(ctx, "none").Err() == nil })
+	harness.WaitFor(t, "writes are accepted", func() bool { return client.Del(ctx, "none").Err() == nil })
 	for i := range 6 {
 		key, pipe := fmt.Sprint("quota", i), client.Pipeline()
 		words := []any{"CL.THROTTLE", key, 99, 1, 3600}
@@ -99,7 +100,7 @@ func TestRestartKeepsCalls(t *testing.T) {
 	const withAOF = "--sync-replicas 1 --appendonly yes"
 	crash := (*restartable).crash
 	clean := func(r *restartable) {
-		r.process.stop(syscall.SIGTERM)
+		r.process.Stop(syscall.SIGTERM)
 		r.options = append(r.options, "--sync-replicas", "1")
 		r.start()
 	}
@@ -172,7 +173,7 @@ func TestRestartAfterPromotion(t *testing.T) {
 	heir.awaitRewrite()
 	admitsPerKey(t, master.client, 60, 60)
 	master.kill()
-	waitFor(t, "both replicas have read all", func() bool {
+	harness.WaitFor(t, "both replicas have read all", func() bool {
 		return heir.replicationField("master_link_status") == "down" && other.replicationField("master_link_status") == "down"
 	})
 	heir.do("REPLICAOF", "NO", "ONE")
@@ -219,7 +220,7 @@ func TestRestartRefusesRollback(t *testing.T) {
 			}
 			master.start()
 			master.refusesRollback()
-			master.process.stop(syscall.SIGTERM) // saving the old keys must not make them look current
+			master.process.Stop(syscall.SIGTERM) // saving the old keys must not make them look current
 			master.start()
 			master.refusesRollback()
 
@@ -243,14 +244,14 @@ func TestRestartRefusesRollback(t *testing.T) {
 
 func (r *restartable) refusesRollback() {
 	r.t.Helper()
-	waitFor(r.t, "the master notices that it is behind", func() bool {
+	harness.WaitFor(r.t, "the master notices that it is behind", func() bool {
 		err := r.client.Del(r.t.Context(), "none").Err()
 		if err == nil || !strings.HasPrefix(err.Error(), "NOREPLICAS") {
 			r.t.Fatalf("a write gets %v, want NOREPLICAS", err)
 		}
 		return strings.Contains(err.Error(), "older data")
 	})
-	r.process.logs("Refusing to roll back replica")
+	r.process.Logs("Refusing to roll back replica")
 }
 
 // A Redis replica is protected too, until the operator accepts the loss. A new replica changes nothing.
@@ -262,7 +263,7 @@ func TestRestartAcceptingLoss(t *testing.T) {
 	admitsPerKey(t, master.client, 101, 100)
 	master.crash()
 	master.refusesRollback()
-	newRestartable(t, "--replicaof", "127.0.0.1 "+master.port).process.logs("older data")
+	newRestartable(t, "--replicaof", "127.0.0.1 "+master.port).process.Logs("older data")
 	if keys := replica.client.DBSize(t.Context()).Val(); keys != 6 {
 		t.Errorf("the replica has %d keys, want 6", keys)
 	}
@@ -300,11 +301,11 @@ func TestRestartUnderSentinel(t *testing.T) {
 		newCellserver(t, "--sync-replicas", "1", "--replicaof", "127.0.0.1 "+master.port).follows(t, master.port)
 	}
 	sentinels := startSentinels(t, master.port)
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels, ReadTimeout: patience})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: harness.Monitored, SentinelAddrs: sentinels, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
 	admitsPerKey(t, client, 60, 60)
 	master.crash()
-	eventually(t, "the old master is a healthy replica", failoverPatience, func() bool {
+	harness.Eventually(t, "the old master is a healthy replica", harness.FailoverPatience, func() bool {
 		return master.replicationField("master_link_status") == "up" && master.client.Ping(t.Context()).Err() == nil
 	})
 	admitsPerKey(t, client, 100, 40)

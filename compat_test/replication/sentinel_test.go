@@ -1,4 +1,4 @@
-package compat_test
+package replication_test
 
 import (
 	"bufio"
@@ -16,18 +16,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
-)
-
-const (
-	// monitored is the name by which Sentinels and their clients know the servers.
-	monitored = "limiter"
-	// downAfter is how long a server may be silent before the Sentinels replace it.
-	downAfter = 2 * time.Second
-	// failoverPatience is for changes that Sentinels make: they demote an old master only 10 seconds after it is back.
-	failoverPatience = 2 * time.Minute
 )
 
 // startSentinels starts three Sentinels and waits until they know the master's two replicas and one another.
@@ -36,12 +28,12 @@ func startSentinels(t testing.TB, masterPort string) (addresses []string) {
 	t.Helper()
 	for range 3 {
 		addresses = append(addresses, realredis.StartSentinel(t,
-			fmt.Sprintf("sentinel monitor %s 127.0.0.1 %s 2", monitored, masterPort),
-			fmt.Sprintf("sentinel down-after-milliseconds %s %d", monitored, downAfter.Milliseconds()),
-			fmt.Sprintf("sentinel failover-timeout %s 10000", monitored),
+			fmt.Sprintf("sentinel monitor %s 127.0.0.1 %s 2", harness.Monitored, masterPort),
+			fmt.Sprintf("sentinel down-after-milliseconds %s %d", harness.Monitored, harness.DownAfter.Milliseconds()),
+			fmt.Sprintf("sentinel failover-timeout %s 10000", harness.Monitored),
 		).Address)
 	}
-	if !heavy {
+	if !harness.Heavy {
 		for _, address := range addresses {
 			shortenPeriods(t, address)
 		}
@@ -49,8 +41,8 @@ func startSentinels(t testing.TB, masterPort string) (addresses []string) {
 	for _, address := range addresses {
 		sentinel := redis.NewSentinelClient(&redis.Options{Addr: address})
 		defer sentinel.Close()
-		eventually(t, "each Sentinel knows all servers", failoverPatience, func() bool {
-			master, err := sentinel.Master(t.Context(), monitored).Result()
+		harness.Eventually(t, "each Sentinel knows all servers", harness.FailoverPatience, func() bool {
+			master, err := sentinel.Master(t.Context(), harness.Monitored).Result()
 			return err == nil && master["num-slaves"] == "2" && master["num-other-sentinels"] == "2"
 		})
 	}
@@ -81,12 +73,12 @@ type member struct {
 func newCellserver(t testing.TB, arguments ...string) member {
 	t.Helper()
 	port := testenv.FreePort(t)
-	running := startAs(t, false, port, arguments...)
+	running := harness.StartAs(t, false, port, arguments...)
 	return member{
 		port:   strconv.Itoa(port),
-		client: goRedis(t, running, nil),
-		kill:   func() { running.kill() },
-		start:  func() { running = startAs(t, false, port) },
+		client: harness.GoRedis(t, running, nil),
+		kill:   func() { running.Kill() },
+		start:  func() { running = harness.StartAs(t, false, port) },
 	}
 }
 
@@ -96,7 +88,7 @@ func newRedis(t testing.TB, arguments ...string) member {
 	port := strconv.Itoa(testenv.FreePort(t))
 	arguments = append(arguments, "--port", port, "--save", "", "--repl-diskless-sync-delay", "0")
 	running := realredis.Start(t, arguments...)
-	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: patience})
+	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
 	return member{
 		port:   port,
@@ -119,7 +111,7 @@ func (m member) replicationField(name string) string {
 // follows waits until the server is a replica that has had a full copy, and its master is at that port.
 func (m member) follows(t testing.TB, masterPort string) {
 	t.Helper()
-	eventually(t, m.port+" follows "+masterPort, failoverPatience, func() bool {
+	harness.Eventually(t, m.port+" follows "+masterPort, harness.FailoverPatience, func() bool {
 		return m.replicationField("role") == "slave" && m.replicationField("master_port") == masterPort &&
 			m.replicationField("master_link_status") == "up"
 	})
@@ -153,7 +145,7 @@ func testSentinel(t *testing.T, newThird func(testing.TB, ...string) member) {
 		replica.follows(t, first.port)
 	}
 	sentinels := startSentinels(t, first.port)
-	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: monitored, SentinelAddrs: sentinels, ReadTimeout: patience})
+	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: harness.Monitored, SentinelAddrs: sentinels, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
 	spent := spend(t, client)
 	var python *sentinelProgram
@@ -161,12 +153,12 @@ func testSentinel(t *testing.T, newThird func(testing.TB, ...string) member) {
 
 	sentinel := redis.NewSentinelClient(&redis.Options{Addr: sentinels[0]})
 	t.Cleanup(func() { sentinel.Close() })
-	waitFor(t, "the Sentinel knows the replicas' priorities", func() bool {
-		return slices.ContainsFunc(sentinel.Replicas(t.Context(), monitored).Val(), func(replica map[string]string) bool {
+	harness.WaitFor(t, "the Sentinel knows the replicas' priorities", func() bool {
+		return slices.ContainsFunc(sentinel.Replicas(t.Context(), harness.Monitored).Val(), func(replica map[string]string) bool {
 			return replica["slave-priority"] == "1" && replica["flags"] == "slave"
 		})
 	})
-	if err := sentinel.Failover(t.Context(), monitored).Err(); err != nil {
+	if err := sentinel.Failover(t.Context(), harness.Monitored).Err(); err != nil {
 		t.Fatal(err)
 	}
 	first.follows(t, third.port)
@@ -182,8 +174,8 @@ func testSentinel(t *testing.T, newThird func(testing.TB, ...string) member) {
 	}
 	third.start()
 	var last string
-	eventually(t, "the Sentinel names the new master", failoverPatience, func() bool {
-		address, err := sentinel.GetMasterAddrByName(t.Context(), monitored).Result()
+	harness.Eventually(t, "the Sentinel names the new master", harness.FailoverPatience, func() bool {
+		address, err := sentinel.GetMasterAddrByName(t.Context(), harness.Monitored).Result()
 		if err == nil {
 			last = address[1]
 		}
@@ -199,7 +191,7 @@ func testSentinel(t *testing.T, newThird func(testing.TB, ...string) member) {
 			t.Errorf("in the end, %s has the TAT %s, not %s", m.port, tat, spent)
 		}
 	}
-	if reply := throttle(t, client, "spent", 0, 1, 3600); reply[0] != 1 {
+	if reply := harness.Throttle(t, client, "spent", 0, 1, 3600); reply[0] != 1 {
 		t.Errorf("the last master answers %v for a limit that was spent", reply)
 	}
 }
@@ -212,7 +204,7 @@ func spend(t *testing.T, client *redis.Client) string {
 	if reply, err := connection.Do(t.Context(), "CL.THROTTLE", "spent", 0, 1, 3600).Int64Slice(); err != nil || reply[0] != 0 {
 		t.Fatalf("the first call is answered %v, %v", reply, err)
 	}
-	if confirmed, err := connection.Wait(t.Context(), 2, patience).Result(); err != nil || confirmed != 2 {
+	if confirmed, err := connection.Wait(t.Context(), 2, harness.Patience).Result(); err != nil || confirmed != 2 {
 		t.Fatalf("%d replicas know of the call, %v", confirmed, err)
 	}
 	return client.Get(t.Context(), "spent").Val()
@@ -221,7 +213,7 @@ func spend(t *testing.T, client *redis.Client) string {
 // goesOn waits until the client can write again, and verifies that the limit is as it was.
 func goesOn(t *testing.T, client *redis.Client, spent string) {
 	t.Helper()
-	eventually(t, "the client is answered again", failoverPatience, func() bool {
+	harness.Eventually(t, "the client is answered again", harness.FailoverPatience, func() bool {
 		return client.Del(t.Context(), "none").Err() == nil
 	})
 	if tat, err := client.Get(t.Context(), "spent").Result(); err != nil || tat != spent {
@@ -239,13 +231,13 @@ type sentinelProgram struct {
 // startSentinelProgram starts it and waits for its first answer. It outlives the subtest that starts it.
 func startSentinelProgram(t *testing.T, sentinels []string) *sentinelProgram {
 	t.Helper()
-	installed, err := installedClients()
+	installed, err := harness.InstalledClients()
 	if err != nil {
 		realredis.Missing(t, err)
 	}
 	installed = filepath.Join(installed, "python")
-	needInstalled(t, installed, "requirements.txt")
-	arguments := []string{"clients/python/sentinel.py", monitored}
+	harness.NeedInstalled(t, installed, "requirements.txt")
+	arguments := []string{"../clients/python/sentinel.py", harness.Monitored}
 	for _, address := range sentinels {
 		_, port, _ := net.SplitHostPort(address)
 		arguments = append(arguments, port)

@@ -2,24 +2,26 @@
 
 // These tests need Valkey 9.1's programs in PATH under Redis's names: see the peers stage of .ci/run.
 
-package compat_test
+package replication_test
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
 // TestValkeyAtomicMigration reshards and rebalances with valkey-cli. No key forgets a call.
 func TestValkeyAtomicMigration(t *testing.T) {
 	t.Parallel()
-	nodes := createCluster(t, 3, 0)
+	nodes := harness.CreateCluster(t, 3, 0)
 	var ids []string
 	for _, p := range nodes {
-		ids = append(ids, goRedis(t, p, nil).ClusterMyID(t.Context()).Val())
+		ids = append(ids, harness.GoRedis(t, p, nil).ClusterMyID(t.Context()).Val())
 	}
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}, ReadTimeout: patience})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].Address}, ReadTimeout: harness.Patience})
 	defer client.Close()
 	remaining := int64(100)
 	throttleAll := func() {
@@ -43,11 +45,11 @@ func TestValkeyAtomicMigration(t *testing.T) {
 		{"rebalance", nil, 5461},
 		{"rebalance", []string{"--cluster-weight", ids[0] + "=0"}, 0},
 	} {
-		arguments := []string{step.command, nodes[0].address, "--cluster-use-atomic-slot-migration", "--cluster-yes"}
-		clusterCLI(t, append(arguments, step.options...)...)
+		arguments := []string{step.command, nodes[0].Address, "--cluster-use-atomic-slot-migration", "--cluster-yes"}
+		harness.ClusterCLI(t, append(arguments, step.options...)...)
 		for _, p := range nodes {
-			node := goRedis(t, p, nil)
-			waitFor(t, "all nodes know that the slots have moved", func() bool {
+			node := harness.GoRedis(t, p, nil)
+			harness.WaitFor(t, "all nodes know that the slots have moved", func() bool {
 				excess := -step.slots
 				for _, r := range node.ClusterSlots(t.Context()).Val() {
 					if r.Nodes[0].ID == ids[0] {

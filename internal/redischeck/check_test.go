@@ -15,7 +15,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// These tests use a mock, for what a Redis without modules cannot show. compat_test has the others.
+// These tests use a mock, for what a Redis without modules cannot show. compat_test/process has the others.
 
 const (
 	password  = "hunter2"

@@ -139,7 +139,8 @@ var cellserver = house{
 
 		"bench/internal/loadgen": {row: outside},
 
-		"compat_test": {row: outside},
+		"compat_test/*":                {row: outside},
+		"compat_test/internal/harness": {row: testSupport},
 
 		"compat_test/clients/go":          {row: outside}, // a module of its own
 		"compat_test/clients/go/limiters": {row: outside},

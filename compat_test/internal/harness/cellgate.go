@@ -1,4 +1,4 @@
-package compat_test
+package harness
 
 import (
 	"fmt"
@@ -18,144 +18,141 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// longStoreTimeout is the flag that keeps a slow machine from being taken for a failed store.
-const longStoreTimeout = "--store-timeout=1m"
+// LongStoreTimeout is the flag that keeps a slow machine from being taken for a failed store.
+const LongStoreTimeout = "--store-timeout=1m"
 
-// cellgateBinary returns the path of cellgate, built once.
-func cellgateBinary(t testing.TB) string {
-	t.Helper()
-	return testenv.Program(t, "cellgate")
-}
-
-// A gateProcess is a cellgate, or another program that takes envoyproxy/ratelimit's variables.
-type gateProcess struct {
-	t                 testing.TB
-	command           *exec.Cmd
-	http, grpc, debug string // host:port
-	ended             chan struct{}
+// A Gate is a cellgate, or another program that takes envoyproxy/ratelimit's variables.
+type Gate struct {
+	T                 testing.TB
+	Command           *exec.Cmd
+	HTTP, GRPC, Debug string // host:port
+	Ended             chan struct{}
 
 	mu     sync.Mutex
 	output strings.Builder // stdout and stderr
 }
 
-// startCellgate starts cellgate on free ports of loopback and waits until it is ready. It is killed
+// StartCellgate starts cellgate on free ports of loopback and waits until it is ready. It is killed
 // when the test ends, and its log is shown if the test has failed.
-func startCellgate(t testing.TB, flags ...string) *gateProcess {
+func StartCellgate(t testing.TB, flags ...string) *Gate {
 	t.Helper()
-	return startCellgateWithEnv(t, nil, flags...)
+	return StartCellgateWithEnv(t, nil, flags...)
 }
 
-var gateReadyLine = regexp.MustCompile(`msg=ready http=(\S+) grpc=(\S+) debug=(\S+).*\n`)
+// GateReadyLine matches the line in which cellgate logs its HTTP, gRPC and debug addresses.
+var GateReadyLine = regexp.MustCompile(`msg=ready http=(\S+) grpc=(\S+) debug=(\S+).*\n`)
 
-// startCellgateWithEnv is startCellgate with variables, each NAME=value.
-func startCellgateWithEnv(t testing.TB, environment []string, flags ...string) *gateProcess {
+// StartCellgateWithEnv is StartCellgate with variables, each NAME=value.
+func StartCellgateWithEnv(t testing.TB, environment []string, flags ...string) *Gate {
 	t.Helper()
-	g := launchGate(t, cellgateBinary(t), environment, flags...)
-	waitFor(t, "cellgate is ready or has ended", func() bool {
-		return g.hasEnded() || gateReadyLine.MatchString(g.log())
+	g := LaunchGate(t, CellgateBinary(t), environment, flags...)
+	WaitFor(t, "cellgate is ready or has ended", func() bool {
+		return g.HasEnded() || GateReadyLine.MatchString(g.Log())
 	})
-	addresses := gateReadyLine.FindStringSubmatch(g.log())
+	addresses := GateReadyLine.FindStringSubmatch(g.Log())
 	if addresses == nil {
-		t.Fatalf("cellgate does not start: %v", g.command.ProcessState)
+		t.Fatalf("cellgate does not start: %v", g.Command.ProcessState)
 	}
-	g.http, g.grpc, g.debug = addresses[1], addresses[2], addresses[3]
+	g.HTTP, g.GRPC, g.Debug = addresses[1], addresses[2], addresses[3]
 	return g
 }
 
-// launchGate starts a program without waiting for it. Its environment has free ports of loopback,
+// LaunchGate starts a program without waiting for it. Its environment has free ports of loopback,
 // the given variables, which may replace those, and nothing of the test's own.
-func launchGate(t testing.TB, program string, environment []string, flags ...string) *gateProcess {
+func LaunchGate(t testing.TB, program string, environment []string, flags ...string) *Gate {
 	t.Helper()
-	g := &gateProcess{t: t, command: testenv.Command(program, flags...), ended: make(chan struct{})}
-	for prefix, address := range map[string]*string{"": &g.http, "GRPC_": &g.grpc, "DEBUG_": &g.debug} {
+	g := &Gate{T: t, Command: testenv.Command(program, flags...), Ended: make(chan struct{})}
+	for prefix, address := range map[string]*string{"": &g.HTTP, "GRPC_": &g.GRPC, "DEBUG_": &g.Debug} {
 		port := testenv.FreePort(t)
 		*address = testenv.Address(port)
-		g.command.Env = append(g.command.Env, prefix+"HOST=127.0.0.1", fmt.Sprint(prefix, "PORT=", port))
+		g.Command.Env = append(g.Command.Env, prefix+"HOST=127.0.0.1", fmt.Sprint(prefix, "PORT=", port))
 	}
-	g.command.Env = append(g.command.Env, environment...)
-	g.command.Stdout, g.command.Stderr = g, g
-	if err := g.command.Start(); err != nil {
+	g.Command.Env = append(g.Command.Env, environment...)
+	g.Command.Stdout, g.Command.Stderr = g, g
+	if err := g.Command.Start(); err != nil {
 		t.Fatal(err)
 	}
 	go func() {
-		_ = g.command.Wait() // ProcessState tells how it ended
-		close(g.ended)
+		_ = g.Command.Wait() // ProcessState tells how it ended
+		close(g.Ended)
 	}()
 	t.Cleanup(func() {
-		g.kill()
+		g.Kill()
 		if t.Failed() {
-			t.Logf("log of %s:\n%s", filepath.Base(program), g.log())
+			t.Logf("log of %s:\n%s", filepath.Base(program), g.Log())
 		}
 	})
 	return g
 }
 
-func (g *gateProcess) Write(text []byte) (int, error) {
+// Write collects the output of the process.
+func (g *Gate) Write(text []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.output.Write(text)
 }
 
-// log returns all that the process has written so far.
-func (g *gateProcess) log() string {
+// Log returns all that the process has written so far.
+func (g *Gate) Log() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.output.String()
 }
 
-// logs waits until the process has logged a text.
-func (g *gateProcess) logs(text string) {
-	g.t.Helper()
-	waitFor(g.t, "cellgate logs "+text, func() bool { return strings.Contains(g.log(), text) })
+// Logs waits until the process has logged a text.
+func (g *Gate) Logs(text string) {
+	g.T.Helper()
+	WaitFor(g.T, "cellgate logs "+text, func() bool { return strings.Contains(g.Log(), text) })
 }
 
-func (g *gateProcess) hasEnded() bool {
+// HasEnded reports whether the process has ended, without waiting.
+func (g *Gate) HasEnded() bool {
 	select {
-	case <-g.ended:
+	case <-g.Ended:
 		return true
 	default:
 		return false
 	}
 }
 
-// kill ends the process without warning.
-func (g *gateProcess) kill() {
-	_ = g.command.Process.Kill() // fails only where it has ended
-	<-g.ended
+// Kill ends the process without warning.
+func (g *Gate) Kill() {
+	_ = g.Command.Process.Kill() // fails only where it has ended
+	<-g.Ended
 }
 
-// signal sends a signal, which Windows cannot.
-func (g *gateProcess) signal(signal os.Signal) {
-	g.t.Helper()
+// Signal sends a signal, which Windows cannot.
+func (g *Gate) Signal(signal os.Signal) {
+	g.T.Helper()
 	if runtime.GOOS == "windows" {
-		g.t.Skip("Windows has no signals")
+		g.T.Skip("Windows has no signals")
 	}
-	if err := g.command.Process.Signal(signal); err != nil {
-		g.t.Fatal(err)
+	if err := g.Command.Process.Signal(signal); err != nil {
+		g.T.Fatal(err)
 	}
 }
 
-// exitCode waits until the process ends by itself.
-func (g *gateProcess) exitCode() int {
-	g.t.Helper()
+// ExitCode waits until the process ends by itself.
+func (g *Gate) ExitCode() int {
+	g.T.Helper()
 	select {
-	case <-g.ended:
-	case <-time.After(patience):
-		g.t.Fatalf("cellgate does not end within %v", patience)
+	case <-g.Ended:
+	case <-time.After(Patience):
+		g.T.Fatalf("cellgate does not end within %v", Patience)
 	}
-	return g.command.ProcessState.ExitCode()
+	return g.Command.ProcessState.ExitCode()
 }
 
-// gateHTTP keeps no connections, so that none outlives a process whose port is used again.
-var gateHTTP = &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+// GateHTTP keeps no connections, so that none outlives a process whose port is used again.
+var GateHTTP = &http.Client{Timeout: Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// askGate sends a request and returns the status and the body, or 0 and the error's text.
-func askGate(method, url, body string) (status int, reply string) {
+// AskGate sends a request and returns the status and the body, or 0 and the error's text.
+func AskGate(method, url, body string) (status int, reply string) {
 	request, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
 	}
-	response, err := gateHTTP.Do(request)
+	response, err := GateHTTP.Do(request)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -167,30 +164,30 @@ func askGate(method, url, body string) (status int, reply string) {
 	return response.StatusCode, string(text)
 }
 
-// health returns the status of /healthcheck, or 0 if there is no answer.
-func (g *gateProcess) health() int {
-	status, _ := askGate(http.MethodGet, "http://"+g.http+"/healthcheck", "")
+// Health returns the status of /healthcheck, or 0 if there is no answer.
+func (g *Gate) Health() int {
+	status, _ := AskGate(http.MethodGet, "http://"+g.HTTP+"/healthcheck", "")
 	return status
 }
 
-// debugPage returns a page of the debug port.
-func (g *gateProcess) debugPage(path string) string {
-	g.t.Helper()
-	status, text := askGate(http.MethodGet, "http://"+g.debug+path, "")
+// DebugPage returns a page of the debug port.
+func (g *Gate) DebugPage(path string) string {
+	g.T.Helper()
+	status, text := AskGate(http.MethodGet, "http://"+g.Debug+path, "")
 	if status != http.StatusOK {
-		g.t.Fatalf("GET %s: %d %s", path, status, text)
+		g.T.Fatalf("GET %s: %d %s", path, status, text)
 	}
 	return text
 }
 
-// metric returns the sum of the series that start with a text, such as `name` or `name{label="x"`.
-func (g *gateProcess) metric(prefix string) (sum float64) {
-	g.t.Helper()
-	for line := range strings.Lines(g.debugPage("/metrics")) {
+// Metric returns the sum of the series that start with a text, such as `name` or `name{label="x"`.
+func (g *Gate) Metric(prefix string) (sum float64) {
+	g.T.Helper()
+	for line := range strings.Lines(g.DebugPage("/metrics")) {
 		if strings.HasPrefix(line, prefix) {
 			value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
 			if err != nil {
-				g.t.Fatalf("%q: %v", line, err)
+				g.T.Fatalf("%q: %v", line, err)
 			}
 			sum += value
 		}
@@ -198,12 +195,33 @@ func (g *gateProcess) metric(prefix string) (sum float64) {
 	return sum
 }
 
-// writeGateRules writes a rule file into a folder of its own and returns its path.
-func writeGateRules(t testing.TB, text string) string {
+// WriteGateRules writes a rule file into a folder of its own and returns its path.
+func WriteGateRules(t testing.TB, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "rules.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return path
+}
+
+var explainedWait = regexp.MustCompile(`(in|another) (\d+[dhms])+`)
+
+// Explain runs cellgate explain, and returns its output, with WAIT for each time, and its exit code.
+func Explain(t *testing.T, environment []string, arguments ...string) (string, int) {
+	t.Helper()
+	g := LaunchGate(t, CellgateBinary(t), environment, append([]string{"explain"}, arguments...)...)
+	code := g.ExitCode()
+	return explainedWait.ReplaceAllString(g.Log(), "$1 WAIT"), code
+}
+
+// WantExplained requires that explain succeeds, and that its output has each text.
+func WantExplained(t *testing.T, arguments []string, texts ...string) {
+	t.Helper()
+	got, code := Explain(t, nil, arguments...)
+	for _, text := range texts {
+		if code != 0 || !strings.Contains(got, text) {
+			t.Errorf("explain %q: want %q, got exit code %d and\n%s", arguments, text, code, got)
+		}
+	}
 }

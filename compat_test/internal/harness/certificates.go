@@ -1,9 +1,10 @@
-package compat_test
+package harness
 
 import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -15,16 +16,17 @@ import (
 	"time"
 )
 
-// certificates are files in PEM: an authority's certificate, and the certificate and key of a server on loopback.
-type certificates struct{ authority, certificate, key string }
+// Certificates are files in PEM: an authority's certificate, and the certificate and key of a server on loopback.
+type Certificates struct{ Authority, Certificate, Key string }
 
-// makeCertificates creates certificates that are valid for an hour.
-func makeCertificates(t testing.TB) certificates {
+// MakeCertificates creates certificates that are valid for an hour.
+func MakeCertificates(t testing.TB) Certificates {
 	t.Helper()
-	return makeCertificatesFor(t, "localhost", net.IPv4(127, 0, 0, 1))
+	return MakeCertificatesFor(t, "localhost", net.IPv4(127, 0, 0, 1))
 }
 
-func makeCertificatesFor(t testing.TB, name string, address net.IP) certificates {
+// MakeCertificatesFor is MakeCertificates for a server with the given name and address.
+func MakeCertificatesFor(t testing.TB, name string, address net.IP) Certificates {
 	t.Helper()
 	folder := t.TempDir()
 	write := func(name, kind string, content []byte) string {
@@ -56,10 +58,10 @@ func makeCertificatesFor(t testing.TB, name string, address net.IP) certificates
 	if err != nil {
 		t.Fatal(err)
 	}
-	return certificates{
-		authority:   write("authority.pem", "CERTIFICATE", sign(authority, authorityKey)),
-		certificate: write("server.pem", "CERTIFICATE", sign(server, serverKey)),
-		key:         write("server.key", "PRIVATE KEY", encodedKey),
+	return Certificates{
+		Authority:   write("authority.pem", "CERTIFICATE", sign(authority, authorityKey)),
+		Certificate: write("server.pem", "CERTIFICATE", sign(server, serverKey)),
+		Key:         write("server.key", "PRIVATE KEY", encodedKey),
 	}
 }
 
@@ -70,4 +72,36 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 		t.Fatal(err)
 	}
 	return key
+}
+
+// RootsOf returns a pool with the authority of the certificates.
+func RootsOf(t *testing.T, files Certificates) *x509.CertPool {
+	t.Helper()
+	authority, err := os.ReadFile(files.Authority)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	return roots
+}
+
+// MakeClientCertificate returns a self-signed certificate, and a file by which a server trusts it.
+func MakeClientCertificate(t testing.TB) (tls.Certificate, string) {
+	t.Helper()
+	key := newKey(t)
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	template.Subject.CommonName = "client"
+	content, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "client.pem")
+	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: content}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return tls.Certificate{Certificate: [][]byte{content}, PrivateKey: key}, path
 }

@@ -1,4 +1,4 @@
-package compat_test
+package harness
 
 import (
 	"context"
@@ -15,51 +15,54 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// longPeriod is so long that no token comes back during a test. Its window ends in 2069.
-const longPeriod = 50 * 365 * 24 * time.Hour
+// LongPeriod is so long that no token comes back during a test. Its window ends in 2069.
+const LongPeriod = 50 * 365 * 24 * time.Hour
 
-var algorithmNames = map[limiter.Algorithm]string{limiter.GCRA: "GCRA", limiter.Window: "Window"}
+// AlgorithmNames names the algorithms whose usage Store.Charged can read.
+var AlgorithmNames = map[limiter.Algorithm]string{limiter.GCRA: "GCRA", limiter.Window: "Window"}
 
-var identityCount atomic.Int64
+// IdentityCount numbers the identities of this process, so that no two tests share one.
+var IdentityCount atomic.Int64
 
-// newIdentity returns a Key that no test has used, so that tests can share a store.
-func newIdentity() string { return fmt.Sprint("id", identityCount.Add(1)) }
+// NewIdentity returns a Key that no test has used, so that tests can share a store.
+func NewIdentity() string { return fmt.Sprint("id", IdentityCount.Add(1)) }
 
-// longLimit returns a limit of count tokens that never refills. It fails closed, so only the store
+// LongLimit returns a limit of count tokens that never refills. It fails closed, so only the store
 // can allow a call.
-func longLimit(algorithm limiter.Algorithm, name, key string, count int64) limiter.Limit {
+func LongLimit(algorithm limiter.Algorithm, name, key string, count int64) limiter.Limit {
 	return limiter.Limit{
-		Name: name, Key: key, Algorithm: algorithm, Count: count, Period: longPeriod,
+		Name: name, Key: key, Algorithm: algorithm, Count: count, Period: LongPeriod,
 		OnFailure: limiter.FailClosed,
 	}
 }
 
-// A watchedLimiter is a Limiter with all that it has logged and told its Observer.
-type watchedLimiter struct {
+// A WatchedLimiter is a Limiter with all that it has logged and told its Observer.
+type WatchedLimiter struct {
 	*limiter.Limiter
 
 	mu      sync.Mutex
 	log     strings.Builder
-	health  []healthReport
+	health  []HealthReport
 	dropped map[string]int64
 
-	chargesDropped atomic.Int64 // tokens, without those of refunds
+	ChargesDropped atomic.Int64 // tokens, without those of refunds
 }
 
-type healthReport struct {
-	addr string
-	err  error
+// A HealthReport is one call of ObserveHealth.
+type HealthReport struct {
+	Addr string
+	Err  error
 }
 
-// openLimiter returns a Limiter that is closed with the test. Timeouts default to patience.
-func openLimiter(t testing.TB, config limiter.Config) *watchedLimiter {
+// OpenLimiter returns a Limiter that is closed with the test. Timeouts default to Patience.
+func OpenLimiter(t testing.TB, config limiter.Config) *WatchedLimiter {
 	t.Helper()
-	l := &watchedLimiter{dropped: map[string]int64{}}
+	l := &WatchedLimiter{dropped: map[string]int64{}}
 	if config.Timeout == 0 {
-		config.Timeout = patience
+		config.Timeout = Patience
 	}
 	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = patience
+		config.ConnectTimeout = Patience
 	}
 	config.Logger = slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	config.Observer = l
@@ -69,78 +72,85 @@ func openLimiter(t testing.TB, config limiter.Config) *watchedLimiter {
 	}
 	t.Cleanup(func() {
 		l.Close()
-		if t.Failed() && l.logged() != "" {
-			t.Logf("log of the Limiter:\n%s", l.logged())
+		if t.Failed() && l.Logged() != "" {
+			t.Logf("log of the Limiter:\n%s", l.Logged())
 		}
 	})
 	return l
 }
 
-func (l *watchedLimiter) Write(record []byte) (int, error) {
+// Write collects the Limiter's log.
+func (l *WatchedLimiter) Write(record []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.log.Write(record)
 }
 
-func (l *watchedLimiter) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
+// ObserveDecision does nothing, since the tests see each decision themselves.
+func (l *WatchedLimiter) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
 
-func (l *watchedLimiter) ObserveHealth(addr string, err error) {
+// ObserveHealth records a change for HealthReports.
+func (l *WatchedLimiter) ObserveHealth(addr string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.health = append(l.health, healthReport{addr, err})
+	l.health = append(l.health, HealthReport{addr, err})
 }
 
-func (l *watchedLimiter) ObserveChargeDropped(name string, tokens int64) {
-	l.chargesDropped.Add(max(tokens, 0))
+// ObserveChargeDropped records a cost for DroppedByName.
+func (l *WatchedLimiter) ObserveChargeDropped(name string, tokens int64) {
+	l.ChargesDropped.Add(max(tokens, 0))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dropped[name] += tokens
 }
 
-func (l *watchedLimiter) droppedByName() map[string]int64 {
+// DroppedByName returns the dropped costs of each limit.
+func (l *WatchedLimiter) DroppedByName() map[string]int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.dropped)
 }
 
-func (l *watchedLimiter) logged() string {
+// Logged returns the Limiter's log so far.
+func (l *WatchedLimiter) Logged() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.log.String()
 }
 
-func (l *watchedLimiter) healthReports() []healthReport {
+// HealthReports returns the changes of health so far, oldest first.
+func (l *WatchedLimiter) HealthReports() []HealthReport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.health)
 }
 
-// mustAllow makes a call that the store must allow.
-func (l *watchedLimiter) mustAllow(t testing.TB, limits ...limiter.Limit) limiter.Decision {
+// MustAllow makes a call that the store must allow.
+func (l *WatchedLimiter) MustAllow(t testing.TB, limits ...limiter.Limit) limiter.Decision {
 	t.Helper()
 	d := l.Allow(t.Context(), limits...)
 	if !d.Allowed || d.Source != limiter.SourceStore || d.Err != nil {
-		t.Fatalf("want a call that the store allows, got %s", verdictOf(d))
+		t.Fatalf("want a call that the store allows, got %s", VerdictOf(d))
 	}
 	return d
 }
 
-// mustRefuse makes a call that must be over a limit.
-func (l *watchedLimiter) mustRefuse(t testing.TB, limits ...limiter.Limit) limiter.Decision {
+// MustRefuse makes a call that must be over a limit.
+func (l *WatchedLimiter) MustRefuse(t testing.TB, limits ...limiter.Limit) limiter.Decision {
 	t.Helper()
 	d := l.Allow(t.Context(), limits...)
 	if !d.OverLimit() || d.Err != nil {
-		t.Fatalf("want a call that is over its limit, got %s", verdictOf(d))
+		t.Fatalf("want a call that is over its limit, got %s", VerdictOf(d))
 	}
 	return d
 }
 
-// awaitStore waits until the store decides so many calls in a row that every master has had some.
-func (l *watchedLimiter) awaitStore(t testing.TB) {
+// AwaitStore waits until the store decides so many calls in a row that every master has had some.
+func (l *WatchedLimiter) AwaitStore(t testing.TB) {
 	t.Helper()
-	eventually(t, "the store decides", failoverPatience, func() bool {
+	Eventually(t, "the store decides", FailoverPatience, func() bool {
 		for range 50 {
-			if !l.Allow(t.Context(), longLimit(limiter.GCRA, "await", newIdentity(), 1)).Allowed {
+			if !l.Allow(t.Context(), LongLimit(limiter.GCRA, "await", NewIdentity(), 1)).Allowed {
 				return false
 			}
 		}
@@ -148,8 +158,29 @@ func (l *watchedLimiter) awaitStore(t testing.TB) {
 	})
 }
 
-// verdictOf describes a decision without its keys, which may be huge.
-func verdictOf(d limiter.Decision) string {
+// VerdictOf describes a decision without its keys, which may be huge.
+func VerdictOf(d limiter.Decision) string {
 	return fmt.Sprintf("allowed %t, over limit %t, source %v, error %v",
 		d.Allowed, d.OverLimit(), d.Source, d.Err)
+}
+
+// LeasedLimit returns a LongLimit that takes leases.
+func LeasedLimit(algorithm limiter.Algorithm, key string, count int64) limiter.Limit {
+	lim := LongLimit(algorithm, "hot", key, count)
+	lim.Lease = true
+	return lim
+}
+
+// SpendUntilLeased calls until a lease decides, and returns the number of calls. It fails if the
+// tokens run out first, which needs a machine so slow that the key never counts as busy.
+func SpendUntilLeased(t testing.TB, l *WatchedLimiter, lim limiter.Limit) (allowed int64, err error) {
+	for {
+		d := l.Allow(t.Context(), lim)
+		if !d.Allowed {
+			return allowed, fmt.Errorf("no lease in %d calls: %s", allowed, VerdictOf(d))
+		}
+		if allowed++; d.Source == limiter.SourceLease {
+			return allowed, nil
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package compat_test
+package harness
 
 import (
 	"bytes"
@@ -9,30 +9,31 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// A replyFate is what a faultyProxy does with the replies on a connection.
-type replyFate int32
+// A ReplyFate is what a FaultyProxy does with the replies on a connection.
+type ReplyFate int32
 
+// The fates of replies.
 const (
-	deliverReplies replyFate = iota
-	dropReplies              // the connection stays open and silent
-	cutAtReply               // the connection is closed in place of the next reply
+	DeliverReplies ReplyFate = iota
+	DropReplies              // the connection stays open and silent
+	CutAtReply               // the connection is closed in place of the next reply
 )
 
-// A faultyProxy forwards every request, so the server carries it out, but can lose the replies.
-type faultyProxy struct {
-	address string
-	port    int
+// A FaultyProxy forwards every request, so the server carries it out, but can lose the replies.
+type FaultyProxy struct {
+	Address string
+	Port    int
 }
 
-// startFaultyProxy shows judge each piece of input that has a CL.* command. Judge may edit it. The
-// first fate other than deliverReplies holds for the rest of that connection.
-func startFaultyProxy(t testing.TB, target string, judge func(input []byte) replyFate) faultyProxy {
+// StartFaultyProxy shows judge each piece of input that has a CL.* command. Judge may edit it. The
+// first fate other than DeliverReplies holds for the rest of that connection.
+func StartFaultyProxy(t testing.TB, target string, judge func(input []byte) ReplyFate) FaultyProxy {
 	t.Helper()
 	address := testenv.ServeOnLoopback(t, func(client net.Conn) { relayWithFaults(client, target, judge) })
-	return faultyProxy{address.String(), address.Port}
+	return FaultyProxy{address.String(), address.Port}
 }
 
-func relayWithFaults(client net.Conn, target string, judge func([]byte) replyFate) {
+func relayWithFaults(client net.Conn, target string, judge func([]byte) ReplyFate) {
 	defer client.Close()
 	server, err := net.Dial("tcp", target)
 	if err != nil {
@@ -47,7 +48,7 @@ func relayWithFaults(client net.Conn, target string, judge func([]byte) replyFat
 			if err != nil {
 				return
 			}
-			if replyFate(fate.Load()) == deliverReplies && bytes.Contains(buffer[:n], []byte("\r\nCL.")) {
+			if ReplyFate(fate.Load()) == DeliverReplies && bytes.Contains(buffer[:n], []byte("\r\nCL.")) {
 				fate.Store(int32(judge(buffer[:n])))
 			}
 			if _, err := server.Write(buffer[:n]); err != nil {
@@ -60,10 +61,10 @@ func relayWithFaults(client net.Conn, target string, judge func([]byte) replyFat
 		if err != nil {
 			return
 		}
-		switch replyFate(fate.Load()) {
-		case cutAtReply:
+		switch ReplyFate(fate.Load()) {
+		case CutAtReply:
 			return
-		case deliverReplies:
+		case DeliverReplies:
 			if _, err := client.Write(buffer[:n]); err != nil {
 				return
 			}
@@ -71,23 +72,25 @@ func relayWithFaults(client net.Conn, target string, judge func([]byte) replyFat
 	}
 }
 
-// A replyTrap is a judge for a faultyProxy that strikes once each time it is armed.
-type replyTrap struct{ armed atomic.Pointer[armedTrap] }
+// A ReplyTrap is a judge for a FaultyProxy that strikes once each time it is armed.
+type ReplyTrap struct{ armed atomic.Pointer[armedTrap] }
 
 type armedTrap struct {
 	text string
-	fate replyFate
+	fate ReplyFate
 }
 
-// arm gives a fate to the next command that contains a text.
-func (r *replyTrap) arm(text string, fate replyFate) { r.armed.Store(&armedTrap{text, fate}) }
+// Arm gives a fate to the next command that contains a text.
+func (r *ReplyTrap) Arm(text string, fate ReplyFate) { r.armed.Store(&armedTrap{text, fate}) }
 
-func (r *replyTrap) hasStruck() bool { return r.armed.Load() == nil }
+// HasStruck reports whether the awaited request has come.
+func (r *ReplyTrap) HasStruck() bool { return r.armed.Load() == nil }
 
-func (r *replyTrap) judge(input []byte) replyFate {
+// Judge is the function to give StartFaultyProxy.
+func (r *ReplyTrap) Judge(input []byte) ReplyFate {
 	trap := r.armed.Load()
 	if trap != nil && bytes.Contains(input, []byte(trap.text)) && r.armed.CompareAndSwap(trap, nil) {
 		return trap.fate
 	}
-	return deliverReplies
+	return DeliverReplies
 }

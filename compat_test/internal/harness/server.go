@@ -1,7 +1,4 @@
-// Package compat_test uses the built binary as a stranger would: by its command line, with real clients, over sockets.
-//
-// The default level has only smoke tests of the two programs. Begin any other test with testenv.SkipUnlessAll.
-package compat_test
+package harness
 
 import (
 	"bufio"
@@ -14,10 +11,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,111 +21,66 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// heavy asks for the sizes and durations that the product is meant for.
-var heavy = testenv.Heavy()
+// A Process is a running server.
+type Process struct {
+	T       testing.TB
+	Command *exec.Cmd
+	Address string
+	mu      sync.Mutex // guards Stdout while the process runs
+	Stdout  string     // all that it wrote; to be read once it has ended
+	Stderr  *bytes.Buffer
+	Ended   chan struct{}
+	Err     error // how it ended
+}
 
-// patience is how long a test waits for something that must happen.
-const patience = time.Minute
-
-// eventually waits until the condition holds.
-func eventually(t testing.TB, what string, patience time.Duration, condition func() bool) {
+// Start starts a server on a free port of loopback and waits until it logs that it is ready.
+func Start(t testing.TB, arguments ...string) *Process {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("still not so: ", what)
-		}
-	}
+	return StartAs(t, false, testenv.FreePort(t), arguments...)
 }
 
-func TestMain(m *testing.M) {
-	testenv.SetParallel(testenv.Size(6, 3)) // short tests mostly wait, long ones compute
-	testenv.Main(m, "cellserver", "cellgate")
-}
-
-// binary returns the path of the server, built once.
-func binary(t testing.TB, race bool) string {
+// StartAs starts a server that is to have a certain port, where 0 means no TCP, or to be built with the race detector.
+func StartAs(t testing.TB, race bool, port int, arguments ...string) *Process {
 	t.Helper()
-	if race {
-		return buildWith(t, "cellserver", "race", "CGO_ENABLED=1", "-race")
-	}
-	return testenv.Program(t, "cellserver")
+	return Launch(t, race, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...))
 }
 
-// staticBinary returns the path of a program that needs no C library, as in a release.
-func staticBinary(t testing.TB, program string) string {
-	t.Helper()
-	if os.Getenv("CGO_ENABLED") == "0" {
-		return testenv.Program(t, program)
-	}
-	return buildWith(t, program, "static", "CGO_ENABLED=0")
-}
-
-func buildWith(t testing.TB, program, variant, cgo string, flags ...string) string {
-	t.Helper()
-	return testenv.Build(t, program+"-"+variant, func(path string) error {
-		return testenv.RunIn("..", "env", slices.Concat([]string{cgo, "go", "build", "-o", path}, flags, []string{"./cmd/" + program})...)
-	})
-}
-
-// A process is a running server.
-type process struct {
-	t       testing.TB
-	command *exec.Cmd
-	address string
-	mu      sync.Mutex // guards stdout while the process runs
-	stdout  string     // all that it wrote; to be read once it has ended
-	stderr  *bytes.Buffer
-	ended   chan struct{}
-	err     error // how it ended
-}
-
-// start starts a server on a free port of loopback and waits until it logs that it is ready.
-func start(t testing.TB, arguments ...string) *process {
-	t.Helper()
-	return startAs(t, false, testenv.FreePort(t), arguments...)
-}
-
-// startAs starts a server that is to have a certain port, where 0 means no TCP, or to be built with the race detector.
-func startAs(t testing.TB, race bool, port int, arguments ...string) *process {
-	t.Helper()
-	return launch(t, race, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...))
-}
-
-// startWithEnv is start with one more variable, NAME=value, in the server's environment.
-func startWithEnv(t testing.TB, variable string, arguments ...string) *process {
+// StartWithEnv is Start with one more variable, NAME=value, in the server's environment.
+func StartWithEnv(t testing.TB, variable string, arguments ...string) *Process {
 	t.Helper()
 	port := testenv.FreePort(t)
-	return launch(t, false, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...), variable)
+	return Launch(t, false, port, append([]string{"--bind", "127.0.0.1", "--port", fmt.Sprint(port)}, arguments...), variable)
 }
 
-// startWithFile starts a server with a configuration file.
-func startWithFile(t testing.TB, path string, port int) *process {
+// StartWithFile starts a server with a configuration file.
+func StartWithFile(t testing.TB, path string, port int) *Process {
 	t.Helper()
-	return launch(t, false, port, []string{path, "--bind", "127.0.0.1", "--port", fmt.Sprint(port)})
+	return Launch(t, false, port, []string{path, "--bind", "127.0.0.1", "--port", fmt.Sprint(port)})
 }
 
-func launch(t testing.TB, race bool, port int, arguments []string, environment ...string) *process {
+// Launch starts a server with just these arguments, and waits until it is ready.
+func Launch(t testing.TB, race bool, port int, arguments []string, environment ...string) *Process {
 	t.Helper()
-	return launchCommand(t, testenv.Command(binary(t, race), arguments...), port, environment...)
+	return LaunchCommand(t, testenv.Command(Binary(t, race), arguments...), port, environment...)
 }
 
-// launchCommand is launch for a command that is a server, or replaces itself with one.
-func launchCommand(t testing.TB, command *exec.Cmd, port int, environment ...string) *process {
+// LaunchCommand is Launch for a command that is a server, or replaces itself with one.
+func LaunchCommand(t testing.TB, command *exec.Cmd, port int, environment ...string) *Process {
 	t.Helper()
-	p := &process{
-		t:       t,
-		command: command,
-		address: fmt.Sprintf("127.0.0.1:%d", port),
-		stderr:  &bytes.Buffer{},
-		ended:   make(chan struct{}),
+	p := &Process{
+		T:       t,
+		Command: command,
+		Address: fmt.Sprintf("127.0.0.1:%d", port),
+		Stderr:  &bytes.Buffer{},
+		Ended:   make(chan struct{}),
 	}
-	p.command.Dir, p.command.Stderr = t.TempDir(), p.stderr // the folder of its snapshot
-	p.command.Env = append(os.Environ(), environment...)
-	stdout, err := p.command.StdoutPipe()
+	p.Command.Dir, p.Command.Stderr = t.TempDir(), p.Stderr // the folder of its snapshot
+	p.Command.Env = append(os.Environ(), environment...)
+	stdout, err := p.Command.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.command.Start(); err != nil {
+	if err := p.Command.Start(); err != nil {
 		t.Fatal(err)
 	}
 	out := bufio.NewReader(stdout)
@@ -140,85 +90,88 @@ func launchCommand(t testing.TB, command *exec.Cmd, port int, environment ...str
 		line, err = out.ReadString('\n')
 		banner += line
 	}
-	p.stdout = banner
+	p.Stdout = banner
 	go func() {
 		for more := true; more; {
 			line, err := out.ReadString('\n')
 			more = err == nil // a process that ends closes its end
 			p.mu.Lock()
-			p.stdout += line
+			p.Stdout += line
 			p.mu.Unlock()
 		}
-		p.err = p.command.Wait()
-		close(p.ended)
+		p.Err = p.Command.Wait()
+		close(p.Ended)
 	}()
-	t.Cleanup(p.kill)
+	t.Cleanup(p.Kill)
 	if err != nil {
-		<-p.ended
-		t.Fatalf("it does not serve: %v\n%s", p.err, p.stderr)
+		<-p.Ended
+		t.Fatalf("it does not serve: %v\n%s", p.Err, p.Stderr)
 	}
 	return p
 }
 
-// logs waits until the server has logged a text.
-func (p *process) logs(text string) {
-	p.t.Helper()
-	waitFor(p.t, "it logs "+text, func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return strings.Contains(p.stdout, text)
-	})
+// Logs waits until the server has logged a text.
+func (p *Process) Logs(text string) {
+	p.T.Helper()
+	WaitFor(p.T, "it logs "+text, func() bool { return p.HasLogged(text) })
 }
 
-// kill ends the process without warning, as a crash would.
-func (p *process) kill() {
-	_ = p.command.Process.Kill() // fails only where it has ended
-	<-p.ended
+// HasLogged reports whether the server has logged a text so far.
+func (p *Process) HasLogged(text string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return strings.Contains(p.Stdout, text)
 }
 
-// stop sends a signal and verifies that the process ends cleanly. Windows has no such signal, so there the process is
+// Kill ends the process without warning, as a crash would.
+func (p *Process) Kill() {
+	_ = p.Command.Process.Kill() // fails only where it has ended
+	<-p.Ended
+}
+
+// Stop sends a signal and verifies that the process ends cleanly. Windows has no such signal, so there the process is
 // killed.
-func (p *process) stop(signal os.Signal) {
-	p.t.Helper()
+func (p *Process) Stop(signal os.Signal) {
+	p.T.Helper()
 	if runtime.GOOS == "windows" {
-		p.kill()
+		p.Kill()
 		return
 	}
-	if err := p.command.Process.Signal(signal); err != nil {
-		p.t.Fatal(err)
+	if err := p.Command.Process.Signal(signal); err != nil {
+		p.T.Fatal(err)
 	}
-	p.endsAfter(signal.String())
+	p.EndsAfter(signal.String())
 }
 
-// endsAfter verifies that a process that was told to end does so cleanly.
-func (p *process) endsAfter(what string) {
-	p.t.Helper()
+// EndsAfter verifies that a process that was told to end does so cleanly.
+func (p *Process) EndsAfter(what string) {
+	p.T.Helper()
 	select {
-	case <-p.ended:
-	case <-time.After(patience):
-		p.t.Fatalf("it does not end within %v of %s", patience, what)
+	case <-p.Ended:
+	case <-time.After(Patience):
+		p.T.Fatalf("it does not end within %v of %s", Patience, what)
 	}
-	if p.err != nil || p.stderr.Len() > 0 {
-		p.t.Errorf("%v after %s\n%s", p.err, what, p.stderr)
+	if p.Err != nil || p.Stderr.Len() > 0 {
+		p.T.Errorf("%v after %s\n%s", p.Err, what, p.Stderr)
 	}
 }
 
-// dial opens a connection that ends with the test.
-func (p *process) dial() net.Conn {
-	p.t.Helper()
-	nc, err := net.Dial("tcp", p.address)
+// Dial opens a connection that ends with the test.
+func (p *Process) Dial() net.Conn {
+	p.T.Helper()
+	nc, err := net.Dial("tcp", p.Address)
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
-	p.t.Cleanup(func() { nc.Close() })
+	p.T.Cleanup(func() { nc.Close() })
 	return nc
 }
 
-// exitCode runs the server until it ends by itself.
-func exitCode(t testing.TB, arguments ...string) (code int, stdout, stderr string) {
+// ExitCode runs the server until it ends by itself.
+func ExitCode(t testing.TB, arguments ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	command := testenv.Command(binary(t, false), arguments...)
+	command := testenv.Command(Binary(t, false), arguments...)
 	command.Stdout, command.Stderr = &out, &errOut
 	err := command.Run()
 	var exit *exec.ExitError
@@ -228,8 +181,8 @@ func exitCode(t testing.TB, arguments ...string) (code int, stdout, stderr strin
 	return command.ProcessState.ExitCode(), out.String(), errOut.String()
 }
 
-// socketPath returns a path for a Unix socket. The system's limit is about 100 bytes, so t.TempDir's can be too long.
-func socketPath(t testing.TB) string {
+// SocketPath returns a path for a Unix socket. The system's limit is about 100 bytes, so t.TempDir's can be too long.
+func SocketPath(t testing.TB) string {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "cell")
 	if err != nil {
@@ -239,10 +192,10 @@ func socketPath(t testing.TB) string {
 	return filepath.Join(folder, "socket")
 }
 
-// goRedis returns a go-redis client of the server.
-func goRedis(t testing.TB, p *process, configure func(*redis.Options)) *redis.Client {
+// GoRedis returns a go-redis client of the server.
+func GoRedis(t testing.TB, p *Process, configure func(*redis.Options)) *redis.Client {
 	t.Helper()
-	options := &redis.Options{Addr: p.address, ReadTimeout: patience}
+	options := &redis.Options{Addr: p.Address, ReadTimeout: Patience}
 	if configure != nil {
 		configure(options)
 	}
@@ -251,8 +204,8 @@ func goRedis(t testing.TB, p *process, configure func(*redis.Options)) *redis.Cl
 	return client
 }
 
-// throttle asks with go-redis and returns the five integers.
-func throttle(t testing.TB, client *redis.Client, arguments ...any) []int64 {
+// Throttle asks with go-redis and returns the five integers.
+func Throttle(t testing.TB, client *redis.Client, arguments ...any) []int64 {
 	t.Helper()
 	reply, err := client.Do(context.Background(), append([]any{"CL.THROTTLE"}, arguments...)...).Int64Slice()
 	if err != nil {
@@ -261,17 +214,11 @@ func throttle(t testing.TB, client *redis.Client, arguments ...any) []int64 {
 	return reply
 }
 
-func oneLine(text string) bool {
-	return strings.Count(text, "\n") == 1 && strings.HasSuffix(text, "\n")
-}
+// FrontEnds are the options that choose the server's own front end and the portable one.
+var FrontEnds = [][]string{nil, {"--io", "goroutines"}}
 
-// frontEnds are the options that choose the server's own front end and the portable one.
-var frontEnds = [][]string{nil, {"--io", "goroutines"}}
-
-var endSignals = []os.Signal{syscall.SIGTERM, syscall.SIGINT}
-
-// infoNumber returns a numeric field of INFO.
-func infoNumber(t testing.TB, client *redis.Client, field string) (n int) {
+// InfoNumber returns a numeric field of INFO.
+func InfoNumber(t testing.TB, client *redis.Client, field string) (n int) {
 	t.Helper()
 	info, err := client.Info(t.Context()).Result()
 	if err != nil {
@@ -282,15 +229,4 @@ func infoNumber(t testing.TB, client *redis.Client, field string) (n int) {
 		t.Fatalf("INFO, %s: %v", field, err)
 	}
 	return n
-}
-func waitFor(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	eventually(t, what, patience, condition)
-}
-
-func writeText(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
 }

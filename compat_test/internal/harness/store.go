@@ -1,4 +1,4 @@
-package compat_test
+package harness
 
 import (
 	"fmt"
@@ -13,22 +13,23 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// A limiterStore is a single server or the nodes of a cluster, masters first.
-type limiterStore []*storeNode
+// A Store is a single server or the nodes of a cluster, masters first.
+type Store []*StoreNode
 
-// A storeNode is a server with a client that operates it.
-type storeNode struct {
-	*process
-	client    *redis.Client
-	port      int
+// A StoreNode is a server with a client that operates it.
+type StoreNode struct {
+	*Process
+	Client    *redis.Client
+	Port      int
 	arguments []string
 }
 
-func startStoreNode(t testing.TB, port int, arguments ...string) *storeNode {
+// StartStoreNode starts a server that saves no snapshots, with a client that never retries.
+func StartStoreNode(t testing.TB, port int, arguments ...string) *StoreNode {
 	t.Helper()
-	n := &storeNode{port: port, arguments: append([]string{"--save", ""}, arguments...)}
-	n.start(t)
-	n.client = goRedis(t, n.process, func(options *redis.Options) {
+	n := &StoreNode{Port: port, arguments: append([]string{"--save", ""}, arguments...)}
+	n.Start(t)
+	n.Client = GoRedis(t, n.Process, func(options *redis.Options) {
 		options.MaxRetries, options.PoolSize = -1, 1
 		if i := slices.Index(arguments, "--requirepass"); i >= 0 {
 			options.Password = arguments[i+1]
@@ -37,103 +38,110 @@ func startStoreNode(t testing.TB, port int, arguments ...string) *storeNode {
 	return n
 }
 
-// start starts the server, or starts it again without its keys.
-func (n *storeNode) start(t testing.TB) {
+// Start starts the server, or starts it again without its keys.
+func (n *StoreNode) Start(t testing.TB) {
 	t.Helper()
-	n.process = startAs(t, false, n.port, n.arguments...)
+	n.Process = StartAs(t, false, n.Port, n.arguments...)
 }
 
-// do sends a command that must succeed.
-func (n *storeNode) do(t testing.TB, words ...any) string {
+// Do sends a command that must succeed.
+func (n *StoreNode) Do(t testing.TB, words ...any) string {
 	t.Helper()
-	reply, err := n.client.Do(t.Context(), words...).Result()
+	reply, err := n.Client.Do(t.Context(), words...).Result()
 	if err != nil {
-		t.Fatalf("%v at %s: %v", words, n.address, err)
+		t.Fatalf("%v at %s: %v", words, n.Address, err)
 	}
 	return fmt.Sprint(reply)
 }
 
-// await repeats a command until its reply contains a text.
-func (n *storeNode) await(t testing.TB, text string, words ...any) {
+// Await repeats a command until its reply contains a text.
+func (n *StoreNode) Await(t testing.TB, text string, words ...any) {
 	t.Helper()
-	what := fmt.Sprintf("%s answers %v with %q", n.address, words, text)
-	eventually(t, what, failoverPatience, func() bool {
-		reply, err := n.client.Do(t.Context(), words...).Result()
+	what := fmt.Sprintf("%s answers %v with %q", n.Address, words, text)
+	Eventually(t, what, FailoverPatience, func() bool {
+		reply, err := n.Client.Do(t.Context(), words...).Result()
 		return err == nil && strings.Contains(fmt.Sprint(reply), text)
 	})
 }
 
-func (n *storeNode) id(t testing.TB) string { return n.do(t, "CLUSTER", "MYID") }
+// ID returns the node's ID in its cluster.
+func (n *StoreNode) ID(t testing.TB) string { return n.Do(t, "CLUSTER", "MYID") }
 
-func (n *storeNode) url() string { return "redis://" + n.address }
+// URL returns the node's URL, without credentials.
+func (n *StoreNode) URL() string { return "redis://" + n.Address }
 
-func (s limiterStore) url() string { return s[0].url() }
+// URL returns the URL of the first node.
+func (s Store) URL() string { return s[0].URL() }
 
-func startSingleStore(t testing.TB, arguments ...string) limiterStore {
+// StartSingleStore starts a store of one server.
+func StartSingleStore(t testing.TB, arguments ...string) Store {
 	t.Helper()
-	return limiterStore{startStoreNode(t, testenv.FreePort(t), arguments...)}
+	return Store{StartStoreNode(t, testenv.FreePort(t), arguments...)}
 }
 
-// clusterMasters is the number of masters in the Limiter's test clusters.
-const clusterMasters = 3
+// ClusterMasters is the number of masters in the Limiter's test clusters.
+const ClusterMasters = 3
 
-// startClusterStore starts a cluster without replicas.
-func startClusterStore(t testing.TB, arguments ...string) (s limiterStore) {
+// StartClusterStore starts a cluster without replicas.
+func StartClusterStore(t testing.TB, arguments ...string) (s Store) {
 	t.Helper()
-	for range clusterMasters {
-		s = append(s, startClusterNode(t, testenv.FreePort(t), arguments...))
+	for range ClusterMasters {
+		s = append(s, StartClusterNode(t, testenv.FreePort(t), arguments...))
 	}
-	s.formCluster(t)
+	s.FormCluster(t)
 	return s
 }
 
-func startClusterNode(t testing.TB, port int, arguments ...string) *storeNode {
+// StartClusterNode starts a node that has not joined a cluster yet.
+func StartClusterNode(t testing.TB, port int, arguments ...string) *StoreNode {
 	t.Helper()
-	return startStoreNode(t, port, append([]string{"--cluster-enabled", "yes", "--shards", "1"}, arguments...)...)
+	return StartStoreNode(t, port, append([]string{"--cluster-enabled", "yes", "--shards", "1"}, arguments...)...)
 }
 
-// formCluster divides the slots among the first nodes, and makes any others replicas of the very
+// FormCluster divides the slots among the first nodes, and makes any others replicas of the very
 // first. It needs no redis-cli.
-func (s limiterStore) formCluster(t testing.TB) {
+func (s Store) FormCluster(t testing.TB) {
 	t.Helper()
 	for i, n := range s {
 		if i > 0 {
-			n.await(t, "OK", "CLUSTER", "MEET", "127.0.0.1", s[0].port)
-			n.await(t, s[0].id(t), "CLUSTER", "NODES")
+			n.Await(t, "OK", "CLUSTER", "MEET", "127.0.0.1", s[0].Port)
+			n.Await(t, s[0].ID(t), "CLUSTER", "NODES")
 		}
-		if i < clusterMasters {
-			n.await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", firstSlotOf(i), firstSlotOf(i+1)-1)
+		if i < ClusterMasters {
+			n.Await(t, "OK", "CLUSTER", "ADDSLOTSRANGE", FirstSlotOf(i), FirstSlotOf(i+1)-1)
 		} else {
-			n.await(t, "OK", "CLUSTER", "REPLICATE", s[0].id(t))
-			n.await(t, "master_link_status:up", "INFO", "replication")
+			n.Await(t, "OK", "CLUSTER", "REPLICATE", s[0].ID(t))
+			n.Await(t, "master_link_status:up", "INFO", "replication")
 		}
 	}
 	for _, n := range s {
-		n.await(t, fmt.Sprintf("cluster_known_nodes:%d\r", len(s)), "CLUSTER", "INFO")
-		n.await(t, "cluster_state:ok", "CLUSTER", "INFO")
+		n.Await(t, fmt.Sprintf("cluster_known_nodes:%d\r", len(s)), "CLUSTER", "INFO")
+		n.Await(t, "cluster_state:ok", "CLUSTER", "INFO")
 	}
-	for i, n := range s[:clusterMasters] { // a master serves only once it has its lease
-		n.await(t, "0", "EXISTS", identityOn(i))
+	for i, n := range s[:ClusterMasters] { // a master serves only once it has its lease
+		n.Await(t, "0", "EXISTS", IdentityOn(i))
 	}
 }
 
-func firstSlotOf(master int) int { return master * slot.Count / clusterMasters }
+// FirstSlotOf returns the lowest slot that FormCluster gives a master.
+func FirstSlotOf(master int) int { return master * slot.Count / ClusterMasters }
 
-// identityOn returns a new identity in one of the slots that formCluster gives a master.
-func identityOn(master int) string {
+// IdentityOn returns a new identity in one of the slots that FormCluster gives a master.
+func IdentityOn(master int) string {
 	for {
-		id := newIdentity()
-		if at := slot.Of([]byte(id)); at >= firstSlotOf(master) && at < firstSlotOf(master+1) {
+		id := NewIdentity()
+		if at := slot.Of([]byte(id)); at >= FirstSlotOf(master) && at < FirstSlotOf(master+1) {
 			return id
 		}
 	}
 }
 
-type storeStarter func(t testing.TB, arguments ...string) limiterStore
+// A StoreStarter is StartSingleStore or StartClusterStore.
+type StoreStarter func(t testing.TB, arguments ...string) Store
 
-// onBothStores runs a test for a single server and for a cluster, in parallel.
-func onBothStores(t *testing.T, test func(*testing.T, storeStarter)) {
-	for name, start := range map[string]storeStarter{"single": startSingleStore, "cluster": startClusterStore} {
+// OnBothStores runs a test for a single server and for a cluster, in parallel.
+func OnBothStores(t *testing.T, test func(*testing.T, StoreStarter)) {
+	for name, start := range map[string]StoreStarter{"single": StartSingleStore, "cluster": StartClusterStore} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, start)
@@ -141,17 +149,17 @@ func onBothStores(t *testing.T, test func(*testing.T, storeStarter)) {
 	}
 }
 
-// charged asks the servers, not a Limiter, how many tokens were taken from each longLimit. It
+// Charged asks the servers, not a Limiter, how many tokens were taken from each LongLimit. It
 // spells out the format of stored keys, which must not change.
-func (s limiterStore) charged(t testing.TB, limits ...limiter.Limit) []int64 {
+func (s Store) Charged(t testing.TB, limits ...limiter.Limit) []int64 {
 	t.Helper()
 	tokens := slices.Repeat([]int64{-1}, len(limits))
-	waitFor(t, "every key is served", func() bool {
+	WaitFor(t, "every key is served", func() bool {
 		for _, n := range s {
-			pipeline, probes := n.client.Pipeline(), map[int]*redis.Cmd{}
+			pipeline, probes := n.Client.Pipeline(), map[int]*redis.Cmd{}
 			for i, lim := range limits {
 				if tokens[i] < 0 {
-					probes[i] = pipeline.Do(t.Context(), probeOf(lim)...)
+					probes[i] = pipeline.Do(t.Context(), ProbeOf(lim)...)
 				}
 			}
 			_, _ = pipeline.Exec(t.Context()) // each probe has its own error, usually MOVED
@@ -166,25 +174,65 @@ func (s limiterStore) charged(t testing.TB, limits ...limiter.Limit) []int64 {
 	return tokens
 }
 
-func (s limiterStore) wantCharged(t testing.TB, lim limiter.Limit, want int64) {
+// WantCharged requires that so many tokens were taken from a LongLimit.
+func (s Store) WantCharged(t testing.TB, lim limiter.Limit, want int64) {
 	t.Helper()
-	if got := s.charged(t, lim)[0]; got != want {
+	if got := s.Charged(t, lim)[0]; got != want {
 		t.Errorf("limit %s of %s is charged %d tokens, want %d", lim.Name, lim.Key, got, want)
 	}
 }
 
-func probeOf(lim limiter.Limit) []any {
+// ProbeOf returns the command that reads a LongLimit without charging it.
+func ProbeOf(lim limiter.Limit) []any {
 	var maxBurst any = lim.Count - 1
 	if lim.Algorithm == limiter.Window {
 		maxBurst = "WINDOW"
 	}
-	return []any{"CL.PROBE", storedKeyOf(lim), maxBurst, lim.Count, int64(longPeriod.Seconds()), 0}
+	return []any{"CL.PROBE", StoredKeyOf(lim), maxBurst, lim.Count, int64(LongPeriod.Seconds()), 0}
 }
 
-func storedKeyOf(lim limiter.Limit) string {
+// StoredKeyOf returns the key under which a LongLimit is stored.
+func StoredKeyOf(lim limiter.Limit) string {
 	rate := fmt.Sprint(lim.Count)
 	if lim.Algorithm == limiter.Window {
 		rate = "w"
 	}
-	return fmt.Sprintf("rl:{%s}:%s:%s/%.0fh", lim.Key, lim.Name, rate, longPeriod.Hours())
+	return fmt.Sprintf("rl:{%s}:%s:%s/%.0fh", lim.Key, lim.Name, rate, LongPeriod.Hours())
+}
+
+// Used returns what a caller has used of a policy's first limit, or a key of a rule. what is the two with
+// a space between them.
+func (n *StoreNode) Used(t *testing.T, what string) int64 {
+	caller, limit, _ := strings.Cut(what, " ")
+	if strings.Contains(limit, "/") {
+		reply, err := n.Client.Do(t.Context(), "CL.MCHECK", caller, limit, 0).Slice()
+		if err != nil {
+			return -1
+		}
+		figures := reply[3].([]any)[0].([]any)
+		return figures[6].(int64) - figures[7].(int64)
+	}
+	usage, err := n.Client.Do(t.Context(), "CL.USAGE", caller, limit).Result()
+	if err != nil {
+		return -1
+	}
+	return MapsIn(MapsIn(usage.(map[any]any), "policies")[0], "limits")[0]["used"].(int64)
+}
+
+// StartTLSStore starts one server or a cluster, and returns the TLS address of a node.
+func StartTLSStore(t *testing.T, nodes int, arguments []string) (s Store, address string) {
+	t.Helper()
+	start := StartStoreNode
+	if nodes > 1 {
+		start = StartClusterNode
+	}
+	for range nodes {
+		port := testenv.FreePort(t)
+		address = testenv.Address(port)
+		s = append(s, start(t, testenv.FreePort(t), append(arguments, "--tls-port", fmt.Sprint(port))...))
+	}
+	if nodes > 1 {
+		s.FormCluster(t)
+	}
+	return s, address
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gatetest"
 )
 
-// The tests with a store that answers are in compat_test.
+// The tests with a store that answers are in compat_test/cellgate.
 func TestPoliciesBeforeTheStoreHasAnswered(t *testing.T) {
 	play(t, gatetest.New(t, gatetest.StoreDown(t), `
 domain: shop
