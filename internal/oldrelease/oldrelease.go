@@ -42,6 +42,7 @@ func Build(t *testing.T, commit, name string, main ...string) string {
 	source := Source(t, commit)
 	return testenv.Build(t, commit+"-"+name, func(path string) error {
 		// With -trimpath, the next run finds it cached.
-		return testenv.RunIn(source, "go", append([]string{"build", "-buildvcs=false", "-trimpath", "-o", path}, main...)...)
+		arguments := append([]string{"-buildvcs=false", "-trimpath"}, main...)
+		return testenv.RunIn(source, "go", testenv.LinkArguments(path, arguments...)...)
 	})
 }

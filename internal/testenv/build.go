@@ -15,6 +15,9 @@ import (
 // several packages share one build.
 const programsVariable = "CELLSERVER_PROGRAMS"
 
+// prebuilt is read before Main sets the variable, so a program that Main leaves out is built on demand.
+var prebuilt = os.Getenv(programsVariable)
+
 var (
 	builds       sync.Map // of func() (path string, err error), by name
 	buildsFolder string
@@ -46,6 +49,9 @@ func Main(m *testing.M, programs ...string) {
 func Program(t testing.TB, name string) string {
 	t.Helper()
 	path, err := program(name)
+	if err == nil {
+		err = reportSources(name)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,11 +59,19 @@ func Program(t testing.TB, name string) string {
 }
 
 func program(name string) (path string, err error) {
-	if folder := os.Getenv(programsVariable); folder != "" {
-		return exec.LookPath(filepath.Join(folder, name))
+	if prebuilt != "" {
+		return exec.LookPath(filepath.Join(prebuilt, name))
 	}
 	return buildOnce(name, func(path string) error {
-		return RunIn("", "go", "build", "-o", path, "github.com/cellserver/cellserver/cmd/"+name)
+		main := "github.com/cellserver/cellserver/cmd/" + name
+		sources, err := sourcesOf(main)
+		if err != nil {
+			return err
+		}
+		unreported.Store(name, sources)
+		unlock := lockFolder(sources[len(sources)-1]) // of packages that start together, one links
+		defer unlock()
+		return RunIn("", "go", LinkArguments(path, main)...)
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
@@ -60,6 +59,7 @@ func StaticBinary(t testing.TB, program string) string {
 func buildWith(t testing.TB, program, variant, cgo string, flags ...string) string {
 	t.Helper()
 	return testenv.Build(t, program+"-"+variant, func(path string) error {
-		return testenv.RunIn("../..", "env", slices.Concat([]string{cgo, "go", "build", "-o", path}, flags, []string{"./cmd/" + program})...)
+		arguments := testenv.LinkArguments(path, append(flags, "./cmd/"+program)...)
+		return testenv.RunIn("../..", "env", append([]string{cgo, "go"}, arguments...)...)
 	})
 }
