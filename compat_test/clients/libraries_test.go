@@ -202,7 +202,7 @@ const clientPatience = 2 * time.Minute
 func testClient(t *testing.T, program []string, access access, limits bool) {
 	environment, wanted := slices.Clone(access.client), slices.Clone(clientSteps)
 	if limits && os.Getenv("CELLSERVER_REFERENCE") == "" {
-		environment = append(environment, "CELLSERVER_LIMITS=clients/limits.txt")
+		environment = append(environment, "CELLSERVER_LIMITS=limits.txt")
 	} else {
 		wanted = slices.DeleteFunc(wanted, func(step string) bool { return step == "ok limits" })
 	}
