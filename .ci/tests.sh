@@ -13,6 +13,9 @@ build_programs() {
 # packages_with PATTERN lists the packages in which a line of a test file matches.
 packages_with() { git grep --untracked -lE "$1" -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|'; }
 
+# as_folders turns import paths, one a line, into ./FOLDER.
+as_folders() { sed "s|^$(go list -m)/|./|"; }
+
 # run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
 # tests that failed. It fails too if a test is skipped for any reason but the level.
 run_tests() {

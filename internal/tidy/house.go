@@ -139,6 +139,8 @@ var cellserver = house{
 
 		"bench/internal/loadgen": {row: outside},
 
+		"internal/reach": {row: outside},
+
 		"compat_test/*":                {row: outside},
 		"compat_test/internal/harness": {row: testSupport},
 

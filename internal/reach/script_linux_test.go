@@ -1,0 +1,59 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// smallRepository commits this command and three packages, of which b imports a. The last commit is
+// empty and years later, so nothing counts as changed.
+const smallRepository = `
+mkdir -p a b c internal/reach
+cp "$0"/internal/reach/{main,graph,rules}.go internal/reach
+grep -E '^(module|go) ' "$0/go.mod" >go.mod
+for name in a b c; do echo "package $name" >$name/doc.go; done
+echo 'import _ "` + module + `a"' >>b/doc.go
+commit() { git add . && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test; }
+git init -q
+GIT_COMMITTER_DATE=2020-01-01T00:00:00Z commit
+commit
+asked_for= stage=race CELLSERVER_BASE=
+source "$0/.ci/changes.sh"
+`
+
+// TestSelection runs the shell functions of .ci/run, from a change in git to the selected packages.
+func TestSelection(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	realredis.Tool(t, "git")
+	absolute, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct{ change, says, selects string }{
+		"nothing":      {"", "anyway): ./a ./b ./c", "none"},
+		"committed":    {"echo >>a/doc.go; commit", "runs ./b because a/doc.go has changed", "./a ./b"},
+		"edited":       {"echo >>b/doc.go", "anyway): ./a ./c", "./b"},
+		"unknown":      {"touch new.txt", "runs whole because new.txt has changed", "./a ./b ./c"},
+		"asked for":    {"asked_for=race", "", "./a ./b ./c"},
+		"a base":       {"echo >>a/doc.go; commit; echo >>c/doc.go; commit; CELLSERVER_BASE=HEAD~", "", "./c"},
+		"a wrong base": {"CELLSERVER_BASE=missing", "missing", ""},
+		"broken code":  {"echo broken >a/doc.go", "go list", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			script := smallRepository + test.change + `
+				if select_reached ./a ./b ./c; then echo "selected: ${selected[*]}"; else echo "selected: none"; fi`
+			shell := testenv.Command(realredis.Tool(t, "bash"), "-euo", "pipefail", "-c", script, absolute)
+			shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
+			output, err := shell.CombinedOutput()
+			said, selected, _ := strings.Cut(strings.TrimSpace(string(output)), "selected: ")
+			if selected != test.selects || !strings.Contains(said, test.says) || (err != nil) != (test.selects == "") {
+				t.Errorf("want %q and the selection %q, got %v:\n%s", test.says, test.selects, err, output)
+			}
+		})
+	}
+}
