@@ -17,11 +17,12 @@ packages_with() { git grep --untracked -lE "$1" -- '*_test.go' | xargs dirname |
 as_folders() { sed "s|^$(go list -m)/|./|"; }
 
 # run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
-# tests that failed. It fails too if a test is skipped for any reason but the level.
+# tests that failed. It fails too if a test is skipped for any reason but the level. Vet has
+# its own stage, and would otherwise run again for each set of build flags.
 run_tests() {
   local status=0 skipped output=$work/last.json
   build_programs
-  go test -json -count=1 "$@" </dev/null | tee "$output" | jq -j --unbuffered '
+  go test -json -vet=off -count=1 "$@" </dev/null | tee "$output" | jq -j --unbuffered '
       select(.Action == "build-output" or (.Action == "output" and .Test == null)).Output
       | select(test("^(PASS|FAIL|[?].*)\n$") | not)' || status=$?
   cat "$output" >>"$work/events/$stage.json"
