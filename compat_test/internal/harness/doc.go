@@ -2,7 +2,7 @@
 // stranger would: by their command lines, with real clients, over sockets.
 //
 // The default level has only smoke tests of the two programs, and runs beside other packages. Begin
-// any other test with testenv.SkipUnlessAll. At that level, one package runs at a time.
+// any other test with testenv.SkipUnlessAll. make test-all runs one package at a time.
 //
 // Whatever a helper starts ends with the test. Paths are relative to the test's own folder, which
 // must be directly below compat_test.
