@@ -141,6 +141,7 @@ var cellserver = house{
 
 		"internal/reach": {row: outside},
 
+		"compat_test":                  {row: outside},
 		"compat_test/*":                {row: outside},
 		"compat_test/internal/harness": {row: testSupport},
 
