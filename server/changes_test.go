@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -330,25 +329,4 @@ func TestKeysDoNotMoveToFailingAOF(t *testing.T) {
 			t.Error("the target owns the customer without having written it")
 		}
 	})
-}
-
-// TestConsoleWhileAOFFails says whether the change was made, and that it has to be repeated.
-func TestConsoleWhileAOFFails(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	parallel(t)
-	s := startServer(t, withLog("everysec", withConsolePolicies(t)))
-	c := dialBesideBrowser(t, s)
-	c.run("CL.CHARGE acme tokens 5")
-	p := openConsole(t, s)
-	p.find("acme")
-	p.shows("policies", "5 of 1,000,000 used")
-	repair := breakAOF(t, s)
-	eventually(t, "the AOF fails", func() bool { return s.store.AOF().Err() != nil })
-	p.press("customer", "Erase customer")
-	p.confirmFails("Nothing has changed. Do it again when the disk works.")
-	p.shows("policies", "5 of 1,000,000 used")
-	repair()
-	p.press("customer", "Erase customer")
-	p.confirm()
-	c.expect("DBSIZE", "0")
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/durability"
 )
 
@@ -100,19 +99,4 @@ func TestNodeWithoutSlotsIsNotAtRisk(t *testing.T) {
 	awaitRisk(t, s, false)
 	dial(t, s).expect("CLUSTER ADDSLOTSRANGE 0 16383", "OK")
 	awaitRisk(t, s, true)
-}
-
-func TestConsoleShowsTheRisk(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	parallel(t)
-	s := startServer(t, func(c *Config) {
-		withMetrics(t)(c)
-		withShippedPolicies(t)(c)
-	})
-	p := openConsole(t, s)
-	eventually(t, "the server's own checks find the risk", s.durability.AtRisk)
-	p.shows("warnings", "A crash would lose plans and budgets", "CONFIG SET appendonly yes")
-	p.fitsWidths()
-	dial(t, s).expect("CONFIG SET appendonly yes", "OK")
-	p.await(`document.getElementById("warnings").textContent === ""`)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/testhook"
 )
 
 // patience is how long a test waits for what must come.
@@ -79,9 +80,7 @@ func startFrozenServer(t testing.TB, at time.Time, configure func(*Config)) *Ser
 func isFrozen(s *Server) bool { return time.Since(time.Unix(0, s.clock.Now())) > 12*time.Hour }
 
 // setTime moves the time of a frozen server forward.
-func setTime(s *Server, at time.Time) {
-	s.shards.ExclusivelyAll(waitForShard, func() { s.shards.Advance(at.UnixNano()) })
-}
+func setTime(s *Server, at time.Time) { testhook.Of(s).SetTime(at) }
 
 // newServer makes a server on a free port of loopback.
 func newServer(t testing.TB, configure func(*Config)) *Server {
