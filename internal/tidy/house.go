@@ -84,6 +84,7 @@ var cellserver = house{
 		"internal/*":  {row: 0},
 
 		"internal/boottime":   {row: 0, clock: "is the clock of leases"},
+		"internal/lifecycle":  {row: 0, pure: true},
 		"internal/staging":    {row: 1, only: []string{"internal/slab"}, pure: true},
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},
 		"internal/calendar":   {row: 1, only: []string{"gcra"}},
