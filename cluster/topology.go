@@ -281,3 +281,9 @@ func (t *Topology) UnmarshalJSON(data []byte) error {
 	}
 	return nil
 }
+
+// SameShard reports whether two nodes are in the map, and have the keys of the same master.
+func (t *Topology) SameShard(a, b string) bool {
+	m, n := t.Node(a), t.Node(b)
+	return m != nil && n != nil && cmp.Or(m.Master, m.ID) == cmp.Or(n.Master, n.ID)
+}

@@ -69,7 +69,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		}
 	}
 	chosen.connections.Add(1)
-	if s.closing.Load() { // checked after counting: a loop ends only once its count is zero
+	if s.isDraining() { // checked after counting: a loop ends only once its count is zero
 		chosen.connections.Add(-1)
 		t.Close()
 		return nil

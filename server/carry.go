@@ -146,7 +146,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 		if err := s.view.Load().TakesIn(cargo.Job, cargo.Since); err != nil {
 			return err
 		}
-		if s.yields.Load() { // the replica may take over with what there was before
+		if s.pausesForReplica() { // the replica may take over with what there was before
 			return errYields
 		}
 		if s.loops[s.shards.OfHash(each.Key.Hash)].outOfMemory {

@@ -26,10 +26,7 @@ type clustering struct {
 	viewing longlock.Mutex               // held to change it
 	learned chan struct{}                // there is another map
 	held    atomic.Pointer[heldSlots]    // slots that are being handed over
-	yields  atomic.Bool                  // a replica is about to take over: all clients wait
 	reserve busReserve                   // connections beyond maxclients
-	// syncedNs is the uptime at which the node last had its shard's keys before its current link to a master; 0: never.
-	syncedNs atomic.Int64
 }
 
 // mayDecide reports whether this node of a cluster may answer for its slots now.
@@ -37,7 +34,7 @@ func (s *Server) mayDecide() bool { return s.decidesFor() > 0 }
 
 // decidesFor returns for how long it may, if nothing changes. While the node yields, its clients wait instead of being refused.
 func (s *Server) decidesFor() time.Duration {
-	if s.yields.Load() || s.config().ClusterLease == "loose" {
+	if s.pausesForReplica() || s.config().ClusterLease == "loose" {
 		return math.MaxInt64
 	}
 	return s.member.LeaseLeft()

@@ -1,12 +1,12 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/identity"
@@ -143,7 +143,7 @@ func (s *Server) replaceView() (strays []int) {
 	view.KeepAsking(before, s.member.MayLag)
 	s.shards.ExclusivelyAll(waitForShard, func() {
 		s.view.Store(view)
-		s.playInCluster(before, view)
+		s.takeRoleFromMap(before, view)
 	})
 	s.tell(func(l *loop) {
 		l.lookAround()
@@ -155,32 +155,19 @@ func (s *Server) replaceView() (strays []int) {
 	return view.Strays(before)
 }
 
-// playInCluster gives the server the part that it has in the map. The caller has all shards.
-func (s *Server) playInCluster(before, view *cluster.View) {
+// takeRoleFromMap gives the server the role that it has in the map. The caller has all shards.
+func (s *Server) takeRoleFromMap(before, view *cluster.View) {
 	if view.Self == nil {
 		return // nobody asks a node that was forgotten
 	}
-	master := view.Node(view.Self.Master)
-	if master == nil {
-		s.becomeMaster()
-		return
+	changed := lifecycle.MapChanged{Link: s.conditionOf(s.status().link)}
+	if master := view.Node(view.Self.Master); master != nil {
+		changed.MasterID = master.ID
+		changed.Master = lifecycle.Address{Host: master.Host, Port: master.PortFor(s.config().TLSReplication)}
+		changed.SameShard = before.SameShard(view.Self.ID, master.ID)
 	}
-	host, port := master.Host, master.PortFor(s.config().TLSReplication)
-	k := s.link.Load()
-	if k != nil && k.Host == host && k.Port == port && before.Self != nil && before.Self.Master == master.ID {
-		return
-	}
-	// A master that has moved or was replaced may come back empty, and then this node's keys still count.
-	synced := time.Duration(0)
-	if was := before.Node(master.ID); was != nil && before.Self != nil && shardOf(was) == shardOf(before.Self) {
-		synced = s.lastSynced()
-	}
-	s.syncedNs.Store(int64(synced))
-	s.becomeReplica(host, port, nil)
+	s.notify(changed)
 }
-
-// shardOf returns the ID of the master whose keys a node has.
-func shardOf(n *cluster.Node) string { return cmp.Or(n.Master, n.ID) }
 
 // keepMap shows the loops each map that the server learns of.
 func (s *Server) keepMap() {

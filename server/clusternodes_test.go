@@ -365,7 +365,7 @@ func TestReplicaOfMovedMaster(t *testing.T) {
 		eventually(t, "the replica has synced", func() bool { return nodes[1].reportToLeader().IsCopy })
 		port := startServer(t, nil).config().Port
 		dial(t, nodes[0]).expect(fmt.Sprint("CONFIG SET cluster-announce-port ", port), "OK")
-		eventually(t, "it looks for the master there", func() bool { return nodes[1].link.Load().Port == port })
+		eventually(t, "it looks for the master there", func() bool { return nodes[1].status().link.Port == port })
 		if !nodes[1].reportToLeader().IsCopy {
 			t.Error("its keys no longer count")
 		}

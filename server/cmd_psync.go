@@ -191,7 +191,7 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 	c.introduces()
 	s := l.server
 	switch {
-	case s.failover.Load() != nil:
+	case s.status().Role.IsFailingOver():
 		w.Error("NOMASTERLINK Can't SYNC while failing over")
 	case s.member != nil && !s.isReplica() && !s.mayDecide():
 		w.Error("NOMASTERLINK Can't SYNC before it is clear that this node is still the master") // a replica may know more than it
@@ -217,7 +217,7 @@ func (s *Server) hasStreamFor(r *replica) bool {
 	if s.follower.NeedsResync() {
 		return false
 	}
-	k := s.link.Load()
+	k := s.status().link
 	if k != nil && r.hearsOfReclaimed() {
 		s.stream.TellReclaimed(true)
 		return k.IsUp() && k.WantsReclaimed()

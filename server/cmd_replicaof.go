@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
@@ -14,17 +15,15 @@ import (
 // replicaOf answers REPLICAOF host port and REPLICAOF NO ONE.
 func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	s := l.server
-	if s.member != nil {
-		w.Error("ERR REPLICAOF not allowed in cluster mode.")
-		return
-	}
-	if s.failover.Load() != nil {
-		w.Error("ERR REPLICAOF not allowed while failing over.")
+	if err := s.status().CheckReplicaOf(); err != nil {
+		w.Error(err.Error())
 		return
 	}
 	if argv.Is(args[1], "NO") && argv.Is(args[2], "ONE") {
-		l.exclusively(s.shards.All(), s.becomeMaster)
-		l.lookAround()
+		if err := l.requestExclusively(lifecycle.ReplicaOfNoOne{}); err != nil {
+			w.Error(err.Error())
+			return
+		}
 		w.OK()
 		return
 	}
@@ -38,13 +37,15 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR Invalid master host")
 		return
 	}
-	if k := s.link.Load(); k != nil && strings.EqualFold(k.Host, host) && k.Port == int(port) {
+	if k := s.status().link; k != nil && strings.EqualFold(k.Host, host) && k.Port == int(port) {
 		s.log.Notice("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
 		w.Simple("OK Already connected to specified master")
 		return
 	}
-	l.exclusively(s.shards.All(), func() { s.becomeReplica(host, int(port), nil) })
-	l.lookAround()
+	if err := l.requestExclusively(lifecycle.ReplicaOf{Master: lifecycle.Address{Host: host, Port: int(port)}}); err != nil {
+		w.Error(err.Error())
+		return
+	}
 	peer, _, _ := c.transport.Describe()
 	s.log.Notice("REPLICAOF %s:%d enabled (user request from '%s')", host, port, peer)
 	w.OK()
@@ -53,7 +54,7 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // role answers ROLE.
 func role(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	s := l.server
-	if k := s.link.Load(); k != nil {
+	if k := s.status().link; k != nil {
 		w.Array(5)
 		w.BulkString("slave")
 		w.BulkString(k.Host)

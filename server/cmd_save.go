@@ -73,15 +73,14 @@ func shutdown(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return
 	}
 	l.server.log.Warning("User requested shutdown...")
-	err := l.saveBeforeEnd(options)
 	c.awaitsEnd = true
+	err := l.requestShutdown(options.Options)
 	if err == nil {
 		c.suspend()
-		l.server.requestEnd()
 		return
 	}
 	l.inBackground(args, w, func() func(w *resp.Writer) {
-		if l.server.endUnsaved(options, err) {
+		if l.server.endUnsaved(options.Options, err) {
 			return func(*resp.Writer) { c.suspend() }
 		}
 		return func(w *resp.Writer) {

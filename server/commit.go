@@ -88,7 +88,7 @@ func (l *loop) commit(b *batch) {
 	if aof == nil {
 		return
 	}
-	if b.position.Log != 0 && (aof.Commit(b.position.Log) != nil || l.server.endsSaved.Load() && isFailure(aof.Persist())) {
+	if b.position.Log != 0 && (aof.Commit(b.position.Log) != nil || l.server.status().End.Saved && isFailure(aof.Persist())) {
 		for i := range b.entries {
 			l.close(b.entries[i].conn)
 		}

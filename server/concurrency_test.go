@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -259,7 +260,7 @@ func TestShutdown(t *testing.T) {
 func TestNoConnectionAfterTheEnd(t *testing.T) {
 	parallel(t)
 	l, _ := newScriptedLoop(t, 0, 0, 1)
-	l.server.end()
+	l.server.notify(lifecycle.Abort{})
 	if l.server.newConn(&scripted{}) != nil || l.server.clients() != 0 {
 		t.Error("a server that ends takes a connection on")
 	}

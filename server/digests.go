@@ -31,7 +31,7 @@ func (s *Server) compareDigests() {
 		if s.policies.HasFile() {
 			s.member.ExchangeDigests(s.policies.Drift.Own(), drift.Interval)
 		}
-	} else if k := s.link.Load(); k != nil {
+	} else if k := s.status().link; k != nil {
 		s.follower.ExchangeDigests(k)
 	}
 }

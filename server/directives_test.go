@@ -172,9 +172,9 @@ func TestOptionsOfSignals(t *testing.T) {
 		}
 		s.EndFor(row.signal)
 		eventually(t, "the server ends or says that it can't", func() bool {
-			return s.isEndRequested() || strings.Contains(logged(), "can't exit")
+			return s.status().End.Requested || strings.Contains(logged(), "can't exit")
 		})
-		ended := s.isEndRequested()
+		ended := s.status().End.Requested
 		_, err := os.Stat(filepath.Join(s.config().Dir, "dump.rdb"))
 		if saved := err == nil; ended != row.ends || saved != row.saves {
 			t.Errorf("%q, %s: ends %v, saves %v", row.lines, row.signal, ended, saved)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -119,7 +120,7 @@ func TestFailoverToReplicaThatWouldRefuse(t *testing.T) {
 		follows(t, replica, address(master))
 		defer failSnapshot(t, replica)()
 		dial(t, master).expect("FAILOVER", "OK")
-		eventually(t, "the failover is aborted", func() bool { return master.failover.Load() == nil && !master.isReplica() })
+		eventually(t, "the failover is aborted", func() bool { return master.status().Role == lifecycle.Master })
 		if !replica.isReplica() {
 			t.Error("the replica has taken over")
 		}

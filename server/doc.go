@@ -102,6 +102,7 @@
 //
 //	server.go loop.go conn.go batch.go several.go execution.go operation.go buffers.go client_ids.go
 //	new.go serve.go startup.go announce.go exposure.go reload.go shutdown.go shutdown_options.go
+//	driver.go                        the role and the shutdown, as package lifecycle decides them
 //	stop.go redirect.go              the last replies, and those after a handover
 //	config.go deprecated.go          exported helpers
 //	wiring.go adapters.go report.go  what the packages in server/internal get

@@ -26,7 +26,7 @@ func follows(t *testing.T, s *Server, master string) {
 func linkIsUp(t *testing.T, s *Server) {
 	t.Helper()
 	eventually(t, "the link is up", func() bool {
-		k := s.link.Load()
+		k := s.status().link
 		return k != nil && k.IsUp()
 	})
 }

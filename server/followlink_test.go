@@ -124,7 +124,7 @@ func TestLinkIsCut(t *testing.T) {
 	for i := range cuts {
 		time.Sleep(time.Duration(i) * time.Millisecond)
 		wire.lead(redis.Address)
-		eventually(t, "the link is cut", func() bool { return !s.link.Load().IsUp() || dial(t, s).do("PING") == "PONG" })
+		eventually(t, "the link is cut", func() bool { return !s.status().link.IsUp() || dial(t, s).do("PING") == "PONG" })
 		linkIsUp(t, s)
 	}
 	changes := stop()

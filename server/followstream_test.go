@@ -185,7 +185,7 @@ func TestMasterPublishes(t *testing.T) {
 			t.Error(got)
 		}
 	}
-	if !s.link.Load().IsUp() {
+	if !s.status().link.IsUp() {
 		t.Error("the link is down")
 	}
 }
@@ -216,7 +216,7 @@ func TestStaleData(t *testing.T) {
 	} {
 		if step.command == "" {
 			m.Close()
-			eventually(t, "the link is down", func() bool { return !s.link.Load().IsUp() })
+			eventually(t, "the link is down", func() bool { return !s.status().link.IsUp() })
 			continue
 		}
 		if got := c.run(step.command); got != step.want {

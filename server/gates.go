@@ -342,7 +342,7 @@ func judgeBusy(l *loop, _ *conn, cmd *operation, words [][]byte, by way) error {
 	case cmd.Keys.Step > 0:
 		return argv.ReplyError(errBusy)
 	case cmd.Name == "shutdown":
-		if options, ok := parseShutdown(words[1:]); ok && !options.noSave && !options.abort {
+		if options, ok := parseShutdown(words[1:]); ok && !options.NoSave && !options.abort {
 			return argv.ReplyError(errBusy)
 		}
 	}

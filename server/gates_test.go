@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
@@ -172,7 +173,9 @@ func TestExecMeetsGates(t *testing.T) {
 		close func(l *loop)
 		want  string
 	}{
-		{func(l *loop) { l.server.link.Store(l.server.follower.NewLink("localhost", 1, nil)) },
+		{func(l *loop) {
+			l.server.statusCell.set(lifecycle.State{Role: lifecycle.Replica}, l.server.follower.NewLink("localhost", 1, nil))
+		},
 			"-EXECABORT Transaction discarded because of: " + errReadOnly.Error()},
 		{func(l *loop) { l.misconfigured = errDiskBroken }, "-EXECABORT Transaction discarded because of: " + errDiskBroken.Error()},
 		{func(l *loop) {

@@ -23,7 +23,7 @@ func (s *Server) obstacles() (found []string) {
 	add(s.lacksReplicas(s.clock.Now()), "changes are refused: too few replicas follow")
 	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	const noCopy = "no copy of the master's keys yet"
-	master := s.link.Load()
+	master := s.status().link
 	if master != nil && !master.IsUp() {
 		add(master.DownSince() < 0, noCopy)
 		add(!s.config().ReplicaServeStaleData, "the master can't be reached")

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
@@ -51,6 +52,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		},
 	}
 	s.clock.Start(0)
+	s.statusCell.set(lifecycle.State{InCluster: config.ClusterEnabled}, nil)
 	s.stopTimes, s.lingering = usualStopTimes, linger.NewGroup()
 	s.resting.Log = log
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}

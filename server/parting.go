@@ -18,7 +18,7 @@ func (l *loop) partWithReplicas() {
 		s.replicas.asked.Store(true)
 	}
 	for _, r := range s.replicas.standings(l.now) {
-		if r.conn.loop != l || r.phase == isOnline && r.acked < p.offset && l.now < p.byNs && !s.leavesAtOnce.Load() {
+		if r.conn.loop != l || r.phase == isOnline && r.acked < p.offset && l.now < p.byNs && !s.status().End.AtOnce {
 			continue
 		}
 		if r.phase == isOnline && r.acked < p.offset {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
@@ -55,7 +56,8 @@ func (l *loop) lookAtLease() {
 // whether clients are paused. After a pause, the waiting connections continue.
 func (l *loop) lookAround() {
 	l.monitored = l.server.monitors.Load() > 0
-	if master := l.server.link.Load(); master != nil {
+	status := l.server.status()
+	if master := status.link; master != nil {
 		c := l.server.config()
 		l.readOnly, l.stale = c.ReplicaReadOnly, !c.ReplicaServeStaleData && !master.IsUp() || l.server.follower.KeysDropped()
 	} else {
@@ -69,11 +71,11 @@ func (l *loop) lookAround() {
 	if l.paused != nil && l.paused.endNs <= l.now {
 		l.paused = nil
 	}
-	if l.paused == nil && l.server.failover.Load() != nil {
-		l.paused = &failoverPause
-	}
-	if l.server.yields.Load() {
+	switch pause := status.Role.Pause(); {
+	case pause == lifecycle.PauseAll:
 		l.paused = &yieldPause
+	case pause == lifecycle.PauseWrites && l.paused == nil:
+		l.paused = &failoverPause
 	}
 	if l.paused == nil && len(l.waiting) > 0 {
 		l.resumeWaiting()

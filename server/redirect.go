@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/observe"
 )
 
@@ -18,39 +19,31 @@ const (
 	redirectLookEvery = 10 * time.Millisecond
 )
 
-// withdraw passes this node's slots, clients and leadership on to other nodes.
-func (s *Server) withdraw(ctx context.Context) {
-	wasMaster := !s.isReplica() || s.handedOver.Load()
-	s.handOverInCluster(ctx)
+// redirect passes this node's clients and the Raft leadership on to other nodes.
+func (s *Server) redirect(ctx context.Context, await lifecycle.Clients) {
 	ctx, cancel := context.WithTimeout(ctx, max(leadershipTimeout, s.stopTimes.redirect))
 	defer cancel()
 	var redirecting sync.WaitGroup
-	redirecting.Go(func() { s.redirectClients(ctx, wasMaster) })
+	if await != lifecycle.NoClients {
+		redirecting.Go(func() { s.redirectClients(ctx, await == lifecycle.IdleClients) })
+	}
 	s.transferLeadership(ctx)
 	redirecting.Wait()
 	s.transferLeadership(ctx) // another node that stops may have chosen this one meanwhile
-	if s.isReplica() {
-		s.resume() // calls may still wait, if the new master's last request was lost
-	}
 }
 
 // redirectClients returns once a replica has redirected no client for a while. It does not wait on a
 // master, which has nobody to send its clients to.
-func (s *Server) redirectClients(ctx context.Context, wasMaster bool) {
-	if s.member == nil || s.leavesAtOnce.Load() || !wasMaster && !s.isEndRequested() {
-		return
-	}
+func (s *Server) redirectClients(ctx context.Context, expectsMore bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.stopTimes.redirect)
 	defer cancel()
 	count, last := s.redirections(), s.clock.Uptime()
-	// A program that calls Shutdown by itself, as tests do, does not wait for idle connections.
-	expectsMore := wasMaster && s.isEndRequested()
-	for !s.closing.Load() && (s.yields.Load() || s.isReplica()) {
+	for !s.isDraining() && s.status().Role != lifecycle.Master {
 		now := s.clock.Uptime()
 		if latest := s.redirections(); latest != count {
 			count, last, expectsMore = latest, now, true
 		}
-		if s.yields.Load() {
+		if s.pausesForReplica() {
 			last = now // the handover is slow, and calls still wait for their redirection
 		}
 		silence := briefRedirectSilence

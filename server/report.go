@@ -70,7 +70,7 @@ func (s *Server) reportReplication() info.Replication {
 		PartialResyncs: replicas.resumed.Load(),
 		RefusedResyncs: replicas.refused.Load(),
 	}
-	if link := s.link.Load(); link != nil {
+	if link := s.status().link; link != nil {
 		r.Master = s.follower.Status(link)
 	}
 	for _, one := range replicas.standings(now) {

@@ -143,7 +143,7 @@ func TestAOFWithoutKeys(t *testing.T) {
 		mustRun(dial(t, s), "SET k $LIMIT")
 		s.store.AOF().RecordOffset(1000)
 		defer listenAsMaster(t, s).Close()
-		if err := s.follower.DropKeys(s.link.Load(), s.awaitLookAround); err != nil {
+		if err := s.follower.DropKeys(s.status().link, s.awaitLookAround); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -9,11 +9,12 @@ import (
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 )
 
-// This file decides what the server is: a master, or the replica of one, and whether it has a stream for replicas. Each change is one
-// step over all shards. So every change of a key is either this server's own or its master's, and each is in the stream once.
+// This file makes the shards and the replication stream fit the role that package lifecycle has chosen.
+// Each change is one step over all shards. So every change of a key is either this server's own or its
+// master's, and each is in the stream once.
 
 // isReplica reports whether the server follows a master.
-func (s *Server) isReplica() bool { return s.link.Load() != nil }
+func (s *Server) isReplica() bool { return s.status().link != nil }
 
 const errReadOnly = argv.ReplyError("READONLY You can't write against a read only replica.")
 
@@ -22,13 +23,13 @@ func (s *Server) refusesWrites() bool { return s.isReplica() && s.config().Repli
 
 // keepsDead reports whether the shards keep dead keys for now. While the server waits for a replica, the stream must come to rest, and it
 // may tell of the keys that the shards forget.
-func (s *Server) keepsDead() bool { return s.sweepingOff.Load() || s.failover.Load() != nil }
+func (s *Server) keepsDead() bool { return s.sweepingOff.Load() || s.status().Role.IsFailingOver() }
 
-// play gives the server its part. The stream is on if it has every change of the keys; only then can others follow the server. Its changes
-// come from the shards if the server is a master, and otherwise from the master that the link leads to. Nothing else decides who fills
-// the stream. The caller has all shards.
-func (s *Server) play(master *masterlink.Link, streamIsOn bool) {
-	s.link.Store(master)
+// connectStream sets who fills the replication stream: the master if there is one, or else the shards.
+// The stream is on if it has every change of the keys, and only then can others follow the server. The
+// caller has all shards.
+func (s *Server) connectStream(streamIsOn bool) {
+	master := s.status().link
 	s.replicas.isOn.Store(streamIsOn)
 	told := s.stream
 	if master != nil || !streamIsOn {
@@ -41,32 +42,24 @@ func (s *Server) play(master *masterlink.Link, streamIsOn bool) {
 	s.log.SetReplica(master != nil)
 }
 
-// becomeReplica makes the server follow a master. The caller has all shards.
+// becomeReplica starts the status's new link. The caller has all shards.
 //
 // What the server had as a master, or from another master, it offers to the new one. If that has the same history, the server goes on
-// from there, and so do its own replicas. If the other is not a master yet but is to take over, f is the failover.
-func (s *Server) becomeReplica(host string, port int, f *failover) {
-	k := s.follower.NewLink(host, port, s.askedToTakeOver(f))
-	if old := s.link.Load(); old != nil {
-		old.End()
-	}
-	s.play(k, s.replicas.isOn.Load())
+// from there, and so do its own replicas.
+func (s *Server) becomeReplica() {
+	k := s.status().link
+	s.connectStream(s.replicas.isOn.Load())
 	s.store.CountsChanged()
-	s.rememberMaster(fmt.Sprintf("%s %d", host, port))
+	s.rememberMaster(fmt.Sprintf("%s %d", k.Host, k.Port))
 	s.keepers.Go(func() { s.follower.Follow(k) })
 }
 
-// becomeMaster makes the server a master, if it is not. The caller has all shards, so what the old master has sent is either applied as
-// a whole or dropped as a whole.
+// becomeMaster begins the history of a promoted replica. The caller has all shards, so what the old
+// master has sent is either applied as a whole or dropped as a whole.
 func (s *Server) becomeMaster() {
-	k := s.link.Load()
-	if k == nil {
-		return
-	}
-	k.End()
 	s.follower.Promote()
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
-	s.play(nil, s.replicas.isOn.Load())
+	s.connectStream(s.replicas.isOn.Load())
 	if s.stream.LeftOut() {
 		s.stream.SetLeftOut(false)
 		s.stream.Ping(s.clock.Now()) // tells replicas at once that their master has only limits
@@ -82,14 +75,14 @@ func (s *Server) becomeMaster() {
 func (s *Server) tellReclaimed() {
 	if !s.isReplica() && !s.stream.TellsReclaimed() {
 		s.stream.TellReclaimed(true)
-		s.play(nil, s.replicas.isOn.Load())
+		s.connectStream(s.replicas.isOn.Load())
 	}
 }
 
 // startStream turns the stream on at a master. The caller has all shards.
 func (s *Server) startStream() {
 	s.restartStream()
-	s.play(nil, true)
+	s.connectStream(true)
 }
 
 // stopStream turns the stream off if the server is a master without replicas. The caller has all shards.
@@ -97,7 +90,7 @@ func (s *Server) stopStream() (stopped bool) {
 	if n, _ := s.replicas.count(s.clock.Uptime()); n > 0 || s.isReplica() || !s.replicas.isOn.Load() {
 		return false
 	}
-	s.play(nil, false)
+	s.connectStream(false)
 	s.stream.TellReclaimed(false)
 	s.restartStream()
 	return true
@@ -125,7 +118,7 @@ func (s *Server) rememberMaster(address string) {
 func (s *Server) inStep(k *masterlink.Link, step func(nowNanos int64)) (follows bool) {
 	s.bustle.goesOn() // the log and the sweeps have work, though all loops may rest
 	s.shards.ExclusivelyAll(waitForShard, func() {
-		if follows = s.link.Load() == k; !follows {
+		if follows = s.status().link == k; !follows {
 			return
 		}
 		now := s.clock.Now()

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"strings"
 	"sync"
-	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -29,7 +29,7 @@ func (s *Server) Serve() error {
 	var failed error
 	s.keepers.Go(func() {
 		if failed = s.bringUp(); failed != nil {
-			s.end()
+			s.notify(lifecycle.Abort{})
 			s.tell((*loop).cut) // no client has been promised anything
 		}
 	})
@@ -38,6 +38,7 @@ func (s *Server) Serve() error {
 		running.Go(l.run)
 	}
 	running.Wait()
+	s.notify(lifecycle.LoopsEnded{})
 	close(s.stopped)
 	s.follower.Close()
 	s.leaveCluster()
@@ -74,15 +75,12 @@ func (s *Server) tellEnd() {
 // Once ctx is done, Shutdown cuts the connections whose peers don't read, and returns the context's
 // error. After EndRequested, each step also has a timeout of its own, so ctx needs none.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.withdraw(ctx)
-	s.end()
-	if s.isEndRequested() {
-		defer time.AfterFunc(s.stopTimes.close, s.cut).Stop()
-	}
+	_ = driver{server: s, ctx: ctx}.send(lifecycle.Stop{}) // it is never refused
 	select {
 	case <-s.ended:
 		return nil
 	case <-ctx.Done():
+		s.notify(lifecycle.Abort{}) // another call may still be handing over
 		s.cut()
 		<-s.ended
 		return ctx.Err()

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/acl"
-	"github.com/cellserver/cellserver/internal/longlock"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
@@ -35,6 +34,8 @@ type Server struct {
 	entrance
 	lifetime
 	replicating
+
+	statusCell statusCell // the role, and how far a shutdown is: see driver.go
 
 	settings atomic.Pointer[Config] // read by config
 	setting  sync.Mutex             // held to change settings
@@ -89,24 +90,13 @@ type replicating struct {
 	stream   *replication.Stream  // of changes, for replicas
 	replicas replicas             // who follow the server
 	follower *masterlink.Follower // follows the master, if there is one
-	failover atomic.Pointer[failover]
 	migrator *migrate.Migrator
 	clustering
-
-	// link leads to the master; nil: the server is a master itself. Only a step over all shards changes it, so within such a step it
-	// stays what it is.
-	link atomic.Pointer[masterlink.Link]
 }
 
-// A lifetime says how close the server is to its end.
+// A lifetime has what the server needs in order to end.
 type lifetime struct {
-	endOnce      sync.Once
 	endRequested chan struct{}  // closed by SHUTDOWN
-	leaving      longlock.Mutex // held to take over from a master that ends, or to end without saving
-	closing      atomic.Bool
-	leavesAtOnce atomic.Bool    // without waiting for replicas
-	handedOver   atomic.Bool    // a replica has taken over for the shutdown
-	endsSaved    atomic.Bool    // a shutdown has found the AOF complete, so no call that it lacks may be answered
 	stopped      chan struct{}  // closed when the loops have ended
 	keepers      sync.WaitGroup // the goroutines that use standBy
 	lingering    *linger.Group  // closes the last connections

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/storage"
 )
@@ -16,87 +17,65 @@ import (
 // another server has the keys. If the shutdown has already begun, a signal changes nothing.
 // With the option safe, the shutdown begins only once all other cluster-nodes are up. EndFor does not wait for that.
 func (s *Server) EndFor(signal string) {
-	if s.listed == nil || !optionsOfSignal(s.config(), signal).safe || s.endsSoon() {
-		s.endNowFor(signal)
-		return
-	}
-	go func() {
-		if s.listed.AwaitOthers(s.stopped) {
-			s.endNowFor(signal)
-		}
-	}()
+	s.notify(lifecycle.Signal{Name: signal, Safe: s.listed != nil && optionsOfSignal(s.config(), signal).safe})
 }
 
-func (s *Server) endNowFor(signal string) {
-	if s.endsSoon() {
-		return
-	}
-	s.log.Warning("Received %s scheduling shutdown...", signal)
+// scheduleShutdown has the first loop act on a signal.
+func (s *Server) scheduleShutdown(signal string) {
 	stopScript := time.AfterFunc(s.stopTimes.lastReads, s.scripts.Stop) // a short one can finish
 	s.loops[0].post(&envelope{OnShard: true, Deliver: func(l *loop) {
 		defer stopScript.Stop()
-		options := optionsOfSignal(s.config(), signal)
-		if err := l.saveBeforeEnd(options); err != nil {
+		options := optionsOfSignal(s.config(), signal).Options
+		if err := l.requestShutdown(options); err != nil {
 			s.keepers.Go(func() { s.endUnsaved(options, err) })
-			return
 		}
-		s.requestEnd()
 	}})
 }
 
-// saveBeforeEnd makes the keyspace durable for SHUTDOWN. It does so here, where an error can still be reported; changes that
-// other connections make after that are saved at the very end. Only the first request to shut down decides how.
-func (l *loop) saveBeforeEnd(options shutdownOptions) (err error) {
+// requestShutdown begins a shutdown. If the save fails, the caller must pass its error to endUnsaved.
+func (l *loop) requestShutdown(options lifecycle.Options) error {
 	s := l.server
-	if s.endsSoon() {
-		return nil
-	}
-	s.leavesAtOnce.Store(options.now)
-	if options.noSave || l.loading { // memory holds less than the disk until the load is complete
-		s.store.Snapshots.SaveAtEnd(false)
-		return nil
-	}
-	if snapshots := options.save || len(s.config().Save) > 0; snapshots || s.store.AOF() != nil {
-		l.exclusively(s.shards.All(), func() { err = s.saveAll(snapshots, options.force) })
-	}
+	return driver{server: s, ctx: context.Background(), loop: l}.send(lifecycle.RequestShutdown{
+		Options: options, IsLoading: l.loading, HasFiles: len(s.config().Save) > 0 || s.store.AOF() != nil,
+	})
+}
+
+// saveBeforeEnd makes the keyspace durable for SHUTDOWN. It does so here, where an error can still be reported; changes that
+// other connections make after that are saved at the very end.
+func (l *loop) saveBeforeEnd(options lifecycle.Options) (err error) {
+	s := l.server
+	l.exclusively(s.shards.All(), func() {
+		err = s.saveAll(options.Save || len(s.config().Save) > 0, options.Force)
+		if err == nil {
+			s.notify(lifecycle.SaveSucceeded{Options: options})
+		}
+	})
 	return err
 }
 
-// endUnsaved goes on with a shutdown whose save has failed, and reports whether the server ends. Without
-// force it does so only if another server has the keys. It waits for other servers, so no loop may call it.
-func (s *Server) endUnsaved(options shutdownOptions, cause error) (ends bool) {
-	s.leaving.Lock()
-	defer s.leaving.Unlock()
-	switch {
-	case s.endsSoon():
-		return true
-	case !options.save && (s.leaveKeysToReplica() || s.masterHasKeys()):
-		s.log.Warning("Error trying to save the DB. Exit anyway, since the master has the keys: %v", cause)
-		s.store.Abandon()
-	case options.force:
-		s.log.Warning("Error trying to save the DB. Exit anyway: %v", cause)
-	default:
-		s.log.Warning("Error trying to save the DB, can't exit: %v", cause)
-		process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
-		if s.listed != nil {
-			s.listed.Stay()
-		}
-		return false
-	}
-	s.requestEnd()
-	return true
+// endUnsaved goes on with a shutdown whose save has failed, and reports whether the server ends. It
+// waits for other servers, so no loop may call it.
+func (s *Server) endUnsaved(options lifecycle.Options, cause error) (ends bool) {
+	s.notify(lifecycle.SaveFailed{Options: options, Cause: cause.Error()})
+	return s.endsSoon()
 }
 
-// leaveKeysToReplica hands over for a master that can't save, and reports whether a replica has taken over.
-func (s *Server) leaveKeysToReplica() bool {
-	if s.member == nil || s.isReplica() {
-		return false
-	}
-	ctx := context.Background()
-	if n, _ := s.replicas.count(s.clock.Uptime()); n > 0 {
+// seekCopy finds out whether another server has the keys that this one can't save.
+func (s *Server) seekCopy(ctx context.Context, handOver bool) lifecycle.CopySought {
+	if n, _ := s.replicas.count(s.clock.Uptime()); handOver && n > 0 {
 		s.transferLeadership(ctx) // first, since this node's Raft log may not take the handover either
 	}
-	return s.handOverInCluster(ctx) || s.member.IsReplaced(ctx)
+	if handOver && s.handOverInCluster(ctx) || s.member != nil && s.member.IsReplaced(ctx) {
+		return lifecycle.CopySought{ReplicaTookOver: true}
+	}
+	return lifecycle.CopySought{MasterHasKeys: s.masterHasKeys()}
+}
+
+func (s *Server) cancelShutdown() {
+	process.TellSupervisor(s.config(), s.log, "STATUS=Error trying to save the DB, can't exit.\n")
+	if s.listed != nil {
+		s.listed.Stay()
+	}
 }
 
 // masterDialTimeout is how long a replica that can't save tries to find out whether its master is there.
@@ -104,11 +83,12 @@ const masterDialTimeout = 2 * time.Second
 
 // masterHasKeys reports whether the server is a replica whose keys nobody needs.
 func (s *Server) masterHasKeys() bool {
-	link := s.link.Load()
+	now := s.status()
+	link := now.link
 	switch {
 	case link == nil:
 		return false
-	case s.member != nil && s.lastSynced() == 0:
+	case s.member != nil && now.LastSynced(s.clock.Uptime(), s.conditionOf(link)) == 0:
 		return true // the cluster would never promote it, and the next full resync replaces its keys
 	case !link.IsUp():
 		return false
@@ -147,8 +127,6 @@ func (s *Server) saveAll(snapshots, force bool) error {
 	}
 	if err != nil {
 		s.store.ApplySkipping() // the server may keep running
-	} else if !force {
-		s.endsSaved.Store(true)
 	}
 	return err
 }
@@ -157,7 +135,5 @@ func (s *Server) saveAll(snapshots, force bool) error {
 // Shutdown, as it does for a signal.
 func (s *Server) EndRequested() <-chan struct{} { return s.endRequested }
 
-func (s *Server) requestEnd() { s.endOnce.Do(func() { close(s.endRequested) }) }
-
-// endsSoon reports whether a shutdown was requested and can no longer fail.
-func (s *Server) endsSoon() bool { return s.isEndRequested() || s.closing.Load() }
+// endsSoon reports whether a shutdown has begun and can no longer fail.
+func (s *Server) endsSoon() bool { return s.status().Phase >= lifecycle.Committed }

@@ -3,31 +3,35 @@ package server
 import (
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas. Only a signal
 // can be safe, which means that it waits until all other cluster-nodes are up.
-type shutdownOptions struct{ save, noSave, now, force, abort, safe bool }
+type shutdownOptions struct {
+	lifecycle.Options
+	abort, safe bool
+}
 
 func parseShutdown(words [][]byte) (o shutdownOptions, ok bool) {
 	for _, word := range words {
 		switch {
 		case argv.Is(word, "SAVE"):
-			o.save = true
+			o.Save = true
 		case argv.Is(word, "NOSAVE"):
-			o.noSave = true
+			o.NoSave = true
 		case argv.Is(word, "NOW"):
-			o.now = true
+			o.Now = true
 		case argv.Is(word, "FORCE"):
-			o.force = true
+			o.Force = true
 		case argv.Is(word, "ABORT"):
 			o.abort = true
 		default:
 			return o, false
 		}
 	}
-	return o, !(o.save && o.noSave) && !(o.abort && len(words) > 1)
+	return o, !(o.Save && o.NoSave) && !(o.abort && len(words) > 1)
 }
 
 // optionsOfSignal returns the options that shutdown-on-sigint or shutdown-on-sigterm sets for a signal.
@@ -39,13 +43,13 @@ func optionsOfSignal(c *Config, signal string) (o shutdownOptions) {
 	for word := range strings.FieldsSeq(words) {
 		switch word {
 		case "save":
-			o.save = true
+			o.Save = true
 		case "nosave":
-			o.noSave = true
+			o.NoSave = true
 		case "now":
-			o.now = true
+			o.Now = true
 		case "force":
-			o.force = true
+			o.Force = true
 		case "safe":
 			o.safe = true
 		}

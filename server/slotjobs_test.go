@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
@@ -232,7 +233,7 @@ func TestSlotJobOutlivesFailover(t *testing.T) {
 				expect := owe(t, nodes[0])
 				dial(t, nodes[0]).expect("WAIT 1 0", "1")
 				halfway(t, nodes[0], nodes[1], movedSlots)
-				nodes[end].leavesAtOnce.Store(true)
+				nodes[end].notify(lifecycle.RequestShutdown{Options: lifecycle.Options{Now: true}})
 				if err := nodes[end].Shutdown(t.Context()); err != nil {
 					t.Fatal(err)
 				}
@@ -282,7 +283,7 @@ func TestSlotJobTargetIsLost(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 5061 NODE "+ids[2], "OK")
-		nodes[2].leavesAtOnce.Store(true)
+		nodes[2].notify(lifecycle.RequestShutdown{Options: lifecycle.Options{Now: true}})
 		if err := nodes[2].Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/shard"
@@ -59,12 +60,12 @@ var loadPatience = 200 * time.Millisecond
 // startAccepting hands the listeners to the first loop. Clients may already be waiting there.
 func (s *Server) startAccepting() {
 	s.loops[0].post(&envelope{Deliver: func(l *loop) {
-		if s.closing.Load() {
+		if s.isDraining() {
 			return
 		}
-		if err := s.accept(l); err != nil && !s.closing.Load() { // a shutdown closes the listeners
+		if err := s.accept(l); err != nil && !s.isDraining() { // a shutdown closes the listeners
 			s.acceptFailed = err
-			s.end()
+			s.notify(lifecycle.Abort{})
 		}
 	}})
 }
@@ -85,7 +86,8 @@ func (s *Server) takeOver(data *shard.Load, aof *persistence.Log) error {
 	}
 	if host, port, found := strings.Cut(s.config().ReplicaOf, " "); found {
 		number, _ := strconv.Atoi(port) // the configuration is valid
-		s.shards.ExclusivelyAll(waitForShard, func() { s.becomeReplica(host, number, nil) })
+		follow := lifecycle.ReplicaOf{Master: lifecycle.Address{Host: host, Port: number}}
+		s.shards.ExclusivelyAll(waitForShard, func() { s.notify(follow) })
 	}
 	return s.onEachShard(func(l *loop) { l.loading = false })
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -33,13 +34,25 @@ var usualStopTimes = stopTimes{
 // embeddedCloseSilence replaces closeSilence if a program calls Shutdown by itself, as tests do.
 const embeddedCloseSilence = 10 * time.Millisecond
 
-// end stops accepting and tells the loops to end.
-func (s *Server) end() {
-	if !s.closing.Swap(true) {
-		process.TellSupervisor(s.config(), s.log, process.IsStopping+process.NeedsTime)
-		s.listeners.Close()
-		s.tell((*loop).stop)
-		go s.stopScripts()
+// drain stops accepting and tells the loops to end.
+func (s *Server) drain(timeout bool) {
+	process.TellSupervisor(s.config(), s.log, process.IsStopping+process.NeedsTime)
+	s.listeners.Close()
+	s.tell((*loop).stop)
+	go s.stopScripts()
+	if timeout {
+		go s.cutAfter(s.stopTimes.close)
+	}
+}
+
+// isDraining reports whether the server has stopped accepting.
+func (s *Server) isDraining() bool { return s.status().Phase >= lifecycle.Draining }
+
+func (s *Server) cutAfter(timeout time.Duration) {
+	select {
+	case <-time.After(timeout):
+		s.cut()
+	case <-s.ended:
 	}
 }
 
@@ -58,7 +71,7 @@ func (s *Server) stopScripts() {
 // stop ends the loop once its connections are closed. Replicas leave last.
 func (l *loop) stop() {
 	l.stopping, l.readsUntilNs = true, l.now
-	if !l.server.leavesAtOnce.Load() {
+	if !l.server.status().End.AtOnce {
 		l.readsUntilNs += int64(l.server.stopTimes.lastReads)
 	}
 	l.poller.StopAccepting()
@@ -106,9 +119,9 @@ func (c *conn) discardInput(b *batch) {
 func (s *Server) closeLast(t netio.Transport, lastUseNs int64) {
 	silence := embeddedCloseSilence
 	switch {
-	case s.leavesAtOnce.Load():
+	case s.status().End.AtOnce:
 		silence = 0
-	case s.isEndRequested():
+	case s.status().End.Requested:
 		silence = s.stopTimes.closeSilence
 	}
 	if conn, err := t.Release(); err == nil {
@@ -142,15 +155,5 @@ func (l *loop) cut() {
 		if !c.follows() {
 			l.close(c)
 		}
-	}
-}
-
-// isEndRequested reports whether a signal or SHUTDOWN has asked for the end.
-func (s *Server) isEndRequested() bool {
-	select {
-	case <-s.endRequested:
-		return true
-	default:
-		return false
 	}
 }

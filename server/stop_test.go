@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -91,7 +92,7 @@ func TestStopLosesNoReply(t *testing.T) {
 		times := endlessStopTimes
 		times.lastReads = time.Millisecond
 		wait := terminate(t, s, times)
-		eventually(t, "the server stops", s.closing.Load)
+		eventually(t, "the server stops", s.isDraining)
 		c.send(strings.Repeat(round, 100))
 		answered := 0
 		for {
@@ -123,7 +124,7 @@ func TestStopAnswersWhatWasRead(t *testing.T) {
 		c := dial(t, s)
 		c.send(encode("PING") + strings.Repeat(encode("EVAL", "for i = 1, 10000 do end return redis.call('INCR', 'n')", "0"), 100))
 		c.reply()
-		s.end()
+		s.notify(lifecycle.Abort{})
 		for i := range 100 {
 			if got := c.reply(); got != fmt.Sprint(i+1) {
 				t.Fatalf("reply %d is %s", i+1, got)
@@ -210,7 +211,7 @@ func TestStopWaitsForNoIdleClient(t *testing.T) {
 
 func startClusterWithReplica(t *testing.T) []*Server {
 	nodes := startCluster(t, 1, 1, nil)
-	eventually(t, "the replica follows", func() bool { return nodes[1].link.Load().IsUp() })
+	eventually(t, "the replica follows", func() bool { return nodes[1].status().link.IsUp() })
 	return nodes
 }
 

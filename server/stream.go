@@ -25,7 +25,7 @@ func (s *Server) keepStream() {
 		ttl := time.Duration(s.config().ReplBacklogTTLSeconds) * time.Second
 		switch {
 		case n > 0:
-			if f := s.failover.Load(); f != nil && f.until > 0 {
+			if s.status().Failover.Deadline > 0 {
 				continue // a replica has to get to the end of the stream soon
 			}
 			if now := s.clock.Uptime(); now-pinged >= time.Duration(s.config().ReplPingReplicaPeriodSeconds)*time.Second {

@@ -33,7 +33,7 @@ func (s *Server) makeStore() *storage.Store {
 		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
 		StandBy:       s.standBy,
 		Closing: func() error {
-			if s.closing.Load() {
+			if s.isDraining() {
 				return ErrServerClosed
 			}
 			return nil
@@ -59,7 +59,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Dial:        s.dialMaster,
 		LookUp:      s.machine.network.LookUp,
 		InStep:      s.inStep,
-		Play:        s.play,
+		Play:        func(_ *masterlink.Link, streamIsOn bool) { s.connectStream(streamIsOn) },
 		CutReplicas: s.cutReplicas,
 		Relayed: func(k *masterlink.Link, bytes int) {
 			if bytes > 0 {
@@ -102,7 +102,7 @@ func (s *Server) makeNode() *clustercmd.Node {
 		Network:   s.machine.network,
 		ShownView: s.shownView,
 		LinkState: func() (isReplica, linkIsUp bool) {
-			link := s.link.Load()
+			link := s.status().link
 			return link != nil, link != nil && link.IsUp()
 		},
 		ShowMap: s.showMap,
@@ -127,7 +127,7 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 		IsEnding:  s.endsSoon,
 		HasKeys:   func() bool { return s.stats.Collect().Keys[0] > 0 },
 		IsInService: func() bool {
-			link := s.link.Load()
+			link := s.status().link
 			return s.mayDecide() && (link == nil && !s.isToFollow() || link != nil && link.IsUp())
 		},
 		ShowMap: s.showMap,

@@ -2,48 +2,41 @@ package server
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/lifecycle"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/topology"
 )
 
 // This file hands the part of a master over to a replica of the same cluster. The master has all clients wait and says how much there is in
 // its stream; the replica takes over when it has that. Then the clients go on, and are sent to the replica.
 
-// copyLasts is for how many node-timeouts after its master has fallen silent a replica's copy is good enough to take over.
-const copyLasts = 10
-
 // handOverPatience is how long a master that ends waits for a replica to take over, which takes some 25 ms.
 const handOverPatience = 2 * time.Second
 
 // handOverInCluster has a replica take over before this master ends, so that nobody has to find out that it is gone.
-// It reports whether one has, in this call or an earlier one.
+// It reports whether one has.
 func (s *Server) handOverInCluster(ctx context.Context) bool {
-	if s.member == nil || s.isReplica() || s.leavesAtOnce.Load() || s.closing.Load() {
-		return s.handedOver.Load()
-	}
 	if n, _ := s.replicas.count(s.clock.Uptime()); n == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
-	if s.member.HandOver(ctx) {
-		s.log.Notice("A replica has taken over")
-		s.handedOver.Store(true)
+	if !s.member.HandOver(ctx) {
+		return false
 	}
-	return s.handedOver.Load()
+	s.log.Notice("A replica has taken over")
+	return true
 }
 
-// succeed has this replica take over from its master, which is about to end. A replica that is ending
-// too declines: each of the two might count on the other to keep the keys.
+// succeed has this replica take over from its master, which is about to end.
 func (s *Server) succeed() error {
-	s.leaving.Lock()
-	defer s.leaving.Unlock()
-	if s.endsSoon() {
-		return errors.New("ERR This replica is shutting down")
+	if err := s.request(lifecycle.BeginTakeover{}); err != nil {
+		return err
 	}
+	defer s.notify(lifecycle.TakeoverEnded{})
 	return s.member.TakeOver(false, s.follower.CatchUp, s.showMap)
 }
 
@@ -53,7 +46,7 @@ const leadershipTimeout = 4 * time.Second
 
 // transferLeadership has another node lead the cluster before this one ends.
 func (s *Server) transferLeadership(ctx context.Context) {
-	if s.member == nil || s.leavesAtOnce.Load() || s.closing.Load() {
+	if s.isDraining() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leadershipTimeout)
@@ -75,24 +68,21 @@ func (s *Server) reportToLeader() cluster.Report {
 	if view := s.view.Load(); view != nil { // not the latest map: until the loops go by that, they decide by this one
 		r.Index = view.Index
 	}
-	if synced := s.lastSynced(); synced > 0 && s.isReplica() {
-		r.IsCopy = s.clock.Uptime()-synced < copyLasts*s.nodeTimeout()
-	}
+	now := s.status()
+	r.IsCopy = now.IsCopy(s.clock.Uptime(), s.conditionOf(now.link), s.nodeTimeout())
 	return r
 }
 
-// lastSynced returns the uptime at which this node last had all keys of its master, or of the replica
-// that it yields to; 0 if it never had them, or has dropped them.
-func (s *Server) lastSynced() time.Duration {
-	switch k := s.link.Load(); {
-	case k == nil && !s.yields.Load(), s.follower.KeysDropped():
-		return 0
-	case k == nil || k.IsUp():
-		return s.clock.Uptime()
-	default:
-		return max(k.DownSince(), time.Duration(s.syncedNs.Load()))
+// conditionOf describes a link, which may be nil, for package lifecycle.
+func (s *Server) conditionOf(k *masterlink.Link) lifecycle.Link {
+	if k == nil {
+		return lifecycle.Link{}
 	}
+	return lifecycle.Link{IsUp: k.IsUp(), DownSince: k.DownSince(), KeysDropped: s.follower.KeysDropped()}
 }
+
+// pausesForReplica reports whether all clients wait because a replica is taking over.
+func (s *Server) pausesForReplica() bool { return s.status().Role.Pause() == lifecycle.PauseAll }
 
 func (s *Server) nodeTimeout() time.Duration {
 	return time.Duration(s.config().ClusterNodeTimeoutMillis) * time.Millisecond
@@ -100,10 +90,9 @@ func (s *Server) nodeTimeout() time.Duration {
 
 // yield has all clients wait, and returns where the stream ends then.
 func (s *Server) yield(context.Context) (end topology.Ending, err error) {
-	if s.isReplica() {
-		return end, errors.New("ERR This node is no master")
+	if err := s.request(lifecycle.PauseClients{}); err != nil {
+		return end, err
 	}
-	s.yields.Store(true)
 	if err := s.awaitLookAround(); err != nil {
 		return end, err
 	}
@@ -115,9 +104,8 @@ func (s *Server) yield(context.Context) (end topology.Ending, err error) {
 
 // resume lets the clients go on by the latest map.
 func (s *Server) resume() {
-	if s.yields.Load() {
+	if s.pausesForReplica() {
 		s.showMap()
-		s.yields.Store(false)
-		s.tell((*loop).lookAround)
+		s.notify(lifecycle.ResumeClients{})
 	}
 }

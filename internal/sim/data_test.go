@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/shard"
@@ -36,10 +37,16 @@ type data struct {
 
 // A link leads from a replica to its master.
 type link struct {
-	master      *node
-	isUp, wasUp bool
-	downSince   time.Duration
-	feed        *feed
+	master *node
+	lifecycle.Link
+	feed *feed
+}
+
+func (l *link) condition() lifecycle.Link {
+	if l == nil {
+		return lifecycle.Link{}
+	}
+	return l.Link
 }
 
 // A feed is the connection over which a master sends its stream.
@@ -99,18 +106,33 @@ func (n *node) engine() *engine.Engine {
 	return e
 }
 
-// play gives the node the part that it has in the map.
-func (n *node) play(view *cluster.View) {
-	master := n.world.node(view.Node(view.Self.Master))
-	switch {
-	case master == nil && n.link != nil:
+// takeRoleFromMap gives the node the role that it has in the map.
+func (n *node) takeRoleFromMap(before, view *cluster.View) {
+	master := view.Self.Master
+	_ = n.send(lifecycle.MapChanged{MasterID: master, SameShard: before.SameShard(n.id, master), Link: n.link.condition()})
+}
+
+// send gives package lifecycle an event, and performs its actions.
+func (n *node) send(event lifecycle.Event) error {
+	next, actions, err := n.life.Step(n.clock(), event)
+	n.life = next
+	for _, action := range actions {
+		n.perform(action)
+	}
+	return err
+}
+
+func (n *node) perform(action lifecycle.Action) {
+	switch action.(type) {
+	case lifecycle.BecomeMaster:
 		n.world.tell("%s is a master", n)
 		n.link = nil
 		n.stream.Branch(n.newHistory().ID)
 		n.stream.SetRelayed(false)
 		n.set.At(0).TellReplicas(n.stream)
 		n.cutReplicas()
-	case master != nil && (n.link == nil || n.link.master != master):
+	case lifecycle.BecomeReplica:
+		master := n.world.node(n.view.Node(n.view.Self.Master))
 		n.world.tell("%s follows %s", n, master)
 		n.cutReplicas()
 		n.set.At(0).TellReplicas(nil)
@@ -154,7 +176,7 @@ func (n *node) follow(p *process, l *link) {
 		f := answer.feed
 		f.in = replication.NewLink(&f.bytes)
 		f.applier = persistence.NewApplier(engine.Databases, &shard.Sink{Set: n.set}, n.heed)
-		l.isUp, l.wasUp, l.feed = true, true, f
+		l.IsUp, l.feed = true, f
 		n.world.send(n, l.master, func() {
 			f.streams = true
 			l.master.pump()
@@ -162,7 +184,7 @@ func (n *node) follow(p *process, l *link) {
 		for n.link == l && !f.isLost && f.master.boot == f.reign {
 			p.sleep(reconnect)
 		}
-		l.isUp, l.downSince, l.feed = false, n.clock(), nil
+		l.IsUp, l.DownSince, l.feed = false, n.clock(), nil
 	}
 }
 

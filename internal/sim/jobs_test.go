@@ -183,7 +183,7 @@ func (n *node) takeIn(p *process, c *cargo) bool {
 	if n.view.Index < c.since {
 		n.show()
 	}
-	if n.yields || n.view.TakesIn(c.job, c.since) != nil {
+	if n.isPaused() || n.view.TakesIn(c.job, c.since) != nil {
 		return false
 	}
 	if c.name == "" {

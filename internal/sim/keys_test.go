@@ -70,7 +70,7 @@ func (n *node) judge(k *key, asking bool) (refusal string) {
 
 // throttle answers CL.THROTTLE.
 func (n *node) throttle(k *key, asking bool) (refusal string) {
-	if n.yields || slices.Contains(n.held, k.slot) {
+	if n.isPaused() || slices.Contains(n.held, k.slot) {
 		return "the client waits"
 	}
 	if refusal = n.judge(k, asking); refusal != "" {
@@ -207,7 +207,7 @@ func (w *world) key(name string) *key {
 
 // restore answers RESTORE-ASKING.
 func (n *node) restore(name string, tat int64) bool {
-	if n.yields || n.judge(n.world.key(name), true) != "" {
+	if n.isPaused() || n.judge(n.world.key(name), true) != "" {
 		return false
 	}
 	key := n.set.Key(0, []byte(name))

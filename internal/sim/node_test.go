@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/replication"
 )
 
@@ -47,9 +49,9 @@ type node struct {
 	watch   *cluster.Watch    // of the leader of watched
 	watched uint64
 
-	lease  cluster.Lease
-	view   *cluster.View // what its loops go by
-	yields bool
+	lease cluster.Lease
+	view  *cluster.View // what its loops go by
+	life  lifecycle.State
 
 	data
 }
@@ -90,7 +92,7 @@ func (n *node) later(delay time.Duration, do func()) {
 
 // begin starts the node's program.
 func (n *node) begin() {
-	n.isDown, n.yields = false, false
+	n.isDown, n.life = false, lifecycle.State{InCluster: true}
 	n.state, n.known = &cluster.Topology{}, n.saved
 	n.watch, n.lease, n.view = nil, cluster.NewLease(), nil
 	n.raft.leader, n.raft.committed, n.raft.applied = nil, 0, 0
@@ -172,8 +174,9 @@ func (n *node) show() {
 			})
 		}
 	}
+	before := cmp.Or(n.view, view)
 	n.view = view
-	n.play(view)
+	n.takeRoleFromMap(before, view)
 	n.world.checkDeciders()
 }
 
@@ -183,9 +186,11 @@ func (n *node) keepFile(p *process) {
 	}
 }
 
+func (n *node) isPaused() bool { return n.life.Role.Pause() == lifecycle.PauseAll }
+
 // decides reports whether the node answers for its slots.
 func (n *node) decides() bool {
-	return !n.isDown && !n.stands && !n.yields && n.lease.Until() > n.clock()
+	return !n.isDown && !n.stands && !n.isPaused() && n.lease.Until() > n.clock()
 }
 
 // keepLease asks for leases.
@@ -221,9 +226,7 @@ func (n *node) askLease(p *process, asked time.Duration) bool {
 
 func (n *node) report() cluster.Report {
 	r := cluster.Report{Node: n.id, Boot: fmt.Sprint(n.boot), IsNew: n.lease.IsNew(), Lease: nodeTimeout, Index: n.view.Index, Offset: n.stream.Offset(), Priority: 100, Forgets: !n.keeps}
-	if l := n.link; l != nil {
-		r.IsCopy = l.isUp || l.wasUp && n.clock()-l.downSince < 10*nodeTimeout
-	}
+	r.IsCopy = n.life.IsCopy(n.clock(), n.link.condition(), nodeTimeout)
 	return r
 }
 
@@ -346,10 +349,9 @@ type ending struct {
 
 // yield stops this master for its replica. It returns nil if it is no master.
 func (n *node) yield() *ending {
-	if n.link != nil || !n.known.Node(n.id).IsMaster() {
+	if !n.known.Node(n.id).IsMaster() || n.send(lifecycle.PauseClients{}) != nil {
 		return nil
 	}
-	n.yields = true
 	n.set.HandOver(n.storeClock())
 	n.pump()
 	n.lease.Yield(n.clock(), yieldTime)
@@ -358,9 +360,9 @@ func (n *node) yield() *ending {
 }
 
 func (n *node) resume() {
-	if n.yields {
+	if n.isPaused() {
 		n.show()
-		n.yields = false
+		_ = n.send(lifecycle.ResumeClients{})
 		n.world.checkDeciders()
 	}
 }

@@ -2,7 +2,7 @@
 //
 // Everything happens in one goroutine at a time and follows from a seed. Clocks drift, messages are late or lost or go one way only, nodes
 // stand still for longer than their leases, crash, and come back with or without their keys. Meanwhile clients call, slots move and replicas
-// take over. The rules are the real ones, of packages cluster, replication, shard and engine. What packages topology and server do around
+// take over. The rules are the real ones, of packages cluster, lifecycle, replication, shard and engine. What packages topology and server do around
 // them with sockets, locks and clocks is repeated here in a few lines each, and so is the log that raft agrees on.
 //
 // A seed that breaks a rule names itself. To see what has happened, and to simulate more than go test ./... does:
