@@ -59,7 +59,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Dial:        s.dialMaster,
 		LookUp:      s.machine.network.LookUp,
 		InStep:      s.inStep,
-		Play:        func(_ *masterlink.Link, streamIsOn bool) { s.connectStream(streamIsOn) },
+		Play:        s.connectStream,
 		CutReplicas: s.cutReplicas,
 		Relayed: func(k *masterlink.Link, bytes int) {
 			if bytes > 0 {

@@ -26,7 +26,7 @@ func (f *Follower) DropKeys(k *Link, endReads func() error) error {
 		f.keysDropped.Store(true)
 		k.downSinceNs.Store(-1)
 		f.Stream.Restart(replication.History{ID: identity.NewID()})
-		f.Play(k, false)
+		f.Play(false)
 	}) {
 		return ErrReplaced
 	}

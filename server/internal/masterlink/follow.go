@@ -180,7 +180,7 @@ func (f *Follower) resumeStream(k *Link, answer replication.Answer) error {
 			f.Stream.Branch(answer.ID)
 			f.Stream.Relay(nil, place.DB) // where the new master goes on as well
 		}
-		f.Play(k, true)
+		f.Play(true)
 	}) {
 		return ErrReplaced
 	}
@@ -253,7 +253,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 		f.completeAt.Store(found.CompleteAt)
 		f.keysDropped.Store(false)
 		f.needsResync.Store(false)
-		f.Play(k, true)
+		f.Play(true)
 	}) {
 		return ErrReplaced
 	}

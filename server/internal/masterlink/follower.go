@@ -35,7 +35,7 @@ type Options struct {
 	// the server no longer follows the master of that link.
 	InStep func(k *Link, step func(nowNanos int64)) (follows bool)
 	// Play says, within such a step, whether the stream has every change of the keys from now on.
-	Play func(k *Link, streamIsOn bool)
+	Play func(streamIsOn bool)
 	// CutReplicas disconnects the server's own replicas if the stream has another ID now.
 	CutReplicas func()
 	// Relayed is called after each step that applies commands, with their length. It may wait, until

@@ -75,7 +75,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 			inStep = false
 			return true
 		},
-		Play: func(_ *Link, on bool) {
+		Play: func(on bool) {
 			if !inStep {
 				t.Error("Play is called outside InStep")
 			}
