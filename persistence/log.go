@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/longlock"
 )
 
 const (
@@ -35,10 +37,10 @@ type Log struct {
 	clock  atomic.Int64  // the latest time passed in, Unix ns
 	always atomic.Bool   // the policy is Always
 
-	unlisted      []string    // see Unlisted
-	writesThrough func() bool // see WriteThroughWhen
-	syncing       sync.Mutex  // held during a background sync; taken before mu
-	listing       sync.Mutex  // held while a rewrite changes the files or the manifest; taken before syncing
+	unlisted      []string       // see Unlisted
+	writesThrough func() bool    // see WriteThroughWhen
+	syncing       longlock.Mutex // held during a background sync; taken before mu
+	listing       longlock.Mutex // held while a rewrite changes the files or the manifest; taken before syncing
 
 	mu       sync.Mutex
 	free     sync.Cond // signals that busy has become false
@@ -238,7 +240,7 @@ func (l *Log) keep(items []item) {
 	l.queue = append(merge(items), l.queue...)
 	if bytesOf(l.queue) > maxQueuedBytes || len(l.queue) > maxQueuedItems {
 		l.queue = nil
-		l.disk.giveUp()
+		l.unlocked(l.disk.giveUp)
 	}
 }
 
@@ -367,6 +369,14 @@ func (l *Log) release() {
 	l.free.Broadcast()
 }
 
+// unlocked runs work on the disk without mu, so that a disk that hangs does not hold up Err and Stats.
+// The caller holds mu and has acquired the disk.
+func (l *Log) unlocked(work func()) {
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	work()
+}
+
 // aside runs work that does not use the increment, and lets writes continue meanwhile. The caller holds
 // mu and has acquired the disk.
 func (l *Log) aside(work func()) {
@@ -433,7 +443,9 @@ func (l *Log) Close() error {
 	if l.disk.rewrite != nil {
 		l.disk.rewrite.doomed = ErrClosed
 	}
-	return errors.Join(l.err, l.disk.close(), l.disk.unlock())
+	err := l.err
+	l.unlocked(func() { err = errors.Join(err, l.disk.close(), l.disk.unlock()) })
+	return err
 }
 
 // Unlisted returns the names of existing files that look like a log whose manifest is missing. They are left alone.

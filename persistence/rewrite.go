@@ -94,7 +94,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 		// Only this increment is full, so the base makes up for what it can't take. On a full disk the
 		// increment is kept instead: it needs far less room to recover than a base does.
 		l.queue = nil
-		l.disk.giveUp()
+		l.unlocked(l.disk.giveUp)
 	}
 	if failure := l.err; failure != nil && !l.disk.waiting {
 		if next != nil {
@@ -153,8 +153,10 @@ func (r *Rewrite) Abort(reason error) {
 	defer l.mu.Unlock()
 	l.acquire()
 	defer l.release()
-	_ = r.base.file.Close()
-	_ = l.place.FS.Remove(l.disk.baseTemp())
+	l.unlocked(func() {
+		_ = r.base.file.Close()
+		_ = l.place.FS.Remove(l.disk.baseTemp())
+	})
 	l.disk.rewrite = nil
 	l.rewriteFailed(reason)
 }

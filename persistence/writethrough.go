@@ -59,7 +59,9 @@ func (l *Log) syncInBackground() {
 
 	l.mu.Lock()
 	l.acquire()
-	if err := l.disk.awaitSync(); err != nil {
+	var err error
+	l.unlocked(func() { err = l.disk.awaitSync() })
+	if err != nil {
 		l.note(err)
 		l.updateSizes()
 	}

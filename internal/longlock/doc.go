@@ -13,9 +13,21 @@ type Mutex struct {
 }
 
 // Lock waits until the mutex is free, and takes it.
-func (m *Mutex) Lock() {
+func (m *Mutex) Lock() { m.slot() <- struct{}{} }
+
+// TryLock takes the mutex if it is free, and reports whether it has.
+func (m *Mutex) TryLock() bool {
+	select {
+	case m.slot() <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (m *Mutex) slot() chan struct{} {
 	m.once.Do(func() { m.held = make(chan struct{}, 1) })
-	m.held <- struct{}{}
+	return m.held
 }
 
 // Unlock frees the mutex.
