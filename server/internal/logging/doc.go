@@ -2,5 +2,5 @@
 // Lines have Redis's format, or that of log-format.
 //
 // Any goroutine may log. A line that cannot be written is dropped, and stops nothing else. If the
-// reader of standard output stalls, lines wait in a bounded queue.
+// disk or the reader of standard output stalls, lines wait in a bounded queue.
 package logging

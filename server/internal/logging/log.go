@@ -3,6 +3,7 @@ package logging
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -39,8 +40,9 @@ type Logger struct {
 	mu         sync.Mutex
 	openSystem func() (systemLog, error) // nil: syslog is not enabled
 	system     systemLog                 // nil: it is not open
-	stdout     *logqueue.Writer
-	stalled    bool // the reader of standard output has not caught up
+	queue      *logqueue.Writer
+	timeout    time.Duration // for which a line waits until it is written
+	stalled    bool          // the disk or the reader of standard output has not caught up
 }
 
 // A systemLog writes a line to the system's log.
@@ -48,14 +50,18 @@ type systemLog func(level logLevel, text string)
 
 // New returns a logger, or an error if the log can't be written.
 func New(c *config.Config) (*Logger, error) {
-	l := &Logger{path: c.Path(c.LogFile), form: c.LogFormat}
-	l.stdout = logqueue.New(os.Stdout, func(dropped int) []byte {
+	l := &Logger{path: c.Path(c.LogFile), form: c.LogFormat, timeout: stdoutTimeout}
+	var out io.Writer = os.Stdout
+	if l.path != "" {
+		out, l.timeout = logFile(l.path), fileTimeout
+	}
+	l.queue = logqueue.New(out, func(dropped int) []byte {
 		text := fmt.Sprintf("Dropped %d lines of the log, since its reader was too slow", dropped)
 		return logLine(l.form, l.slave.Load(), time.Now(), logWarning, text)
 	})
 	l.SetLevel(c.LogLevel)
 	if l.path != "" {
-		file, err := l.open()
+		file, err := logFile(l.path).open()
 		if err != nil {
 			return nil, fmt.Errorf("can't open the log file: %w", err)
 		}
@@ -84,8 +90,20 @@ func (l *Logger) reachSystem() (err error) {
 	return err
 }
 
-func (l *Logger) open() (*os.File, error) {
-	return os.OpenFile(l.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+// A logFile is the path of a file that is opened for each write.
+type logFile string
+
+func (f logFile) open() (*os.File, error) {
+	return os.OpenFile(string(f), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+}
+
+func (f logFile) Write(line []byte) (int, error) {
+	file, err := f.open()
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	return file.Write(line)
 }
 
 // Debug writes a line of level debug.
@@ -112,25 +130,21 @@ func (l *Logger) write(level logLevel, format string, args []any) {
 	if l.reachSystem() == nil && l.system != nil {
 		l.system(level, text)
 	}
-	if l.path == "" {
-		l.writeStdout(line)
-		return
-	}
-	if file, err := l.open(); err == nil {
-		_, _ = file.Write(line)
-		file.Close()
-	}
+	l.writeLine(line)
 }
 
-// stdoutTimeout is how long a line waits for the reader of standard output.
-const stdoutTimeout = 100 * time.Millisecond
+// How long a line waits for the reader of standard output, and for the disk.
+const (
+	stdoutTimeout = 100 * time.Millisecond
+	fileTimeout   = 500 * time.Millisecond
+)
 
-// writeStdout waits until the line is written, so that an exit or a crash does not lose it. Once the
-// reader has stalled, no line waits until it has caught up.
-func (l *Logger) writeStdout(line []byte) {
-	l.stalled = l.stalled && !l.stdout.Idle()
-	_, _ = l.stdout.Write(line)
-	ctx, cancel := context.WithTimeout(context.Background(), stdoutTimeout)
+// writeLine waits until the line is written, so that an exit or a crash does not lose it. Once the
+// output has stalled, no line waits until it has caught up.
+func (l *Logger) writeLine(line []byte) {
+	l.stalled = l.stalled && !l.queue.Idle()
+	_, _ = l.queue.Write(line)
+	ctx, cancel := context.WithTimeout(context.Background(), l.timeout)
 	defer cancel()
-	l.stalled = l.stalled || !l.stdout.Flush(ctx)
+	l.stalled = l.stalled || !l.queue.Flush(ctx)
 }

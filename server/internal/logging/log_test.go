@@ -49,7 +49,12 @@ func TestSyslogIsDown(t *testing.T) {
 	t.Parallel()
 	var lines []string
 	down := true
-	l := &Logger{path: filepath.Join(t.TempDir(), "log")}
+	c := config.Default()
+	c.LogFile = filepath.Join(t.TempDir(), "log")
+	l, err := New(&c)
+	if err != nil {
+		t.Fatal(err)
+	}
 	l.openSystem = func() (systemLog, error) {
 		if down {
 			return nil, errors.New("it is down")
