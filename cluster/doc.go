@@ -31,7 +31,8 @@
 //	members.go slots.go jobs.go
 //	                           what it does to nodes, slots and jobs
 //	apply.go recover.go        from one map to the next
-//	voters.go lease.go         who votes on changes; who may decide, and who takes over
+//	voters.go lease.go successor.go
+//	                           who votes on changes; who may decide, and who takes over
 //	view.go judge.go           what a node decides
 //	describe.go news.go        what CLUSTER and the log show
 package cluster

@@ -104,6 +104,14 @@ type Report struct {
 	// Nodes of 0.5.0 and before leave these out.
 	DiskFails bool `json:",omitempty"` // its AOF or its snapshots can't be written
 	Refuses   bool `json:",omitempty"` // and its settings make it refuse decisions for that reason
+
+	// Nodes of 0.6.0 and before leave these out. The second and third hold only as of the map with Index.
+	HasSynced    bool `json:",omitempty"` // it is a replica that has had its shard's keys, however long ago
+	WasCopy      bool `json:",omitempty"` // it was a copy when its master's last lease ended
+	IsComplete   bool `json:",omitempty"` // its master has stopped, and it has all that the master had
+	DoubtsMaster bool `json:",omitempty"` // no leader has told it that its master's files lack nothing
+	IsSlow       bool `json:",omitempty"` // it is waiting for something, such as its disk, and may be about to stall
+	IsStopping   bool `json:",omitempty"` // it has been asked to shut down
 }
 
 // A Watch is what the leader knows of the nodes.
@@ -123,7 +131,7 @@ type sighting struct {
 	granted time.Duration // when the last request came that was granted; 0: none
 	trusted string        // the boot that was granted it
 	amnesic bool          // it has restarted, and one of its replicas remembers more
-	unsaved bool          // the disk of the trusted boot was failing, so its files may lack anything
+	unsaved bool          // the files of the trusted boot may lack calls that it has answered
 }
 
 // NewWatch begins a leader's watch.
@@ -142,6 +150,9 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	if n == nil {
 		return false
 	}
+	if n.IsMaster() && r.HasSynced && r.Index < n.Since {
+		return false // it is promoted, and counts as silent until it knows: its Raft log may have failed
+	}
 	seen := &sighting{Report: *r, heard: at, booted: at}
 	if before != nil {
 		seen.granted, seen.trusted, seen.unsaved = before.granted, before.trusted, before.unsaved
@@ -150,16 +161,21 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 		}
 	}
 	w.nodes[r.Node] = seen
-	forgot := r.IsNew && (r.Forgets || seen.unsaved) && r.Boot != seen.trusted && n.IsMaster()
-	waits := forgot && w.expectsReplicas(t, n, seen.booted, at, lease)
-	seen.amnesic = forgot && !waits && w.successor(t, n, at, lease) != nil
+	// If this leader has not known the master's last process, only the replicas can tell how its files were.
+	forgot, isUnknown := r.Forgets || seen.unsaved, seen.trusted == ""
+	mayLack := r.IsNew && r.Boot != seen.trusted && n.IsMaster() && (forgot || isUnknown)
+	waits := mayLack && w.expectsReplicas(t, n, seen.booted, at, lease)
+	if mayLack && !waits {
+		heir := w.successor(t, n, at, lease)
+		seen.amnesic = heir != nil && (forgot || w.nodes[heir.ID].DoubtsMaster)
+	}
 	if n.Failed || seen.amnesic || waits || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
 		return false
 	}
 	if r.Lease > n.Lease {
 		return false // until Next has had it recorded
 	}
-	seen.granted, seen.trusted, seen.unsaved = max(at, seen.granted), r.Boot, r.DiskFails
+	seen.granted, seen.trusted, seen.unsaved = max(at, seen.granted), r.Boot, r.DiskFails || r.Forgets
 	return true
 }
 
@@ -171,7 +187,7 @@ func (w *Watch) expectsReplicas(t *Topology, master *Node, lost, now, lease time
 		if seen == nil {
 			return !n.Failed && now-max(w.since, w.joined[n.ID]) <= max(lease, n.Lease)
 		}
-		return w.IsHeard(n.ID, now, lease) && seen.heard < lost
+		return w.IsHeard(n.ID, now, lease) && (seen.heard < lost || seen.WasCopy && !seen.IsCopy && seen.Index < t.Index && now-lost <= lease)
 	})
 }
 
@@ -193,35 +209,6 @@ func (w *Watch) leaseEnd(n *Node, lease time.Duration) time.Duration {
 func (w *Watch) IsHeard(id string, now, lease time.Duration) bool {
 	seen := w.nodes[id]
 	return seen != nil && now-seen.heard <= max(lease, seen.Lease)
-}
-
-// successor returns the replica that is to take over from a master, or nil.
-func (w *Watch) successor(t *Topology, master *Node, now, lease time.Duration) *Node {
-	fit := slices.DeleteFunc(t.Replicas(master.ID), func(n *Node) bool {
-		seen := w.nodes[n.ID]
-		return !w.IsHeard(n.ID, now, lease) || !seen.IsCopy || seen.Priority == 0 || seen.Index < n.Since
-	})
-	if len(fit) == 0 {
-		return nil
-	}
-	return slices.MinFunc(fit, func(a, b *Node) int { return compareReplicas(&w.nodes[a.ID].Report, &w.nodes[b.ID].Report) })
-}
-
-// compareReplicas puts the replica first that should take over.
-func compareReplicas(a, b *Report) int {
-	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(b.Offset, a.Offset),
-		cmp.Compare(diskRank(a), diskRank(b)), cmp.Compare(a.Node, b.Node))
-}
-
-// diskRank is lowest for a node whose disk works.
-func diskRank(r *Report) int {
-	switch {
-	case r.Refuses:
-		return 2
-	case r.DiskFails:
-		return 1
-	}
-	return 0
 }
 
 // Next returns the next change that the leader should make because of who is silent, or nil. The node gets no lease before Next is called

@@ -30,6 +30,10 @@ func TestTakeover(t *testing.T) {
 		"a working disk":                    {func(_ *Watch, d, _ *Report) { d.DiskFails = true }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"one that would decide":             {func(_ *Watch, d, e *Report) { d.DiskFails, d.Refuses, e.DiskFails = true, true, true }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"changes before the disk":           {func(_ *Watch, _, e *Report) { e.Offset, e.DiskFails = 11, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"a copy when the lease ended":       {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy, e.WasCopy = false, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"complete, though restarted":        {func(_ *Watch, _, e *Report) { e.Offset, e.IsCopy, e.IsComplete = 0, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that is not slow":              {func(_ *Watch, d, _ *Report) { d.IsSlow = true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that is not stopping":          {func(_ *Watch, d, _ *Report) { d.IsStopping = true }, Change{Action: Promote, By: e.ID, Node: idA}},
 		"nobody":                            {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy = false, false }, Change{Action: Fail, Node: idA}},
 	} {
 		w := NewWatch(0)
@@ -100,13 +104,14 @@ func TestWhoGetsNoLease(t *testing.T) {
 		"no loss":        {Report{Node: idC, Boot: "1", Index: before.Index}, true},
 		"restarted":      {Report{Node: idA, Boot: "2", IsNew: true, Index: after.Index, Forgets: true}, false},
 		"with a log":     {Report{Node: idA, Boot: "2", IsNew: true, Index: after.Index}, true},
+		"a log only now": {Report{Node: idA, Boot: "2", IsNew: true, Index: after.Index}, false},
 		"without a heir": {Report{Node: idB, Boot: "2", IsNew: true, Index: after.Index, Forgets: true}, true},
 		"a late request": {Report{Node: idA, Boot: "1", IsNew: true, Index: after.Index, Forgets: true}, true},
 		"a stranger":     {Report{Node: "x", Index: after.Index}, false},
 	} {
 		w := NewWatch(0)
 		for _, id := range []string{idA, idB, idC, idD} {
-			w.Hear(after, &Report{Node: id, Boot: "1", Index: after.Index, IsCopy: true, Priority: 1, Forgets: true}, 2, lease)
+			w.Hear(after, &Report{Node: id, Boot: "1", Index: after.Index, IsCopy: true, Priority: 1, Forgets: name != "with a log"}, 2, lease)
 		}
 		if got := w.Hear(after, &row.report, 2, lease); got != row.granted {
 			t.Errorf("%s: granted %t", name, got)

@@ -27,7 +27,7 @@ type View struct {
 	*Topology
 	Rules
 	Self   *Node // nil: the node was forgotten
-	IsDown bool  // slots lack an owner that can be reached, and the rules demand all
+	IsDown bool  // slots lack an owner that can be reached, and the rules demand all, or none has one
 	Census Census
 	served Served
 
@@ -56,7 +56,7 @@ func (s *Served) Count() (n int) {
 // NewView returns the view of the node with that ID.
 func NewView(t *Topology, self string, rules Rules) *View {
 	v := &View{Topology: t, Rules: rules, Self: t.Node(self), Census: t.count(self)}
-	v.IsDown = v.Self == nil || rules.NeedsAllSlots && v.Census.Served < slot.Count
+	v.IsDown = v.Self == nil || rules.NeedsAllSlots && v.Census.Served < slot.Count || v.Census.Served == 0 && v.Census.Assigned > 0
 	v.withoutLease = &View{Topology: t, Rules: rules, Self: v.Self, IsDown: v.IsDown, Census: v.Census}
 	if v.IsDown {
 		return v

@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/slot"
+)
+
+// This file chooses the replica that takes over, and says why none does.
+
+// successor returns the replica that is to take over from a master, or nil.
+func (w *Watch) successor(t *Topology, master *Node, now, lease time.Duration) *Node {
+	fit := slices.DeleteFunc(t.Replicas(master.ID), func(n *Node) bool { return w.objection(t, n, now, lease) != "" })
+	if len(fit) == 0 {
+		return nil
+	}
+	return slices.MinFunc(fit, func(a, b *Node) int { return compareReplicas(&w.nodes[a.ID].Report, &w.nodes[b.ID].Report) })
+}
+
+// objection returns why a replica must not take over by itself, or "".
+func (w *Watch) objection(t *Topology, replica *Node, now, lease time.Duration) string {
+	const behind = "has yet to catch up with the Raft log"
+	switch seen := w.nodes[replica.ID]; {
+	case !w.IsHeard(replica.ID, now, lease):
+		return "is down too"
+	case seen.Priority == 0:
+		return "has replica-priority 0 or cluster-replica-no-failover yes"
+	case seen.Index < replica.Since:
+		return behind
+	case seen.IsCopy:
+		return ""
+	case seen.WasCopy && seen.Index < t.Index, seen.IsComplete && seen.Index < t.Node(replica.Master).Since:
+		return behind
+	case seen.WasCopy, seen.IsComplete:
+		return ""
+	case seen.HasSynced:
+		return "had lost it for longer than cluster-replica-validity-factor allows"
+	}
+	return "has not synced with it since its own start or its last change of role"
+}
+
+// compareReplicas puts the replica first that should take over.
+func compareReplicas(a, b *Report) int {
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), first(a.IsComplete, b.IsComplete), cmp.Compare(b.Offset, a.Offset),
+		cmp.Compare(diskRank(a), diskRank(b)), first(!a.IsStopping, !b.IsStopping), cmp.Compare(a.Node, b.Node))
+}
+
+// diskRank is lowest for a node whose disk works.
+func diskRank(r *Report) int {
+	switch {
+	case r.Refuses:
+		return 2
+	case r.DiskFails, r.IsSlow:
+		return 1
+	}
+	return 0
+}
+
+// A Briefing is what the leader tells a node that has asked for a lease.
+type Briefing struct {
+	// Master is the ID of the node's master, if this leader has ever granted that a lease.
+	Master      string        `json:",omitempty"`
+	MasterEpoch uint64        `json:",omitempty"`
+	MasterIdle  time.Duration `json:",omitempty"` // since the end of the last such lease
+	MasterSaves bool          `json:",omitempty"` // its files had all that it had answered
+
+	// Outages are lines for the server log. Each says which slots have no master, why, and what to do.
+	Outages []string `json:",omitempty"`
+}
+
+// Brief returns the briefing for a node.
+func (w *Watch) Brief(t *Topology, id string, now, lease time.Duration) *Briefing {
+	b := &Briefing{Outages: w.outages(t, now, lease)}
+	if n := t.Node(id); n != nil && w.nodes[n.Master] != nil && w.nodes[n.Master].trusted != "" {
+		master := t.Node(n.Master)
+		b.Master, b.MasterEpoch, b.MasterSaves = master.ID, master.Epoch, !w.nodes[master.ID].unsaved
+		b.MasterIdle = max(0, now-w.leaseEnd(master, lease))
+	}
+	return b
+}
+
+func (w *Watch) outages(t *Topology, now, lease time.Duration) (lines []string) {
+	census := t.count("")
+	if census.Assigned > 0 && census.Assigned < slot.Count {
+		lines = append(lines, fmt.Sprintf("%d slots have no master, because no node owns them. "+
+			"Give them to a master with redis-cli --cluster fix", slot.Count-census.Assigned))
+	}
+	for i := range t.nodes {
+		master := &t.nodes[i]
+		if !master.Failed || !master.IsMaster() || w.successor(t, master, now, lease) != nil {
+			continue
+		}
+		if slots := len(SlotsOf(t.Slots(master.ID))); slots > 0 {
+			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s is down%s", slots, master.name(), w.remedy(t, master, now, lease)))
+		}
+	}
+	return lines
+}
+
+// remedy ends the line about a master that is down and has no successor.
+func (w *Watch) remedy(t *Topology, master *Node, now, lease time.Duration) string {
+	var objections []string
+	for _, n := range t.Replicas(master.ID) {
+		objections = append(objections, n.name()+" "+w.objection(t, n, now, lease))
+	}
+	if objections == nil {
+		return " and has no replica. Start it again, or give up its keys with CLUSTER FORGET " + master.ID + " and redis-cli --cluster fix"
+	}
+	return " and no replica may take over: " + strings.Join(objections, "; ") +
+		". Start the master again, or send CLUSTER FAILOVER FORCE to a replica, which loses the calls that the replica lacks"
+}
