@@ -100,7 +100,8 @@ type answer struct {
 	Survivor *survivor      `json:",omitempty"` // to Survey
 	Digest   string         `json:",omitempty"` // to Digest
 
-	Health *cluster.Report `json:",omitempty"` // to Health
+	Health   *cluster.Report   `json:",omitempty"` // to Health
+	Briefing *cluster.Briefing `json:",omitempty"` // to Report, from the leader
 
 	NoStrings bool `json:",omitempty"` // to Cargo: it was refused with ErrStringsRefused
 }

@@ -22,6 +22,8 @@
 //	member.go                        what a node knows
 //	publish.go change.go give.go progress.go jobs.go lease.go handover.go meet.go leave.go
 //	                                 changes; slots move; the right to decide; coming together and parting
+//	briefing.go                      what leaders have told of the master, and of outages
+//	stall.go writes.go               a server that makes no progress
 //	recover.go generation.go         going on after a majority is lost
 //	serve.go open.go announce.go     answering others; the beginning and the end
 package topology

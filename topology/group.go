@@ -41,6 +41,7 @@ type group struct {
 	progress progress
 
 	steppingDown atomic.Int32 // calls of StepDown that are under way
+	stalled      atomic.Bool  // see SetStalled
 
 	generation uint64
 	superseded sync.Once // by a later generation
@@ -75,6 +76,7 @@ type groupPlan struct {
 	learn    func(t *cluster.Topology)
 	dial     func(ctx context.Context, id string) (net.Conn, error)
 	log      func(line string)
+	writing  func() (done func())
 
 	generation uint64
 	applied    uint64 // an index that the log is known to have had
@@ -96,7 +98,7 @@ func openGroup(p *groupPlan) (*group, error) {
 		}
 	}
 	log := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Error, Output: &grumble{log: whileOpen, last: make(map[string]time.Duration)}, DisableTime: true})
-	if err := catchPanic(func() error { return g.open(log, p.election) }); err != nil {
+	if err := catchPanic(func() error { return g.open(log, p) }); err != nil {
 		g.end()
 		if g.store != nil {
 			err = errors.Join(err, g.store.Close())
@@ -109,7 +111,8 @@ func openGroup(p *groupPlan) (*group, error) {
 	return g, nil
 }
 
-func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
+func (g *group) open(log hclog.Logger, p *groupPlan) (err error) {
+	election := p.election
 	if g.store, err = openStore(g.folder); err != nil {
 		return err
 	}
@@ -130,11 +133,12 @@ func (g *group) open(log hclog.Logger, election time.Duration) (err error) {
 			return errors.Join(err, g.transport.Close())
 		}
 	}
-	cached, err := raft.NewLogCache(cachedEntries, g.store)
+	store := watchedStore{g.store, p.writing}
+	cached, err := raft.NewLogCache(cachedEntries, store)
 	if err != nil {
 		return errors.Join(err, g.transport.Close())
 	}
-	g.raft, err = raft.NewRaft(config, g.machine, cached, &steadyStore{g.store, g.ctx, g.log}, snapshots, g.transport)
+	g.raft, err = raft.NewRaft(config, g.machine, cached, &steadyStore{store, g.ctx, g.log}, snapshots, g.transport)
 	if err != nil {
 		return errors.Join(err, g.transport.Close())
 	}

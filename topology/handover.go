@@ -26,8 +26,9 @@ type fitness int
 const (
 	healthy      fitness = iota
 	olderVersion         // it does not say how it is
+	stopping             // it has been asked to stop too
 	diskFailing          // it declines if it would refuse decisions
-	doubtful             // it has not answered yet, or lacks the keys
+	doubtful             // it has not answered yet, may be stalling, or lacks the keys
 )
 
 // HandOver has a replica take over from this master, which is about to end. It prefers one whose disk
@@ -77,10 +78,12 @@ func (m *Member) askFitness(ctx context.Context, replica *cluster.Node) fitness 
 		return doubtful
 	case a.Health == nil:
 		return olderVersion
-	case !a.Health.IsCopy:
+	case !a.Health.IsCopy, a.Health.IsSlow:
 		return doubtful
 	case a.Health.DiskFails:
 		return diskFailing
+	case a.Health.IsStopping:
+		return stopping
 	}
 	return healthy
 }

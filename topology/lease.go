@@ -58,13 +58,16 @@ func (m *Member) IsCatchingUp() (behind bool) {
 
 // What the log says of leases. With cluster-lease loose the node goes on without.
 const (
-	lostLease = "no leader confirms any more that this node may decide"
-	backLease = "a leader confirms again that this node may decide"
+	lostLease  = "no leader confirms any more that this node may decide"
+	backLease  = "a leader confirms again that this node may decide"
+	noMajority = "this node reaches no majority of the voters. If no node does, no slot has a master. Start or reconnect the " +
+		"other nodes. If they are lost for good, make sure that they are stopped, and send CLUSTER FAILOVER TAKEOVER"
 )
 
 // keepLease asks for leases until the group ends.
 func (m *Member) keepLease(g *group) {
 	confirmed, isTold := bootTime(), false
+	var explained time.Duration                // what confirmed was when noMajority was last logged
 	quickUntil := confirmed + quickReportsLast // the master may be starting too
 	for g.ctx.Err() == nil {
 		length, asked, wait := m.options.NodeTimeout(), bootTime(), askAgain
@@ -80,6 +83,9 @@ func (m *Member) keepLease(g *group) {
 		} else if !isTold && asked-confirmed > length {
 			isTold = true
 			m.options.Log(lostLease)
+		} else if explained != confirmed && asked-confirmed > length+2*slowestElection && g.leader() == "" && !g.stalled.Load() {
+			explained = confirmed
+			m.options.Log(noMajority)
 		}
 		select {
 		case <-time.After(wait):
@@ -94,6 +100,9 @@ func (m *Member) keepLease(g *group) {
 func (m *Member) renewLease(g *group, length, now time.Duration) (renewed bool) {
 	if _, trusted := g.machine.latest(); !trusted {
 		return false // this program does not understand the map
+	}
+	if g.stalled.Load() {
+		return false
 	}
 	var step cluster.Step
 	var number int
@@ -127,7 +136,9 @@ func (m *Member) renewLease(g *group, length, now time.Duration) (renewed bool) 
 func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 	leader := g.leader()
 	if leader == g.self {
-		return g.hear(m.report(length), now)
+		a := g.hear(m.report(length), now)
+		m.takeBriefing(a)
+		return a.Granted
 	}
 	to := m.find(leader)
 	if to == nil {
@@ -136,13 +147,21 @@ func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 	ctx, cancel := context.WithTimeout(g.ctx, length/asksPerLease*2)
 	defer cancel()
 	a, err := m.ask(ctx, to, &request{Report: m.report(length)})
+	if err != nil {
+		return false
+	}
+	m.takeBriefing(a)
 	// A node that has been out of touch catches up before it counts as ready again.
-	return err == nil && a.Granted && (m.MayDecide() || g.machine.reach(ctx, a.Index) == nil)
+	return a.Granted && (m.MayDecide() || g.machine.reach(ctx, a.Index) == nil)
 }
 
 func (m *Member) report(lease time.Duration) *cluster.Report {
 	r := m.options.Report()
-	_, r.Node = m.Map()
+	current, self := m.Map()
+	r.Node = self
+	if me := current.Node(self); me != nil && !me.IsMaster() {
+		r.DoubtsMaster = m.briefings.doubts(current.Node(me.Master))
+	}
 	m.lease.use(func(rules *cluster.Lease) { r.IsNew, r.Lease = rules.IsNew(), max(lease, m.lease.length) })
 	return &r
 }

@@ -52,7 +52,8 @@ func (m *Member) StepDown(ctx context.Context) bool {
 }
 
 // successor returns a node that answers now, or nothing if all others are down. It is a voter, unless
-// this node is the only one. raft's own choice could be a node that is down.
+// this node is the only one. raft's own choice could be a node that is down. The node must have the whole
+// log, since raft can wait for ever for one that does not catch up, and takes no entries meanwhile.
 func (g *group) successor(ctx context.Context) (chosen raft.ServerID) {
 	term, since := g.raft.CurrentTerm(), bootTime()
 	g.raft.VerifyLeader()
@@ -61,11 +62,11 @@ func (g *group) successor(ctx context.Context) (chosen raft.ServerID) {
 		isOnlyVoter := len(votersOf(servers)) == 1
 		mayAnswer := len(servers) > 1 && bootTime()-since < fastestElection // a newcomer has acknowledged nothing yet
 		for _, s := range servers {
-			if s.Suffrage != raft.Voter && !isOnlyVoter || state.Node(string(s.ID)) == nil {
+			if n := state.Node(string(s.ID)); s.Suffrage != raft.Voter && !isOnlyVoter || n == nil || n.Failed {
 				continue
 			}
 			mayAnswer = mayAnswer || g.transport.hasAcked(s.ID, term, 0)
-			if g.transport.hasAcked(s.ID, term, since) {
+			if g.transport.hasAcked(s.ID, term, since) && g.transport.hasStored(s.ID, g.raft.LastIndex()) {
 				chosen = s.ID
 			}
 		}
@@ -124,6 +125,14 @@ func (m *Member) forget(ctx context.Context, g *group, c *cluster.Change) (index
 		return !slices.Contains(votersOf(servers), c.Node)
 	})
 	return index, nil
+}
+
+// Voters returns the IDs of the nodes that vote, as far as this one knows. A node that is alone has none.
+func (m *Member) Voters() []string {
+	if g := m.group.Load(); g != nil {
+		return g.voters()
+	}
+	return nil
 }
 
 // voters returns the IDs of the voters, by the latest configuration that this node has.

@@ -46,6 +46,8 @@ type Options struct {
 	TakeIn func(cargo *Cargo) error
 	// HearDigest, if set, takes another node's digest and returns this server's: see ExchangeDigests.
 	HearDigest func(from *cluster.Node, digest string) (own string)
+	// Writing, if set, is called before each write to the Raft log, and its result after that.
+	Writing func() (done func())
 }
 
 // patience is how long a change of the cluster may take: several elections.
@@ -66,6 +68,8 @@ type Member struct {
 	conns    connections
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
+
+	briefings briefings
 
 	// otherGenerations counts the handshakes with nodes that were in another generation.
 	otherGenerations atomic.Uint64
@@ -169,6 +173,9 @@ func (m *Member) follow(t *cluster.Topology) {
 		m.lease.use((*cluster.Lease).Follow) // whoever this node has yielded to has taken over
 		if t.Node(n.Master).Since > r.Map.Index {
 			signal(m.masterResumed)
+		}
+		if n.Failed && !t.Node(n.Master).Failed {
+			m.briefings.assumeMasterDecides()
 		}
 	}
 	m.update(func(r *record) { r.Joined, r.Founds, r.Map = true, false, t })

@@ -9,6 +9,9 @@ import (
 
 // Open continues as the member that the file says, or begins as the only node of a new cluster.
 func Open(o Options) (*Member, error) {
+	if o.Writing == nil {
+		o.Writing = func() func() { return func() {} }
+	}
 	m := &Member{options: o, turn: make(chan struct{}, 1), messages: make(chan *Message, maxUnsentMessages)}
 	m.addressChanged, m.masterResumed = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.process, m.book.nodes = rand.Text(), make(map[string][]cluster.Node)
@@ -41,7 +44,7 @@ func (m *Member) openGroup(r *record) (*group, error) {
 	plan := &groupPlan{
 		ctx: m.ctx, self: r.ID, folder: m.folder(), generation: r.generation(), applied: r.Map.Index,
 		lease: m.options.NodeTimeout, election: electionAfter(m.options.NodeTimeout()),
-		learn: m.follow, dial: m.dialRaft, log: m.options.Log,
+		learn: m.follow, dial: m.dialRaft, log: m.options.Log, writing: m.options.Writing,
 	}
 	if r.Founds {
 		plan.founds = r.Map

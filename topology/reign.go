@@ -60,21 +60,26 @@ func (g *group) begin() bool {
 	return true
 }
 
-// hear takes a report that was received at that time, and reports whether its node gets a lease. Whoever has been replaced as the leader
+// hear takes a report that was received at that time, and answers whether its node gets a lease. Whoever has been replaced as the leader
 // must not grant any, and may not know it: so a majority is asked after the request has come.
-func (g *group) hear(r *cluster.Report, received time.Duration) (granted bool) {
-	if g.raft.State() != raft.Leader {
-		return false
+func (g *group) hear(r *cluster.Report, received time.Duration) *answer {
+	if g.raft.State() != raft.Leader || g.transport.muted.Load() {
+		return &answer{}
 	}
 	g.terms.mu.Lock()
 	state, trusted := g.machine.latest() // under the lock, or it could be from before a change that has barred the node
 	watch, term := g.terms.watch, g.terms.term
-	granted = trusted && watch != nil && watch.Hear(state, r, received, g.lease())
-	g.terms.mu.Unlock()
-	if !granted {
-		signal(g.refused)
+	a := &answer{Index: state.Index}
+	if trusted && watch != nil && watch.Hear(state, r, received, g.lease()) {
+		a.Granted, a.Briefing = true, watch.Brief(state, r.Node, received, g.lease())
 	}
-	return granted && g.isConfirmed(term, received)
+	g.terms.mu.Unlock()
+	if !a.Granted {
+		signal(g.refused)
+	} else if !g.isConfirmed(term, received) {
+		return &answer{}
+	}
+	return a
 }
 
 // isConfirmed reports whether a majority of voters has followed this node in a term at some time after

@@ -100,8 +100,7 @@ func (m *Member) answer(q *request) *answer {
 		if g == nil {
 			return answerOf(0, errNoLeader)
 		}
-		state, _ := g.machine.latest()
-		return &answer{Granted: g.hear(q.Report, received), Index: state.Index}
+		return g.hear(q.Report, received)
 	case q.Message != nil:
 		m.options.Deliver(q.Message)
 		return &answer{}

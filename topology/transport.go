@@ -20,6 +20,8 @@ type transport struct {
 	raft atomic.Pointer[raft.Raft] // nil while it is being opened
 	rpcs chan raft.RPC             // for raft's main loop
 
+	muted atomic.Bool // see SetStalled
+
 	pooled  int           // the most idle connections to one peer
 	timeout time.Duration // of a call
 
@@ -28,6 +30,7 @@ type transport struct {
 	changed chan struct{}         // closed at the next ack
 
 	notices map[raft.ServerID]raft.AppendEntriesRequest // see announceCommit
+	stored  map[raft.ServerID]uint64                    // the last index that each peer has confirmed having
 }
 
 // An ack shows that a peer knew of no later term when, or after, a request was sent.
@@ -45,6 +48,7 @@ func newTransport(ctx context.Context, config *raft.NetworkTransportConfig) *tra
 		timeout:          config.Timeout,
 		acks:             make(map[raft.ServerID]ack),
 		changed:          make(chan struct{}),
+		stored:           make(map[raft.ServerID]uint64),
 		notices:          make(map[raft.ServerID]raft.AppendEntriesRequest),
 	}
 	go func() {
@@ -100,12 +104,12 @@ func (t *transport) call(send func() error) error {
 
 // RequestPreVote asks whether a peer would vote for this node.
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return t.call(func() error { return t.NetworkTransport.RequestPreVote(id, to, q, a) })
+	return t.callUnlessMuted(func() error { return t.NetworkTransport.RequestPreVote(id, to, q, a) })
 }
 
 // RequestVote asks for a peer's vote.
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return t.call(func() error { return t.NetworkTransport.RequestVote(id, to, q, a) })
+	return t.callUnlessMuted(func() error { return t.NetworkTransport.RequestVote(id, to, q, a) })
 }
 
 // TimeoutNow tells this leader's successor to begin an election.
@@ -115,7 +119,7 @@ func (t *transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.
 
 // sendEntries is AppendEntries without its records.
 func (t *transport) sendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	return t.call(func() error { return t.NetworkTransport.AppendEntries(id, to, q, a) })
+	return t.callUnlessMuted(func() error { return t.NetworkTransport.AppendEntries(id, to, q, a) })
 }
 
 // AppendEntries sends entries or a heartbeat, and records the peer's acknowledgement.
@@ -123,6 +127,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *ra
 	sent := bootTime()
 	err := t.sendEntries(id, to, q, a)
 	t.mu.Lock()
+	if last := q.PrevLogEntry + uint64(len(q.Entries)); err == nil && a.Success && last > 0 {
+		t.stored[id] = last
+	}
 	switch {
 	case sent < t.acks[id].sent: // a later call has overtaken this one
 	case err != nil || a.Term != q.Term:
@@ -167,6 +174,13 @@ func (t *transport) hasAcked(id raft.ServerID, term uint64, since time.Duration)
 	defer t.mu.Unlock()
 	last := t.acks[id]
 	return last.term == term && last.sent >= since
+}
+
+// hasStored reports whether a peer has the entries up to an index. One whose disk hangs still answers heartbeats.
+func (t *transport) hasStored(id raft.ServerID, index uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stored[id] >= index
 }
 
 // await waits for a condition on the acknowledgements and the group's members. It returns false if

@@ -1,0 +1,98 @@
+package topology
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cellserver/cellserver/cluster"
+)
+
+// This file keeps what leaders have told this node. A new leader knows none of it, so a replica's report
+// has to carry over what matters of its master.
+
+// logOutageAfter keeps the states that pass during a failover, or while a cluster forms, out of the log.
+const logOutageAfter = 2 * time.Second
+
+// briefings is what a node has been told.
+type briefings struct {
+	mu          sync.Mutex
+	master      cluster.Briefing // the last that was about a master
+	masterUntil time.Duration    // by bootTime, until when the node's master may have decided
+
+	// Only keepLease uses these.
+	outages, logged []string
+	outagesSince    time.Duration
+}
+
+// takeBriefing takes the answer to a report.
+func (m *Member) takeBriefing(a *answer) {
+	switch {
+	case a.Briefing != nil:
+		m.briefings.noteMaster(a.Briefing)
+		m.logOutages(a.Briefing.Outages)
+	case a.Granted: // by a leader of 0.6.0 or before
+		m.briefings.assumeMasterDecides()
+	}
+}
+
+func (b *briefings) noteMaster(told *cluster.Briefing) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if told.Master != "" {
+		b.master, b.masterUntil = *told, bootTime()-told.MasterIdle
+	}
+}
+
+func (b *briefings) assumeMasterDecides() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.masterUntil = bootTime()
+}
+
+// doubts reports whether a master's files may lack calls that it has answered.
+func (b *briefings) doubts(master *cluster.Node) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.master.MasterSaves || b.master.Master != master.ID || b.master.MasterEpoch != master.Epoch
+}
+
+// MasterIdleFor returns for how long this replica's master has had no lease, to within a node timeout or
+// two. That holds only if Map is the leader's: a leader that grants the master leases either tells this
+// node so, or records in the map that it does not hear this node.
+func (m *Member) MasterIdleFor() time.Duration {
+	m.briefings.mu.Lock()
+	defer m.briefings.mu.Unlock()
+	return bootTime() - m.briefings.masterUntil
+}
+
+// MasterStays reports whether this replica's master answers that it has not been asked to stop.
+func (m *Member) MasterStays(ctx context.Context) bool {
+	current, self := m.Map()
+	me := current.Node(self)
+	if me == nil || me.IsMaster() {
+		return true
+	}
+	a, err := m.ask(ctx, current.Node(me.Master), &request{Health: true})
+	return err == nil && (a.Health == nil || !a.Health.IsStopping)
+}
+
+func (m *Member) logOutages(outages []string) {
+	b := &m.briefings
+	if !slices.Equal(outages, b.outages) {
+		b.outages, b.outagesSince = outages, bootTime()
+	}
+	if bootTime()-b.outagesSince < logOutageAfter || slices.Equal(outages, b.logged) {
+		return
+	}
+	for _, line := range outages {
+		if !slices.Contains(b.logged, line) {
+			m.options.Log(line)
+		}
+	}
+	if len(outages) == 0 {
+		m.options.Log("all slots have a master again")
+	}
+	b.logged = outages
+}
