@@ -145,6 +145,7 @@ type Cluster struct {
 	ClusterNodeTimeoutMillis     int64  // of silence until a node has failed
 	ClusterLease                 string // strict, or loose: go on with the last map without a majority
 	ClusterReplicaNoFailover     bool   // this replica never takes over by itself
+	ClusterReplicaValidityFactor int    // nor if its master has gone on without it for so many node timeouts; 0: no limit
 	TLSCluster                   bool   // nodes talk to each other by TLS
 	ClusterRequireFullCoverage   bool   // answer nothing while any slot can't be served
 	ClusterAllowReadsWhenDown    bool

@@ -18,7 +18,6 @@ var missing = areMissing([]directive{
 	{name: "cluster-link-sendbuf-limit", kind: anyBytes, value: "0"},
 	{name: "cluster-migration-barrier", kind: count, value: "1"},
 	{name: "cluster-port", kind: port, value: "0", when: atStart},
-	{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: count, value: "10"},
 	{name: "io-threads", kind: integer{1, 256}, value: "1", when: atStart},
 	{name: "io-threads-do-reads", kind: boolean{}, value: "no", when: atStart},
 	{name: "lfu-decay-time", kind: count, value: "1"},

@@ -162,6 +162,8 @@ var working = []directive{
 		field: func(c *Config) any { return &c.ClusterLease }},
 	{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, value: "no",
 		field: func(c *Config) any { return &c.ClusterReplicaNoFailover }},
+	{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: count, value: "10",
+		field: func(c *Config) any { return &c.ClusterReplicaValidityFactor }},
 	{name: "tls-cluster", kind: boolean{}, value: "no",
 		field: func(c *Config) any { return &c.TLSCluster }},
 	{name: "cluster-require-full-coverage", kind: boolean{}, value: "yes",

@@ -77,6 +77,9 @@ func (r *Runtime) Stop() { r.guard.stopRunning() }
 // before each command that writes: half of a script's effects would be left.
 func (r *Runtime) Commit() bool { return r.guard.commit() }
 
+// IsRunning tells whether a script is running. Any goroutine may ask.
+func (r *Runtime) IsRunning() bool { return r.guard.state.Load() != idle }
+
 // Committed tells whether a script is running that can't be killed.
 func (r *Runtime) Committed() bool { return r.guard.state.Load() == committed }
 

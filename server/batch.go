@@ -78,6 +78,7 @@ type batch struct {
 	asking      map[*call]bool   // those that came after ASKING
 	position    shard.Position   // the log must be safe up to here before the replies leave, and perhaps replicas must have the stream
 	isFollowed  bool             // by another in the same pass, with which it may share a write to the AOF
+	hasDecided  bool             // it has had calls, a script, a transaction or any write
 	hasChanges  bool             // some calls are changes: see changes.go
 	changes     []changeReply    // to those, and to transactions and scripts that have made any
 	parkedNs    int64            // when the batch began to wait for replicas
@@ -143,7 +144,7 @@ func (b *batch) reset() {
 	b.used, b.furtherKeys, b.spent, b.position = 0, 0, 0, shard.Position{}
 	b.staged, b.looks, b.asking = false, false, nil
 	b.ownWords, b.isFollowed = false, false
-	b.hasChanges, b.changes = false, nil
+	b.hasDecided, b.hasChanges, b.changes = false, false, nil
 	b.transactions = b.transactions[:0]
 }
 

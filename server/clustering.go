@@ -34,11 +34,13 @@ func (s *Server) mayDecide() bool { return s.decidesFor() > 0 }
 
 // decidesFor returns for how long it may, if nothing changes. While the node yields, its clients wait instead of being refused.
 func (s *Server) decidesFor() time.Duration {
-	if s.pausesForReplica() || s.config().ClusterLease == "loose" {
+	if s.status().Role.IsPaused() || !s.needsLease() {
 		return math.MaxInt64
 	}
 	return s.member.LeaseLeft()
 }
+
+func (s *Server) needsLease() bool { return s.config().ClusterLease != "loose" }
 
 // followsInCluster reports whether the server was a replica when it last heard of its cluster.
 func (s *Server) followsInCluster() bool {

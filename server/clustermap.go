@@ -48,6 +48,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Release:     s.release,
 		TakeIn:      s.takeIn,
 		HearDigest:  s.hearNodeDigest,
+		Writing:     s.beginRaftWrite,
 	})
 	if err != nil {
 		return err
@@ -160,7 +161,7 @@ func (s *Server) takeRoleFromMap(before, view *cluster.View) {
 	if view.Self == nil {
 		return // nobody asks a node that was forgotten
 	}
-	changed := lifecycle.MapChanged{Link: s.conditionOf(s.status().link)}
+	changed := lifecycle.MapChanged{Index: view.Index, Link: s.conditionOf(s.status().link)}
 	if master := view.Node(view.Self.Master); master != nil {
 		changed.MasterID = master.ID
 		changed.Master = lifecycle.Address{Host: master.Host, Port: master.PortFor(s.config().TLSReplication)}

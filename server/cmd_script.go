@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"time"
 
 	"github.com/cellserver/cellserver/command"
@@ -85,6 +86,9 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 func (r *scriptRun) Yield() {
 	l := r.loop
 	if l.server.clock.Uptime() < r.yieldAt {
+		if !r.isBusy && r.yieldAt != math.MaxInt64 {
+			l.server.progress.Excuse() // a stall counts from busy-reply-threshold
+		}
 		return
 	}
 	r.isBusy = true
@@ -175,6 +179,7 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 		w.Error(err.Error())
 		return
 	}
+	c.noteDecision()
 	run := l.script
 	run.session, run.readOnly = session{db: c.db, version: 2}, readOnly || program.Flags.NoWrites
 	run.yieldAt, run.isBusy = l.busyFrom(), false

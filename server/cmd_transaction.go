@@ -46,6 +46,7 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	case transaction.refused:
 		w.Error(errExecAborted)
 	default:
+		c.noteDecision()
 		l.exclusively(l.shardsOfTransaction(c, make([]int, 0, 8)), func() {
 			if l.watchedChanged(c) {
 				w.NullArray()

@@ -120,6 +120,7 @@
 //	access.go profile.go watch.go pause.go close.go kill.go evict.go
 //	subscriptions.go publish.go monitor.go  what they are sent without asking
 //	stats.go survey.go health.go            what is told of them and of the server
+//	stall.go                                whether it makes progress
 //	durability.go                           whether a crash would lose budgets
 //	maxmemory.go resyncmemory.go            making room
 //
@@ -127,7 +128,7 @@
 //
 //	role.go failover.go rollback.go
 //	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
-//	clustering.go clustermap.go yield.go carry.go busconn.go busreserve.go
+//	clustering.go clustermap.go yield.go leaderreport.go complete.go carry.go busconn.go busreserve.go
 //
 // The commands are in cmd_*.go, and handlers.go lists them by name.
 package server

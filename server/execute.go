@@ -27,6 +27,7 @@ func (l *loop) takeBatch() *batch {
 // decides its own.
 func (l *loop) execute(b *batch) {
 	b.position, l.stepped = l.stepped, shard.Position{}
+	b.hasDecided = b.hasDecided || len(b.calls) > 0 || b.position != shard.Position{}
 	if len(b.calls) == 0 {
 		l.finish(b)
 		return
@@ -245,7 +246,7 @@ func (l *loop) finish(b *batch) {
 // release sends the replies of a batch. Its connections go on. If the node of a cluster has lost the right to decide meanwhile, which it can
 // only if it has stood still, another may have decided too: then nobody gets to know what this one has.
 func (l *loop) release(b *batch) {
-	if b.view != nil && b.view.HasLease() && len(b.calls) > 0 && l.server.clock.Uptime() > l.decidesTill && !l.server.mayDecide() {
+	if l.isStale(b) {
 		for i := range b.entries {
 			l.close(b.entries[i].conn)
 		}

@@ -16,6 +16,8 @@ func (s *Server) obstacles() (found []string) {
 	}
 	loading := s.store.LoadingStatus()
 	add(loading.Active, "loading the data: %d of %d bytes", loading.Done, loading.Total)
+	stall := s.stall()
+	add(stall != "", "stalled: %s", stall)
 	add(s.endsSoon(), "shutting down")
 	if err := s.diskTrouble(); err != nil {
 		add(true, "changes are refused: %v", err)

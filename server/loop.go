@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/stats"
+	"github.com/cellserver/cellserver/server/internal/watchdog"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -29,6 +30,7 @@ type loop struct {
 	inbox   shard.Inbox[*loop]
 	stepped shard.Position // after the last step, for the batch that is being filled
 	woken   atomic.Bool
+	work    watchdog.Work // under way unless the loop waits for events
 	poller  netio.Poller
 	ready   []netio.Handle // found by the last wait
 
@@ -101,7 +103,7 @@ type surroundings struct {
 	stale    bool // the master can't be reached, and clients are not to get old data
 
 	view        *cluster.View // who decides on which key; nil: the server is no node of a cluster
-	decidesTill time.Duration // the server's uptime when this node's right to decide runs out, as of the beginning of the pass
+	decidesTill time.Duration // the server's uptime until which the loop need not check its lease again; 0: it has none
 
 	misconfigured error // why changes must be refused now: the reply; nil: they are allowed
 	outOfMemory   bool  // maxmemory is used up, and nothing may be evicted

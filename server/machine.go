@@ -11,6 +11,8 @@ type machine struct {
 	network   network.Network
 	disk      vfs.FS // has the AOF, snapshots and nodes.conf, but not the Raft directory
 	newPoller func(frontEnd string) (netio.Poller, error)
+	// delayRaft is called before each write to the Raft directory, so that a test can make it wait.
+	delayRaft func()
 }
 
-var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, newPoller: netio.NewPoller}
+var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}

@@ -16,6 +16,7 @@ const (
 	spinsHot   = 200
 	spinsYield = 20
 	spinSleep  = 20 * time.Microsecond
+	spinsSleep = 1000 // after as many, the sleep doubles: the shard's holder may be waiting for a disk
 )
 
 // pause is the loop's shard.Wait.
@@ -34,7 +35,7 @@ func waitForShard(spins int) {
 	case spins < spinsHot+spinsYield:
 		runtime.Gosched()
 	default:
-		time.Sleep(spinSleep)
+		time.Sleep(min(spinSleep<<min(spins/spinsSleep, 10), busyWait))
 	}
 }
 

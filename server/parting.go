@@ -14,6 +14,7 @@ func (l *loop) partWithReplicas() {
 		if replicas, _ := s.replicas.count(0); s.clients() > replicas {
 			return
 		}
+		l.sealStream()
 		*p = parting{true, s.stream.Offset(), l.now + int64(s.config().ShutdownTimeoutSeconds)*clock.NanosPerSecond}
 		s.replicas.asked.Store(true)
 	}

@@ -13,6 +13,7 @@ func (l *loop) pass() {
 		b.isFollowed = left > 0
 		l.endBatch(b)
 		if left > 0 && len(l.uncommitted) == 0 {
+			l.work.Advance()
 			l.feedReplicas() // a long pass makes more changes than a replica is sent in one turn
 		}
 	}

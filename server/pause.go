@@ -48,7 +48,7 @@ func (l *loop) lookAtLease() {
 	}
 	l.decidesTill = 0
 	if left := l.server.decidesFor(); left > 0 {
-		l.decidesTill = l.server.clock.Uptime() + min(left, clock.RestMost)
+		l.decidesTill = l.server.clock.Uptime() + min(left, clock.Tick) // the next lease may be shorter
 	}
 }
 

@@ -29,6 +29,7 @@ func (s *Server) redirect(ctx context.Context, await lifecycle.Clients) {
 	}
 	s.transferLeadership(ctx)
 	redirecting.Wait()
+	s.awaitSeal(ctx)
 	s.transferLeadership(ctx) // another node that stops may have chosen this one meanwhile
 }
 

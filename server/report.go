@@ -87,6 +87,8 @@ func (s *Server) reportReplication() info.Replication {
 func (s *Server) reportState() metrics.State {
 	state := metrics.State{
 		Ready:          len(s.obstacles()) == 0,
+		Stalled:        s.stall() != "",
+		Stalls:         s.progress.stalls.Load(),
 		ChangesRefused: s.diskTrouble() != nil,
 		BudgetsAtRisk:  s.durability.AtRisk(),
 		EventsLost:     s.pubsub.lost.Load(),

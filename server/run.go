@@ -11,6 +11,8 @@ import (
 )
 
 func (l *loop) run() {
+	l.work.Begin()
+	defer l.work.End()
 	for !l.stopping || l.server.clients() > 0 {
 		l.readClock()
 		l.lookAtLease()
@@ -95,7 +97,9 @@ func (l *loop) wait(more bool) {
 	if !l.inbox.IsEmpty() || l.owesReplicas() || l.heardReplicas() {
 		timeout = 0 // a flooded inbox must not keep the loop from looking at its connections
 	}
+	l.work.End()
 	l.look(timeout, l.idle())
+	l.work.Begin()
 	l.shard.Acquire(l.pause)
 	if rests {
 		l.rests.Store(false)

@@ -26,6 +26,7 @@ func (s *Server) Serve() error {
 	if s.policies.HasFile() {
 		s.keepers.Go(s.watchPolicies)
 	}
+	s.keepers.Go(s.watchProgress)
 	var failed error
 	s.keepers.Go(func() {
 		if failed = s.bringUp(); failed != nil {
@@ -47,6 +48,9 @@ func (s *Server) Serve() error {
 	err := errors.Join(failed, s.acceptFailed, s.store.CloseLog())
 	if !s.store.IsLoading() {
 		err = errors.Join(err, s.store.Snapshots.AtEnd())
+		if err == nil {
+			s.saveSeal()
+		}
 	}
 	if err != nil {
 		fatal(s.log, err)

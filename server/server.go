@@ -68,6 +68,7 @@ type Server struct {
 	maxmemory maxMemory
 
 	durability durability.Watch
+	progress   progress
 }
 
 // An entrance is where clients connect.

@@ -15,7 +15,7 @@ import (
 // EndFor shuts the server down cleanly for a signal, SIGINT or SIGTERM, as SHUTDOWN does with the options configured for that
 // signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, unless
 // another server has the keys. If the shutdown has already begun, a signal changes nothing.
-// With the option safe, the shutdown begins only once all other cluster-nodes are up. EndFor does not wait for that.
+// With the option safe, the shutdown begins only once the cluster can do without this node. EndFor does not wait for that.
 func (s *Server) EndFor(signal string) {
 	s.notify(lifecycle.Signal{Name: signal, Safe: s.listed != nil && optionsOfSignal(s.config(), signal).safe})
 }

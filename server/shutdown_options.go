@@ -8,7 +8,7 @@ import (
 )
 
 // shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas. Only a signal
-// can be safe, which means that it waits until all other cluster-nodes are up.
+// can be safe, which means that it waits until the cluster can do without the node.
 type shutdownOptions struct {
 	lifecycle.Options
 	abort, safe bool

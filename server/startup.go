@@ -20,6 +20,7 @@ import (
 func (s *Server) bringUp() error {
 	impatient := time.AfterFunc(loadPatience, s.startAccepting)
 	defer impatient.Stop()
+	seal := s.store.LoadSeal()
 	data, aof, err := s.store.Load()
 	if err == nil {
 		err = s.takeOver(data, aof)
@@ -31,6 +32,7 @@ func (s *Server) bringUp() error {
 	if err != nil {
 		return err
 	}
+	s.follower.SetSeal(seal)
 	s.store.SetLoading(false)
 	if impatient.Stop() {
 		s.startAccepting()

@@ -32,6 +32,7 @@ func (s *Server) makeStore() *storage.Store {
 		BetweenPasses: s.betweenPasses,
 		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
 		StandBy:       s.standBy,
+		Advanced:      s.progress.Excuse,
 		Closing: func() error {
 			if s.isDraining() {
 				return ErrServerClosed
@@ -78,7 +79,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		},
 		MakeRoom: s.makeRoomForResync,
 		AOF:      s.store.AOF,
-		WriteAOF: s.writeAOF,
+		WriteAOF: s.writeReplicatedAOF,
 	})
 }
 
@@ -128,9 +129,10 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 		HasKeys:   func() bool { return s.stats.Collect().Keys[0] > 0 },
 		IsInService: func() bool {
 			link := s.status().link
-			return s.mayDecide() && (link == nil && !s.isToFollow() || link != nil && link.IsUp())
+			return s.mayDecide() && s.stall() == "" && (link == nil && !s.isToFollow() || link != nil && link.IsUp())
 		},
-		ShowMap: s.showMap,
+		ShowMap:  s.showMap,
+		HandOver: s.handOverInCluster,
 	}, new(selfInCluster(s.config())))
 }
 

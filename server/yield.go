@@ -4,9 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/lifecycle"
-	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -56,31 +54,6 @@ func (s *Server) transferLeadership(ctx context.Context) {
 	}
 }
 
-// reportToLeader says what the leader has to know of this node to choose who takes over.
-func (s *Server) reportToLeader() cluster.Report {
-	c := s.config()
-	r := cluster.Report{Boot: s.runID, Offset: s.stream.Offset(), Priority: c.ReplicaPriority, Forgets: !c.AppendOnly || c.AppendFsync != "always"}
-	r.Refuses = s.store.DiskTrouble(c) != nil
-	r.DiskFails = r.Refuses || s.store.IsFailing(c)
-	if c.ClusterReplicaNoFailover {
-		r.Priority = 0
-	}
-	if view := s.view.Load(); view != nil { // not the latest map: until the loops go by that, they decide by this one
-		r.Index = view.Index
-	}
-	now := s.status()
-	r.IsCopy = now.IsCopy(s.clock.Uptime(), s.conditionOf(now.link), s.nodeTimeout())
-	return r
-}
-
-// conditionOf describes a link, which may be nil, for package lifecycle.
-func (s *Server) conditionOf(k *masterlink.Link) lifecycle.Link {
-	if k == nil {
-		return lifecycle.Link{}
-	}
-	return lifecycle.Link{IsUp: k.IsUp(), DownSince: k.DownSince(), KeysDropped: s.follower.KeysDropped()}
-}
-
 // pausesForReplica reports whether all clients wait because a replica is taking over.
 func (s *Server) pausesForReplica() bool { return s.status().Role.Pause() == lifecycle.PauseAll }
 
@@ -89,11 +62,17 @@ func (s *Server) nodeTimeout() time.Duration {
 }
 
 // yield has all clients wait, and returns where the stream ends then.
-func (s *Server) yield(context.Context) (end topology.Ending, err error) {
+func (s *Server) yield(ctx context.Context) (end topology.Ending, err error) {
 	if err := s.request(lifecycle.PauseClients{}); err != nil {
 		return end, err
 	}
 	if err := s.awaitLookAround(); err != nil {
+		return end, err
+	}
+	if ctx.Err() != nil { // the loops have stalled, and the replica has given up
+		s.resume()
+	}
+	if err := s.request(lifecycle.ClientsPaused{}); err != nil {
 		return end, err
 	}
 	end = topology.Ending{Offset: s.streamedUntil(), History: s.stream.History().ID}

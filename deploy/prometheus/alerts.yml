@@ -41,6 +41,15 @@ groups:
           why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its cluster.
           todo: The path /readyz on the metrics port names the reason.
 
+      # A script that caused a failover ends seconds later, so the counter catches what a scrape would miss.
+      - alert: CellserverStalled
+        expr: cellserver_stalled == 1 or increase(cellserver_stalls_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has stalled: its disk hangs, or a script does not end"
+          why: It answers no calls meanwhile. In a cluster a replica takes over, and the next failure can stop the cluster.
+          todo: The log and the path /readyz name the cause. Repair the volume, or send SCRIPT KILL. The server then recovers by itself.
+
       - alert: CellserverRefusesChanges
         expr: cellserver_changes_refused == 1
         for: 30s
@@ -193,7 +202,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: nobody decides on the keys of {{ $value }} of the 16384 slots"
           why: Callers with these keys have no limiter. A master has failed, and no replica could take over.
-          todo: Start the master again. If slots have no owner at all, redis-cli --cluster fix gives them one.
+          todo: Start the master again. The log of each node says why no replica takes over, and which command makes one.
 
       - alert: CellserverClusterWithoutLeader
         expr: cellserver_cluster_leader_known == 0

@@ -8,6 +8,7 @@ tests:
     input_series:
       - {series: 'up{instance="bad",job="cellserver"}', values: '0x60'}
       - {series: 'cellserver_ready{instance="bad"}', values: '0x60'}
+      - {series: 'cellserver_stalls_total{instance="bad"}', values: '0x45 1x15'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -38,6 +39,8 @@ tests:
       - {series: 'cellgate_rules_stale{instance="bad"}', values: '1x60'}
       - {series: 'up{instance="good",job="cellserver"}', values: '1x60'}
       - {series: 'cellserver_ready{instance="good"}', values: '1x60'}
+      - {series: 'cellserver_stalled{instance="good"}', values: '0x60'}
+      - {series: 'cellserver_stalls_total{instance="good"}', values: '1x60'}
       - {series: 'cellserver_changes_refused{instance="good"}', values: '0x60'}
       - {series: 'cellserver_snapshot_failed{instance="good"}', values: '0x60'}
       - {series: 'cellserver_log_failed{instance="good"}', values: '0x60'}
@@ -72,6 +75,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="CellserverDown", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverNotReady", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverStalled", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverLogFails", instance="bad"}', value: 1}

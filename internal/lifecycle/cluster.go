@@ -7,6 +7,7 @@ import "time"
 
 // MapChanged gives a node the role that the map has for it. The sender holds all shards.
 type MapChanged struct {
+	Index     uint64
 	MasterID  string // empty if the node is a master
 	Master    Address
 	SameShard bool // by the last map, that master and this node had the same keys
@@ -15,10 +16,11 @@ type MapChanged struct {
 
 func (e MapChanged) apply(t *transition) error {
 	master, replica := Master, Replica
-	if t.Role.Pause() == PauseAll {
+	if t.Role.IsPaused() {
 		master, replica = PausedMaster, PausedReplica
 	}
 	switch {
+	case e.MasterID == "" && t.Role == Pausing:
 	case e.MasterID == "":
 		t.promote(master)
 	case e.MasterID != t.masterID || e.Master != t.Master:
@@ -26,6 +28,9 @@ func (e MapChanged) apply(t *transition) error {
 		var synced time.Duration
 		if e.SameShard {
 			synced = t.LastSynced(t.now, e.Link)
+		}
+		if t.Role == Master || t.Role == Pausing {
+			t.DeposedAt = e.Index
 		}
 		t.masterID, t.syncedAt = e.MasterID, synced
 		t.follow(replica, e.Master)
@@ -52,13 +57,10 @@ func (s *State) LastSynced(now time.Duration, link Link) time.Duration {
 	return max(link.DownSince, s.syncedAt)
 }
 
-// maxCopyAge is for how many node timeouts after it has lost its master a replica may take over.
-const maxCopyAge = 10
-
-// IsCopy reports whether the node is a replica whose keys are recent enough for it to take over.
-func (s *State) IsCopy(now time.Duration, link Link, nodeTimeout time.Duration) bool {
+// IsCopy reports whether the node is a replica that had its master's keys less than maxAge before now.
+func (s *State) IsCopy(now time.Duration, link Link, maxAge time.Duration) bool {
 	synced := s.LastSynced(now, link)
-	return s.Role.Follows() && synced > 0 && now-synced < maxCopyAge*nodeTimeout
+	return s.Role.Follows() && synced > 0 && now-synced < maxAge
 }
 
 // PauseClients is a replica's request that its master stop, so that it can take over without a loss.
@@ -67,6 +69,19 @@ type PauseClients struct{}
 func (PauseClients) apply(t *transition) error {
 	if t.Role.Follows() {
 		return Refusal("ERR This node is no master")
+	}
+	if t.Role == Master {
+		t.Role = Pausing
+	}
+	return nil
+}
+
+// ClientsPaused says that the loops have finished the calls that were under way at PauseClients.
+type ClientsPaused struct{}
+
+func (ClientsPaused) apply(t *transition) error {
+	if t.Role != Pausing && t.Role != PausedMaster {
+		return Refusal("ERR The master has not paused in time: try again")
 	}
 	t.Role = PausedMaster
 	return nil
@@ -77,7 +92,7 @@ type ResumeClients struct{}
 
 func (ResumeClients) apply(t *transition) error {
 	switch t.Role {
-	case PausedMaster:
+	case Pausing, PausedMaster:
 		t.Role = Master
 	case PausedReplica:
 		t.Role = Replica

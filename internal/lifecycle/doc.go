@@ -8,9 +8,10 @@
 // # Roles
 //
 //	role             follows   waiting   only        leads to
-//	Master           no        nobody                AwaitingReplica, PausedMaster, Replica
+//	Master           no        nobody                AwaitingReplica, Pausing, Replica
 //	AwaitingReplica  no        writes    standalone  Demoting; Master after an abort
 //	Demoting         yes       writes    standalone  Replica; Master after an abort
+//	Pausing          no        all new   cluster     PausedMaster; Master or Replica if it stalls
 //	PausedMaster     no        all       cluster     PausedReplica; Master if nobody takes over
 //	PausedReplica    yes       all       cluster     Replica; PausedMaster if promoted again
 //	Replica          yes       nobody                Master; Replica of another master

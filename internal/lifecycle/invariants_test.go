@@ -57,6 +57,8 @@ func endsOf(cause any) []Event {
 	case BecomeReplica:
 		return []Event{FailoverAccepted{a.FailoverID}, AbortFailover{FailoverID: a.FailoverID}}
 	case PauseClients:
+		return []Event{ClientsPaused{}, ResumeClients{}}
+	case ClientsPaused:
 		return []Event{ResumeClients{}}
 	case BeginTakeover:
 		return []Event{TakeoverEnded{}}

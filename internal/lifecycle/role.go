@@ -13,6 +13,7 @@ const (
 	Master Role = iota
 	AwaitingReplica
 	Demoting
+	Pausing
 	PausedMaster
 	PausedReplica
 	Replica
@@ -20,7 +21,7 @@ const (
 
 // String returns the name of the constant.
 func (r Role) String() string {
-	return [...]string{"Master", "AwaitingReplica", "Demoting", "PausedMaster", "PausedReplica", "Replica"}[r]
+	return [...]string{"Master", "AwaitingReplica", "Demoting", "Pausing", "PausedMaster", "PausedReplica", "Replica"}[r]
 }
 
 // Follows reports whether the server has a master.
@@ -28,6 +29,9 @@ func (r Role) Follows() bool { return r == Demoting || r == PausedReplica || r =
 
 // IsFailingOver reports whether a FAILOVER is under way.
 func (r Role) IsFailingOver() bool { return r == AwaitingReplica || r == Demoting }
+
+// IsPaused reports whether no call is under way or can begin, so that the node needs no lease.
+func (r Role) IsPaused() bool { return r == PausedMaster || r == PausedReplica }
 
 // A Pause says which commands wait.
 type Pause uint8
@@ -44,7 +48,7 @@ func (r Role) Pause() Pause {
 	switch r {
 	case AwaitingReplica, Demoting:
 		return PauseWrites
-	case PausedMaster, PausedReplica:
+	case Pausing, PausedMaster, PausedReplica:
 		return PauseAll
 	}
 	return PauseNone

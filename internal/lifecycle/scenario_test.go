@@ -17,7 +17,7 @@ import (
 //	standalone: WHAT IT SHOWS       or "cluster:"; the first line
 //	at 5s                           sets the time, which begins at 1s
 //	EVENT FIELD=VALUE -> OUTCOME    a field without a value is true
-//	IsCopy FIELD=VALUE -> BOOL      for that link, and a node timeout of 1s
+//	IsCopy FIELD=VALUE -> BOOL      for that link, and a maximum age of 10s
 //
 // An outcome lists the new role, the new phase, the actions and the error, or is "nothing". A line for
 // the server log is left out. A peer is written host:port@offset, and is not online without an offset.
@@ -47,7 +47,7 @@ func runScenario(t *testing.T, lines []string) {
 		case "at":
 			now = must(time.ParseDuration(words[1]))
 		case "IsCopy":
-			got = fmt.Sprint(state.IsCopy(now, withFields(Link{}, words[1:]).(Link), time.Second))
+			got = fmt.Sprint(state.IsCopy(now, withFields(Link{}, words[1:]).(Link), 10*time.Second))
 		default:
 			next, actions, err := state.Step(now, parseEvent(input))
 			if broken := brokenInvariant(state, next, actions); broken != "" {
@@ -62,7 +62,7 @@ func runScenario(t *testing.T, lines []string) {
 }
 
 var events = []Event{
-	ReplicaOf{}, ReplicaOfNoOne{}, MapChanged{}, PauseClients{}, ResumeClients{},
+	ReplicaOf{}, ReplicaOfNoOne{}, MapChanged{}, PauseClients{}, ClientsPaused{}, ResumeClients{},
 	BeginFailover{}, CheckReplicas{}, AbortFailover{}, FailoverAccepted{}, PsyncFailover{},
 	Signal{}, PeersAwaited{}, RequestShutdown{}, SaveSucceeded{}, SaveFailed{}, CopySought{}, BeginTakeover{}, TakeoverEnded{},
 	Stop{}, HandOverEnded{}, RedirectEnded{}, Abort{}, LoopsEnded{},
@@ -119,6 +119,9 @@ func outcome(before, after State, actions []Action, err error) string {
 	}
 	if after.End.Saved != before.End.Saved {
 		parts = append(parts, "[Saved]")
+	}
+	if after.DeposedAt != before.DeposedAt {
+		parts = append(parts, "[Deposed]")
 	}
 	for _, action := range actions {
 		if value := reflect.ValueOf(action); value.Kind() == reflect.Struct {

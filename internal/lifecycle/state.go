@@ -14,6 +14,9 @@ type State struct {
 	Role     Role
 	Master   Address
 	Failover Failover
+	// DeposedAt is the index of the last map that demoted the node while it was still deciding. What it
+	// had decided by an earlier map must not be answered.
+	DeposedAt uint64
 
 	masterID  string        // in the cluster's map
 	syncedAt  time.Duration // when the node last had its shard's keys before it followed Master; 0: never

@@ -226,7 +226,7 @@ func (n *node) askLease(p *process, asked time.Duration) bool {
 
 func (n *node) report() cluster.Report {
 	r := cluster.Report{Node: n.id, Boot: fmt.Sprint(n.boot), IsNew: n.lease.IsNew(), Lease: nodeTimeout, Index: n.view.Index, Offset: n.stream.Offset(), Priority: 100, Forgets: !n.keeps}
-	r.IsCopy = n.life.IsCopy(n.clock(), n.link.condition(), nodeTimeout)
+	r.IsCopy = n.life.IsCopy(n.clock(), n.link.condition(), 10*nodeTimeout)
 	return r
 }
 
@@ -352,6 +352,7 @@ func (n *node) yield() *ending {
 	if !n.known.Node(n.id).IsMaster() || n.send(lifecycle.PauseClients{}) != nil {
 		return nil
 	}
+	_ = n.send(lifecycle.ClientsPaused{})
 	n.set.HandOver(n.storeClock())
 	n.pump()
 	n.lease.Yield(n.clock(), yieldTime)

@@ -244,6 +244,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	f.Clock.NotBefore(found.ClockNanos)
 	warning := (&persistence.Loaded{Found: found}).Warning()
 	if !f.InStep(k, func(int64) {
+		f.seal.Store(nil)
 		f.replaceKeys(data)
 		f.Stream.Restart(history)
 		f.Stream.Relay(nil, found.Stream.DB)
@@ -285,6 +286,7 @@ func (f *Follower) takeStream(k *Link, conn *masterConn, link *replication.Link,
 			return errWantsMore
 		}
 		if received {
+			k.appliedNs.Store(k.heardNs.Load())
 			if err := r.apply(); err != nil {
 				return err
 			}

@@ -71,6 +71,7 @@ type Follower struct {
 	needsResync atomic.Bool
 	// lacksStrings says that limits-only has left out strings that a cellserver has.
 	lacksStrings atomic.Bool
+	seal         atomic.Pointer[Seal]
 
 	ReceivedBytes meter.Counter // from masters
 }
@@ -97,6 +98,7 @@ func (f *Follower) NeedsResync() bool { return f.needsResync.Load() }
 // Promote forgets what the last master had yet to send. The caller has all shards.
 func (f *Follower) Promote() {
 	f.completeAt.Store(0)
+	f.seal.Store(nil)
 	f.needsResync.Store(false)
 	f.lacksStrings.Store(false)
 	f.Stream.SetShadow(nil)
@@ -123,6 +125,7 @@ type Link struct {
 
 	state       atomic.Int32 // linkWaits to linkUp
 	heardNs     atomic.Int64 // the server's uptime when the master last sent something
+	appliedNs   atomic.Int64 // the uptime when the stream last brought something
 	downSinceNs atomic.Int64 // the uptime when the link was lost; negative: it has never been up, or the keys were dropped since
 
 	lacksCopy atomic.Bool // the server's keys are those of another history, of which this master knows nothing
@@ -158,6 +161,9 @@ func (k *Link) State() string { return linkStates[k.state.Load()] }
 // DownSince returns the uptime when the link was lost. It is negative if the link has never been up, or
 // the keys were dropped since.
 func (k *Link) DownSince() time.Duration { return time.Duration(k.downSinceNs.Load()) }
+
+// LastApplied returns the uptime when the stream last brought something, if only a ping.
+func (k *Link) LastApplied() time.Duration { return time.Duration(k.appliedNs.Load()) }
 
 // WantsReclaimed reports whether the master knows that it has to tell of reclaimed keys.
 func (k *Link) WantsReclaimed() bool { return k.wantsReclaimed.Load() }

@@ -134,6 +134,9 @@ func (r *replayer) obey(words [][]byte) (known bool) {
 	case argv.Is(name, "REPLCONF"):
 		if len(words) > 1 && argv.Is(words[1], "GETACK") {
 			r.mustAnswer = true
+			if len(words) > 2 && string(words[2]) != "*" {
+				r.follower.SetSeal(string(words[2]))
+			}
 		}
 	default:
 		return false

@@ -23,8 +23,10 @@ import (
 // State has the figures that /metrics tells and INFO does not.
 type State struct {
 	Ready          bool // as /readyz says
+	Stalled        bool // see package watchdog
 	ChangesRefused bool // because they can't be saved
 	BudgetsAtRisk  bool // see package durability
+	Stalls         int64
 	EventsLost     int64
 
 	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning

@@ -180,6 +180,8 @@ var memoryMetricRows = []metricRow{
 var storageMetrics = []metricRow{
 	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.Loading.Active) }),
 	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Ready) }),
+	one(gauge, "cellserver_stalled", "1 while a disk that hangs or a script that does not end keeps the server from working.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Stalled) }),
+	one(counter, "cellserver_stalls_total", "How often the server has stalled.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.state.Stalls) }),
 	one(gauge, "cellserver_changes_refused", "1 while all writes are refused because they can't be saved.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.ChangesRefused) }),
 	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.Snapshots.Saved.UnixNano()) / clock.NanosPerSecond

@@ -2,7 +2,9 @@ package nodelist
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -10,8 +12,20 @@ import (
 // failover. If it takes longer, the restart may be the cure.
 const maxTimeDown = 30 * time.Second
 
-// AwaitOthers waits until the cluster can do without this node, because all others are up. It
-// reports false if stop is closed first, or if an earlier call's shutdown is still under way.
+// handOverEvery is how often a master that waits tries to hand over. Each attempt makes calls wait.
+const handOverEvery = 30 * time.Second
+
+// A departure is one node's wait for its shutdown.
+type departure struct {
+	*List
+	lastStates  map[int]state // that the other nodes have told, by index
+	hasReplica  bool          // this node is a master, and one of its replicas is up
+	handOverDue time.Time
+}
+
+// AwaitOthers waits until the cluster has a majority and a copy of the keys without this node. A master
+// that has to wait hands over first, since it may be killed meanwhile. AwaitOthers reports false if stop
+// is closed first, or if an earlier call's shutdown is still under way.
 //
 // Kubernetes restarts the pods of a StatefulSet one by one, but unless it also starts them one by
 // one, which a cluster cannot after a full stop, it does not mind that another pod is down.
@@ -22,21 +36,22 @@ func (l *List) AwaitOthers(stop <-chan struct{}) bool {
 	if !l.shutdown.CompareAndSwap(nil, new(waiting)) {
 		return false
 	}
-	lastUp := time.Now()
-	return l.repeat(stop, "shut down until all other nodes are up", func(ctx context.Context) error {
+	lastUp, d := time.Now(), &departure{List: l, lastStates: map[int]state{}}
+	return l.repeat(stop, "shut down", func(ctx context.Context) error {
 		if l.state() == up {
 			lastUp = time.Now()
 		} else if time.Since(lastUp) >= maxTimeDown {
 			l.shutdown.Store(new(leaving))
 			return nil
 		}
-		if err := l.askToLeave(ctx); err != nil {
+		if err := d.askToLeave(ctx); err != nil {
+			d.handOver(ctx)
 			return err
 		}
 		// Another node may have begun to leave since it answered. Each says so before it asks again, so
 		// at least one of the two learns of the other.
 		l.shutdown.Store(new(leaving))
-		err := l.askToLeave(ctx)
+		err := d.askToLeave(ctx)
 		if err != nil {
 			l.shutdown.Store(new(waiting))
 		}
@@ -52,36 +67,37 @@ func (l *List) Stay() {
 }
 
 // askToLeave asks all other nodes once, and returns what this one has to wait for.
-func (l *List) askToLeave(ctx context.Context) error {
-	// The list still has the nodes that were removed since this one has started.
-	current, self := l.Member.Map()
-	removed := func(a answer) bool { return len(nodesAt(current, self, a.address)) == 0 }
-	answers := l.askOthers(ctx)
+func (d *departure) askToLeave(ctx context.Context) error {
+	answers := d.askOthers(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err() // their silence says nothing
 	}
-	return mayLeave(l.self, slices.DeleteFunc(answers, removed))
+	current, self := d.Member.Map()
+	voters := d.Member.Voters()
+	var others []answer
+	d.hasReplica = false
+	for _, a := range answers {
+		nodes := nodesAt(current, self, a.address)
+		if len(nodes) == 0 {
+			continue // the list still has the nodes that were removed since this one has started
+		}
+		if a.state != silent {
+			d.lastStates[a.index] = a.state
+		}
+		n, last := nodes[0], d.lastStates[a.index]
+		a.votes, a.hasCopy = slices.Contains(voters, n.ID), current.SameShard(self, n.ID)
+		a.isGone = n.Failed || last == waiting || last == leaving || errors.Is(a.err, syscall.ECONNREFUSED)
+		d.hasReplica = d.hasReplica || n.Master == self && a.state == up
+		others = append(others, a)
+	}
+	c := d.Config()
+	votes := max(len(voters), 3)/2 + 1 // a new cluster's only voter is about to become one of three
+	return mayLeave(d.self, others, needs{votes: votes, copies: 1 + max(c.SyncReplicas, c.MinReplicasToWrite)})
 }
 
-// mayLeave returns what the node with an index has to wait for. Of several nodes that wait, the
-// first of the list goes first. If no other node means to stay up, the whole cluster is being
-// stopped, and nothing is gained by waiting.
-func mayLeave(self int, others []answer) (obstacle error) {
-	anyStays := false
-	for _, a := range others {
-		switch {
-		case a.state == up, a.state == unlisted:
-			anyStays = true
-		case a.state == waiting && a.index > self:
-		default:
-			anyStays = anyStays || a.state == down || a.state == loading
-			if obstacle == nil {
-				obstacle = a.obstacle()
-			}
-		}
+func (d *departure) handOver(ctx context.Context) {
+	if d.hasReplica && time.Now().After(d.handOverDue) {
+		d.handOverDue = time.Now().Add(handOverEvery)
+		d.HandOver(ctx)
 	}
-	if !anyStays {
-		return nil
-	}
-	return obstacle
 }

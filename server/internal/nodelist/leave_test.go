@@ -20,6 +20,13 @@ type fixedMap struct {
 
 func (m fixedMap) Map() (*cluster.Topology, string) { return m.topology, "me" }
 
+func (m fixedMap) Voters() (ids []string) {
+	for _, n := range m.topology.Nodes() {
+		ids = append(ids, n.ID)
+	}
+	return ids
+}
+
 // quietLog returns a logger that writes to a temporary file.
 func quietLog(t *testing.T) *logging.Logger {
 	c := config.Default()

@@ -28,6 +28,7 @@ type Member interface {
 	Map() (current *cluster.Topology, self string)
 	Meet(host string, port int) error
 	Change(*cluster.Change) error
+	Voters() []string
 }
 
 // Options are what a List needs of a server. Its functions are called from many goroutines.
@@ -44,6 +45,8 @@ type Options struct {
 	IsInService func() bool
 	// ShowMap returns once calls go by the latest map.
 	ShowMap func()
+	// HandOver asks a replica to take over from this master, and reports whether one has.
+	HandOver func(context.Context) bool
 }
 
 // A List is cluster-nodes, as one of its nodes sees it.

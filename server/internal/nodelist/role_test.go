@@ -112,36 +112,46 @@ func TestAddressNames(t *testing.T) {
 func TestMayLeave(t *testing.T) {
 	// The states are those of the nodes before and after the one that asks, which is "me".
 	for states, want := range map[string]bool{
-		"up me up":                  true,
-		"silent me up":              false,
-		"up me down":                false,
-		"up me loading":             false,
-		"up me empty":               false,
-		"up me leaving":             false,
-		"silent me down":            false, // the last other voter may be about to take over
-		"waiting me up":             false,
-		"up me waiting":             true,
-		"waiting me waiting":        true, // a full stop
-		"silent me waiting":         true,
-		"leaving me silent":         true,
-		"me":                        true,
-		"up up me up silent":        false,
-		"waiting up me waiting up":  false,
-		"up waiting waiting me up":  false,
-		"up me waiting waiting up":  true,
-		"up me waiting leaving up":  false,
-		"silent silent me up empty": false,
+		"up me up":                      true,
+		"silent me up":                  false,
+		"up me down":                    false,
+		"up me loading":                 false,
+		"up me empty":                   false,
+		"up me leaving":                 false,
+		"silent me down":                false, // the last other voter may be about to take over
+		"waiting me up":                 false,
+		"up me waiting":                 true,
+		"waiting me waiting":            true, // a full stop
+		"gone me waiting":               true,
+		"leaving me gone":               true,
+		"silent me waiting":             false,
+		"gone me silent":                false, // names do not resolve
+		"me":                            true,
+		"me up":                         true,
+		"me down":                       false,
+		"up up me up silent":            true,
+		"up gone me up silent":          false,
+		"waiting up me waiting up":      true,
+		"up waiting waiting me up":      false,
+		"up me waiting waiting up":      true,
+		"up me waiting leaving up":      true,
+		"leaving me waiting leaving up": false,
+		"silent silent me up empty":     false,
+		"up up me gone* up":             false, // a star marks a copy of this node's keys
+		"up up* me gone* up":            true,
 	} {
 		var others []answer
 		self := 0
 		for i, word := range strings.Fields(states) {
+			word, hasCopy := strings.CutSuffix(word, "*")
+			role := peerRole{votes: true, hasCopy: hasCopy, isGone: word == "gone"}
 			if word == "me" {
 				self = i
 			} else {
-				others = append(others, answer{index: i, state: state(word)})
+				others = append(others, answer{index: i, state: state(strings.Replace(word, "gone", "silent", 1)), peerRole: role})
 			}
 		}
-		if err := mayLeave(self, others); (err == nil) != want {
+		if err := mayLeave(self, others, needs{votes: (len(others)+1)/2 + 1, copies: 1}); (err == nil) != want {
 			t.Errorf("%s: %v", states, err)
 		}
 	}

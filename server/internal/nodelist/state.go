@@ -80,6 +80,7 @@ type answer struct {
 	state state
 	ip    string // at which it has answered
 	err   error  // why it is silent
+	peerRole
 }
 
 // obstacle returns the answer as a reason to wait.

@@ -48,3 +48,10 @@ func (s *Store) SnapshotTrouble(c *config.Config) error {
 
 const errChangeUnsaved = argv.ReplyError("MISCONF Errors writing the RDB snapshot, and there is no AOF, " +
 	"so this change could not be saved. The server log has the cause.")
+
+// Forgets reports whether a crash now could lose changes that have been answered.
+func (s *Store) Forgets(c *config.Config) bool {
+	skips := c.SyncReplicas == 0 && (c.AOFMinTTLSeconds > 0 || c.AOFSlackPercent > 0)
+	aof := s.aof.Load()
+	return !c.AppendOnly || c.AppendFsync != persistence.Always.String() || skips || aof != nil && aof.Trouble() != nil
+}

@@ -137,6 +137,9 @@ func (s *Store) askingForTime(use UsePiece) UsePiece {
 			told = time.Now()
 			process.TellSupervisor(s.Config(), s.Log, process.NeedsTime)
 		}
+		if s.Advanced != nil {
+			s.Advanced()
+		}
 		return use(shard, encode)
 	}
 }

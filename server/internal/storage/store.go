@@ -30,6 +30,8 @@ type Options struct {
 	// StandBy waits for the first duration while the server has work, and for the second while it
 	// rests. It returns false once the loops have ended.
 	StandBy func(working, resting time.Duration) bool
+	// Advanced, if set, is called for each piece of a file that is written while all calls wait.
+	Advanced func()
 	// Closing returns an error if the server is ending, with which a load is abandoned.
 	Closing func() error
 
