@@ -1,0 +1,201 @@
+package server
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+var faultSeeds = flag.Int("fault-seeds", testenv.Size(3, 1000), "how many seeds TestOverlappingFaults runs")
+
+// hardSeeds always run. A master's disk hangs in the first, it restarts under appendfsync always in the
+// second, and it dies while a replica is down in the third.
+var hardSeeds = []int{32, 76, 82}
+
+// TestOverlappingFaults takes clusters of real servers through random faults, under the checks of a
+// faultLedger. A seed fixes the faults but not the order of goroutines, so a failure may need repeating:
+//
+//	go test ./server -run 'TestOverlappingFaults/^seed=123$' -fault-seeds 1000 -count 20
+func TestOverlappingFaults(t *testing.T) {
+	parallel(t)
+	for seed := range max(*faultSeeds, slices.Max(hardSeeds)+1) {
+		if seed >= *faultSeeds && !slices.Contains(hardSeeds, seed) {
+			continue
+		}
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T) { runFaults(t, uint64(seed)) })
+		})
+	}
+}
+
+// A faultRun is a cluster under faults.
+type faultRun struct {
+	*testCluster
+	ledger *faultLedger
+	inUse  sync.Map // a process, disk or route, while it has a fault
+}
+
+func runFaults(t *testing.T, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	variant := random.IntN(6)
+	c := newTestCluster(t, []int{3, 3, 5}[seed%3], func(c *Config) {
+		switch variant {
+		case 0:
+			c.AppendFsync = "always"
+		case 1:
+			c.AppendFsync, c.AOFMinTTLSeconds, c.AOFSlackPercent = "always", 0, 0
+		case 2:
+			c.SyncReplicas = 1
+		case 3:
+			c.ShutdownOnSIGTERM = "default"
+		}
+	})
+	c.note("variant %d", variant)
+	r := &faultRun{testCluster: c, ledger: newFaultLedger(c)}
+	command := encode(budgetCall...)
+	if random.IntN(4) == 0 {
+		command = encode(slices.Concat([]string{"EVAL", "return redis.call(unpack(ARGV))", "1", "budget"}, budgetCall)...)
+	}
+	ctx, endCalls := context.WithCancel(t.Context())
+	defer endCalls()
+	for _, n := range c.nodes {
+		go r.ledger.keepCalling(ctx, n, command)
+	}
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+			synctest.Wait() // so that all nodes are seen at one moment
+			r.ledger.check()
+		}
+	}()
+
+	upTo := func(seconds ...time.Duration) time.Duration {
+		return time.Duration(random.Int64N(int64(seconds[random.IntN(len(seconds))] * time.Second)))
+	}
+	var faults sync.WaitGroup
+	for range 6 {
+		time.Sleep(upTo(1, 5, 10, 30))
+		order, kind, lasts := random.Perm(len(c.nodes)), random.IntN(16), upTo(2, 10, 30, 90)
+		n, other := c.nodes[order[0]], c.nodes[order[1]]
+		if masters := c.masters(); random.IntN(3) == 0 && len(masters) > 0 && masters[0] != other {
+			n = masters[0]
+		}
+		faults.Go(func() { r.inject(kind, n, other, lasts) })
+	}
+	faults.Wait()
+	c.within(2*time.Minute, "calls are answered in the end", func() bool {
+		r.ledger.mu.Lock()
+		defer r.ledger.mu.Unlock()
+		return r.ledger.last().at.After(r.ledger.excused.Add(maxOutage))
+	})
+	endCalls()
+	c.awaitAllUp()
+	c.within(time.Minute, "all nodes have the same keys", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return digest(n.server()) != digest(c.nodes[0].server()) })
+	})
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	t.Logf("longest outage: %.1f s", r.ledger.longest.Seconds())
+}
+
+// inject returns when the fault is over.
+func (r *faultRun) inject(kind int, n, other *testNode, lasts time.Duration) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	forAll := func(fault func(each *testNode)) {
+		for _, each := range r.nodes {
+			parts.Go(func() { fault(each) })
+		}
+	}
+	switch kind {
+	case 0, 1, 2:
+		r.restart(n, 0, lasts)
+	case 3, 4:
+		r.restart(n, 30*time.Second, lasts)
+	case 5:
+		forAll(func(each *testNode) { r.restart(each, 30*time.Second, map[*testNode]time.Duration{n: lasts}[each]) })
+	case 6:
+		r.cut(n, other, n, lasts)
+	case 7:
+		forAll(func(each *testNode) { r.cut(n, each, n, lasts) })
+		fallthrough
+	case 8:
+		forAll(func(each *testNode) { r.cut(each, n, n, lasts) })
+	case 9:
+		forAll(func(each *testNode) { r.failName(each, lasts) })
+	case 10:
+		forAll(func(each *testNode) { r.troubleDisk(each, diskHangs, lasts) })
+	default:
+		r.troubleDisk(n, []diskTrouble{diskFull, diskSlow, diskHangs, diskHangs, diskSyncHangs}[kind-11], lasts)
+	}
+}
+
+// during runs a fault of some nodes, unless what it breaks is broken already.
+func (r *faultRun) during(what string, fault func(), nodes ...*testNode) {
+	if _, taken := r.inUse.LoadOrStore(what, true); taken {
+		return
+	}
+	defer r.inUse.Delete(what)
+	r.ledger.affect(1, nodes...)
+	fault()
+	r.ledger.affect(-1, nodes...)
+}
+
+// restart gives a node some time to stop, kills it, and later starts it until it stays up.
+func (r *faultRun) restart(n *testNode, grace, lasts time.Duration) {
+	r.during("process "+n.name, func() {
+		if grace > 0 {
+			n.terminate()
+		}
+		for began := time.Now(); time.Since(began) < grace && !n.hasExited(); {
+			time.Sleep(50 * time.Millisecond)
+		}
+		r.ledger.affect(0)
+		n.kill()
+		time.Sleep(lasts)
+		for s := n.server(); s == nil || s.store.IsLoading(); s = n.server() {
+			if n.hasExited() {
+				n.start()
+			}
+			time.Sleep(500 * time.Millisecond)
+		}
+	}, n)
+}
+
+func (r *faultRun) cut(from, to, blamed *testNode, lasts time.Duration) {
+	if from == to {
+		return
+	}
+	r.during("route "+from.name+to.name, func() {
+		r.note("nothing gets from %s to %s", from, to)
+		r.network.Cut(from.ip, to.ip)
+		time.Sleep(lasts)
+		r.note("the route from %s to %s works", from, to)
+		r.network.Heal(from.ip, to.ip)
+	}, blamed)
+}
+
+// failName leaves the node healthy, since the others know its address.
+func (r *faultRun) failName(n *testNode, lasts time.Duration) {
+	r.during("name "+n.name, func() {
+		r.note("the name %s fails for %v", n, lasts)
+		r.network.RemoveName(n.name)
+		time.Sleep(lasts)
+		r.network.SetName(n.name, n.ip)
+	})
+}
+
+func (r *faultRun) troubleDisk(n *testNode, trouble diskTrouble, lasts time.Duration) {
+	r.during("disk "+n.name, func() {
+		n.setDisk(trouble)
+		time.Sleep(lasts)
+		n.setDisk(diskWorks)
+	}, n)
+}
