@@ -33,7 +33,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// testRollingUpgrade stops halfway to use the mixed cluster under an old or a new leader.
+// testRollingUpgrade stops halfway to use the mixed cluster under an old or a new leader. In the end it
+// goes back to the old version, unless that has no strings.
 func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) {
 	t.Parallel()
 	leaderBinary := currentBinary(t)
@@ -63,11 +64,11 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 			c.checkPlans()
 		}
 	}
-	upgrade := func(nodes ...*node) {
+	install := func(binary string, nodes ...*node) {
 		for _, n := range nodes {
-			c.step("--- upgrade %v", n)
+			c.step("--- restart %v with %s", n, binary)
 			stop(syscall.SIGTERM, n)
-			n.binary = currentBinary(t)
+			n.binary = binary
 			n.start()
 			check()
 		}
@@ -75,7 +76,7 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 
 	// Shard 0 stays old, shard 1 becomes new, and shard 2 has a node of each version.
 	first := append(c.inShard(1), c.master(2))
-	upgrade(first...)
+	install(currentBinary(t), first...)
 	for leader := c.leader(); leader.binary != leaderBinary; leader = c.leader() {
 		stop(syscall.SIGTERM, leader)
 		eventually(t, "an election", func() error { return c.replaced(leader) })
@@ -114,7 +115,10 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 	}
 	l.lossless.Store(true)
 
-	upgrade(without(c.nodes, first...)...)
+	install(currentBinary(t), without(c.nodes, first...)...)
+	if oldHasStrings && old != currentBinary(t) {
+		install(old, c.nodes...)
+	}
 }
 
 // addPolicyFile gives the nodes a policy in which only the plan allows the whole load.
