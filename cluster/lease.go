@@ -112,6 +112,7 @@ type Report struct {
 	DoubtsMaster bool `json:",omitempty"` // no leader has told it that its master's files lack nothing
 	IsSlow       bool `json:",omitempty"` // it is waiting for something, such as its disk, and may be about to stall
 	IsStopping   bool `json:",omitempty"` // it has been asked to shut down
+	WasSaved     bool `json:",omitempty"` // its last process stopped as the master, and saved all that it had
 }
 
 // A Watch is what the leader knows of the nodes.
@@ -163,7 +164,7 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	w.nodes[r.Node] = seen
 	// If this leader has not known the master's last process, only the replicas can tell how its files were.
 	forgot, isUnknown := r.Forgets || seen.unsaved, seen.trusted == ""
-	mayLack := r.IsNew && r.Boot != seen.trusted && n.IsMaster() && (forgot || isUnknown)
+	mayLack := r.IsNew && r.Boot != seen.trusted && n.IsMaster() && (forgot || isUnknown) && !r.WasSaved
 	waits := mayLack && w.expectsReplicas(t, n, seen.booted, at, lease)
 	if mayLack && !waits {
 		heir := w.successor(t, n, at, lease)

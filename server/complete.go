@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -15,6 +16,8 @@ import (
 // again without an entry in the Raft log, so a replica that has the seal is complete until there is one.
 // The replica keeps the seal with its files. Without a seal, a restarted replica may lack any number of
 // calls, and never takes over by itself.
+//
+// The master keeps a seal too. With it, its next start does not give way to a replica, which may have less.
 
 const (
 	// sealTimeout is how long a replica that stops waits for the seal of a master that stops too.
@@ -59,12 +62,39 @@ func (s *Server) validSeal() masterlink.Seal {
 	return seal
 }
 
+// isOwnSeal reports whether this node is a master, and has left the seal itself.
+func (s *Server) isOwnSeal(seal masterlink.Seal) bool {
+	view := s.view.Load()
+	return view != nil && view.Self != nil && view.Self.IsMaster() && view.Self.ID == seal.MasterID
+}
+
+// loadSeal returns a replica's seal, which holds once the files are loaded. A master's own takes effect at
+// once, and for this start only, since it may answer calls that leave its files unchanged.
+func (s *Server) loadSeal() string {
+	seal := s.store.LoadSeal()
+	if seal == "" {
+		return ""
+	}
+	if _, self := s.member.Map(); !strings.Contains(seal, self) {
+		return seal
+	}
+	if s.store.RemoveSeal() == nil {
+		s.follower.SetSeal(seal)
+	}
+	return ""
+}
+
 // saveSeal is the last use of the disk, after the files are complete.
 func (s *Server) saveSeal() {
 	if s.member == nil {
 		return
 	}
-	if err := s.store.SaveSeal(s.validSeal().String()); err != nil {
-		s.log.Warning("Can't record that this replica is complete, so its next start will wait for its master: %v", err)
+	seal, view := s.validSeal(), s.view.Load()
+	// A master that has had no lease may have lost keys which its replicas have.
+	if view.Self != nil && view.Self.IsMaster() && (s.member.HasHadLease() || s.isOwnSeal(s.follower.Seal())) {
+		seal = masterlink.Seal{MasterID: view.Self.ID, Index: view.Index}
+	}
+	if err := s.store.SaveSeal(seal.String()); err != nil {
+		s.log.Warning("Can't record that this node's files are complete, so its next start will rely on the other nodes: %v", err)
 	}
 }

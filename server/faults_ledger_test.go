@@ -149,12 +149,20 @@ func (l *faultLedger) checkLoss(master *testNode, kept int) {
 		l.fail("%s has taken over without the calls of %v", master, last.at.Sub(l.answers[first].at))
 	}
 	for n, c := range l.copies {
-		if l.isHealthy(n) && c.healthySince.Before(last.at.Add(-testTimeout)) && c.server == n.server() && c.usage > kept {
+		if l.isHealthy(n) && c.healthySince.Before(last.at.Add(-testTimeout)) && c.server == n.server() && c.usage > kept &&
+			!(c.server == last.by && wasReplacedBefore(c.server, master.server())) {
 			l.fail("%s goes on from %d, although the healthy %s had %d", master, kept, n, c.usage)
 		}
 		c.usage, c.saved = min(c.usage, kept), min(c.saved, kept)
 	}
 	l.answers = l.answers[:first]
+}
+
+// wasReplacedBefore reports whether a third node was the master between two. The loss was then decided by
+// that first failover, at which the old master was not healthy.
+func wasReplacedBefore(old, master *Server) bool {
+	at := old.status().DeposedAt
+	return at > 0 && at < master.view.Load().Self.Since
 }
 
 func (l *faultLedger) isHealthy(n *testNode) bool {

@@ -30,6 +30,7 @@ func (s *Server) reportToLeader() cluster.Report {
 	r.Index = view.Index
 	r.WasCopy = s.needsLease() && status.IsCopy(max(0, now-s.member.MasterIdleFor()), link, maxAge)
 	r.IsComplete = s.validSeal() != masterlink.Seal{}
+	r.WasSaved = s.isOwnSeal(s.follower.Seal())
 	return r
 }
 

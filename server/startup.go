@@ -20,7 +20,7 @@ import (
 func (s *Server) bringUp() error {
 	impatient := time.AfterFunc(loadPatience, s.startAccepting)
 	defer impatient.Stop()
-	seal := s.store.LoadSeal()
+	seal := s.loadSeal()
 	data, aof, err := s.store.Load()
 	if err == nil {
 		err = s.takeOver(data, aof)

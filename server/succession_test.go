@@ -194,3 +194,32 @@ func TestSafeStopWhileNodeIsDown(t *testing.T) {
 		c.stop(c.nodes[2])
 	})
 }
+
+func TestRestartedMasterAndItsFiles(t *testing.T) {
+	parallel(t)
+	configure := func(c *Config) { c.ShutdownOnSIGTERM = "default" }
+	onTestCluster(t, "complete ones beat a replica that is behind", 3, configure, func(t *testing.T, c *testCluster) {
+		master, behind := c.nodes[0], c.nodes[2]
+		c.isolate(behind, c.network.Cut)
+		master.dial().expect("CLIENT KILL TYPE replica", "2")
+		expectCall(master.dial(), 1)
+		c.nodes[1].kill()
+		master.terminate()
+		c.within(20*time.Second, "it exits", master.hasExited)
+		master.start()
+		c.isolate(behind, c.network.Heal)
+		expectCall(c.awaitMaster(maxOutage, nil).dial(), 2)
+	})
+	onTestCluster(t, "they are complete for one start", 3, configure, func(t *testing.T, c *testCluster) {
+		c.stop(c.nodes[1:]...)
+		c.stop(c.nodes[0])
+		for _, n := range c.nodes {
+			n.start()
+		}
+		c.awaitAllUp()
+		time.Sleep(testTimeout)
+		c.nodes[0].kill()
+		c.nodes[0].start()
+		c.awaitMaster(maxOutage, c.nodes[0])
+	})
+}

@@ -35,6 +35,12 @@ func (m *Member) LeaseLeft() time.Duration {
 	return time.Duration(m.lease.until.Load()) - bootTime()
 }
 
+// HasHadLease reports whether a leader has granted this process a lease.
+func (m *Member) HasHadLease() (had bool) {
+	m.lease.use(func(rules *cluster.Lease) { had = !rules.IsNew() })
+	return had
+}
+
 // KnowsLeader reports whether there is somebody to have the map changed, and to get leases from: the leader, or this node if it is alone.
 func (m *Member) KnowsLeader() bool {
 	g := m.group.Load()

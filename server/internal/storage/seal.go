@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -44,6 +45,12 @@ func (s *Store) LoadSeal() string {
 		return seal
 	}
 	return ""
+}
+
+// RemoveSeal returns nil once no later start can find the seal.
+func (s *Store) RemoveSeal() error {
+	path := sealPath(s.Config())
+	return errors.Join(s.Disk.Remove(path), s.Disk.SyncDir(filepath.Dir(path)))
 }
 
 // listFiles describes what a start with this configuration would load.
