@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -28,7 +29,7 @@ type listeningSocket struct {
 
 // Accept takes over the listeners: it closes them and polls duplicates of their descriptors.
 func (p *epoll) Accept(listeners []net.Listener, by *Acceptor) error {
-	p.acceptor, by.secure = by, newTLSSocket
+	p.acceptor, by.adopt = by, adopt
 	for _, listener := range listeners {
 		fd, err := duplicate(listener)
 		if err != nil {
@@ -38,6 +39,32 @@ func (p *epoll) Accept(listeners []net.Listener, by *Acceptor) error {
 		p.listeners = append(p.listeners, &listeningSocket{fd: fd, unix: isUnix, keepAliveSeconds: -1})
 	}
 	return p.watchListeners()
+}
+
+// adopt takes over a connection from the Go runtime, or returns nil and leaves it as it was.
+func adopt(nc net.Conn, keepAliveSeconds int) Transport {
+	if tc, isTLS := nc.(*tls.Conn); isTLS {
+		return newTLSSocket(tc, keepAliveSeconds)
+	}
+	if s := newSocket(nc, keepAliveSeconds); s != nil {
+		return s
+	}
+	return nil
+}
+
+// newSocket takes over the descriptor of a TCP connection. It returns nil if there is none to spare.
+func newSocket(nc net.Conn, keepAliveSeconds int) *socket {
+	tcp, isTCP := nc.(*net.TCPConn)
+	if !isTCP {
+		return nil
+	}
+	fd, err := duplicate(tcp)
+	if err != nil {
+		return nil
+	}
+	setTCPOptions(fd, keepAliveSeconds)
+	peer, _ := tcp.RemoteAddr().(*net.TCPAddr)
+	return &socket{fd: fd, loopback: peer != nil && peer.IP.IsLoopback()}
 }
 
 // duplicate takes over the descriptor of a listener or a connection from the Go runtime, whose own

@@ -39,18 +39,21 @@ var errHandshakeMemory = errors.New("the TLS handshakes in progress use all the 
 
 // Accept accepts connections until the listeners are closed, and passes on each one after its handshake.
 func (h *Handshakes) Accept(listeners []net.Listener, by *Acceptor) {
+	h.AcceptConns(listeners, by, func(nc net.Conn) { by.Take(by.Transport(nc)) })
+}
+
+// AcceptConns is Acceptor.AcceptConns for TLS. take gets a *tls.Conn that has completed its handshake.
+func (h *Handshakes) AcceptConns(listeners []net.Listener, by *Acceptor, take func(nc net.Conn)) {
 	perConnection := &tls.Config{
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return h.Config(), nil },
 	}
-	for _, listener := range listeners {
-		go by.acceptOn(listener, func(nc net.Conn) {
-			for !h.reserve(usualHandshakeBytes) {
-				by.Rests(errHandshakeMemory)
-				time.Sleep(AcceptPause)
-			}
-			go h.shakeHands(tls.Server(&carrier{Conn: nc}, perConnection), by)
-		})
-	}
+	by.AcceptConns(listeners, func(nc net.Conn) {
+		for !h.reserve(usualHandshakeBytes) {
+			by.Rests(errHandshakeMemory)
+			time.Sleep(AcceptPause)
+		}
+		go h.shakeHands(tls.Server(&carrier{Conn: nc}, perConnection), take)
+	})
 }
 
 // UnderWay returns the number of handshakes in progress.
@@ -68,7 +71,7 @@ func (h *Handshakes) reserve(bytes int) bool {
 
 // shakeHands performs the handshake of one connection, for which usualHandshakeBytes are reserved, and
 // passes the connection on.
-func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
+func (h *Handshakes) shakeHands(tc *tls.Conn, take func(nc net.Conn)) {
 	below, reserved := tc.NetConn().(*carrier), usualHandshakeBytes
 	defer func() { h.bytes.Add(-int64(reserved)) }()
 	below.onRecord = func() error {
@@ -91,11 +94,5 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, by *Acceptor) {
 		return
 	}
 	below.onRecord = nil
-	if by.secure != nil {
-		if t := by.secure(tc, by.KeepAliveSeconds()); t != nil {
-			by.Take(t)
-			return
-		}
-	}
-	by.takeStream(tc)
+	take(tc)
 }

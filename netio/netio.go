@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"crypto/tls"
 	"errors"
 	"net"
 	"time"
@@ -107,8 +106,8 @@ type Acceptor struct {
 	// Rests is called with each error that makes accepting pause for AcceptPause.
 	Rests func(err error)
 
-	// secure is set by a poller that serves TLS connections itself. It returns nil if it can't take one.
-	secure func(tc *tls.Conn, keepAliveSeconds int) Transport
+	// adopt is set by a poller that serves connections itself. It returns nil if it can't take one.
+	adopt func(nc net.Conn, keepAliveSeconds int) Transport
 }
 
 // Names of front ends.

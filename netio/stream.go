@@ -59,7 +59,17 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 	if isCarrier {
 		below = c.Conn
 	}
-	if tcp, isTCP := below.(*net.TCPConn); isTCP {
+	setKeepAlive(below, keepAliveSeconds)
+	t := &stream{conn: nc, carrier: c, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{}),
+		flushed: make(chan struct{})}
+	if isCarrier {
+		t.tlsBytes = c.memoryBytes()
+	}
+	return t
+}
+
+func setKeepAlive(nc net.Conn, keepAliveSeconds int) {
+	if tcp, isTCP := nc.(*net.TCPConn); isTCP {
 		// The connection works without these options too.
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
 			Enable:   keepAliveSeconds > 0,
@@ -68,12 +78,6 @@ func newStream(nc net.Conn, keepAliveSeconds int) *stream {
 			Count:    keepAliveProbes,
 		})
 	}
-	t := &stream{conn: nc, carrier: c, consumed: make(chan struct{}, 1), written: make(chan struct{}, 1), gone: make(chan struct{}), ended: make(chan struct{}),
-		flushed: make(chan struct{})}
-	if isCarrier {
-		t.tlsBytes = c.memoryBytes()
-	}
-	return t
 }
 
 func (t *stream) memoryBytes() int {

@@ -37,17 +37,11 @@ type tlsSocket struct {
 // as it was, if there is no descriptor to spare.
 func newTLSSocket(tc *tls.Conn, keepAliveSeconds int) Transport {
 	below := tc.NetConn().(*carrier)
-	tcp, isTCP := below.Conn.(*net.TCPConn)
-	if !isTCP {
+	s := newSocket(below.Conn, keepAliveSeconds)
+	if s == nil {
 		return nil
 	}
-	fd, err := duplicate(tcp)
-	if err != nil {
-		return nil
-	}
-	setTCPOptions(fd, keepAliveSeconds)
-	peer, _ := tcp.RemoteAddr().(*net.TCPAddr)
-	records := &recordConn{Conn: tcp, socket: &socket{fd: fd, loopback: peer != nil && peer.IP.IsLoopback()}}
+	records := &recordConn{Conn: below.Conn, socket: s}
 	below.Conn = records
 	below.returnBuffer()
 	return &tlsSocket{socket: records.socket, conn: tc, carrier: below, records: records}

@@ -32,7 +32,7 @@ func (l *loop) connectTLS() (*peer, *halved) {
 	config := &tls.Config{Certificates: []tls.Certificate{certificate(l.t)}}
 	h := &Handshakes{Config: func() *tls.Config { return config }, Admit: func(int) bool { return true }}
 	listener, by := listen(l.t), l.acceptor()
-	by.secure = l.accepting.secure
+	by.adopt = l.accepting.adopt
 	h.Accept([]net.Listener{listener}, by)
 	p := l.dialTo("tcp", listener.Addr().String())
 	below := &halved{Conn: p.Conn}
