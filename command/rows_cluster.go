@@ -9,7 +9,7 @@ var clusterRows = []*Command{
 			Since: "7.0.0", Summary: "Gives ranges of slots without owner to this node.", Arguments: arguments("start-slot_end-slot={start-slot end-slot}...")},
 		{Name: "bumpepoch", Arity: 2, Flags: Admin | Stale | NoAsyncLoading | InCluster,
 			Since: "3.0.0", Summary: "Gives this node the greatest config epoch.", Tips: "nondeterministic_output"},
-		{Name: "bus", Arity: 2, Flags: Admin | NoScript | Loading | Stale | NoMulti | AllowBusy | InCluster,
+		{Name: "bus", Arity: -2, Flags: Admin | NoScript | Loading | Stale | NoMulti | AllowBusy | InCluster,
 			Since: "0.1.0", Summary: "Makes the connection one between nodes."},
 		{Name: "count-failure-reports", Arity: 3, Flags: Admin | Stale | InCluster,
 			Since: "3.0.0", Summary: "Says whether a node has failed: 1 or 0.", Arguments: arguments("node-id"), Tips: "nondeterministic_output"},

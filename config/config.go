@@ -154,7 +154,12 @@ type Cluster struct {
 	ClusterAnnounceTLSPort       int    // 0: tls-port
 	ClusterAnnounceHostname      string
 	ClusterPreferredEndpointType string // what clients are told of a node: ip, hostname or unknown-endpoint
+	StandalonePort               int    // where the cluster looks like one standalone server; 0: none
+	TLSStandalonePort            int    // the same with TLS
 }
+
+// HasStandalonePort reports whether standalone-port or tls-standalone-port is on.
+func (c *Cluster) HasStandalonePort() bool { return c.StandalonePort != 0 || c.TLSStandalonePort != 0 }
 
 // Process says how the process lives among others: its log, its supervisor and its signals.
 type Process struct {

@@ -33,6 +33,14 @@ func (c *Config) Validate() error {
 	case nodes > 0 && (c.ClusterMasters < 1 || nodes%c.ClusterMasters != 0):
 		fault("the %d cluster-nodes cannot be %d masters with the same number of replicas each", nodes, c.ClusterMasters)
 	}
+	switch {
+	case c.HasStandalonePort() && !c.ClusterEnabled:
+		fault("standalone-port and tls-standalone-port need cluster-enabled yes: a single server takes plain clients on its ordinary port")
+	case c.HasStandalonePort() && c.ClusterMasters > 1:
+		fault("standalone-port and tls-standalone-port need a cluster with one master, but cluster-masters is %d", c.ClusterMasters)
+	case c.TLSStandalonePort != 0 && (c.TLSPort == 0 || c.TLS.CACertFile+c.TLS.CACertDir == ""):
+		fault("tls-standalone-port needs tls-port, and tls-ca-cert-file or tls-ca-cert-dir, since nodes relay to the master by TLS")
+	}
 	// These take any number of words, so a comment after them has been read as addresses.
 	if (c.Port != 0 || c.TLSPort != 0) && slices.ContainsFunc(c.Bind, beginsComment) {
 		fault("bind has an address that begins with #: %s", commentsStandAlone)

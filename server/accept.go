@@ -4,13 +4,14 @@ import (
 	"net"
 
 	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // This file takes in the connections that package netio accepts, and passes on to the loops and the log what netio reports.
 
 // accept starts accepting connections. One loop accepts them all, except those over TLS.
 func (s *Server) accept(l *loop) error {
-	acceptor := &netio.Acceptor{
+	s.acceptor = &netio.Acceptor{
 		KeepAliveSeconds: func() int { return s.config().TCPKeepAliveSeconds },
 		Take: func(t netio.Transport) {
 			if c := s.newConn(t); c != nil {
@@ -19,13 +20,14 @@ func (s *Server) accept(l *loop) error {
 		},
 		Rests: s.resting.Tell,
 	}
-	if err := l.poller.Accept(s.listeners.Plain, acceptor); err != nil {
+	if err := l.poller.Accept(s.listeners.Plain, s.acceptor); err != nil {
 		return err
 	}
 	s.handshakes.Config = s.tls.Load
 	s.handshakes.Admit = s.admitHandshake
 	s.handshakes.MaxBytes = s.bounds.Handshakes
-	s.handshakes.Accept(s.listeners.TLS, acceptor)
+	s.handshakes.Accept(s.listeners.TLS, s.acceptor)
+	s.acceptStandalone()
 	return nil
 }
 
@@ -44,7 +46,9 @@ func (s *Server) admitHandshake(underWay int) bool {
 }
 
 // roomForClients returns how many more clients maxclients allows.
-func (s *Server) roomForClients() int { return s.config().MaxClients - s.clients() + s.reserve.len() }
+func (s *Server) roomForClients() int {
+	return s.config().MaxClients - s.clients() - s.standalone.relay.Len() + s.reserve.len()
+}
 
 // newConn makes a connection for the loop that has the fewest. If maxclients is reached or the client may not connect, it tells
 // the client so and returns nil. It also returns nil while the server is shutting down, since the loop may have ended already.
@@ -56,10 +60,8 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		t.Refuse("-" + errMaxClients.Error() + "\r\n")
 		return nil
 	}
-	if s.protects() && !netio.IsLocal(t) {
-		s.rejected.Add(1)
-		s.strangers.Add(1)
-		t.Refuse("-" + errProtected + "\r\n")
+	if err := s.checkProtectedMode(netio.IsLocal(t)); err != nil {
+		t.Refuse("-" + err.Error() + "\r\n")
 		return nil
 	}
 	chosen := s.loops[0]
@@ -105,6 +107,7 @@ func (l *loop) register(c *conn) {
 		err = l.poller.Add(c.transport, c)
 	}
 	if err != nil {
+		l.server.standalone.remove(c)
 		c.transport.Close()
 		l.connections.Add(-1)
 		return
@@ -124,3 +127,13 @@ const errProtected = "DENIED Redis is running in protected mode because protecte
 
 // protects reports whether only clients on this machine may connect.
 func (s *Server) protects() bool { return s.config().ProtectedMode && s.acl.Default().HasNoPassword() }
+
+// checkProtectedMode counts and returns the refusal of a client that protected-mode keeps out.
+func (s *Server) checkProtectedMode(isLocal bool) error {
+	if isLocal || !s.protects() {
+		return nil
+	}
+	s.rejected.Add(1)
+	s.strangers.Add(1)
+	return argv.ReplyError(errProtected)
+}

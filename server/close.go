@@ -17,6 +17,9 @@ func (l *loop) adopt(c *conn) {
 	if c.inReserve {
 		l.server.reserve.add(c)
 	}
+	if c.standalone {
+		l.addStandalone(c)
+	}
 }
 
 // close ends a connection at once; unwritten output is lost.
@@ -34,6 +37,10 @@ func (l *loop) close(c *conn) {
 
 // closeWritten ends a connection whose output is all written.
 func (l *loop) closeWritten(c *conn) {
+	if c.standalone && !l.stopping && !c.awaitsEnd {
+		l.closeStandalone(c)
+		return
+	}
 	if !l.stopping || c.awaitsEnd || c.follows() {
 		l.close(c)
 		return
@@ -60,6 +67,9 @@ func (l *loop) forget(c *conn) {
 	l.poller.Remove(c.transport)
 	if c.inReserve {
 		l.server.reserve.remove(c)
+	}
+	if c.standalone {
+		l.removeStandalone(c)
 	}
 	l.connections.Add(-1)
 	l.afterChores(func() { l.server.memory.LetGo(freed) })

@@ -49,6 +49,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		TakeIn:      s.takeIn,
 		HearDigest:  s.hearNodeDigest,
 		Writing:     s.beginRaftWrite,
+		CheckMove:   s.checkSlotMove,
 	})
 	if err != nil {
 		return err
@@ -146,6 +147,7 @@ func (s *Server) replaceView() (strays []int) {
 		s.view.Store(view)
 		s.takeRoleFromMap(before, view)
 	})
+	s.standalone.relay.Wake()
 	s.tell(func(l *loop) {
 		l.lookAround()
 		l.dropShardChannels()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
-	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/durability"
@@ -220,7 +219,7 @@ func (c *conn) mayChangeProtected() bool {
 	case "yes":
 		return true
 	case "local":
-		return netio.IsLocal(c.transport)
+		return c.isLocal()
 	}
 	return false
 }

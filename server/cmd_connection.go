@@ -43,6 +43,10 @@ func selectDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
+	if db != 0 && s.standalone {
+		w.Error(errOneDatabase)
+		return
+	}
 	if db != 0 && l.view != nil {
 		w.Error("ERR SELECT is not allowed in cluster mode")
 		return
@@ -134,7 +138,7 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.BulkString("id")
 	w.Int(c.id)
 	w.BulkString("mode")
-	w.BulkString(identity.Mode(l.server.config()))
+	w.BulkString(identity.Mode(l.server.shownConfig(&c.session)))
 	w.BulkString("role")
 	w.BulkString(role)
 	w.BulkString("modules")
@@ -164,6 +168,12 @@ func moduleList(_ *loop, _ *conn, _ [][]byte, w *resp.Writer) { writeModules(w) 
 
 // reset returns the connection to its initial state.
 func reset(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
+	l.resetConn(c)
+	w.Version = c.version
+	w.Simple("RESET")
+}
+
+func (l *loop) resetConn(c *conn) {
 	c.version, c.db, c.reply = 2, 0, replyOn
 	c.setText(&c.name, "")
 	c.noEvict, c.noTouch = false, false
@@ -174,8 +184,6 @@ func reset(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	l.unwatch(c)
 	l.leave(c)
 	l.stopMonitoring(c)
-	w.Version = c.version
-	w.Simple("RESET")
 }
 
 // monitor answers MONITOR: OK, or nothing to a connection that monitors already, as in Redis.

@@ -27,7 +27,14 @@ func latencyHistogram(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	l.server.stats.LatencyHistogram(args, w)
 }
 
-func infoAll(l *loop, _ *session, args [][]byte, w *resp.Writer) { l.report().Info(args, w) }
+func infoAll(l *loop, s *session, args [][]byte, w *resp.Writer) {
+	report := l.report()
+	if s.standalone {
+		shown := l.server.shownConfig(s)
+		report.Config, report.NodeList = func() *Config { return shown }, nil
+	}
+	report.Info(args, w)
+}
 
 func memoryStats(l *loop, _ *session, args [][]byte, w *resp.Writer) { l.report().MemoryStats(args, w) }
 

@@ -46,7 +46,7 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	peer, _, _ := c.transport.Describe()
+	peer, _, _ := c.addresses()
 	s.log.Notice("REPLICAOF %s:%d enabled (user request from '%s')", host, port, peer)
 	w.OK()
 }

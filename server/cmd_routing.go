@@ -21,7 +21,11 @@ func asking(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
 }
 
 // clusterBus answers CLUSTER BUS, with which another node begins.
-func clusterBus(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
+func clusterBus(l *loop, c *conn, args [][]byte, w *resp.Writer) {
+	if len(args) > 2 {
+		clusterBusRelay(l, c, args, w)
+		return
+	}
 	c.isNode = true
 	w.OK()
 }

@@ -181,7 +181,7 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	}
 	c.noteDecision()
 	run := l.script
-	run.session, run.readOnly = session{db: c.db, version: 2}, readOnly || program.Flags.NoWrites
+	run.session, run.readOnly = session{db: c.db, version: 2, standalone: c.standalone}, readOnly || program.Flags.NoWrites
 	run.yieldAt, run.isBusy = l.busyFrom(), false
 	run.swapLast()
 	l.mayExceed = program.Flags.AllowOOM

@@ -42,6 +42,7 @@ type conn struct {
 	replica        *replica      // nil: it is none
 	isNode         bool          // another node's, which has said CLUSTER BUS
 	inReserve      bool          // accepted beyond maxclients: see busReserve
+	origin         origin
 	tracking       tracking
 	surveyIndex    int // in loop.survey
 	memoryBytes    int // used by the connection: see charge

@@ -117,6 +117,7 @@ func (d driver) perform(action lifecycle.Action) error {
 		s.keepers.Go(func() { s.watchReplicas(a.FailoverID) })
 	case lifecycle.WakeClients:
 		s.tell((*loop).lookAround)
+		s.standalone.relay.Wake()
 
 	case lifecycle.AwaitPeers:
 		go func() { s.notify(lifecycle.PeersAwaited{Signal: a.Signal, MayStop: s.listed.AwaitOthers(s.stopped)}) }()

@@ -17,6 +17,8 @@ type session struct {
 	version int            // of RESP
 	subs    *subscriptions // nil: none; always nil in a script
 	routing
+
+	standalone bool // the client has come to standalone-port, and sees no cluster
 }
 
 // routing is what a client of a cluster has said about where its commands belong.

@@ -7,7 +7,6 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
-	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
@@ -103,7 +102,7 @@ func judgeDebug(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	if cmd.Name == "debug" {
 		allowed, refusal = l.server.config().EnableDebugCommand, errDebugOff
 	}
-	if allowed == debugForAll || allowed == debugForLocal && netio.IsLocal(c.transport) {
+	if allowed == debugForAll || allowed == debugForLocal && c.isLocal() {
 		return nil
 	}
 	return refusal
@@ -157,6 +156,9 @@ func judgeSlot(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
 	byScripts := by == byScript || by == byReadOnlyScript
 	if !byScripts {
 		l.looks = nil
+	}
+	if c.standalone {
+		return l.judgeStandalone(c, cmd, words, byScripts)
 	}
 	r, hasKeys := l.requestOf(c, cmd, words)
 	if !hasKeys {

@@ -58,6 +58,7 @@ type roster struct {
 	full         connSet           // have so much unsent output that they are not read
 	pushed       connQueue         // have unsolicited output that the loop has not yet tried to write
 	behind       connSet           // may be past their soft limit of output
+	standalone   connSet           // are clients of standalone-port
 	waiting      []*conn           // wait for the end of a pause
 	awaitEnd     []netio.Transport // of clients that have sent SHUTDOWN: closed when the server has ended
 	survey       survey

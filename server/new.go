@@ -55,6 +55,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.statusCell.set(lifecycle.State{InCluster: config.ClusterEnabled}, nil)
 	s.stopTimes, s.lingering = usualStopTimes, linger.NewGroup()
 	s.resting.Log = log
+	s.standalone = standalonePort{relay: s.makeRelay(), direct: make(map[*conn]func())}
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
@@ -129,7 +130,7 @@ func (s *Server) newLoop(index int) (*loop, error) {
 		return nil, fmt.Errorf("cannot start event loop %d: %w", index, err)
 	}
 	return &loop{
-		roster:  roster{conns: make(map[int64]*conn), full: make(connSet), behind: make(connSet)},
+		roster:  roster{conns: make(map[int64]*conn), full: make(connSet), behind: make(connSet), standalone: make(connSet)},
 		feeding: feeding{monitors: make(connSet)},
 		leading: leading{replicas: make(connSet)},
 		server:  s,

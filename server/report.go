@@ -93,6 +93,9 @@ func (s *Server) reportState() metrics.State {
 		BudgetsAtRisk:  s.durability.AtRisk(),
 		EventsLost:     s.pubsub.lost.Load(),
 		View:           s.view.Load(),
+
+		StandaloneServed: s.standalone.served.Load(),
+		Relay:            s.standalone.relay.Stats(),
 	}
 	if s.member != nil {
 		state.MayDecide, state.KnowsLeader, state.SilentNodes = s.mayDecide(), s.member.KnowsLeader(), len(s.member.Silent())

@@ -36,7 +36,7 @@ func (l *loop) patience() time.Duration {
 		return time.Millisecond // nobody tells it when the last client has gone
 	}
 	most := clock.Tick
-	if l.isResting() && len(l.full)+len(l.behind) == 0 {
+	if l.isResting() && len(l.full)+len(l.behind)+len(l.standalone) == 0 { // nobody tells it when its lease ends
 		most = min(clock.RestMost, l.timeoutLeft())
 	}
 	return min(most, l.pauseLeft())

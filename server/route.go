@@ -138,8 +138,8 @@ func (l *loop) serves(hash uint64) bool {
 }
 
 // servesWith is serves for a key that a call names after another one.
-func (l *loop) servesWith(hash, first uint64) bool {
-	return l.view == nil || keyspace.SlotOfHash(hash) == keyspace.SlotOfHash(first) && l.serves(hash)
+func (l *loop) servesWith(c *conn, hash, first uint64) bool {
+	return l.view == nil || (c.standalone || keyspace.SlotOfHash(hash) == keyspace.SlotOfHash(first)) && l.serves(hash)
 }
 
 // mustJudgeAgain reports whether calls of the batch are to be judged by who has their shard.
@@ -172,7 +172,11 @@ func (b *batch) judgeAgain(s *Server, c *call) {
 	if held := s.held.Load(); verdict.Refusal == "" && held.has(r.Slot) && held.closed.Load() {
 		verdict.Refusal = cluster.ErrTryAgain
 	}
-	if verdict.Refusal != "" {
+	switch {
+	case verdict.Refusal == "":
+	case c.conn.standalone:
+		c.err = errReadOnly // as on any master that has just been demoted
+	default:
 		c.err = redirection(verdict.Refusal)
 	}
 }

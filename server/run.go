@@ -25,7 +25,7 @@ func (l *loop) run() {
 			}
 			l.lookAtDisk() // the last look may be as long ago as the loop has rested
 			l.server.weighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
-			l.server.memory.FitHeap(l.server.bounds.Allowed, int64(slab.InUse()), l.server.clientMemory())
+			l.server.memory.FitHeap(l.server.bounds.Allowed, int64(slab.InUse()), l.server.clientMemory()+l.server.standalone.relay.Stats().MemoryBytes)
 			l.server.memory.PaceCollector(l.server.bounds.Allowed)
 			l.surveyClients()
 			l.judgeFull()
@@ -39,6 +39,7 @@ func (l *loop) run() {
 		l.pass()
 		l.evictClients()
 		l.dismissWaiting()
+		l.dismissStandalone()
 		l.partWithReplicas()
 		l.doChores()
 		if invariants.Enabled {

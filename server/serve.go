@@ -69,6 +69,7 @@ func (s *Server) tellEnd() {
 		}
 	}
 	s.lingering.Wait()
+	s.standalone.relay.Wait()
 }
 
 // Shutdown ends the server, and returns after Serve has. A node of a cluster first hands over its slots
@@ -86,6 +87,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		s.notify(lifecycle.Abort{}) // another call may still be handing over
 		s.cut()
+		s.standalone.relay.Abort()
 		<-s.ended
 		return ctx.Err()
 	}

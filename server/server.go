@@ -76,6 +76,8 @@ type entrance struct {
 	listeners    *listen.Listeners
 	tls          atomic.Pointer[tls.Config] // for new connections to tls-port
 	handshakes   netio.Handshakes           // of its clients
+	acceptor     *netio.Acceptor
+	standalone   standalonePort
 	resting      listen.RestLog
 	acceptFailed error // read when the loops have ended
 	nextID       atomic.Int64

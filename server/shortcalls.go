@@ -145,7 +145,7 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 		r := &several[i]
 		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(parsed.Key), parsed.Key
 		r.Quantity = setLimit(&r.Limit, parsed, period, cmd.unit)
-		if first := several[0].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(r.Key.Hash, first) {
+		if first := several[0].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(c, r.Key.Hash, first) {
 			return 0
 		}
 	}

@@ -63,7 +63,7 @@ func (l *loop) takesShortTransaction(c *conn) bool {
 // areTogether reports whether calls are on one shard and, in a cluster, on one slot.
 func (l *loop) areTogether(calls []call) bool {
 	for i := 1; i < len(calls); i++ {
-		if calls[i].shard != calls[0].shard || !l.servesWith(calls[i].key.Hash, calls[0].key.Hash) {
+		if calls[i].shard != calls[0].shard || !l.servesWith(calls[0].conn, calls[i].key.Hash, calls[0].key.Hash) {
 			return false
 		}
 	}

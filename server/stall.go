@@ -46,6 +46,9 @@ func (s *Server) watchProgress() {
 			s.member.SetStalled(stall != "")
 			s.stopUselessScript()
 		}
+		if stall != "" {
+			s.standalone.interrupt()
+		}
 		switch {
 		case stall != "" && !wasStalled:
 			p.stalls.Add(1)

@@ -45,7 +45,7 @@ func (s *Server) isSlow(spent time.Duration) bool {
 
 // logSlow adds a command to SLOWLOG.
 func (s *Server) logSlow(c *conn, words [][]byte, spent time.Duration) {
-	peer, _, _ := c.transport.Describe()
+	peer, _, _ := c.addresses()
 	slow := observe.SlowCommand{
 		UnixSeconds: s.clock.Now() / clock.NanosPerSecond, Spent: spent, Words: observe.Trimmed(words), Peer: peer, Client: c.name,
 	}

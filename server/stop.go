@@ -38,6 +38,10 @@ const embeddedCloseSilence = 10 * time.Millisecond
 func (s *Server) drain(timeout bool) {
 	process.TellSupervisor(s.config(), s.log, process.IsStopping+process.NeedsTime)
 	s.listeners.Close()
+	s.standalone.relay.Stop()
+	if s.status().End.AtOnce {
+		s.standalone.relay.Abort()
+	}
 	s.tell((*loop).stop)
 	go s.stopScripts()
 	if timeout {

@@ -11,7 +11,21 @@ import (
 // This file has the map changed.
 
 // Change changes the map. It returns when Map has the change, or with the reason why it can't be, which is Redis's reply.
-func (m *Member) Change(c *cluster.Change) error { return m.changeWithin(m.timeoutOf(c), c) }
+func (m *Member) Change(c *cluster.Change) error {
+	if c != nil && (c.Action == cluster.Import || c.Action == cluster.Migrate || c.Action == cluster.Begin) {
+		if err := m.checkMove(); err != nil {
+			return err
+		}
+	}
+	return m.changeWithin(m.timeoutOf(c), c)
+}
+
+func (m *Member) checkMove() error {
+	if m.options.CheckMove == nil {
+		return nil
+	}
+	return m.options.CheckMove()
+}
 
 // timeoutOf returns how long a change, which may be nil, can take. A forced failover has to wait for
 // the master's lease to run out.

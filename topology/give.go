@@ -85,6 +85,9 @@ func (m *Member) vacate(ctx context.Context, v *vacancy) error {
 	if !m.MayDecide() { // it may have lost the keys that its replica has, and hear from the leader that the replica takes over
 		return fmt.Errorf("ERR The owner of slot %d may not decide now, so it can't say whether it has keys of it", v.Slot)
 	}
+	if err := m.checkMove(); err != nil {
+		return err
+	}
 	if !m.options.Vacates(v.Slot) {
 		return fmt.Errorf("ERR Can't assign hashslot %d to a different node while I still hold keys for this hash slot.", v.Slot)
 	}

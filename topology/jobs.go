@@ -135,6 +135,9 @@ func (m *Member) moveBatch(g *group, job *cluster.Job, batch []cluster.Range, be
 
 // carry has the server hold the calls on slots and ship their keys.
 func (m *Member) carry(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error {
+	if err := m.checkMove(); err != nil {
+		return err
+	}
 	if m.options.CarryValues != nil {
 		return m.options.CarryValues(slots, ship)
 	}

@@ -48,6 +48,8 @@ type Options struct {
 	HearDigest func(from *cluster.Node, digest string) (own string)
 	// Writing, if set, is called before each write to the Raft log, and its result after that.
 	Writing func() (done func())
+	// CheckMove, if set, returns why this node takes no part in moving slots, as an error reply, or nil.
+	CheckMove func() error
 }
 
 // patience is how long a change of the cluster may take: several elections.

@@ -77,6 +77,12 @@ func layersOf(conn net.Conn) []net.Conn {
 	return []net.Conn{conn}
 }
 
+// Socket returns the lowest layer of a connection. Closing that never waits, as closing TLS may.
+func Socket(conn net.Conn) net.Conn {
+	layers := layersOf(conn)
+	return layers[len(layers)-1]
+}
+
 // closeWrite ends the output of each layer, and reports whether the peer was told so.
 func closeWrite(layers []net.Conn) (told bool) {
 	for _, layer := range layers {

@@ -27,6 +27,8 @@ type Listeners struct {
 	TLS     []net.Listener // of tls-port
 	Metrics []net.Listener // of metrics-port
 
+	Standalone, StandaloneTLS []net.Listener // of standalone-port and tls-standalone-port
+
 	path   string      // of the Unix socket
 	socket os.FileInfo // the Unix socket that this server created; nil: none
 }
@@ -52,6 +54,14 @@ func (l *Listeners) listenEverywhere(on network.Network, config *config.Config, 
 		if l.TLS, err = listenTCP(on, config, log, config.Bind, config.TLSPort, "TLS", "tls-port"); err != nil {
 			return err
 		}
+	}
+	l.Standalone, err = listenTCP(on, config, log, config.Bind, config.StandalonePort, "TCP", "standalone-port")
+	if err != nil {
+		return err
+	}
+	l.StandaloneTLS, err = listenTCP(on, config, log, config.Bind, config.TLSStandalonePort, "TLS", "tls-standalone-port")
+	if err != nil {
+		return err
 	}
 	if l.Metrics, err = listenTCP(on, config, log, config.MetricsBind, config.MetricsPort, "metrics", "metrics-port"); err != nil {
 		return err
@@ -134,7 +144,7 @@ func listenReason(err error) string {
 // Close stops listening for clients and removes the Unix socket, but only if this server created it: the configured path may by
 // now be another server's socket, or a file.
 func (l *Listeners) Close() {
-	for _, listener := range slices.Concat(l.Plain, l.TLS) {
+	for _, listener := range slices.Concat(l.Plain, l.TLS, l.Standalone, l.StandaloneTLS) {
 		listener.Close()
 	}
 	if there, err := os.Lstat(l.path); err == nil && l.socket != nil && os.SameFile(there, l.socket) {

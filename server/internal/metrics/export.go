@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/relay"
 	"github.com/cellserver/cellserver/server/internal/storage"
 )
 
@@ -33,6 +34,9 @@ type State struct {
 	MayDecide   bool
 	KnowsLeader bool
 	SilentNodes int // that the map does not show as failed yet
+
+	StandaloneServed int64 // connections of standalone-port that the loops have
+	Relay            relay.Stats
 }
 
 // A scrape holds a server's figures, read once for one request.

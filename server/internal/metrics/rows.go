@@ -51,7 +51,7 @@ func flag(on bool) float64 {
 
 // metricRows are all but the histograms.
 var metricRows = slices.Concat(limitMetrics, commandMetrics, shardMetrics, clientMetrics, memoryMetricRows, storageMetrics, replicationMetrics,
-	clusterMetrics)
+	clusterMetrics, standaloneMetrics)
 
 var limitMetrics = []metricRow{
 	{"cellserver_decisions_total", "Limits that calls took tokens from (allowed) or that refused (refused); calls of CL.PROBE and its relatives (probe); " +

@@ -26,6 +26,8 @@ type MemoryBounds struct {
 	// Handshakes is for the TLS handshakes in progress; 0: no limit. It is half of the room that FitHeap
 	// leaves for garbage. They do not count towards maxmemory, or a burst of them would evict keys and clients.
 	Handshakes int64
+	// Relay is for the connections that standalone-port relays, which do not count either; 0: no limit.
+	Relay int64
 }
 
 // BoundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.
@@ -44,6 +46,7 @@ func BoundsWithin(allowed int64) MemoryBounds {
 		Clients: allowed / 4,
 
 		Handshakes: allowed / 16,
+		Relay:      allowed / 8,
 	}
 }
 

@@ -35,6 +35,9 @@ func clientsThatFit(c *config.Config) (clients, openFiles int64, err error) {
 	if c.ClusterEnabled {
 		clients -= min(busFiles, openFiles/4)
 	}
+	if c.HasStandalonePort() {
+		clients /= 2 // a relayed client also has a link to the master
+	}
 	return clients, openFiles, nil
 }
 

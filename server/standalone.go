@@ -1,0 +1,119 @@
+package server
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/netio"
+	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/linger"
+	"github.com/cellserver/cellserver/server/internal/relay"
+)
+
+// This file accepts the clients of standalone-port, and connects package relay to the server. None of
+// it needs a loop, so a node whose disk hangs still relays. standaloneconn.go has the master's part.
+
+// standalonePort has the port's connections. A master without the port still serves relayed ones.
+type standalonePort struct {
+	relay  *relay.Relay
+	served atomic.Int64 // by the loops, whether direct or relayed
+
+	mu     sync.Mutex
+	direct map[*conn]func() // those that came to this node, each with what interrupts it
+}
+
+func (s *Server) makeRelay() *relay.Relay {
+	return relay.New(relay.Options{
+		Config:  s.config,
+		Network: s.machine.network,
+		Warn:    s.log.Warning,
+		Map: func() relay.Map {
+			return relay.Map{View: s.view.Load(), IsMaster: s.takesStandaloneClients(), IsTrusted: s.trustsMap()}
+		},
+		Serve:          s.serveDirect,
+		Admit:          func(client *relay.Client) error { return s.checkProtectedMode(client.IsLocal()) },
+		MaxConnections: func() int { return s.config().MaxClients - s.clients() },
+		MaxBytes:       s.bounds.Relay,
+	})
+}
+
+func (s *Server) acceptStandalone() {
+	if !s.config().HasStandalonePort() {
+		return
+	}
+	r := s.standalone.relay
+	r.Start()
+	s.acceptor.AcceptConns(s.listeners.Standalone, r.Take)
+	s.handshakes.AcceptConns(s.listeners.StandaloneTLS, s.acceptor, r.Take)
+}
+
+func ownsAllSlots(view *cluster.View) bool { return view.Census.Own == slot.Count && !view.IsDown }
+
+// isOnlyMaster reports whether this node may decide on every key.
+func (s *Server) isOnlyMaster() bool { return ownsAllSlots(s.view.Load()) && s.mayDecide() }
+
+// takesStandaloneClients is isOnlyMaster, unless a new client had better wait for what comes next.
+func (s *Server) takesStandaloneClients() bool {
+	return s.isOnlyMaster() && !s.pausesForReplica() && !s.isDraining() && !s.store.IsLoading() && s.progress.Stall() == ""
+}
+
+// trustsMap reports whether this node hears from the leader, and a replica from its master too.
+func (s *Server) trustsMap() bool {
+	link := s.conditionOf(s.status().link)
+	isCutOff := !link.IsUp && link.DownSince > 0 && s.clock.Uptime()-link.DownSince > s.nodeTimeout()
+	return s.member.MayDecide() && !isCutOff && !s.store.IsLoading()
+}
+
+// serveDirect hands a client of this node's own port to a loop.
+func (s *Server) serveDirect(nc net.Conn) {
+	c := s.newConn(s.acceptor.Transport(nc))
+	if c == nil {
+		return
+	}
+	c.standalone = true
+	interrupt := func() { _ = linger.Socket(nc).Close() }
+	if _, _, fd := c.addresses(); fd >= 0 {
+		interrupt = func() { linger.Shutdown(fd) }
+	}
+	p := &s.standalone
+	p.mu.Lock()
+	p.direct[c] = interrupt
+	p.mu.Unlock()
+	c.place()
+}
+
+// remove must be called before a connection's descriptor is closed, since another may get its number.
+func (p *standalonePort) remove(c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.direct, c)
+}
+
+// interrupt ends the direct connections while their loops are blocked. Many clients have no timeout,
+// and would otherwise never look for the new master.
+func (p *standalonePort) interrupt() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, interrupt := range p.direct {
+		interrupt()
+	}
+	clear(p.direct)
+}
+
+const errSecondMaster = argv.ReplyError("ERR A second master would cut off the clients of standalone-port. " +
+	"Move them to a cluster client, and turn that port off on all nodes first")
+
+// checkSlotMove refuses to move slots while plain clients depend on there being one master.
+func (s *Server) checkSlotMove() error {
+	census := s.view.Load().Census
+	if census.Owners == 1 && census.Assigned == slot.Count && (s.config().HasStandalonePort() || s.standalone.served.Load() > 0) {
+		return errSecondMaster
+	}
+	return nil
+}
+
+// isLocal reports whether the client is on this machine. A relay must be, too.
+func (c *conn) isLocal() bool { return netio.IsLocal(c.transport) && c.origin != relayedRemote }
