@@ -9,6 +9,7 @@
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
 //	go run ./bench/compare startup       # the time to start from an RDB file and from an AOF
+//	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
 //	go run ./bench/compare cellgate      # cellgate beside envoyproxy/ratelimit
 //
@@ -109,6 +110,14 @@
 // then with an AOF that has a million records after its base. The time runs from the launch of the process
 // until the server answers PING and has all keys.
 //
+// # Mode relay
+//
+// A master and its replica form a cluster. The calls have the quantity 0, so they change nothing, and the
+// replica's CPU time is that of its relay alone. The peer is the haproxy in PATH, in TCP mode with one
+// thread; -references "" leaves it out. Both have the servers' core, and the master shares the clients'.
+// Memory is the growth of resident memory for connections that have made one call. In a handover, a client
+// on each node calls in a closed loop and reconnects at once, and the figure is the longest wait of either.
+//
 // # Modes library and cellgate
 //
 // Each turn has a new process, whose 64 goroutines call as fast as they are answered, on keys that exist.
@@ -127,6 +136,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go policies.go algorithms.go startup.go library.go cellgate.go cellgate_client.go
+//	shapes.go policies.go algorithms.go startup.go relay.go library.go cellgate.go cellgate_client.go
 //	                                the other modes
 package main

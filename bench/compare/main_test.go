@@ -115,6 +115,7 @@ func TestModesMiniature(t *testing.T) {
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
 		{"algorithms -memory-calls 1000", 2 * (2 + 7)},
 		{"startup", 2 + 2 + 2 + 2},
+		{"relay -seconds 0.02 -idle 500 -depths 1 -references ,", 2 + 1 + 2 + 2 + 2 + 1 + 2 + 1 + 2 + 1},
 		{"library -seconds 0.05", 2 + 2 + 2 + 1},
 		{"cellgate -seconds 0.05", 2 + 1},
 	} {

@@ -33,6 +33,7 @@ var modes = []mode{
 	{"policies", (*bench).policies, defineBaseline, 7, 2_000_000, 50, 0},
 	{"algorithms", (*bench).algorithms, defineAlgorithms, 5, 64_000, 50, 0},
 	{"startup", (*bench).startup, nil, 3, 2_000_000, 50, 0},
+	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
 	{"library", (*bench).library, nil, 5, 1_000_000, 64, time.Second},
 	{"cellgate", (*bench).cellgate, defineCellgate, 7, 10_000, 64, 2500 * time.Millisecond},
 }
@@ -55,6 +56,7 @@ type plan struct {
 	depths, rates     []int
 	form, points      string
 	rate, memoryCalls int
+	idle              int
 }
 
 // parsePlan reads the command line.
