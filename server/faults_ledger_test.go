@@ -54,6 +54,7 @@ type ledgerCopy struct {
 	usage, saved int     // in its memory, and at least in its files
 	faults       int     // that affect the node now
 	healthySince time.Time
+	portAnswered time.Time // when its standalone-port last did, or did not have to
 }
 
 func newFaultLedger(c *testCluster) *faultLedger {
@@ -196,6 +197,7 @@ func (l *faultLedger) check() {
 	if healthy <= len(l.copies)/2 || !hasCopy || refuses {
 		l.excused = time.Now()
 	}
+	l.checkPorts(masters)
 	outage := min(time.Since(l.excused), time.Since(last.at))
 	l.longest = max(l.longest, outage)
 	if outage > maxOutage {

@@ -68,6 +68,7 @@ func runFaults(t *testing.T, seed uint64) {
 	defer endCalls()
 	for _, n := range c.nodes {
 		go r.ledger.keepCalling(ctx, n, command)
+		go r.ledger.keepCallingPort(ctx, n)
 	}
 	go func() {
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
@@ -93,7 +94,7 @@ func runFaults(t *testing.T, seed uint64) {
 	c.within(2*time.Minute, "calls are answered in the end", func() bool {
 		r.ledger.mu.Lock()
 		defer r.ledger.mu.Unlock()
-		return r.ledger.last().at.After(r.ledger.excused.Add(maxOutage))
+		return r.ledger.last().at.After(r.ledger.excused.Add(maxPortOutage))
 	})
 	endCalls()
 	c.awaitAllUp()

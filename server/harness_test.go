@@ -94,6 +94,7 @@ func newServerOn(t testing.TB, disk vfs.FS, configure func(*Config)) *Server {
 	config.Bind = []string{"127.0.0.1"}
 	config.Port = testenv.FreePort(t)
 	config.Dir = t.TempDir()
+	config.ClusterEnabled = isThroughRelay(t)
 	if configure != nil {
 		configure(&config)
 	}
@@ -137,6 +138,9 @@ func serveLoaded(t testing.TB, s *Server) {
 	t.Helper()
 	serve(t, s)
 	eventually(t, "the data is loaded", func() bool { return !s.store.IsLoading() })
+	if isThroughRelay(t) {
+		startRelay(t, s)
+	}
 }
 
 // startFails runs a server that cannot load its data, and returns why.
@@ -182,6 +186,9 @@ type client struct {
 
 func dial(t testing.TB, s *Server) *client {
 	t.Helper()
+	if address, found := relayAddresses.Load(s); found {
+		return dialTo(t, "tcp", address.(string))
+	}
 	return dialTo(t, "tcp", fmt.Sprintf("%s:%d", ipOf(s.config()), s.config().Port))
 }
 

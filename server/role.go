@@ -57,6 +57,7 @@ func (s *Server) becomeReplica() {
 // becomeMaster begins the history of a promoted replica. The caller has all shards, so what the old
 // master has sent is either applied as a whole or dropped as a whole.
 func (s *Server) becomeMaster() {
+	s.standalone.promotedAt.Store(int64(s.clock.Uptime()))
 	s.follower.Promote()
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.connectStream(s.replicas.isOn.Load())

@@ -1,14 +1,15 @@
 package server
 
 import (
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/netio"
-	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/relay"
 )
@@ -18,8 +19,9 @@ import (
 
 // standalonePort has the port's connections. A master without the port still serves relayed ones.
 type standalonePort struct {
-	relay  *relay.Relay
-	served atomic.Int64 // by the loops, whether direct or relayed
+	relay      *relay.Relay
+	served     atomic.Int64 // by the loops, whether direct or relayed
+	promotedAt atomic.Int64 // the uptime at which this node last became a master
 
 	mu     sync.Mutex
 	direct map[*conn]func() // those that came to this node, each with what interrupts it
@@ -57,7 +59,11 @@ func (s *Server) isOnlyMaster() bool { return ownsAllSlots(s.view.Load()) && s.m
 
 // takesStandaloneClients is isOnlyMaster, unless a new client had better wait for what comes next.
 func (s *Server) takesStandaloneClients() bool {
-	return s.isOnlyMaster() && !s.pausesForReplica() && !s.isDraining() && !s.store.IsLoading() && s.progress.Stall() == ""
+	if !s.isOnlyMaster() || s.pausesForReplica() || s.isDraining() || s.store.IsLoading() || s.progress.Stall() != "" {
+		return false
+	}
+	// A new master would answer NOREPLICAS until its replicas have connected.
+	return !s.lacksReplicas(s.clock.Now()) || s.clock.Uptime()-time.Duration(s.standalone.promotedAt.Load()) > s.nodeTimeout()
 }
 
 // trustsMap reports whether this node hears from the leader, and a replica from its master too.
@@ -103,7 +109,7 @@ func (p *standalonePort) interrupt() {
 	clear(p.direct)
 }
 
-const errSecondMaster = argv.ReplyError("ERR A second master would cut off the clients of standalone-port. " +
+var errSecondMaster = errors.New("a second master would cut off the clients of standalone-port. " +
 	"Move them to a cluster client, and turn that port off on all nodes first")
 
 // checkSlotMove refuses to move slots while plain clients depend on there being one master.

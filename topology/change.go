@@ -3,6 +3,8 @@ package topology
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -24,8 +26,16 @@ func (m *Member) checkMove() error {
 	if m.options.CheckMove == nil {
 		return nil
 	}
-	return m.options.CheckMove()
+	if err := m.options.CheckMove(); err != nil {
+		return fmt.Errorf("%s%w", moveRefused, err)
+	}
+	return nil
 }
+
+// moveRefused begins each error of checkMove, so that another node can recognize it too.
+const moveRefused = "ERR Slots cannot move: "
+
+func isMoveRefused(err error) bool { return err != nil && strings.HasPrefix(err.Error(), moveRefused) }
 
 // timeoutOf returns how long a change, which may be nil, can take. A forced failover has to wait for
 // the master's lease to run out.

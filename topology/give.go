@@ -30,6 +30,9 @@ func (m *Member) Give(slot int, to string) error {
 		return nil
 	case owner != next:
 		if !isOpen || !move.Migrating || move.To != to {
+			if err := m.empty(ctx, owner, slot); isMoveRefused(err) { // before the move begins in its name
+				return err
+			}
 			if err := m.Change(&cluster.Change{Action: cluster.Migrate, By: owner.ID, Node: to, Slots: slots}); err != nil {
 				return err
 			}

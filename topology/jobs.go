@@ -59,7 +59,7 @@ func (m *Member) keepMoving(g *group) {
 		if now := (attempt{job.ID, job.To, g.raft.CurrentTerm()}); failing == 0 || now != last {
 			failing, last = bootTime(), now
 		}
-		if errors.Is(failure, ErrStringsRefused) || bootTime()-failing > hopeless*m.options.NodeTimeout() {
+		if errors.Is(failure, ErrStringsRefused) || isMoveRefused(failure) || bootTime()-failing > hopeless*m.options.NodeTimeout() {
 			end := &cluster.Change{Action: cluster.End, Job: job.ID, State: cluster.Failed, Why: failure.Error()}
 			if m.Change(end) == nil {
 				failure, failing = nil, 0

@@ -48,7 +48,7 @@ type Options struct {
 	HearDigest func(from *cluster.Node, digest string) (own string)
 	// Writing, if set, is called before each write to the Raft log, and its result after that.
 	Writing func() (done func())
-	// CheckMove, if set, returns why this node takes no part in moving slots, as an error reply, or nil.
+	// CheckMove, if set, returns why this node takes no part in moving slots, or nil.
 	CheckMove func() error
 }
 

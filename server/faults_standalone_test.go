@@ -1,0 +1,59 @@
+package server
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"regexp"
+	"time"
+)
+
+// maxPortOutage is maxOutage for standalone-port, where a relay first has to give up on the old master.
+const maxPortOutage = maxOutage + testTimeout
+
+// standaloneReplies are those that a standalone server with replicas can give too.
+var standaloneReplies = regexp.MustCompile(`^(\[0 |-(MASTERDOWN|MISCONF|NOREPLICAS|READONLY) )`)
+
+// keepCallingPort is a plain client of one node's standalone-port. Like many, it has no timeout.
+func (l *faultLedger) keepCallingPort(ctx context.Context, n *testNode) {
+	const pause = 300 * time.Millisecond
+	for ; ctx.Err() == nil; time.Sleep(pause) {
+		conn, err := dialerOf(l.cluster.t)(ctx, "tcp", n.ip+":6380")
+		if err != nil {
+			continue
+		}
+		context.AfterFunc(ctx, func() { conn.Close() })
+		for in := bufio.NewReader(conn); ; time.Sleep(pause) {
+			_, _ = io.WriteString(conn, "CL.MTHROTTLE a 999 1000 1 1 b 999 1000 1 1\r\n")
+			reply, err := readReply(in)
+			if err != nil {
+				break
+			}
+			l.recordPort(n, reply)
+		}
+		conn.Close()
+	}
+}
+
+func (l *faultLedger) recordPort(n *testNode, reply string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !standaloneReplies.MatchString(reply) {
+		l.fail("the standalone port of %s answers %s", n, reply)
+	}
+	if reply[0] != '-' {
+		l.copies[n].portAnswered = time.Now()
+	}
+}
+
+// checkPorts checks that the port of every healthy node answers if a healthy master must.
+func (l *faultLedger) checkPorts(masters []*testNode) {
+	for n, c := range l.copies {
+		if !l.isHealthy(n) || len(masters) == 1 && !l.isHealthy(masters[0]) || c.portAnswered.IsZero() {
+			c.portAnswered = time.Now()
+		}
+		if min(time.Since(l.excused), time.Since(c.portAnswered)) > maxPortOutage {
+			l.fail("the standalone port of %s has answered no call for %v", n, maxPortOutage)
+		}
+	}
+}
