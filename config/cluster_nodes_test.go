@@ -16,13 +16,19 @@ func TestClusterNodes(t *testing.T) {
 		on + "cluster-masters 3":                            "needs cluster-nodes",
 		on + "cluster-nodes a:1 b:1 c:1\ncluster-masters 2": "the 3 cluster-nodes cannot be 2 masters",
 		on + "cluster-nodes a:1\ncluster-masters 0":         "between 1 and",
-		on + "cluster-nodes a:1 A:1":                        "A:1 is named twice",
-		on + "cluster-nodes a b":                            `"a" is not host:port`,
-		on + "cluster-nodes a:1,b:1":                        "is not host:port",
-		on + "cluster-nodes a:0":                            "is not host:port",
-		on + "cluster-nodes a:65536":                        "is not host:port",
-		on + "cluster-nodes :1":                             "is not host:port",
-		on + "cluster-nodes a:1 # the first":                `"#" is not host:port`,
+
+		on + "standalone-port 1": "<nil>",
+		"standalone-port 1":      "need cluster-enabled yes",
+		on + "cluster-nodes a:1 b:1\ncluster-masters 2\nstandalone-port 1": "need a cluster with one master",
+		on + "tls-standalone-port 1\ntls-port 2":                           "tls-ca-cert-file",
+		on + "tls-standalone-port 1\ntls-ca-cert-file ca":                  "needs tls-port",
+		on + "cluster-nodes a:1 A:1":                                       "A:1 is named twice",
+		on + "cluster-nodes a b":                                           `"a" is not host:port`,
+		on + "cluster-nodes a:1,b:1":                                       "is not host:port",
+		on + "cluster-nodes a:0":                                           "is not host:port",
+		on + "cluster-nodes a:65536":                                       "is not host:port",
+		on + "cluster-nodes :1":                                            "is not host:port",
+		on + "cluster-nodes a:1 # the first":                               `"#" is not host:port`,
 	} {
 		c, err := load(t, content)
 		if err == nil {

@@ -129,6 +129,7 @@
 //	role.go failover.go rollback.go
 //	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
 //	clustering.go clustermap.go yield.go leaderreport.go complete.go carry.go busconn.go busreserve.go
+//	standalone.go standaloneconn.go         the port on which a cluster looks like one server
 //
 // The commands are in cmd_*.go, and handlers.go lists them by name.
 package server

@@ -53,6 +53,7 @@ var cellserver = house{
 		"server/internal/*":          {row: 6, only: ofServer},
 		"server/internal/cmdinfo":    {row: 5, only: ofServer},
 		"server/internal/drift":      {row: 5, only: ofServer},
+		"server/internal/linger":     {row: 5, only: ofServer},
 		"server/internal/listen":     {row: 5, only: ofServer},
 		"server/internal/notify":     {row: 5, only: ofServer},
 		"server/internal/peer":       {row: 5, only: ofServer},
