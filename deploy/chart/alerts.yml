@@ -50,6 +50,15 @@ groups:
           why: It answers no calls meanwhile. In a cluster a replica takes over, and the next failure can stop the cluster.
           todo: The log and the path /readyz name the cause. Repair the volume, or send SCRIPT KILL. The server then recovers by itself.
 
+      - alert: CellserverRelayRefuses
+        expr: rate(cellserver_relay_refused_total{reason!="denied"}[2m]) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients of standalone-port: {{ $labels.reason }}"
+          why: These clients get no decisions, even if the master is healthy.
+          todo: The node's log has the error, and docs/operate/high-availability.md says what to do about each.
+
       - alert: CellserverRefusesChanges
         expr: cellserver_changes_refused == 1
         for: 30s

@@ -9,6 +9,7 @@ tests:
       - {series: 'up{instance="bad",job="cellserver"}', values: '0x60'}
       - {series: 'cellserver_ready{instance="bad"}', values: '0x60'}
       - {series: 'cellserver_stalls_total{instance="bad"}', values: '0x45 1x15'}
+      - {series: 'cellserver_relay_refused_total{instance="bad",reason="full"}', values: '0+1x60'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -41,6 +42,7 @@ tests:
       - {series: 'cellserver_ready{instance="good"}', values: '1x60'}
       - {series: 'cellserver_stalled{instance="good"}', values: '0x60'}
       - {series: 'cellserver_stalls_total{instance="good"}', values: '1x60'}
+      - {series: 'cellserver_relay_refused_total{instance="good",reason="full"}', values: '3x60'}
       - {series: 'cellserver_changes_refused{instance="good"}', values: '0x60'}
       - {series: 'cellserver_snapshot_failed{instance="good"}', values: '0x60'}
       - {series: 'cellserver_log_failed{instance="good"}', values: '0x60'}
@@ -76,6 +78,7 @@ tests:
           - {labels: '{alertname="CellserverDown", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverNotReady", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverStalled", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverRelayRefuses", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverLogFails", instance="bad"}', value: 1}
