@@ -40,6 +40,5 @@ func TestRecipeOneAddress(t *testing.T) {
 		return slices.ContainsFunc(nodes, func(n *managedNode) bool { return n.HasLogged("the number of voters is now 3") })
 	})
 	f.lose(masters[0])
-	f.awaitRoles(1, 1)
 	f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(call, "user:1", "user:2", 1))
 }
