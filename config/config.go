@@ -66,6 +66,7 @@ type Access struct {
 	RequirePass            string
 	PolicyFile             string
 	ACLFile                string
+	PasswordDir            string // has a file for each user
 	ACLLogMaxLen           int64
 	ACLPubSubDefault       string // allchannels or resetchannels
 	EnableDebugCommand     string // no, yes or local

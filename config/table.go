@@ -71,6 +71,7 @@ var working = []directive{
 	{name: "policy-file", kind: anyText, when: atStart, help: "the file of limits that CL.CHECK knows by name",
 		field: func(c *Config) any { return &c.PolicyFile }},
 	{name: "aclfile", kind: anyText, when: atStart, field: func(c *Config) any { return &c.ACLFile }},
+	{name: "password-dir", kind: anyText, when: atStart, field: func(c *Config) any { return &c.PasswordDir }},
 	{name: "acllog-max-len", kind: long, value: "128", field: func(c *Config) any { return &c.ACLLogMaxLen }},
 	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, value: "resetchannels", field: func(c *Config) any { return &c.ACLPubSubDefault }},
 	{name: "enable-debug-command", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableDebugCommand }},

@@ -48,6 +48,9 @@ func (c *Config) Validate() error {
 	if c.MetricsPort != 0 && slices.ContainsFunc(c.MetricsBind, beginsComment) {
 		fault("metrics-bind has an address that begins with #: %s", commentsStandAlone)
 	}
+	if c.PasswordDir != "" && c.ACLFile != "" {
+		fault("password-dir needs user lines in place of aclfile, since ACL LOAD would drop its passwords")
+	}
 	if c.MaxClients < 1 {
 		fault("maxclients must be at least 1")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/notify"
+	"github.com/cellserver/cellserver/server/internal/passwords"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -65,9 +66,11 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.tellStart(&config)
 	s.store.AdoptAOF(&config)
 	s.acl = newACL(s.commands)
-	if err := s.users().LoadUsers(&config); err != nil {
+	passwordDir, err := passwords.Load(&config, s.acl, log, s.users().LoadUsers)
+	if err != nil {
 		return nil, err
 	}
+	s.passwords = passwordDir
 	policies, err := policycmd.New(config.Path(config.PolicyFile), s.shards, log)
 	if err != nil {
 		return nil, err

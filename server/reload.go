@@ -32,6 +32,13 @@ func (s *Server) Reload() {
 	process.TellSupervisor(s.config(), s.log, process.IsReady)
 }
 
+// watchPasswords follows the changes in password-dir, until the loops end.
+func (s *Server) watchPasswords() {
+	s.passwords.Watch(s.stopped, func(password string) error {
+		return s.set([]config.Pair{{Name: "masterauth", Value: password}}, false)
+	})
+}
+
 func (s *Server) reloadFiles() {
 	s.reloadCertificates()
 	if s.policies.HasFile() {

@@ -23,6 +23,9 @@ func (s *Server) Serve() error {
 		port := s.openWeb()
 		defer port.Close()
 	}
+	if s.passwords != nil {
+		s.keepers.Go(s.watchPasswords)
+	}
 	if s.policies.HasFile() {
 		s.keepers.Go(s.watchPolicies)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
+	"github.com/cellserver/cellserver/server/internal/passwords"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/stats"
@@ -47,6 +48,8 @@ type Server struct {
 	short    shortCommands
 	scripts  *script.Runtime
 	policies *policycmd.Service
+
+	passwords *passwords.Dir // nil without password-dir
 
 	store       *storage.Store
 	keys        keycmd.Env

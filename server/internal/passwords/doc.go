@@ -1,0 +1,9 @@
+// Package passwords reads users' passwords from the files in password-dir, such as a mounted Secret.
+//
+// The file NAME holds a password of the user NAME, and NAME-previous may hold a second. Servers and
+// clients learn of a change at different times, so a running server adds each new password and
+// removes none: a password that has left the directory is valid until the server restarts.
+//
+// The files of masteruser also give masterauth. The previous password is preferred for that, since
+// the other servers may not have the new one yet.
+package passwords

@@ -1,0 +1,164 @@
+package passwords
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/logging"
+)
+
+const (
+	previous = "-previous"
+	// maxBytes is the longest password. A longer file was put there by mistake.
+	maxBytes = 4 << 10
+	// loginDelay is how long the other servers get to learn of a password before this one logs in with
+	// it. Kubernetes takes up to a minute and a half to update a mounted Secret.
+	loginDelay = 2 * time.Minute
+)
+
+type credential struct{ user, password string }
+
+// A Dir gives the passwords in a directory to the users. It is for one goroutine at a time.
+type Dir struct {
+	path       string
+	masterUser string
+	users      *acl.Store
+	log        *logging.Logger
+
+	files      map[string]string        // as last read, by name
+	added      map[credential]time.Time // zero for those that were there at the start
+	masterAuth string                   // as last set
+}
+
+// Load reads password-dir at the start. It sets requirepass and masterauth in c, calls defineUsers,
+// and adds the passwords to the users. Without the directive it only calls defineUsers, and returns nil.
+func Load(c *config.Config, users *acl.Store, log *logging.Logger, defineUsers func(*config.Config) error) (*Dir, error) {
+	if c.PasswordDir == "" {
+		return nil, defineUsers(c)
+	}
+	d := &Dir{
+		path: c.Path(c.PasswordDir), masterUser: cmp.Or(c.MasterUser, acl.DefaultUser),
+		users: users, log: log, added: map[credential]time.Time{},
+	}
+	if err := d.read(); err != nil {
+		return nil, fmt.Errorf("password-dir: %w", err)
+	}
+	d.masterAuth = d.preferredLogin()
+	c.RequirePass, c.MasterAuth = cmp.Or(d.files[acl.DefaultUser], c.RequirePass), cmp.Or(d.masterAuth, c.MasterAuth)
+	if err := defineUsers(c); err != nil {
+		return nil, err
+	}
+	for name, password := range d.files {
+		if err := d.add(name, password, time.Time{}); err != nil {
+			return nil, fmt.Errorf("password-dir: %w", err)
+		}
+	}
+	return d, nil
+}
+
+// Watch reads the directory once a second until stop is closed. It logs a lasting fault once.
+func (d *Dir) Watch(stop <-chan struct{}, setMasterAuth func(string) error) {
+	logged := ""
+	for {
+		select {
+		case <-stop:
+			return
+		case <-time.After(time.Second):
+		}
+		if err := d.reload(time.Now(), setMasterAuth); err == nil {
+			logged = ""
+		} else if err.Error() != logged {
+			logged = err.Error()
+			d.log.Warning("password-dir: %v. The earlier passwords remain valid", err)
+		}
+	}
+}
+
+func (d *Dir) reload(now time.Time, setMasterAuth func(string) error) error {
+	fault := d.read()
+	for _, name := range slices.Sorted(maps.Keys(d.files)) {
+		fault = cmp.Or(fault, d.add(name, d.files[name], now))
+	}
+	next := d.preferredLogin()
+	if since, added := d.added[credential{d.masterUser, next}]; added && next != d.masterAuth && now.Sub(since) >= loginDelay {
+		if err := setMasterAuth(next); err != nil {
+			return err
+		}
+		d.masterAuth = next
+		d.log.Notice("password-dir: this server now logs in to others with a new password")
+	}
+	return fault
+}
+
+func (d *Dir) preferredLogin() string {
+	return cmp.Or(d.files[d.masterUser+previous], d.files[d.masterUser])
+}
+
+// read reads all files that it can, and returns the first fault.
+func (d *Dir) read() error {
+	d.files = map[string]string{}
+	entries, fault := os.ReadDir(d.path)
+	for _, entry := range entries {
+		name := entry.Name()
+		if strings.HasPrefix(name, ".") { // Kubernetes keeps its own entries there
+			continue
+		}
+		switch password, err := readPassword(filepath.Join(d.path, name)); {
+		case err != nil:
+			fault = cmp.Or(fault, err)
+		case password != "":
+			d.files[name] = password
+		case !strings.HasSuffix(name, previous):
+			fault = cmp.Or(fault, fmt.Errorf("the file %q is empty", name))
+		}
+	}
+	if fault == nil && len(d.files) == 0 {
+		return errors.New("there is no password in " + d.path)
+	}
+	return fault
+}
+
+func readPassword(path string) (string, error) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxBytes) {
+		return "", fmt.Errorf("%q is not a file of at most %d bytes", path, maxBytes)
+	}
+	content, err := os.ReadFile(path)
+	return string(content), err
+}
+
+// add gives a file's password to its user, once. So ACL SETUSER can take it away again.
+func (d *Dir) add(file, password string, now time.Time) error {
+	name := strings.TrimSuffix(file, previous)
+	if _, added := d.added[credential{name, password}]; added {
+		return nil
+	}
+	user := d.users.User(name)
+	if user == nil {
+		return fmt.Errorf("the file %q is not named after a user", file)
+	}
+	d.added[credential{name, password}] = now
+	if user.NeedsNoPassword() {
+		d.log.Warning("password-dir: the file %q has no effect, because its user has the rule nopass", file)
+		return nil
+	}
+	if err := d.users.SetUser(name, []string{fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))}); err != nil {
+		return err
+	}
+	if strings.HasSuffix(password, "\n") {
+		d.log.Warning("password-dir: the file %q ends in a newline, which is part of the password. Write it with printf", file)
+	}
+	if !now.IsZero() {
+		d.log.Notice("password-dir: the user %q has a new password. Earlier ones remain valid until a restart", name)
+	}
+	return nil
+}

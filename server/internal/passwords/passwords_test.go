@@ -1,0 +1,136 @@
+package passwords
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/unittest"
+)
+
+type files = map[string]string
+
+// A fixture has the users default, node and open, who needs no password.
+type fixture struct {
+	*Dir
+	t      *testing.T
+	config *config.Config
+	logged func() string
+}
+
+func load(t *testing.T, content files) (*fixture, error) {
+	log, logged := unittest.Log(t)
+	f := &fixture{t: t, config: unittest.Config(t, "masteruser node"), logged: logged}
+	f.config.PasswordDir = t.TempDir()
+	f.write(content)
+	users := acl.NewStore(acl.NewCatalogue(nil))
+	var err error
+	f.Dir, err = Load(f.config, users, log, func(c *config.Config) error {
+		users.SetDefaultPassword(c.RequirePass)
+		if err := users.Define("open", []string{"on", "nopass"}); err != nil {
+			return err
+		}
+		return users.Define("node", []string{"on"})
+	})
+	return f, err
+}
+
+func (f *fixture) write(content files) {
+	for name, password := range content {
+		if err := os.WriteFile(filepath.Join(f.config.PasswordDir, name), []byte(password), 0o600); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+}
+
+// accepted returns those of the passwords a to d with which a user can log in.
+func (f *fixture) accepted(user string) (passwords string) {
+	for _, password := range []byte("abcd") {
+		if _, err := f.users.Authenticate(user, []byte{password}); err == nil {
+			passwords += string(password)
+		}
+	}
+	return passwords
+}
+
+func TestStart(t *testing.T) {
+	f, err := load(t, files{"default": "a", "default-previous": "b", "node": "d", "node-previous": "c", "open": "a", "..data": ""})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for user, want := range map[string]string{"default": "ab", "node": "cd", "open": "abcd"} {
+		if got := f.accepted(user); got != want {
+			t.Errorf("%s logs in with %q, want %q", user, got, want)
+		}
+	}
+	if f.config.MasterAuth != "c" {
+		t.Errorf("masterauth is %q", f.config.MasterAuth)
+	}
+}
+
+func TestFaultsAtTheStart(t *testing.T) {
+	for want, content := range map[string]files{
+		"there is no password":              {},
+		`"default" is empty`:                {"default": "", "node": "a"},
+		`"defualt" is not named after`:      {"defualt": "a"},
+		"at most 4096 bytes":                {"node": strings.Repeat("x", maxBytes+1)},
+		"<nil>":                             {"node": strings.Repeat("x", maxBytes), "node-previous": ""},
+		`"node" ends in a newline`:          {"node": "a\n"},
+		`"open" has no effect, because its`: {"open": "a"},
+	} {
+		if f, err := load(t, content); !strings.Contains(fmt.Sprint(err, f.logged()), want) {
+			t.Errorf("%v and %q, want %q", err, f.logged(), want)
+		}
+	}
+}
+
+func TestRotation(t *testing.T) {
+	f, err := load(t, files{"node": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	now, login := time.Unix(1e9, 0), f.config.MasterAuth
+	for i, step := range []struct {
+		after           time.Duration
+		change          files
+		accepted, login string
+	}{
+		{0, files{"node": "b", "node-previous": "a"}, "ab", "a"},
+		{time.Hour, nil, "ab", "a"},
+		{0, files{"node": "c", "node-previous": "b"}, "abc", "b"},
+		{time.Hour, files{"node-previous": ""}, "abc", "c"},
+		{0, files{"node": "d"}, "abcd", "c"},
+		{loginDelay - 1, nil, "abcd", "c"},
+		{1, nil, "abcd", "d"},
+	} {
+		f.write(step.change)
+		now = now.Add(step.after)
+		err := f.reload(now, func(password string) error { login = password; return nil })
+		if got := f.accepted("node"); err != nil || got != step.accepted || login != step.login {
+			t.Fatalf("step %d: accepts %q and logs in with %q: %v", i, got, login, err)
+		}
+	}
+}
+
+// A faulty file is logged once, opens nothing, and does not hold up the other files.
+func TestFaultWhileRunning(t *testing.T) {
+	f, err := load(t, files{"default": "a", "node": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.write(files{"default": "", "node": "b"})
+	synctest.Test(t, func(*testing.T) {
+		stop := make(chan struct{})
+		time.AfterFunc(time.Minute, func() { close(stop) })
+		f.Watch(stop, nil)
+	})
+	if f.accepted("default") != "a" || f.accepted("node") != "ab" || strings.Count(f.logged(), "is empty") != 1 {
+		t.Errorf("default: %q, node: %q, log: %s", f.accepted("default"), f.accepted("node"), f.logged())
+	}
+}
