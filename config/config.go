@@ -119,6 +119,7 @@ type Storage struct {
 type Replication struct {
 	ReplicaOf                    string // host and port of the master, separated by a space; empty: this is a master
 	MasterUser, MasterAuth       string // empty: the default user, no password
+	TLSAutoReloadSeconds         int    // between looks for renewed certificates; 0: never
 	TLSReplication               bool   // the master is reached by TLS
 	ReplicaReadOnly              bool
 	ReplicaServeStaleData        bool // answer reads while the master can't be reached

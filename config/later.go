@@ -93,7 +93,6 @@ var laterMissing = []directive{
 var laterPromises = []directive{
 	{name: "hide-user-data-from-log", kind: boolean{}, value: "no", promise: "the log shows what scripts write to it, and may name keys that a load leaves out"},
 	{name: "rdma-port", kind: port, value: "0", promise: "nothing listens for RDMA"},
-	{name: "tls-auto-reload-interval", kind: count, value: "0", promise: "certificates are reloaded on SIGHUP and by CONFIG SET"},
 	{name: "tls-expected-peer-name", kind: anyText, promise: "any certificate that the authorities have signed is trusted, whatever its name"},
 	{name: "unixsocketgroup", kind: anyText, when: atStart, promise: "the socket belongs to the process's group"},
 }

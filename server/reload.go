@@ -32,6 +32,15 @@ func (s *Server) Reload() {
 	process.TellSupervisor(s.config(), s.log, process.IsReady)
 }
 
+// watchCertificates applies tls-auto-reload-interval, until the loops end.
+func (s *Server) watchCertificates() {
+	peer.WatchCertificates(s.config, s.stopped, func() {
+		s.setting.Lock() // or it could undo a CONFIG SET
+		defer s.setting.Unlock()
+		s.reloadCertificates()
+	})
+}
+
 // watchPasswords follows the changes in password-dir, until the loops end.
 func (s *Server) watchPasswords() {
 	s.passwords.Watch(s.stopped, func(password string) error {

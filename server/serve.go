@@ -23,6 +23,9 @@ func (s *Server) Serve() error {
 		port := s.openWeb()
 		defer port.Close()
 	}
+	if s.tls.Load() != nil {
+		s.keepers.Go(s.watchCertificates)
+	}
 	if s.passwords != nil {
 		s.keepers.Go(s.watchPasswords)
 	}
