@@ -28,13 +28,17 @@ REDISCLI_AUTH may hold the password.
 Each FILE is a snapshot, an AOF, an AOF's manifest or a policy file.
 --fix cuts an incomplete last command off an AOF, and keeps the original beside it.
 --limits-only counts plain strings as skipped, as that directive does.
---against OLD says what would be lost if the policy file FILE replaced OLD.`
+--against OLD says what would be lost if the policy file FILE replaced OLD.
+--config, followed by a server's arguments, validates its directives and users, but not the files that they name.`
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that
 // it can't read. With --limits-only it counts plain strings as left out, as that directive does. It also
 // validates policy files, and with --against compares one with the file that it is to replace. For a URL, see checkRedis.
 func check(args []string) error {
+	if len(args) > 0 && args[0] == "--config" {
+		return checkConfig(args[1:])
+	}
 	if slices.ContainsFunc(args, namesServer) {
 		return checkRedis(args)
 	}
