@@ -185,7 +185,7 @@ check: {descriptors: [{entries: [{key: remote_address, from: address}]}]}}`
 		}
 	}
 	for name, value := range c.variables(gate, "") {
-		i.environment = append(i.environment, name+"="+strings.Replace(value, "cellserver:6379", store.Address, 1))
+		i.environment = append(i.environment, name+"="+strings.Replace(value, clusterService, store.Address, 1))
 	}
 	pod := i.run(nil, gate.Command...)
 	pod.countsIn(store.Process, chartPassword("admin"))

@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -22,6 +24,8 @@ import (
 
 // A chartObject has the fields of Kubernetes objects that the tests read.
 type chartObject struct {
+	whole map[string]any
+
 	Kind     string
 	Metadata struct {
 		Name        string
@@ -32,14 +36,43 @@ type chartObject struct {
 		Replicas int
 		Template struct {
 			Metadata struct{ Annotations map[string]string }
-			Spec     struct {
-				Containers []chartContainer
-				Volumes    []struct {
-					ConfigMap struct{ Name string } `yaml:"configMap"`
-				}
-			}
+			Spec     chartPod
 		}
 	}
+}
+
+type chartPod struct {
+	Containers []chartContainer
+	Volumes    []struct {
+		Name      string
+		ConfigMap struct{ Name string } `yaml:"configMap"`
+		Secret    secretSource
+		Projected struct {
+			Sources []struct{ Secret secretSource }
+		}
+	}
+}
+
+type secretSource struct {
+	Name       string
+	SecretName string `yaml:"secretName"`
+	Optional   bool
+	Items      []struct{ Key, Path string }
+}
+
+// at returns as JSON what an object has at a path of keys and indexes, separated by spaces.
+func (o chartObject) at(path string) string {
+	var value any = o.whole
+	for step := range strings.FieldsSeq(path) {
+		fields, _ := value.(map[string]any)
+		list, _ := value.([]any)
+		value = fields[step]
+		if i, err := strconv.Atoi(step); err == nil && i < len(list) {
+			value = list[i]
+		}
+	}
+	text, _ := json.Marshal(value) // it has come from YAML with strings as keys
+	return string(text)
 }
 
 type chartContainer struct {
@@ -55,6 +88,7 @@ type chartContainer struct {
 		} `yaml:"valueFrom"`
 	}
 	VolumeMounts []struct {
+		Name      string
 		MountPath string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
 	LivenessProbe  chartProbe `yaml:"livenessProbe"`
@@ -65,7 +99,12 @@ type chartProbe struct {
 	HTTPGet struct{ Path string } `yaml:"httpGet"`
 }
 
-// A chart is what Helm renders for a release named cellserver.
+const (
+	chartDir       = "../../deploy/chart"
+	clusterService = "cellserver.default.svc:6379"
+)
+
+// A chart is what Helm renders for a release, which is usually named cellserver.
 type chart struct {
 	t       *testing.T
 	objects []chartObject
@@ -75,7 +114,12 @@ type chart struct {
 // unless the arguments name one.
 func helmTemplate(t *testing.T, arguments ...string) ([]byte, error) {
 	t.Helper()
-	helm := testenv.Command(realredis.Tool(t, "helm"), append([]string{"template", "cellserver", "../../deploy/chart"}, arguments...)...)
+	return runHelm(t, append([]string{"template", "cellserver", chartDir}, arguments...)...)
+}
+
+func runHelm(t *testing.T, arguments ...string) ([]byte, error) {
+	t.Helper()
+	helm := testenv.Command(realredis.Tool(t, "helm"), arguments...)
 	var complaint bytes.Buffer
 	helm.Env, helm.Stderr = []string{"HOME=" + t.TempDir()}, &complaint
 	out, err := helm.Output()
@@ -87,11 +131,18 @@ func helmTemplate(t *testing.T, arguments ...string) ([]byte, error) {
 
 func renderChart(t *testing.T, arguments ...string) *chart {
 	t.Helper()
-	out, err := helmTemplate(t, arguments...)
+	return renderRelease(t, "cellserver", chartDir, arguments...)
+}
+
+func renderRelease(t *testing.T, name, dir string, arguments ...string) *chart {
+	t.Helper()
+	out, err := runHelm(t, append([]string{"template", name, dir}, arguments...)...)
 	c := &chart{t: t}
 	for decoder := yaml.NewDecoder(bytes.NewReader(out)); err == nil; {
 		var object chartObject
-		if err = decoder.Decode(&object); err == nil {
+		var node yaml.Node
+		if err = decoder.Decode(&node); err == nil {
+			err = errors.Join(node.Decode(&object), node.Decode(&object.whole))
 			c.objects = append(c.objects, object)
 		}
 	}
@@ -180,29 +231,99 @@ type release struct {
 	chart     *chart
 	configDir string
 	pods      []*managedNode // by ordinal, whether or not they run
+
+	secrets   map[string]map[string]string // by name and key
+	secretDir string                       // has the servers' volumes of them
 }
 
 // schedule prepares the pods, and starts none.
 func (c *chart) schedule() *release {
-	r := &release{fleet: newFleet(c.t), chart: c}
+	r := &release{fleet: newFleet(c.t), secrets: map[string]map[string]string{"cellserver": {}}, secretDir: c.t.TempDir()}
 	r.password = chartPassword("admin")
+	for key := range c.find("Secret", "cellserver").Data {
+		r.secrets["cellserver"][key] = chartPassword(key)
+	}
+	r.apply(c)
+	return r
+}
+
+// apply gives the pods the files and arguments of a revision, for their next start.
+func (r *release) apply(c *chart) {
+	r.chart = c
 	var names []string
 	for i := range c.find("StatefulSet", "cellserver").Spec.Replicas {
-		pod := &managedNode{fleet: r.fleet, dir: c.t.TempDir(), port: testenv.FreePort(c.t)}
-		names = append(names, podName(i)+":6379", fmt.Sprint("localhost:", pod.port))
-		r.pods = append(r.pods, pod)
+		if i == len(r.pods) {
+			r.pods = append(r.pods, &managedNode{
+				fleet: r.fleet, dir: c.t.TempDir(), port: testenv.FreePort(c.t), standalonePort: testenv.FreePort(c.t),
+				httpURL: "http://" + testenv.Address(testenv.FreePort(c.t)),
+			})
+		}
+		names = append(names, podName(i)+":6379", fmt.Sprint("localhost:", r.pods[i].port))
 	}
 	r.configDir = c.mount("cellserver", names...)
+	mounts := r.updateSecrets()
 	for i, pod := range r.pods {
-		local := strings.NewReplacer("/etc/cellserver", r.configDir, podName(i), "localhost")
+		local := strings.NewReplacer(append(mounts, "/etc/cellserver", r.configDir, podName(i), "localhost",
+			"6379", fmt.Sprint(pod.port), "6380", fmt.Sprint(pod.standalonePort))...)
+		pod.arguments = nil
 		for _, word := range c.command(c.server(), fmt.Sprint("cellserver-", i))[1:] {
 			pod.arguments = append(pod.arguments, local.Replace(word))
 		}
-		metrics := testenv.FreePort(c.t)
-		pod.httpURL = "http://" + testenv.Address(metrics)
-		pod.arguments = append(pod.arguments, "--port", fmt.Sprint(pod.port), "--metrics-port", fmt.Sprint(metrics), "--dir", pod.dir)
+		metrics := strings.TrimPrefix(pod.httpURL, "http://127.0.0.1:")
+		pod.arguments = slices.Insert(pod.arguments, 1, "--port", fmt.Sprint(pod.port), "--metrics-port", metrics, "--dir", pod.dir)
 	}
-	return r
+}
+
+// updateSecrets is mountSecrets for the servers.
+func (r *release) updateSecrets() []string {
+	return r.mountSecrets(r.chart.find("StatefulSet", "cellserver").Spec.Template.Spec, r.secretDir)
+}
+
+// mountSecrets writes or updates a pod's volumes of Secrets below a directory. It returns pairs of
+// their paths in the container and here.
+func (r *release) mountSecrets(pod chartPod, dir string) (pairs []string) {
+	for _, volume := range pod.Volumes {
+		files := map[string]string{}
+		for _, source := range append(volume.Projected.Sources, struct{ Secret secretSource }{volume.Secret}) {
+			for _, item := range source.Secret.Items {
+				if content, ok := r.secrets[source.Secret.Name+source.Secret.SecretName][item.Key]; ok {
+					files[item.Path] = content
+				} else if !source.Secret.Optional {
+					r.t.Fatalf("the volume %s lacks %s", volume.Name, item.Key)
+				}
+			}
+		}
+		for _, mount := range pod.Containers[0].VolumeMounts {
+			if mount.Name == volume.Name && len(files) > 0 {
+				writeVolume(r.t, dir+mount.MountPath, files)
+				pairs = append(pairs, mount.MountPath, dir+mount.MountPath)
+			}
+		}
+	}
+	return pairs
+}
+
+// writeVolume replaces all files at once, as the kubelet does: each is a link through the link ..data.
+func writeVolume(t *testing.T, dir string, files map[string]string) {
+	version := t.TempDir()
+	for name, content := range files {
+		harness.WriteText(t, filepath.Join(version, name), content)
+	}
+	err := errors.Join(os.MkdirAll(dir, 0o700), os.Symlink(version, dir+"/..new"), os.Rename(dir+"/..new", dir+"/..data"))
+	links, _ := filepath.Glob(dir + "/[^.]*") // the pattern is valid
+	for name := range files {
+		if link := filepath.Join(dir, name); !slices.Contains(links, link) {
+			err = errors.Join(err, os.Symlink("..data/"+name, link))
+		}
+	}
+	for _, link := range links {
+		if _, stays := files[filepath.Base(link)]; !stays {
+			err = errors.Join(err, os.Remove(link))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // podName returns the name that the StatefulSet's Service gives a pod.

@@ -48,6 +48,8 @@ func TestChartCluster(t *testing.T) {
 		t.Errorf("an application assigns a plan: %v", err)
 	}
 
+	r.wantStandalone("app", chartPassword("app"))
+
 	// A rollout begins while a pod is down.
 	r.lose(r.pods[1])
 	if err := r.pods[2].Command.Process.Signal(syscall.SIGTERM); err != nil {
@@ -142,6 +144,27 @@ func podAnnotations(c *chart) map[string]string {
 	return c.find("StatefulSet", "cellserver").Spec.Template.Metadata.Annotations
 }
 
+// runJob returns the output of the Job's containers that fail.
+func (c *chart) runJob(environment ...string) (faults string) {
+	pod := c.find("Job", "cellserver-check").Spec.Template.Spec
+	dir := c.mount(pod.Volumes[0].ConfigMap.Name)
+	for _, container := range pod.Containers {
+		var words []string
+		for _, word := range container.Command {
+			if word == "/cellserver" || word == "/cellgate" {
+				word = harness.StaticBinary(c.t, word[1:])
+			}
+			words = append(words, strings.Replace(word, container.VolumeMounts[0].MountPath+"/", dir+"/", 1))
+		}
+		command := testenv.Command(words[0], words[1:]...)
+		command.Env = environment
+		if out, err := command.CombinedOutput(); err != nil {
+			faults += fmt.Sprint(err, ": ", string(out))
+		}
+	}
+	return faults
+}
+
 // TestChartChecksFiles runs the Job that comes before each change.
 func TestChartChecksFiles(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -152,6 +175,14 @@ func TestChartChecksFiles(t *testing.T) {
 		fault  string
 	}{
 		{nil, ""},
+		{[]string{"--set=" + withTLS, "--set=config=include /extra/users.conf"}, ""},
+		{[]string{"--set=masters=2", rules}, ""},
+		{[]string{"--set=config=maxmemory lots"}, "maxmemory lots"},
+		{[]string{"--set=config=cluster-node-timeout 0"}, "must be at least 1"},
+		{[]string{"--set=config=user me on +cl.trottle"}, "cl.trottle"},
+		{[]string{"--set=config=user app on"}, "uplicate"},
+		{[]string{"--set=config=rename-command FLUSHAL x"}, "rename-command"},
+		{[]string{"--set=config=aclfile users.acl"}, "in place of aclfile"},
 		{[]string{shippedPolicies, rules}, ""},
 		{[]string{"--set=policies=api minute 100/fortnight", rules}, "policies.conf:1"},
 		{[]string{shippedPolicies, "--set=cellgate.rules=domian: api"}, "rules.yaml:1"},
@@ -161,13 +192,7 @@ func TestChartChecksFiles(t *testing.T) {
 		if !strings.Contains(job.Metadata.Annotations["helm.sh/hook"], "pre-install,pre-upgrade") {
 			t.Errorf("the Job runs at %v", job.Metadata.Annotations)
 		}
-		dir, faults := c.mount(job.Spec.Template.Spec.Volumes[0].ConfigMap.Name), ""
-		for _, container := range job.Spec.Template.Spec.Containers {
-			words := strings.Split(strings.ReplaceAll(strings.Join(container.Command, "\n"), container.VolumeMounts[0].MountPath+"/", dir+"/"), "\n")
-			if out, err := testenv.Command(harness.StaticBinary(t, words[0][1:]), words[1:]...).CombinedOutput(); err != nil {
-				faults += fmt.Sprint(err, ": ", string(out))
-			}
-		}
+		faults := c.runJob()
 		if (faults == "") != (row.fault == "") || !strings.Contains(faults, row.fault) {
 			t.Errorf("%q: the Job says %q, want %q", row.values, faults, row.fault)
 		}
@@ -185,6 +210,21 @@ func TestChartRefusesValues(t *testing.T) {
 		"policies=":             "policies",
 		"memory=256":            "memory",
 		"cellgate.enabled=true": "enabled",
+		"enabled=false":         "condition: cellserver.enabled",
+		"tls.enabled=true":      "tls.existingSecret",
+		"tls.existingSecret=a":  "only with tls.enabled",
+		"memory=8Gi":            "needs storage=73Gi",
+
+		"resources.limits.memory=1.5G":                "needs storage=13Gi",
+		"masters=2,service.port=7000":                 "service.port is for the Service cellserver-standalone",
+		"storage=2431Mi":                              "needs storage=3Gi",
+		"storage=2432Mi":                              "<nil>",
+		"memory=8Gi,checkStorage=false":               "<nil>",
+		"masters=2,standalone.enabled=true":           "standalone.enabled=false",
+		"image=cellserver:0.6.0," + withTLS:           "need a later image",
+		`podLabels.app\.kubernetes\.io/name=a`:        "podLabels",
+		"fullnameOverride=" + strings.Repeat("a", 52): "<nil>",
+		"fullnameOverride=" + strings.Repeat("a", 53): "52 characters",
 	} {
 		if _, err := helmTemplate(t, "--set="+values); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", values, err, want)

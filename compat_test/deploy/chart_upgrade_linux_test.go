@@ -7,12 +7,14 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -23,7 +25,7 @@ func upgradeFrom(t *testing.T, installed *chart) []string {
 	pages["/api"] = map[string]any{"versions": []string{"v1"}}
 	var groups []any
 	for version, kinds := range map[string][]string{
-		"v1": {"ConfigMap", "Secret", "Service"}, "apps/v1": {"StatefulSet", "Deployment"}, "batch/v1": {"Job"},
+		"v1": {"ConfigMap", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"}, "apps/v1": {"StatefulSet", "Deployment"}, "batch/v1": {"Job"},
 		"policy/v1": {"PodDisruptionBudget"}, "networking.k8s.io/v1": {"NetworkPolicy"},
 	} {
 		path := "/api/v1"
@@ -35,14 +37,19 @@ func upgradeFrom(t *testing.T, installed *chart) []string {
 		for _, kind := range kinds {
 			plural := strings.ToLower(kind) + "s"
 			resources = append(resources, map[string]any{"name": plural, "kind": kind, "namespaced": true})
+			list, items := path+"/namespaces/default/"+plural, []any{}
 			for _, o := range installed.objects {
 				if o.Kind == kind {
-					pages[path+"/namespaces/default/"+plural+"/"+o.Metadata.Name] = map[string]any{
-						"apiVersion": version, "kind": kind, "data": maps.Clone(o.Data), "spec": map[string]int{"replicas": o.Spec.Replicas},
-						"metadata": map[string]any{"name": o.Metadata.Name, "annotations": o.Metadata.Annotations},
+					item := map[string]any{
+						"apiVersion": version, "kind": kind, "data": maps.Clone(o.Data), "spec": o.whole["spec"],
+						"metadata": map[string]any{
+							"name": o.Metadata.Name, "annotations": o.Metadata.Annotations, "labels": json.RawMessage(o.at("metadata labels")),
+						},
 					}
+					pages[list+"/"+o.Metadata.Name], items = item, append(items, item)
 				}
 			}
+			pages[list] = map[string]any{"apiVersion": version, "kind": kind + "List", "items": items}
 		}
 		pages[path] = map[string]any{"groupVersion": version, "resources": resources}
 	}
@@ -69,15 +76,22 @@ func TestChartUpgrades(t *testing.T) {
 	t.Parallel()
 	const all = "masters=2,policies=p l 1/1s,cellgate.rules=domain: api"
 	installed := renderChart(t, "--set="+all)
+	installed.find("StatefulSet", "cellserver").Metadata.Annotations["meta.helm.sh/release-name"] = "cellserver"
 	api := upgradeFrom(t, installed)
 	for values, want := range map[string]string{
-		all + ",masters=3":                           "<nil>",
-		all + ",policies=false,cellgate.rules=false": "<nil>",
-		all + ",masters=1":                           "would remove 3 of the 6 pods",
-		all + ",masters=1,single=true":               "would remove 5 of the 6 pods",
-		all + ",masters=3,replicas=1":                "replicas must stay 2",
-		"masters=2,cellgate.rules=domain: api":       "no policies",
-		"masters=2,policies=p l 1/1s":                "no cellgate.rules",
+		all + ",masters=3":                                      "<nil>",
+		all + ",policies=false,cellgate.rules=false":            "<nil>",
+		all + ",memory=8Gi,storage=4096Mi":                      "<nil>",
+		all + ",storage=8Gi":                                    "keep storage=4Gi",
+		all + ",storageClass=fast":                              "cannot change the volumes",
+		all + ",fullnameOverride=other":                         "would rename cellserver to other",
+		all + "," + withTLS:                                     "would turn TLS on or off",
+		all + ",tls.enabled=true,tls.existingSecret=cellserver": "nothing under the key ca.crt",
+		all + ",masters=1":                                      "would remove 3 of the 6 pods",
+		all + ",masters=1,single=true":                          "would remove 5 of the 6 pods",
+		all + ",masters=3,replicas=1":                           "replicas must stay 2",
+		"masters=2,cellgate.rules=domain: api":                  "no policies",
+		"masters=2,policies=p l 1/1s":                           "no cellgate.rules",
 	} {
 		if _, err := helmTemplate(t, append(api, "--set="+values)...); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", values, err, want)
@@ -117,4 +131,87 @@ func TestChartKeepsPasswords(t *testing.T) {
 			t.Errorf("%q: %v", row, err)
 		}
 	}
+}
+
+// firstChart is the commit of 0.6.0, the first release with a chart.
+const firstChart = "8be4364"
+
+func firstChartDir(t *testing.T) string { return oldrelease.Source(t, firstChart) + "/deploy/chart" }
+
+// withFirstDefaults returns today's chart as helm upgrade --reuse-values renders it.
+func withFirstDefaults(t *testing.T) string {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(chartDir)); err != nil {
+		t.Fatal(err)
+	}
+	copyFile(t, firstChartDir(t)+"/values.yaml", dir+"/values.yaml")
+	return dir
+}
+
+// wantKept requires that an upgrade keeps all objects, with what clients use and what cannot change.
+func wantKept(t *testing.T, before, after *chart) {
+	t.Helper()
+	for _, old := range before.objects {
+		if old.Kind == "Secret" {
+			continue
+		}
+		for _, path := range []string{
+			"spec selector", "spec podSelector", "spec serviceName", "spec podManagementPolicy", "spec volumeClaimTemplates",
+			"spec clusterIP", "spec ports", "spec template metadata", podSpec + "securityContext",
+		} {
+			if got := after.find(old.Kind, old.Metadata.Name).at(path); got != old.at(path) {
+				t.Errorf("%s %s: %s was %s, and is %s", old.Kind, old.Metadata.Name, path, old.at(path), got)
+			}
+		}
+	}
+	if len(after.names("Secret")) > 0 {
+		t.Error("the upgrade makes new passwords")
+	}
+}
+
+func TestChartKeepsWhatItsFirstReleaseMade(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for _, values := range []string{"--set=cellgate.rules=x,memory=1Gi", "--set=single=true,storageClass=fast", "--set=masters=2,networkPolicy=false"} {
+		old := renderRelease(t, "limits", firstChartDir(t), values)
+		arguments := append(upgradeFrom(t, old), values, "--set=image=new")
+		fresh, reused := renderRelease(t, "limits", chartDir, arguments...), renderRelease(t, "limits", withFirstDefaults(t), arguments...)
+		wantKept(t, old, fresh)
+		for _, o := range fresh.objects {
+			want := strings.Replace(o.at(""), `,"type":"ClusterIP"`, "", 1) // which is Kubernetes's default
+			if got := reused.find(o.Kind, o.Metadata.Name).at(""); got != want {
+				t.Errorf("with the old defaults:\n%s\nwant:\n%s", got, want)
+			}
+		}
+	}
+}
+
+// The servers of 0.6.0 get today's chart, then today's image, and are rolled back.
+func TestChartRollsOutOverItsFirstRelease(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	first, oldServer := renderRelease(t, "cellserver", firstChartDir(t)), oldrelease.Server(t, firstChart)
+	r := first.schedule()
+	rollOut := func(c *chart, program string) {
+		r.apply(c)
+		for _, pod := range r.pods {
+			pod.program = program
+		}
+		if len(r.nodes) == 0 {
+			r.start(r.pods...)
+		} else {
+			r.rollingRestart()
+		}
+		r.awaitRoles(1, 2)
+		r.spend()
+		if err := r.as("app").Do(t.Context(), "CL.THROTTLE", "k", 9, 1, 1).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	rollOut(first, oldServer)
+	rollOut(renderRelease(t, "cellserver", withFirstDefaults(t)), oldServer)
+	rollOut(renderChart(t), "")
+	r.wantStandalone("app", chartPassword("app"))
+	rollOut(first, oldServer)
+	r.wantExact()
 }

@@ -1,6 +1,8 @@
 package deploy_test
 
 import (
+	"cmp"
+	"crypto/tls"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -26,6 +28,7 @@ const (
 type fleet struct {
 	t        *testing.T
 	password string
+	tls      *tls.Config    // nil: its servers have no TLS
 	nodes    []*managedNode // those that are running
 	admitted [fleetKeys]int
 }
@@ -38,6 +41,9 @@ type managedNode struct {
 	port      int
 	httpURL   string
 	arguments []string // the configuration file comes first
+	program   string   // empty: today's server
+
+	standalonePort int
 }
 
 func newFleet(t *testing.T) *fleet { return &fleet{t: t, password: firstPassword} }
@@ -85,7 +91,7 @@ func (f *fleet) join(addresses []string, replicas int) {
 func (n *managedNode) start() {
 	t := n.fleet.t
 	t.Helper()
-	p := harness.Launch(t, false, n.port, n.arguments)
+	p := harness.LaunchCommand(t, testenv.Command(cmp.Or(n.program, harness.Binary(t, false)), n.arguments...), n.port)
 	t.Cleanup(func() {
 		if p.Kill(); t.Failed() {
 			t.Logf("log of %s:\n%s%s", p.Address, p.Stdout, p.Stderr)
@@ -120,7 +126,7 @@ func (f *fleet) rollingRestart() {
 // connect returns a client with one connection. It never repeats a call, which would count twice.
 func (f *fleet) connect(address string) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: address, Password: f.password, Protocol: 2, PoolSize: 1, MaxRetries: -1, ReadTimeout: harness.Patience,
+		Addr: address, Password: f.password, TLSConfig: f.tls, Protocol: 2, PoolSize: 1, MaxRetries: -1, ReadTimeout: harness.Patience,
 	})
 }
 

@@ -139,7 +139,8 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 			// The other pods do not exist, and are not to be looked for.
 			i.addFile("/etc/cellserver/"+name, regexp.MustCompile(`(?m)^cluster-nodes .*$`).ReplaceAllString(content, ""))
 		}
-		return append(c.command(c.server(), "cellserver-0"), "--requirepass", "x", "--metrics-port", "0")
+		i.addFile("/etc/passwords/default", "x")
+		return append(c.command(c.server(), "cellserver-0"), "--metrics-port", "0")
 	}
 	for name, words := range map[string]func(i *imageRoot) []string{
 		"compose": func(i *imageRoot) []string { return composeWords(i, "compose.yaml") },
@@ -157,7 +158,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 			i.addFile("/proc/self/mountinfo", "30 24 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n")
 			i.addFile("/sys/fs/cgroup/memory.max", "268435456\n")
 			port := fmt.Sprint(testenv.FreePort(t))
-			server := i.command(append(words(i), "--bind", "127.0.0.1", "--port", port)...)
+			server := i.command(append(words(i), "--bind", "127.0.0.1", "--port", port, "--standalone-port", "0")...)
 			server.Stderr = os.Stderr
 			if err := server.Start(); err != nil {
 				t.Fatal(err)

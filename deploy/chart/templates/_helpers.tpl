@@ -1,52 +1,92 @@
-{{/* The labels of a program's pods. It takes a list of the root and the program's name. */}}
-{{- define "cellserver.labels" -}}
-{"app.kubernetes.io/name": {{ last . | quote }}, "app.kubernetes.io/instance": {{ (first .).Release.Name | quote }}}
-{{- end }}
+{{/*
+After helm upgrade --reuse-values, the defaults in values.yaml are those of the earlier chart. So the
+templates must work without any value that 0.6.0 lacked: (.Values.tls).enabled is empty if tls is missing.
+*/}}
 
 {{- define "cellserver.pods" -}}
 {{ .Values.single | ternary 1 (mul .Values.masters (add1 .Values.replicas)) }}
 {{- end }}
 
-{{/* The variable that has a user's password. It takes a list of the root, the user and the variable's name. */}}
-{{- define "cellserver.password" -}}
-{{- $root := first . -}}
-name: {{ last . }}
-valueFrom:
-  secretKeyRef: {name: {{ $root.Values.existingSecret | default $root.Release.Name | quote }}, key: {{ index . 1 }}}
+{{/* It takes a boolean, a map with enabled, or nothing, and is empty if that says false. */}}
+{{- define "cellserver.isOn" -}}
+{{- if kindIs "map" . }}{{ include "cellserver.isOn" .enabled }}{{ else if ne (toString .) "false" }}true{{ end }}
 {{- end }}
 
-{{/* A map whose values are all strings, as labels and annotations need, although --set makes numbers of some. */}}
+{{/* null turns it off. values.yaml has no default, because Helm warns if a map replaces a boolean. */}}
+{{- define "cellserver.hasNetworkPolicy" -}}
+{{- if not (and (hasKey .Values "networkPolicy") (kindIs "invalid" .Values.networkPolicy)) }}
+{{- include "cellserver.isOn" .Values.networkPolicy }}
+{{- end }}
+{{- end }}
+
+{{/* Whether there is a Service for clients that are not in cluster mode. */}}
+{{- define "cellserver.hasStandalone" -}}
+{{- if and (eq (int .Values.masters) 1) (or .Values.single (not (include "cellserver.hasOldImage" .))) }}
+{{- include "cellserver.isOn" .Values.standalone }}
+{{- end }}
+{{- end }}
+
+{{- define "cellserver.clusterAddress" -}}
+{{ include "cellserver.name" . }}.{{ .Release.Namespace }}.svc:6379
+{{- end }}
+
+{{- define "cellserver.image" -}}
+{{- $image := .Values.image | default dict }}
+{{- if kindIs "string" $image }}{{ $image }}{{ else }}
+  {{- with (.Values.global).imageRegistry | default $image.registry }}{{ . }}/{{ end }}
+  {{- $image.repository | default "cellserver" }}:{{ include "cellserver.text" ($image.tag | default .Chart.AppVersion) }}
+  {{- with $image.digest }}@{{ . }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* An upgrade that reuses its values keeps the image of 0.6.0, which has no shell and fewer directives. */}}
+{{- define "cellserver.hasOldImage" -}}
+{{ include "cellserver.image" . | regexFind ":v?0\\.6\\.0\\b" }}
+{{- end }}
+
+{{/* A value as text. toString would write a large number from a values file as 1.048576e+07. */}}
+{{- define "cellserver.text" -}}
+{{ if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- end }}
+
+{{/* It merges a list of maps, of which the last wins, into one whose values are all strings. */}}
 {{- define "cellserver.texts" -}}
 {{- $texts := dict }}
-{{- range $key, $value := . }}{{ $_ := set $texts $key (toString $value) }}{{ end }}
+{{- range compact . }}{{ range $key, $value := . }}{{ $_ := set $texts $key (include "cellserver.text" $value) }}{{ end }}{{ end }}
 {{- toJson $texts }}
 {{- end }}
 
-{{/* What all pods have, and what all containers have. They meet the Pod Security level "restricted". */}}
-{{- define "cellserver.pod" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false # they would add variables that start with CELLGATE_ or REDIS_
-imagePullSecrets: [{{ range .Values.imagePullSecrets }}{name: {{ quote . }}}, {{ end }}]
-nodeSelector: {{ include "cellserver.texts" .Values.nodeSelector }}
-tolerations: {{ toJson .Values.tolerations }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  seccompProfile: {type: RuntimeDefault}
+{{/* It takes a list of the defaults and the user's map, in which null removes a default. */}}
+{{- define "cellserver.override" -}}
+{{- $all := first . }}
+{{- range $key, $value := last . | default dict }}
+  {{- if kindIs "invalid" $value }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
+{{- end }}
+{{- toJson $all }}
 {{- end }}
 
-{{- define "cellserver.container" -}}
-image: {{ .Values.image | quote }}
-terminationMessagePolicy: FallbackToLogsOnError
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+{{/* The bytes in a quantity such as 1.5Gi. */}}
+{{- define "cellserver.bytes" -}}
+{{- $text := include "cellserver.text" . }}
+{{- $unit := regexFind "[mkKMGT]i?$" $text }}
+{{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 }}
+{{- mulf (trimSuffix $unit $text) (get $units $unit) | int64 }}
 {{- end }}
 
-{{/* The peer of a NetworkPolicy that may read the metrics. */}}
-{{- define "cellserver.scrapers" -}}
-{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Values.monitoring.namespace | quote }}}}}
+{{/* A warning if the volume is smaller than docs/operate/persistence.md asks for, with maxmemory at 75%. */}}
+{{- define "cellserver.storageWarning" -}}
+{{- $memory := (include "cellserver.resources" (list .Values.cpu .Values.memory .Values.resources) | fromJson).limits.memory }}
+{{- $needed := include "cellserver.bytes" $memory | mul 9 | add 0x8000000 }}
+{{- if and (include "cellserver.isOn" .Values.checkStorage) (lt (include "cellserver.bytes" .Values.storage | int64) $needed) -}}
+With {{ include "cellserver.text" $memory }} of memory, a server can fill its volume of {{ .Values.storage }}: it needs storage={{ divf $needed 0x40000000 | ceil }}Gi.
+{{- end }}
+{{- end }}
+
+{{/* The fields of a Service's spec among the user's values for it. */}}
+{{- define "cellserver.serviceSpec" -}}
+{{- range $key, $value := omit (. | default dict) "labels" "annotations" "port" "nodePort" "appProtocol" }}
+{{- if $value }}
+  {{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -1,11 +1,19 @@
 {{- if .Values.cellgate.rules }}
-{{- $name := print .Release.Name "-cellgate" }}
+{{- $own := .Values.cellgate }}
+{{- $tls := .Values.tls | default dict }}
+{{- $name := print (include "cellserver.name" .) "-cellgate" }}
 {{- $labels := include "cellserver.labels" (list . "cellgate") }}
 {{- $env := dict "CELLGATE_RULES" "/etc/cellgate" "HOST" "0.0.0.0" "GRPC_HOST" "0.0.0.0" "LOG_FORMAT" "json" }}
 {{- /* Unlike a URL in CELLGATE_STORE, these take any password without escaping. */}}
-{{- $env = merge $env (dict "REDIS_URL" (print .Release.Name ":6379") "REDIS_AUTH" "cellgate:$(STORE_PASSWORD)") }}
+{{- $env = merge $env (dict "REDIS_URL" (include "cellserver.clusterAddress" .) "REDIS_AUTH" "cellgate:$(STORE_PASSWORD)") }}
+{{- if $tls.enabled }}
+{{- $env = merge $env (dict "REDIS_TLS" "true" "REDIS_TLS_CACERT" "/etc/tls/ca.crt") }}
+{{- if $tls.requireClientCertificate }}
+{{- $env = merge $env (dict "REDIS_TLS_CLIENT_CERT" "/etc/tls/tls.crt" "REDIS_TLS_CLIENT_KEY" "/etc/tls/tls.key") }}
+{{- end }}
+{{- end }}
 {{- $env = merge $env (dict "USE_PROMETHEUS" "true" "PROMETHEUS_ADDR" ":9090") }}
-{{- $env = set $env "CELLGATE_TRUSTED_PROXIES" .Values.cellgate.trustedProxies }}
+{{- $env = set $env "CELLGATE_TRUSTED_PROXIES" ($own.trustedProxies | default "") }}
 {{- /* While the store is down, each pod allows this share of a limit. */}}
 {{- $env = set $env "CELLGATE_LOCAL_SHARE" (divf 1 .Values.cellgate.replicas) }}
 {{- /* After SIGTERM, a pod serves on until it has left the Service's endpoints. */}}
@@ -15,16 +23,15 @@
 
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ $name }}
+{{ include "cellserver.metadata" (list . $name) }}
 data:
   rules.yaml: {{ toJson .Values.cellgate.rules }}
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}
+{{ include "cellserver.metadata" (list . $name $own.service) }}
 spec:
+  {{- include "cellserver.serviceSpec" $own.service }}
   selector: {{ $labels }}
   ports:
     - {name: http, port: 8080}
@@ -32,21 +39,25 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata:
-  name: {{ $name }}
+{{ include "cellserver.metadata" (list . $name (dict "annotations" .Values.workloadAnnotations)) }}
 spec:
   replicas: {{ int .Values.cellgate.replicas }}
   selector:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ set (fromJson $labels) "cellserver-client" "true" | toJson }}
-      annotations:
-        prometheus.io/scrape: {{ not .Values.monitoring.enabled | quote }}
-        prometheus.io/port: "9090"
+      {{- $scraping := dict "prometheus.io/scrape" (not .Values.monitoring.enabled) "prometheus.io/port" 9090 }}
+      labels: {{ include "cellserver.texts" (list .Values.commonLabels .Values.podLabels $own.podLabels (fromJson $labels) (dict "cellserver-client" true)) }}
+      annotations: {{ include "cellserver.texts" (list $scraping .Values.podAnnotations $own.podAnnotations) }}
     spec:
       {{- include "cellserver.pod" . | nindent 6 }}
+      {{- with include "cellserver.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      enableServiceLinks: false # they would add variables that start with CELLGATE_ or REDIS_
+      affinity: {{ $own.affinity | default dict | toJson }}
       topologySpreadConstraints:
+        {{- with $own.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ else }}
         {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
         - topologyKey: {{ . }}
           maxSkew: 1
@@ -54,15 +65,20 @@ spec:
           labelSelector:
             matchLabels: {{ $labels }}
         {{- end }}
+        {{- end }}
+      {{- with $own.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: cellgate
           {{- include "cellserver.container" . | nindent 10 }}
           command: [/cellgate]
           env:
-            - {{ include "cellserver.password" (list . "cellgate" "STORE_PASSWORD") | indent 14 | trim }}
-            {{- range $key, $value := mergeOverwrite $env (include "cellserver.texts" .Values.cellgate.env | fromJson) }}
+            - {{ include "cellserver.password" (list . "cellgate" "STORE_PASSWORD") }}
+            {{- range $key, $value := include "cellserver.texts" (list $env $own.env) | fromJson }}
             - {name: {{ quote $key }}, value: {{ quote $value }}}
             {{- end }}
+            {{- with $own.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8081}
@@ -75,42 +91,28 @@ spec:
             httpGet: {path: /healthcheck, port: http}
             periodSeconds: 2
             timeoutSeconds: 3
-          resources:
-            requests: {cpu: 500m, memory: 256Mi}
-            limits: {memory: 256Mi}
+          resources: {{ include "cellserver.resources" (list "500m" "256Mi" $own.resources) }}
           volumeMounts:
             - {name: rules, mountPath: /etc/cellgate} # without subPath, which would get no updates
+            {{- if $tls.enabled }}
+            - {name: tls, mountPath: /etc/tls}
+            {{- end }}
+            {{- with $own.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with $own.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: rules
           configMap: {name: {{ $name }}}
+        {{- if $tls.enabled }}{{ include "cellserver.tlsVolume" (list . $tls.requireClientCertificate) | nindent 8 }}{{ end }}
+        {{- with $own.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+{{- if include "cellserver.isOn" .Values.podDisruptionBudget }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ $name }}
+{{ include "cellserver.metadata" (list . $name) }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow # pods that cannot start must not block a drain
   selector:
     matchLabels: {{ $labels }}
-{{- if .Values.networkPolicy }}
----
-# Whoever reaches cellgate can spend any client's quota.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: {{ $name }}
-spec:
-  podSelector:
-    matchLabels: {{ $labels }}
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - namespaceSelector: {}
-          podSelector:
-            matchLabels: {cellgate-client: "true"}
-      ports: [{port: 8080}, {port: 8081}]
-    - from: [{{ include "cellserver.scrapers" . }}]
-      ports: [{port: 9090}]
 {{- end }}
 {{- end }}

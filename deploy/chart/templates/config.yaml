@@ -1,4 +1,5 @@
 {{- define "cellserver.conf" -}}
+{{- $name := include "cellserver.name" . -}}
 include /etc/durable.conf
 dir /data
 bind * -::*
@@ -12,7 +13,7 @@ metrics-port 9121
 metrics-bind * -::*
 {{- if not .Values.single }}
 cluster-enabled yes
-cluster-nodes {{- range until (include "cellserver.pods" . | int) }} {{ $.Release.Name }}-{{ . }}.{{ $.Release.Name }}-pods.{{ $.Release.Namespace }}.svc:6379{{ end }}
+cluster-nodes {{- range until (include "cellserver.pods" . | int) }} {{ $name }}-{{ . }}.{{ $name }}-pods.{{ $.Release.Namespace }}.svc:6379{{ end }}
 cluster-masters {{ int .Values.masters }}
 cluster-node-timeout 3000
 cluster-require-full-coverage no
@@ -25,8 +26,7 @@ shutdown-on-sigterm safe
 
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ .Release.Name | quote }}
+{{ include "cellserver.metadata" (list . (include "cellserver.name" .)) }}
 data:
   cellserver.conf: |
     {{- include "cellserver.conf" . | nindent 4 }}

@@ -1,20 +1,18 @@
+{{- $name := include "cellserver.name" . }}
 {{- with .Values.console.host }}
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $.Release.Name }}-console
+{{ include "cellserver.metadata" (list $ (print $name "-console")) }}
 spec:
   # One pod, because each shows its own charts and state, and the page asks again every few seconds.
-  selector: {statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-0}
+  selector: {statefulset.kubernetes.io/pod-name: {{ $name }}-0}
   ports:
     - {name: http, port: 9121}
 ---
 # Only /proxy/ is published, because everything below it needs a sign-in, even the metrics.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata:
-  name: {{ $.Release.Name }}-console
-  annotations: {{ include "cellserver.texts" $.Values.console.annotations }}
+{{ include "cellserver.metadata" (list $ (print $name "-console") $.Values.console) }}
 spec:
   {{- with $.Values.console.ingressClass }}
   ingressClassName: {{ quote . }}
@@ -32,6 +30,6 @@ spec:
             pathType: Prefix
             backend:
               service:
-                name: {{ $.Release.Name }}-console
+                name: {{ $name }}-console
                 port: {name: http}
 {{- end }}

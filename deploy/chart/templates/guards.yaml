@@ -1,4 +1,6 @@
 {{- /* These refuse values that would lose keys, limits or passwords. An upgrade resets each value that it does not name. */}}
+{{- $name := include "cellserver.name" . }}
+{{- $tls := .Values.tls | default dict }}
 {{- $pods := include "cellserver.pods" . | int }}
 {{- $manual := "See docs/operate/kubernetes.md." }}
 {{- if and .Values.single (gt (int .Values.masters) 1) }}
@@ -7,8 +9,51 @@
 {{- if and (not .Values.single) (lt $pods 3) }}
 {{- fail "Automatic failover needs at least three pods: raise replicas, or set single=true." }}
 {{- end }}
+{{- if not (include "cellserver.isOn" .Values.enabled) }}
+{{- fail (printf "enabled=false takes effect only with \"condition: %s.enabled\" in the dependencies of a parent chart." .Chart.Name) }}
+{{- end }}
+{{- if gt (len $name) 52 }}
+{{- fail (printf "The name %s has more than the 52 characters that a StatefulSet can have. Set fullnameOverride." $name) }}
+{{- end }}
 
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- define "cellserver.standaloneInUse" -}}
+Several masters would cut off the clients of the Service {{ include "cellserver.name" . }}-standalone. Move them to cluster mode, and first upgrade with only standalone.enabled=false.
+{{- end }}
+{{- if and (gt (int .Values.masters) 1) (or (.Values.standalone).enabled (lookup "v1" "Service" .Release.Namespace (print $name "-standalone"))) }}
+{{- fail (include "cellserver.standaloneInUse" .) }}
+{{- end }}
+{{- if and (include "cellserver.hasOldImage" .) (or $tls.enabled (.Values.standalone).enabled) }}
+{{- fail (printf "tls.enabled and standalone.enabled need a later image than %s." (include "cellserver.image" .)) }}
+{{- end }}
+
+{{- if $tls.enabled }}
+{{- $secret := tpl (required "tls.enabled needs the name of a Secret in tls.existingSecret." $tls.existingSecret) . }}
+{{- with $found := lookup "v1" "Secret" .Release.Namespace $secret }}
+{{- range (include "cellserver.tlsVolume" (list $ true) | fromYamlArray | first).secret.items }}
+{{- if not (dig "data" .key "" $found) }}
+{{- fail (printf "The Secret %s has nothing under the key %s. %s" $secret .key $manual) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- else if and (kindIs "invalid" $tls.enabled) (or $tls.existingSecret $tls.requireClientCertificate) }}
+{{- fail "The values under tls take effect only with tls.enabled=true." }}
+{{- end }}
+
+{{- if .Release.IsInstall }}
+{{- with include "cellserver.storageWarning" . }}
+{{- fail (print . " An upgrade cannot change that. If the volumes exist already, set checkStorage=false.") }}
+{{- end }}
+{{- else }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $notes := .metadata.annotations | default dict }}
+{{- $isOurs := and (hasKey $notes "cellserver/masters") (eq (get $notes "meta.helm.sh/release-name") $.Release.Name) (has (get $notes "cellserver/chart") (list "" $.Chart.Name)) }}
+{{- if and $isOurs (not (lookup "apps/v1" "StatefulSet" $.Release.Namespace $name)) }}
+{{- fail (printf "These values would rename %s to %s, which has other volumes and passwords. Set fullnameOverride=%[1]s." .metadata.name $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $masters := dig "metadata" "annotations" "cellserver/masters" 1 . | int }}
 {{- $replicas := dig "metadata" "annotations" "cellserver/replicas" 0 . | int }}
 {{- if lt $pods (int .spec.replicas) }}
@@ -17,15 +62,25 @@
 {{- if and (gt (int .spec.replicas) 1) (gt (max $masters $.Values.masters) 1) (ne $replicas (int $.Values.replicas)) }}
 {{- fail (printf "With several masters, replicas must stay %d. %s" $replicas $manual) }}
 {{- end }}
-{{- $secret := dig "metadata" "annotations" "cellserver/secret" $.Release.Name . }}
-{{- if and (not $.Values.existingSecret) (ne $secret $.Release.Name) }}
+{{- if ne (dig "metadata" "annotations" "cellserver/tls" "false" .) ($tls.enabled | default false | toString) }}
+{{- fail (printf "These values would turn TLS on or off, which needs all pods stopped. %s" $manual) }}
+{{- end }}
+{{- range .spec.volumeClaimTemplates }}
+{{- $size := .spec.resources.requests.storage }}
+{{- $class := .spec.storageClassName | default "" }}
+{{- if or (ne (include "cellserver.bytes" $size) (include "cellserver.bytes" $.Values.storage)) (ne $class ($.Values.storageClass | default "")) }}
+{{- fail (printf "An upgrade cannot change the volumes: keep storage=%s and storageClass=%q." $size $class) }}
+{{- end }}
+{{- end }}
+{{- $secret := dig "metadata" "annotations" "cellserver/secret" $name . }}
+{{- if and (not $.Values.existingSecret) (ne $secret $name) }}
 {{- fail (printf "These values would change all passwords. Add --reset-then-reuse-values or --set existingSecret=%s to keep them." $secret) }}
 {{- end }}
 {{- end }}
 
-{{- if and (kindIs "invalid" .Values.policies) (dig "data" "policies.conf" "" (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name)) }}
+{{- if and (kindIs "invalid" .Values.policies) (dig "data" "policies.conf" "" (lookup "v1" "ConfigMap" .Release.Namespace $name)) }}
 {{- fail "These values have no policies. Add --reset-then-reuse-values to keep them, or --set policies=false to remove them." }}
 {{- end }}
-{{- if and (kindIs "invalid" .Values.cellgate.rules) (lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-cellgate")) }}
+{{- if and (kindIs "invalid" .Values.cellgate.rules) (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-cellgate")) }}
 {{- fail "These values have no cellgate.rules. Add --reset-then-reuse-values to keep cellgate, or --set cellgate.rules=false to remove it." }}
 {{- end }}

@@ -1,15 +1,13 @@
 {{- if .Values.monitoring.enabled }}
-{{- $labels := include "cellserver.texts" .Values.monitoring.labels -}}
+{{- $name := include "cellserver.name" . -}}
 
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata:
-  name: {{ .Release.Name | quote }}
-  labels: {{ $labels }}
+{{ include "cellserver.metadata" (list . $name .Values.monitoring) }}
 spec:
   jobLabel: app.kubernetes.io/name
   selector:
-    matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+    matchLabels: {app.kubernetes.io/instance: {{ quote $name }}}
     matchExpressions:
       - {key: app.kubernetes.io/name, operator: In, values: [cellserver, cellgate]}
   podMetricsEndpoints:
@@ -20,8 +18,6 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ .Release.Name | quote }}
-  labels: {{ $labels }}
+{{ include "cellserver.metadata" (list . $name .Values.monitoring) }}
 spec: {{ .Files.Get "alerts.yml" | fromYaml | toJson }}
 {{- end }}

@@ -1,13 +1,15 @@
-{{- $name := .Values.existingSecret | default .Release.Name }}
+{{- $name := include "cellserver.secret" . }}
 {{- $keys := list "admin" "node" "app" "support" "sync" "cellgate" }}
 {{- with lookup "v1" "Secret" .Release.Namespace $name }}
 {{- $data := .data | default dict }}
 {{- range $keys }}
-{{- $password := get $data . | b64dec }}
-{{- if not $password }}
+{{- if not (get $data .) }}
 {{- fail (printf "The Secret %s has no password under the key %s." $name .) }}
-{{- else if regexMatch "[\r\n]$" $password }}
+{{- end }}
+{{- range list . (print . "-previous") }}
+{{- if get $data . | b64dec | regexMatch "[\r\n]$" }}
 {{- fail (printf "In the Secret %s, the password under the key %s ends in a newline. Write it with printf or echo -n." $name .) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- else }}
@@ -16,10 +18,7 @@
 # the volumes it outlasts the release.
 apiVersion: v1
 kind: Secret
-metadata:
-  name: {{ quote $name }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+{{ include "cellserver.metadata" (list . $name (dict "annotations" (dict "helm.sh/hook" "pre-install,pre-upgrade"))) }}
 data:
   {{- range $keys }}
   {{ . }}: {{ randAlphaNum 32 | b64enc | quote }}

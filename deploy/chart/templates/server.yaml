@@ -1,40 +1,14 @@
-{{- $name := .Release.Name }}
+{{- $name := include "cellserver.name" . }}
 {{- $labels := include "cellserver.labels" (list . "cellserver") }}
-{{- $users := .Files.Get "users.acl" | trim | splitList "\n" }}
-{{- if not .Values.single }}
-{{- $users = append $users "user node on +cluster|bus +psync +replconf +ping +info" }}
-{{- end -}}
+{{- $secret := include "cellserver.secret" . }}
+{{- $users := include "cellserver.users" . | fromYaml | keys | sortAlpha }}
+{{- $old := include "cellserver.hasOldImage" . }}
+{{- $tls := (.Values.tls).enabled | default false }}
+{{- $forGuards := dict "cellserver/masters" .Values.masters "cellserver/replicas" .Values.replicas "cellserver/secret" $secret "cellserver/chart" .Chart.Name "cellserver/tls" $tls -}}
 
-# Clients begin here. It has only the pods that are ready, which those in no cluster are not.
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ quote $name }}
-spec:
-  selector: {{ $labels }}
-  ports:
-    - {name: redis, port: 6379}
----
-# Nodes look each other up by these names before they are ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ $name }}-pods
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {{ $labels }}
-  ports:
-    - {name: redis, port: 6379}
----
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ quote $name }}
-  annotations:
-    cellserver/masters: {{ int .Values.masters | quote }}
-    cellserver/replicas: {{ int .Values.replicas | quote }}
-    cellserver/secret: {{ .Values.existingSecret | default $name | quote }}
+{{ include "cellserver.metadata" (list . $name (dict "annotations" .Values.workloadAnnotations) (dict "annotations" $forGuards)) }}
 spec:
   replicas: {{ include "cellserver.pods" . }}
   serviceName: {{ $name }}-pods
@@ -46,83 +20,115 @@ spec:
     matchLabels: {{ $labels }}
   template:
     metadata:
-      labels: {{ $labels }}
-      annotations:
-        cellserver/config: {{ include "cellserver.conf" . | sha256sum | quote }} # policies need no restart
-        prometheus.io/scrape: {{ not .Values.monitoring.enabled | quote }}
-        prometheus.io/port: "9121"
+      {{- $scraping := dict "prometheus.io/scrape" (not .Values.monitoring.enabled) "prometheus.io/port" 9121 }}
+      {{- $restart := dict "cellserver/config" (include "cellserver.conf" . | sha256sum) }}{{/* Policies need no restart. */}}
+      labels: {{ include "cellserver.texts" (list .Values.commonLabels .Values.podLabels (fromJson $labels)) }}
+      annotations: {{ include "cellserver.texts" (list $scraping .Values.podAnnotations $restart) }}
     spec:
       {{- include "cellserver.pod" . | nindent 6 }}
-      # A pod of a cluster goes on serving for up to a day while another is down.
-      terminationGracePeriodSeconds: {{ .Values.single | ternary 60 86400 }}
-      {{- if .Values.onePodPerMachine }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{ $labels }}
+      {{- with include "cellserver.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
+      enableServiceLinks: false # they would add variables that start with CELLGATE_ or REDIS_
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default (.Values.single | ternary 60 600) | int }}
+      {{- $affinity := .Values.affinity | default dict | deepCopy }}
+      {{- if .Values.onePodPerMachine }}
+      {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+      {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (fromJson $labels)) }}
+      {{- $terms := append (dig "podAntiAffinity" $required list $affinity) $apart }}
+      {{- $affinity = mergeOverwrite $affinity (dict "podAntiAffinity" (dict $required $terms)) }}
+      {{- end }}
+      affinity: {{ toJson $affinity }}
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ else }}
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{ $labels }}
+        {{- end }}
+      {{- with .Values.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         - name: cellserver
           {{- include "cellserver.container" . | nindent 10 }}
           command:
             - /cellserver
             - /etc/cellserver/cellserver.conf
-            - --requirepass
-            - $(REDISCLI_AUTH)
-            {{- range $users }}
-            {{- $words := trim . | splitList " " }}
-            - --user {{ rest $words | join " " }}
-            - ">$({{ index $words 1 | upper }}_PASSWORD)"
-            {{- end }}
+            {{- include "cellserver.arguments" . | nindent 12 }}
             {{- if not .Values.single }}
-            - --masterauth
-            - $(NODE_PASSWORD)
             - --cluster-announce-ip
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ $name }}-pods.{{ .Release.Namespace }}.svc
             {{- end }}
           env:
-            # cellserver's commands, such as restore, take the password from this variable.
-            - {{ include "cellserver.password" (list . "admin" "REDISCLI_AUTH") | indent 14 | trim }}
-            {{- range $users }}
-            {{- $user := index (splitList " " .) 1 }}
-            - {{ include "cellserver.password" (list $ $user (print (upper $user) "_PASSWORD")) | indent 14 | trim }}
+            # For cellserver's commands, such as restore.
+            - {{ include "cellserver.password" (list . "admin" "REDISCLI_AUTH") }}
+            {{- if $tls }}
+            - {name: CELLSERVER_URL, value: "rediss://{{ include "cellserver.clusterAddress" . }}"}
+            - {name: SSL_CERT_FILE, value: /etc/tls/ca.crt}
             {{- end }}
+            {{- if $old }}{{ range $users }}
+            - {{ include "cellserver.password" (list $ . (print (upper .) "_PASSWORD")) }}
+            {{- end }}{{ end }}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
+            {{- range $key, $value := .Values.env }}
+            - {name: {{ quote $key }}, value: {{ include "cellserver.text" $value | toJson }}}
+            {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: redis, containerPort: 6379}
+            {{- if and (include "cellserver.hasStandalone" .) (not .Values.single) }}
+            - {name: standalone, containerPort: 6380}
+            {{- end }}
             - {name: metrics, containerPort: 9121}
           # The server answers /healthz from its first moment on, so a long load needs no startupProbe.
-          livenessProbe:
-            httpGet: {path: /healthz, port: metrics}
-            timeoutSeconds: 3
-          readinessProbe:
-            httpGet: {path: /readyz, port: metrics}
-            periodSeconds: 2
-            timeoutSeconds: 3
-          resources:
-            requests: {cpu: {{ quote .Values.cpu }}, memory: {{ .Values.memory }}}
-            limits: {memory: {{ .Values.memory }}}
-          volumeMounts:
+          # One that hangs is killed after the probe's own grace period, and not the pod's.
+          {{- $live := fromYaml "{httpGet: {path: /healthz, port: metrics}, timeoutSeconds: 3, terminationGracePeriodSeconds: 30}" }}
+          {{- $ready := fromYaml "{httpGet: {path: /readyz, port: metrics}, timeoutSeconds: 3, periodSeconds: 2}" }}
+          livenessProbe: {{ include "cellserver.override" (list $live .Values.livenessProbe) }}
+          readinessProbe: {{ include "cellserver.override" (list $ready .Values.readinessProbe) }}
+          {{- if not (or .Values.single $old) }}
+          # A pod serves on until it has left the Services' endpoints, so no client reconnects to a closed port.
+          lifecycle:
+            preStop:
+              exec: {command: [/bin/sleep, "5"]}
+          {{- end }}
+          resources: {{ include "cellserver.resources" (list .Values.cpu .Values.memory .Values.resources) }}
+          volumeMounts: # without subPath, which would get no updates
             - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/cellserver} # without subPath, which would get no updates
+            - {name: config, mountPath: /etc/cellserver}
+            - {name: passwords, mountPath: /etc/passwords}
+            {{- if $tls }}
+            - {name: tls, mountPath: /etc/tls}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+        {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
         - name: config
           configMap: {name: {{ quote $name }}}
+        - name: passwords
+          projected:
+            sources:
+              {{- range $suffix := list "" "-previous" }}
+              - secret:
+                  name: {{ quote $secret }}
+                  optional: {{ ne $suffix "" }}
+                  items:
+                    - {key: admin{{ $suffix }}, path: default{{ $suffix }}}
+                    {{- range $users }}
+                    - {key: {{ . }}{{ $suffix }}, path: {{ . }}{{ $suffix }}}
+                    {{- end }}
+              {{- end }}
+        {{- if $tls }}{{ include "cellserver.tlsVolume" (list . true) | nindent 8 }}{{ end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     - apiVersion: v1 # the API server would add these two, which Argo CD can take for a difference
       kind: PersistentVolumeClaim
@@ -135,44 +141,17 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.storage }}}
-{{- if not .Values.single }}
+{{- if and (not .Values.single) (include "cellserver.isOn" .Values.podDisruptionBudget) }}
 ---
 # One pod at a time, since any two may be a master and its replica.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ quote $name }}
+{{ include "cellserver.metadata" (list . $name) }}
 spec:
   maxUnavailable: 1
+  {{- with (.Values.podDisruptionBudget).unhealthyPodEvictionPolicy }}
+  unhealthyPodEvictionPolicy: {{ . }}
+  {{- end }}
   selector:
     matchLabels: {{ $labels }}
-{{- end }}
-{{- if .Values.networkPolicy }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: {{ quote $name }}
-spec:
-  podSelector:
-    matchLabels: {{ $labels }}
-  policyTypes: [Ingress, Egress]
-  ingress:
-    - from:
-        - namespaceSelector: {}
-          podSelector:
-            matchLabels: {cellserver-client: "true"}
-        - podSelector:
-            matchLabels: {{ $labels }}
-      ports: [{port: 6379}]
-    - ports: [{port: 9121}]
-      {{- if not .Values.console.host }}{{/* An ingress controller may connect from anywhere. */}}
-      from: [{{ include "cellserver.scrapers" . }}]
-      {{- end }}
-  egress:
-    - to:
-        - podSelector:
-            matchLabels: {{ $labels }}
-      ports: [{port: 6379}]
-    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}] # DNS
 {{- end }}

@@ -1,0 +1,172 @@
+package deploy_test
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const withTLS = "tls.enabled=true,tls.existingSecret=certificate"
+
+// The Secret changes before any pod restarts, twice, and then loses its previous passwords.
+func TestChartRotatesPasswords(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	r := renderChart(t).install()
+	r.awaitRoles(1, 2)
+	if line := harness.ReadText(t, fmt.Sprintf("/proc/%d/cmdline", r.pods[0].Command.Process.Pid)); strings.Contains(line, awkwardPassword) {
+		t.Errorf("ps shows %q", line)
+	}
+	secret := r.secrets["cellserver"]
+	first := maps.Clone(secret)
+	for round := range 2 {
+		for key := range first {
+			secret[key+"-previous"], secret[key] = secret[key], fmt.Sprint(first[key], round)
+		}
+		r.updateSecrets()
+		r.password = secret["admin"]
+		for _, pod := range r.pods {
+			harness.WaitFor(t, "the running pod takes the new passwords", func() bool {
+				return pod.says("OK", "AUTH", "app", secret["app"]) && pod.says(secret["node-previous"], "CONFIG", "GET", "masterauth")
+			})
+		}
+		r.wantStandalone("app", secret["app"])
+		r.rollingRestart()
+		r.awaitRoles(1, 2)
+		r.wantStandalone("app", secret["app-previous"])
+		r.spend()
+	}
+	previous := secret["app-previous"]
+	maps.DeleteFunc(secret, func(key, _ string) bool { return first[key] == "" })
+	r.updateSecrets()
+	r.rollingRestart()
+	r.awaitRoles(1, 2)
+	r.wantStandalone("app", secret["app"])
+	for _, pod := range r.pods {
+		if _, err := pod.try("AUTH", "app", previous); !strings.HasPrefix(fmt.Sprint(err), "WRONGPASS") {
+			t.Errorf("with the previous password: %v", err)
+		}
+	}
+	r.wantExact()
+}
+
+// renewCertificate fills the Secret as cert-manager does, with a certificate that has no IP address,
+// from a new authority. The fleet's client then trusts only that one.
+func (r *release) renewCertificate() {
+	public, key, errOfKey := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: rand.Text()}, DNSNames: []string{"localhost"},
+		NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
+	}
+	signed, errOfSigning := x509.CreateCertificate(rand.Reader, template, template, public, key)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(errOfKey, errOfSigning, err); err != nil {
+		r.t.Fatal(err)
+	}
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})
+	r.secrets["certificate"] = map[string]string{
+		"tls.crt": string(certificate), "ca.crt": string(certificate),
+		"tls.key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})),
+	}
+	r.tls = &tls.Config{
+		ServerName: "localhost", RootCAs: x509.NewCertPool(),
+		Certificates: []tls.Certificate{{Certificate: [][]byte{signed}, PrivateKey: key}},
+	}
+	r.tls.RootCAs.AppendCertsFromPEM(certificate)
+}
+
+// environment returns the variables of a workload's container, with its Secrets mounted here.
+func (r *release) environment(kind, name string) (environment []string) {
+	pod := r.chart.find(kind, name).Spec.Template.Spec
+	local := strings.NewReplacer(append(r.mountSecrets(pod, r.t.TempDir()), clusterService, fmt.Sprint("localhost:", r.pods[1].port),
+		"=0.0.0.0", "=127.0.0.1", ":9090", testenv.Address(testenv.FreePort(r.t)), "/etc/cellgate", r.chart.mount("cellserver-cellgate"))...)
+	for name, value := range r.chart.variables(pod.Containers[0], "") {
+		environment = append(environment, local.Replace(name+"="+value))
+	}
+	return environment
+}
+
+// TestChartTLS turns TLS on as the manual says, renews the certificate, and turns TLS off again.
+func TestChartTLS(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const rules = `--set-literal=cellgate.rules={domain: api, descriptors: [{key: a, rate_limit: {rule: 1000/year}}],
+check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
+	for _, mutual := range []bool{false, true} {
+		t.Run(fmt.Sprint("requireClientCertificate=", mutual), func(t *testing.T) {
+			t.Parallel()
+			r := renderChart(t).install()
+			r.awaitRoles(1, 2)
+			r.spend()
+			r.renewCertificate()
+			r.recreate(renderChart(t, shippedPolicies, rules, fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
+
+			r.renewCertificate()
+			r.updateSecrets()
+			masters, _ := r.awaitRoles(1, 2)
+			r.wantStandalone("app", chartPassword("app"))
+			anonymous := r.tls.Clone()
+			anonymous.Certificates = nil
+			for _, pod := range r.pods {
+				for _, port := range []int{pod.port, pod.standalonePort} {
+					for config, want := range map[*tls.Config]bool{nil: false, anonymous: !mutual} {
+						client := (&fleet{password: r.password, tls: config}).connect(testenv.Address(port))
+						if err := client.Ping(t.Context()).Err(); (err == nil) != want {
+							t.Errorf("without a certificate, TLS %t: %v", config != nil, err)
+						}
+						client.Close()
+					}
+				}
+			}
+
+			gate := harness.LaunchGate(t, harness.CellgateBinary(t), r.environment("Deployment", "cellserver-cellgate"), harness.LongStoreTimeout)
+			harness.WaitFor(t, "cellgate counts in the store", func() bool {
+				harness.AskGate("GET", "http://"+gate.HTTP+"/check", "")
+				return masters[0].says("gate:", "KEYS", "gate:*")
+			})
+			sync := testenv.Command(harness.Binary(t, false), "sync", "-")
+			if mutual {
+				sync.Args = append(sync.Args, "--cert", r.secretDir+"/etc/tls/tls.crt", "--key", r.secretDir+"/etc/tls/tls.key")
+			}
+			sync.Env, sync.Stdin = r.environment("StatefulSet", "cellserver"), bytes.NewBufferString(harness.ManyCustomers(1, "pro"))
+			if out, err := sync.CombinedOutput(); err != nil {
+				t.Errorf("the sync in a pod: %v: %s", err, out)
+			}
+			r.rollingRestart()
+			r.spend()
+
+			r.tls = nil
+			r.recreate(renderChart(t))
+			r.wantExact()
+		})
+	}
+}
+
+// recreate stops all pods, as deleting the StatefulSet does, and starts those of another revision.
+func (r *release) recreate(c *chart) {
+	for _, pod := range r.pods {
+		if err := pod.Command.Process.Signal(syscall.SIGTERM); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	for _, pod := range r.pods {
+		pod.EndsAfter("SIGTERM")
+	}
+	r.apply(c)
+	r.start(r.pods...)
+	r.awaitRoles(1, 2)
+}
