@@ -37,13 +37,13 @@ func TestShippedClusters(t *testing.T) {
 			}
 			var nodes []*managedNode
 			for i := 1; i <= 3; i++ {
-				n := &managedNode{fleet: f, port: testenv.FreePort(t)}
+				n := &managedNode{fleet: f, port: testenv.FreePort(t), standalonePort: testenv.FreePort(t)}
 				pairs = append(pairs, fmt.Sprintf("10.0.0.%d:6379", i), testenv.Address(n.port), fmt.Sprintf("node%d:6379", i), fmt.Sprint("localhost:", n.port))
 				nodes = append(nodes, n)
 			}
 			for _, n := range nodes {
 				for _, word := range words[1:] {
-					n.arguments = append(n.arguments, strings.NewReplacer(pairs...).Replace(word))
+					n.arguments = append(n.arguments, strings.NewReplacer(append(pairs, "6380", fmt.Sprint(n.standalonePort))...).Replace(word))
 				}
 				n.arguments = append(n.arguments, "--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--dir", t.TempDir())
 				n.start()
@@ -58,6 +58,9 @@ func TestShippedClusters(t *testing.T) {
 			// The step's key is one of the fleet's, whose calls are counted.
 			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)
 			f.spend()
+			if name == "compose" {
+				f.wantStandalone("default", firstPassword)
+			}
 			f.lose(masters[0])
 			f.spend()
 			f.lose(f.nodes...)
