@@ -203,6 +203,7 @@ func (r *Relay) handle(conn net.Conn, client *Client) (isForThisNode bool) {
 	})()
 	if err != nil {
 		r.refuse(conn, err)
+		repeatRefusal(r.route.Load().ctx, conn, err)
 	} else {
 		r.count(func(s *Stats) { s.Relaying, s.Relayed = s.Relaying+1, s.Relayed+1 })
 		if p := (&pipe{client: conn, link: link}); p.run(via.ctx) {
