@@ -30,7 +30,7 @@ type server struct {
 func openServer(client rueidis.Client) (*server, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), batchTimeout)
 	defer cancel()
-	reply, err := client.Do(ctx, client.B().Arbitrary("CL.POLICY", "LIST").Build()).AsMap()
+	reply, err := client.Do(ctx, client.B().Arbitrary("CL.POLICY", "LIST").Build().ToRetryable()).AsMap()
 	if err != nil {
 		return nil, fmt.Errorf("CL.POLICY LIST: %w", err)
 	}

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -14,6 +17,10 @@ import (
 
 // dialTimeout suits a person who waits, not a request.
 const dialTimeout = 10 * time.Second
+
+// openAttempts is how often Open connects to a server that closes the connection during the handshake.
+// A standalone port may do so when the master hands over, and again when that node stops.
+const openAttempts = 3
 
 // Open connects a command-line tool to a server, a cluster or the master that Sentinels name. The
 // password applies if the URL has none, and secure is as for [Target.Dial]. No error quotes the URL.
@@ -30,7 +37,13 @@ func Open(url, password string, secure *tls.Config) (rueidis.Client, error) {
 
 // Open is [Open] for a URL that has been read. Later changes to t do not affect the client.
 func (t Target) Open(password string, secure *tls.Config) (rueidis.Client, error) {
-	return rueidis.NewClient(t.clientOption(password, secure, dialTimeout))
+	for attempt := 1; ; attempt++ {
+		client, err := rueidis.NewClient(t.clientOption(password, secure, dialTimeout))
+		wasClosed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+		if !wasClosed || attempt == openAttempts {
+			return client, err
+		}
+	}
 }
 
 // OpenNode connects to exactly one server: one of the target's, or one that those have announced.
