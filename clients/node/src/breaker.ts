@@ -24,7 +24,7 @@ export class Breaker {
     return true
   }
 
-  timedOut(now: number, cause: StoreError): void {
+  failed(now: number, cause: StoreError): void {
     if (this.#failures++ === 0) this.#firstFailureAt = now
     const tripped = this.#failures >= TRIP_FAILURES && now - this.#firstFailureAt >= TRIP_SPAN_MS
     if (tripped && !this.cause) this.open(now, cause)

@@ -217,7 +217,7 @@ export class Connection {
   #expire(call: Call, ms: number): void {
     const now = performance.now()
     const error = this.#timeout(ms)
-    this.#breaker.timedOut(now, error)
+    this.#breaker.failed(now, error)
     this.#fail(call, error)
     if (!this.#link || !this.#ready || now - (this.#silentSince ??= now) <= MAX_SILENCE_MS) return
     const { socket } = this.#link
@@ -260,7 +260,9 @@ export class Connection {
       }
       this.#detach()
       this.#linkTimeoutMs = 0
-      this.#breaker.open(performance.now(), error)
+      // A node that stops turns a link away at once, and the same address may lead to another next time.
+      if (error.code !== 'TIMEOUT' && this.#lastReplyAt > -Infinity) this.#breaker.failed(performance.now(), error)
+      else this.#breaker.open(performance.now(), error)
       this.#failQueue(error)
     }
     const ready = () => {

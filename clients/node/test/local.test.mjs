@@ -102,9 +102,9 @@ test('a flood of identities stays in bounds, and does not free a refused one', t
 
 test('a breaker outlasts one pause, then lets only probes through', () => {
   const breaker = new Breaker(), cause = new Error()
-  for (let i = 0; i < 50; i++) breaker.timedOut(0, cause)
+  for (let i = 0; i < 50; i++) breaker.failed(0, cause)
   assert.equal(breaker.cause, undefined)
-  breaker.timedOut(100, cause)
+  breaker.failed(100, cause)
   assert.deepEqual([349, 350, 351, 600].map(now => breaker.admits(now)), [false, true, false, true])
 })
 
