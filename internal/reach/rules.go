@@ -24,10 +24,13 @@ var rules = map[string]rule{
 	"clients/python": {starts: []string{cellserver}, reads: []string{"clients/python", "clients/testdata", "docs", "deploy/policies.conf"}},
 
 	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "compat_test/clients"}},
-	"compat_test/clients":     {starts: []string{cellserver}, reads: []string{"docs", "deploy", "compat_test/clients"}},
 	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "cellserver.conf"}},
 	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"docs/dev/compatibility.md"}},
 	"compat_test/replication": {starts: []string{cellserver}, reads: []string{"compat_test/clients"}},
+	"compat_test/clients": {
+		starts: []string{cellserver, cellgate},
+		reads:  []string{"docs", "deploy", "compat_test/clients", "clients/node", "clients/python/src"},
+	},
 	"compat_test/library": {
 		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit"},
 		reads:  []string{"docs", "deploy", "clients/testdata"},

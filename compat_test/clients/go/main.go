@@ -39,6 +39,8 @@ func main() {
 	take := run
 	if len(os.Args) > 2 && os.Args[2] == "cluster" {
 		take = throttleCluster
+	} else if len(os.Args) > 2 && os.Args[2] == "calls" {
+		take = makeCalls
 	}
 	if err := take(context.Background(), os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, err)

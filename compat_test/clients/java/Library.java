@@ -4,9 +4,9 @@ import java.util.List;
 interface Library extends AutoCloseable {
     String SCRIPT = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],ARGV[4])";
 
-    /** The limit of every call: one in a minute, beyond the burst. */
+    /** The limit of every call: one in an hour, beyond the burst. */
     String COUNT = "1";
-    String PERIOD = "60";
+    String PERIOD = "3600";
 
     String ping();
 

@@ -13,6 +13,10 @@ final class Main {
 
     public static void main(String[] arguments) {
         try (Library client = connect(arguments[0])) {
+            if (arguments.length > 1 && arguments[1].equals("calls")) {
+                Calls.make(client);
+                System.exit(0);
+            }
             step("connect", client, Main::ping);
             step("throttle", client, Main::throttle);
             step("pipeline", client, c -> compareAll(c.pipeline("pipeline", 999, 1000), 999, 1000));

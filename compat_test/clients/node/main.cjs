@@ -4,11 +4,12 @@
 
 const { once } = require('node:events')
 const { readFileSync } = require('node:fs')
+const { createInterface } = require('node:readline')
 const { setTimeout: pause } = require('node:timers/promises')
 
 const script = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],ARGV[4])"
-const limit = ['1', '60'] // count and period: one in a minute, beyond the burst
-const period = 60
+const limit = ['1', '3600'] // count and period: one in an hour, beyond the burst
+const period = 3600
 const slack = 5 // seconds that a program may spend, on a busy machine, between calls of one step
 
 const env = process.env
@@ -134,8 +135,23 @@ const steps = {
   }
 }
 
+// Makes the calls that the lines of standard input ask for.
+async function makeCalls (client) {
+  for await (const line of createInterface({ input: process.stdin })) {
+    const [way, key, maxBurst, calls] = line.split(' ')
+    try {
+      const replies = way === 'single' ? [await client.throttle(key, maxBurst)] : await client[way](key, maxBurst, Number(calls))
+      console.log(`${replies.filter(reply => reply[0] === 0).length}`)
+    } catch (error) {
+      console.log(`0 ${error}`)
+    }
+  }
+  await client.close()
+}
+
 async function main (name) {
   const client = await { 'node-redis': nodeRedis, ioredis }[name]()
+  if (process.argv[3] === 'calls') return makeCalls(client)
   for (const [step, take] of Object.entries(steps)) {
     if (step === 'limits' && !env.CELLSERVER_LIMITS) continue
     await take(client)

@@ -5,7 +5,7 @@
 declare(strict_types=1);
 
 const SCRIPT = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],ARGV[4])";
-const LIMIT = [1, 60]; // count and period: one in a minute, beyond the burst
+const LIMIT = [1, 3600]; // count and period: one in an hour, beyond the burst
 const PERIOD = LIMIT[1];
 const SLACK = 5; // seconds that a program may spend, on a busy machine, between calls of one step
 
@@ -173,12 +173,32 @@ function reconnect(PhpRedis|PredisLibrary $client): void
     }
 }
 
-function run(string $name): void
+// Makes the calls that the lines of standard input ask for.
+function makeCalls(object $client): void
+{
+    while ([$way, $key, $maxBurst, $calls] = fscanf(STDIN, '%s %s %d %d')) {
+        try {
+            $replies = $way === 'single' ? [$client->throttle($key, $maxBurst)] : $client->many($way === 'transaction', $key, $maxBurst, $calls);
+            echo count(array_filter($replies, fn ($reply) => $reply[0] === 0)), "\n";
+        } catch (Exception $e) {
+            echo '0 ', $e::class, " {$e->getMessage()}\n";
+            if ($way === 'transaction') {
+                $client = new $client(); // phpredis may have stopped reconnecting
+            }
+        }
+    }
+}
+
+function run(string $name, ?string $mode): void
 {
     $client = match ($name) {
         'phpredis' => new PhpRedis(),
         'predis' => new PredisLibrary(),
     };
+    if ($mode === 'calls') {
+        makeCalls($client);
+        return;
+    }
     $steps = [
         'connect' => fn () => $client->ping() ?: throw new Exception('no PONG'),
         'throttle' => fn () => array_map(fn ($i) => compare($client->throttle('throttle', 2), 2, $i), range(0, 3)),
@@ -194,7 +214,7 @@ function run(string $name): void
 }
 
 try {
-    run($argv[1]);
+    run($argv[1], $argv[2] ?? null);
 } catch (Throwable $e) {
     fwrite(STDERR, "$e\n");
     exit(1);

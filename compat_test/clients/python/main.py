@@ -11,11 +11,13 @@ import redis
 import redis.asyncio
 
 SCRIPT = "return redis.call('cl.throttle',KEYS[1],ARGV[1],ARGV[2],ARGV[3],ARGV[4])"
-LIMIT = (1, 60)  # count and period: one in a minute, beyond the burst
+LIMIT = (1, 3600)  # count and period: one in an hour, beyond the burst
 SLACK = 5  # seconds that a program may spend, on a busy machine, between calls of one step
 
 
 def connect(name):
+    if name == "redis-py/from_url":  # which has other defaults
+        return redis.from_url("redis://{CELLSERVER_HOST}:{CELLSERVER_PORT}".format_map(os.environ))
     options = {"host": os.environ["CELLSERVER_HOST"], "port": int(os.environ["CELLSERVER_PORT"])}
     for option, variable in ("username", "CELLSERVER_USER"), ("password", "CELLSERVER_PASSWORD"), ("ssl_ca_certs", "CELLSERVER_CA"):
         if variable in os.environ:
@@ -112,4 +114,24 @@ async def main(name):
     await result(client.aclose() if name == "redis-py-asyncio" else client.close())
 
 
-asyncio.run(main(sys.argv[1]))
+def make_calls(client):
+    """Makes the calls that the lines of standard input ask for."""
+    for line in sys.stdin:
+        way, key, max_burst, calls = line.split()
+        try:
+            if way == "single":
+                replies = [client.execute_command("CL.THROTTLE", key, max_burst, *LIMIT)]
+            else:
+                pipe = client.pipeline(transaction=way == "transaction")
+                for _ in range(int(calls)):
+                    pipe.execute_command("CL.THROTTLE", key, max_burst, *LIMIT)
+                replies = pipe.execute()
+            print(sum(reply[0] == 0 for reply in replies), flush=True)
+        except redis.RedisError as error:
+            print(0, type(error).__name__, error, flush=True)
+
+
+if sys.argv[2:] == ["calls"]:
+    make_calls(connect(sys.argv[1]))
+else:
+    asyncio.run(main(sys.argv[1]))

@@ -10,6 +10,7 @@ use redis::{
 };
 use redis_cell_rs::{Key, Policy, Verdict};
 
+mod calls;
 mod cluster;
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -178,6 +179,7 @@ fn run(library: &str) -> Outcome {
 
 fn main() {
     let outcome = match env::args().nth(2).as_deref() {
+        Some("calls") => calls::make(),
         Some("cluster") => cluster::throttle(),
         _ => run(&env::args().nth(1).unwrap_or_default()),
     };
