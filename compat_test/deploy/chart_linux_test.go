@@ -219,6 +219,7 @@ func TestChartRefusesValues(t *testing.T) {
 		"masters=2,service.port=7000":                 "service.port is for the Service cellserver-standalone",
 		"storage=2431Mi":                              "needs storage=3Gi",
 		"storage=2432Mi":                              "<nil>",
+		"memory=8Gi,existingSecret=own":               "<nil>", // it may be a release that Argo CD has installed
 		"memory=8Gi,checkStorage=false":               "<nil>",
 		"masters=2,standalone.enabled=true":           "standalone.enabled=false",
 		"image=cellserver:0.6.0," + withTLS:           "need a later image",

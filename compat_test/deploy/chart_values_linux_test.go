@@ -176,7 +176,11 @@ func TestSubchartKeepsItsName(t *testing.T) {
 	left := &chart{t, []chartObject{claim, old.find("Secret", "shop")}}
 	wantKept(t, old, renderRelease(t, "shop", parent, upgradeFrom(t, left)...))
 
-	if _, err := runHelm(t, "template", "shop", parent, "--set=cellserver.existingSecret=own"); !strings.Contains(fmt.Sprint(err), "fullnameOverride to shop to keep") {
-		t.Errorf("as Argo CD renders it: %v", err)
+	const own = "--set=cellserver.existingSecret=own"
+	if got := fmt.Sprint(renderRelease(t, "shop", parent, own).names("StatefulSet")); got != "[shop]" {
+		t.Errorf("as Argo CD renders it: %s", got)
+	}
+	if _, err := runHelm(t, "template", "shop", parent, own+",cellserver.enabled=true"); !strings.Contains(fmt.Sprint(err), "fullnameOverride to shop if") {
+		t.Errorf("the same with a value that 0.6.0 lacks: %v", err)
 	}
 }

@@ -19,7 +19,8 @@ take lookups. A subchart adds its own name to the release's, which its parent pr
 
 {{/*
 In 0.6.0 a subchart had just the release's name, and such a release keeps it. Argo CD has no lookups, so
-there the user has to say which it is, if the values could be those of 0.6.0.
+there values that could be those of 0.6.0 keep it too. With enabled, which 0.6.0 refused, the user has
+to choose, or adding that value would rename a release.
 */}}
 {{- define "cellserver.subchartName" -}}
 {{- $root := first . }}
@@ -28,11 +29,18 @@ there the user has to say which it is, if the values could be those of 0.6.0.
   {{- last . }}
 {{- else if include "cellserver.isInstalled" (list $root $short) }}
   {{- $short }}
-{{- else if and $root.Values.existingSecret (not (hasKey $root.Values "enabled")) (not (lookup "v1" "ConfigMap" $root.Release.Namespace "kube-root-ca.crt")) }}
-  {{- fail (printf "The chart cannot see what is installed. Set %s.fullnameOverride to %s to keep the volumes of a release of 0.6.0, and otherwise to %s." $root.Chart.Name $short (last .)) }}
+{{- else if and (include "cellserver.mayExistUnseen" $root) (not (hasKey $root.Values "enabled")) }}
+  {{- $short }}
+{{- else if include "cellserver.mayExistUnseen" $root }}
+  {{- fail (printf "The chart cannot see what is installed. Set %s.fullnameOverride to %s if the servers already have that name, and otherwise to %s." $root.Chart.Name $short (last .)) }}
 {{- else }}
   {{- last . }}
 {{- end }}
+{{- end }}
+
+{{/* Whether this may be an upgrade by Argo CD or helm template, which have no lookups and need existingSecret. */}}
+{{- define "cellserver.mayExistUnseen" -}}
+{{- if and .Values.existingSecret (not (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt")) }}true{{ end }}
 {{- end }}
 
 {{/* Whether this chart has servers of some name, or has left their volumes. It takes the root and the name. */}}

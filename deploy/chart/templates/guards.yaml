@@ -40,7 +40,7 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 {{- end }}
 
 {{- if .Release.IsInstall }}
-{{- with include "cellserver.storageWarning" . }}
+{{- with and (not (include "cellserver.mayExistUnseen" .)) (include "cellserver.storageWarning" .) }}
 {{- fail (print . " An upgrade cannot change that. If the volumes exist already, set checkStorage=false.") }}
 {{- end }}
 {{- else }}
