@@ -6,7 +6,7 @@
 // link as a new connection that has not logged in. No byte of the client is sent before that. So there
 // is never a second hop, an outdated route does no harm, and the client gets none of the node's rights.
 //
-// From then on the relay copies bytes, and never parses, repeats or invents any. It has one small
+// From then on the relay copies bytes, without parsing or resending any. It has one small
 // buffer for each direction, and a peer that does not read makes the other one wait.
 //
 // When the master changes or this node stops, the relay ends its output to the master. The master
