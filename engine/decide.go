@@ -120,7 +120,7 @@ func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64
 	}
 	markUse(entry.Entry, decision)
 	e.count(key, quantity, decision)
-	e.writeCounter(key, entry, limit, quantity)
+	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
 }
 

@@ -36,7 +36,8 @@
 // A caller with a limit compares UsedBytes with it between operations and calls Pack, and then Evict, while it is above: a few steps in
 // a pass, since each takes some 50 µs. Sweep then gives the system what is free. Between two passes UsedBytes can grow only by what
 // their new keys need, and by the rebuild of the segments that those fill. Evict spares permits and assignments, so a caller that has any must refuse
-// new keys once SparedBytes is above the limit. It also spares open tickets, which EvictTickets removes.
+// new keys once SparedBytes is above the limit. It also spares open tickets, which EvictTickets removes: call that in
+// place of Evict while TicketsGoFirst says so.
 //
 // # Files
 //
@@ -45,5 +46,5 @@
 //	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
 //	strings.go value.go                   the second table; both tables as one
 //	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all
-//	tickets.go                            finding and evicting open tickets
+//	index.go tickets.go evicttickets.go   finding the counters of a caller, and its tickets; evicting tickets
 package engine

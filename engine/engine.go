@@ -26,6 +26,7 @@ type Engine struct {
 	hasher    keyspace.Hasher
 	databases [Databases]*keyspace.Table
 	strings   [Databases]*keyspace.Strings // nil until the database has had one
+	indexes   [Databases]*index            // nil until the database has needed one
 	sweeps    [Databases]sweeps
 	eviction  eviction
 	now       int64 // Unix ns, the latest time given
@@ -67,7 +68,8 @@ type Stats struct {
 	Evicted uint64 // live keys removed by Evict
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 
-	EvictedTickets uint64 // those of Evicted that EvictTickets has removed
+	EvictedTickets uint64 // the open tickets among Evicted
+	EvictedBudgets uint64 // those of Evicted that had more than an hour left, except tickets
 }
 
 // Add adds the counters of another engine.
@@ -81,6 +83,7 @@ func (s *Stats) Add(other Stats) {
 	s.Evicted += other.Evicted
 	s.Skipped += other.Skipped
 	s.EvictedTickets += other.EvictedTickets
+	s.EvictedBudgets += other.EvictedBudgets
 }
 
 // Since returns what was counted after the counters were at an earlier state.
@@ -96,6 +99,7 @@ func (s Stats) Since(earlier Stats) Stats {
 		Skipped: s.Skipped - earlier.Skipped,
 
 		EvictedTickets: s.EvictedTickets - earlier.EvictedTickets,
+		EvictedBudgets: s.EvictedBudgets - earlier.EvictedBudgets,
 	}
 }
 
@@ -188,12 +192,13 @@ func (e *Engine) countLookup(storedNanos int64) {
 // Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key, so a
 // replica learns which keys are busy.
 func (e *Engine) Store(key Key, tatNanos int64) {
-	e.suffixes.AddKey(key.Bytes)
+	e.NoteKey(&key)
 	entry := e.find(&key)
 	if entry.Exists() {
 		entry.Mark(keyspace.Reused)
 	}
 	if before, lives := e.put(&key, entry, tatNanos); lives {
+		e.sampleSettled(&key, before, tatNanos)
 		e.stored(&key, before, tatNanos)
 	}
 }
@@ -219,7 +224,8 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int
 
 // Delete removes the key and says whether it was there, alive.
 func (e *Engine) Delete(key Key) bool {
-	if _, live := e.peek(&key); live {
+	if tatNanos, live := e.peek(&key); live {
+		e.sampleSettled(&key, tatNanos, 0)
 		e.databases[key.DB].Delete(key.Hash, key.Bytes)
 	} else if e.lives(e.stringEntry(&key)) {
 		e.strings[key.DB].Delete(key.Hash, key.Bytes)
@@ -235,6 +241,9 @@ func (e *Engine) Delete(key Key) bool {
 func (e *Engine) Flush(db int) {
 	if e.effects != nil {
 		e.effects.Flush(db)
+	}
+	if x := e.indexes[db]; x != nil {
+		*x = index{}
 	}
 	if e.Len(db) == 0 {
 		return
@@ -258,7 +267,7 @@ func (e *Engine) Swap(a, b int) {
 	e.databases[a], e.databases[b] = e.databases[b], e.databases[a]
 	e.strings[a], e.strings[b] = e.strings[b], e.strings[a]
 	e.sweeps[a], e.sweeps[b] = e.sweeps[b], e.sweeps[a]
-	e.tickets.stored(e.tickets.untilMillis) // a round of EvictTickets may miss them
+	e.indexes[a], e.indexes[b] = e.indexes[b], e.indexes[a]
 	e.TellReclaimed(e.reclaimed)
 	e.stats.Changes++
 	e.swaps++
@@ -272,6 +281,7 @@ func (e *Engine) Adopt(other *Engine) {
 	}
 	e.databases, other.databases = other.databases, e.databases
 	e.strings, other.strings = other.strings, e.strings
+	e.indexes, other.indexes = other.indexes, e.indexes
 	e.suffixes.AddAll(&other.suffixes)
 	e.tickets, other.tickets = other.tickets, e.tickets
 	e.TellReclaimed(e.reclaimed)
@@ -287,9 +297,7 @@ func (e *Engine) Adopt(other *Engine) {
 	}
 }
 
-// Suffixes returns how the counters and bans of policies end that were stored as values, as by a load,
-// a master or RESTORE. Decisions add none, so as to cost nothing: whoever decides on such a key adds
-// its suffix.
+// Suffixes returns the usual endings of the counters and bans of policies. See NoteKey.
 func (e *Engine) Suffixes() *policykey.Suffixes { return &e.suffixes }
 
 // Swaps returns how often databases were exchanged. A walk over several databases has missed keys if that has changed meanwhile.

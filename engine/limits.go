@@ -168,5 +168,5 @@ func (e *Engine) carryOutRequest(r *Request, entry keyspace.Entry, decision *gcr
 		return
 	}
 	e.count(&r.Key, r.Quantity, decision)
-	e.writeCounter(&r.Key, e.decideAgain(r, r.Quantity, decision), &r.Limit, r.Quantity)
+	e.writeCounter(&r.Key, e.decideAgain(r, r.Quantity, decision), &r.Limit, r.Quantity, decision)
 }

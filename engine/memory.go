@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -10,7 +11,7 @@ import (
 func (e *Engine) Bytes() int {
 	total := 0
 	for db, table := range e.databases {
-		total += table.Bytes()
+		total += table.Bytes() + e.indexes[db].bytes()
 		if e.strings[db] != nil {
 			total += e.strings[db].Bytes()
 		}
@@ -23,7 +24,7 @@ func (e *Engine) Bytes() int {
 func (e *Engine) UsedBytes() int {
 	total := 0
 	for db, table := range e.databases {
-		total += table.UsedBytes()
+		total += table.UsedBytes() + e.indexes[db].bytes()
 		if e.strings[db] != nil {
 			total += e.strings[db].UsedBytes()
 		}
@@ -35,7 +36,9 @@ func (e *Engine) UsedBytes() int {
 // permits, assignments or open tickets, and to those that EvictExpiring spares, which also are the keys
 // without an expiry. Each is less than UsedBytes as long as that method has a key to remove.
 func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
-	for _, strings := range e.strings {
+	for db, strings := range e.strings {
+		indexBytes := e.indexes[db].bytes()
+		byEvict, byEvictExpiring = byEvict+indexBytes, byEvictExpiring+indexBytes
 		if strings != nil {
 			byEvict += strings.SparedBytes(false)
 			byEvictExpiring += strings.SparedBytes(true)
@@ -119,13 +122,13 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 		switch {
 		case !at.strings && tats:
 			table := e.databases[at.db]
-			if at.cursor, freedBytes = table.Evict(cursor, e.now, order, e.evicted); ages {
+			if at.cursor, freedBytes = table.EvictEntries(cursor, e.now, order, e.evictedTAT); ages {
 				table.Age(cursor, &at.aging)
 			}
 			looked = ages // otherwise it frees nothing only in an empty segment
 		case at.strings && strings:
 			table := e.strings[at.db]
-			if at.cursor, freedBytes = table.Evict(cursor, e.stringClock(), order, expiringOnly, e.evicted); ages {
+			if at.cursor, freedBytes = table.EvictEntries(cursor, e.stringClock(), order, expiringOnly, e.evictedString); ages {
 				table.Age(cursor, expiringOnly, &at.aging)
 			}
 		default:
@@ -162,7 +165,23 @@ func (at *eviction) nextTable(hasStrings bool) {
 	}
 }
 
-func (e *Engine) evicted(hash uint64, key []byte) {
+// budgetMillis is how long a key must have left to count as a budget. A table cannot tell a month's
+// window from a bucket or a ban, but the time that is left shows what a caller gains by the eviction.
+const budgetMillis = 3600 * 1000
+
+func (e *Engine) evictedTAT(hash uint64, key []byte, tatNanos int64) {
+	e.sampleSettled(&Key{DB: e.eviction.db, Hash: hash, Bytes: key}, tatNanos, 0)
+	e.evictedString(hash, key, tatNanos/nanosPerMilli)
+}
+
+func (e *Engine) evictedString(hash uint64, key []byte, expiryMillis int64) {
+	if expiryMillis-e.now/nanosPerMilli > budgetMillis && !slot.IsTicket(key) {
+		e.stats.EvictedBudgets++
+	}
+	e.evicted(&Key{DB: e.eviction.db, Hash: hash, Bytes: key})
+}
+
+func (e *Engine) evicted(key *Key) {
 	e.stats.Evicted++
-	e.deleted(&Key{DB: e.eviction.db, Hash: hash, Bytes: key})
+	e.deleted(key)
 }

@@ -17,6 +17,8 @@ func (e *Engine) StoreReserved(db int, hash uint64, key []byte, tatNanos int64) 
 		e.Store(Key{DB: db, Hash: hash, Bytes: key}, tatNanos)
 		return
 	}
-	e.suffixes.AddKey(key)
+	stored := Key{DB: db, Hash: hash, Bytes: key}
+	e.NoteKey(&stored)
+	e.sampleSettled(&stored, 0, tatNanos)
 	e.stats.Changes++
 }

@@ -86,13 +86,13 @@ func (e *Engine) isShortWindow(limit *gcra.Limit) bool {
 }
 
 // writeCounter is writeState for a call on a sliding counter or a log.
-func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.Limit, quantity int64) {
+func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.Limit, quantity int64, decision *gcra.Decision) {
 	end, onlyAdds := e.change.EndNanos, e.change.Write == gcra.Store && quantity > 0
 	expiryMillis := TATValue(end).ExpiryMillis
 	switch {
 	case onlyAdds && end-e.now <= e.skip.minTTLNanos && e.isShortWindow(limit) && e.continues(key, entry, limit):
 		e.noteSkipped(key, expiryMillis, end)
-	case onlyAdds && e.isSlackInCounter(key, entry, limit):
+	case onlyAdds && decision.Remaining > 0 && e.isSlackInCounter(key, entry, limit):
 		e.noteSlack(end)
 	default:
 		e.writeState(key, entry)

@@ -55,7 +55,7 @@ func (e *Engine) applyToState(op limitstate.Operation, key *Key, limit *gcra.Lim
 		quantity = min(quantity, max(1, decision.Taken))
 	}
 	e.count(key, quantity, decision)
-	e.writeCounter(key, entry, limit, quantity)
+	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
 }
 

@@ -23,6 +23,12 @@ func (e *Engine) mayBeString(key *Key) bool {
 	return e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes)
 }
 
+// MayHaveString reports whether a key with that ending may be a string, unless it is a ticket's. It
+// needs neither the whole key nor its hash.
+func (e *Engine) MayHaveString(db int, ending []byte) bool {
+	return e.mayBeString(&Key{DB: db, Bytes: ending})
+}
+
 // stringEntry returns the key's entry in the string table, alive or dead, if it has one.
 func (e *Engine) stringEntry(key *Key) keyspace.StringEntry {
 	if !e.mayBeString(key) {
@@ -87,6 +93,7 @@ func (e *Engine) preloadStrings() {
 func (e *Engine) makeStrings(db int) {
 	if e.strings[db] == nil {
 		e.strings[db] = keyspace.NewStrings(e.hasher.Sum)
+		e.strings[db].TellTickets(e.indexOf(db).followTicket)
 		e.TellReclaimed(e.reclaimed)
 	}
 }
@@ -104,15 +111,16 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 	}
 	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
 	// Permits without an expiry are not pinned, since nothing else would ever free them. Open
-	// tickets are left to EvictTickets.
-	isTicket := expiryMillis != NoExpiry && slot.IsTicket(key.Bytes)
-	if isTicket {
-		e.tickets.stored(expiryMillis)
-	}
-	if isTicket || expiryMillis != NoExpiry && limitstate.IsPermits(value) || limitstate.IsAssignments(value) {
+	// tickets are left to EvictTickets. Any other record has the time of a reset, and prevents refunds.
+	expires := expiryMillis != NoExpiry
+	isTicket := expires && slot.IsTicket(key.Bytes)
+	if isTicket || expires && (limitstate.IsPermits(value) || limitstate.IsRecord(value)) || limitstate.IsAssignments(value) {
 		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
 	} else {
 		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
+	}
+	if isTicket {
+		e.storedTicket(key, wasLive)
 	}
 	e.stats.Changes++
 	e.hasAdded = !wasLive

@@ -25,6 +25,9 @@ func (e *Engine) Sweep(idle bool) (more bool) {
 		if table.Len() > 0 {
 			more = e.sweepTable(table, &e.sweeps[db].tats, e.now, idle) || more
 		}
+		if e.indexes[db] != nil {
+			e.sweepIndex(db)
+		}
 		if strings := e.strings[db]; strings != nil {
 			more = more || strings.GiveBack()
 			if strings.Len() > 0 {

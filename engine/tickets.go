@@ -1,67 +1,137 @@
 package engine
 
 import (
-	"cmp"
-	"slices"
-
+	"github.com/cellserver/cellserver/internal/keyindex"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/keyspace"
 )
 
-// This file finds and evicts the records of open tickets, which are strings that Evict spares.
+// This file finds the records of open tickets, which are strings that Evict spares.
 
-// tickets is what an engine knows of them without looking.
+// tickets is what an engine keeps for the tickets of all databases.
 type tickets struct {
-	untilMillis int64 // none lives longer
-
-	// Where EvictTickets continues, and the latest expiry that it has met or that was stored since it
-	// began its round.
-	db         int
-	cursor     uint64
-	seenMillis int64
+	large  *keyindex.Large
+	stored int    // tickets since large was found
+	dice   uint64 // of EvictTickets
 }
 
-func (t *tickets) stored(expiryMillis int64) {
-	t.untilMillis, t.seenMillis = max(t.untilMillis, expiryMillis), max(t.seenMillis, expiryMillis)
+// findLargeAfter is how many tickets are stored before LargeCallers is brought up to date.
+const findLargeAfter = 1024
+
+// followTicket keeps the index in step with the table.
+func (x *index) followTicket(hash uint64, value []byte, isAdded bool) {
+	callers := limitstate.AppendCallers(make([]uint64, 0, 4), value)
+	if len(callers) == 0 { // a client has stored something else, which EvictTickets must still find
+		callers = append(callers, 0)
+	}
+	for _, caller := range callers {
+		if isAdded {
+			x.open.Add(keyindex.Entry(caller, hash))
+		} else {
+			x.open.Remove(keyindex.Entry(caller, hash))
+		}
+	}
+	if !isAdded && x.renewed != nil {
+		delete(x.renewed, hash)
+		if len(x.renewed) == 0 {
+			x.renewed = nil // a map never shrinks
+		}
+	}
 }
 
-// MayHaveTickets reports whether a ticket may be open. After the last one is settled, that stays true
-// until it would have expired, or EvictTickets has found none.
-func (e *Engine) MayHaveTickets() bool { return e.tickets.untilMillis > e.stringClock() }
+// storedTicket notes that an open ticket was stored.
+func (e *Engine) storedTicket(key *Key, isRenewed bool) {
+	if x := e.indexes[key.DB]; isRenewed {
+		if x.renewed == nil {
+			x.renewed = map[uint64]int64{}
+		}
+		x.renewed[key.Hash] = e.now
+	}
+	e.tickets.stored++
+	if e.tickets.stored < findLargeAfter {
+		return
+	}
+	all := make([]*keyindex.Multiset, 0, Databases)
+	for _, x := range e.indexes {
+		if x != nil {
+			all = append(all, &x.open)
+		}
+	}
+	e.tickets.large, e.tickets.stored = keyindex.FindLarge(all), 0
+}
+
+// LargeCallers returns the callers with more than about 3,000 open tickets, and some with fewer.
+func (e *Engine) LargeCallers() *keyindex.Large { return e.tickets.large }
+
+// OpenTickets returns how many records of open tickets there are, including expired ones that were not
+// swept yet.
+func (e *Engine) OpenTickets() (count int) {
+	for _, strings := range e.strings {
+		if strings != nil {
+			entries, _ := strings.Tickets()
+			count += entries
+		}
+	}
+	return count
+}
+
+// MayHaveTickets reports whether a ticket may be open.
+func (e *Engine) MayHaveTickets() bool { return e.OpenTickets() > 0 }
 
 // EachTicket calls visit for the open tickets of a hash slot, and for some others. The bytes of key and
 // value are good until visit returns.
 func (e *Engine) EachTicket(db, inSlot int, visit func(key []byte, v Value)) {
-	if e.MayHaveTickets() && e.hasStrings(db) {
+	if e.hasStrings(db) {
 		e.strings[db].EachTicket(inSlot, func(key []byte, deadline int64, data []byte) { e.visitLive(key, deadline, data, visit) })
 	}
 }
 
-// EvictTickets removes an eighth of the open tickets of one segment, for a caller who has nothing else
-// to evict. It takes those that expire first, which are the likeliest to be abandoned. Pack then frees
-// their memory.
-func (e *Engine) EvictTickets() {
-	type ticket struct {
-		key          [slot.TicketKeyBytes]byte
-		expiryMillis int64
+// ScanTickets is ScanValues for the open tickets that name a caller of that hash slot, by the hash that
+// their records have. It may visit other tickets too.
+func (e *Engine) ScanTickets(
+	db, inSlot int, caller, cursor uint64, count int, visit func(key []byte, v Value),
+) (next uint64) {
+	if !e.hasStrings(db) {
+		return 0
 	}
-	var found []ticket
-	t, db := &e.tickets, e.tickets.db
-	t.cursor = e.ScanStrings(db, t.cursor, 0, func(key []byte, v Value) {
-		if slot.IsTicket(key) && v.ExpiryMillis != NoExpiry {
-			found = append(found, ticket{[slot.TicketKeyBytes]byte(key), v.ExpiryMillis})
-			t.seenMillis = max(t.seenMillis, v.ExpiryMillis)
-		}
-	})
-	slices.SortFunc(found, func(a, b ticket) int { return cmp.Compare(a.expiryMillis, b.expiryMillis) })
-	for i := range (len(found) + 7) / 8 {
-		key := found[i].key[:]
-		e.stats.Evicted++
-		e.stats.EvictedTickets++
-		e.Delete(Key{DB: db, Hash: e.hasher.Sum(key), Bytes: key})
-	}
-	if t.cursor == 0 {
-		if t.db = (db + 1) % Databases; t.db == 0 {
-			t.untilMillis, t.seenMillis = t.seenMillis, 0
+	table, open := e.strings[db], &e.indexes[db].open
+	ticket := func(key []byte, deadline int64, data []byte) {
+		if slot.IsTicket(key) && deadline != NoExpiry {
+			e.visitLive(key, deadline, data, visit)
 		}
 	}
+	region := keyspace.HashOfSlot(inSlot)
+	isOwn := func(entry uint64) bool {
+		return keyindex.IsOf(entry, caller) && regionOf(keyindex.KeyHash(entry)) == regionOf(region)
+	}
+	next = max(cursor, keyindex.Entry(caller, region))
+	from, seen := keyindex.KeyHash(next), 0
+	for entry := range open.From(next) {
+		if cursor == 0 || !isOwn(entry) || !table.InOneSegment(from, keyindex.KeyHash(entry)) {
+			break
+		}
+		if seen++; seen == denseTickets {
+			return keyindex.Entry(caller, table.ScanSegmentAt(from, ticket)-1) + 1
+		}
+	}
+	for entry := range open.From(next) {
+		switch {
+		case !isOwn(entry):
+			return 0
+		case entry < next: // two tickets have this entry, and both were visited
+			continue
+		case count <= 0:
+			return next
+		}
+		table.EachTicketAt(inSlot, keyindex.KeyHash(entry), ticket)
+		next, count = entry+1, count-1
+	}
+	return 0
 }
+
+// denseTickets is how many lookups cost about as much as reading their whole segment.
+const denseTickets = 128
+
+// regionOf returns the 512th of a table in which a hash lies. The tickets of a hash slot are all in one.
+func regionOf(hash uint64) int { return int(hash >> 39 % 512) }

@@ -147,7 +147,7 @@ func (e *Engine) StoreVerbatim(key Key, value []byte, expiryMillis int64) {
 		e.Delete(key)
 		return
 	}
-	e.suffixes.AddKey(key.Bytes)
+	e.NoteKey(&key)
 	entry := e.stringEntry(&key)
 	if entry.Exists() {
 		entry.Mark(keyspace.Reused)

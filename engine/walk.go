@@ -33,6 +33,9 @@ func (e *Engine) EachValue(db int, visit func(key []byte, v Value)) {
 	}
 }
 
+// MostInSlot bounds the number of a hash slot's keys on a node of a cluster. It reads no key.
+func (e *Engine) MostInSlot(slot int) int { return e.both(0).MostInSlot(slot) }
+
 func (e *Engine) both(db int) keyspace.Both {
 	return keyspace.Both{Table: e.databases[db], Strings: e.strings[db]}
 }

@@ -106,6 +106,6 @@
 //	preload.go                   fetching the memory of many lookups at once
 //	strings.go data.go           the table with data; its records
 //	endings.go                   which keys a table with data cannot have
-//	tickets.go                   finding the tickets of a hash slot
+//	tickets.go locate.go         counting and evicting tickets; finding the entries that an index names
 //	scanboth.go                  going through both kinds of table at once
 package keyspace

@@ -25,11 +25,19 @@ const (
 func (t *Table) Evict(
 	cursor uint64, now int64, order Order, evicted func(hash uint64, key []byte),
 ) (next uint64, freedBytes int) {
-	return t.evict(cursor, now, order, false, func(e entry, key []byte) { evicted(e.hash, key) })
+	return t.evict(cursor, now, order, false, func(hash uint64, key []byte, _ int64) { evicted(hash, key) })
+}
+
+// An Evicted is told of an entry that was evicted. It must not use the table, or keep the key.
+type Evicted func(hash uint64, key []byte, deadline int64)
+
+// EvictEntries is Evict for a caller who also wants the deadlines.
+func (t *Table) EvictEntries(cursor uint64, now int64, order Order, evicted Evicted) (next uint64, freedBytes int) {
+	return t.evict(cursor, now, order, false, evicted)
 }
 
 func (t *Table) evict(
-	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(e entry, key []byte),
+	cursor uint64, now int64, order Order, expiringOnly bool, evicted Evicted,
 ) (next uint64, freedBytes int) {
 	s := t.segmentAt(cursor)
 	next = s.end() & (1<<positionBits - 1)
@@ -64,6 +72,12 @@ func (t *Table) evict(
 	} else {
 		selectSmallest(candidates, victims)
 	}
+	t.evictFirst(s, entries, victims, evicted)
+	return next, before - t.UsedBytes()
+}
+
+// evictFirst rebuilds a segment, all of whose entries are listed, without the first ones.
+func (t *Table) evictFirst(s *segment, entries []entry, victims int, evicted Evicted) {
 	if s.hasData {
 		for _, e := range entries[:victims] {
 			t.countBytes(s, e.record, e.value, -1)
@@ -73,11 +87,10 @@ func (t *Table) evict(
 	t.refill(s, min(len(s.groups), blocksFor(len(entries)-victims)), entries[victims:], &old)
 	t.entries -= victims
 	for _, e := range entries[:victims] {
-		evicted(e, old.key(e.record, &t.keyScratch))
+		evicted(e.hash, old.key(e.record, &t.keyScratch), e.value)
 	}
 	t.releaseArena(old)
 	t.checkAfter(s)
-	return next, before - t.UsedBytes()
 }
 
 // hasAny reports whether the condition holds for an entry of the segment, given without its hash.

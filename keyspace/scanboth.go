@@ -88,3 +88,18 @@ func (t *Table) scanRange(from, to uint64, visit Visitor) {
 		at = s.end()
 	}
 }
+
+// MostInSlot bounds the number of a hash slot's keys, under a Hasher made by ForSlots. It reads no entry.
+func (b Both) MostInSlot(slot int) int {
+	if b.Strings == nil {
+		return b.Table.mostInSlot(slot)
+	}
+	return b.Table.mostInSlot(slot) + b.Strings.table.mostInSlot(slot)
+}
+
+func (t *Table) mostInSlot(slot int) (entries int) {
+	for at, end := CursorsOfSlot(slot); at < end; at = t.segmentAt(at).end() {
+		entries += int(t.segmentAt(at).live)
+	}
+	return entries
+}

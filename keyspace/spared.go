@@ -45,7 +45,11 @@ func (t *Table) mayEvict(s *segment, record uint32, value int64, expiringOnly bo
 
 // countBytes counts an entry with data in (+1) or out (-1) of classBytes.
 func (t *Table) countBytes(s *segment, record uint32, value int64, change int) {
-	t.classBytes[s.classOf(record, value)] += change * (slotBytes + s.recordBytes(record))
+	class, bytes := s.classOf(record, value), slotBytes+s.recordBytes(record)
+	t.classBytes[class] += change * bytes
+	if class == pinned && value != Never {
+		t.countTicket(s, record, bytes, change)
+	}
 }
 
 // SparedBytes estimates how much of UsedBytes belongs to the entries that Evict spares. It is less

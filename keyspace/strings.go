@@ -178,9 +178,16 @@ func (s *Strings) Age(cursor uint64, expiringOnly bool, aging *Aging) {
 func (s *Strings) Evict(
 	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(hash uint64, key []byte),
 ) (next uint64, freedBytes int) {
-	return s.table.evict(cursor, now, order, expiringOnly, func(e entry, key []byte) {
-		s.count(e.value, -1)
-		evicted(e.hash, key)
+	return s.EvictEntries(cursor, now, order, expiringOnly, func(hash uint64, key []byte, _ int64) { evicted(hash, key) })
+}
+
+// EvictEntries is Evict for a caller who also wants the deadlines.
+func (s *Strings) EvictEntries(
+	cursor uint64, now int64, order Order, expiringOnly bool, evicted Evicted,
+) (next uint64, freedBytes int) {
+	return s.table.evict(cursor, now, order, expiringOnly, func(hash uint64, key []byte, deadline int64) {
+		s.count(deadline, -1)
+		evicted(hash, key, deadline)
 	})
 }
 

@@ -28,6 +28,7 @@ type Table struct {
 	hasData      bool // the table is that of a Strings
 	packing      packing
 	classBytes   [classes]int // of slots and records; counted only with data
+	tickets      ticketCount
 
 	entryScratch []entry
 	keyScratch   []byte
@@ -61,6 +62,7 @@ func (t *Table) Clear() {
 		hash: t.hash, directory: []*segment{newSegment(0, 0, t.hasData)}, deepest: 1, segments: 1,
 		leaving: leaving, leavingBytes: t.leavingBytes + t.groupPool.bytes + t.arenaPool.bytes,
 		moves: t.moves, rebuilds: t.rebuilds + 1, reclaimed: t.reclaimed, hasData: t.hasData,
+		tickets: ticketCount{tell: t.tickets.tell},
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,7 +33,11 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, str
 	if s.store.IsLoading() {
 		return errLoading // the shards are still empty
 	}
-	held, numbers := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.Now()}, cluster.SlotsOf(slots)
+	numbers := cluster.SlotsOf(slots)
+	if err := s.warnOfLargeSlots(numbers); err != nil {
+		return err
+	}
+	held := &heldSlots{slots: make(map[int]bool), sinceNs: s.clock.Now()}
 	for _, slot := range numbers {
 		held.slots[slot] = true
 	}
@@ -67,6 +72,37 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, str
 		return nil
 	}
 	return ship(keys, strings)
+}
+
+// largeSlotKeys take about a tenth of a second to move.
+const largeSlotKeys = 25_000
+
+// warnOfLargeSlots logs the slots whose callers will notice the move. Calls go on while it counts.
+func (s *Server) warnOfLargeSlots(slots []int) error {
+	slots = slices.Clone(slots)
+	for _, i := range s.shards.All() {
+		isSmall := func(slot int) bool {
+			return s.shards.OfSlot(slot) == i && s.shards.At(i).Engine().MostInSlot(slot) < largeSlotKeys
+		}
+		if err := s.betweenPasses(i, func() { slots = slices.DeleteFunc(slots, isSmall) }); err != nil {
+			return err
+		}
+	}
+	counts := make(map[int]int)
+	for piece, err := range s.shards.ValuesInSlots(slots, s.betweenPasses) {
+		if err != nil {
+			return err
+		}
+		for _, each := range piece {
+			counts[keyspace.SlotOfHash(each.Key.Hash)]++
+		}
+	}
+	for _, slot := range slots {
+		if counts[slot] >= largeSlotKeys {
+			s.log.Warning("Slot %d has %d keys. Its callers get no decision until all of them have moved.", slot, counts[slot])
+		}
+	}
+	return nil
 }
 
 // release lets the calls go on by the latest map.

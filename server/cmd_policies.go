@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 )
@@ -19,7 +20,11 @@ const keysOfIdentity = 3
 func onIdentity(answer func(*policycmd.Service, policycmd.Call, *resp.Writer) error, arguments string) handler {
 	return handler{isOnIdentity: true, arguments: arguments, keyed: func(s *Server, c *call, w *resp.Writer) {
 		start := len(w.Buf)
-		if err := answer(s.policies, policycmd.Call{Key: c.key, Args: c.args, Prepared: c.check, Client: c.conn}, w); err != nil {
+		call := policycmd.Call{Key: c.key, Args: c.args, Prepared: c.check, Client: c.conn}
+		if view := s.view.Load(); view != nil {
+			_, call.SlotMoves = view.Move(keyspace.SlotOfHash(c.key.Hash))
+		}
+		if err := answer(s.policies, call, w); err != nil {
 			w.Buf = w.Buf[:start]
 			w.Error(err.Error())
 		}

@@ -122,7 +122,7 @@
 //	stats.go survey.go health.go            what is told of them and of the server
 //	stall.go                                whether it makes progress
 //	durability.go                           whether a crash would lose budgets
-//	maxmemory.go resyncmemory.go            making room
+//	maxmemory*.go resyncmemory.go           making room
 //
 // Replication, where a replica is a connection, and the cluster, where all loops change at once:
 //

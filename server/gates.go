@@ -238,7 +238,7 @@ func judgeMemory(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 		return errOOM
 	case !l.outOfMemory || l.mayExceed:
 		return nil
-	case cmd.verb == policycmd.Settle && by == asGiven: // it frees memory unless its ticket is unknown, and then refuses itself
+	case (cmd.verb == policycmd.Settle || cmd.verb == policycmd.Reserve) && by == asGiven: // it refuses itself if its ticket is unknown
 		return nil
 	case c.does(cmd, command.DenyOOM), by == asQueued && !cmd.Has(command.NotQueued):
 		return errOOM

@@ -50,7 +50,7 @@ var ownHandlers = map[string]handler{
 		"<ticket> <ttl_ms> <caller> <limit> <quantity> [<caller> <limit> <quantity> ...]"),
 	"cl.settle": onTriples(policycmd.Settle,
 		"<ticket> <ttl_ms> <age_ms> <caller> <limit> <cost> [<caller> <limit> <cost> ...]"),
-	"cl.usage": onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]"),
+	"cl.usage": onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]").readingTickets(),
 	"cl.reset": onIdentity((*policycmd.Service).Reset, "<id> [<policy> [BAN]]").logged(),
 	"cl.unassign": onIdentity((*policycmd.Service).Unassign,
 		"<id> PLAN [LASTING] | CYCLE | LIMIT <policy> <limit> | EXTRA <policy> <limit> | BLOCK | EXEMPT | ALL").logged(),
@@ -175,6 +175,8 @@ func newOperations(config *Config) *operations {
 	o := &operations{names: command.NewTable()}
 	for _, row := range command.All() {
 		cmd := &operation{Command: *row, handler: handlers[row.FullName()]}
+		cmd.sparesPolicies = config.PolicyFile != "" && cmd.Has(command.Module) && cmd.Has(command.Write) &&
+			!cmd.isOnIdentity && cmd.verb == 0
 		if config.ConstantReply && cmd.decide != nil {
 			cmd.decide = decideConstant
 		}

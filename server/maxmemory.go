@@ -3,13 +3,12 @@ package server
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/internal/meter"
+	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -48,6 +47,8 @@ const (
 type maxMemory struct {
 	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
+
+	budgets, tickets evictionWarning
 }
 
 // boundMemory sets the default of maxmemory, and derives the bounds for scripts and clients from maxmemory.
@@ -87,6 +88,15 @@ func (s *Server) entryMemory() (bytes int64) {
 	return bytes
 }
 
+// fitHeap tells the Go runtime how much memory it may use.
+func (s *Server) fitHeap() {
+	var indexBytes int64
+	for _, l := range s.loops {
+		indexBytes += l.published.IndexBytes()
+	}
+	s.memory.FitHeap(s.bounds.Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexBytes)
+}
+
 // weighShard updates how much memory the shard's entries use. The caller must hold the shard.
 func (l *loop) weighShard() { l.published.Weigh(l.shard.Engine()) }
 
@@ -112,11 +122,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	for more = true; more && spent < evictTime; spent = s.clock.Uptime() - began {
 		switch {
 		case s.isNearLimit(c) && of.pack():
-		case s.evictsFrom(of, c):
-			of.evict(c)
-			evicted = true
-		case s.evictsTickets(of, c):
-			of.evictTickets()
+		case of.evict(c):
 			evicted = true
 		default:
 			more = false
@@ -127,7 +133,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	}
 	excess := s.usedMemory() - c.MaxMemoryBytes
 	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
-	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes && !s.mayEvictTickets(c), more
+	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes, more
 }
 
 // pack frees some space that removed keys have left in the loop's shard, and returns false if there is none to look for. The
@@ -137,69 +143,6 @@ func (l *loop) pack() (worked bool) {
 		l.weighShard()
 	}
 	return worked
-}
-
-// evict removes some keys from the loop's shard, in the order that the policy asks for. The caller must hold the shard.
-func (l *loop) evict(c *Config) {
-	if e := l.shard.Engine(); evictsExpiringOnly(c) {
-		e.EvictExpiring(evictionOrder(c))
-	} else {
-		e.Evict(evictionOrder(c))
-	}
-	l.weighShard()
-}
-
-// evictTickets is evict for open tickets.
-func (l *loop) evictTickets() {
-	l.shard.Engine().EvictTickets()
-	l.weighShard()
-}
-
-// evictsTickets reports whether to evict open tickets from a loop's shard now: only if it has no other
-// key to evict, and evicting those of all other shards would not be enough.
-func (s *Server) evictsTickets(l *loop, c *Config) bool {
-	return c.MaxMemoryPolicy != config.NoEviction && s.isOverLimit(c) && l.published.MayHaveTickets() &&
-		l.evictableBytes(c) == 0 && s.unevictableMemory(c) > c.MaxMemoryBytes
-}
-
-// mayEvictTickets reports whether unevictableMemory may include open tickets that can go after all.
-func (s *Server) mayEvictTickets(c *Config) bool {
-	return c.MaxMemoryPolicy != config.NoEviction && slices.ContainsFunc(s.loops, func(l *loop) bool { return l.published.MayHaveTickets() })
-}
-
-func evictsExpiringOnly(c *Config) bool { return strings.HasPrefix(c.MaxMemoryPolicy, "volatile-") }
-
-// evictableBytes returns how many bytes the entries of the loop's shard use that the policy may remove.
-func (l *loop) evictableBytes(c *Config) int64 {
-	return max(0, l.published.TableBytes()-l.published.SparedBytes(evictsExpiringOnly(c)))
-}
-
-// evictableMemory is evictableBytes for all shards.
-func (s *Server) evictableMemory(c *Config) (bytes int64) {
-	for _, l := range s.loops {
-		bytes += l.evictableBytes(c)
-	}
-	return bytes
-}
-
-// unevictableMemory returns how much of usedMemory would remain after the policy has evicted all that it may.
-func (s *Server) unevictableMemory(c *Config) int64 {
-	if c.MaxMemoryPolicy == config.NoEviction {
-		return s.usedMemory()
-	}
-	// Not usedMemory minus evictableMemory, which would read the entries twice while they are evicted.
-	bytes := s.clientMemory() + s.maxmemory.otherBytes.Load()
-	for _, l := range s.loops {
-		bytes += l.published.SparedBytes(evictsExpiringOnly(c))
-	}
-	return bytes
-}
-
-func evictionOrder(c *Config) keyspace.Order {
-	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
-		return keyspace.Shuffled
-	}
-	return keyspace.StaleOnly
 }
 
 // fillsMemory reports whether a script must not run a command that could use more memory, because the server exceeds maxmemory by
@@ -230,11 +173,7 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 		fullest := slices.MaxFunc(s.loops, func(a, b *loop) int {
 			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
 		})
-		if s.evictsFrom(fullest, c) {
-			fullest.evict(c)
-		} else if i := slices.IndexFunc(s.loops, func(l *loop) bool { return s.evictsTickets(l, c) }); i >= 0 {
-			s.loops[i].evictTickets()
-		} else {
+		if !fullest.evict(c) && !slices.ContainsFunc(s.loops, func(l *loop) bool { return l.evict(c) }) {
 			return true // and so the next command is checked too
 		}
 	}
@@ -250,14 +189,4 @@ func (s *Server) isNearLimit(c *Config) bool { return s.lacksRoom(c, c.MaxMemory
 
 func (s *Server) lacksRoom(c *Config, bytes int64) bool {
 	return c.MaxMemoryBytes > 0 && s.usedMemory()+bytes > c.MaxMemoryBytes && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
-}
-
-// evictsFrom reports whether to evict keys from a loop's shard now. Shards with less than an equal share of the entries that can
-// stay are spared. Otherwise a shard that is used more often than the others would lose all its keys.
-func (s *Server) evictsFrom(l *loop, c *Config) bool {
-	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
-		return false
-	}
-	bytes := l.evictableBytes(c)
-	return bytes > 0 && bytes*int64(len(s.loops)) >= s.evictableMemory(c)-(s.usedMemory()-c.MaxMemoryBytes)
 }

@@ -26,6 +26,7 @@ type handler struct {
 	own func(l *loop, c *conn, args [][]byte, w *resp.Writer)
 
 	isOnIdentity bool           // the key is an identity, which stands for the keys that package policy derives
+	readsTickets bool           // all that are open for that identity
 	verb         policycmd.Verb // of a command of triples, whose keys may be identities; otherwise 0
 
 	unit      gcra.Unit // of the periods and waits of a command on a limit
@@ -39,6 +40,8 @@ type operation struct {
 	handler
 	aclID  acl.CommandID
 	change changeKind
+
+	sparesPolicies bool // it changes limits by their keys, on a server with a policy file
 }
 
 // operations are the commands of one server, whose configuration may have renamed them.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -137,6 +138,11 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 	case cmd.decide != nil:
 		l.addDecision(b, c, cmd, words)
 		l.markLooking(b)
+	case cmd.readsTickets && l.server.hasManyTickets(words[1]):
+		if behindCalls {
+			return false
+		}
+		l.runUsageInSteps(c, cmd, words)
 	case cmd.keyed != nil:
 		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
 		if l.oneShard(cmd, words, key) {
@@ -179,7 +185,9 @@ func (l *loop) admitToTransaction(c *conn, cmd *operation, words [][]byte, err e
 	}
 }
 
-// lookup finds the command and checks the number of its words and the length of its keys.
+const errPolicyKey = argv.ReplyError("ERR the key of a limit must not be one that policies and tickets use, which begin with cl:{")
+
+// lookup finds the command and checks the number of its words and its keys.
 func (l *loop) lookup(words [][]byte) (*operation, error) {
 	cmd := l.lastCommand
 	if cmd == nil || !bytes.Equal(words[0], l.lastName) || cmd.Subcommands != nil || cmd.Container != "" {
@@ -202,6 +210,9 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 	for i := cmd.Keys.First; i < cmd.Keys.End(len(words)); i += cmd.Keys.Step {
 		if len(words[i]) > keyspace.MaxKeyBytes {
 			return cmd, argv.ErrKeyTooLong
+		}
+		if cmd.sparesPolicies && policy.IsKey(words[i]) {
+			return cmd, errPolicyKey
 		}
 	}
 	return cmd, nil

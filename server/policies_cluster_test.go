@@ -149,14 +149,14 @@ func TestIdentityStaysWithAnyKey(t *testing.T) {
 		m.want(m.source, "2", "DEL", "cl:{bar}:api:bucket:1/1h", "cl:{bar}:api:window:w/1d")
 		m.want(m.source, `[0 0 -1 [["api" "bucket" * 5 4 * 100 99 * 100 98 *`, "CL.CHECK", "bar", "api", "1")
 		m.want(m.source, "OK", "CL.ASSIGN", "bar", "BLOCK")
-		m.wantKeys(4, 0)
+		m.wantKeys(5, 0) // with the time of the reset
 
 		m.want(m.source, m.ask, "CL.ASSIGN", "{bar}new", "PLAN", "pro")
 		m.wantAsking("OK", "MULTI")
 		m.want(m.target, "QUEUED", "CL.ASSIGN", "{bar}new", "PLAN", "pro")
 		m.want(m.target, "QUEUED", "CL.CHECK", "{bar}new", "api", "1")
 		m.want(m.target, "[OK "+proLeft(9)+"]", "EXEC")
-		m.wantKeys(4, 4)
+		m.wantKeys(5, 4)
 
 		m.want(m.source, "OK", "MULTI")
 		m.want(m.source, "QUEUED", "CL.CHECK", "bar", "api", "1")

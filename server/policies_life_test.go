@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/cellserver/cellserver/internal/policykey"
 )
 
 const lifePolicies = `
@@ -238,17 +236,6 @@ func TestErasingFindsEveryKey(t *testing.T) {
 				dial(t, s).run(fmt.Sprint("MIGRATE 127.0.0.1 ", target.config().Port, " cl:{a}:api:", key, " 0 60000"))
 			}
 			return target
-		},
-		"more suffixes than are remembered": func(t *testing.T, s *Server) *Server {
-			s.shards.ExclusivelyAll(waitForShard, func() {
-				suffixes := s.shards.EngineOf(s.shards.Key(0, []byte("a"))).Suffixes()
-				*suffixes = policykey.Suffixes{}
-				for i := range policykey.MaxSuffixes + 1 {
-					suffixes.Add(fmt.Sprintf(":api:minute:%d/7s", i))
-				}
-			})
-			expectReplies(t, dial(t, s), "CL.RESET {a}other => 0")
-			return s
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -25,7 +24,7 @@ func (l *loop) run() {
 			}
 			l.lookAtDisk() // the last look may be as long ago as the loop has rested
 			l.server.weighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
-			l.server.memory.FitHeap(l.server.bounds.Allowed, int64(slab.InUse()), l.server.clientMemory()+l.server.standalone.relay.Stats().MemoryBytes)
+			l.server.fitHeap()
 			l.server.memory.PaceCollector(l.server.bounds.Allowed)
 			l.surveyClients()
 			l.judgeFull()

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -76,7 +77,7 @@ func (l *loop) addShortCalls(b *batch, c *conn, data []byte) (rest []byte) {
 			continue
 		}
 		n := parsed.Parse(data[head:], arguments)
-		if n == 0 || restricted && !c.user.MayUpdate(cmd.aclID, parsed.Key) {
+		if n == 0 || restricted && !c.user.MayUpdate(cmd.aclID, parsed.Key) || cmd.sparesPolicies && policy.IsKey(parsed.Key) {
 			break
 		}
 		var period *gcra.Calendar
@@ -125,7 +126,7 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 	for i := range several {
 		parsed := &b.shortLimits[1+i]
 		size := parsed.Parse(data[n:], resp.LimitArguments)
-		if size == 0 {
+		if size == 0 || cmd.sparesPolicies && policy.IsKey(parsed.Key) {
 			return 0
 		}
 		keys[i] = parsed.Key

@@ -39,6 +39,7 @@ type ticketModel struct {
 	network  []modelMessage
 	history  []string
 	seen     map[string]int
+	leaks    int
 
 	replica    *diskServer // nil: there is none
 	replicated *books      // what it has since its link was cut; nil: it follows
@@ -51,7 +52,7 @@ const steadyOrg = "acme"
 func (m *ticketModel) startServer() *diskServer {
 	d := &diskServer{t: m.t, disk: vfs.NewDisk(m.random.Uint64())}
 	shards := 1 + m.random.IntN(4)
-	d.configure = policyFileWith(m.t, bookFile(), withLog("everysec", nil), func(c *Config) {
+	d.configure = policyFileWith(m.t, bookFile()+fmt.Sprintln(leakyPolicy, leakyPolicy, "unlimited/year"), withLog("everysec", nil), func(c *Config) {
 		c.Dir, c.Shards, c.AOFMinTTLSeconds, c.LogLevel = ".", shards, 120, "nothing"
 	})
 	frozenTimes.Store(m.t, m.books.now)
@@ -261,6 +262,25 @@ func (m *ticketModel) failOver(mayForget bool) {
 	m.seen["promotion"]++
 }
 
+// leak has a caller reserve more than the memory holds, and never settle.
+func (m *ticketModel) leak() {
+	s := m.master.Server
+	open, _ := s.ticketMemory()
+	m.do("CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", s.usedMemory()-open+1<<20)
+	call := fmt.Sprintf("CL.RESERVE %d-# 86400000", m.random.Uint32())
+	for i := range 4 {
+		call += fmt.Sprintf(" {leaky}%d %s 1", i, leakyPolicy)
+	}
+	repeatCalls(m.t, m.client, 0, 2000, call)
+	m.do("CONFIG", "SET", "maxmemory", 0) // the backlog of a replica would not fit
+	if s.stats.Collect().Engine.EvictedTickets > 0 {
+		m.seen["eviction"]++
+	}
+}
+
+// leakyPolicy has a long name, so that few tickets fill the memory.
+var leakyPolicy = strings.Repeat("x", 60)
+
 func (m *ticketModel) step(mayForget, takesRequests bool) {
 	m.books.now = m.books.now.Add(time.Duration(m.random.IntN(20)) * 100 * time.Millisecond)
 	if setTime(m.master.Server, m.books.now); m.replica != nil {
@@ -273,6 +293,9 @@ func (m *ticketModel) step(mayForget, takesRequests bool) {
 		m.crash()
 	case roll < 38 && (m.replica != nil || m.random.IntN(2) == 0):
 		m.failOver(mayForget)
+	case roll == 99 && m.leaks < testenv.Size(1, 3) && len(m.requests) > 3:
+		m.leaks++
+		m.leak()
 	case roll < 44:
 		caller, plan := pickOf(m.random, "initech", "{initech}alice", "bob of initech"), pickOf(m.random, "", "pro")
 		if m.books.plans[caller] = plan; plan == "" {
@@ -298,7 +321,7 @@ func (m *ticketModel) step(mayForget, takesRequests bool) {
 
 // TestTicketsAgainstLedger: whatever becomes of commands, replies and servers, each request counts once,
 // in its own period. Upper bounds overdraw no budget, and no more requests run than there are places,
-// apart from what a failover forgets.
+// apart from what a failover forgets. That holds while another caller's tickets fill the memory.
 func TestTicketsAgainstLedger(t *testing.T) {
 	parallel(t)
 	seen := map[string]int{}
@@ -318,7 +341,7 @@ func TestTicketsAgainstLedger(t *testing.T) {
 			}
 		})
 	}
-	if len(seen) < 14 {
+	if len(seen) < 15 {
 		t.Errorf("some events never occur: %v", seen)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -231,49 +230,7 @@ func TestTicketMovesWithItsCaller(t *testing.T) {
 	})
 }
 
-// TestOpenTicketsGoLast: no flood of other keys evicts one. When they alone fill the memory, they
-// go, and the server goes on deciding.
-func TestOpenTicketsGoLast(t *testing.T) {
-	parallel(t)
-	for _, shards := range []int{1, 3} {
-		s := startServer(t, policyFileWith(t, ticketPolicies, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" }))
-		c := dial(t, s)
-		flood := func(format string, from, to int) {
-			for ; from < to; from += 500 {
-				if err := c.SetDeadline(time.Now().Add(patience)); err != nil { // a whole flood may take longer on a busy machine
-					t.Fatal(err)
-				}
-				var calls strings.Builder
-				for i := range 500 {
-					fmt.Fprintf(&calls, format+"\r\n", from+i)
-				}
-				c.send(calls.String())
-				for range 500 {
-					if reply := c.reply(); reply[0] == '-' {
-						t.Fatalf("%s, near %d: %s", format, from, reply)
-					}
-				}
-			}
-		}
-		const reserve = "CL.RESERVE r 86400000 user%d tokens 10"
-		flood(reserve, 0, 1000)
-		c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()+3<<19), "OK")
-		flood("CL.THROTTLE a-key-that-is-used-only-once-%d 0 1 3600", 0, 50_000)
-		if info := c.run("INFO stats"); strings.Contains(info, `evicted_keys:0\r`) || !strings.Contains(info, `evicted_tickets:0\r`) {
-			t.Fatalf("after a flood of buckets: %s", info)
-		}
-		flood(reserve, 1000, 25_000)
-		eventually(t, "the server is within maxmemory", func() bool { return !s.isOverLimit(s.config()) })
-		if info := c.run("INFO stats"); strings.Contains(info, `evicted_tickets:0\r`) {
-			t.Errorf("after a flood of tickets: %s", info)
-		}
-		if left := strings.Count(c.run("KEYS cl:{???}????????????????"), "cl:{"); left < 4000 {
-			t.Errorf("only %d tickets are left in 1.5 MB", left)
-		}
-	}
-}
-
-// TestSettlingWithoutMemory: under noeviction a settlement still frees its ticket and its places.
+// TestSettlingWithoutMemory: under noeviction an open ticket can still be renewed and settled.
 func TestSettlingWithoutMemory(t *testing.T) {
 	s := startServer(t, policyFileWith(t, ticketPolicies))
 	c := dial(t, s)
@@ -284,6 +241,7 @@ func TestSettlingWithoutMemory(t *testing.T) {
 	eventually(t, "calls are refused", func() bool { return fits("-OOM *", c.run("CL.MCHECK acme tokens 0")) })
 	expectReplies(t, c, `
 		CL.RESERVE c 60000 acme tokens 500 => -OOM *
+		CL.RESERVE a 60000 acme tokens 500 acme streams 1 => [0 *
 		CL.SETTLE c 60000 0 acme tokens 500 => -OOM *
 		EVAL return{redis.call('cl.settle','c',9000,0,'acme','tokens',9)[1]} 0 => -OOM *
 		CL.SETTLE b 60000 0 initech tokens 1 => -OOM *

@@ -75,11 +75,32 @@ func (l *Load) evictTo(
 		more = l.StoreStaged()
 	}
 	for l.UsedBytes() > bytes {
+		if l.evictTickets(evictable) {
+			continue
+		}
 		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a.engine) - evictable(b.engine) })
 		if freed, more := evict(fullest.engine, order); freed == 0 && !more {
 			return
 		}
 	}
+}
+
+// evictTickets evicts some from the shard that has the most, unless tickets are within their share.
+func (l *Load) evictTickets(evictable func(*engine.Engine) int) bool {
+	var open, settled, others, most int
+	var fullest *engine.Engine
+	for _, s := range l.shards {
+		ownOpen, ownSettled := s.engine.TicketBytes()
+		open, settled, others = open+ownOpen, settled+ownSettled, others+evictable(s.engine)
+		if ownOpen+ownSettled > most {
+			fullest, most = s.engine, ownOpen+ownSettled
+		}
+	}
+	if fullest == nil || !engine.TicketsGoFirst(int64(open), int64(settled), int64(others)) {
+		return false
+	}
+	fullest.EvictTickets()
+	return true
 }
 
 // Discard gives back the memory of a Load that is not needed any more. Waiting for the garbage collector could take minutes, since it

@@ -8,6 +8,7 @@
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
+//	go run ./bench/compare growth        # each command beside 10 and 100 times the tickets, callers or places
 //	go run ./bench/compare startup       # the time to start from an RDB file and from an AOF
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
@@ -104,6 +105,12 @@
 // policies with a bucket and a calendar month, a tenth of the callers have a plan, and the counters exist
 // beforehand. In mode algorithms, each key gets five calls that are admitted, the first of which creates it.
 //
+// # Mode growth
+//
+// Each size has a server of its own, with an AOF that records every call, and one connection calls in
+// pipelines of 16. A wait is the server's CPU time between two replies to a caller who calls in a closed
+// loop. The kernel may report that time as much as one tick late.
+//
 // # Mode startup
 //
 // A server is filled by SET with buckets that expire hours later. It is restarted with an RDB file, and
@@ -136,6 +143,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go policies.go algorithms.go startup.go relay.go library.go cellgate.go cellgate_client.go
+//	shapes.go policies.go algorithms.go growth.go startup.go relay.go library.go cellgate.go cellgate_client.go
 //	                                the other modes
 package main

@@ -32,6 +32,7 @@ var modes = []mode{
 	{"steady", (*bench).steady, defineSteady, 5, 2_000_000, 4, 8 * time.Second},
 	{"policies", (*bench).policies, defineBaseline, 7, 2_000_000, 50, 0},
 	{"algorithms", (*bench).algorithms, defineAlgorithms, 5, 64_000, 50, 0},
+	{"growth", (*bench).costsAsItGrows, defineGrowth, 5, 1_000_000, 1, 100 * time.Millisecond},
 	{"startup", (*bench).startup, nil, 3, 2_000_000, 50, 0},
 	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
 	{"library", (*bench).library, nil, 5, 1_000_000, 64, time.Second},

@@ -28,6 +28,8 @@ const (
 	// settledFor is short, so that tickets expire as fast as they come, as they do in a running server.
 	settledFor = 5 * time.Second
 
+	reservingOnBaseline = "CL.RESERVE and CL.SETTLE on the baseline"
+
 	okReply, allowedReply = "+OK\r\n", "*4\r\n:0\r\n"
 )
 
@@ -72,14 +74,15 @@ func (b *bench) policyRows() []policyRow {
 	rows := []policyRow{
 		{"CL.CHECK", ours, plan, checkPolicy, []string{"CL.MTHROTTLE", "CL.THROTTLE", "a script on Redis", baseline}},
 		{"CL.MCHECK", ours, plan, step("CL.MCHECK KEY "+anyPolicy+" 1", allowedReply), []string{"CL.CHECK"}},
-		{"CL.RESERVE and CL.SETTLE", ours, plan, loadgen.Step{}, []string{"CL.CHECK"}},
+		{"CL.RESERVE and CL.SETTLE", ours, plan, loadgen.Step{}, []string{"CL.CHECK", reservingOnBaseline}},
 		{"CL.MTHROTTLE", bare, nil, step("CL.MTHROTTLE "+bucket+" 999 1 3600 1 "+window+" WINDOW 10000 MONTH 1", allowedReply), nil},
 		{"CL.THROTTLE", bare, nil, step("CL.THROTTLE KEY 999 1 3600 1", "*5\r\n:0\r\n"), nil},
 		{"a script on Redis", contender{kind: plainRedis}, []loadgen.Step{step("SET "+key+" pro", okReply)},
 			step(fmt.Sprintf("3 %s %s %s 1 %d", key, bucket, window, monthEnd), allowedReply), nil},
 	}
 	if b.baseline != "" {
-		rows = append(rows, policyRow{baseline, withPolicies(baseline, 10), plan, checkPolicy, nil})
+		rows = append(rows, policyRow{baseline, withPolicies(baseline, 10), plan, checkPolicy, nil},
+			policyRow{reservingOnBaseline, withPolicies(baseline, 10), plan, loadgen.Step{}, nil})
 	}
 	return rows
 }

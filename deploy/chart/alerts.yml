@@ -104,12 +104,20 @@ groups:
           why: A caller whose key is evicted has a full limit again, even for a month's budget, so more passes than the limits allow.
           todo: Raise maxmemory, or find out who sends so many different keys.
 
+      - alert: CellserverEvictsBudgets
+        expr: increase(cellserver_evicted_budgets_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} forgets the usage of budgets"
+          why: Their callers can spend them again, and get no error.
+          todo: Raise maxmemory.
+
       - alert: CellserverEvictsTickets
         expr: increase(cellserver_evicted_tickets_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} forgets open reservations"
-          why: Their settlements charge the whole cost on top of the estimate, and all other counts were evicted first.
+          why: Their settlements charge the whole cost on top of the estimate.
           todo: Raise maxmemory, or find the application that reserves and does not settle.
 
       - alert: CellserverMemoryIsNearlyFull

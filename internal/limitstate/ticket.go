@@ -1,9 +1,9 @@
 package limitstate
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/cellserver/cellserver/gcra"
 )
@@ -102,11 +102,34 @@ func (r *Record) Decode(value []byte) error {
 	return nil
 }
 
-// MayName reports whether a record may have a triple of that caller. It is much faster than Decode.
-func MayName(value []byte, caller uint64) bool {
-	var hash [8]byte
-	binary.LittleEndian.PutUint64(hash[:], caller)
-	return bytes.Contains(value, hash[:])
+// IsRecord reports whether a value has the header of a Record.
+func IsRecord(value []byte) bool {
+	_, ok := bodyOf(value, Ticket)
+	return ok
+}
+
+// TimeOfRecord returns the AtNanos of a record, or 0 for another value. It checks no more than it reads.
+func TimeOfRecord(value []byte) int64 {
+	body, _ := bodyOf(value, Ticket)
+	in := reader{rest: body}
+	return max(0, int64(in.word()))
+}
+
+// AppendCallers appends the callers of a record that the list lacks. It checks no more than it reads.
+func AppendCallers(callers []uint64, value []byte) []uint64 {
+	body, _ := bodyOf(value, Ticket)
+	in := reader{rest: body}
+	in.word()
+	for i := range in.number(maxRecordItems) {
+		if i > 0 { // the rest of the previous triple
+			in.text()
+			in.number(math.MaxInt64)
+		}
+		if caller := in.word(); !slices.Contains(callers, caller) {
+			callers = append(callers, caller)
+		}
+	}
+	return callers
 }
 
 // A reader takes the fields of a value in turn. One that is not sound reads as 0, and sets failed.

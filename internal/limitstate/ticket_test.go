@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
@@ -48,6 +49,9 @@ func FuzzRecord(f *testing.F) {
 	f.Add(sampleRecord.Append(nil), noon)
 	f.Fuzz(func(t *testing.T, value []byte, now int64) {
 		var r, again Record
+		if len(AppendCallers(nil, value)) > maxRecordItems || TimeOfRecord(value) < 0 {
+			t.Fatal("the callers or the time are out of range")
+		}
 		err := r.Decode(value)
 		if (err == nil) != (KindOf(value) == Ticket) {
 			t.Fatalf("%v for a value of the kind %q", err, KindOf(value))
@@ -60,7 +64,7 @@ func FuzzRecord(f *testing.F) {
 			t.Fatalf("%+v is stored as %x: %v", r, stored, err)
 		}
 		for _, h := range r.Holds {
-			if !MayName(value, r.Triples[h.Triple].Caller) {
+			if !slices.Contains(AppendCallers(nil, value), r.Triples[h.Triple].Caller) || TimeOfRecord(value) != r.AtNanos {
 				t.Fatalf("the caller of %+v is not found", h)
 			}
 			for _, limit := range []*gcra.Limit{{Count: 7, Period: 60}, limitOf(gcra.Fixed, 7, 1000), limitOf(gcra.Log, 7, 1000)} {

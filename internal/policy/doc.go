@@ -19,6 +19,7 @@
 //	cl:{acme}:api:month:w/month      a window, by its period; s/ is a sliding counter, and l/ a log
 //	cl:{acme}:streams:open:c/places  the permits of a limit on requests in flight
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
+//	cl:{acme}:api::r/time            a ticket's record, whose time is that of the last CL.RESET
 //
 // No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
 // month on a cycle has the key that month:15 has. A zone has the name that the rule gives it, and the

@@ -110,6 +110,24 @@ func Ranked(key []byte) (r Rank, ok bool) {
 // PlacesShape is the shape of the key that has the places of a limit on requests in flight.
 const PlacesShape = "c/places"
 
+// ResetSuffix follows a prefix and :policy in the key with the time of a reset. It has the form of a
+// counter's, so that whatever finds an identity's counters finds this key too.
+const ResetSuffix = "::r/time"
+
+// IsKey reports whether a key is one that policies or tickets may store. It is quick for most others.
+func IsKey(key []byte) bool {
+	return len(key) > len(policykey.Start) && string(key[:len(policykey.Start)]) == policykey.Start && isKey(key)
+}
+
+func isKey(key []byte) bool {
+	prefix := policykey.Prefix(key)
+	if prefix == nil {
+		return slot.IsTicket(key)
+	}
+	_, _, _, isCounter := policykey.Split(key[len(prefix):])
+	return isCounter || len(prefix) == len(key)
+}
+
 var kindLetters = [...]string{gcra.Fixed: "w", gcra.Sliding: "s", gcra.Log: "l"}
 
 // shapeOf returns the part of a counter's key that depends on its rule: what gives the state its meaning.

@@ -1,9 +1,10 @@
 package policykey
 
 const (
-	// MaxSuffixes is above the number of lines in the largest policy file. Trying them all takes a few
-	// milliseconds, and they take a few megabytes.
+	// MaxSuffixes is the size from which a set takes no more offers. So many take a few megabytes.
 	MaxSuffixes = 1 << 15
+	// maxOffered is the same for one policy. So many take a few microseconds to try.
+	maxOffered = 64
 	// maxSuffixBytes is above what the longest names, period and time zone come to.
 	maxSuffixBytes = 320
 )
@@ -18,36 +19,45 @@ type Suffixes struct {
 	newZones   []string
 }
 
-// AddKey adds the suffix of a key, if that is a counter or a ban. For most other keys it costs one
-// comparison.
-func (s *Suffixes) AddKey(key []byte) {
-	if len(key) > len(Start) && string(key[:len(Start)]) == Start {
-		s.addKey(key)
-	}
+// AddKey is Offer without its result.
+func (s *Suffixes) AddKey(key []byte) { s.Offer(key) }
+
+// Offer adds the suffix of a counter or a ban, if there is room. It returns true if there is none, so
+// that the caller must remember the key in another way. For most other keys it costs one comparison.
+func (s *Suffixes) Offer(key []byte) (isLeftOut bool) {
+	return len(key) > len(Start) && string(key[:len(Start)]) == Start && s.offer(key)
 }
 
-func (s *Suffixes) addKey(key []byte) {
+func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 	prefix := Prefix(key)
 	suffix := key[len(prefix):]
 	s.hasEmpty = s.hasEmpty || len(suffix) == 0
 	if prefix == nil || len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
-		return
+		return false
 	}
-	if _, _, _, ok := Split(suffix); ok {
+	policy, _, _, ok := Split(suffix)
+	if !ok {
+		return false
+	}
+	if len(s.has) < MaxSuffixes && len(s.byPolicy[string(policy)]) < maxOffered {
 		s.Add(string(suffix))
+		return false
 	}
+	s.addZone(zoneOf(string(suffix)))
+	s.incomplete = true
+	return true
 }
 
-// Add adds a suffix that Split accepts.
+// Has reports whether the set has a suffix.
+func (s *Suffixes) Has(suffix string) bool { return s.has[suffix] }
+
+// Add adds a suffix that Split accepts, however many there are. It is for those of the policy file.
 func (s *Suffixes) Add(suffix string) {
 	if s.has[suffix] {
 		return
 	}
-	switch s.addZone(zoneOf(suffix)); {
-	case len(s.has) == MaxSuffixes:
-		s.incomplete = true
-		return
-	case s.has == nil:
+	s.addZone(zoneOf(suffix))
+	if s.has == nil {
 		s.has, s.byPolicy = map[string]bool{}, map[string][]string{}
 	}
 	policy, _, _, _ := Split([]byte(suffix))
@@ -80,5 +90,5 @@ func (s *Suffixes) Each(policy string, visit func(suffix string)) {
 // identity's assignments are.
 func (s *Suffixes) HasSeenAssignments() bool { return s.hasEmpty }
 
-// IsIncomplete reports whether a suffix was left out because the set was full.
+// IsIncomplete reports whether Offer has left a suffix out.
 func (s *Suffixes) IsIncomplete() bool { return s.incomplete }

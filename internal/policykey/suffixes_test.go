@@ -33,16 +33,20 @@ func TestSuffixes(t *testing.T) {
 	}
 }
 
-func TestSuffixesAreBounded(t *testing.T) {
-	var s, copied Suffixes
-	for i := range MaxSuffixes {
-		s.Add(fmt.Sprintf(":api:minute:%d/1m", i))
-	}
-	if s.Add(":api:minute:1/1m"); s.IsIncomplete() {
-		t.Error("a full set has lost a suffix that it has")
-	}
-	s.Add(":login:ban")
-	if copied.AddAll(&s); !s.IsIncomplete() || !copied.IsIncomplete() || len(listOf(&s, "")) != MaxSuffixes {
-		t.Error("a set takes more than MaxSuffixes, or does not say that it has not")
+func TestOfferedSuffixesAreBounded(t *testing.T) {
+	for format, room := range map[string]int{"cl:{a}:api:minute:%d/1m": maxOffered, "cl:{a}:p%d:ban": MaxSuffixes} {
+		var s, copied Suffixes
+		for i := range room + 1 {
+			if isLeftOut := s.Offer(fmt.Appendf(nil, format, i)); isLeftOut != (i == room) {
+				t.Fatalf("%s: number %d is left out: %t", format, i, isLeftOut)
+			}
+		}
+		if s.Offer(fmt.Appendf(nil, format, 1)) {
+			t.Error("a full set leaves out a suffix that it has")
+		}
+		s.Add(":api:ban")
+		if copied.AddAll(&s); !copied.IsIncomplete() || !copied.Has(":api:ban") || len(listOf(&copied, "")) != room+1 {
+			t.Errorf("%s: the copy has %d suffixes, want %d", format, len(listOf(&copied, "")), room+1)
+		}
 	}
 }

@@ -1,7 +1,7 @@
 package slot
 
 // The key of a ticket is cl:{tag}name, with a tag of 3 bytes and a name of 16. Tables keep such keys
-// together by slot, so that a caller's tickets can be found without an index. Package policy makes them.
+// together by slot. Package policy makes them.
 const (
 	TicketKeyBytes = 24
 	TicketNameAt   = len("cl:{tag}")

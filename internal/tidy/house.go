@@ -70,7 +70,7 @@ var cellserver = house{
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp"}},
 		"script":      {row: 2, only: []string{"resp"}},
-		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/limitstate", "internal/policykey", "internal/slot"}, pure: true},
+		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/keyindex", "internal/limitstate", "internal/policykey", "internal/slot"}, pure: true},
 		"keyspace":    {row: 1, only: []string{"internal/*"}, pure: true},
 		"persistence": {row: 1, only: []string{"internal/*", "resp", "gcra"}},
 		"config":      {row: 1, only: []string{"internal/*", "resp", "netio"}},
@@ -85,6 +85,7 @@ var cellserver = house{
 		"internal/*":  {row: 0},
 
 		"internal/boottime":   {row: 0, clock: "is the clock of leases"},
+		"internal/keyindex":   {row: 1, only: []string{"internal/prefetch"}, pure: true},
 		"internal/lifecycle":  {row: 0, pure: true},
 		"internal/staging":    {row: 1, only: []string{"internal/slab"}, pure: true},
 		"internal/limitstate": {row: 1, only: []string{"gcra"}, pure: true},

@@ -187,6 +187,8 @@ func infoStats(s *Source, t *stats.Totals, b *strings.Builder) {
 	line(b, "expire_cycle_cpu_milliseconds", t.SweepNanos/int64(time.Millisecond))
 	line(b, "evicted_keys", t.Engine.Evicted)
 	line(b, "evicted_tickets", t.Engine.EvictedTickets)
+	line(b, "evicted_budgets", t.Engine.EvictedBudgets)
+	line(b, "open_tickets", t.OpenTickets)
 	line(b, "evicted_clients", t.EvictedClients)
 	line(b, "total_eviction_exceeded_time", memory.Exceeded.Milliseconds())
 	line(b, "current_eviction_exceeded_time", memory.Exceeding.Milliseconds())

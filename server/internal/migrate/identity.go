@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -25,7 +26,13 @@ func unitOf(key []byte) []byte {
 // IsHere reports whether this node has a key, or any other of the same identity. The caller must have
 // the key's shard.
 func (g *Migrator) IsHere(key engine.Key) bool {
-	found := g.Shards.EngineOf(key).Live(key)
+	e := g.Shards.EngineOf(key)
+	found := e.Live(key)
+	if prefix := policykey.Prefix(key.Bytes); prefix != nil && !found { // a counter saves searching the slot
+		e.EachSuffix(0, prefix, "", func(suffix string) {
+			found = found || e.Live(g.Shards.Key(0, append(slices.Clip(prefix), suffix...)))
+		})
+	}
 	if owner, ok := policy.OwnerOf(key.Bytes); ok && !found {
 		g.Shards.EachValueInSlot(slot.Of(key.Bytes), func(other []byte, _ engine.Value) bool {
 			theirs, ok := policy.OwnerOf(other)

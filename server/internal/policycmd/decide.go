@@ -36,8 +36,13 @@ type Call struct {
 	Args     [][]byte
 	Prepared *Check // nil unless Prepare or PrepareTriples has been called for it
 	Client   Client
-	// Refusal, unless nil, is the reply to a settlement with an unknown ticket. Any other frees memory.
+	// Refusal, unless nil, is the reply to a call with an unknown ticket. Any other needs no new memory.
 	Refusal error
+	// SlotMoves says that the identity's hash slot moves key by key, so that another node may have tickets
+	// that name it.
+	SlotMoves bool
+	// Tally, unless nil, has taken all its steps for this CL.USAGE.
+	Tally *Tally
 }
 
 // Check answers CL.CHECK id policy quantity [policy quantity ...].

@@ -3,6 +3,7 @@ package policycmd
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -12,7 +13,8 @@ import (
 )
 
 // Reset answers CL.RESET id [policy [BAN]]. It also removes counters that no longer apply, so that no
-// later plan, override or edit of the file brings usage back.
+// later plan, override or edit of the file brings usage back. Without a policy, it also removes a value
+// that is in the place of the assignments, and fails every other command.
 func (s *Service) Reset(call Call, out *resp.Writer) error {
 	onlyBan := len(call.Args) == 4 && argv.Is(call.Args[3], "BAN")
 	if onlyBan {
@@ -23,7 +25,11 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
 	c := &w.check
 	as, _, err := s.openEach(e, w, call)
-	if err != nil {
+	var removed []string
+	if err == errAssignments && len(c.parts) == 0 {
+		removed = append(removed, "assignments: unreadable -> "+none)
+		e.Delete(c.key)
+	} else if err != nil {
 		return err
 	}
 	only := ""
@@ -32,25 +38,27 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	} else if len(as) > 0 && len(as.WithoutNotes()) == 0 {
 		e.Delete(c.key) // no key may name a caller who has neither assignments nor usage
 	}
-	var removed []string
+	mayHaveHolds := !onlyBan && (!s.forgetHolds(e, &c.key, call.Args[1], only) || call.SlotMoves)
 	remove := func(suffix string) {
 		c.keyBytes = c.keyBytes[:len(c.key.Bytes)]
 		var key engine.Key
-		if s.setKey(&key, c, suffix); e.Live(key) {
+		s.setKey(&key, c, suffix)
+		switch v, isLive := e.PeekValue(key); {
+		case !isLive:
+		case !strings.HasSuffix(suffix, policy.ResetSuffix):
 			removed = append(removed, describeUsage(e, &key, suffix)+" -> "+none)
+			e.Delete(key)
+			if name, _, shape, _ := policykey.Split([]byte(suffix)); mayHaveHolds && shape != nil && string(shape) != policy.PlacesShape {
+				s.storeResetTime(e, &c.key, string(name), v.ExpiryMillis)
+			}
+		case !mayHaveHolds:
 			e.Delete(key)
 		}
 	}
-	switch {
-	case onlyBan:
+	if onlyBan {
 		remove(":" + only + ":ban")
-	case e.Suffixes().IsIncomplete():
-		w.searchSuffixes(e, &c.key).Each(only, remove)
-	default:
-		e.Suffixes().Each(only, remove)
-	}
-	if !onlyBan {
-		s.forgetHolds(e, &c.key, call.Args[1], only)
+	} else {
+		e.EachSuffix(c.key.DB, c.key.Bytes, only, remove)
 	}
 	if slices.Sort(removed); len(removed) > 0 {
 		s.record("CL.RESET", call, removed)
@@ -72,25 +80,10 @@ func (w *worker) noteSuffixes(c *Check) {
 		}
 	}
 	for i := 0; c.hasAssigned && i < len(c.limits); i++ {
-		if l := c.limits[i].Limit; l.IsAssigned {
-			e.Suffixes().Add(l.KeySuffix)
+		if l, key := c.limits[i].Limit, &c.requests[i].Key; l.IsAssigned && !e.Suffixes().Has(l.KeySuffix) && !e.Live(*key) {
+			e.NoteKey(key)
 		}
 	}
-}
-
-// searchSuffixes returns the suffixes of one identity by going through all keys of the shard. It also
-// drops from the engine's set those that no key has any more, so that the next call need not search.
-func (w *worker) searchSuffixes(e *engine.Engine, prefix *engine.Key) *policykey.Suffixes {
-	var own, all policykey.Suffixes
-	for db := range engine.Databases {
-		e.EachValue(db, func(key []byte, _ engine.Value) {
-			if all.AddKey(key); db == prefix.DB && string(policykey.Prefix(key)) == string(prefix.Bytes) {
-				own.AddKey(key)
-			}
-		})
-	}
-	*e.Suffixes(), w.noted = all, nil
-	return &own
 }
 
 // describeUsage tells what a live counter or ban holds.

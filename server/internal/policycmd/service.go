@@ -52,6 +52,7 @@ type worker struct {
 	enforced    []gcra.Decision
 	indexes     []int   // of enforced, among all limits of the call
 	encoded     []byte  // the last record of a ticket
+	resetKey    []byte  // the last key of a reset's time
 	check       Check   // of a call outside a batch
 	request     Request // the same, of triples
 	noted       *loaded // the file whose suffixes the engine has been told
@@ -86,7 +87,7 @@ func (s *Service) on(key *engine.Key) (*engine.Engine, *worker) {
 	return w.shard.Engine(), w
 }
 
-const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else")
+const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else: CL.RESET id removes it")
 
 // decode returns the stored assignments that have not ended. They are valid until the engine stores a
 // string, and until the next call.

@@ -89,7 +89,7 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 		return req, new(gcra.Decision)
 	}
 	req.Key = s.counterKey(&s.workers[c.shard], &c.key, ":"+c.parts[0].policy.Name+string(h.Counter), limit.Calendar)
-	c.engine.Suffixes().AddKey(req.Key.Bytes)
+	c.engine.NoteKey(&req.Key)
 	for i := range c.limits {
 		// The limit may have got another name for its zone. Unless both names have usage, they share one key.
 		own := &c.requests[i]

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -18,9 +19,13 @@ func TestEarlierTicketChargesAShadowWindowItsCost(t *testing.T) {
 		var key []byte
 		var value engine.Value
 		e := s.shards.At(0).Engine()
-		eachRecord(e, 0, []byte("acme"), func(stored []byte, r *limitstate.Record, expiryMillis int64) {
+		e.EachTicket(0, slot.Of([]byte("acme")), func(stored []byte, v engine.Value) {
+			var r limitstate.Record
+			if err := r.Decode(v.Bytes); err != nil {
+				t.Fatal(err)
+			}
 			r.Holds[0].Took = 0
-			key, value = slices.Clone(stored), engine.Value{Bytes: r.Append(nil), ExpiryMillis: expiryMillis}
+			key, value = slices.Clone(stored), engine.Value{Bytes: r.Append(nil), ExpiryMillis: v.ExpiryMillis}
 		})
 		e.StoreValue(s.shards.Key(0, key), value)
 		s.do("settle", "a", "60000", "0", "acme", limit, "1600")

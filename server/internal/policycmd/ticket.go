@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -54,7 +52,7 @@ func (s *Service) locate(r *Request, text []byte) {
 	t.name, t.records = policy.NameTicket(prefix, text), t.records[:0]
 	for _, c := range r.checks {
 		inSlot := slot.Of(c.caller)
-		c.callerHash = xxhash.Sum64(c.caller)
+		c.callerHash = CallerHash(c.caller)
 		if c.record = t.recordIn(inSlot); c.record >= 0 {
 			continue
 		}
@@ -132,6 +130,9 @@ func (s *Service) book(w *worker, r *Request, v *verdict, refusal error) error {
 	}
 	if state == unknown && refusal != nil {
 		return refusal
+	}
+	if state == open {
+		s.dropResetHolds(r)
 	}
 	s.skipNothing(r.ticket.records, func() {
 		if r.verb == Reserve {

@@ -37,7 +37,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	out.BulkString("policies")
 	out.Array(len(parts))
 	for _, p := range parts {
-		if err := s.writePolicy(out, e, w, p, as, call.Args[1]); err != nil {
+		if err := s.writePolicy(out, e, w, p, as, &call); err != nil {
 			return err
 		}
 	}
@@ -112,7 +112,7 @@ func (w *worker) writeAssignment(out *resp.Writer, e *engine.Engine, as policy.A
 }
 
 // writePolicy describes how a call that costs 1 would fare in one policy.
-func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, id []byte) error {
+func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p part, as policy.Assignments, call *Call) error {
 	c := &w.check
 	c.parts, c.engine = append(c.parts[:0], p), e
 	if err := s.choose(c, &w.resolver, as); err != nil {
@@ -160,7 +160,6 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	writeIntIf(out, "ban_ends_in_ms", c.parts[0].banMillisLeft(e), banEnd != 0)
 	out.BulkString("limits")
 	out.Array(len(c.limits))
-	var reserved []int64 // searched for only if anything is used
 	for i, l := range c.limits {
 		r := &c.requests[i]
 		standing, err := standingOf(e, r, l.Concurrent)
@@ -184,10 +183,7 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		writeInt(out, "extra", l.Extra)
 		writeInt(out, "unlimited", flag(l.Rule.Unlimited))
 		if used > 0 && !l.Concurrent { // each place is a reservation
-			if reserved == nil {
-				reserved = reservedIn(c, id)
-			}
-			used = min(used, reserved[i])
+			used = min(used, s.reserved(call, c, i))
 		}
 		writeInt(out, "reserved", used)
 		writeIntIf(out, "lease_ms", l.Lease.Milliseconds(), l.Concurrent)

@@ -72,12 +72,12 @@ var AllowedMemory = sync.OnceValue(func() int64 {
 
 // FitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter, and
 // an eighth more than clients hold: with less it would do little else than collect garbage. Each loop's tick calls it; a small
-// difference is not worth telling.
-func (m *MemoryWatch) FitHeap(allowed, tableBytes, clientBytes int64) {
+// difference is not worth telling. Indexes are on the heap, and come on top of those least amounts.
+func (m *MemoryWatch) FitHeap(allowed, tableBytes, clientBytes, indexBytes int64) {
 	if allowed == 0 {
 		return // unknown
 	}
-	limit := max(allowed/8*heapShare-tableBytes, allowed/4, clientBytes+allowed/8)
+	limit := max(allowed/8*heapShare-tableBytes, indexBytes+max(allowed/4, clientBytes+allowed/8))
 	last := m.heapLimit.Load()
 	if difference := limit - last; max(difference, -difference) > allowed/64 && m.heapLimit.CompareAndSwap(last, limit) {
 		debug.SetMemoryLimit(limit)

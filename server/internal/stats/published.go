@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/keyindex"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
@@ -23,7 +24,9 @@ type Published struct {
 	tableBytes  atomic.Int64 // used by the shard's tables; maxmemory needs it without waiting for mu
 	permitBytes atomic.Int64 // of those, by keys that no policy evicts
 	sparedBytes atomic.Int64 // by those, and by keys without an expiry
-	hasTickets  atomic.Bool
+
+	openBytes, settledBytes atomic.Int64 // of tickets
+	large                   atomic.Pointer[keyindex.Large]
 }
 
 // Init prepares for a command table of that length.
@@ -52,8 +55,12 @@ func (p *Published) UpdateShard(e *engine.Engine, now int64) {
 // Weigh updates how much memory the shard's entries use. The caller must hold the shard.
 func (p *Published) Weigh(e *engine.Engine) {
 	p.tableBytes.Store(int64(e.UsedBytes()))
-	if has := e.MayHaveTickets(); has != p.hasTickets.Load() {
-		p.hasTickets.Store(has)
+	if open, settled := e.TicketBytes(); int64(open) != p.openBytes.Load() || int64(settled) != p.settledBytes.Load() {
+		p.openBytes.Store(int64(open))
+		p.settledBytes.Store(int64(settled))
+	}
+	if large := e.LargeCallers(); large != p.large.Load() {
+		p.large.Store(large)
 	}
 	if permits, spared := e.SparedBytes(); int64(permits) != p.permitBytes.Load() || int64(spared) != p.sparedBytes.Load() {
 		p.permitBytes.Store(int64(permits))
@@ -61,8 +68,13 @@ func (p *Published) Weigh(e *engine.Engine) {
 	}
 }
 
-// MayHaveTickets is the engine's method, without taking the lock.
-func (p *Published) MayHaveTickets() bool { return p.hasTickets.Load() }
+// TicketBytes is the engine's method, without taking the lock.
+func (p *Published) TicketBytes() (open, settled int64) {
+	return p.openBytes.Load(), p.settledBytes.Load()
+}
+
+// LargeCallers is the engine's method, without taking the lock.
+func (p *Published) LargeCallers() *keyindex.Large { return p.large.Load() }
 
 // TableBytes returns that figure, without taking the lock.
 func (p *Published) TableBytes() int64 { return p.tableBytes.Load() }
@@ -81,6 +93,13 @@ func (p *Published) HasAssignments() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.shard.sawAssignments && p.permitBytes.Load() > 0 && p.shard.strings != [engine.Databases]int{}
+}
+
+// IndexBytes is the engine's method, as of the last tick.
+func (p *Published) IndexBytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return int64(p.shard.indexBytes)
 }
 
 // SetClients publishes the result of a survey of the loop's connections.
@@ -114,11 +133,13 @@ type shardFigures struct {
 	keys    [engine.Databases]int
 	strings [engine.Databases]int // the keys that are not TATs
 	lasting [engine.Databases]int // those without an expiry
+	tickets int                   // that are open
 
 	sampledNs  int64                     // the store's clock, when the fields below were sampled
 	ttlNanos   [engine.Databases]float64 // on average, of the keys with an expiry
 	live, dead int                       // among the keys sampled for that
 	bytes      int
+	indexBytes int
 
 	sawAssignments bool // at any time
 }
@@ -129,7 +150,7 @@ const ttlSamples = 64
 // update reads the figures from the shard's engine. It reads those that take long to compute only once a tick, and when a
 // database gets its first keys with an expiry.
 func (f *shardFigures) update(e *engine.Engine, now int64) {
-	f.counted = e.Stats()
+	f.counted, f.tickets = e.Stats(), e.OpenTickets()
 	isDue := now-f.sampledNs >= int64(clock.Tick)
 	for db := range f.keys {
 		n := e.Len(db)
@@ -148,6 +169,7 @@ func (f *shardFigures) update(e *engine.Engine, now int64) {
 
 func (f *shardFigures) sample(e *engine.Engine, now int64) {
 	f.sampledNs, f.live, f.dead, f.bytes = now, 0, 0, e.Bytes()
+	f.indexBytes = e.IndexBytes()
 	f.sawAssignments = e.Suffixes().HasSeenAssignments()
 	for db := range f.ttlNanos {
 		live, dead, mean := e.SampleTTL(db, ttlSamples, rand.Uint64)

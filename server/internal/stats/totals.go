@@ -18,6 +18,9 @@ type Totals struct {
 	Live, Dead int                       // among the keys sampled for that
 	Bytes      int
 
+	OpenTickets int
+	TicketBytes int64 // of open and settled ones
+
 	ByLoop []LoopTotals
 
 	CommandRate, InputRate, OutputRate float64 // per second, recently
@@ -53,6 +56,9 @@ func (t *Totals) add(p *Published) {
 	counted := shard.counted.Since(shard.before)
 	t.Engine.Add(counted)
 	t.Bytes += shard.bytes
+	open, settled := p.TicketBytes()
+	t.TicketBytes += open + settled
+	t.OpenTickets += shard.tickets
 	t.Live += shard.live
 	t.Dead += shard.dead
 	own := LoopTotals{Decisions: counted.Allowed + counted.Limited, Commands: p.record.Commands}

@@ -1,0 +1,115 @@
+package server
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/keyspace"
+)
+
+// This file chooses what to evict, and from which shard.
+
+// evict removes some tickets or other keys from the loop's shard, and returns false if that shard is not
+// to lose any now. The caller must hold the shard.
+func (l *loop) evict(c *Config) bool {
+	s, e := l.server, l.shard.Engine()
+	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
+		return false
+	}
+	open, settled := s.ticketMemory()
+	evictable, before := s.evictableMemory(c), e.Stats()
+	switch {
+	case engine.TicketsGoFirst(open, settled, evictable):
+		ownOpen, ownSettled := l.published.TicketBytes()
+		if !s.hasEqualShare(c, ownOpen+ownSettled, open+settled) {
+			return false
+		}
+		e.EvictTickets()
+	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
+		return false
+	case evictsExpiringOnly(c):
+		e.EvictExpiring(evictionOrder(c))
+	default:
+		e.Evict(evictionOrder(c))
+	}
+	l.weighShard()
+	s.warnOfEvictions(e.Stats().Since(before))
+	return true
+}
+
+// hasEqualShare reports whether a shard has at least an equal share of the bytes that can stay. Other
+// shards are spared. Otherwise a shard that is used more often than the others would lose all its keys.
+func (s *Server) hasEqualShare(c *Config, own, all int64) bool {
+	return own > 0 && own*int64(len(s.loops)) >= all-(s.usedMemory()-c.MaxMemoryBytes)
+}
+
+// ticketMemory returns how many bytes the tickets of all shards use.
+func (s *Server) ticketMemory() (open, settled int64) {
+	for _, l := range s.loops {
+		ownOpen, ownSettled := l.published.TicketBytes()
+		open, settled = open+ownOpen, settled+ownSettled
+	}
+	return open, settled
+}
+
+func evictsExpiringOnly(c *Config) bool { return strings.HasPrefix(c.MaxMemoryPolicy, "volatile-") }
+
+// evictableBytes returns how many bytes the entries of the loop's shard use that the policy may remove,
+// apart from open tickets.
+func (l *loop) evictableBytes(c *Config) int64 {
+	return max(0, l.published.TableBytes()-l.published.SparedBytes(evictsExpiringOnly(c)))
+}
+
+// evictableMemory is evictableBytes for all shards.
+func (s *Server) evictableMemory(c *Config) (bytes int64) {
+	for _, l := range s.loops {
+		bytes += l.evictableBytes(c)
+	}
+	return bytes
+}
+
+// unevictableMemory returns how much of usedMemory would remain after the policy has evicted all that it may.
+func (s *Server) unevictableMemory(c *Config) int64 {
+	if c.MaxMemoryPolicy == config.NoEviction {
+		return s.usedMemory()
+	}
+	// Not usedMemory minus evictableMemory, which would read the entries twice while they are evicted.
+	bytes := s.clientMemory() + s.maxmemory.otherBytes.Load()
+	for _, l := range s.loops {
+		open, _ := l.published.TicketBytes()
+		bytes += l.published.SparedBytes(evictsExpiringOnly(c)) - open
+	}
+	return bytes
+}
+
+func evictionOrder(c *Config) keyspace.Order {
+	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
+		return keyspace.Shuffled
+	}
+	return keyspace.StaleOnly
+}
+
+// An evictionWarning is logged at most once a minute.
+type evictionWarning struct {
+	next atomic.Int64 // the uptime from which it is due again
+}
+
+func (w *evictionWarning) isDue(uptime time.Duration) bool {
+	next := w.next.Load()
+	return int64(uptime) >= next && w.next.CompareAndSwap(next, int64(uptime+time.Minute))
+}
+
+// warnOfEvictions logs the evictions that cost money.
+func (s *Server) warnOfEvictions(step engine.Stats) {
+	if step.EvictedBudgets > 0 && s.maxmemory.budgets.isDue(s.clock.Uptime()) {
+		s.log.Warning("Memory is full, so budgets are being evicted, and their callers can spend them again. " +
+			"evicted_budgets in INFO stats counts them. Raise maxmemory.")
+	}
+	if step.EvictedTickets > 0 && s.maxmemory.tickets.isDue(s.clock.Uptime()) {
+		s.log.Warning("Memory is full, so old open tickets are being evicted, and their estimates stay charged. " +
+			"Look for an application that reserves and does not settle, or raise maxmemory.")
+	}
+}
