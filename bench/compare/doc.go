@@ -109,7 +109,7 @@
 //
 // Each size has a server of its own, with an AOF that records every call, and one connection calls in
 // pipelines of 16. A wait is the server's CPU time between two replies to a caller who calls in a closed
-// loop. The kernel may report that time as much as one tick late.
+// loop. The kernel reports that time in ticks, so the time that has elapsed counts where it is less.
 //
 // # Mode startup
 //

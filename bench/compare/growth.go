@@ -181,7 +181,7 @@ func (b *bench) measureWaits(ctx context.Context) error {
 // longestWait makes a call once, while another caller makes one decision after the other.
 func (s *server) longestWait(ctx context.Context, call string) (figures, error) {
 	var longest, before time.Duration
-	var began time.Time
+	var began, replied time.Time
 	var cpuErr error
 	done := make(chan error, 1)
 	_, err := s.repeat(ctx, "CL.CHECK other tokens 1", func(calls int) int {
@@ -193,7 +193,8 @@ func (s *server) longestWait(ctx context.Context, call string) (figures, error) 
 				done <- err
 			}()
 		}
-		longest, before, cpuErr = max(longest, now-before), now, cmp.Or(cpuErr, err)
+		longest = max(longest, min(now-before, time.Since(replied)))
+		before, replied, cpuErr = now, time.Now(), cmp.Or(cpuErr, err)
 		return 1 - len(done)
 	})
 	if err != nil {

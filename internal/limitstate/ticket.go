@@ -149,6 +149,10 @@ func (in *reader) word() uint64 {
 }
 
 func (in *reader) number(most int64) int64 {
+	if rest := in.rest; len(rest) > 0 && int64(rest[0]) <= min(most, 0x7f) { // most numbers have one byte
+		in.rest = rest[1:]
+		return int64(rest[0])
+	}
 	n, size := binary.Uvarint(in.rest)
 	if size <= 0 || most < 0 || n > uint64(most) {
 		in.failed = true

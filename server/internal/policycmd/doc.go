@@ -23,5 +23,6 @@
 //
 // An open ticket has a record in each hash slot of its callers, with what it has taken from them. So
 // CL.USAGE and CL.RESET find a caller's reservations in the caller's own shard. The record of the first
-// caller names the other slots, and its key alone remains when the ticket is settled.
+// caller names the other slots, and its key alone remains when the ticket is settled. The engine has an
+// index from each caller to its records.
 package policycmd
