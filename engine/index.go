@@ -30,12 +30,13 @@ func (e *Engine) indexOf(db int) *index {
 	return e.indexes[db]
 }
 
-// IndexBytes returns how much of UsedBytes belongs to indexes. Unlike the entries, they are on Go's heap.
-func (e *Engine) IndexBytes() (bytes int) {
-	for _, x := range e.indexes {
-		bytes += x.bytes()
+// HeapBytes returns what grows with the keys on Go's heap: the indexes, which are part of UsedBytes, and
+// the tables' directories, which are not.
+func (e *Engine) HeapBytes() (indexes, directories int) {
+	for db, x := range e.indexes {
+		indexes, directories = indexes+x.bytes(), directories+e.both(db).DirectoryBytes()
 	}
-	return bytes
+	return indexes, directories
 }
 
 func (x *index) bytes() int {

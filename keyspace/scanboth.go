@@ -103,3 +103,13 @@ func (t *Table) mostInSlot(slot int) (entries int) {
 	}
 	return entries
 }
+
+// DirectoryBytes returns what the directories take of Go's heap, which UsedBytes leaves out. That is next
+// to nothing, unless most keys are of one hash slot: then it is up to 16 bytes for each.
+func (b Both) DirectoryBytes() int {
+	entries := len(b.Table.directory)
+	if b.Strings != nil {
+		entries += len(b.Strings.table.directory)
+	}
+	return entries * 8
+}

@@ -90,11 +90,17 @@ func (s *Server) entryMemory() (bytes int64) {
 
 // fitHeap tells the Go runtime how much memory it may use.
 func (s *Server) fitHeap() {
-	var indexBytes int64
+	indexes, directories := s.heapOfKeys()
+	s.memory.FitHeap(s.bounds.Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexes+directories)
+}
+
+// heapOfKeys adds up the engines' HeapBytes.
+func (s *Server) heapOfKeys() (indexes, directories int64) {
 	for _, l := range s.loops {
-		indexBytes += l.published.IndexBytes()
+		ownIndexes, ownDirectories := l.published.HeapBytes()
+		indexes, directories = indexes+ownIndexes, directories+ownDirectories
 	}
-	s.memory.FitHeap(s.bounds.Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexBytes)
+	return indexes, directories
 }
 
 // weighShard updates how much memory the shard's entries use. The caller must hold the shard.
@@ -103,7 +109,8 @@ func (l *loop) weighShard() { l.published.Weigh(l.shard.Engine()) }
 // weighOthers updates how much memory counts besides that of entries and clients. What waits to be logged does not, as in Redis: each
 // key that goes to make room for it would have to be logged too.
 func (s *Server) weighOthers(startupBytes uint64) {
-	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()))
+	_, directories := s.heapOfKeys()
+	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()) + directories)
 }
 
 // makeRoom packs a loop's shard while the server is near maxmemory, and evicts keys from it while the server exceeds that. It

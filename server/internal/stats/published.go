@@ -95,11 +95,11 @@ func (p *Published) HasAssignments() bool {
 	return p.shard.sawAssignments && p.permitBytes.Load() > 0 && p.shard.strings != [engine.Databases]int{}
 }
 
-// IndexBytes is the engine's method, as of the last tick.
-func (p *Published) IndexBytes() int64 {
+// HeapBytes is the engine's method, as of the last tick.
+func (p *Published) HeapBytes() (indexes, directories int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return int64(p.shard.indexBytes)
+	return int64(p.shard.indexBytes), int64(p.shard.directoryBytes)
 }
 
 // SetClients publishes the result of a survey of the loop's connections.
@@ -139,7 +139,8 @@ type shardFigures struct {
 	ttlNanos   [engine.Databases]float64 // on average, of the keys with an expiry
 	live, dead int                       // among the keys sampled for that
 	bytes      int
-	indexBytes int
+
+	indexBytes, directoryBytes int
 
 	sawAssignments bool // at any time
 }
@@ -169,7 +170,7 @@ func (f *shardFigures) update(e *engine.Engine, now int64) {
 
 func (f *shardFigures) sample(e *engine.Engine, now int64) {
 	f.sampledNs, f.live, f.dead, f.bytes = now, 0, 0, e.Bytes()
-	f.indexBytes = e.IndexBytes()
+	f.indexBytes, f.directoryBytes = e.HeapBytes()
 	f.sawAssignments = e.Suffixes().HasSeenAssignments()
 	for db := range f.ttlNanos {
 		live, dead, mean := e.SampleTTL(db, ttlSamples, rand.Uint64)
