@@ -84,10 +84,8 @@ func (f *flood) sweepAll() {
 		f.Advance(f.now + int64(time.Hour))
 		f.Sweep(true)
 	}
-	for f.Pack() {
-	}
-	if f.UsedBytes() != 0 || f.MayHaveTickets() {
-		f.t.Errorf("%d bytes and %d tickets are left", f.UsedBytes(), f.OpenTickets())
+	if indexes, _ := f.HeapBytes(); indexes != 0 || f.MayHaveTickets() || f.Len(0)+f.Len(1) > 0 {
+		f.t.Errorf("%d bytes of indexes, %d tickets and %d keys are left", indexes, f.OpenTickets(), f.Len(0)+f.Len(1))
 	}
 }
 
