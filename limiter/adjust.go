@@ -106,7 +106,7 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 		return l.debitLocal(s, tokens)
 	}
 	c.Tokens = tokens
-	answer, err := l.charges.correct(c, s.windowEnd, deadline)
+	answer, err := l.correct(c, s.windowEnd, deadline)
 	if answer != (reply{}) {
 		l.remember(l.hash(appendKey(nil, l.config.Prefix, &s.Limit, whole)), &s.Limit, rule, answer, 0, asked)
 		if first {
@@ -119,15 +119,15 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 	return err
 }
 
-// owe has the backlog settle a call that the store has not decided.
+// owe has the outbox settle a call that the store has not decided.
 func (l *Limiter) owe(s *Status, c charge, cost int64) {
-	if s.Source == SourceFailOpen && s.debt.late != nil {
-		s.windowEnd = l.localWindowEnd(s, s.debt.late.asked)
-	} else if s.Source == SourceFailOpen && s.debt.cost == 0 {
+	if s.Source == SourceFailOpen && s.debt.Late != nil {
+		s.windowEnd = l.localWindowEnd(s, s.debt.Late.Asked)
+	} else if s.Source == SourceFailOpen && s.debt.Cost == 0 {
 		s.windowEnd = l.localWindowEnd(s, l.now())
 	}
 	windowEnd := s.windowEnd
-	l.charges.owe(&s.debt, s.Cost, cost, func(tokens int64) charge {
+	l.outbox.Owe(&s.debt, s.Cost, cost, func(tokens int64) charge {
 		if c.Tokens = tokens; tokens < 0 && c.Rule.Window {
 			c.SendBy = windowEnd
 		}
@@ -160,5 +160,5 @@ func (l *Limiter) refunded(hash uint64, rule rule) {
 // giveBack refunds tokens that no call has used. If that fails, they stay charged, which admits
 // nobody; the breaker or the log reports the cause.
 func (l *Limiter) giveBack(key []byte, rule rule, tokens int64, windowEnd time.Duration) {
-	_, _ = l.charges.correct(charge{Key: string(key), Rule: rule, Tokens: -tokens}, windowEnd, l.now()+l.longTimeout())
+	_, _ = l.correct(charge{Key: string(key), Rule: rule, Tokens: -tokens}, windowEnd, l.now()+l.longTimeout())
 }

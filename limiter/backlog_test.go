@@ -29,7 +29,7 @@ var outages = map[string]func(*fakeStore, *Limiter){
 	},
 }
 
-// recover ends every outage, and waits until the backlog has had its turn.
+// recover ends every outage, and waits until the outbox has had its turn.
 func (f *fakeStore) recover() {
 	f.set(func() { f.down, f.intercept, f.latency = false, nil, 0 })
 	f.resume()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -66,11 +67,11 @@ func (r *request) chargeOnce(tokens int64, chargeID string) {
 	sum := sha256.Sum256([]byte(t.Name + "\n" + chargeID)) // the same in every language
 	ticket, caller := hex.EncodeToString(sum[:16]), t.Key
 	if r.remote != nil {
-		s := &settlement{Ticket: ticket, Triples: triples, HasID: true, EndedAt: r.start, SendBy: r.start + idResendTime}
-		err := r.charges.settle(s, r.config.Timeout, func(call *store.Call, integers []int64) {
+		s := &settlement{Ticket: ticket, Triples: triples, HasID: true, EndedAt: r.start, SendBy: r.start + outbox.IDResendTime}
+		err := r.outbox.Settle(s, r.config.Timeout, func(call *store.Call, integers []int64) {
 			if policy := policyWithPlaces(call.Limits()); policy != "" { // CL.SETTLE ignores such a cost
 				r.Err = errNeedsReserve(policy)
-				r.charges.dropped(t.Charge, r.Err)
+				r.outbox.Drop(t.Charge, r.Err)
 			} else {
 				r.readPolicyReply(call, integers)
 			}

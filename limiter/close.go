@@ -29,8 +29,7 @@ func (l *Limiter) Close() error {
 		if l.remote != nil {
 			l.remote.abort()
 			endsWithin(drained, abortTime)
-			l.charges.settlements.Close(ErrClosed)
-			l.charges.backlog.Close(ErrClosed)
+			l.outbox.Close(ErrClosed)
 			endsWithin(inBackground(l.remote.client.Close), disconnectTime)
 		}
 		l.local.Clear()
@@ -53,13 +52,13 @@ func (l *Limiter) drain() {
 	parts.Go(l.leases.Close)
 	ended := inBackground(func() {
 		parts.Wait()
-		l.charges.stopAwaiting()
+		l.outbox.Drain()
 	})
 	if !endsWithin(ended, drainTime/2) { // until then they may add to what is kept
-		l.charges.flush()
+		l.outbox.Flush()
 		<-ended
 	}
-	l.charges.flush()
+	l.outbox.Flush()
 }
 
 // inBackground returns a channel that is closed when work has returned.
@@ -86,7 +85,7 @@ func endsWithin(done <-chan struct{}, timeout time.Duration) bool {
 // dropAfterEnd reports tokens that come too late for the store. Without one, nothing outlasts the Limiter.
 func (l *Limiter) dropAfterEnd(c charge, cause error) {
 	if l.remote != nil {
-		l.charges.dropped(c, cause)
+		l.outbox.Drop(c, cause)
 	}
 }
 
@@ -94,7 +93,7 @@ func (l *Limiter) dropAfterEnd(c charge, cause error) {
 func (l *Limiter) dropCorrection(d Decision, name string, cost int64) {
 	for i := 0; i < len(d.policies) && d.Allowed; i++ {
 		if p := &d.policies[i]; strings.EqualFold(p.Name, name) && !p.exempt {
-			paid := p.debt.cost
+			paid := p.debt.Cost
 			if p.inStore {
 				paid = p.paid
 			}
@@ -105,7 +104,7 @@ func (l *Limiter) dropCorrection(d Decision, name string, cost int64) {
 		if s := &d.Limits[i]; s.Name == name && s.Policy == "" && s.takesTokens() {
 			paid := s.charged
 			if s.Source == SourceLocal || s.Source == SourceFailOpen {
-				paid = s.debt.cost
+				paid = s.debt.Cost
 			}
 			l.dropAfterEnd(charge{Name: s.Name, Tokens: cost - paid}, ErrClosed)
 		}

@@ -129,9 +129,9 @@ func (c *Config) setDefaults() {
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 }
 
-func (c *Config) answerBytes() int  { return c.MaxLocalBytes / 16 }
-func (c *Config) backlogBytes() int { return c.MaxLocalBytes / 16 }
-func (c *Config) policyBytes() int  { return c.MaxLocalBytes / 32 }
+func (c *Config) answerBytes() int { return c.MaxLocalBytes / 16 }
+func (c *Config) outboxBytes() int { return c.MaxLocalBytes / 16 }
+func (c *Config) policyBytes() int { return c.MaxLocalBytes / 32 }
 
 // validate returns all faults of a Config whose defaults are set.
 func (c *Config) validate() error {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // Debit takes each limit's Cost even if that overdraws it, for a cost that is known only afterwards
@@ -53,21 +53,21 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 }
 
 func (r *request) transferInStore(sign int64) {
-	charges, calls := make([]charge, len(r.items)), make([]*store.Call, len(r.items))
+	sendings := make([]outbox.Sending, len(r.items))
 	for i := range r.items {
 		s, it := &r.Limits[i], &r.items[i]
 		if s.isZero() {
 			continue
 		}
-		charges[i] = charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: sign * min(s.Cost, it.rule.MaxDebit())}
-		it.group, calls[i] = i, r.charges.start(charges[i])
+		c := charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: sign * min(s.Cost, it.rule.MaxDebit())}
+		it.group, sendings[i] = i, r.outbox.Send(c)
 	}
-	for i, call := range calls {
-		if call == nil {
+	for i, sending := range sendings {
+		if r.Limits[i].isZero() {
 			continue
 		}
 		s, it := &r.Limits[i], &r.items[i]
-		answer, err := r.charges.finish(charges[i], call, r.start+r.config.Timeout)
+		answer, err := replyTo(sending, r.start+r.config.Timeout)
 		if err != nil {
 			r.fail(i, err)
 			continue

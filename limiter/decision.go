@@ -3,6 +3,8 @@ package limiter
 import (
 	"strconv"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // A Decision is the answer to one call.
@@ -85,7 +87,7 @@ type Status struct {
 	charged   int64         // tokens that the call has taken, including corrections
 	windowEnd time.Duration // on the Limiter's clock; the charged window lasts at least until then
 
-	debt debt // of a call that the store has not decided
+	debt outbox.Balance // of a call that the store has not decided
 }
 
 // A Source is what made a decision.

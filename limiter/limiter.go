@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/storeconn"
-	"github.com/cellserver/cellserver/limiter/internal/backlog"
 	"github.com/cellserver/cellserver/limiter/internal/denycache"
 	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/local"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -48,13 +48,13 @@ type Limiter struct {
 	recounts recountWatch
 
 	reservations   reservationTable
-	chargeIDs      backlog.IDs
+	chargeIDs      outbox.IDs
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
 
 	// These are nil without a URL.
 	remote  *remote
-	charges *charger
+	outbox  *outbox.Outbox
 	denied  *denycache.Cache // also if disabled
 	leases  *lease.Table
 	answers *lastanswer.Table[lastanswer.Answer]
@@ -89,7 +89,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	}
 	tableBytes := config.MaxLocalBytes
 	if config.URL != "" {
-		tableBytes -= config.answerBytes() + config.backlogBytes() + config.policyBytes()
+		tableBytes -= config.answerBytes() + config.outboxBytes() + config.policyBytes()
 	}
 	l := &Limiter{
 		config:        config,
@@ -121,8 +121,8 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 			Dial:           dial,
 		})}
 		l.remote.lifetime, l.remote.abort = context.WithCancel(context.Background())
-		l.charges = newCharger(l)
-		l.background.Go(func() { l.every(flushInterval, l.charges.flush) })
+		l.outbox = l.newOutbox()
+		l.background.Go(func() { l.every(outbox.FlushInterval, l.outbox.Flush) })
 	}
 	l.background.Go(func() { l.every(sweepInterval, l.sweep) })
 	return l, nil

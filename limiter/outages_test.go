@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // An outageFile is clients/testdata/outages.json, which explains its fields.
@@ -205,7 +207,7 @@ func (r *outageRun) setStore(step outageStep) {
 			f.down, f.intercept = false, func(_ string, args []string) string { return r.answer(step, args) }
 		})
 		f.resume()
-		time.Sleep(1500 * time.Millisecond) // to connect, and for the breaker and the backlog
+		time.Sleep(1500 * time.Millisecond) // to connect, and for the breaker and the outbox
 	}
 }
 
@@ -240,7 +242,7 @@ func (r *outageRun) answer(step outageStep, args []string) string {
 
 func (r *outageRun) answerTriple(step outageStep, args []string) string {
 	triple := args[len(args)-3:]
-	if args[0] == "CL.SETTLE" && args[1] != probeTicket && !r.tickets[args[1]] {
+	if args[0] == "CL.SETTLE" && args[1] != outbox.ProbeTicket && !r.tickets[args[1]] {
 		age, _ := strconv.ParseInt(args[3], 10, 64)
 		r.tickets[args[1]] = true
 		r.sent = append(r.sent, sentCommand{"CL.SETTLE " + strings.Join(triple, " "), &age})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
 
@@ -64,10 +65,10 @@ type policyCall struct {
 
 	// These are for Settle.
 	exempt  bool
-	inStore bool          // the store has decided
-	paid    int64         // tokens that the store has, or will get from the backlog
-	paidAt  time.Duration // when the first of them were taken
-	debt    debt          // takes the place of paid if the store has not decided
+	inStore bool           // the store has decided
+	paid    int64          // tokens that the store has, or will get from the outbox
+	paidAt  time.Duration  // when the first of them were taken
+	debt    outbox.Balance // takes the place of paid if the store has not decided
 }
 
 func (p *policyCall) caller() policymemory.Caller {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // unlimitedMonth is how a store sends a policy with a limit by the minute and an unlimited month.
@@ -48,8 +50,8 @@ func (f *chargeLog) want(t *testing.T, want ...string) {
 	})
 }
 
-// untilFlush is a little more than the time between two attempts to send the backlog.
-const untilFlush = flushInterval + time.Millisecond
+// untilFlush is a little more than the time between two attempts to send the outbox.
+const untilFlush = outbox.FlushInterval + time.Millisecond
 
 func TestRefundsSayTheirAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -123,17 +125,17 @@ func TestStoreWithoutAgeLosesNoCharge(t *testing.T) {
 		}
 		f.want(t, "-4", "7")
 
-		// Nobody waits for the first of these replies any more, nor for most of the backlog's.
+		// Nobody waits for the first of these replies any more, nor for most of the outbox's.
 		f.set(func() { f.latency = 100 * time.Millisecond })
 		l.ChargeAgo(ctx, "alice", apiPolicy, 1, time.Second)
 		time.Sleep(time.Second)
 		f.answerAll(storeFails)
-		for i := range 2 * flushBatch {
+		for i := range 2 * outbox.FlushBatch {
 			l.Charge(ctx, fmt.Sprint(i), apiPolicy, 1)
 		}
 		f.answer(unlimitedMonth, false)
 		time.Sleep(time.Minute)
-		f.want(t, slices.Repeat([]string{"1"}, 2*flushBatch+1)...)
+		f.want(t, slices.Repeat([]string{"1"}, 2*outbox.FlushBatch+1)...)
 		if r.tokensDropped.Load() != 0 || r.logged("rejects") != 0 {
 			t.Errorf("the log is %s", &r.log)
 		}

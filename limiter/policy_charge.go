@@ -5,10 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // maxAge is older than any call. A larger age comes from a mistake such as a zero time.Time.
-const maxAge = 10 * 365 * 24 * time.Hour
+const maxAge = outbox.MaxAge
+
+// unknownRules stand in for those of a policy that the store has not told. The outbox keeps a charge to
+// it for their period, a day, from when it was handed in.
+var unknownRules = []rule{{Window: true, Kind: gcra.Sliding, PeriodMs: (24 * time.Hour).Milliseconds()}}
 
 // Charge is [Limiter.Debit] for a policy: it takes tokens from each of its limits for the identity id,
 // even if that overdraws them or the identity is blocked. Negative tokens are given back, as by
@@ -73,7 +80,7 @@ func (r *request) chargeWithoutStore(tokens int64, age time.Duration) {
 }
 
 func (r *request) chargeInStore(c charge, deadline time.Duration) error {
-	return policyError(r.charges.await(c, r.charges.start(c), deadline, r.readPolicyReply))
+	return policyError(r.outbox.Send(c).Await(deadline, r.readPolicyReply))
 }
 
 // charge returns a charge to the policy for a call that was made at that instant, and is
@@ -124,11 +131,12 @@ func (l *Limiter) settleLocally(s *Status, cost int64, storeFailed bool) error {
 
 func (l *Limiter) settleInStore(p *policyCall, cost int64, deadline time.Duration) error {
 	now := l.now()
-	if p.inStore && p.paid == 0 || !p.inStore && p.debt.cost == 0 && p.debt.late == nil {
+	if p.inStore && p.paid == 0 || !p.inStore && p.debt.Cost == 0 && p.debt.Late == nil {
 		p.paidAt = now
 	}
 	// Further tokens count from now, since they were used after the call. A refund undoes earlier ones.
 	further, refund := p.charge(0, now, now, false), p.charge(0, p.paidAt, now, true)
+	further.Settles = true
 	chargeOf := func(tokens int64) charge {
 		if further.Tokens, refund.Tokens = tokens, tokens; tokens < 0 {
 			return refund
@@ -136,7 +144,7 @@ func (l *Limiter) settleInStore(p *policyCall, cost int64, deadline time.Duratio
 		return further
 	}
 	if !p.inStore {
-		l.charges.owe(&p.debt, p.Cost, cost, chargeOf)
+		l.outbox.Owe(&p.debt, p.Cost, cost, chargeOf)
 		return nil
 	}
 	c := chargeOf(cost - p.paid)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -35,7 +36,7 @@ func (r *request) checkInStore(ctx context.Context) error {
 	}
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
-	r.noteAsked(lateReplyTo(call, r.start), err == nil)
+	r.noteAsked(outbox.LateReplyTo(call, r.start), err == nil)
 	if err == nil {
 		r.readPolicyReply(call, integers)
 	}
@@ -43,13 +44,13 @@ func (r *request) checkInStore(ctx context.Context) error {
 }
 
 // noteAsked records what Settle needs to know of the command that was to decide on the request.
-func (r *request) noteAsked(late *lateReply, answered bool) {
+func (r *request) noteAsked(late *outbox.LateReply, answered bool) {
 	for i := range r.rules {
-		r.Limits[i].debt.late = late
+		r.Limits[i].debt.Late = late
 	}
 	for i := range r.policies {
 		p := &r.policies[i]
-		p.paid, p.paidAt, p.debt.late, p.inStore = p.Cost, r.start, late, answered
+		p.paid, p.paidAt, p.debt.Late, p.inStore = p.Cost, r.start, late, answered
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -103,7 +104,7 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	case store.Replied(err, "CROSSSLOT"): // the caller splits the command
 	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
-	case call.Args[0] == "CL.PDEBIT" && isSaturated(err), lacksAge(call, err):
+	case outbox.Handles(call, err):
 	case err != nil && store.Rejected(err):
 		r.log.rejected(r.now(), err)
 	}

@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
@@ -16,7 +15,7 @@ const (
 	// renewalsPerTTL leaves two thirds of the TTL for trying again.
 	renewalsPerTTL = 3
 
-	// triesPerTTL sets the pause after a renewal or release has failed.
+	// triesPerTTL sets the pause after a renewal has failed.
 	triesPerTTL = 20
 )
 
@@ -34,21 +33,14 @@ func (p *Permit) keep(name, key string, ttl, asked time.Duration) {
 		}
 		// Even a lost place may be there, if only the replies to its renewals were lost.
 		<-p.holding.Done()
-		done := p.releaseInStore(key)
+		l.outbox.Release(key, p.id, ttl)
 		close(returned)
-		if !done {
-			p.retryRelease(key, ttl)
-		}
 	})
 }
 
 // disown releases a place that the store may have granted, though its reply did not arrive.
 func (p *Permit) disown(key string, ttl time.Duration) {
-	p.limiter.permits.running.Go(func() {
-		if !p.releaseInStore(key) {
-			p.retryRelease(key, ttl)
-		}
-	})
+	p.limiter.permits.running.Go(func() { p.limiter.outbox.Release(key, p.id, ttl) })
 }
 
 // renew returns when the Permit ends or the place is lost. The TTL counts from before each command,
@@ -61,7 +53,7 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 			return true
 		}
 		ctx, cancel := context.WithDeadline(p.holding, l.epoch.Add(expires))
-		held, err := l.remote.onPermit(ctx, asked+l.longTimeout(), "CL.RENEW", key, strconv.FormatInt(ttl.Milliseconds(), 10), p.id)
+		held, err := p.renewInStore(ctx, asked+l.longTimeout(), key, ttl)
 		cancel()
 		switch {
 		case err != nil:
@@ -75,28 +67,12 @@ func (p *Permit) renew(key string, ttl, asked time.Duration) (lost bool) {
 	return false
 }
 
-// releaseInStore reports whether the store has answered, so that another try would not help.
-func (p *Permit) releaseInStore(key string) (done bool) {
-	l := p.limiter
-	_, err := l.remote.onPermit(l.remote.lifetime, l.now()+l.longTimeout(), "CL.RELEASE", key, p.id)
-	return err == nil || store.Permanent(err)
-}
-
-// retryRelease tries until the place has expired by itself, or the Limiter is closed.
-func (p *Permit) retryRelease(key string, ttl time.Duration) {
-	l := p.limiter
-	for expires := l.now() + ttl; l.now() < expires; {
-		if l.sleepUntil(context.Background(), l.now()+min(ttl/triesPerTTL, time.Second)) != nil || p.releaseInStore(key) {
-			return
-		}
-	}
-}
-
-// onPermit sends CL.RENEW or CL.RELEASE, and reports whether the holder had a place.
-func (r *remote) onPermit(ctx context.Context, deadline time.Duration, name string, args ...string) (held bool, err error) {
-	call := r.command(name)
+// renewInStore reports whether the Permit still had its place.
+func (p *Permit) renewInStore(ctx context.Context, deadline time.Duration, key string, ttl time.Duration) (held bool, err error) {
+	r := p.limiter.remote
+	call := r.command("CL.RENEW")
 	defer call.Release()
-	call.Args, call.Admission = append(call.Args, args...), store.Always
+	call.Args, call.Admission = append(call.Args, key, millis(ttl), p.id), store.Always
 	call.Start()
 	integers, err := r.wait(ctx, call, deadline, 1)
 	return err == nil && integers[0] != 0, err

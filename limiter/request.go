@@ -281,7 +281,7 @@ func (r *request) refund() {
 		}
 		l, windowEnd := r.Limiter, s.windowEnd
 		c := charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: -s.Cost}
-		refunds.Go(func() { _, _ = l.charges.correct(c, windowEnd, l.now()+l.longTimeout()) }) // kept if it fails
+		refunds.Go(func() { _, _ = l.correct(c, windowEnd, l.now()+l.longTimeout()) }) // kept if it fails
 	}
 	if refunds == nil {
 		return

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 func TestCostsGoToTheirLimits(t *testing.T) {
@@ -78,7 +80,7 @@ func TestSettlementIsNotWrittenToASilentStore(t *testing.T) {
 		time.Sleep(time.Second)
 		r.Add(35)
 		r.Settle()
-		time.Sleep(10 * resendTime)
+		time.Sleep(10 * outbox.ResendTime)
 		f.serve()
 		time.Sleep(10 * time.Second)
 		if sent := strings.Join(f.sent(), ", "); !strings.Contains(sent, "acme tokens 35") || rec.tokensDropped.Load() != 0 {
@@ -252,7 +254,7 @@ func TestChargeOnceOutlastsLostReplies(t *testing.T) {
 			wantDecision(t, l.ChargeOnce(ctx, "", daily, 30, "e1"), "allowed by local, 70 left, error")
 		}
 		f.answerAll(storeFails)
-		time.Sleep(2 * settledTTL)
+		time.Sleep(2 * 2 * outbox.ResendTime)
 		f.serve()
 		time.Sleep(time.Second)
 		sent := f.sent()

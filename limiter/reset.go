@@ -47,7 +47,7 @@ func (l *Limiter) Reset(ctx context.Context, limits ...Limit) error {
 	if l.remote == nil {
 		return nil
 	}
-	l.charges.forget(func(c *charge) bool {
+	l.outbox.Forget(func(c *charge) bool {
 		return c.Policy == "" && slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == c.Key })
 	})
 	commands := make([][]string, len(keys))
@@ -81,7 +81,7 @@ func (l *Limiter) ResetPolicies(ctx context.Context, id string, policies ...Poli
 			continue
 		}
 		l.policyMemory().EndBan(p.caller(), r.start)
-		l.charges.forget(func(c *charge) bool {
+		l.outbox.Forget(func(c *charge) bool {
 			name, _, _ := strings.Cut(c.Policy, ":")
 			return name == p.Name && c.Key == p.Key
 		})

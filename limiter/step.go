@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -70,7 +71,7 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	defer call.Release()
 	s.startCall(call)
 	integers, err := s.remote.wait(ctx, call, s.deadline(), store.PolicyIntegers)
-	s.noteAsked(lateReplyTo(call, s.start), false)
+	s.noteAsked(outbox.LateReplyTo(call, s.start), false)
 	switch {
 	case ttl == 0:
 	case err == nil && integers[0] == statusAllowed:
@@ -88,7 +89,7 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	if policy := policyWithPlaces(call.Limits()); policy != "" && !s.acquiring {
 		err := errNeedsReserve(policy) // as CL.MCHECK would have answered
 		if s.log.rejected(s.now(), err); s.state == open {
-			_ = s.charges.settle(s.settlementAt(nil), s.config.Timeout, ignoreReply) // it is kept, or reported
+			_ = s.outbox.Settle(s.settlementAt(nil), s.config.Timeout, outbox.IgnoreReply) // it is kept, or reported
 		}
 		s.state = unsent
 		return err
@@ -125,8 +126,7 @@ func (s *step) failWith(ctx context.Context, err error) {
 func (s *step) undo() {
 	if !s.Allowed {
 		if s.state == unconfirmed { // the call has waited for this store long enough
-			charges, zero := s.charges, s.settlementAt(nil)
-			charges.awaitLate(func() { _ = charges.settle(zero, charges.longTimeout, ignoreReply) })
+			s.outbox.SettleInBackground(s.settlementAt(nil))
 		} else {
 			s.refundLate()
 		}
@@ -177,7 +177,7 @@ func (s *step) settleAt(costs []int64) error {
 
 func (s *step) settleByTicket(costs []int64) error {
 	asked := s.now()
-	err := s.charges.settle(s.settlementAt(costs), s.config.Timeout, func(call *store.Call, integers []int64) {
+	err := s.outbox.Settle(s.settlementAt(costs), s.config.Timeout, func(call *store.Call, integers []int64) {
 		// The reply goes to a request of its own, for an outage to go on from.
 		r := s.newRequest(asked, 0)
 		defer r.release()

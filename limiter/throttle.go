@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -126,10 +127,10 @@ func (r *request) receive(ctx context.Context, index int) error {
 	}
 	integers, err := r.remote.wait(ctx, g.call, r.deadline(), header+g.size*replyIntegers)
 	if err != nil {
-		late := lateReplyTo(g.call, r.start)
+		late := outbox.LateReplyTo(g.call, r.start)
 		for i := range r.items {
 			if r.items[i].group == index {
-				r.Limits[i].debt.late = late
+				r.Limits[i].debt.Late = late
 			}
 		}
 		return err

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"math/bits"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -27,6 +29,15 @@ func notationOf(r rule) string {
 		n.Count = n.Burst
 	}
 	return n.String()
+}
+
+func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// triplesCommand returns a call of a command that begins with words, and goes on with the Tokens of triples.
+func (r *remote) triplesCommand(triples []triple, words ...string) *store.Call {
+	call := r.client.NewCall()
+	call.Args = append(call.Args, words...)
+	return outbox.WithTriples(call, triples)
 }
 
 func (r *request) has(position uint8) bool { return r.members&(1<<position) != 0 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // A ticketStore answers the commands of triples without counting. It allows all but the callers in
@@ -64,7 +65,7 @@ func (f *ticketStore) answerTriples(_ string, args []string) string {
 	}
 	if words := slices.Clone(args); first == 1 {
 		f.log = append(f.log, strings.Join(words, " "))
-	} else if args[1] != probeTicket {
+	} else if args[1] != outbox.ProbeTicket {
 		if !slices.Contains(f.tickets, args[1]) {
 			f.tickets = append(f.tickets, args[1])
 		}

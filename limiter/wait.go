@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // Wait is like Allow, but sleeps until the call may go ahead. It returns at once if waiting cannot
@@ -139,7 +141,7 @@ func (r *request) scheduleInStore(ctx context.Context) (turn time.Duration, err 
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
 	if err != nil {
-		s.debt.late = lateReplyTo(call, r.start)
+		s.debt.Late = outbox.LateReplyTo(call, r.start)
 		return 0, err
 	}
 	wait := time.Duration(min(max(integers[1], 0), 2*maxRefill.Milliseconds())) * time.Millisecond

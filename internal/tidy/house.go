@@ -110,7 +110,7 @@ var cellserver = house{
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 		"limiter/internal/store": {row: 3, only: []string{"internal/slot", "internal/storeconn"}},
 
-		"limiter/internal/backlog":      {row: 3, only: []string{"gcra", "internal/keyrule"}},
+		"limiter/internal/outbox":       {row: 3, only: []string{"gcra", "internal/keyrule", "limiter/internal/store"}},
 		"limiter/internal/policymemory": {row: 3, only: []string{"limiter/internal/lastanswer"}},
 		"limiter/internal/lastanswer":   {row: 2},
 

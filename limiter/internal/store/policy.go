@@ -1,6 +1,11 @@
 package store
 
-import "github.com/redis/rueidis"
+import (
+	"errors"
+	"strings"
+
+	"github.com/redis/rueidis"
+)
 
 // PolicyIntegers is the number of integers that Wait returns for a Call with Policy: the status, the
 // index of the decisive limit, and the wait in milliseconds.
@@ -95,4 +100,33 @@ func (e *elements) text() (text string) {
 		e.faulty = true
 	}
 	return text
+}
+
+const (
+	unknownPolicy = "ERR unknown policy '"
+	needsReserve  = "ERR the policy '"
+
+	maxQuotedBytes = 128 // of a name in an error reply
+)
+
+// NeedsReserve reports whether err says that a policy limits requests in flight.
+func NeedsReserve(err error) bool { return Replied(err, needsReserve) }
+
+// RejectedPolicy returns the PolicyID of the policy that err says the server lacks, or takes only in
+// CL.RESERVE. For any other error it returns "".
+func RejectedPolicy(err error) string {
+	if !Replied(err, unknownPolicy) && !NeedsReserve(err) {
+		return ""
+	}
+	reply, _ := errors.AsType[ReplyError](err)
+	_, name, _ := strings.Cut(string(reply), "'")
+	return PolicyID(name[:max(strings.LastIndexByte(name, '\''), 0)])
+}
+
+// RejectsPolicy reports whether RejectedPolicy is the one with this name, in lower case.
+func RejectsPolicy(err error, name string) bool { return RejectedPolicy(err) == PolicyID(name) }
+
+// PolicyID returns what an error reply preserves of a policy's name. A triple has a space for a slash.
+func PolicyID(name string) string {
+	return strings.ReplaceAll(name[:min(len(name), maxQuotedBytes)], " ", "/")
 }

@@ -1,4 +1,4 @@
-package backlog
+package outbox
 
 import (
 	"strconv"
@@ -16,9 +16,17 @@ func policyCharge(rule keyrule.Rule, tokens int64, at time.Duration) Charge {
 	return Charge{Name: "p", Key: "alice", Policy: "p", Rule: rule, Rules: []keyrule.Rule{rule}, Tokens: tokens, At: at}
 }
 
-func takeAll(b *Backlog) (charges []Charge) {
-	for _, c := range b.Peek(100) {
-		charges = append(charges, b.Take(c)...)
+func newOutbox(maxBytes int, dropped func(tokens int64, cause error)) *Outbox {
+	return New(Config{
+		Epoch: time.Now(), MaxBytes: maxBytes, Dropped: func(_ string, tokens int64, cause error) { dropped(tokens, cause) },
+	})
+}
+
+func takeAll(o *Outbox) (charges []Charge) {
+	for id := range o.kept {
+		if d := o.take(id); d != nil {
+			charges = append(charges, d.(*sum).charges()...)
+		}
 	}
 	return charges
 }
@@ -26,7 +34,7 @@ func takeAll(b *Backlog) (charges []Charge) {
 func TestSteadyChargesKeepAboutTheirAges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		epoch := time.Now()
-		b := New(epoch, 1<<20, func(c Charge, cause error) { t.Errorf("%d tokens are dropped: %v", c.Tokens, cause) })
+		b := newOutbox(1<<20, func(tokens int64, cause error) { t.Errorf("%d tokens are dropped: %v", tokens, cause) })
 		const seconds = 3000
 		for range seconds {
 			b.Keep(policyCharge(hourSliding, 1, time.Since(epoch)))
@@ -50,25 +58,26 @@ func TestChargeToAnUnknownPolicyIsKeptWhateverItsAge(t *testing.T) {
 	for _, tokens := range []int64{900, -900} {
 		synctest.Test(t, func(t *testing.T) {
 			var dropped int64
-			b := New(time.Now(), 1<<20, func(c Charge, _ error) { dropped += c.Tokens })
+			b := newOutbox(1<<20, func(tokens int64, _ error) { dropped += tokens })
 			c := policyCharge(hourSliding, tokens, -25*time.Hour)
 			c.KeepUntil = 24 * time.Hour
 			b.Keep(c)
 			time.Sleep(c.KeepUntil - time.Second)
-			if kept := b.Peek(1); len(kept) != 1 || kept[0].At != c.At || dropped != 0 {
+			if kept := takeAll(b); len(kept) != 1 || kept[0].At != c.At || dropped != 0 {
 				t.Errorf("kept %+v, and dropped %d", kept, dropped)
 			}
+			b.Keep(c)
 			time.Sleep(time.Second)
-			if len(b.Peek(1)) != 0 || dropped != tokens {
+			if len(takeAll(b)) != 0 || dropped != tokens {
 				t.Errorf("after a day, %d tokens are dropped, want %d", dropped, tokens)
 			}
 		})
 	}
 }
 
-func TestFullBacklogAddsToTheSumsThatItHas(t *testing.T) {
+func TestFullOutboxAddsToTheSumsThatItHas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := New(time.Now(), entryBytes+10, func(c Charge, cause error) { t.Errorf("%d tokens are dropped: %v", c.Tokens, cause) })
+		b := newOutbox(sumBytes+10, func(tokens int64, cause error) { t.Errorf("%d tokens are dropped: %v", tokens, cause) })
 		for minute := range time.Duration(3) {
 			b.Keep(policyCharge(hourSliding, 5, minute*time.Minute))
 			time.Sleep(time.Minute)
@@ -81,9 +90,9 @@ func TestFullBacklogAddsToTheSumsThatItHas(t *testing.T) {
 
 func TestSettlementsAreBounded(t *testing.T) {
 	var dropped int64
-	q := NewSettlements(time.Now(), func(c Charge, _ error) { dropped += c.Tokens })
-	for i := range maxSettlements + 3 {
-		q.Keep(&Settlement{Ticket: strconv.Itoa(i), Confirmed: true, Triples: []Triple{{Charge: Charge{Tokens: 7}, Estimate: 5}}})
+	q := newOutbox(0, func(tokens int64, _ error) { dropped += tokens })
+	for i := range maxRepeatable + 3 {
+		q.keep(&Settlement{Ticket: strconv.Itoa(i), Confirmed: true, Triples: []Triple{{Charge: Charge{Tokens: 7}, Estimate: 5}}})
 	}
 	if dropped != 3*2 {
 		t.Errorf("%d tokens are dropped, want 6", dropped)

@@ -1,4 +1,4 @@
-package backlog
+package outbox
 
 import (
 	"crypto/sha256"

@@ -1,0 +1,122 @@
+package outbox
+
+import (
+	"context"
+	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/store"
+)
+
+const (
+	// FlushInterval is how often the store is tried while something is kept.
+	FlushInterval = 250 * time.Millisecond
+
+	// FlushBatch is how many debts are tried at once.
+	FlushBatch = 256
+)
+
+// A probe tries the store for a debt. The debt itself must not: without a reply, a charge is lost,
+// and a settlement has only ResendTime left.
+type probe struct {
+	debt id
+	call *store.Call
+	err  error
+}
+
+// Flush sends what is kept, until nothing is left or a batch gets nowhere.
+func (o *Outbox) Flush() {
+	for progress := true; progress; {
+		var replies []func(time.Duration) error
+		for _, p := range o.answered(o.newProbes()) {
+			if d := o.take(p.debt); d != nil {
+				replies = append(replies, d.send(o, p.err))
+			}
+		}
+		progress = false
+		deadline := o.now() + o.config.Timeout
+		for _, await := range replies {
+			err := await(deadline)
+			progress = progress || err == nil || store.Permanent(err)
+		}
+	}
+}
+
+// newProbes chooses a batch at random. Its debts stay kept, where they can grow and Forget finds
+// them. Settlements come first, since a kept refund may be for their tokens.
+func (o *Outbox) newProbes() []probe {
+	var first, last []probe
+	var reports []func()
+	o.mu.Lock()
+	for id, d := range o.kept {
+		if len(first)+len(last) == FlushBatch {
+			break
+		}
+		report, remains := o.pruneLocked(d)
+		if report != nil {
+			reports = append(reports, report)
+		}
+		if _, isSum := d.(*sum); remains && isSum {
+			last = append(last, probe{debt: id, call: d.probe(o)})
+		} else if remains {
+			first = append(first, probe{debt: id, call: d.probe(o)})
+		}
+	}
+	o.mu.Unlock()
+	for _, report := range reports {
+		report()
+	}
+	return append(first, last...)
+}
+
+// answered sends the probes, and returns those after which waiting longer would not help.
+func (o *Outbox) answered(probes []probe) (ready []probe) {
+	for _, p := range probes {
+		p.call.Start()
+	}
+	deadline := o.now() + o.config.Timeout
+	for _, p := range probes {
+		_, p.err = o.wait(o.config.Lifetime, p.call, deadline)
+		// A store that is full refuses the probe, but settles an open ticket, which frees memory.
+		settlesAnyway := p.call.Triples > 0 && store.Replied(p.err, "OOM")
+		if p.err == nil || p.call.Written() && (store.Permanent(p.err) || settlesAnyway) {
+			ready = append(ready, p)
+		}
+		p.call.Release()
+	}
+	return ready
+}
+
+// take removes and returns what is left of a debt, or nil.
+func (o *Outbox) take(which id) (taken debt) {
+	var report func()
+	o.mu.Lock()
+	if d := o.kept[which]; d != nil {
+		var remains bool
+		if report, remains = o.pruneLocked(d); remains {
+			o.removeLocked(d)
+			taken = d
+		}
+	}
+	o.mu.Unlock()
+	if report != nil {
+		report()
+	}
+	return taken
+}
+
+func (o *Outbox) command(words ...string) *store.Call {
+	call := o.config.Client.NewCall()
+	call.Args = append(call.Args, words...)
+	return call
+}
+
+func (o *Outbox) wait(ctx context.Context, call *store.Call, deadline time.Duration) ([]int64, error) {
+	integers := store.PolicyIntegers
+	switch call.Args[0] {
+	case "CL.PDEBIT":
+		integers = 5
+	case "CL.RELEASE":
+		integers = 1
+	}
+	return o.config.Wait(ctx, call, deadline, integers)
+}
