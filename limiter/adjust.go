@@ -11,8 +11,9 @@ import (
 	"github.com/cellserver/cellserver/internal/limitstate"
 )
 
-// Settle corrects an estimate once the real cost is known. Prefer [Limiter.Reserve], which leaves that to
-// the store, and so is exact across stalls, failovers and the end of a window.
+// Settle corrects an estimate once the real cost is known. Use [Limiter.Reserve] instead. Settle has to
+// guess what the store has taken, and so can book the wrong cost after a stall or a lost reply, at the end
+// of a window, and in a shadow limit.
 //
 // For the limits of d that have this name, it charges or refunds the difference between cost and what d
 // has paid so far. A charge may overdraw the limit, which then refuses calls until the debt is paid off
@@ -47,18 +48,18 @@ func (l *Limiter) Settle(ctx context.Context, d Decision, name string, cost int6
 		return ErrClosed
 	}
 	var errs []error
-	found, deadline := false, l.now()+l.config.Timeout
+	found, start := false, l.now()
 	for i := range d.policies {
 		if p := &d.policies[i]; strings.EqualFold(p.Name, name) {
 			if found = true; d.Allowed {
-				errs = append(errs, l.settlePolicy(d.Limits, p, cost, deadline))
+				errs = append(errs, l.settlePolicy(d.Limits, p, cost, start+l.config.PolicyTimeout))
 			}
 		}
 	}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Name == name && s.Algorithm != Concurrency && s.Policy == "" {
 			if found = true; d.Allowed && s.takesTokens() {
-				errs = append(errs, l.settle(s, cost, deadline))
+				errs = append(errs, l.settle(s, cost, start+l.config.Timeout))
 			}
 		}
 	}

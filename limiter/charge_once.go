@@ -43,6 +43,7 @@ func (l *Limiter) ChargeOnce(ctx context.Context, id string, limit LimitOrPolicy
 	case r.rules > 0 && r.refuseIfZero(0):
 		r.conclude()
 	default:
+		r.timeout = max(l.config.Timeout, l.policyTimeout(ctx))
 		r.chargeOnce(tokens, chargeID)
 	}
 	r.policies = nil // there is nothing to settle
@@ -68,7 +69,7 @@ func (r *request) chargeOnce(tokens int64, chargeID string) {
 	ticket, caller := hex.EncodeToString(sum[:16]), t.Key
 	if r.remote != nil {
 		s := &settlement{Ticket: ticket, Triples: triples, HasID: true, EndedAt: r.start, SendBy: r.start + outbox.IDResendTime}
-		err := r.outbox.Settle(s, r.config.Timeout, func(call *store.Call, integers []int64) {
+		err := r.outbox.Settle(s, r.timeout, func(call *store.Call, integers []int64) {
 			if policy := policyWithPlaces(call.Limits()); policy != "" { // CL.SETTLE ignores such a cost
 				r.Err = errNeedsReserve(policy)
 				r.outbox.Drop(t.Charge, r.Err)
@@ -76,7 +77,7 @@ func (r *request) chargeOnce(tokens int64, chargeID string) {
 				r.readPolicyReply(call, integers)
 			}
 		})
-		r.Err = cmp.Or(err, r.Err)
+		r.Err = cmp.Or(policyError(err), r.Err)
 	}
 	if errors.Is(r.Err, ErrUnsupported) || !r.chargeIDs.Add(ticket, caller) {
 		tokens = 0

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ func (l *Limiter) Close() error {
 			l.remote.abort()
 			endsWithin(drained, abortTime)
 			l.outbox.Close(ErrClosed)
+			l.remote.sweepHealth(math.MaxInt64)
 			endsWithin(inBackground(l.remote.client.Close), disconnectTime)
 		}
 		l.local.Clear()

@@ -38,7 +38,13 @@ type Config struct {
 	// a second. So a process that is short of CPU keeps using the store.
 	Timeout time.Duration
 
-	// ConnectTimeout bounds an attempt to connect, and so how long New blocks. The default is 1 s.
+	// PolicyTimeout extends Timeout for a call with a Policy, a reservation and a charge with an ID. A
+	// decision or a charge uses at most half of the time that its context has left. The default is Timeout
+	// if that is set, and otherwise 100 ms, which suits a store in another zone.
+	PolicyTimeout time.Duration
+
+	// ConnectTimeout bounds an attempt to connect, and how long New blocks. By default New blocks for
+	// 1 s at most, and an attempt may take that or PolicyTimeout, whichever is longer.
 	ConnectTimeout time.Duration
 
 	// MaxPending is the number of commands that may be queued or unanswered for each master. Further
@@ -83,6 +89,9 @@ type Observer interface {
 	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, or that
 	// master refuses a command which a limit needs. It is called with nil when that has ended or the
 	// Limiter no longer needs the master.
+	//
+	// Failure modes can also decide while all masters work. addr is then "policy NAME" for a policy that
+	// the store rejects, or "some calls" if too few calls fail to open a circuit breaker.
 	ObserveHealth(addr string, err error)
 }
 
@@ -114,6 +123,8 @@ const (
 	// defaultClosedTimeout is the default Timeout of a call that would otherwise be refused.
 	defaultClosedTimeout = 500 * time.Millisecond
 
+	defaultConnectTimeout = time.Second
+
 	defaultPrefix = "rl:"
 	minLocalShare = 0.0001
 	minLocalBytes = 8 << 20
@@ -121,8 +132,9 @@ const (
 )
 
 func (c *Config) setDefaults() {
+	c.PolicyTimeout = cmp.Or(c.PolicyTimeout, c.Timeout, 100*time.Millisecond)
 	c.Timeout = cmp.Or(c.Timeout, 5*time.Millisecond)
-	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, time.Second)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, min(max(defaultConnectTimeout, c.PolicyTimeout), time.Hour))
 	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	c.LocalShare = cmp.Or(c.LocalShare, 1)
 	c.MaxLocalBytes = cmp.Or(c.MaxLocalBytes, 64<<20)
@@ -143,6 +155,8 @@ func (c *Config) validate() error {
 	}
 	check(c.Timeout >= 10*time.Microsecond && c.Timeout <= time.Hour,
 		"Timeout must be from 10µs to 1h")
+	check(c.PolicyTimeout >= c.Timeout && c.PolicyTimeout <= max(c.Timeout, time.Hour),
+		"PolicyTimeout must be from Timeout to 1h")
 	check(c.ConnectTimeout >= time.Millisecond && c.ConnectTimeout <= time.Hour,
 		"ConnectTimeout must be from 1ms to 1h")
 	check(c.MaxPending >= 0, "MaxPending is negative")

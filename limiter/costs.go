@@ -13,6 +13,7 @@ type costLine struct {
 	name     string
 	isPolicy bool
 	estimate int64
+	given    bool  // the estimate is not the default
 	cost     int64 // the estimate, until something is reported
 	reported bool
 }
@@ -21,11 +22,11 @@ func newCostSheet(c *mixedCall) costSheet {
 	sheet := make(costSheet, len(c.isPolicy))
 	for i := range c.all.Limits {
 		s := &c.all.Limits[i]
-		sheet[s.position] = costLine{name: s.Name, estimate: s.Cost, cost: s.Cost}
+		sheet[s.position] = costLine{name: s.Name, estimate: s.Cost, given: c.limits[i].Cost != 0, cost: s.Cost}
 	}
 	for i := range c.all.policies {
 		p := &c.all.policies[i]
-		sheet[p.position] = costLine{name: p.Name, isPolicy: true, estimate: p.Cost, cost: p.Cost}
+		sheet[p.position] = costLine{name: p.Name, isPolicy: true, estimate: p.Cost, given: c.policies[i].Cost != 0, cost: p.Cost}
 	}
 	return sheet
 }
@@ -40,20 +41,46 @@ func (sheet costSheet) positionsOf(tokens int64, names []string) (positions []in
 			return nil, fmt.Errorf("limiter: the reservation has no limit or policy named %.80q", name)
 		}
 	}
-	allAreOne := !slices.ContainsFunc(sheet, func(line costLine) bool { return line.estimate != 1 })
+	rank := 0
+	for _, line := range sheet {
+		rank = max(rank, line.rank())
+	}
 	for i, line := range sheet {
 		switch {
 		case len(names) > 0 && !slices.ContainsFunc(names, line.isNamed):
-		case len(names) == 0 && line.estimate == 1 && !allAreOne:
+		case len(names) == 0 && line.rank() < rank:
 		case len(names) == 0 && len(positions) > 0 && line.estimate != sheet[positions[0]].estimate:
 			first := sheet[positions[0]].name
-			return nil, fmt.Errorf("limiter: the estimates for %q and %q differ, so name the limit, as in Add(%d, %[1]q)",
-				first, line.name, tokens)
+			return nil, fmt.Errorf("limiter: the estimates for %q and %q differ, so name the limit, as in Add(%d, %q)",
+				first, line.name, tokens, sheet.largest())
 		default:
 			positions = append(positions, i)
 		}
 	}
 	return positions, nil
+}
+
+// rank is highest for the lines that a cost without a name goes to. The others count the call itself.
+func (line costLine) rank() int {
+	switch {
+	case line.estimate != 1:
+		return 2
+	case line.given:
+		return 1
+	}
+	return 0
+}
+
+// largest returns the name with the largest estimate, which most likely counts tokens. It reads only
+// what never changes.
+func (sheet costSheet) largest() (name string) {
+	most := int64(-1)
+	for i := range sheet {
+		if line := &sheet[i]; line.estimate > most {
+			name, most = line.name, line.estimate
+		}
+	}
+	return name
 }
 
 func (line costLine) isNamed(name string) bool {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/undo"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -26,8 +26,8 @@ func (p Policy) addTo(c *mixedCall) {
 	c.policies, c.isPolicy = append(c.policies, p), append(c.isPolicy, true)
 }
 
-// Decide is [Limiter.Allow] and [Limiter.Check] in one call, for up to 64 limits and policies. It takes
-// from all or from none. Each is for its own Key or, if that is empty, for id:
+// Decide allows or refuses a call. It takes the Cost of up to 64 limits and policies, from all or from
+// none. Each is for its own Key or, if that is empty, for id:
 //
 //	d := l.Decide(ctx, "{acme}alice", limiter.Policy{Name: "api"}, limiter.Policy{Name: "tokens", Key: "acme", Cost: 600})
 //
@@ -37,22 +37,33 @@ func (p Policy) addTo(c *mixedCall) {
 // On a single server the call is one command. In a cluster it takes a step for each hash slot, in the
 // order of the call, and each step has the whole timeout. The first refusal stops the rest, and the earlier
 // steps are undone, so list the narrowest caller first. A Limit with Lease or Split is a step of its own.
-// So is each caller if the store lacks CL.MCHECK or one of the policies.
+// So is each caller if the store lacks CL.MCHECK.
 func (l *Limiter) Decide(ctx context.Context, id string, limits ...LimitOrPolicy) Decision {
 	start := l.now()
 	c := l.newMixedCall(id, limits)
+	c.undoFunc = undo.From(ctx)
 	switch {
+	case c.undoFunc != nil:
 	case len(c.policies) == 0:
 		return l.Allow(ctx, c.limits...)
 	case len(c.limits) == 0 && !hasSeveralCallers(id, c.policies):
 		return l.Check(ctx, id, c.policies...)
 	}
+	return c.check(ctx, start)
+}
+
+// check decides on a call that is no reservation.
+func (c *mixedCall) check(ctx context.Context, start time.Duration) Decision {
 	d := c.decide(ctx, start)
-	for _, s := range c.steps {
-		s.release()
+	if d.Allowed && c.undoFunc != nil {
+		*c.undoFunc = c.undo
+	} else {
+		for _, s := range c.steps {
+			s.release()
+		}
+		c.all.release()
 	}
-	c.all.release()
-	l.observe(ctx, d, l.since(start))
+	c.limiter.observe(ctx, d, c.limiter.since(start))
 	return d
 }
 
@@ -62,6 +73,7 @@ type mixedCall struct {
 	limiter   *Limiter
 	id        string
 	reserving bool
+	undoFunc  *undo.Func // nil unless the caller may take the call back
 	limits    []Limit
 	policies  []Policy
 	isPolicy  []bool // by position
@@ -123,89 +135,10 @@ func (c *mixedCall) prepare(ctx context.Context) error {
 	return err
 }
 
-// A stepKey is the same for the limits and policies that one step decides.
-type stepKey struct {
-	plain  bool // the step uses the commands of Allow, Acquire or Check
-	last   bool
-	number int // a hash slot, or what else tells steps apart
-	caller string
-}
-
-type plannedStep struct {
-	stepKey
-	members uint64
-}
-
-// plan divides members into steps, in the order in which their keys first appear. Each call of keyOf gets
-// either a Limit with its item, or a policy.
-func (c *mixedCall) plan(members uint64, keyOf func(*Status, *item, *policyCall) stepKey) (steps []plannedStep) {
-	var last uint64
-	rule, policy := -1, -1
-	for position, isPolicy := range c.isPolicy {
-		if isPolicy {
-			policy++
-		} else {
-			rule++
-		}
-		var key stepKey
-		switch bit := uint64(1) << position; {
-		case members&bit == 0:
-			continue
-		case isPolicy:
-			key = keyOf(nil, nil, &c.all.policies[policy])
-		case c.all.Limits[rule].Unlimited: // it counts only a call that has passed
-			last |= bit
-			continue
-		default:
-			key = keyOf(&c.all.Limits[rule], &c.all.items[rule], nil)
-		}
-		at := slices.IndexFunc(steps, func(s plannedStep) bool { return s.stepKey == key })
-		if at < 0 {
-			at, steps = len(steps), append(steps, plannedStep{stepKey: key})
-		}
-		steps[at].members |= 1 << position
-	}
-	if last != 0 {
-		steps = append(steps, plannedStep{stepKey{plain: true, last: true}, last})
-	}
-	return steps
-}
-
-// planTriples plans a command of triples for each hash slot, or one for all.
-func (c *mixedCall) planTriples(members uint64, bySlot bool) []plannedStep {
-	return c.plan(members, func(s *Status, it *item, p *policyCall) stepKey {
-		switch {
-		case s != nil && (s.Algorithm == Concurrency || c.limiter.remote != nil && !fitsTriple(s, it)):
-			return stepKey{plain: true, number: int(s.position)}
-		case !bySlot:
-			return stepKey{number: -1}
-		case s != nil:
-			return stepKey{number: slot.Of(it.key)}
-		}
-		return stepKey{number: slot.Of([]byte(p.Key))}
-	})
-}
-
-// planPlain plans for a store without triples: a step for each caller's policies, and one for each run of
-// Limits.
-func (c *mixedCall) planPlain(members uint64) []plannedStep {
-	run := 0
-	return c.plan(members, func(s *Status, _ *item, p *policyCall) stepKey {
-		if s != nil {
-			return stepKey{plain: true, number: run}
-		}
-		run++
-		if p.limitsPlaces() { // CL.CHECK rejects it, which must not keep the others from the store
-			return stepKey{plain: true, number: -2, caller: p.Key}
-		}
-		return stepKey{plain: true, number: -1, caller: p.Key}
-	})
-}
-
 // askInSteps stops at the first step that does not allow the call, and then undoes all.
 func (c *mixedCall) askInSteps(ctx context.Context) {
 	remote := c.limiter.remote
-	pending := c.planTriples(1<<len(c.isPolicy)-1, remote != nil && remote.client.Clustered())
+	pending := c.planAll()
 	for len(pending) > 0 {
 		next := pending[0]
 		pending = pending[1:]
@@ -213,25 +146,32 @@ func (c *mixedCall) askInSteps(ctx context.Context) {
 			pending = append(c.planPlain(next.members), pending...)
 			continue
 		}
-		s := c.newStep(next.members)
+		s := c.newStep(ctx, next.members)
 		var err error
-		switch mayBeUndone := len(pending) > 0 && !pending[0].last; {
+		switch mayBeUndone := len(pending) > 0 && !pending[0].last || c.undoFunc != nil; {
+		case next.rejection != nil:
+			s.noteAsked(nil, false)
+			s.state, err = unsent, next.rejection
 		case next.plain || remote == nil:
-			s.askPlainly(ctx)
+			err = s.askPlainly(ctx)
 		case c.reserving:
 			err = s.askTriples(ctx, reservationTTL)
 		case mayBeUndone:
 			err = s.askTriples(ctx, stepTTL)
 		case len(s.policies) == 0 || s.rules == 0 && s.hasOneCaller():
-			s.askPlainly(ctx)
+			err = s.askPlainly(ctx)
 		default:
 			err = s.askTriples(ctx, 0)
 		}
+		if next.rejection == nil && errors.Is(err, ErrUnknownPolicy) {
+			if rejected, ok := c.planRejected(next.members, err); ok {
+				next.members &^= rejected.members
+				pending = append([]plannedStep{rejected, next}, pending...)
+				continue
+			}
+		}
 		switch {
-		case errors.Is(err, ErrUnsupported),
-			// An unknown policy must not keep the store from counting for the other callers. A reservation
-			// needs no such care, since its costs are charged later.
-			errors.Is(err, ErrUnknownPolicy) && !c.reserving && len(c.planPlain(next.members)) > 1:
+		case errors.Is(err, ErrUnsupported) && s.triples != nil:
 			pending = append(c.planPlain(next.members), pending...)
 			continue
 		case store.Replied(err, "CROSSSLOT") && next.number < 0: // the server has become a cluster
@@ -241,22 +181,26 @@ func (c *mixedCall) askInSteps(ctx context.Context) {
 			s.failWith(ctx, err)
 		}
 		if c.steps = append(c.steps, s); !s.Allowed {
-			c.undo()
+			_ = c.undo() // what the store has not got is kept, or reported
 			return
 		}
 	}
 }
 
-func (c *mixedCall) undo() {
+func (c *mixedCall) undo() (err error) {
 	for _, s := range c.steps {
-		s.undo()
+		err = cmp.Or(err, s.undo())
 	}
+	return err
 }
 
-func (c *mixedCall) newStep(members uint64) *step {
+func (c *mixedCall) newStep(ctx context.Context, members uint64) *step {
 	all := c.all
 	r := c.limiter.newRequest(c.limiter.now(), 0)
 	r.members, r.timeout, r.acquiring = members, all.timeout, c.reserving
+	if c.reserving || len(c.policies) > 0 {
+		r.timeout = max(r.timeout, r.policyTimeout(ctx))
+	}
 	for i := range all.Limits {
 		if r.has(all.Limits[i].position) {
 			r.Limits, r.items = append(r.Limits, all.Limits[i]), append(r.items, all.items[i])

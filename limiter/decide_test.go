@@ -257,7 +257,7 @@ func TestUnknownPolicyLeavesOtherCallersToTheStore(t *testing.T) {
 		}
 		l, _ := f.limiter(t, Config{})
 		d := l.Decide(t.Context(), "alice", perUser, Policy{Name: "typo", OnFailure: FailOpen}, orgTokens)
-		wantOwners(t, d, "calls@alice:store typo@alice:fail_open *tokens/all@acme:store")
+		wantOwners(t, d, "*calls@alice:store typo@alice:fail_open tokens/all@acme:store")
 		if !d.Allowed || !errors.Is(d.Err, ErrUnknownPolicy) {
 			t.Errorf("got %s, %v", summary(d), d.Err)
 		}

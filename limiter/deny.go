@@ -17,7 +17,7 @@ func (l *Limiter) hashWithoutReserve(r rule) uint64 {
 
 // askDenyCache repeats recent refusals.
 func (r *request) askDenyCache() {
-	if r.denied == nil {
+	if r.denied == nil || r.uncached {
 		return
 	}
 	for i := range r.items {

@@ -6,29 +6,30 @@
 //	}
 //	defer l.Close()
 //
-//	d := l.Allow(ctx, limiter.Limit{Name: "login", Key: user, Count: 5, Period: time.Hour})
+//	d := l.Decide(ctx, user, limiter.Limit{Name: "login", Count: 5, Period: time.Hour})
 //	if !d.Allowed {
 //		// Refuse the call; it can pass after d.RetryAfter.
 //	}
 //
-// [Limiter.Allow] always returns a decision. If the store has not answered within
-// [Config.Timeout], each limit's [FailureMode] decides, and a circuit breaker for each master then
-// spares later calls the wait. Without a URL, the server's own engine decides in process.
+// A [Limit] has its numbers in your code. A [Policy] names limits that the server keeps, so that its
+// plans, overrides and bans apply. Four calls cover most programs:
 //
-// A limit counts by one of several algorithms, which mix in one call; see [Algorithm].
-// [Limiter.Acquire] also limits the calls in flight, and [Limiter.Wait] queues calls instead of
-// refusing them.
+//   - [Limiter.Decide] allows or refuses a call whose cost is known.
+//   - [Limiter.Reserve] is for a call whose cost is known only at its end, or that holds a place.
+//   - [Limiter.Wait] sleeps until a call may go ahead.
+//   - [Limiter.ChargeOnce] books a cost or a refund that belongs to no call.
 //
-// [Limiter.Check] names a policy in place of numbers, so that the server's plans, overrides and bans
-// apply. [Limiter.Decide] mixes limits and policies, each for a caller of its own, and
-// [Limiter.Reserve] does so for a cost that is known only when the call ends. [Limiter.ChargeOnce]
-// takes a cost that may be reported twice. [Limiter.Close] settles what is still open.
+// Packages httplimit and grpclimit make these calls for a server, and promlimit has metrics.
 //
-// Concurrent calls share pipelines on one connection to each master. A charge never counts twice. When
-// the store refuses a Limit, the Limiter repeats that refusal for up to a second without asking again.
-// [Limit.Lease] and [Limit.Split] take load off a single busy key.
+// # Outages
 //
-// Packages httplimit and grpclimit turn decisions into responses, and promlimit into metrics.
-// In the repository, docs/reference/outages.md says what happens while the store is down, and
-// docs/reference/go-library.md says how many extra calls each mechanism can admit.
+// Every call returns a decision. If the store does not answer in time, each limit's [FailureMode]
+// decides, and costs are sent when the store is back. Without a URL, the server's own engine decides in
+// process, which suits tests. In the repository, docs/reference/outages.md has the rules.
+//
+// # Other calls
+//
+// Allow and Check are Decide for only limits or only policies, and take a little less CPU time. Acquire
+// is Reserve for places without a cost to settle. Charge, ChargeAgo, Debit and Credit are for a cost
+// that has no ID, and can lose it if a reply is lost. Reserve replaces [Limiter.Settle].
 package limiter

@@ -9,14 +9,14 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-func ExampleLimiter_Check() {
+func ExampleLimiter_Decide_policy() {
 	// With a URL, the server's policy file would supply the limits, and Fallback only stand in for them.
 	l, _ := limiter.New(limiter.Config{})
 	defer l.Close()
 
 	api := limiter.Policy{Name: "api", Fallback: []limiter.Limit{{Count: 2, Period: time.Hour}}}
 	for range 3 {
-		d := l.Check(context.Background(), "acme", api)
+		d := l.Decide(context.Background(), "acme", api)
 		fmt.Println(d.Allowed, d.Blocked, d.Limits[0].Name, d.Limits[0].Remaining)
 	}
 	// Output:
@@ -25,21 +25,20 @@ func ExampleLimiter_Check() {
 	// false false api/fallback 0
 }
 
-// Calls pass while the budget has tokens left, and each is charged what it turns out to cost.
-func ExampleLimiter_Charge() {
+// A webhook can deliver an event twice, and its cost still counts once.
+func ExampleLimiter_ChargeOnce() {
 	l, _ := limiter.New(limiter.Config{})
 	defer l.Close()
 
-	ctx := context.Background()
-	tokens := limiter.Policy{Name: "tokens", Free: true, Fallback: []limiter.Limit{{Count: 1000, Period: 1000 * time.Hour}}}
-	for l.Check(ctx, "acme", tokens).Allowed {
-		d := l.Charge(ctx, "acme", tokens, 400)
+	tokens := limiter.Limit{Name: "tokens", Count: 1000, Period: 1000 * time.Hour}
+	for _, event := range []string{"event-81", "event-81", "event-82"} {
+		d := l.ChargeOnce(context.Background(), "acme", tokens, 400, event)
 		fmt.Println(d.Limits[0].Remaining)
 	}
 	// Output:
 	// 600
+	// 600
 	// 200
-	// 0
 }
 
 // Each request counts as one call of its user, and draws on the organisation's budget.
@@ -55,7 +54,7 @@ func ExampleLimiter_Reserve() {
 		r := l.Reserve(context.Background(), "{acme}alice", calls, tokens)
 		defer r.Settle()
 		if fmt.Println(r.Allowed, r.Limits[0].Remaining, r.Limits[1].Remaining); r.Allowed {
-			r.Add(750)
+			r.Add(750, "tokens")
 		}
 	}
 	for range 3 {

@@ -17,9 +17,9 @@ func Example() {
 	}
 	defer l.Close()
 
-	login := limiter.Limit{Name: "login", Key: "alice", Count: 2, Period: time.Hour, OnFailure: limiter.FailClosed}
+	login := limiter.Limit{Name: "login", Count: 2, Period: time.Hour, OnFailure: limiter.FailClosed}
 	for range 3 {
-		d := l.Allow(context.Background(), login)
+		d := l.Decide(context.Background(), "alice", login)
 		fmt.Println(d.Allowed, d.Limits[0].Remaining, d.RetryAfter.Round(10*time.Minute))
 	}
 	// Output:
@@ -29,14 +29,14 @@ func Example() {
 }
 
 // A call that one limit refuses takes nothing from the others.
-func ExampleLimiter_Allow_severalLimits() {
+func ExampleLimiter_Decide() {
 	l, _ := limiter.New(limiter.Config{})
 	defer l.Close()
 
-	user := limiter.Limit{Name: "user", Key: "alice", Count: 2, Period: time.Hour}
+	user := limiter.Limit{Name: "user", Count: 2, Period: time.Hour}
 	team := limiter.Limit{Name: "team", Key: "acme", Count: 10, Period: 24 * time.Hour}
 	for range 3 {
-		d := l.Allow(context.Background(), user, team)
+		d := l.Decide(context.Background(), "alice", user, team)
 		fmt.Println(d.Allowed, d.Limits[d.Decisive].Name, d.Limits[1].Remaining)
 	}
 	// Output:
@@ -60,24 +60,6 @@ func ExampleLimit_headroom() {
 	}
 	fmt.Println(jobs, l.Allow(context.Background(), interactive).Allowed)
 	// Output: 8 true
-}
-
-// The cost of a language model's answer is known only when it is complete.
-func ExampleLimiter_Settle() {
-	l, _ := limiter.New(limiter.Config{})
-	defer l.Close()
-	ctx := context.Background()
-
-	tokens := limiter.Limit{Name: "tokens", Key: "alice", Count: 5000, Period: 30 * 24 * time.Hour, Cost: 1000}
-	d := l.Allow(ctx, tokens)
-	fmt.Println(d.Limits[0].Remaining)
-	if err := l.Settle(ctx, d, "tokens", 3200); err != nil {
-		log.Print(err)
-	}
-	fmt.Println(l.Allow(ctx, tokens).Limits[0].Remaining)
-	// Output:
-	// 4000
-	// 800
 }
 
 // Wait paces outbound calls, here to 200 a second.

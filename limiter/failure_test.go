@@ -301,8 +301,8 @@ func TestRejectedCommandLeavesTheBreakerClosed(t *testing.T) {
 		f := newFakeStore()
 		l, r := f.limiter(t, Config{})
 		f.answerAll("-WRONGTYPE Operation against a key holding the wrong kind of value")
-		callFor(l, time.Second, ample)
-		if r.wantHealth(t); r.logged("WRONGTYPE") != 1 {
+		callFor(l, 2*time.Second, ample)
+		if r.wantHealth(t, "some calls false"); r.logged("rejects a command") != 1 {
 			t.Errorf("the log is:\n%s", &r.log)
 		}
 	})

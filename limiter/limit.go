@@ -52,8 +52,7 @@ type Limit struct {
 	Cost int64
 
 	// Free makes the call take no tokens, so that it is refused only while the limit is overdrawn.
-	// Use it before a cost that [Limiter.Settle] or [Limiter.Debit] charges afterwards. Cost must
-	// be 0.
+	// Use it before a cost that is reported to a [Reservation] or charged afterwards. Cost must be 0.
 	Free bool
 
 	// MayBeZero says that a Count of 0 is meant, and not forgotten. Such a limit refuses every call
@@ -215,7 +214,7 @@ func (lim *Limit) fault() string {
 	case !lim.isZero() && (lim.Burst < 1 || lim.Burst > maxTokens):
 		return "Burst must be from 1 to 10^15"
 	case lim.Cost < 0:
-		return "Cost is negative; Settle gives tokens back"
+		return "Cost is negative; Credit gives tokens back"
 	case lim.Free && lim.Cost != 0:
 		return "a Free call has no Cost"
 	case period <= 0 || period > maxRefill || period%time.Millisecond != 0:

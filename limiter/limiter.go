@@ -19,6 +19,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/waitline"
 )
 
 var (
@@ -48,6 +49,7 @@ type Limiter struct {
 	recounts recountWatch
 
 	reservations   reservationTable
+	lines          waitline.Lines
 	chargeIDs      outbox.IDs
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
@@ -69,13 +71,14 @@ type Limiter struct {
 }
 
 // New returns a Limiter, which must be closed after use. It blocks until it has connected, for at
-// most ConnectTimeout. Only a faulty Config is an error: if the store is down, the Limiter starts
-// with its failure modes and connects when it can.
+// most a second or ConnectTimeout. Only a faulty Config is an error: if the store is down, the Limiter
+// starts with its failure modes and connects when it can.
 func New(config Config) (*Limiter, error) { return newLimiter(config, nil) }
 
 // newLimiter is New with a replacement for the network, for tests.
 func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limiter, error) {
 	closedTimeout := cmp.Or(config.Timeout, defaultClosedTimeout)
+	startTimeout := cmp.Or(config.ConnectTimeout, defaultConnectTimeout)
 	config.setDefaults()
 	err := config.validate()
 	if err != nil {
@@ -109,17 +112,21 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 		}
 		l.leases = lease.NewTable(l.now, config.Timeout/2)
 		l.turns = new([1024]atomic.Uint32)
-		l.remote = &remote{epoch: l.epoch, log: l.log, client: store.Open(store.Options{
+		l.remote = &remote{epoch: l.epoch, log: l.log}
+		l.remote.rejected.Changed = func(name string, cause error) { l.healthChanged("policy "+name, cause) }
+		l.remote.failedCalls.Changed = func(cause error) { l.healthChanged("some calls", cause) }
+		l.remote.client = store.Open(store.Options{
 			Target:         target,
 			TLSConfig:      config.TLS,
 			Timeout:        config.Timeout,
-			LongTimeout:    closedTimeout,
+			LongTimeout:    max(closedTimeout, config.PolicyTimeout),
+			StartTimeout:   startTimeout,
 			ConnectTimeout: config.ConnectTimeout,
 			DeadTimeout:    3 * l.longTimeout(),
 			MaxPending:     config.MaxPending,
-			OnHealth:       l.healthChanged,
+			OnHealth:       l.masterChanged,
 			Dial:           dial,
-		})}
+		})
 		l.remote.lifetime, l.remote.abort = context.WithCancel(context.Background())
 		l.outbox = l.newOutbox()
 		l.background.Go(func() { l.every(outbox.FlushInterval, l.outbox.Flush) })
@@ -129,6 +136,9 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 }
 
 func (l *Limiter) sweep() {
+	if l.remote != nil {
+		l.remote.sweepHealth(l.now())
+	}
 	l.local.Sweep(l.unixNanos(l.now()))
 	if n := l.reservations.settleLost(); n > 0 {
 		l.log.lostReservations(n)
@@ -153,6 +163,9 @@ func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
 }
 
 func (l *Limiter) observe(ctx context.Context, d Decision, elapsed time.Duration) {
+	if d.Err != nil && l.remote != nil {
+		l.remote.noteFailure(&d)
+	}
 	if o := l.config.Observer; o != nil {
 		o.ObserveDecision(ctx, d, elapsed)
 	}
@@ -166,15 +179,6 @@ func (l *Limiter) since(start time.Duration) time.Duration {
 	return l.now() - start
 }
 
-func (l *Limiter) healthChanged(addr string, cause error) {
-	if !l.closed.Load() {
-		l.log.health(addr, cause)
-	}
-	if o := l.config.Observer; o != nil {
-		o.ObserveHealth(addr, cause)
-	}
-}
-
 func (l *Limiter) now() time.Duration { return time.Since(l.epoch) }
 
 // unixNanos converts an instant for the local table. Like the server, the Limiter reads the wall
@@ -182,7 +186,15 @@ func (l *Limiter) now() time.Duration { return time.Since(l.epoch) }
 func (l *Limiter) unixNanos(instant time.Duration) int64 { return l.epoch.UnixNano() + int64(instant) }
 
 // longTimeout is for commands that no request is waiting for.
-func (l *Limiter) longTimeout() time.Duration { return max(l.config.Timeout, l.config.ConnectTimeout) }
+func (l *Limiter) longTimeout() time.Duration {
+	return max(l.config.PolicyTimeout, l.config.ConnectTimeout)
+}
+
+// policyTimeout leaves half of the time until the deadline of ctx, since a call whose context ends is
+// refused, whatever its failure mode.
+func (l *Limiter) policyTimeout(ctx context.Context) time.Duration {
+	return min(l.config.PolicyTimeout, longestWait(ctx)/2)
+}
 
 // every calls work at an interval, until the Limiter is closed.
 func (l *Limiter) every(interval time.Duration, work func()) {

@@ -27,7 +27,7 @@ type logger struct {
 
 	nextInvalid, nextRejected, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
 
-	toldOfTriples, toldOfLost atomic.Bool
+	toldOfTriples, toldOfLost, toldOfSchedule, toldOfBareCost atomic.Bool
 }
 
 func newLogger(to *slog.Logger) *logger {
@@ -108,7 +108,7 @@ func (l *logger) dropped(now time.Duration, name string, tokens int64, cause err
 
 func (l *logger) placeLost(now time.Duration, name string) {
 	if due(&l.nextPlaceLost, now) {
-		l.log(slog.LevelWarn, "limiter: a request goes on without its place, since the store has refused to renew it", "limit", name)
+		l.log(slog.LevelWarn, "limiter: a request goes on without its place, which could not be renewed", "limit", name)
 	}
 }
 
@@ -122,6 +122,20 @@ func (l *logger) lacksTriples(err error) {
 	if !l.toldOfTriples.Swap(true) {
 		l.log(slog.LevelWarn, "limiter: using plain checks and charges, since the store lacks "+
 			"CL.MCHECK, CL.RESERVE or CL.SETTLE, or the ACL user may not run them", "error", err)
+	}
+}
+
+func (l *logger) lacksSchedule(err error) {
+	if !l.toldOfSchedule.Swap(true) {
+		l.log(slog.LevelWarn, "limiter: waiting calls keep their order only within this process, since the store "+
+			"lacks CL.PSCHEDULE, or the ACL user may not run it", "error", err)
+	}
+}
+
+func (l *logger) bareCost(name, other string) {
+	if !l.toldOfBareCost.Swap(true) {
+		l.log(slog.LevelWarn, "limiter: a cost without a name goes to several limits; name those that it is for",
+			"limit", name, "other", other)
 	}
 }
 

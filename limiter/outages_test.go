@@ -40,6 +40,8 @@ type outageStep struct {
 	Key                           string
 	Cost, Tokens                  int64
 	Times                         int
+	EveryMs                       int64 `json:"every_ms"`
+	Booked                        *int64
 	Fails                         bool
 
 	Allowed         *int
@@ -146,6 +148,11 @@ func (r *outageRun) do(step outageStep) {
 			r.reserved.Set(*cost)
 		}
 		r.reserved.Settle()
+	case step.Charge != nil && step.Times > 0:
+		for range step.Times {
+			r.do(outageStep{Charge: step.Charge, Tokens: step.Tokens})
+			time.Sleep(time.Duration(step.EveryMs) * time.Millisecond)
+		}
 	case step.Charge != nil && policies != nil:
 		l.Charge(ctx, key, policies[0], step.Tokens)
 	case step.Charge != nil && step.Tokens < 0:
@@ -156,7 +163,7 @@ func (r *outageRun) do(step outageStep) {
 		if err := cmp.Or(l.Reset(ctx, limits...), l.ResetPolicies(ctx, key, policies...)); (err != nil) != step.Fails {
 			r.t.Errorf("step %d: the error is %v", r.step, err)
 		}
-	case step.Sent != nil:
+	case step.Sent != nil || step.Booked != nil:
 		r.wantSent(step)
 	default:
 		r.t.Fatalf("step %d does nothing", r.step)
@@ -290,6 +297,14 @@ func (r *outageRun) wantSent(step outageStep) {
 			late := *cmp.Or(got.AgoMs, new(int64)) - *want.AgoMs
 			return late >= 0 && late <= r.file.SlackMs
 		})
+		if step.Booked != nil {
+			var sum int64
+			for _, sent := range r.sent {
+				tokens, _ := strconv.ParseInt(sent.Command[strings.LastIndex(sent.Command, " ")+1:], 10, 64)
+				sum += tokens
+			}
+			matches = sum == *step.Booked
+		}
 		if !matches || !maps.Equal(r.dropped, step.Dropped) {
 			sent, _ := json.Marshal(r.sent)
 			r.t.Errorf("step %d: sent %s, and dropped %v", r.step, sent, r.dropped)

@@ -2,8 +2,6 @@ package limiter
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +17,7 @@ import (
 const defaultLease = time.Minute
 
 func errNeedsReserve(policy string) error {
-	return fmt.Errorf("%w %q: it limits requests in flight, so only Reserve can use it", ErrUnknownPolicy, policy)
+	return policyError(store.NeedsReserveError(policy))
 }
 
 func isPlacesRule(text string) bool { return strings.Contains(text, " concurrent") }
@@ -123,62 +121,6 @@ func (r *request) takePlacesLocally() bool {
 		})
 	}
 	return true
-}
-
-// renewPlaces has the places of the call's steps renewed, until endRenewal.
-func (h *heldCall) renewPlaces() {
-	var ctx context.Context
-	for _, s := range h.steps {
-		if s.lease == 0 {
-			continue
-		}
-		if ctx == nil {
-			ctx, h.stopRenewal = context.WithCancel(context.Background())
-		}
-		place := slices.IndexFunc(s.Limits, func(lim Status) bool { return lim.Algorithm == Concurrency })
-		name := "" // of a shadow limit, whose place nobody misses
-		if place >= 0 {
-			name = s.Limits[place].Name
-		}
-		go s.renew(ctx, name)
-	}
-}
-
-func (h *heldCall) endRenewal() {
-	if h.stopRenewal != nil {
-		h.stopRenewal()
-	}
-}
-
-// renew repeats the step's CL.RESERVE until ctx ends. One that arrives after the settlement does nothing.
-// Like a Permit's renewal, it ignores the breaker.
-func (s *step) renew(ctx context.Context, name string) {
-	lease, lost := s.lease, false
-	for next := s.start + lease/renewalsPerTTL; s.sleepUntil(ctx, next) == nil && ctx.Err() == nil; {
-		asked := s.now()
-		if int64(asked) >= s.usable.Load() { // the ticket may have ended, and would take the estimates again
-			return
-		}
-		call := s.remote.triplesCommand(s.triples, "CL.RESERVE", s.ticket, millis(reservationTTL))
-		call.Admission = store.Always
-		call.Start()
-		integers, err := s.remote.wait(ctx, call, asked+s.longTimeout(), store.PolicyIntegers)
-		next = s.now() + lease/triesPerTTL
-		switch {
-		case err != nil:
-		case integers[0] == statusAllowed:
-			s.confirm(asked, reservationTTL)
-			lease, lost = cmp.Or(leaseOf(call.Limits()), lease), false // the plan may have changed
-			next = asked + lease/renewalsPerTTL
-		case !lost:
-			lost = true
-			s.log.placeLost(s.now(), name)
-			if o := s.permitObserver; o != nil && name != "" {
-				o.ObservePermitLost(name)
-			}
-		}
-		call.Release()
-	}
 }
 
 // shortenWaitForPlace corrects a refusal whose wait is that until a lease ends, since nearly all places

@@ -33,7 +33,7 @@ type Policy struct {
 	Cost int64
 
 	// Free makes the call take no tokens, so that it is refused only while a limit has none left. Use
-	// it before a cost that [Limiter.Settle] or [Limiter.Charge] charges afterwards. Cost must be 0.
+	// it before a cost that is reported to a [Reservation] or charged afterwards. Cost must be 0.
 	Free bool
 
 	// Fallback stands in for the policy's limits if the store fails before it has told this Limiter of
@@ -49,8 +49,7 @@ type Policy struct {
 }
 
 // ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or, except
-// in Reserve, one on requests in flight. That caller's policies are then decided as if the store were
-// down, and in Reserve so is all that shares their command.
+// in Reserve, one on requests in flight. That policy alone is then decided as if the store were down.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
 // maxPolicyWord is longer than the name of any policy or plan, in bytes.
@@ -97,22 +96,21 @@ func (p *Policy) argument() string {
 // file gives it. An identity without assignments gets the limits that the store last applied for this
 // Plan, so a change of Plan takes effect. If no limits are known, [Policy.Fallback] decides.
 func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Decision {
-	if hasSeveralCallers(id, policies) {
-		limits := make([]LimitOrPolicy, len(policies))
-		for i, p := range policies {
-			limits[i] = p
-		}
-		return l.Decide(ctx, id, limits...)
-	}
 	start := l.now()
-	r := l.newRequest(start, 0)
-	defer r.release()
-	if r.Err = r.preparePolicies(ctx, id, policies); r.Err == nil {
-		r.check(ctx)
-		r.refundLate()
+	if !hasSeveralCallers(id, policies) {
+		r := l.newRequest(start, 0)
+		defer r.release()
+		r.Err = r.preparePolicies(ctx, id, policies)
+		if r.Err != nil || r.check(ctx) {
+			l.observe(ctx, r.Decision, l.since(start))
+			return r.Decision
+		}
 	}
-	l.observe(ctx, r.Decision, l.since(start))
-	return r.Decision
+	limits := make([]LimitOrPolicy, len(policies))
+	for i, p := range policies {
+		limits[i] = p
+	}
+	return l.newMixedCall(id, limits).check(ctx, start)
 }
 
 func hasSeveralCallers(id string, policies []Policy) bool {
@@ -124,21 +122,36 @@ func hasSeveralCallers(id string, policies []Policy) bool {
 	return false
 }
 
-func (r *request) check(ctx context.Context) {
+// check decides on one caller's policies. It reports false, and takes nothing, if they need several steps
+// because the store rejects one of them.
+func (r *request) check(ctx context.Context) (decided bool) {
 	if len(r.policies) == 0 {
 		r.conclude()
-		return
+		return true
 	}
-	if r.remote != nil {
-		if r.Err = r.checkInStore(ctx); r.Err == nil {
-			return
-		}
-		if r.Err == ctx.Err() {
-			r.reportOnly(&r.policies[0])
-			return
+	if r.remote == nil {
+		r.checkWithoutStore()
+		return true
+	}
+	several := len(r.policies) > 1
+	for i := 0; i < len(r.policies) && several; i++ {
+		if r.rejectionOf(&r.policies[i], false) != nil {
+			return false
 		}
 	}
-	r.checkWithoutStore()
+	r.timeout = max(r.timeout, r.policyTimeout(ctx))
+	r.Err = r.checkInStore(ctx)
+	switch {
+	case r.Err == nil:
+	case r.Err == ctx.Err():
+		r.reportOnly(&r.policies[0])
+	case several && errors.Is(r.Err, ErrUnknownPolicy):
+		return false
+	default:
+		r.checkWithoutStore()
+	}
+	r.refundLate()
+	return true
 }
 
 // ValidatePolicies is [Validate] for the policies of one call. It cannot tell whether the store has

@@ -49,6 +49,7 @@ func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, token
 		r.reportOnly(&r.policies[0])
 		r.log.invalid(r.start, r.Err)
 	default:
+		r.timeout = max(l.config.Timeout, l.policyTimeout(ctx))
 		r.charge(tokens, age)
 	}
 	r.policies = nil // there is nothing to settle
@@ -58,7 +59,7 @@ func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, token
 func (r *request) charge(tokens int64, age time.Duration) {
 	if r.remote != nil {
 		c := r.policies[0].charge(tokens, r.start-age, r.start, age > 0)
-		if r.Err = r.chargeInStore(c, r.start+r.config.Timeout); r.Err == nil {
+		if r.Err = r.chargeInStore(c, r.deadline()); r.Err == nil {
 			return
 		}
 	}
@@ -114,12 +115,12 @@ func (l *Limiter) settlePolicy(statuses []Status, p *policyCall, cost int64, dea
 	return errors.Join(errs...)
 }
 
-// settleLocally brings a count in process to cost. A limit that the store has decided gets only further
-// tokens, and only if the store has failed to take them.
+// settleLocally brings a count in process to cost. A limit that the store has decided is corrected only
+// if the store has failed to take the correction.
 func (l *Limiter) settleLocally(s *Status, cost int64, storeFailed bool) error {
 	first, tokens := s.charged == 0, cost-s.charged
 	s.charged = cost
-	unsent := s.Source == SourceStore && storeFailed && tokens > 0 && s.OnFailure == FailLocal
+	unsent := s.Source == SourceStore && storeFailed && s.OnFailure == FailLocal
 	if tokens == 0 || s.Algorithm == Concurrency || s.Source != SourceLocal && !s.Unlimited && !unsent {
 		return nil
 	}

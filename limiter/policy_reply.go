@@ -64,7 +64,7 @@ func (r *request) belongsTo(p *policyCall, limit *store.PolicyLimit) bool {
 
 // policyError marks the store's error for a policy that it lacks, or that only CL.RESERVE can use.
 func policyError(err error) error {
-	if err != nil && (store.Replied(err, "ERR unknown policy") || store.Replied(err, "ERR the policy '")) {
+	if err != nil && store.RejectedPolicy(err) != "" {
 		return fmt.Errorf("%w (%w)", ErrUnknownPolicy, err)
 	}
 	return err
@@ -106,6 +106,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 		case !blocked:
 			p.last.BlockedUntil = 0
 		}
+		r.remote.rejected.Accepted(p.Name, call.Triples > 1)
 		p.last.Asked = r.start
 		r.policyMemory().Remember(p.caller(), p.last)
 	}

@@ -203,7 +203,7 @@ func TestBanEndsInAnOutage(t *testing.T) {
 }
 
 func TestPolicyThatFailsClosedWaitsLonger(t *testing.T) {
-	for fail, want := range map[string]time.Duration{"local": 5 * time.Millisecond, "closed": defaultClosedTimeout} {
+	for fail, want := range map[string]time.Duration{"local": 100 * time.Millisecond, "closed": defaultClosedTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()
 			l, _ := f.limiter(t, Config{})

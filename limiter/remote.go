@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/undecided"
 )
 
 // basicInterval is how long CL.THROTTLE is used once a store has not known CL.PTHROTTLE. After that
@@ -27,6 +28,9 @@ type remote struct {
 	noScheduleUntil atomic.Int64 // the store is believed not to know CL.PSCHEDULE
 
 	noTriplesUntil atomic.Int64 // nor CL.MCHECK, CL.RESERVE and CL.SETTLE
+
+	rejected    undecided.Policies
+	failedCalls undecided.Calls
 
 	// lifetime ends when Close has run out of time. It bounds the waits that no caller's context does.
 	lifetime context.Context
@@ -102,10 +106,14 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 		r.noTriplesUntil.Store(int64(r.now() + basicInterval))
 		r.log.lacksTriples(err)
 	case store.Replied(err, "CROSSSLOT"): // the caller splits the command
-	case (call.Args[0] == "CL.PTHROTTLE" || call.Args[0] == "CL.PSCHEDULE") && errors.Is(err, ErrUnsupported):
+	case call.Args[0] == "CL.PSCHEDULE" && errors.Is(err, ErrUnsupported):
+		r.noScheduleUntil.Store(int64(r.now() + basicInterval))
+		r.log.lacksSchedule(err)
+	case call.Args[0] == "CL.PTHROTTLE" && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
 	case outbox.Handles(call, err):
 	case err != nil && store.Rejected(err):
+		r.rejected.Note(policyError(err), r.now())
 		r.log.rejected(r.now(), err)
 	}
 	return integers, err

@@ -28,6 +28,7 @@ type request struct {
 	rules   int    // their number
 	members uint64 // of a step: a bit for the position of each of its limits and policies
 
+	uncached  bool    // the deny cache is not asked
 	acquiring bool    // the call may have Concurrency limits
 	permit    *Permit // has the places taken of those
 
@@ -64,11 +65,15 @@ func (l *Limiter) newRequest(start time.Duration, limits int) *request {
 func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
 	r := l.newRequest(start, len(limits))
 	defer r.release()
+	r.run(ctx, limits)
+	return r.Decision
+}
+
+func (r *request) run(ctx context.Context, limits []Limit) {
 	if r.Err = r.prepare(ctx, limits); r.Err == nil {
 		r.ask(ctx)
 		r.refundLate()
 	}
-	return r.Decision
 }
 
 // ask asks each source in turn, the cheapest first, and stops at the first that refuses. Places come
@@ -101,7 +106,7 @@ func (r *request) ask(ctx context.Context) {
 
 func (r *request) release() {
 	clear(r.items)
-	r.Decision, r.acquiring, r.permit, r.rules = Decision{}, false, nil, 0
+	r.Decision, r.acquiring, r.uncached, r.permit, r.rules = Decision{}, false, false, nil, 0
 	r.items, r.keys, r.inLocal = r.items[:0], r.keys[:0], r.inLocal[:0]
 	r.requests.Put(r)
 }

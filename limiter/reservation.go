@@ -6,6 +6,7 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"weak"
 )
@@ -25,11 +26,17 @@ type Reservation struct {
 // A heldCall is the state of a Reservation. The Limiter holds it until it is settled, and can notice
 // meanwhile that the program has lost the Reservation.
 type heldCall struct {
-	limiter     *Limiter
-	owner       weak.Pointer[Reservation]
-	steps       []*step
-	stopRenewal context.CancelFunc // nil without places in the store
-	ended       chan struct{}      // closed when the settling is over
+	limiter *Limiter
+	owner   weak.Pointer[Reservation]
+	steps   []*step
+	ended   chan struct{} // closed when the settling is over
+
+	// These are zero without places in the store.
+	renewals    []*renewal
+	renewing    sync.WaitGroup
+	stopRenewal context.CancelFunc
+	lost        chan struct{}
+	loseOnce    sync.Once
 
 	mu      sync.Mutex
 	costs   costSheet
@@ -44,7 +51,7 @@ type heldCall struct {
 //	if !r.Allowed {
 //		return errLimited
 //	}
-//	r.Add(750) // to tokens, since the estimate for api is 1
+//	r.Add(750, "tokens")
 //
 // The store records what it took under a ticket, and books the difference itself. So a settlement is sent
 // until it has an answer, and counts once. If the store lacks CL.RESERVE, and for a Limit with Lease or
@@ -67,7 +74,7 @@ func (l *Limiter) Reserve(ctx context.Context, id string, limits ...LimitOrPolic
 			r.held = h
 		} else {
 			h.endRenewal()
-			c.undo()
+			_ = c.undo() // Close reports what it cannot send
 			r.Allowed, r.Err, r.Source = false, ErrClosed, SourceNone
 		}
 	}
@@ -79,9 +86,9 @@ func (l *Limiter) Reserve(ctx context.Context, id string, limits ...LimitOrPolic
 // which nothing is ever reported keeps its estimate.
 //
 // The tokens go to the limits and policies with these names, for every caller that has them in the call.
-// Without names they go to all if those have the same estimate, and otherwise to those whose estimate is
-// not 1. If these differ too, that is an error, as are an unknown name and negative tokens. An error
-// changes nothing.
+// Without names they go to those whose estimate is not 1, or else to those that have a Cost, or else to
+// all. If the estimates of these differ, that is an error, as are an unknown name and negative tokens. An
+// error charges nothing, and the tokens are logged and reported as dropped.
 //
 // Tokens that come after Settle get [ErrSettled], and are reported as dropped. Those that come after
 // [Limiter.Close] are reported so too, and are no error.
@@ -105,6 +112,7 @@ func (r *Reservation) report(tokens int64, names []string, adding bool) error {
 		}
 	}
 	h.mu.Unlock()
+	h.reportMistake(tokens, names, positions, err)
 	for _, c := range lost {
 		if h.limiter.closed.Load() {
 			h.limiter.dropAfterEnd(c, ErrClosed)
@@ -116,10 +124,41 @@ func (r *Reservation) report(tokens int64, names []string, adding bool) error {
 	return err
 }
 
+// reportMistake tells of a cost that went nowhere, since few programs look at the error of Add, and of
+// one without a name that went to several limits.
+func (h *heldCall) reportMistake(tokens int64, names []string, positions []int, err error) {
+	switch {
+	case err != nil && tokens == 0:
+		h.limiter.log.dropped(h.limiter.now(), strings.Join(names, ", "), 0, err)
+	case err != nil && len(names) == 0:
+		h.limiter.dropped(h.costs.largest(), tokens, err)
+	case err != nil:
+		for _, name := range names {
+			h.limiter.dropped(name, tokens, err)
+		}
+	case len(names) == 0:
+		for _, i := range positions {
+			if first := h.costs[positions[0]].name; h.costs[i].name != first {
+				h.limiter.log.bareCost(first, h.costs[i].name)
+			}
+		}
+	}
+}
+
+// Lost returns a channel that is closed if the Reservation loses a place before it is settled: its lease
+// has ended without a renewal, or the store has refused one. The Limiter goes on trying to get the place
+// of a policy back. Work that must never exceed the limit should stop.
+func (r *Reservation) Lost() <-chan struct{} {
+	if r == nil || r.held == nil {
+		return nil
+	}
+	return r.held.lost
+}
+
 // Settle ends the call at the cost that has been reported, and frees its places. Further calls do nothing.
 // It takes no context, so a client cannot avoid its cost by disconnecting.
 //
-// It gives the store [Config.Timeout] for each step. The error is only for information: a settlement
+// It gives the store [Config.PolicyTimeout] for each step. The error is only for information: a settlement
 // without an answer is kept and sent again, and one that is given up goes to the log and to a
 // [ChargeObserver].
 func (r *Reservation) Settle() error {

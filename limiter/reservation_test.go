@@ -26,6 +26,9 @@ func TestCostsGoToTheirLimits(t *testing.T) {
 				t.Errorf("got %v, want %q", err, fault)
 			}
 		}
+		if synctest.Wait(); rec.tokensDropped.Swap(0) != 7-1+2 || rec.logged("limit=tokens tokens=7") != 1 {
+			t.Errorf("the faulty costs are not reported:\n%s", &rec.log)
+		}
 		if err := errors.Join(r.Add(90, "tokens"), r.Set(5, "TOKENS"), r.Add(2, "tokens", "tokens"), r.Settle(), r.Settle()); err != nil {
 			t.Error(err)
 		}
@@ -254,7 +257,7 @@ func TestChargeOnceOutlastsLostReplies(t *testing.T) {
 			wantDecision(t, l.ChargeOnce(ctx, "", daily, 30, "e1"), "allowed by local, 70 left, error")
 		}
 		f.answerAll(storeFails)
-		time.Sleep(2 * 2 * outbox.ResendTime)
+		time.Sleep(4 * outbox.ResendTime)
 		f.serve()
 		time.Sleep(time.Second)
 		sent := f.sent()

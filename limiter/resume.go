@@ -3,6 +3,7 @@ package limiter
 import (
 	"time"
 
+	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/local"
 )
@@ -57,8 +58,12 @@ func (l *Limiter) resume(wholeKey []byte, lim *Limit) {
 		if last.RetryAt != 0 {
 			usage.RetryAt = l.unixNanos(last.RetryAt)
 		}
-		if rule.Burst != lim.Burst {
-			usage.Tokens = int64(float64(min(last.Used, lim.Burst)) / float64(lim.Burst) * float64(rule.Burst))
+		if share := l.config.LocalShare; share < 1 { // the process gets its share of what is left, rounded down
+			left := float64(max(lim.Burst-last.Used, 0)) * share * (1 + keyrule.RoundingError)
+			usage.Tokens = max(rule.Burst-int64(left), 0)
+			if cut := float64(lim.Burst)*share - float64(rule.Burst); cut > 0 && !rule.Window {
+				usage.ResetAt -= int64(cut * float64(rule.TimeFor(1))) // the burst was rounded down already
+			}
 			if last.Used > lim.Burst {
 				usage.Tokens++
 			}

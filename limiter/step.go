@@ -44,16 +44,20 @@ type step struct {
 	usable  atomic.Int64  // the instant until which the ticket is certain to be open, if it ever was
 }
 
-// askPlainly decides the step as Allow, Acquire or Check would.
-func (s *step) askPlainly(ctx context.Context) {
+// askPlainly decides the step as Allow, Acquire or Check would. After an error nothing is decided yet.
+func (s *step) askPlainly(ctx context.Context) error {
 	if s.remote == nil {
 		s.state = unsent
 	}
-	if len(s.policies) == 0 {
+	switch {
+	case len(s.policies) == 0:
 		s.ask(ctx)
-	} else {
-		s.check(ctx)
+	case s.remote == nil:
+		s.checkWithoutStore()
+	default:
+		return s.checkInStore(ctx)
 	}
+	return nil
 }
 
 // askTriples decides the step by CL.RESERVE with a ticket that lasts for ttl, or by CL.MCHECK if that is
@@ -88,8 +92,9 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	}
 	if policy := policyWithPlaces(call.Limits()); policy != "" && !s.acquiring {
 		err := errNeedsReserve(policy) // as CL.MCHECK would have answered
+		s.remote.rejected.Note(err, s.now())
 		if s.log.rejected(s.now(), err); s.state == open {
-			_ = s.outbox.Settle(s.settlementAt(nil), s.config.Timeout, outbox.IgnoreReply) // it is kept, or reported
+			_ = s.outbox.Settle(s.settlementAt(nil), s.config.PolicyTimeout, outbox.IgnoreReply) // it is kept, or reported
 		}
 		s.state = unsent
 		return err
@@ -107,11 +112,11 @@ func (s *step) confirm(asked, ttl time.Duration) {
 	s.usable.Store(int64(asked + max(ttl-ticketMargin, stepTTL)))
 }
 
-// failWith decides a step that askTriples has not.
+// failWith decides a step that the store has not.
 func (s *step) failWith(ctx context.Context, err error) {
 	switch s.Err = err; {
 	case err != ctx.Err():
-		if s.checkWithoutStore(); s.state == unconfirmed {
+		if s.checkWithoutStore(); s.ticket != "" {
 			// Renewing keeps the places that a slow store has granted, or takes those that it never got to.
 			s.lease = shortestTTL(s.Limits)
 		}
@@ -123,7 +128,7 @@ func (s *step) failWith(ctx context.Context, err error) {
 }
 
 // undo gives back what the step has taken for a call that does not go ahead.
-func (s *step) undo() {
+func (s *step) undo() error {
 	if !s.Allowed {
 		if s.state == unconfirmed { // the call has waited for this store long enough
 			s.outbox.SettleInBackground(s.settlementAt(nil))
@@ -132,7 +137,7 @@ func (s *step) undo() {
 		}
 		s.permit.Release()
 		s.state = ended
-		return
+		return nil
 	}
 	if s.state == plain && len(s.policies) == 0 {
 		s.refund() // which returns tokens to their lease
@@ -142,7 +147,7 @@ func (s *step) undo() {
 			lim.Remaining = min(lim.Remaining+lim.Cost, lim.Burst)
 		}
 	}
-	_ = s.settleAt(nil) // what the store has not got is kept, or reported
+	return s.settleAt(nil)
 }
 
 // costAt returns the cost of a position in costs, of which nil stands for 0 at each.
@@ -154,7 +159,7 @@ func costAt(costs []int64, position uint8) int64 {
 }
 
 // settleAt ends a step of a call that was allowed, at the costs of the call's positions. It gives the
-// store Config.Timeout.
+// store Config.PolicyTimeout.
 func (s *step) settleAt(costs []int64) error {
 	defer s.permit.Release()
 	defer func() { s.state = ended }()
@@ -165,19 +170,22 @@ func (s *step) settleAt(costs []int64) error {
 	var errs []error
 	for i := range s.rules {
 		if lim := &s.Limits[i]; lim.takesTokens() {
-			errs = append(errs, s.settle(lim, costAt(costs, lim.position), s.now()+s.config.Timeout))
+			errs = append(errs, s.settle(lim, costAt(costs, lim.position), s.now()+s.config.PolicyTimeout))
 		}
 	}
 	for i := range s.policies {
 		p := &s.policies[i]
-		errs = append(errs, s.settlePolicy(s.Limits, p, costAt(costs, p.position), s.now()+s.config.Timeout))
+		errs = append(errs, s.settlePolicy(s.Limits, p, costAt(costs, p.position), s.now()+s.config.PolicyTimeout))
 	}
 	return errors.Join(errs...)
 }
 
 func (s *step) settleByTicket(costs []int64) error {
-	asked := s.now()
-	err := s.outbox.Settle(s.settlementAt(costs), s.config.Timeout, func(call *store.Call, integers []int64) {
+	asked, timeout := s.now(), s.config.PolicyTimeout
+	if s.state == unconfirmed { // the call has waited for this store once already
+		timeout = s.config.Timeout
+	}
+	err := s.outbox.Settle(s.settlementAt(costs), timeout, func(call *store.Call, integers []int64) {
 		// The reply goes to a request of its own, for an outage to go on from.
 		r := s.newRequest(asked, 0)
 		defer r.release()
@@ -188,11 +196,15 @@ func (s *step) settleByTicket(costs []int64) error {
 		}
 		r.readPolicyReply(call, integers)
 	})
-	errs := []error{err}
+	errs := []error{policyError(err)}
 	for i := range s.Limits {
 		// A rule that only a later version can read has no period, and no count in process.
 		lim := &s.Limits[i]
-		errs = append(errs, s.settleLocally(lim, costAt(costs, lim.position), err != nil && lim.shortestPeriod() > 0))
+		storeFailed := err != nil && lim.shortestPeriod() > 0
+		if storeFailed && lim.Policy != "" && lim.Source == SourceStore {
+			lim.windowEnd = s.localWindowEnd(lim, s.start)
+		}
+		errs = append(errs, s.settleLocally(lim, costAt(costs, lim.position), storeFailed))
 	}
 	return errors.Join(errs...)
 }
@@ -209,7 +221,9 @@ func (s *step) settlementAt(costs []int64) *settlement {
 	for i := range s.policies {
 		p := &s.policies[i]
 		t := &triples[s.tripleAt(p.position)]
-		if t.Charge = p.charge(costAt(costs, p.position), s.start, s.now(), true); p.limitsPlaces() {
+		t.Charge = p.charge(costAt(costs, p.position), s.start, s.now(), true)
+		t.Settles = true
+		if p.limitsPlaces() {
 			t.Tokens, t.Estimate = 0, 0 // a place is no token that could be dropped or charged
 		}
 	}

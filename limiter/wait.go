@@ -21,15 +21,18 @@ import (
 // A turn whose context ends is not given back, because the next caller would then get the same turn
 // as the last one in the queue. So give ctx a deadline if callers may give up.
 //
-// Any other call sleeps for RetryAfter and tries again, in no order, and takes nothing until it passes:
-// one with several limits, another algorithm, Headroom or Free, or on a store without CL.PSCHEDULE.
+// A call with further limits books its turn in the same way, and takes from the others at that turn. If
+// one of them refuses then, the call waits for that limit and books again.
+//
+// On any other limit, this Limiter serves its own callers in order: another algorithm, Headroom or Free,
+// or a store without CL.PSCHEDULE. Such a call takes nothing until it passes.
 func (l *Limiter) Wait(ctx context.Context, limits ...Limit) Decision {
 	if l.canSchedule(limits) {
 		if d, supported := l.waitInQueue(ctx, limits); supported {
 			return d
 		}
 	}
-	return l.waitAndRetry(ctx, limits)
+	return l.waitInLine(ctx, limits)
 }
 
 // canSchedule leaves out calls with Headroom, since their queue would use up the tokens that they
@@ -44,38 +47,28 @@ func (l *Limiter) waitInQueue(ctx context.Context, limits []Limit) (d Decision, 
 	start := l.now()
 	d, turn := l.schedule(ctx, start, limits)
 	if errors.Is(d.Err, ErrUnsupported) {
-		l.remote.noScheduleUntil.Store(int64(l.now() + basicInterval))
 		return d, false
 	}
 	elapsed := l.since(start)
-	if d.RetryAfter > 0 {
-		d.Err = context.DeadlineExceeded
-	} else if err := l.sleepUntil(ctx, turn); err != nil {
-		s := &d.Limits[0]
-		s.Exceeded, s.RetryAfter = true, max(time.Millisecond, roundUp(turn-l.now()))
-		d.Allowed, d.RetryAfter, d.Err = false, s.RetryAfter, err
-	}
+	_ = l.sleepUntilTurn(ctx, &d, turn) // d has the error
 	l.observe(ctx, d, elapsed)
 	return d, true
 }
 
-func (l *Limiter) waitAndRetry(ctx context.Context, limits []Limit) Decision {
-	for {
-		start := l.now()
-		d := l.decide(ctx, start, limits)
-		elapsed := l.since(start)
-		if d.RetryAfter > longestWait(ctx) {
-			d.Err = context.DeadlineExceeded
-		} else if d.RetryAfter > 0 {
-			retryAt := l.now() + d.RetryAfter
-			if d.Err = l.sleepUntil(ctx, retryAt); d.Err == nil {
-				continue
-			}
-			d.RetryAfter = max(time.Millisecond, roundUp(retryAt-l.now()))
-		}
-		l.observe(ctx, d, elapsed)
-		return d
+// sleepUntilTurn follows schedule. If the turn is too late or the sleep ends early, d is a refusal with
+// the error that it returns.
+func (l *Limiter) sleepUntilTurn(ctx context.Context, d *Decision, turn time.Duration) error {
+	if d.RetryAfter > 0 {
+		d.Err = context.DeadlineExceeded
+		return d.Err
 	}
+	err := l.sleepUntil(ctx, turn)
+	if err != nil {
+		s := &d.Limits[0]
+		s.Exceeded, s.RetryAfter = true, max(time.Millisecond, roundUp(turn-l.now()))
+		d.Allowed, d.RetryAfter, d.Err = false, s.RetryAfter, err
+	}
+	return err
 }
 
 // longestWait returns the longest sleep that ends before the deadline of ctx.

@@ -101,7 +101,7 @@ func TestWaitOnOlderStore(t *testing.T) {
 		for range 4 {
 			wantDecision(t, l.Wait(t.Context(), paced), "allowed by store, 0 left")
 		}
-		if took := time.Since(start); took != 300*time.Millisecond || asked != 1 || r.logged("\n") != 0 || r.decisions != 4 {
+		if took := time.Since(start); took != 300*time.Millisecond || asked != 1 || r.logged("lacks CL.PSCHEDULE") != 1 || r.decisions != 4 {
 			t.Errorf("took %v, asked %d times, observed %d, logged:\n%s", took, asked, r.decisions, &r.log)
 		}
 		f.answerAll("")

@@ -273,9 +273,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't use {{ $value }} of its store's masters"
-          why: Their limits are decided as in an outage. Each cellgate counts by itself, or lets everything pass, or nothing.
-          todo: Its log names the master and the cause, which may be a wrong password or a command that its user lacks.
+          summary: "{{ $labels.instance }} decides calls without its store"
+          why: Those calls are decided as in an outage. Each cellgate counts by itself, or lets everything pass, or nothing.
+          todo: Its log names the cause, such as a failed master, a short timeout, a missing permission or an unknown policy.
 
       - alert: CellgateMisconfigured
         expr: increase(cellgate_misconfigured_requests_total[15m]) > 0

@@ -102,19 +102,20 @@ var cellserver = house{
 
 		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn"}},
 
-		"limiter/httplimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
-		"limiter/grpclimit":      {row: 6, only: []string{"limiter", "limiter/internal/middleware"}},
-		"limiter/promlimit":      {row: 5, only: []string{"limiter", "limiter/internal/shadow"}},
-		"limiter":                {row: 4, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar", "internal/notation", "internal/caller", "internal/keyrule", "internal/storeconn"}},
+		"limiter/httplimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
+		"limiter/grpclimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
+		"limiter/promlimit":      {row: 6, only: []string{"limiter", "limiter/internal/shadow"}},
+		"limiter":                {row: 5, only: []string{"limiter/internal/*", "engine", "gcra", "keyspace", "internal/slot", "internal/limitstate", "internal/calendar", "internal/notation", "internal/caller", "internal/keyrule", "internal/storeconn", "internal/undo"}},
 		"limiter/internal/*":     {row: 3, only: []string{"internal/slot"}},
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 		"limiter/internal/store": {row: 3, only: []string{"internal/slot", "internal/storeconn"}},
 
-		"limiter/internal/outbox":       {row: 3, only: []string{"gcra", "internal/keyrule", "limiter/internal/store"}},
+		"limiter/internal/outbox":       {row: 4, only: []string{"gcra", "internal/keyrule", "limiter/internal/store"}},
 		"limiter/internal/policymemory": {row: 3, only: []string{"limiter/internal/lastanswer"}},
+		"limiter/internal/undecided":    {row: 4, only: []string{"limiter/internal/store"}},
 		"limiter/internal/lastanswer":   {row: 2},
 
-		"limiter/internal/middleware": {row: 5, only: []string{"limiter", "limiter/internal/shadow", "gcra", "internal/caller", "internal/keyrule"}},
+		"limiter/internal/middleware": {row: 6, only: []string{"limiter", "limiter/internal/shadow", "gcra", "internal/caller", "internal/keyrule"}},
 
 		"cmd/cellgate":                   {row: 11},
 		"cmd/cellgate/internal/service":  {row: 10},

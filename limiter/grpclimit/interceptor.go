@@ -129,7 +129,7 @@ func (in *Interceptor) refuses(d limiter.Decision) bool { return !d.Allowed && !
 // handler's context. For a stream it is the decision that opened it. FromContext reports false if
 // there is none, as for an exempt call. In shadow mode the decision may be a refusal.
 //
-// Without Config.Reserve, the decision can be passed to [limiter.Limiter.Settle].
+// To correct a cost, set Config.Reserve and use [ReservationFromContext].
 func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
 	d, _, ok := middleware.FromContext(ctx, name)
 	return d, ok

@@ -152,25 +152,22 @@ func ExampleResponder() {
 }
 
 // The middleware charges an estimate, and the handler corrects it.
-func ExampleFromContext() {
+func ExampleReservationFromContext() {
 	l, err := limiter.New(limiter.Config{})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer l.Close()
 	limit, err := httplimit.New(l, httplimit.Config{
-		Limits: []limiter.Limit{{Name: "rows", Count: 100, Period: 24 * time.Hour, Cost: 10}},
+		Limits:  []limiter.Limit{{Name: "rows", Count: 100, Period: 24 * time.Hour, Cost: 10}},
+		Reserve: true,
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	handler := limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		const rowsRead = 40
-		if d, ok := httplimit.FromContext(r.Context(), "rows"); ok {
-			if err := l.Settle(r.Context(), d, "rows", rowsRead); err != nil {
-				log.Print(err)
-			}
-		}
+		httplimit.ReservationFromContext(r.Context()).Add(rowsRead, "rows")
 	}))
 
 	for range 2 {

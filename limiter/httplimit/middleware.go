@@ -130,7 +130,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // the request's context. It reports false if there is none, as for an exempt request. In shadow mode
 // the decision may be a refusal.
 //
-// Without Config.Reserve, the decision can be passed to [limiter.Limiter.Settle].
+// To correct a cost, set Config.Reserve and use [ReservationFromContext].
 func FromContext(ctx context.Context, name string) (limiter.Decision, bool) {
 	d, _, ok := middleware.FromContext(ctx, name)
 	return d, ok

@@ -71,7 +71,7 @@ func New(config Config) *Observer {
 			Help: "Calls that a failure mode decided because the store did not.",
 		}),
 		degraded: prometheus.NewDesc(prefix+"degraded",
-			"1 while the limiter does without the master at this address.", []string{"address"}, nil),
+			"1 while the limiter does without the master at this address, or the store leaves a policy or some calls undecided.", []string{"address"}, nil),
 		permits:        newPermitMetrics(),
 		droppedCharges: newDroppedCharges(),
 		masters:        map[string]float64{},

@@ -152,6 +152,9 @@ func noReport(error) {}
 // a second if the process is late. Wait may be called again if the call is still InFlight.
 func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 	c.inFlight = false
+	if c.node == nil && c.client.awaitFirstAttempt(ctx, deadline) {
+		c.Start()
+	}
 	for redirects, latest := 0, deadline.Add(maxExtension); ; {
 		if c.refusal != nil {
 			return nil, c.refusal
@@ -166,7 +169,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
 		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
-		if c.Triples > 0 && forbidden(err) {
+		if (c.Triples > 0 || c.Args[0] == "CL.PSCHEDULE") && forbidden(err) {
 			c.report(nil)
 			return nil, fmt.Errorf("%w: the user may not run %s (%w)", ErrUnsupported, c.Args[0], err)
 		}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -18,6 +19,7 @@ type Options struct {
 	TLSConfig      *tls.Config
 	Timeout        time.Duration // that calls usually have
 	LongTimeout    time.Duration // see UnlessSilent
+	StartTimeout   time.Duration // for which Open blocks
 	ConnectTimeout time.Duration
 	DeadTimeout    time.Duration // a connection that answers nothing for so long is replaced
 	MaxPending     int           // for each master; 0 bounds only one that does not keep up
@@ -38,6 +40,7 @@ type Client struct {
 	calls   sync.Pool // of *Call; not global, as channels cannot pass between synctest bubbles
 	health  *health
 	refresh chan struct{} // asks for a new slot map
+	tried   chan struct{} // closed after the first attempt to read the topology
 	stop    chan struct{}
 	running sync.WaitGroup
 
@@ -60,27 +63,27 @@ func (r *routes) nodeFor(key string) *node {
 }
 
 // Open returns a Client once it has connected to every master, has failed to, or has tried for
-// ConnectTimeout. It keeps trying in the background.
+// StartTimeout. It keeps trying in the background.
 func Open(options Options) *Client {
 	c := &Client{
 		options: options,
 		health:  newHealth(options.OnHealth),
 		refresh: make(chan struct{}, 1),
+		tried:   make(chan struct{}),
 		stop:    make(chan struct{}),
 		nodes:   map[string]*node{},
 	}
-	timeout := time.NewTimer(options.ConnectTimeout)
+	timeout := time.NewTimer(options.StartTimeout)
 	defer timeout.Stop()
-	errSlow := errors.New("not connected within ConnectTimeout")
+	errSlow := errors.New("not connected yet")
 
 	if options.MasterSet != "" {
 		c.apply(topology{single: options.MasterSet})
 	} else {
 		c.routes.Store(&routes{err: errorAt(options.Addrs[0], errSlow)})
-		tried := make(chan struct{})
-		c.running.Go(func() { c.watchTopology(tried) })
+		c.running.Go(func() { c.watchTopology(c.tried) })
 		select {
-		case <-tried:
+		case <-c.tried:
 		case <-timeout.C:
 			c.mu.Lock()
 			c.failDiscoveryLocked(errSlow)
@@ -96,6 +99,18 @@ func Open(options Options) *Client {
 		}
 	}
 	return c
+}
+
+// awaitFirstAttempt lets a call wait for a store that is so far away that Open has not waited for it. It
+// reports whether the first attempt to find the store is over.
+func (c *Client) awaitFirstAttempt(ctx context.Context, deadline time.Time) bool {
+	select {
+	case <-c.tried:
+		return true
+	case <-ctx.Done():
+	case <-time.After(time.Until(deadline)):
+	}
+	return false
 }
 
 // Clustered reports whether the keys of one command must be in one slot.

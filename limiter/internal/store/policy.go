@@ -112,6 +112,11 @@ const (
 // NeedsReserve reports whether err says that a policy limits requests in flight.
 func NeedsReserve(err error) bool { return Replied(err, needsReserve) }
 
+// NeedsReserveError returns such an error, for a command that the server has not rejected itself.
+func NeedsReserveError(policy string) error {
+	return ReplyError(needsReserve + policy + "' limits requests in flight, so only Reserve can use it")
+}
+
 // RejectedPolicy returns the PolicyID of the policy that err says the server lacks, or takes only in
 // CL.RESERVE. For any other error it returns "".
 func RejectedPolicy(err error) string {

@@ -9,7 +9,7 @@ import (
 
 const (
 	// senders is the number of batches that can be in flight on a connection. A batch collects calls
-	// until the one before it is answered, but for no more than Timeout/senders. So batches are
+	// until the one before it is answered, but for no more than collectTime. So batches are
 	// deep on a fast network, and on a slow one no call has to wait for two round trips.
 	senders  = 16
 	maxBatch = 512 // commands
@@ -65,7 +65,7 @@ func (n *node) send() {
 			}
 		}
 		if n.busy() {
-			timer.Reset(n.client.options.Timeout / senders)
+			timer.Reset(n.collectTime())
 			select {
 			case <-n.idle:
 			case <-timer.C:
@@ -79,6 +79,12 @@ func (n *node) send() {
 		n.answered(taken, b.send(conn, &n.sockets))
 		b.finish()
 	}
+}
+
+// collectTime spreads the senders over the usual timeout, or over a round trip if that is longer.
+func (n *node) collectTime() time.Duration {
+	o := &n.client.options
+	return max(o.Timeout, min(time.Duration(n.sockets.roundTrip.Load()), o.LongTimeout)) / senders
 }
 
 // busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
@@ -116,7 +122,7 @@ func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
-	delay := now.Sub(n.queuedSince) - n.client.options.Timeout/senders
+	delay := now.Sub(n.queuedSince) - n.collectTime()
 	if delay <= timerSlack {
 		delay = 0
 	}

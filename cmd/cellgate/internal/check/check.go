@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
@@ -47,6 +48,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !ok || len(req.Descriptors) == 0 {
 		return
 	}
+	req.Deadline = time.Now().Add(gate.HTTPProxyTimeout)
 	result, err := h.Gate.DecideCheck(&req)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

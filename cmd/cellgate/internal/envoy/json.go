@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	rls "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -34,6 +35,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		return
 	}
+	req.Deadline = time.Now().Add(gate.HTTPProxyTimeout)
 	result, err := s.Gate.Decide(&req)
 	if err != nil {
 		status := http.StatusBadRequest

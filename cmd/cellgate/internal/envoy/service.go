@@ -37,7 +37,7 @@ func (s *Service) Register(server *inflight.GRPCServer) {
 	server.RegisterService(&desc, nil)
 }
 
-func (s *Service) shouldRateLimit(_ any, _ context.Context, receive func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+func (s *Service) shouldRateLimit(_ any, ctx context.Context, receive func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 	start := time.Now()
 	defer func() { s.Metrics.Call(time.Since(start)) }()
 
@@ -53,6 +53,7 @@ func (s *Service) shouldRateLimit(_ any, _ context.Context, receive func(any) er
 		s.Metrics.BadRequests.Inc()
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	req.Deadline, _ = ctx.Deadline()
 	result, err := s.Gate.Decide(&req)
 	switch {
 	case errors.Is(err, gate.ErrNoRules):

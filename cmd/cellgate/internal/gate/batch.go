@@ -5,8 +5,10 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/undo"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -16,6 +18,9 @@ type batch struct {
 	statuses []*Status
 	refused  bool // a limit of 0 refuses it, so the store need not be asked for tokens
 
+	deadline time.Time // as in Request
+	undoable bool      // a later call may refuse the request
+
 	counters []counter
 	taken    []takenCall
 	err      error // the store's first failure
@@ -24,7 +29,7 @@ type batch struct {
 // A takenCall is a call of the Limiter that has passed.
 type takenCall struct {
 	counters []counter
-	decision limiter.Decision
+	undo     *undo.Func // nil if nothing can refuse the request afterwards
 }
 
 func (b *batch) add(s *Status) {
@@ -69,12 +74,16 @@ func (b *batch) take(l *limiter.Limiter, refused bool) {
 	for len(rest) > 0 && !refused {
 		counters := rest[:oneCall(rest)]
 		rest = rest[len(counters):]
-		d := b.decide(l, counters, false)
+		call := takenCall{counters: counters}
+		if b.undoable || len(rest) > 0 {
+			call.undo = new(undo.Func)
+		}
+		d := b.decide(l, counters, false, call.undo)
 		if refused = !d.Allowed; !refused {
-			b.taken = append(b.taken, takenCall{counters, d})
+			b.taken = append(b.taken, call)
 			continue
 		}
-		if b.giveBack(l); d.Err == nil {
+		if b.giveBack(); d.Err == nil {
 			b.read(l, counters)
 		}
 	}
@@ -91,12 +100,12 @@ func (b *batch) read(l *limiter.Limiter, counters []counter) {
 		}
 	}
 	for counters := range slices.Chunk(skipped, engine.MaxLimits) {
-		b.decide(l, counters, true)
+		b.decide(l, counters, true, nil)
 	}
 }
 
-func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool) (d limiter.Decision) {
-	if slices.ContainsFunc(counters, counter.isPolicy) {
+func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool, undoFunc *undo.Func) (d limiter.Decision) {
+	if undoFunc != nil || slices.ContainsFunc(counters, counter.isPolicy) {
 		all := make([]limiter.LimitOrPolicy, len(counters))
 		for i := range counters {
 			if c := &counters[i]; c.isPolicy() {
@@ -105,7 +114,7 @@ func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool) (d
 				all[i] = c.scaled(false)
 			}
 		}
-		d = l.Decide(context.Background(), "", all...)
+		d = l.Decide(undo.With(proxyContext{context.Background(), b.deadline}, undoFunc), "", all...)
 	} else {
 		var buffer [4]limiter.Limit
 		d = l.Allow(context.Background(), appendLimits(buffer[:0], counters, onlyRead)...)
@@ -124,19 +133,27 @@ func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool) (d
 	return d
 }
 
+// A proxyContext tells the Limiter when the proxy stops waiting, which shortens the timeout of policies.
+// It never ends: the proxy then lets the request pass, which must count.
+type proxyContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c proxyContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
+
 // giveBack undoes take.
-func (b *batch) giveBack(l *limiter.Limiter) {
+func (b *batch) giveBack() {
 	for _, call := range b.taken {
-		settled := map[string]bool{}
+		if call.undo == nil {
+			continue
+		}
+		b.err = cmp.Or(b.err, (*call.undo)())
 		for _, c := range call.counters {
-			name, uses := c.limit.Name, c.uses
+			uses := c.uses
 			if c.isPolicy() {
-				name, uses = c.named.policy.Name, c.named.uses()
+				uses = c.named.uses()
 			}
-			if !settled[name] {
-				b.err = cmp.Or(b.err, l.Settle(context.Background(), call.decision, name, 0))
-			}
-			settled[name] = true
 			for _, u := range uses {
 				u.Remaining = u.Room
 			}
@@ -155,7 +172,7 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 	var policies sync.WaitGroup
 	for _, c := range b.counters {
 		if c.isPolicy() {
-			policies.Go(func() { c.named.transfer(l, charge) })
+			policies.Go(func() { c.named.transfer(proxyContext{context.Background(), b.deadline}, l, charge) })
 		}
 	}
 	send := l.Debit

@@ -94,7 +94,7 @@ func (g *Gate) plan(check *CheckRequest) (Result, error) {
 
 // apply charges what was planned, and counts the hits in the metrics.
 func (g *Gate) apply(check *CheckRequest, r *Result) {
-	if g.charge(r) != nil {
+	if g.charge(r, check.Deadline) != nil {
 		g.config.Metrics.StoreErrors.Inc()
 	}
 	r.keepTightest(check.Possible)
@@ -103,19 +103,23 @@ func (g *Gate) apply(check *CheckRequest, r *Result) {
 }
 
 // charge takes the steps that the package's documentation lists. It returns the store's failure, if any.
-func (g *Gate) charge(r *Result) error {
+func (g *Gate) charge(r *Result, deadline time.Time) error {
 	var (
 		byCharge   [Credit + 1]batch
 		apart      []batch
 		quotaFirst bool
 	)
 	l, ordinary := g.config.Limiter, &byCharge[Take]
+	for i := range byCharge {
+		byCharge[i].deadline = deadline
+	}
 	for i := range r.Statuses {
 		switch s := &r.Statuses[i]; {
 		case len(s.Uses) == 0 && s.Call == nil:
 		case s.Charge == Take && (s.Shadow || s.Quota):
 			quotaFirst = quotaFirst || s.Quota && len(ordinary.statuses) == 0
-			apart = append(apart, batch{})
+			ordinary.undoable = ordinary.undoable || s.Quota && !quotaFirst
+			apart = append(apart, batch{undoable: true})
 			apart[len(apart)-1].add(s)
 		default:
 			byCharge[s.Charge].add(s)
@@ -131,9 +135,9 @@ func (g *Gate) charge(r *Result) error {
 		takeEach(l, apart, r.verdict() != Allowed)
 	}
 	if len(apart) > 0 && r.verdict() != Allowed {
-		ordinary.giveBack(l)
+		ordinary.giveBack()
 		for i := range apart {
-			apart[i].giveBack(l)
+			apart[i].giveBack()
 		}
 	}
 	var err error

@@ -16,7 +16,13 @@ type Request struct {
 	Domain      string
 	Descriptors []Descriptor
 	Hits        uint32 // of each descriptor without its own; 0 means 1
+
+	// Deadline is when the proxy stops waiting for the answer, or zero if it does not.
+	Deadline time.Time
 }
+
+// HTTPProxyTimeout stands in for the deadline that HTTP does not carry. The shipped configurations have it.
+const HTTPProxyTimeout = 100 * time.Millisecond
 
 // A Descriptor is a list of entries that may meet a rule.
 type Descriptor struct {

@@ -86,12 +86,12 @@ func oneCall(counters []counter) int {
 	return len(counters)
 }
 
-func (c *policyCounter) transfer(l *limiter.Limiter, charge Charge) {
+func (c *policyCounter) transfer(ctx context.Context, l *limiter.Limiter, charge Charge) {
 	tokens, age := c.policy.Cost, c.statuses[0].Call.age
 	if charge == Credit {
 		tokens, age = -tokens, 0
 	}
-	d := l.ChargeAgo(context.Background(), c.policy.Key, c.policy, tokens, age)
+	d := l.ChargeAgo(ctx, c.policy.Key, c.policy, tokens, age)
 	c.record(&d)
 }
 
@@ -140,16 +140,17 @@ func (c *policyCounter) uses() (uses []*Use) {
 	return uses
 }
 
-// reportUnknownPolicies reports the policies of calls that named one which the store lacks. The Limiter's
-// own log line tells which it is.
+// reportUnknownPolicies reports the policies that the store's errors have named.
 func (g *Gate) reportUnknownPolicies(b *batch) {
 	var names []string
 	for _, c := range b.counters {
-		if c.isPolicy() && errors.Is(c.named.err, limiter.ErrUnknownPolicy) && !slices.Contains(names, c.named.policy.Name) {
-			names = append(names, c.named.policy.Name)
+		if !c.isPolicy() || !errors.Is(c.named.err, limiter.ErrUnknownPolicy) {
+			continue
 		}
-	}
-	if len(names) > 0 {
-		g.Report(metrics.UnknownPolicy, strings.Join(names, " or "))
+		name, text := c.named.policy.Name, strings.ReplaceAll(c.named.err.Error(), `"`, "'")
+		if strings.Contains(text, "'"+name+"'") && !slices.Contains(names, name) {
+			names = append(names, name)
+			g.Report(metrics.UnknownPolicy, name)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ type health struct {
 	draining     bool
 	hasRules     bool
 	degraded     map[string]bool // masters, by address
+	undecided    int             // policies and calls that fail although the masters work
 	hasRecovered bool            // see needsProbe
 }
 
@@ -43,13 +45,23 @@ func (h *health) setHasRules(has bool) { h.update(func() { h.hasRules = has }) }
 
 func (h *health) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
 
+// ObserveHealth lets only a master fail the health check. A mistyped policy would take every instance
+// out of service.
 func (h *health) ObserveHealth(addr string, err error) {
+	isMaster := addr != "some calls" && !strings.HasPrefix(addr, "policy ")
 	h.update(func() {
-		if h.degraded[addr] = true; err == nil {
+		switch {
+		case isMaster && err != nil:
+			h.degraded[addr] = true
+		case isMaster:
 			delete(h.degraded, addr)
 			h.hasRecovered = true
+		case err != nil:
+			h.undecided++
+		default:
+			h.undecided--
 		}
-		h.metrics.DegradedMasters.Set(float64(len(h.degraded)))
+		h.metrics.DegradedMasters.Set(float64(len(h.degraded) + h.undecided))
 	})
 }
 

@@ -38,8 +38,8 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		log.Warn("ignoring a variable", "name", ignored.Name, "reason", ignored.Reason)
 	}
 	l, err := limiter.New(limiter.Config{
-		URL: s.Store.URL, TLS: s.Store.TLS, Timeout: s.Store.Timeout, LocalShare: s.Store.LocalShare,
-		DisableDenyCache: !s.Store.DenyCache, Logger: log, Observer: s.health,
+		URL: s.Store.URL, TLS: s.Store.TLS, Timeout: s.Store.Timeout, PolicyTimeout: s.Store.PolicyTimeout,
+		LocalShare: s.Store.LocalShare, DisableDenyCache: !s.Store.DenyCache, Logger: log, Observer: s.health,
 	})
 	if err != nil {
 		return err

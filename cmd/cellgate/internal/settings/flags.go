@@ -22,7 +22,7 @@ var options = []option{
 	{"xds", "HOST:PORT", "CONFIG_GRPC_XDS_SERVER_URL", "CONFIG_TYPE", "", "take the rules from this xDS server"},
 	{"merge-domains", "", "MERGE_DOMAIN_CONFIG", "", "", "let several files have the same domain"},
 	{"store", "URL", "CELLGATE_STORE", "REDIS_URL", "", "share limits through redis://host:6379; without it they hold per instance"},
-	{"store-timeout", "DURATION", "CELLGATE_STORE_TIMEOUT", "", "10ms", "the wait for the store before a rule's failure mode applies"},
+	{"store-timeout", "DURATION", "CELLGATE_STORE_TIMEOUT", "", "10ms", "the wait for the store before a failure mode applies; by default, policies get up to 100ms"},
 	{"on-failure", "MODE", "CELLGATE_ON_FAILURE", "", "local", "the failure mode of rules without on_failure: local, open or closed"},
 	{"local-share", "SHARE", "CELLGATE_LOCAL_SHARE", "", "1", "this instance's share of each limit while the store is down"},
 	{"key-prefix", "TEXT", "CACHE_KEY_PREFIX", "", "gate:", "the beginning of every stored key"},

@@ -51,7 +51,7 @@ func defaults() *Settings {
 			HTTP: "127.0.0.1:8080", Debug: "127.0.0.1:6070", GRPCNetwork: "tcp", GRPC: "127.0.0.1:8081",
 			MaxConnectionAge: 24 * time.Hour, MaxConnectionAgeGrace: time.Hour,
 		},
-		Store:          Store{Timeout: 10 * time.Millisecond, LocalShare: 1, KeyPrefix: "gate:"},
+		Store:          Store{Timeout: 10 * time.Millisecond, PolicyTimeout: 100 * time.Millisecond, LocalShare: 1, KeyPrefix: "gate:"},
 		Answers:        Answers{Headers: RetryAfter},
 		LogRefusals:    NoRefusals,
 		Metrics:        Metrics{Path: "/metrics", NearLimitRatio: 0.8},

@@ -106,6 +106,8 @@ type Store struct {
 	LocalShare float64
 	DenyCache  bool
 	KeyPrefix  string
+
+	PolicyTimeout time.Duration // 0 if Timeout was set, and so holds for policies too
 }
 
 // Answers shapes decisions and responses.

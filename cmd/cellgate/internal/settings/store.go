@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // maxPrefixBytes is the limit of limiter.Config.Prefix.
@@ -20,6 +21,9 @@ func (in *input) store() Store {
 		Timeout:    in.duration(in.option("store-timeout"), "10us", "1h"),
 		LocalShare: in.number(in.option("local-share"), 0.0001, 1),
 		KeyPrefix:  in.option("key-prefix").text,
+	}
+	if !in.hasFlag("store-timeout") && !in.variable("CELLGATE_STORE_TIMEOUT").isSet() {
+		s.PolicyTimeout = 100 * time.Millisecond
 	}
 	_ = s.OnFailure.UnmarshalText([]byte(in.choice(in.option("on-failure"), "local", "open", "closed"))) // choice reports a fault
 	if strings.ContainsAny(s.KeyPrefix, "{}") || len(s.KeyPrefix) > maxPrefixBytes {
