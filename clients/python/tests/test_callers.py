@@ -9,7 +9,7 @@ from network import Network
 from proxy import Proxy
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, _backlog, response_headers
+from cellserver import Limit, Limiter, Policy, Refused, _outbox, response_headers
 from cellserver._http import refusal
 
 DAILY = Limit("daily", "50/100d")
@@ -102,7 +102,7 @@ def test_a_settlement_is_split_for_a_store_that_turns_out_to_be_a_cluster(proces
 
 
 def test_callers_on_different_masters(processes, monkeypatch):
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0)
     first, second, _ = nodes = processes.cluster(2)
     for node in nodes:
         node.call("CONFIG", "SET", "cluster-require-full-coverage", "no")

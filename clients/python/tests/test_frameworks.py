@@ -93,7 +93,7 @@ def test_keys_of_the_dependency(limiter, unreachable):
 
     app = FastAPI()
     for path, dependency in {
-        "/user": rate_limit(limiter, INNER, key=Depends(user)),
+        "/user": rate_limit(limiter, Depends(lambda: INNER), key=Depends(user)),
         "/header": rate_limit(limiter, INNER, key=Header("X-Key")),
         "/path": rate_limit(limiter, INNER, key=lambda request: request.url.path),
         "/exempt": rate_limit(limiter, lambda request: []),

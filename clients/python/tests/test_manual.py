@@ -128,7 +128,7 @@ def test_a_streamed_budget(example, store):
 
 def test_sigterm_in_the_middle_of_a_stream(example, processes, store, tmp_path):
     command, path = EXAMPLES["stream.py"][0], tmp_path / "stream.py"
-    patient = f"from cellserver import _backlog\n_backlog._CLOSE_TIMEOUT = {LONG}\n"
+    patient = f"from cellserver import _outbox\n_outbox._CLOSE_TIMEOUT = {LONG}\n"
     path.write_text(patient + path.read_text().replace("range(100)", "range(10**6)"))
     app = processes.application(command.replace("shutdown 5", "shutdown 1"), tmp_path)
     with closing(http.client.HTTPConnection("127.0.0.1", app.port, timeout=LONG)) as client:

@@ -1,7 +1,7 @@
 """The scenarios of outages that the Go library and the Node package pass too.
 
 The store is a script behind a real socket. The tests move the clock, end the timeouts and flush the
-backlog themselves, so nothing depends on the machine's speed.
+outbox themselves, so nothing depends on the machine's speed.
 """
 
 import collections
@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from servers import LONG, ROOT, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, _backlog, _breaker, _node
+from cellserver import Limit, Limiter, Policy, Refused, _breaker, _node, _outbox
 from cellserver._call import run
 from cellserver._resp import decode
 
@@ -124,7 +124,8 @@ class Run:
     def do(self, step):
         key, cost = step.get("key", "alice"), step.get("cost", 1)
         [verb] = step.keys() & {
-            *("store", "advance_ms", "check", "reserve", "settle", "charge", "reset", "sent")
+            *("store", "advance_ms", "check", "reserve", "settle", "charge", "reset", "sent"),
+            "booked",
         }
         if verb == "store":
             self.set_store(step)
@@ -142,7 +143,9 @@ class Run:
         elif verb == "settle":
             self.reservation.settle(step[verb])
         elif verb == "charge":
-            self.limiter.charge(key, *limits(step[verb]), step["tokens"])
+            for _ in range(step.get("times", 1)):
+                self.limiter.charge(key, *limits(step[verb]), step["tokens"])
+                self.now += step.get("every_ms", 0) / 1000
         elif verb == "reset":
             assert self.limiter.reset(key, *limits(step[verb])) != step.get("fails", False)
         else:
@@ -158,13 +161,16 @@ class Run:
             eventually(lambda: not any(node._overdue for node in self.nodes()))
             for _ in range(3):  # a reply may call for another command
                 self.await_replies()
-                run(self.engine.backlog.flush())
+                run(self.engine.outbox.flush())
 
     def await_replies(self):
-        eventually(lambda: all(call.ended for call in list(self.engine.backlog._sent)))
+        eventually(lambda: all(call.ended for call in list(self.engine.outbox._sent)))
 
     def compare_sent(self, step):
-        wanted = sorted(step["sent"], key=lambda each: each["command"].lower())
+        if "booked" in step:
+            assert sum(int(command.split()[-1]) for command, _ in self.store.sent) == step["booked"]
+            self.store.sent.clear()
+        wanted = sorted(step.get("sent", ()), key=lambda each: each["command"].lower())
         sent = sorted(self.store.sent, key=lambda each: each[0])
         assert [command for command, _ in sent] == [each["command"].lower() for each in wanted]
         for (_, age), each in zip(sent, wanted, strict=True):
@@ -201,9 +207,9 @@ def compare(step, decisions):
 
 @pytest.mark.parametrize("scenario", FILE["scenarios"], ids=lambda scenario: scenario["about"])
 def test_scenario(scenario, monkeypatch):
-    monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
-    monkeypatch.setattr(_backlog, "_POLL_INTERVAL", 0.001)
+    monkeypatch.setattr(_outbox.Outbox, "_start_thread", lambda _: None)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0)
+    monkeypatch.setattr(_outbox, "_POLL_INTERVAL", 0.001)
     monkeypatch.setattr(_breaker, "_TRIP_FAILURES", math.inf)
     monkeypatch.setattr(_node, "_DEAD_AFTER", 100 * LONG)
     # pytest's folder may be too long for a socket.

@@ -10,7 +10,7 @@ import time
 import pytest
 from servers import LONG, eventually, free_port
 
-from cellserver import Limit, Limiter, Policy, _backlog
+from cellserver import Limit, Limiter, Policy, _outbox
 from cellserver._charge import Charge
 from cellserver._policies import PolicyMemory
 from cellserver._triples import make_triples
@@ -45,7 +45,7 @@ def connect(port, dropped):
 
 @pytest.fixture
 def no_thread(monkeypatch):
-    monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
+    monkeypatch.setattr(_outbox.Outbox, "_start_thread", lambda _: None)
 
 
 def test_charges_are_sent_without_a_further_call(processes, port, connect, dropped):
@@ -91,7 +91,7 @@ def test_fresh_tokens_do_not_expire_with_old_ones(rule):
     for second in range(0, 3 * 3600, 20):
         Charge.of(triple, 1, PolicyMemory(1), start + second).add_to(parts, start + second)
         parts = [part for part in parts if part.due(start + second)]  # as each flush does
-        assert len(parts) <= 16
+        assert len(parts) <= (16 if "log" in rule else 32)  # it has two windows
     now = start + 3 * 3600 + 1800
     assert 89 <= sum(part.tokens for part in parts if part.due(now)) <= 120  # 89 still count
 
@@ -102,7 +102,7 @@ def test_a_policy_that_is_not_known_keeps_a_charge_for_a_day(
 ):
     now = time.time() - 86400
     monkeypatch.setattr(time, "time", lambda: now)
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     policies = processes.folder / "policies.conf"
     policies.write_text("tokens all 1M/36500d window\n")
     with connect() as limiter:
@@ -117,8 +117,8 @@ def test_a_policy_that_is_not_known_keeps_a_charge_for_a_day(
 @pytest.mark.parametrize("back", [True, False])
 def test_an_exit_sends_or_drops_them(processes, port, back):
     code = f"""
-from cellserver import Limit, Limiter, _backlog
-_backlog._FLUSH_INTERVAL = 9999
+from cellserver import Limit, Limiter, _outbox
+_outbox._FLUSH_INTERVAL = 9999
 hook = lambda name, tokens, cause, print=print: print("dropped", tokens)
 limiter = Limiter("redis://127.0.0.1:{port}", timeout={LONG}, on_charge_dropped=hook)
 limiter.charge("a", {BUDGET!r}, 7)

@@ -29,7 +29,7 @@ def network(limiter, server):
 
 def answered(limiter):
     """Wait until the only ticket's renewal has an outcome."""
-    [ticket] = limiter._engine().renewals._tickets
+    [ticket] = limiter._engine().renewals._held
     return eventually(lambda: ticket.renewal and ticket.renewal.done)
 
 
@@ -94,8 +94,8 @@ def test_a_forgotten_reservation_frees_its_place_and_its_thread(limiter, server)
 @pytest.mark.usefixtures("limiter")
 def test_a_place_keeps_no_process_alive(server):
     code = f"""
-from cellserver import Limiter, _backlog
-_backlog._CLOSE_TIMEOUT = {LONG}
+from cellserver import Limiter, _outbox
+_outbox._CLOSE_TIMEOUT = {LONG}
 held = Limiter("{server.url}", timeout={LONG}).reserve("a", "streams").take()
 """
     subprocess.run([sys.executable, "-c", code], check=True, timeout=LONG)
@@ -131,7 +131,7 @@ def test_a_place_that_this_process_did_not_know_for_one_drops_nothing(network):
         network.set("down")
         far.reserve("a", Policy("streams", fallback="open")).take().settle()
         network.set("up")
-        eventually(lambda: not far._engine().backlog.busy)
+        eventually(lambda: not far._engine().outbox.busy)
     assert dropped == []
 
 

@@ -16,7 +16,7 @@ import pytest
 from network import Network
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, Policy, _backlog
+from cellserver import Limit, Limiter, Policy, _outbox
 
 BUDGET = Limit("budget", "1000/36500d window")
 
@@ -46,7 +46,7 @@ def close(request):
 
 
 def test_closing_settles_and_later_tokens_are_dropped(server, far, dropped, close, monkeypatch):
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     limits = "api", "streams", Policy("tokens", cost=2000)
     with far.reserve("a", *limits) as reported, far.reserve("b", *limits) as silent:
         reported.add(9000)
@@ -68,7 +68,7 @@ def test_closing_waits_for_neither_the_timeout_nor_a_stopped_clock(
     charging = threading.Thread(target=far.charge, args=["a", BUDGET, 7])
     charging.start()
     eventually(lambda: b"CL.PDEBIT" in network.received)
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0.05)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0.05)
     with monkeypatch.context() as frozen:
         if close is Limiter.close:  # as freezegun does, which spares asyncio's clock
             frozen.setattr(time, "monotonic", lambda: 0.0)
@@ -91,7 +91,7 @@ def test_closing_waits_for_a_reservation_that_is_being_taken(
         await closing
         assert (await taking).decision.error is None
 
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     asyncio.run(main())
     assert (server.used("a", "tokens"), server.used("a", "streams"), dropped) == (2000, 0, [])
 
@@ -106,7 +106,7 @@ def test_closing_in_an_event_loop_finishes_the_charges_of_its_tasks(
             far.close()
             assert (await task).error is None
 
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     asyncio.run(main())
     assert (limiter.check("a", BUDGET, cost=0).decisive.remaining, dropped) == (993, [])
 
@@ -130,7 +130,7 @@ meter.limiter = Limiter("{server.url}", timeout={LONG}, on_charge_dropped=hook)
 meter.limit = {limit!r}
 meter.limiter.check("other", "api")
 """
-    source = {"PYTHONPATH": str(Path(_backlog.__file__).parents[1]), "PYTHONDONTWRITEBYTECODE": "1"}
+    source = {"PYTHONPATH": str(Path(_outbox.__file__).parents[1]), "PYTHONDONTWRITEBYTECODE": "1"}
     done = subprocess.run([python, "-c", code], text=True, capture_output=True, env=source)
     assert (done.stdout, "Exception ignored" in done.stderr) == ("dropped 7", False), done.stderr
 
@@ -139,7 +139,7 @@ HELD = []
 
 
 def hold(limiter):
-    _backlog._CLOSE_TIMEOUT = LONG
+    _outbox._CLOSE_TIMEOUT = LONG
     HELD.append(limiter.reserve("a", "streams", Policy("tokens", cost=2000)).take())
     HELD[-1].add(300)
 
@@ -175,8 +175,8 @@ def test_children_under_gevent_neither_charge_nor_renew_nor_report(server, netwo
     code = f"""
 from gevent import monkey; monkey.patch_all()
 import os, gevent
-from cellserver import Limiter, _backlog, _renewals
-_backlog._CLOSE_TIMEOUT = {LONG}
+from cellserver import Limiter, _outbox, _renewals
+_outbox._CLOSE_TIMEOUT = {LONG}
 limiter = Limiter("{network.url}", timeout={LONG}, on_charge_dropped=print)
 held = limiter.reserve("a", "streams").take()
 print("reserved", flush=True)
@@ -220,7 +220,7 @@ def test_a_reservation_that_closing_has_cut_short_is_reported(network, far, drop
         far.close()
         assert (await taking).decision.error
 
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0)
     asyncio.run(main())
     assert dropped == [("budget", 200)]
 
@@ -233,7 +233,7 @@ def test_a_dropped_settlement_says_if_the_store_may_have_it(network, monkeypatch
     settling = threading.Thread(target=reservation.settle, args=[750])
     settling.start()
     eventually(lambda: b"CL.SETTLE" in network.received)
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", 0)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0)
     far.close()
     settling.join()
     assert causes == ["the limiter was closed; it was sent, so the store may have booked it"]

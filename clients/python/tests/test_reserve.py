@@ -14,7 +14,7 @@ from network import Network
 from proxy import Proxy
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, Rule, _backlog, _node
+from cellserver import Limit, Limiter, Policy, Refused, Rule, _node, _outbox
 from cellserver._call import run
 from cellserver._charge import Charge
 
@@ -54,7 +54,7 @@ def test_the_difference_is_charged_or_refunded(either, limit):
 def test_each_limit_is_settled(either):
     others = Limit("other", "1000/year", cost=50), Limit("all", "unlimited/year", cost=70)
     with either.reserve("a", BUDGET, *others) as reservation:
-        with pytest.raises(ValueError, match=r"name the cost, as in \{'other': 20\}"):
+        with pytest.raises(ValueError, match=r"name the cost, as in \{'all': 20\}"):
             reservation.add(20)
         reservation.add({"other": 20, "all": 5})
         reservation.add({"all": 25})
@@ -215,7 +215,7 @@ def far(network, dropped, monkeypatch):
     def hook(name, tokens, _):
         dropped.append((name, tokens))
 
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     with Limiter(network.url, timeout=LONG, max_local_keys=3, on_charge_dropped=hook) as far:
         yield far
         network.set("up")
@@ -289,7 +289,7 @@ def test_a_user_without_the_commands_is_told_once(server, limiter, caplog):
         for _ in range(2):
             with old.reserve("a", counted, Policy("tokens", key="acme"), cost=200) as reservation:
                 assert reservation.decision.error is None
-                reservation.add(70)
+                reservation.add({"budget": 70, "tokens": 70})
             assert old.check("a", "api", Policy("tokens", key="acme")).error is None
     assert (used(limiter), server.used("acme", "tokens")) == (140, 142)
     assert ["the store lacks" in line for line in caplog.messages] == [True]
@@ -338,7 +338,7 @@ def test_a_policy_that_the_store_lacks_takes_no_other_cost_with_it(server, far, 
 def test_a_store_without_tickets_gets_the_whole_cost_after_a_lost_reply(
     server, limiter, network, dropped, monkeypatch, fail, cost
 ):
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     server.call("ACL", "SETUSER", "old", "on", ">pw", "~*", "+cl.pthrottle", "+cl.pdebit")
     url = network.url.replace("//", "//old:pw@")
     with Limiter(url, timeout=LONG, on_charge_dropped=lambda *r: dropped.append(r)) as old:
@@ -354,7 +354,7 @@ def test_a_store_without_tickets_gets_the_whole_cost_after_a_lost_reply(
 
 
 def test_a_reservation_that_is_collected_with_its_limiter_is_settled(limiter, server, monkeypatch):
-    monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     before = set(threading.enumerate())
     cycle = [Limiter(server.url, timeout=LONG).reserve("a", "tokens", cost=2000).take()]
     cycle[0].add(7)
@@ -366,7 +366,7 @@ def test_a_reservation_that_is_collected_with_its_limiter_is_settled(limiter, se
 
 
 @pytest.mark.parametrize("method", ["_plus", "due"])
-def test_a_collection_amid_the_backlogs_work_loses_nothing(
+def test_a_collection_amid_the_outboxs_work_loses_nothing(
     limiter, network, far, monkeypatch, method
 ):
     """The garbage collector may settle a reservation while its thread changes the same key."""
@@ -375,14 +375,14 @@ def test_a_collection_amid_the_backlogs_work_loses_nothing(
         forgotten.clear()
         return original(*arguments)
 
-    monkeypatch.setattr(_backlog.Backlog, "_start_thread", lambda _: None)
+    monkeypatch.setattr(_outbox.Outbox, "_start_thread", lambda _: None)
     go_down(network, far)
     forgotten = [far.reserve("a", BUDGET, cost=100).take()]
     far.charge("a", BUDGET, 1)
     original = getattr(Charge, method)
     monkeypatch.setattr(Charge, method, interrupted)
     far.charge("a", BUDGET, 20)
-    run(far._engine().backlog.flush())
+    run(far._engine().outbox.flush())
     network.set("up")
     far.close()
     assert used(limiter) == 121

@@ -2,13 +2,14 @@
 
 import collections
 import json
+import re
 from contextlib import ExitStack, nullcontext, suppress
 
 import pytest
 from network import Network
 from servers import LONG, ROOT, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, _backlog
+from cellserver import Limit, Limiter, Policy, Refused, _outbox
 
 FILE = json.loads((ROOT / "clients/testdata/reservations.json").read_text())
 FAULTS = {"network", "restart"}
@@ -20,6 +21,10 @@ VERBS = {
     "charge",
     "close",
     "redis",
+    "wait",
+    "remove",
+    "lost",
+    "logged",
     "used",
     "dropped",
 } | FAULTS
@@ -49,7 +54,8 @@ def compare(step, decision):
 
 
 class Run:
-    def __init__(self, scenario, processes, stack):
+    def __init__(self, scenario, processes, stack, caplog):
+        self.caplog = caplog
         self.processes, self.reservations = processes, {}
         self.dropped = collections.Counter()
         url = None if scenario.get("no_url") else self.start_server(scenario, stack)
@@ -100,6 +106,20 @@ class Run:
         elif verb in ("add", "settle"):
             with pytest.raises(ValueError, match="name") if step.get("fails") else nullcontext():
                 getattr(self.reservations[argument], verb)(step.get("cost"))
+        elif verb == "wait":
+            timeout = step.get("timeout_ms", 10**6) / 1000
+            try:
+                compare(step, self.limiter.wait(key, *limits(argument), timeout=timeout))
+            except Refused as refused:
+                compare(step, refused.decision)
+        elif verb == "remove":
+            file = self.processes.folder / "policies.conf"
+            file.write_text(re.sub(f"(?m)^{argument} .*", "", file.read_text()))
+            self.server.call("CL.POLICY", "LOAD")
+        elif verb == "lost":
+            eventually(lambda: self.reservations[argument].lost)
+        elif verb == "logged":
+            assert self.caplog.text.count(argument) == 1
         elif verb == "close":
             self.limiter.close()
         elif verb == "network":
@@ -133,11 +153,11 @@ def becomes(observe, wanted):
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario["about"])
-def test_scenario(scenario, processes, monkeypatch):
+def test_scenario(scenario, processes, monkeypatch, caplog):
     if not any(step.get("network") == "down" for step in scenario["steps"]):
-        monkeypatch.setattr(_backlog, "_CLOSE_TIMEOUT", LONG)
+        monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", LONG)
     with ExitStack() as stack:
-        run = Run(scenario, processes, stack)
+        run = Run(scenario, processes, stack, caplog)
         for number, step in enumerate(scenario["steps"], 1):
             print(number, step)
             run.do(step)

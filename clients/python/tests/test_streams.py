@@ -264,6 +264,12 @@ def test_fastapi_takes_the_estimate_from_a_dependency_and_settles_under_other_mi
     assert used(limiter) == 37
 
 
+def test_fastapi_takes_the_limits_from_a_dependency(limiter):
+    app = fastapi_app(Work(), limiter, fastapi.Depends(lambda: [BUDGET]), cost=900)
+    assert call_asgi(app)["X-RateLimit-Remaining"] == "100"
+    assert used(limiter) == 37
+
+
 def test_django_settles_for_a_client_that_hangs_up_before_the_response_is_sent(limiter):
     work = Work("hangs up")
 

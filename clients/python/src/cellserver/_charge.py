@@ -15,7 +15,7 @@ from ._triples import RuleTriple, Triple
 # apart by the minute too would fill the memory within a long outage.
 _EXACT_PERIOD = 3600
 
-_MAX_PARTS = 16  # of one key's kept tokens, besides those that such ends keep apart
+_MAX_PARTS = 16  # of one key's kept tokens, between two such ends
 _DAY = 86400  # seconds for which a charge is kept if the policy's limits are not known
 
 
@@ -55,7 +55,7 @@ class Charge:
 
     @property
     def target(self) -> Words:
-        """Its command, up to the tokens. The backlog keeps charges by this."""
+        """Its command, up to the tokens. The outbox keeps charges by this."""
         if isinstance(self.triple, RuleTriple):
             return "CL.PDEBIT", self.caller, *self.triple.rule.arguments(1)
         return "CL.CHARGE", self.caller, self.triple.argument
@@ -80,22 +80,26 @@ class Charge:
             tokens = min(still_counting(tokens, now - self.at, 0, rule, now) for rule in self.rules)
         return replace(self, tokens=tokens, late=False)
 
-    def add_to(self, parts: list["Charge"], now: float) -> None:
+    def add_to(self, parts: list["Charge"], now: float) -> list["Charge"]:
         """Add it to the tokens that wait for its key, which are in the order of their times.
 
-        Each part ages by itself. Beyond their bound, the two that are closest for their age become
-        one with the later time, so fresh tokens never expire with older ones.
+        Each part ages by itself. Beyond their bound, the two that span least for their age become
+        one with the later time, so no token expires early. Return the parts that had expired.
         """
-        parts.append(self._kept())
+        expired, added = [], self._kept()
+        while parts and not parts[0].due(now):
+            expired.append(parts.pop(0))
+        parts.append(added)
         parts.sort(key=lambda part: part.at)
         gaps = [
             (first._gap(second, now), i)
             for i, (first, second) in enumerate(pairwise(parts))
-            if first.interval_end == second.interval_end
+            if first.interval_end == second.interval_end == added.interval_end
         ]
-        if gaps and (len(parts) > _MAX_PARTS or not min(gaps)[0]):
+        if gaps and (len(gaps) >= _MAX_PARTS or not min(gaps)[0]):
             i = min(gaps)[1]
             parts[i : i + 2] = [parts[i]._plus(parts[i + 1], now)]
+        return expired
 
     def _kept(self) -> "Charge":
         send_by = self.send_by

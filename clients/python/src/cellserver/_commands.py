@@ -1,6 +1,7 @@
 """How the commands that decide are written, and how their replies are read."""
 
 import math
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -15,6 +16,7 @@ from ._rule import Rule, read_policy_rule
 from ._triples import PolicyTriple, RuleTriple, Triple
 
 _FAILURE_MODES: dict[bytes, FailureMode] = {b"open": "open", b"closed": "closed"}
+_REJECTED_POLICY = re.compile(r"(?:ERR unknown|the) policy '(.*)'")
 _OVER_LIMIT, _BLOCKED = 1, 2
 _RULE, _ASSIGNED, _BAN_MS, _TRIPLE = 2, 10, 11, 12  # indexes in a limit of a reply
 
@@ -58,6 +60,21 @@ def crosses_slots(outcome: Any) -> bool:
 def needs_reserve(outcome: Any) -> bool:
     """Report whether a check or a charge has named a policy on requests in flight."""
     return _is_rejected(outcome, "limits requests in flight")
+
+
+def rejected_policy(outcome: Any) -> str | None:
+    """Return the policy_id of a policy that the server lacks, or takes only in a reservation."""
+    match = isinstance(outcome, Rejected) and _REJECTED_POLICY.search(str(outcome))
+    return policy_id(match[1].lower()) if match else None
+
+
+def policy_id(name: str) -> str:
+    """Return what an error reply preserves of a name. That is all of any that a policy can have."""
+    return re.sub(r"(?s)[^!-~].*", " ", name)[:128]
+
+
+def rejects(outcome: Any, triple: Triple) -> bool:
+    return isinstance(triple, PolicyTriple) and rejected_policy(outcome) == policy_id(triple.name)
 
 
 def _is_rejected(outcome: Any, text: str) -> bool:

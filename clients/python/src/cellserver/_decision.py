@@ -18,6 +18,13 @@ _MAX_LIMITS = 64  # in one command
 _MAX_AGE = 10**9  # seconds, as on the server; a Unix time that is passed by mistake is larger
 
 
+class DefaultCost(int):
+    """The cost of a limit that was given none, and so counts the call itself."""
+
+
+_ONE = DefaultCost(1)
+
+
 @dataclass(frozen=True, slots=True)
 class Limit:
     """A rule, such as `100/1m burst 20`, under a name that keys and headers show.
@@ -30,7 +37,7 @@ class Limit:
     name: str
     rule: str
     _: KW_ONLY
-    cost: int = 1
+    cost: int = _ONE
     fail: FailureMode = "local"
     key: Key | None = None
 
@@ -54,7 +61,7 @@ class Policy:
 
     name: str
     _: KW_ONLY
-    cost: int = 1
+    cost: int = _ONE
     fallback: str = "closed"
     fail: FailureMode = "local"
     key: Key | None = None

@@ -2,18 +2,20 @@
 
 import threading
 import time
-from collections.abc import Hashable, Sequence
+from collections.abc import Sequence
 from typing import Any, Protocol
 from weakref import ReferenceType
 
-from ._backlog import Backlog, Debt
 from ._call import Call, Steps, run
 from ._charge import Charge
 from ._commands import check_words, lacks_command, leases, needs_reserve, read
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
+from ._lines import Lines
 from ._local import Local
+from ._outbox import Debt, Outbox
 from ._process import uptime
+from ._rejections import Rejections
 from ._renewals import Renewals
 from ._report import Reporter, log
 from ._resp import Words
@@ -31,18 +33,18 @@ class Open(Protocol):
 
 
 class Engine:
-    """Without a store, and so without a backlog, all is decided in this process."""
+    """Without a store, and so without an outbox, all is decided in this process."""
 
     def __init__(self, store: Store | None, local: Local, reporter: Reporter, size: int) -> None:
         self.store = store
         self.local = local
         self.reporter = reporter
-        self.backlog = Backlog(store, local.policies, reporter, size) if store else None
-        self.renewals = Renewals(store, reporter) if store else None
+        self.outbox = Outbox(store, local.policies, reporter, size) if store else None
+        self.renewals = Renewals(store, self.outbox, reporter) if store and self.outbox else None
         # By id(). Each stays until it is settled, also once the garbage collector has found it.
         self.reservations: dict[int, ReferenceType[Open]] = {}
-        self.lines: dict[Hashable, Any] = {}  # of the calls that wait for tokens
-        self.lines_lock = threading.RLock()  # the garbage collector may end a wait at any point
+        self.lines = Lines()
+        self.rejections = Rejections(store)
         self.closed = False
         self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
@@ -51,15 +53,14 @@ class Engine:
 
     def note_lack(self, command: object, error: StoreError) -> None:
         self._lacking[command] = time.time()
-        self.reporter.lacking(error)
+        (self.reporter.unordered if command == "CL.PSCHEDULE" else self.reporter.lacking)(error)
 
-    def ask(self, triples: Sequence[Triple], holder: str = "") -> Steps[Decision]:
-        """Decide on one caller's rules or policies by a command that every release has."""
+    def ask(self, triples: Sequence[Triple]) -> Call:
+        """Start the check that every release has, for one caller's rules or policies."""
         call = Call(check_words(triples), triples[0].caller)
         if self.store:
             self.store.submit(call)
-            yield call
-        return self.conclude(call.words[0], triples, call.outcome, holder)
+        return call
 
     def conclude(
         self,
@@ -97,8 +98,8 @@ class Engine:
         if id_ is not None:
             debt = Settlement.of_id(triple, id_, tokens, now, age)
         outcome = None
-        if self.backlog:
-            [(debt, outcome)] = yield from self.backlog.send([debt])
+        if self.outbox:
+            [(debt, outcome)] = yield from self.outbox.send([debt])
         if isinstance(debt, Settlement):
             if leases(outcome):  # unlike CL.CHARGE, CL.SETTLE takes such a policy and does nothing
                 outcome = concurrent_error(triple.name)
@@ -110,7 +111,7 @@ class Engine:
     def pay(self, debts: Sequence[Debt]) -> Steps[list[Decision]]:
         """Settle what the store has granted. That goes on if the caller leaves."""
         decisions = []
-        for debt, outcome in (yield from self.backlog.send(debts)) if self.backlog else ():
+        for debt, outcome in (yield from self.outbox.send(debts)) if self.outbox else ():
             if isinstance(debt, Charge):
                 triples = [debt.triple]
                 charges = [(debt.tokens, max(time.time() - debt.at, 0) if debt.tokens < 0 else 0)]
@@ -124,11 +125,11 @@ class Engine:
         """Forget the callers' counts and what waits for them, and have the store do so too."""
         for triple in triples:
             self.local.reset(triple)
-        if not self.store or not self.backlog:
+        if not self.store or not self.outbox:
             return True
         calls = []
         for triple in triples:
-            self.backlog.forget(triple)
+            self.outbox.forget(triple)
             words: Words = "CL.RESET", triple.caller, triple.name
             if isinstance(triple, RuleTriple):
                 words = "DEL", triple.caller
@@ -149,15 +150,15 @@ class Engine:
         for reference in self.reservations.copy().values():
             if reservation := reference():
                 reservation._close()
-        if self.backlog:
-            yield from self.backlog.close(since, lambda: bool(self.reservations))
+        if self.outbox:
+            yield from self.outbox.close(since, lambda: bool(self.reservations))
 
     def abandon(self) -> None:
         """Close without waiting, since the garbage collector may run in one of the threads."""
         self.closed = True
-        if not self.store or not self.backlog:
+        if not self.store or not self.outbox:
             return
-        if not (self.backlog.busy or self.reservations):
+        if not (self.outbox.busy or self.reservations):
             return self.store.close()
         try:
             # It is no daemon, so that the program's exit waits for the charges.

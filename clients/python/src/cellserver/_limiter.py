@@ -144,7 +144,7 @@ class Limiter:
         Nothing is taken until its `with` block is entered, or its `take` or `atake` is called.
         In a policy on requests in flight, it holds a place until it is settled.
         """
-        return Reservation(self._engine, make_triples(self._prefix, key, limits, cost))
+        return Reservation(self._engine, make_triples(self._prefix, key, limits, cost), cost)
 
     def wait(
         self,
@@ -153,7 +153,9 @@ class Limiter:
         cost: Cost | None = None,
         timeout: float | None = None,
     ) -> Decision:
-        """`check`, but sleep until the call is allowed. Equal calls take turns at the store.
+        """`check`, but sleep until the call is allowed. Calls are served in order.
+
+        In a bucket that holds across processes, and a turn that is given up stays unused.
 
         It raises Refused as soon as it is clear that the call cannot pass within `timeout` seconds,
         or at all, when a limit fails closed, and when the limiter is closed.

@@ -16,7 +16,8 @@ from ._triples import EXEMPT, make_triples
 from ._triples import Cost as Estimate
 
 Limits = Limit | Policy | str | Sequence[Limit | Policy | str]
-RequestLimits = Limits | Callable[[Any], Limits | Awaitable[Limits]]
+LimitsFunction = Callable[[Any], Limits | Awaitable[Limits]]
+RequestLimits = Limits | LimitsFunction
 KeyFunction = Callable[[Any], Key | Awaitable[Key | None] | None]
 Cost = Estimate | Callable[[Any], Estimate | Awaitable[Estimate | None] | None] | None
 OnRefusal = Callable[[Any, Decision], Any]
@@ -118,8 +119,14 @@ class Settings:
         key = caller(request, limits, self.resolved(self.key(request)), self.address)
         return GONE if key is None else self.limiter.check(key, *limits)
 
-    async def acheck(self, request: Any, key_of: KeyFunction | None = None) -> Decision | None:
-        limits: Any = self._limits
+    async def acheck(
+        self,
+        request: Any,
+        key_of: KeyFunction | None = None,
+        limits_of: LimitsFunction | None = None,
+    ) -> Decision | None:
+        """`key_of` and `limits_of` replace the settings for this request."""
+        limits: Any = limits_of or self._limits
         if callable(limits):
             limits = await awaited(limits(request))
         if not (limits := as_sequence(limits)):
@@ -143,9 +150,13 @@ class Settings:
         return reservation.decision, reservation
 
     async def areserve(
-        self, request: Any, cost: Cost, key_of: KeyFunction | None = None
+        self,
+        request: Any,
+        cost: Cost,
+        key_of: KeyFunction | None = None,
+        limits_of: LimitsFunction | None = None,
     ) -> tuple[Decision, Reservation | None]:
-        limits = as_sequence(await awaited(self.limits(request)))
+        limits = as_sequence(await awaited((limits_of or self.limits)(request)))
         given = await awaited((key_of or self.key)(request)) if limits else ""
         if (key := caller(request, limits, given, self.address)) is None:
             return GONE, None

@@ -35,7 +35,6 @@ _CLOSED = "the limiter was closed"
 _FULL = "too many keys have charges that wait for the store"
 _EXPIRED = "its tokens had ceased to count before the store was back"
 _UNCONFIRMED = "the store did not confirm the settlement in time"
-_IN_DOUBT = "the store may or may not have taken the estimate"
 
 Debt = Charge | Settlement
 
@@ -45,7 +44,7 @@ class _Sent(NamedTuple):
     at: float
 
 
-class Backlog:
+class Outbox:
     """No hook and no method of the store is called under its lock."""
 
     def __init__(self, store: Store, policies: PolicyMemory, reporter: Reporter, size: int) -> None:
@@ -137,14 +136,17 @@ class Backlog:
             self._reporter.lacking(result)
             # Such a store has rejected a reservation that it did not confirm, too.
             return self.as_charges(replace(debt, taken=bool(debt.taken)))
+        elif halves := debt.split_off(result):
+            self._drop(halves[0], result)
+            return [halves[1]]
         else:
             self._drop(debt, result)
         return None
 
     def as_charges(self, settlement: Settlement) -> list[Debt]:
         """Return the plain charges for a settlement, and report what they must leave out."""
-        for name, tokens in settlement.doubts(self._policies):
-            self._reporter.dropped(name, tokens, StoreError(_IN_DOUBT))
+        for line, tokens in settlement.doubts(self._policies):
+            self._reporter.dropped(line.triple.name, tokens, StoreError(line.doubt()))
         return list(settlement.charges(self._policies))
 
     def _expire(self, debt: Debt) -> list[Debt]:
@@ -163,25 +165,34 @@ class Backlog:
             return self._reporter.dropped(debt.triple.name, debt.tokens, cause)
         if debt.in_doubt:  # whoever books dropped tokens by hand must know that
             cause = Unanswered(f"{cause}; it was sent, so the store may have booked it")
-        for name, tokens in debt.losses(self._policies):
-            self._reporter.dropped(name, tokens, cause)
+        for line, tokens in debt.losses(self._policies):
+            why = Unanswered(f"{cause}; {line.doubt()}") if debt.taken is None else cause
+            self._reporter.dropped(line.triple.name, tokens, why)
 
     def keep(self, debts: Iterable[Debt]) -> None:
         """Have them sent when the store is back."""
         for debt in debts:
             if isinstance(debt, Charge) and not debt.tokens:
                 continue
-            with self._lock:
-                if not self._closed and (debt.target in self._kept or len(self._kept) < self._size):
-                    parts = self._kept.pop(debt.target, [])
-                    if isinstance(debt, Charge):
-                        debt.add_to(parts, time.time())
-                    elif not parts:  # or else it repeats an ID
-                        parts.append(debt)
-                    self._put_back(debt.target, parts)
-                    self._start_thread()
-                    continue
-            self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
+            expired = self._add(debt)
+            if expired is None:
+                self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
+            for part in expired or ():
+                self._expire(part)
+
+    def _add(self, debt: Debt) -> list[Charge] | None:
+        """Return the expired parts that have made room for it, or None if it cannot be kept."""
+        with self._lock:
+            if self._closed or (debt.target not in self._kept and len(self._kept) >= self._size):
+                return None
+            parts, expired = self._kept.pop(debt.target, []), []
+            if isinstance(debt, Charge):
+                expired = debt.add_to(parts, time.time())
+            elif not parts:  # or else it repeats an ID
+                parts.append(debt)
+            self._put_back(debt.target, parts)
+            self._start_thread()
+        return expired
 
     def _put_back(self, target: Words, parts: list[Any]) -> None:
         """Keep also what the garbage collector has settled since the parts were taken out."""

@@ -4,14 +4,20 @@ import math
 import os
 import threading
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._call import Call
-from ._commands import leases
+from ._commands import leases, rejected_policy, rejects, triple_words
+from ._errors import NotRun, Rejected
+from ._outbox import Outbox
 from ._process import park_if_forked, uptime
 from ._report import Reporter
 from ._resp import Words
+from ._settlement import Line, Settlement
 from ._store import Store
+from ._triples import Triple
+
+RESERVATION_TTL_MS = 86_400_000
 
 _TICK = 0.05  # seconds between two looks at the clock
 _RETRY = 1.0  # the most seconds until a renewal that has failed is repeated
@@ -27,31 +33,70 @@ class Ticket:
     lifetime: float  # the seconds for which the store certainly keeps it after that command
     ends: float  # the Unix time until which it certainly does
 
-    # These are for one with places. Times are uptimes.
+
+def _new_name() -> str:
+    return os.urandom(16).hex()
+
+
+@dataclass(eq=False, slots=True)
+class Places:
+    """The places of one step. Times are uptimes.
+
+    They are renewed by the step's ticket, unless the store never got that or now rejects one of its
+    policies. Then they have a separate ticket, which takes no tokens.
+    """
+
+    triples: list[Triple]
+    ticket: Ticket | None
+    name: str = field(default_factory=_new_name)  # of the separate ticket
+    written: bool = False  # the store may have that
+    lost: bool = False
+
     interval: float = 0.0  # seconds between two renewals
-    due: float = 0.0  # when to renew it, or to look at the reply
+    due: float = 0.0  # when to renew them, or to look at the reply
+    expires: float = math.inf  # when their lease ends, once the store has confirmed one
     renewal: Call | None = None
     sent: float = 0.0
+
+    def call(self) -> Call:
+        if self.ticket:
+            return Call(self.ticket.words, self.ticket.caller)
+        words = "CL.RESERVE", self.name, RESERVATION_TTL_MS, *triple_words(self.triples)
+        return Call(words, self.triples[0].caller)
+
+    def note_write(self) -> None:
+        if self.renewal and not self.ticket:
+            self.written |= not isinstance(self.renewal.result, NotRun | Rejected)
+
+    def release(self) -> list[Settlement]:
+        """Return what frees the places of the separate ticket."""
+        self.note_write()
+        lines, now = [Line(triple, 0, 0) for triple in self.triples], time.time()
+        send_by = now + RESERVATION_TTL_MS / 1000
+        return [Settlement(self.name, lines, False, now, now, send_by)] if self.written else []
 
 
 class Renewals:
     """Its thread is a daemon, runs only while there are places, and knows no Reservation."""
 
-    def __init__(self, store: Store, reporter: Reporter) -> None:
+    def __init__(self, store: Store, outbox: Outbox, reporter: Reporter) -> None:
         self._store = store
+        self._outbox = outbox
         self._reporter = reporter
         self._pid = os.getpid()
         self._lock = threading.RLock()  # the garbage collector may settle at any point
-        self._tickets: set[Ticket] = set()
-        self._due = math.inf  # no ticket is due before this
+        self._held: set[Places] = set()
+        self._due = math.inf  # none is due before this
         self._running = False
 
-    def add(self, ticket: Ticket, lease: float) -> None:
-        ticket.interval = lease / 3
-        ticket.due = uptime() + ticket.interval
+    def add(self, places: Places, lease: float, *, held: bool) -> None:
+        places.interval = lease / 3
+        places.due = uptime() + places.interval
+        if held:
+            places.expires = uptime() + lease
         with self._lock:
-            self._tickets.add(ticket)
-            self._due = min(self._due, ticket.due)
+            self._held.add(places)
+            self._due = min(self._due, places.due)
             if self._running:
                 return
             self._running = True
@@ -61,8 +106,11 @@ class Renewals:
             self._running = False
             self._reporter.warn("places cannot be renewed: %r", error)
 
-    def remove(self, ticket: Ticket) -> None:
-        self._tickets.discard(ticket)
+    def remove(self, places: Places) -> list[Settlement]:
+        """Stop renewing them, and return what must be sent besides the step's own settlement."""
+        with self._lock:
+            self._held.discard(places)
+            return places.release()
 
     def _run(self) -> None:
         while True:
@@ -70,40 +118,63 @@ class Renewals:
             park_if_forked(self._pid)
             now = uptime()
             with self._lock:
-                if not self._tickets:
+                if not self._held:
                     self._running = False
                     return
                 if now < self._due:
                     continue
                 self._due = math.inf
-                tickets = self._tickets.copy()
-            for ticket in tickets:
-                self._attend(ticket, now)
+                held = self._held.copy()
+            for places in held:
+                self._attend(places, now)
             with self._lock:
-                self._due = min(self._due, *(ticket.due for ticket in tickets), math.inf)
+                self._due = min(self._due, *(places.due for places in held), math.inf)
 
-    def _attend(self, ticket: Ticket, now: float) -> None:
-        if ticket.renewal and ticket.renewal.done and now >= ticket.due:
-            self._read(ticket, ticket.renewal.outcome, now)
-            ticket.renewal = None
-        if time.time() >= ticket.ends:  # repeating the command would take the estimates again
-            self.remove(ticket)
-        elif not ticket.renewal and now >= ticket.due - ticket.interval * _EARLY:
-            ticket.renewal = call = Call(ticket.words, ticket.caller)
-            ticket.sent = now
-            ticket.due = now + min(ticket.interval / 4, _RETRY)
-            call.keep = True
-            self._store.submit(call)
+    def _attend(self, places: Places, now: float) -> None:
+        if places.renewal and places.renewal.done and now >= places.due:
+            places.note_write()
+            reply, places.renewal = places.renewal.outcome, None
+            self._read(places, reply, now)
+        if places.renewal or now < places.due - places.interval * _EARLY:
+            return
+        if places.ticket and time.time() >= places.ticket.ends:
+            self._separate(places, None)  # repeating the command would take the estimates again
+        with self._lock:
+            if places not in self._held:
+                return
+            places.renewal = call = places.call()
+        places.sent = now
+        places.due = now + min(places.interval / 4, _RETRY)
+        call.keep = True
+        self._store.submit(call)
 
-    def _read(self, ticket: Ticket, reply: object, now: float) -> None:
+    def _separate(self, places: Places, rejection: object) -> None:
+        """Move the places to a new ticket, without a policy that the store has rejected."""
+        with self._lock:
+            former = places.release()
+            places.ticket, places.name, places.written = None, _new_name(), False
+            places.triples = [t for t in places.triples if not rejects(rejection, t)]
+            if not places.triples:
+                self._held.discard(places)
+        self._outbox.keep(former)
+
+    def _read(self, places: Places, reply: object, now: float) -> None:
         """Schedule the next renewal. After a failure it stays due."""
+        if rejected_policy(reply) is not None:
+            return self._separate(places, reply)
+        refused = False
         if not isinstance(reply, list) or not reply:
             self._reporter.warn("a place could not be renewed: %r", str(reply))
-            return
-        if reply[0] == 0:
-            ticket.ends = time.time() - (now - ticket.sent) + ticket.lifetime
+        elif reply[0] != 0:  # a separate ticket competes with the old place, until that expires
+            refused = bool(places.ticket) or places.expires == math.inf
         else:
-            self._reporter.warn("a request has lost its place, since its lease ended; it goes on")
-        if shortest := leases(reply):  # it changes with the caller's plan
-            ticket.interval = min(shortest.values()) / 3
-        ticket.due = ticket.sent + ticket.interval
+            if places.ticket:
+                places.ticket.ends = time.time() - (now - places.sent) + places.ticket.lifetime
+            if shortest := leases(reply):  # it changes with the caller's plan
+                places.interval = min(shortest.values()) / 3
+            places.due = places.sent + places.interval
+            places.expires = places.sent + 3 * places.interval
+            return None
+        if refused or now >= places.expires:
+            places.lost = True
+            self._reporter.warn("a request has lost its place, and goes on without it")

@@ -88,6 +88,18 @@ class Reporter:
             every=math.inf,
         )
 
+    def unordered(self, error: StoreError) -> None:
+        self.warn(
+            "waiting calls keep their order only within this process, since the store lacks"
+            " CL.PSCHEDULE, or its ACL user may not run it: %r",
+            str(error),
+            every=math.inf,
+        )
+
+    def bare_cost(self, names: Sequence[str]) -> None:
+        message = "a cost without a name goes to several limits, %r; name those that it is for"
+        self.warn(message, names, every=math.inf)
+
     def compare(self, triples: Sequence[Triple]) -> None:
         """Warn once of windows with one name and period but two counts, which share a counter."""
         for triple in triples:

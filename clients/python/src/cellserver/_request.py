@@ -9,21 +9,20 @@ import time
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Any, Literal
 
-from ._backlog import Debt
 from ._call import Call, Steps, run_without_waiting
-from ._commands import crosses_slots, lacks_command, leases, triple_words
+from ._commands import crosses_slots, lacks_command, leases, rejects, triple_words
 from ._decision import Decision
 from ._engine import Engine, switched_off
-from ._errors import NotRun, Rejected, concurrent_error
-from ._renewals import Ticket
+from ._errors import NotRun, Rejected, StoreError, concurrent_error
+from ._outbox import Debt
+from ._renewals import RESERVATION_TTL_MS, Places, Ticket
 from ._resp import Words
 from ._settlement import Line, Settlement
 from ._store import key_slot
-from ._triples import RuleTriple, Triple
+from ._triples import PolicyTriple, RuleTriple, Triple, owner
 
-_RESERVATION_TTL_MS = 86_400_000
 _CHECK_TTL_MS = 5000  # of the steps of a plain check that may have to be undone
 _MAX_MARGIN = 60.0  # seconds before its end from which a ticket is taken to have ended
 
@@ -45,6 +44,8 @@ class _Step:
     asked: float = 0.0  # Unix seconds
     decision: Decision | None = None
     ticket: Ticket | None = None
+    places: Places | None = None
+    rejection: StoreError | None = None  # the store would answer so, and is not asked
 
 
 def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
@@ -52,8 +53,17 @@ def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
     identity, kind = triples[0].identity, type(triples[0])
     for t in triples:
         if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
-            return (yield from Request(engine, triples, reserving=False).take())
-    return (yield from engine.ask(triples))
+            break
+    else:
+        # A policy that the store rejects must not keep it from deciding on the others.
+        several, rejections = kind is PolicyTriple and len(triples) > 1, engine.rejections
+        if not (several and rejections and any(rejections.of(t, False) for t in triples)):
+            call = engine.ask(triples)
+            if engine.store:
+                yield call
+            if not (several and rejections.note(call.outcome)):
+                return engine.conclude(call.words[0], triples, call.outcome)
+    return (yield from Request(engine, triples, reserving=False).take())
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:
@@ -82,21 +92,34 @@ class Request:
         self._reserving = reserving
         self._steps: list[_Step] = []  # those that were begun
 
+    @property
+    def lost(self) -> bool:
+        return any(step.places and step.places.lost for step in self._steps)
+
     def take(self, *, undoable: bool = False) -> Steps[Decision]:
         """Decide. A plain check that is `undoable` can be cancelled exactly for a few seconds."""
         if (refusal := switched_off(self._triples)) is not None:
             return refusal
         # An unlimited rule has no say in a check, and is charged afterwards.
         asked = [t for t in self._triples if t.stored and (self._reserving or not t.unlimited)]
-        pending = deque(self._plan(asked, undoable))
+        rejected, asked = self._set_apart(asked)  # they go first: undoing them takes no round trip
+        pending = deque(rejected + self._plan(asked, undoable))
         decisions = []
         try:
             while pending:
                 step = pending.popleft()
                 self._steps.append(step)
-                if step.state == "plain":
-                    yield from self._take_plain(step)
-                elif instead := (yield from self._take(step, undoable or bool(pending))):
+                instead = None
+                if step.rejection:
+                    step.asked = time.time()
+                    step.decision = self.engine.conclude(
+                        "CL.CHECK", step.triples, step.rejection, self._holder(step)
+                    )
+                elif step.state == "plain":
+                    instead = yield from self._take_plain(step)
+                else:
+                    instead = yield from self._take(step, undoable or bool(pending))
+                if instead:
                     self._steps.pop()
                     pending.extendleft(reversed(instead))
                     continue
@@ -110,7 +133,30 @@ class Request:
             raise
         if not self._reserving:
             decisions += yield from self._charge_unlimited(1)
-        return _joined(decisions)
+        return joined(decisions, self._triples)
+
+    def _set_apart(
+        self, triples: list[Triple], outcome: Any = None
+    ) -> tuple[list[_Step], list[Triple]]:
+        """Return a step for the policies that the store rejects, if there are others, and those."""
+        rejections = self.engine.rejections
+        if len(triples) < 2 or not rejections:
+            return [], triples
+        errors = {
+            t: outcome if rejects(outcome, t) else rejections.of(t, self._reserving)
+            for t in triples
+        }
+        rejected, rest = [t for t in triples if errors[t]], [t for t in triples if not errors[t]]
+        if not (rejected and rest):
+            return [], triples
+        return [_Step(rejected, rejection=errors[rejected[0]])], rest
+
+    def _without_rejected(self, step: _Step, outcome: Any, state: State) -> list[_Step]:
+        """Return the steps to take in place of one whose command has named such a policy."""
+        if not self.engine.rejections.note(outcome):
+            return []
+        rejected, rest = self._set_apart(step.triples, outcome)
+        return rejected and [*rejected, _Step(rest, state)]
 
     def _charge_unlimited(self, sign: int) -> Steps[list[Decision]]:
         decisions = []
@@ -134,7 +180,7 @@ class Request:
         step.asked = time.time()
         words: Words = "CL.MCHECK", *triple_words(step.triples)
         if self._reserving or undoable:
-            ttl_ms = _RESERVATION_TTL_MS if self._reserving else _CHECK_TTL_MS
+            ttl_ms = RESERVATION_TTL_MS if self._reserving else _CHECK_TTL_MS
             words = "CL.RESERVE", step.name, ttl_ms, *words[1:]
             lifetime = ttl_ms / 1000 - min(ttl_ms / 10_000, _MAX_MARGIN)
             step.ticket = Ticket(words, step.triples[0].caller, lifetime, step.asked + lifetime)
@@ -157,6 +203,8 @@ class Request:
             step.state = "open" if outcome[0] == 0 else "ended"
             yield from engine.pay(self._debts(step, dict.fromkeys(step.triples, 0)))
             outcome = concurrent_error(next(iter(places)))
+        if instead := self._without_rejected(step, outcome, "unsent"):
+            return instead
         step.decision = engine.conclude(words[0], step.triples, outcome, self._holder(step))
         if not call.written or isinstance(outcome, Rejected):
             # The store would reject a settlement as a whole, but takes the charges that it can.
@@ -165,23 +213,24 @@ class Request:
             # An error reply changes nothing, so there is nothing to give back after one.
             untouched = isinstance(outcome, NotRun) and not step.decision.allowed
             step.state = "unconfirmed" if step.ticket and not untouched else "unsent"
-            if step.state == "unconfirmed" and step.decision.allowed:
-                self._renew_unconfirmed(step, step.decision)
         elif not step.decision.allowed:
             step.state = "ended"
         else:
             step.state = "open" if step.ticket else "plain"
-            if places and step.ticket and engine.renewals:
+            if places:
                 engine.local.hold(step.name, step.triples)
-                engine.renewals.add(step.ticket, min(places.values()))
+        if self._reserving and step.decision.allowed:
+            self._renew(step, _leases_in(step.decision) if step.decision.error else places)
         return None
 
-    def _renew_unconfirmed(self, step: _Step, decision: Decision) -> None:
-        """Keep the places that a slow store has granted, or take those that it never got to."""
-        rules = [status.rule for status in decision.limits]
-        known = [rule.period for rule in rules if rule and rule.algorithm == "concurrent"]
-        if known and self._reserving and step.ticket and self.engine.renewals:
-            self.engine.renewals.add(step.ticket, min(known))
+    def _renew(self, step: _Step, leases: dict[str, float]) -> None:
+        """Keep the places that the store has granted, or take those that it never got to."""
+        if leases and self.engine.renewals:
+            triples: list[Triple] = [
+                t for t in step.triples if isinstance(t, PolicyTriple) and t.name in leases
+            ]
+            step.places = Places(triples, None if step.state == "unsent" else step.ticket)
+            self.engine.renewals.add(step.places, min(leases.values()), held=step.state == "open")
 
     def _plain_command(self, triple: Triple) -> Hashable:
         """CL.CHECK rejects a policy with places, which must not keep the others from the store."""
@@ -189,19 +238,27 @@ class Request:
         places = not isinstance(triple, RuleTriple) and policies.has_places(triple)
         return _caller_and_kind(triple), places
 
-    def _take_plain(self, step: _Step) -> Steps[None]:
-        """Decide on a step without a ticket."""
+    def _take_plain(self, step: _Step) -> Steps[list[_Step] | None]:
+        """Decide on a step without a ticket, or return the steps to take in its place."""
         step.asked = time.time()
         if not (triples := [triple for triple in step.triples if not triple.unlimited]):
             step.decision = Decision(True)
-            return
+            return None
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
-        step.decision = yield from self.engine.ask(triples, self._holder(step))
+        call = self.engine.ask(triples)
+        if self.engine.store:
+            yield call
+        if instead := self._without_rejected(step, call.outcome, "plain"):
+            return instead
+        step.decision = self.engine.conclude(
+            call.words[0], triples, call.outcome, self._holder(step)
+        )
         if not self.engine.store or isinstance(step.decision.error, NotRun | Rejected):
             step.state = "unsent"
         elif not step.decision.error:
             step.state = "plain" if step.decision.allowed else "ended"
+        return None
 
     def _holder(self, step: _Step) -> str:
         return step.name if self._reserving else ""
@@ -218,9 +275,12 @@ class Request:
 
     def settle(self, costs: Mapping[Triple, int]) -> Steps[list[Decision]]:
         """Book what the request has cost, and free its places. It goes on if the caller leaves."""
-        here, debts = [], []
+        here: list[Decision] = []
+        debts: list[Debt] = []
         for step in self._steps:
             if step.state != "ended":
+                if step.places and self.engine.renewals:
+                    debts += self.engine.renewals.remove(step.places)
                 here += self._settle_here(step, costs)
                 debts += self._debts(step, costs)
         return here + (yield from self.engine.pay(debts))
@@ -229,17 +289,15 @@ class Request:
         """Free the step's places, and correct the local counts if they have allowed it."""
         engine, decision, now = self.engine, step.decision, time.time()
         engine.local.release(step.name, step.triples)
-        if step.ticket and engine.renewals:
-            engine.renewals.remove(step.ticket)
         if not decision or (engine.store and not decision.error):
             return []
         charges = [line.difference(now - step.asked) for line in _lines(step, costs)]
         return [engine.local.fail(step.triples, decision.error, now, step.name, charges)]
 
     def _debts(self, step: _Step, costs: Mapping[Triple, int]) -> list[Debt]:
-        """End a step. Return what to send and wait for; the rest is left to the backlog."""
+        """End a step. Return what to send and wait for; the rest is left to the outbox."""
         state, step.state = step.state, "ended"
-        if not (backlog := self.engine.backlog):
+        if not (outbox := self.engine.outbox):
             return []
         taken = None  # the command got no reply, or the caller did not wait for one
         if state == "open" or (step.decision is not None and not step.decision.error):
@@ -253,11 +311,11 @@ class Request:
         if state == "open":
             return [settlement]
         if state == "unconfirmed":  # its caller has waited for this store once already
-            run_without_waiting(backlog.send([settlement]))
+            run_without_waiting(outbox.send([settlement]))
         elif taken:
-            return backlog.as_charges(settlement)
+            return outbox.as_charges(settlement)
         else:
-            backlog.keep(backlog.as_charges(settlement))
+            outbox.keep(outbox.as_charges(settlement))
         return []
 
 
@@ -268,11 +326,22 @@ def _lines(step: _Step, costs: Mapping[Triple, int]) -> list[Line]:
     ]
 
 
-def _joined(decisions: Sequence[Decision]) -> Decision:
-    """Return one decision for the steps of a call that has passed."""
+def _leases_in(decision: Decision) -> dict[str, float]:
+    """Return what `leases` would, for the limits by which this process has decided."""
+    places = [
+        (s.rule.period, s.name)
+        for s in decision.limits
+        if s.rule and s.rule.algorithm == "concurrent"
+    ]
+    return {name.partition("/")[0]: lease for lease, name in sorted(places, reverse=True)}
+
+
+def joined(decisions: Sequence[Decision], triples: Sequence[Triple]) -> Decision:
+    """Return one decision for the steps of a call that has passed, in the order of the call."""
     if len(decisions) == 1:
         return decisions[0]
-    limits = tuple(status for decision in decisions for status in decision.limits)
+    statuses = (status for decision in decisions for status in decision.limits)
+    limits = tuple(sorted(statuses, key=lambda status: triples.index(owner(status, triples))))
     decisive = min(limits, key=lambda status: status.share_left, default=None)
     error = next((decision.error for decision in decisions if decision.error), None)
     return Decision(True, limits, decisive, error=error)

@@ -3,33 +3,36 @@
 import os
 import threading
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from ._call import Steps, run, run_async, run_without_waiting
 from ._decision import Decision, Refused, validate_cost
 from ._engine import Engine
 from ._errors import StoreError
 from ._request import Request
-from ._triples import Cost, Triple, by_triple, variable
+from ._triples import Cost, Triple, by_name, variable
 
 
 class Reservation:
     """An estimate that is taken once and settled once. `Limiter.reserve` makes one.
 
         with limiter.reserve("acme", "tokens", cost=2000) as reservation:
-            reservation.add(tokens_used)
+            reservation.add({"tokens": tokens_used})
 
     The block takes the estimate, unless `take` has, and settles however it ends. A limit for which
     no cost was reported keeps its estimate. One that is left open is settled when it is garbage
     collected, or when the limiter is closed.
 
-    A cost is a number, or numbers by name, as in `{"tokens": 750}`. A bare number goes to all
-    limits if they have the same estimate, and otherwise to those whose estimate is not 1.
+    A cost is a number, or numbers by name, as in `{"tokens": 750}`. A bare number goes to the
+    limits whose estimate is not 1, or else to those that were given one, or else to all.
     """
 
-    def __init__(self, engine: Callable[[], Engine], triples: Sequence[Triple]) -> None:
+    def __init__(
+        self, engine: Callable[[], Engine], triples: Sequence[Triple], estimate: Cost | None = None
+    ) -> None:
         self._engine = engine
         self._triples = triples
+        self._variable = variable(triples, estimate)
         self._lock = threading.RLock()
         self._reported: dict[int, int] = {}  # by the index of the triple
         self._decision: Decision | None = None
@@ -46,17 +49,22 @@ class Reservation:
         return self._decision
 
     @property
+    def lost(self) -> bool:
+        """Whether it has lost a place: a lease has ended without a renewal, or one was refused."""
+        return bool(self._request and self._request.lost)
+
+    @property
     def cost(self) -> int:
         """What has been reported so far, for the limits that a bare number goes to."""
-        return max(self._reported.get(i, 0) for i in variable(self._triples))
+        return max(self._reported.get(i, 0) for i in self._variable)
 
     @cost.setter
     def cost(self, cost: Cost) -> None:
-        self._report(by_triple(self._triples, cost))
+        self._report(self._by_triple(cost))
 
     def add(self, cost: Cost) -> None:
         """Report more cost."""
-        more = by_triple(self._triples, cost)
+        more = self._by_triple(cost)
         with self._lock:
             costs = {i: self._reported.get(i, 0) + tokens for i, tokens in more.items()}
             self._report(costs, more)
@@ -111,6 +119,21 @@ class Reservation:
                 run_without_waiting(self._settle(None))
                 self._closed = True
 
+    def _by_triple(self, cost: Cost) -> dict[int, int]:
+        """Return a reported cost by the index of its triple."""
+        if isinstance(cost, Mapping):
+            return by_name(self._triples, cost)
+        validate_cost(cost)
+        chosen = [self._triples[i] for i in self._variable]
+        if len({triple.cost for triple in chosen}) > 1:
+            named = {max(chosen, key=lambda triple: triple.cost).name: cost}
+            raise ValueError(
+                f"the limits have different estimates, so name the cost, as in {named}"
+            )
+        if self._request and len(names := {triple.name for triple in chosen}) > 1:
+            self._request.engine.reporter.bare_cost(sorted(names))
+        return dict.fromkeys(self._variable, cost)
+
     def _costs(self) -> dict[Triple, int]:
         return {t: self._reported.get(i, t.cost) for i, t in enumerate(self._triples)}
 
@@ -159,7 +182,7 @@ class Reservation:
             raise RuntimeError("a reservation is used once: call reserve() again")
 
     def _settle(self, cost: Cost | None) -> Steps[None]:
-        costs = {} if cost is None else by_triple(self._triples, cost)
+        costs = {} if cost is None else self._by_triple(cost)
         with self._lock:
             if self._closed and self._pid == os.getpid():
                 self._report(costs)
@@ -173,5 +196,5 @@ class Reservation:
             self._settled = True
         try:
             yield from self._request.settle(self._costs())
-        finally:  # only now, or closing could end before the settlement has reached the backlog
+        finally:  # only now, or closing could end before the settlement has reached the outbox
             self._request.engine.reservations.pop(id(self), None)

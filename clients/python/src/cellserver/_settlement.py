@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from ._charge import Charge
+from ._commands import rejects
+from ._decision import Limit
 from ._policies import PolicyMemory
 from ._resp import Words
 from ._store import key_slot
@@ -19,6 +21,8 @@ _ID_TTL_MS = 3 * 86400 * 1000
 
 _REFUND_MARGIN = 0.005  # seconds that a refund is allowed for reaching the store in its window
 
+_ANY_LIMIT = Limit("none", "1/1s")  # with a cost of 0, it names a caller and changes nothing
+
 
 class Line(NamedTuple):
     triple: Triple
@@ -29,6 +33,12 @@ class Line(NamedTuple):
         """Return the tokens and the age of the correction, for a request that took so long."""
         tokens = self.cost - self.estimate
         return tokens, max(duration, 0) if tokens < 0 else 0
+
+    def doubt(self) -> str:
+        return (
+            f"the request cost {self.cost}, and it is unknown whether the store took the estimate"
+            f" of {self.estimate}"
+        )
 
 
 @dataclass(eq=False, slots=True)
@@ -61,7 +71,7 @@ class Settlement:
 
     @property
     def target(self) -> Words:
-        """The backlog keeps settlements by this."""
+        """The outbox keeps settlements by this."""
         return "CL.SETTLE", self.caller, self.ticket
 
     def words(self, now: float) -> Words:
@@ -89,6 +99,19 @@ class Settlement:
             slots.setdefault(key_slot(line.triple.caller), []).append(line)
         return [replace(self, lines=lines) for lines in slots.values()]
 
+    def split_off(self, error: object) -> tuple["Settlement", "Settlement"] | None:
+        """Return the part for a policy that the store has rejected and the rest, if it has both."""
+        rejected = [line for line in self.lines if rejects(error, line.triple)]
+        rest = [line for line in self.lines if line not in rejected]
+        if not (rejected and rest):
+            return None
+        rest.sort(key=lambda line: line.triple.caller != self.caller)
+        if rest[0].triple.caller != self.caller:  # to whom the ticket belongs
+            first = RuleTriple(b"", "", _ANY_LIMIT)
+            first.caller = self.caller
+            rest.insert(0, Line(first, 0, 0))
+        return replace(self, lines=rejected), replace(self, lines=rest)
+
     def forget(self, triple: Triple) -> None:
         """Have it change nothing for one caller and limit. Its ticket needs the line to stay."""
         for i, line in enumerate(self.lines):
@@ -96,15 +119,17 @@ class Settlement:
                 tokens = line.estimate if self.taken else 0
                 self.lines[i] = Line(line.triple, tokens, tokens)
 
-    def losses(self, policies: PolicyMemory) -> Iterator[tuple[str, int]]:
-        """Return the names and tokens to report if it is dropped."""
-        for triple, estimate, cost in self._counted(policies):
-            yield triple.name, cost - estimate if self.taken else cost or -estimate
+    def losses(self, policies: PolicyMemory) -> Iterator[tuple[Line, int]]:
+        """Return the tokens by which the store may be wrong if it is dropped."""
+        for line in self._counted(policies):
+            _, estimate, cost = line
+            yield line, cost - estimate if self.taken or cost < estimate else cost
 
-    def doubts(self, policies: PolicyMemory) -> Iterator[tuple[str, int]]:
-        """Return the names and tokens that `charges` leaves out, since they might count twice."""
-        for triple, estimate, cost in self._counted(policies) if self.taken is None else ():
-            yield triple.name, min(cost, estimate) or -estimate
+    def doubts(self, policies: PolicyMemory) -> Iterator[tuple[Line, int]]:
+        """Return those by which it may be wrong after `charges`."""
+        for line in self._counted(policies) if self.taken is None else ():
+            _, estimate, cost = line
+            yield line, cost - estimate if cost < estimate else estimate
 
     def charges(self, policies: PolicyMemory) -> Iterator[Charge]:
         """Return the plain charges and refunds that are certainly owed."""

@@ -6,7 +6,16 @@ import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
-from ._decision import Key, Limit, Policy, to_bytes, validate_cost, validate_limits
+from ._decision import (
+    DefaultCost,
+    Key,
+    Limit,
+    Policy,
+    Status,
+    to_bytes,
+    validate_cost,
+    validate_limits,
+)
 from ._resp import Words
 from ._rule import read_rule
 
@@ -49,7 +58,7 @@ class RuleTriple:
         text = to_bytes(key)
         self.limit = limit
         self.name = limit.name
-        self.cost = limit.cost
+        self.cost = +limit.cost  # a plain int
         self.rule = read_rule(limit.rule)
         self.unlimited = self.rule.unlimited
         self.zero = not self.rule.count
@@ -96,7 +105,7 @@ class PolicyTriple:
         # A plan may come from a request. The server would take one with a slash for a rule. No
         # plan has either character or that length, so an unknown one stays unknown.
         self.argument = policy.name[:_MAX_POLICY_LENGTH].replace("/", "?")
-        self.cost = policy.cost
+        self.cost = +policy.cost  # a plain int
         self.identity = text
         self.key = key
         self.caller = text
@@ -161,18 +170,24 @@ def by_name(triples: Sequence[Triple], costs: Mapping[str, int]) -> dict[int, in
     return found
 
 
-def variable(triples: Sequence[Triple]) -> list[int]:
-    """Return the indexes of the triples that are not just counting calls beside the others."""
-    return [i for i, t in enumerate(triples) if t.cost != 1] or list(range(len(triples)))
+def owner(status: Status, triples: Sequence[Triple]) -> Triple:
+    """Return the part of a call that a limit in its decision belongs to."""
+    own = [triple for triple in triples if triple.key == status.key]
+    rules = (t for t in own if isinstance(t, RuleTriple) and status.rule and t.name == status.name)
+    policy = status.name.partition("/")[0]
+    return next(rules, None) or next(
+        t for t in own if isinstance(t, PolicyTriple) and t.name == policy
+    )
 
 
-def by_triple(triples: Sequence[Triple], cost: Cost) -> dict[int, int]:
-    """Return a cost that is reported to a reservation by the index of its triple."""
-    if isinstance(cost, Mapping):
-        return by_name(triples, cost)
-    validate_cost(cost)
-    indexes = variable(triples)
-    if len({triples[i].cost for i in indexes}) > 1:
-        example = {triples[indexes[0]].name: cost}
-        raise ValueError(f"the limits have different estimates, so name the cost, as in {example}")
-    return dict.fromkeys(indexes, cost)
+def variable(triples: Sequence[Triple], estimate: Cost | None) -> list[int]:
+    """Return the indexes of the triples that are not just counting calls beside the others.
+
+    `estimate` is what make_triples was given as the cost.
+    """
+    if indexes := [i for i, t in enumerate(triples) if t.cost != 1]:
+        return indexes
+    if not isinstance(estimate, int):
+        own = (i for i, t in enumerate(triples) if not isinstance(t.limit.cost, DefaultCost))
+        indexes = sorted({*own, *by_name(triples, estimate or {})})
+    return indexes or list(range(len(triples)))

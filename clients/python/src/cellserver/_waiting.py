@@ -1,108 +1,183 @@
-"""Lets calls wait for tokens. Equal calls stand in a line, and only its first asks the store."""
+"""Lets a call wait for tokens: by a turn that the store books in a bucket, or else in a line.
 
-import asyncio
+docs/dev/outages.md has the algorithm, which the Go and Node libraries share.
+"""
+
+import math
 import random
 import time
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
-from itertools import islice
 
-from ._call import Call, Steps, wake
-from ._decision import Decision, Refused
+from ._call import Call, Steps
+from ._commands import lacks_command
+from ._decision import Decision, Refused, Status
 from ._engine import Engine
 from ._errors import StoreError
-from ._request import check
-from ._triples import Triple
+from ._request import check, joined
+from ._triples import RuleTriple, Triple, owner
 
 _LONGEST_SLEEP = 0.25  # seconds, after which a wait looks whether the limiter was closed
-_LONGEST_TURN = 3600.0  # seconds; a lock takes no infinite timeout
+_LINE_PAUSE = 1.0  # the most seconds that a call holds up its line without asking the store
 _MAX_JITTER = 0.05  # seconds, which keep processes that wait for the same token apart
-
-
-class _Turn(Call):
-    """The wait of a caller in a line. It ends when that is called, or at its deadline."""
-
-    def __init__(self, deadline: float) -> None:
-        super().__init__(())
-        self.deadline = deadline
-        self.renew()
-
-    def renew(self) -> None:
-        self.done = self.left = False
-        self.max_wait = min(max(self.deadline - time.monotonic(), 0), _LONGEST_TURN)
-
-    def flush(self) -> None:
-        """There is nothing to send."""
-
-    def call(self) -> None:
-        self.tell(None)
-        wake([self])
-
-    async def wait_async(self) -> None:
-        timer = asyncio.get_running_loop().call_later(self.max_wait, self.call)
-        try:
-            await super().wait_async()
-        finally:
-            timer.cancel()
+_NO_DEADLINE = 10**9  # seconds
 
 
 def wait(
     engine: Engine, triples: Sequence[Triple], timeout: float, loop: object
 ) -> Steps[Decision]:
     """Each event loop has lines of its own, so one that is blocked holds up nobody else."""
-    turn = _Turn(time.monotonic() + timeout)
-    which = loop, *(triple.words(triple.cost) for triple in triples)
-    line: dict[_Turn, None] = {}
-    following = 1
-    try:
-        while not (decision := (yield from check(engine, triples))).allowed:
-            pause = decision.retry_after if decision.status_code == 429 else None
-            if pause is None or time.monotonic() + pause > turn.deadline:
-                raise Refused(engine.reporter.decided(decision))
-            with engine.lines_lock:
-                line = engine.lines.setdefault(which, line)
-                line[turn] = None
-                turn.renew()
-                first = next(iter(line)) is turn
-            if first:
-                yield from _sleep(engine, line, turn.deadline, pause)
-            else:
-                yield turn
-            if engine.closed:
-                decision = replace(decision, error=StoreError("the limiter was closed"))
-                raise Refused(engine.reporter.decided(decision))
-        following = _room(decision)
-        return engine.reporter.decided(decision)
-    finally:
-        _leave(engine, which, line, turn, following)
+    if any(isinstance(t, RuleTriple) and (t.zero or t.cost > t.rule.burst) for t in triples):
+        decision = yield from check(engine, triples)
+    else:
+        decision = yield from _Waiting(engine, triples, timeout, loop).run()
+    if not engine.reporter.decided(decision).allowed:
+        raise Refused(decision)
+    return decision
 
 
-def _sleep(engine: Engine, line: dict[_Turn, None], deadline: float, pause: float) -> Steps[None]:
-    end = time.monotonic() + pause
-    if pause > _LONGEST_SLEEP:  # those who cannot wait for so long are to learn that now
-        with engine.lines_lock:
-            hopeless = [turn for turn in list(line) if turn.deadline < end]
-        for turn in hopeless:
-            turn.call()
-    end = min(end + random.random() * min(pause / 10, _MAX_JITTER), deadline)
-    while not engine.closed and (left := end - time.monotonic()) > 0:
-        yield min(left, _LONGEST_SLEEP)
+class _Waiting:
+    """One call. Times are monotonic."""
+
+    def __init__(
+        self, engine: Engine, triples: Sequence[Triple], timeout: float, loop: object
+    ) -> None:
+        self._engine = engine
+        self._triples = triples
+        self._names: dict[Triple, Hashable] = {t: (loop, t.words(0)) for t in triples}
+        self._all: Hashable = tuple(self._names.values())  # the line of calls with these limits
+        self._costs = {name: t.cost for t, name in self._names.items()} | {self._all: 1}
+        self._deadline = time.monotonic() + timeout
+        self._waiter = engine.lines.arrive(self._costs, self._deadline)
+        self._first = triples[0]  # is asked first, since a cluster asks no other after a refusal
+        self._retry_at = -math.inf
+
+    def run(self) -> Steps[Decision]:
+        left = 0
+        try:
+            decision = yield from self._decide()
+            if decision.allowed and (line := self._waiter.line):
+                own = [s for s in decision.limits if self._line_of(s) == line.name]
+                left = min((status.remaining for status in own), default=0)
+            return decision
+        finally:
+            self._engine.lines.leave(self._waiter, left)
+
+    def _line_of(self, status: Status) -> Hashable:
+        return self._names[owner(status, self._triples)]
+
+    def _decide(self) -> Steps[Decision]:
+        engine, waiter = self._engine, self._waiter
+        while True:
+            yield from self._stand_in_line()
+            if engine.closed and waiter.line:
+                return _closed(waiter.line.refusal)
+            late = waiter.queued  # so it asks once, out of order
+            decision = yield from self._ask({})
+            line = None
+            if self._bucket(decision):
+                if engine.lines.book(self._all, _room(decision)):
+                    try:
+                        decision = yield from self._take_turns(decision)
+                    finally:
+                        engine.lines.unbook(self._all)
+                else:
+                    line = self._all
+            if late or not (pause := self._pause(decision)) or not (by := decision.decisive):
+                return decision
+            line, until = line or self._line_of(by), time.monotonic() + pause
+            jitter = random.random() * min(pause / 10, _MAX_JITTER)
+            self._first = owner(by, self._triples)
+            self._retry_at = min(until + jitter, self._deadline)
+            engine.lines.refused(waiter, line, self._costs[line], by, until)
+
+    def _pause(self, decision: Decision) -> float | None:
+        """Return the seconds after which a refused call can pass, if it can wait for so long."""
+        pause = decision.retry_after if decision.status_code == 429 else None
+        return pause if pause and time.monotonic() + pause <= self._deadline else None
+
+    def _stand_in_line(self) -> Steps[None]:
+        waiter = self._waiter
+        while waiter.must_wait():
+            yield waiter
+        while not (waiter.queued or self._engine.closed) and time.monotonic() < self._retry_at:
+            yield from self._sleep(min(self._retry_at, time.monotonic() + _LINE_PAUSE))
+            if waiter.line and waiter.line.queue:  # a reset or a refund may have ended their wait
+                break
+
+    def _sleep(self, until: float) -> Steps[None]:
+        while not self._engine.closed and (left := until - time.monotonic()) > 0:
+            yield min(left, _LONGEST_SLEEP)
+
+    def _ask(self, turns: dict[Triple, Status]) -> Steps[Decision]:
+        """Decide on the limits in which the call has had no turn."""
+        rest = [triple for triple in self._triples if triple not in turns]
+        rest.sort(key=lambda triple: triple is not self._first)
+        decision = (yield from check(self._engine, rest)) if rest else Decision(True)
+        if rest == self._triples:
+            return decision
+        whole = joined([decision, Decision(True, tuple(turns.values()))], self._triples)
+        return whole if decision.allowed else replace(decision, limits=whole.limits)
+
+    def _bucket(self, decision: Decision) -> RuleTriple | None:
+        """Return the bucket to book a turn in: it has the longest wait, which is not too long."""
+        status = decision.decisive
+        if not (status and status.source == "store" and self._pause(decision)):
+            return None
+        triple = owner(status, self._triples)
+        if isinstance(triple, RuleTriple) and triple.rule.algorithm == "bucket" and triple.cost:
+            return None if self._engine.lacks("CL.PSCHEDULE") else triple
+        return None
+
+    def _take_turns(self, decision: Decision) -> Steps[Decision]:
+        """Book a turn in each bucket that refuses, and ask the other limits at that turn.
+
+        If one of those refuses, the turns are lost: using them later would break the buckets' pace.
+        """
+        turns: dict[Triple, Status] = {}
+        while (triple := self._bucket(decision)) and (status := decision.decisive):
+            match (yield from self._book(triple)):
+                case [0, int(wait_ms)]:
+                    turns[triple] = yield from self._await_turn(triple, status, wait_ms / 1000)
+                case [_, int(wait_ms)] if wait_ms > 0:
+                    return replace(decision, retry_after=wait_ms / 1000)
+                case _:
+                    break
+            if self._engine.closed:
+                return _closed(status)
+            decision = yield from self._ask(turns)
+        return decision
+
+    def _book(self, triple: RuleTriple) -> Steps[object]:
+        assert self._engine.store
+        longest_ms = int(min(max(self._deadline - time.monotonic(), 0), _NO_DEADLINE) * 1000)
+        words = "CL.PSCHEDULE", triple.caller, *triple.rule.arguments(1), triple.cost, longest_ms
+        call = Call(words, triple.caller)
+        self._engine.store.submit(call)
+        yield call
+        if lacks_command(call.outcome):
+            self._engine.note_lack("CL.PSCHEDULE", call.outcome)
+        return call.outcome
+
+    def _await_turn(self, triple: RuleTriple, refusal: Status, pause: float) -> Steps[Status]:
+        """Return how the bucket stands at the turn, as far as this call knows."""
+        engine, line = self._engine, self._waiter.line
+        refill = triple.rule.burst / triple.rule.rate
+        debt = replace(refusal, cost=0, remaining=0, retry_after=pause, reset_after=pause + refill)
+        engine.local.remember(triple.identity, [debt], 0, time.time())
+        # In the line of another limit it keeps its place for a moment, to find those tokens.
+        if line and (line.name in (self._names[triple], self._all) or pause > _LINE_PAUSE):
+            engine.lines.leave(self._waiter)
+        yield from self._sleep(time.monotonic() + pause)
+        return replace(refusal, exceeded=False, remaining=0, retry_after=None, reset_after=refill)
 
 
-def _leave(
-    engine: Engine, which: Hashable, line: dict[_Turn, None], turn: _Turn, following: int
-) -> None:
-    """Leave the line. Its first calls so many of those who follow."""
-    with engine.lines_lock:
-        first = next(iter(line), None) is turn
-        line.pop(turn, None)
-        if not line and engine.lines.get(which) is line:
-            del engine.lines[which]
-        for other in list(islice(line, following if first else 0)):
-            other.call()
+def _room(decision: Decision) -> float:
+    """Return for how many such calls the limits beside the decisive one have tokens."""
+    others = [s for s in decision.limits if s is not decision.decisive and s.counted and s.cost]
+    return min((status.remaining // status.cost for status in others), default=math.inf)
 
 
-def _room(decision: Decision) -> int:
-    """Return how many more such calls could pass now, and at least 1."""
-    counts = [each.remaining // each.cost for each in decision.limits if each.counted and each.cost]
-    return max(min(counts, default=1), 1)
+def _closed(status: Status) -> Decision:
+    error = StoreError("the limiter was closed")
+    return Decision(False, (status,), status, status.retry_after, error=error)

@@ -29,7 +29,7 @@ from .asgi import _send_refusal
 
 __all__ = ["rate_limit", "reserve"]
 
-_Limits = Limits | Callable[[Request], Limits | Awaitable[Limits]]
+_Limits = Limits | Callable[[Request], Limits | Awaitable[Limits]] | params.Depends
 _Key = Callable[[Request], Key | Awaitable[Key | None] | None] | params.Depends | None
 _Cost = Cost | Callable[[Request], Cost | Awaitable[Cost | None] | None] | params.Depends | None
 _OnRefusal = Callable[[Request, Decision], Response | Awaitable[Response | None] | None] | None
@@ -46,18 +46,28 @@ def rate_limit(
     """Return a dependency that gives the Decision, or raises HTTPException for a refusal.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
-    one too, or `Depends(...)` for a key from another dependency. Without it, or if it gives None,
-    `address` identifies the caller. `on_refusal(request, decision)` may return a Response.
+    one too, and either may be `Depends(...)`. Without `key`, or if it gives None, `address`
+    identifies the caller. `on_refusal(request, decision)` may return a Response.
     """
     function = None if isinstance(key, params.Depends) else key
-    settings = Settings(limiter, limits, function, address, on_refusal)
+    depends = isinstance(limits, params.Depends)
+    settings = Settings(
+        limiter,
+        _given_later if isinstance(limits, params.Depends) else limits,
+        function,
+        address,
+        on_refusal,
+    )
 
     async def check(
         request: HTTPConnection,
         response: Response,
         caller: Any = _dependency(key),  # noqa: B008
+        chosen: Any = _dependency(limits),  # noqa: B008
     ) -> AsyncIterator[Decision]:
-        decision = await settings.acheck(request, None if function else lambda _: caller)
+        decision = await settings.acheck(
+            request, None if function else lambda _: caller, (lambda _: chosen) if depends else None
+        )
         async with _enforced(settings, request, response, decision):
             yield Decision(allowed=True) if decision is None else decision
 
@@ -82,7 +92,14 @@ def reserve(
     if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
         raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
     function = None if isinstance(key, params.Depends) else key
-    settings = Settings(limiter, limits, function, address, on_refusal)
+    depends = isinstance(limits, params.Depends)
+    settings = Settings(
+        limiter,
+        _given_later if isinstance(limits, params.Depends) else limits,
+        function,
+        address,
+        on_refusal,
+    )
     if not isinstance(cost, params.Depends):
         settings.validate_estimate(cost)
 
@@ -90,12 +107,14 @@ def reserve(
         request: HTTPConnection,
         response: Response,
         caller: Any = _dependency(key),  # noqa: B008
+        chosen: Any = _dependency(limits),  # noqa: B008
         estimate: Any = _dependency(cost),  # noqa: B008
     ) -> AsyncIterator[Reservation | None]:
         decision, reservation = await settings.areserve(
             request,
             estimate if isinstance(cost, params.Depends) else cost,
             None if function else lambda _: caller,
+            (lambda _: chosen) if depends else None,
         )
         async with reservation or nullcontext(), _enforced(settings, request, response, decision):
             yield reservation
@@ -105,6 +124,10 @@ def reserve(
 
 def _dependency(argument: object) -> Any:
     return argument if isinstance(argument, params.Depends) else Depends(_nothing)
+
+
+def _given_later(_: Request) -> NoReturn:
+    raise AssertionError("these limits come from a dependency")
 
 
 async def _nothing() -> None:
