@@ -2,12 +2,13 @@
 // one caller's usage of one rule or policy.
 import { createHash } from 'node:crypto'
 import { DAY_MS } from './calendar.js'
-import { type Charge, sendCharge } from './charges.js'
+import { sendCharge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
-import { lacksCommand, needsReserve, Rejection, type StoreError } from './error.js'
+import { lacksCommand, needsReserve, needsReserveError, type StoreError } from './error.js'
+import type { Kind, OnFailure } from './kind.js'
 import { isPolicy, type Item, type LimitItem } from './limits.js'
-import { type Counter, overZero } from './local.js'
+import { overZero } from './local.js'
 import type { Parts } from './parts.js'
 import { Policies, type Reply } from './policies.js'
 import { Rules } from './rules.js'
@@ -17,28 +18,6 @@ import { Table } from './table.js'
 
 /** How long the store remembers the ID of a charge. Senders of webhooks retry for as long. */
 const ID_TTL_MS = 3 * DAY_MS
-
-/**
- * Decides a plain check that the store has failed, or throws. It is an argument because a catch on
- * the result would cost each check another promise.
- */
-export type OnFailure = (id: string, items: Item[], error: StoreError) => Decision
-
-/** What rules and policies each do in their own way. */
-export interface Kind<I extends Item> {
-  /** Sends the plain check for one caller's limits. */
-  ask(store: Store, id: string, items: I[], timeoutMs: number, onFailure: OnFailure): Promise<Decision>
-  account(item: I): string
-  /** The first two words of its triple. */
-  words(item: I): [caller: string | Buffer, limit: string]
-  /** What to count in this process. Only a reservation can take places. */
-  counters(item: I, tokens: number, reserving: boolean): Counter[]
-  /** A plain charge of tokens that were used at a time. */
-  charge(store: Store, item: I, tokens: number, at: number): Charge
-  readCharge(item: I, tokens: number, reply: unknown): Decision
-  /** Forgets what this process has counted, and returns the command for the store. */
-  reset(item: I): Command
-}
 
 export class Accounts {
   readonly rules: Rules
@@ -62,8 +41,13 @@ export class Accounts {
   ask(store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow): Promise<Decision> {
     return items.some(isUnlimited)
       ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs)
-        .catch((error: unknown) => onFailure(id, items, error as StoreError))
+        .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs))
       : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure)
+  }
+
+  /** Returns the end of a CL.MCHECK or CL.RESERVE. */
+  triples(items: Item[]): (string | Buffer)[] {
+    return items.flatMap(item => [...this.kindOf(item).words(item), `${item.cost}`])
   }
 
   /** Reads the reply to a command of triples. */
@@ -90,7 +74,7 @@ export class Accounts {
 
   /** With an ID, the store and the local counts each take the charge only once. */
   async charge(item: Item, tokens: number, timeoutMs: number, agoMs = 0, id?: string): Promise<Decision> {
-    const { store, backlog } = this.#parts
+    const { store, outbox } = this.#parts
     if (!isCounted(item)) return decide(item.id, [])
     if (isZero(item)) return decide(item.id, [overZero(item)])
     const kind = this.kindOf(item)
@@ -100,7 +84,7 @@ export class Accounts {
     try {
       if (store && ticket) return await this.#chargeOnce(store, item, tokens, ticket, at, timeoutMs)
       if (store) {
-        const reply = await sendCharge(backlog, kind.charge(store, item, tokens, at), agoMs, timeoutMs)
+        const reply = await sendCharge(outbox, kind.charge(store, item, tokens, at), agoMs, timeoutMs)
         return kind.readCharge(item, tokens, reply)
       }
     } catch (cause) {
@@ -116,22 +100,22 @@ export class Accounts {
   reset(item: Item): Command {
     const kind = this.kindOf(item)
     this.#parts.local.forget(kind.account(item))
-    this.#parts.backlog.forget(kind.account(item))
+    this.#parts.outbox.forget(kind.account(item))
     return kind.reset(item)
   }
 
   async #chargeOnce(store: Store, item: Item, cost: number, name: string, at: number, timeoutMs: number): Promise<Decision> {
-    const { backlog } = this.#parts
+    const { outbox } = this.#parts
     const kind = this.kindOf(item)
     const account = kind.account(item)
     const [caller, limit] = kind.words(item)
     const entry = { name: item.name, account, caller, limit, cost, taken: 0, atStake: cost }
     const ticket = { name, ttlMs: ID_TTL_MS, resendMs: DAY_MS, endsAt: Date.now() + DAY_MS }
-    const reply = await new Settlement(store, backlog, ticket, [entry], at).send(timeoutMs) as Reply
+    const reply = await new Settlement(store, outbox, ticket, [entry], at).send(timeoutMs) as Reply
     const decision = this.readTriples(item.id, [{ ...item, cost }], reply, true)
     if (this.policies.hasPlaces(item)) { // CL.SETTLE accepts such a policy, and charges nothing
-      const error = new Rejection('ERR', `the policy '${item.name}' limits requests in flight`)
-      backlog.report(item.name, cost, error)
+      const error = needsReserveError(item.name)
+      outbox.report(item.name, cost, error)
       throw error
     }
     this.#isNew(item, name)

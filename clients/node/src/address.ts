@@ -1,6 +1,6 @@
 // Clients' addresses and their keys, as the Go package internal/caller has them.
 import { isIPv4, isIPv6, type Server, type Socket } from 'node:net'
-import { check } from './limits.js'
+import { check } from './check.js'
 
 export interface AddressOptions {
   /**

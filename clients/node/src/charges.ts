@@ -1,10 +1,10 @@
 // Sends plain charges and refunds, each at most once. One that certainly has not reached the store
 // is kept. Times are Unix milliseconds.
-import type { Backlog, Debt, Delivery } from './backlog.js'
 import { Rejection, StoreError, Unanswered } from './error.js'
+import type { Outbox, Debt, Delivery } from './outbox.js'
 
 /** Bounds the parts of different ages that are kept for one key. */
-const MAX_PARTS = 8
+const MAX_PARTS = 16
 /** Tokens that were used within this time are one part. */
 const SAME_TIME_MS = 1000
 
@@ -12,6 +12,8 @@ const SAME_TIME_MS = 1000
 interface Part {
   tokens: number
   at: number
+  /** Of a sum, when the oldest of them were used. */
+  since?: number
 }
 
 /** Tokens for one stored key, or for one identity in a policy. */
@@ -34,36 +36,36 @@ export interface Charge extends Part {
 }
 
 /** Resolves to the store's reply. If it rejects, the charge is kept, or reported as dropped. */
-export function sendCharge(backlog: Backlog, charge: Charge, agoMs: number, timeoutMs: number): Promise<unknown> {
-  const debt = new Charges(backlog, charge)
+export function sendCharge(outbox: Outbox, charge: Charge, agoMs: number, timeoutMs: number): Promise<unknown> {
+  const debt = new Charges(outbox, charge)
   const failed = (error: StoreError) => {
     // It cannot be sent again, so only its late reply can tell whether it is lost.
-    if (error instanceof Unanswered) backlog.await(debt, error.late(), failed)
+    if (error instanceof Unanswered) outbox.await(debt, error.late(), failed)
     else if (error instanceof Rejection) debt.drop(error)
-    else keepCharge(backlog, charge)
+    else keepCharge(outbox, charge)
   }
   const reply = charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never' })
-  backlog.await(debt, reply, failed)
+  outbox.await(debt, reply, failed)
   return reply
 }
 
-export function keepCharge(backlog: Backlog, charge: Charge): void {
+export function keepCharge(outbox: Outbox, charge: Charge): void {
   if (charge.tokens === 0) return
   const id = `charges ${charge.account} ${charge.group}`
-  const kept = backlog.get(id)
+  const kept = outbox.get(id)
   if (kept instanceof Charges) kept.add(charge)
-  else backlog.keep(id, new Charges(backlog, charge))
+  else outbox.keep(id, new Charges(outbox, charge))
 }
 
 /** The charges of one account and group. */
 class Charges implements Debt {
-  readonly #backlog: Backlog
+  readonly #outbox: Outbox
   #latest: Charge
   /** The oldest comes first. */
   #parts: Part[]
 
-  constructor(backlog: Backlog, charge: Charge) {
-    this.#backlog = backlog
+  constructor(outbox: Outbox, charge: Charge) {
+    this.#outbox = outbox
     this.#latest = charge
     this.#parts = [{ tokens: charge.tokens, at: charge.at }]
   }
@@ -88,17 +90,18 @@ class Charges implements Debt {
       // A refund that comes too late costs the caller nothing, so it does not count as dropped.
       if (tokens < 0 && !charge.guesses) continue
       const reason = charge.guesses ? 'the store was not back within a day' : 'they ceased to count before the store was back'
-      this.#backlog.report(charge.name, tokens, new StoreError('EXPIRED', reason))
+      this.#outbox.report(charge.name, tokens, new StoreError('EXPIRED', reason))
     }
     return this.#parts.length > 0
   }
 
-  /** The parts go in order, so that a refund finds the charge before it. */
+  /** Refunds go last, since they may be for the tokens of a part with a later time. */
   send(timeoutMs: number): Promise<unknown> {
     const now = Date.now()
-    return Promise.all(this.#parts.map(part => {
+    const parts = [...this.#parts].sort((a, b) => Math.sign(b.tokens) - Math.sign(a.tokens))
+    return Promise.all(parts.map(part => {
       const due = this.#due(part, now)
-      return sendCharge(this.#backlog, { ...this.#latest, ...due }, Math.max(0, now - due.at), timeoutMs)
+      return sendCharge(this.#outbox, { ...this.#latest, ...due }, Math.max(0, now - due.at), timeoutMs)
     }))
   }
 
@@ -107,7 +110,7 @@ class Charges implements Debt {
   }
 
   drop(cause: StoreError): void {
-    this.#backlog.report(this.#latest.name, this.#parts.reduce((sum, part) => sum + part.tokens, 0), cause)
+    this.#outbox.report(this.#latest.name, this.#parts.reduce((sum, part) => sum + part.tokens, 0), cause)
   }
 
   /** Returns what is left of a part. What a bucket has not yet regained counts from now. */
@@ -117,22 +120,25 @@ class Charges implements Debt {
   }
 
   /**
-   * Adds up two neighbours, if they were used at the same time or if it must. The sum has the age
-   * of the older, so this chooses the pair in which the newer ages by the smallest share.
+   * Adds up two neighbours, if they were used at the same time or if it must. It chooses the pair that
+   * spans least for its age. A charge gets the later time, so that no token expires early. A refund
+   * gets the earlier, or it could reach a short window that was never charged.
    */
   #mergeClosest(must: boolean): void {
     const now = Date.now()
     const parts = this.#parts
     const shares = parts.slice(1).map(({ at }, i) => {
-      const gap = at - (parts[i] as Part).at
-      return gap <= SAME_TIME_MS ? 0 : gap / Math.max(1, now - at)
+      const older = parts[i] as Part
+      const span = at - (older.since ?? older.at)
+      return span < SAME_TIME_MS ? 0 : span / (Math.max(0, now - at) + 1000)
     })
     const least = Math.min(...shares)
     if (least > 0 && !must) return
     const i = shares.indexOf(least)
     const older = this.#due(parts[i] as Part, now)
-    const { most } = this.#latest
-    const tokens = Math.max(-most, Math.min(older.tokens + (parts[i + 1] as Part).tokens, most))
-    parts.splice(i, 2, { tokens, at: older.at })
+    const newer = parts[i + 1] as Part
+    const { most, agesApart } = this.#latest
+    const tokens = Math.max(-most, Math.min(older.tokens + newer.tokens, most))
+    parts.splice(i, 2, { tokens, at: agesApart && tokens >= 0 ? newer.at : older.at, since: older.since ?? older.at })
   }
 }

@@ -1,31 +1,34 @@
 // Says to which limits of a call a cost belongs.
-import { check, checkCost, type Item } from './limits.js'
+import { check, checkCost } from './check.js'
+import type { Item } from './limits.js'
+import type { Log } from './log.js'
 
 /** A number of tokens, or such numbers by the name of a limit or of a policy without its plan. */
 export type Cost = number | Readonly<Record<string, number>>
 
 /** Has the option cost replace the estimates: all of them if it is a number. */
 export function replaceCosts(items: Item[], cost: Cost): void {
-  if (typeof cost === 'number') {
-    checkCost(cost)
-    for (const item of items) item.cost = cost
-  } else {
-    for (const [item, tokens] of byName(items, cost)) item.cost = tokens
+  if (typeof cost === 'number') checkCost(cost)
+  for (const [item, tokens] of typeof cost === 'number' ? items.map(each => [each, cost] as const) : byName(items, cost)) {
+    item.cost = tokens
+    item.hasCost = true
   }
 }
 
 /**
- * Returns the limits that a reported cost is for, or throws a TypeError. Beside other estimates, one
- * of 1 counts the call itself, so a bare number is not for it.
+ * Returns the limits that a reported cost is for, or throws a TypeError. A bare number is for those whose
+ * estimate is not 1, or else for those that were given one. The others count the call itself.
  */
-export function assignCost(items: Item[], cost: Cost): Map<Item, number> {
+export function assignCost(items: Item[], cost: Cost, log: Log): Map<Item, number> {
   if (typeof cost !== 'number') return byName(items, cost)
   checkCost(cost)
-  const alike = (some: Item[]) => some.every(item => item.cost === some[0]?.cost)
-  const chosen = alike(items) ? items : items.filter(item => item.cost !== 1)
-  if (!alike(chosen)) {
-    const example = namesOf(chosen).map(name => `${name}: ${cost}`).join(', ')
-    check(false, `the limits have different estimates, so name those that the cost is for, as in { ${example} }`)
+  const chosen = [items.filter(item => item.cost !== 1), items.filter(item => item.hasCost)].find(some => some.length > 0) ?? items
+  if (chosen.some(item => item.cost !== chosen[0]?.cost)) {
+    const [largest] = namesOf([...chosen].sort((a, b) => b.cost - a.cost))
+    check(false, `the limits have different estimates, so name those that the cost is for, as in { ${largest}: ${cost} }`)
+  }
+  if (chosen.some(item => item.name !== chosen[0]?.name)) {
+    log.once('bare cost', `a cost without a name goes to several limits, ${namesOf(chosen).join(', ')}; name those that it is for`)
   }
   return new Map(chosen.map(item => [item, cost]))
 }

@@ -1,7 +1,15 @@
 // Tells when a response has ended: it is sent, it has failed, or its peer has hung up.
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Exchange } from './middleware.js'
 import type { Reservation } from './reservation.js'
+
+/** Node's request and response. A framework on another runtime has neither. */
+export interface Exchange {
+  /** Aborts when the peer hangs up, in a framework that has one. */
+  signal?: AbortSignal
+  incoming?: Partial<Pick<IncomingMessage, 'rawHeaders' | 'socket'>>
+  outgoing?: ServerResponse
+}
 
 /** One listener on a socket serves all its requests, of which a client can pipeline any number. */
 const waiting = new WeakMap<Socket, Set<() => void>>()

@@ -5,7 +5,7 @@ export class StoreError extends Error {
   /**
    * @param code The first word of an error reply, such as NOPERM; a system's code, such as
    * ECONNREFUSED; or TIMEOUT, DISCONNECTED, CLOSED or MISCONFIGURED. A dropped charge can also have
-   * EXPIRED, FULL or SETTLED.
+   * EXPIRED or FULL.
    */
   constructor(readonly code: string, message: string) {
     super(message)
@@ -68,6 +68,16 @@ export function lacksCommand(error: StoreError): boolean {
 /** Reports whether a check or a charge has named a policy that limits requests in flight. */
 export function needsReserve(error: StoreError): boolean {
   return error instanceof Rejection && error.message.includes(' limits requests in flight')
+}
+
+/** Returns such an error, for a command that the server has not rejected itself. */
+export function needsReserveError(policy: string): StoreError {
+  return new Rejection('ERR', `the policy '${policy}' limits requests in flight`)
+}
+
+/** Returns the name of a policy that the server lacks, or takes only in a reservation. */
+export function rejectedPolicy(error: StoreError): string | undefined {
+  return error instanceof Rejection ? /(?:ERR unknown|the) policy '(.*?)'/.exec(error.message)?.[1] : undefined
 }
 
 /** Reports whether this is what release 0.4.0 answers to a CL.CHARGE with AGO. */

@@ -1,9 +1,9 @@
 import type { Context, Env, MiddlewareHandler } from 'hono' with { 'resolution-mode': 'import' }
 import type { Decision } from './decision.js'
-import { settleWithBody } from './ending.js'
+import { type Exchange, settleWithBody } from './ending.js'
 import type { Limiter } from './limiter.js'
 import {
-  decider, type Exchange, PEER_GONE, type RateLimitOptions, type RequestLimits, reservationOf, type ReserveMiddlewareOptions,
+  decider, PEER_GONE, type RateLimitOptions, type RequestLimits, reservationOf, type ReserveMiddlewareOptions,
 } from './middleware.js'
 import { responseHeaders, refusal } from './response.js'
 

@@ -2,7 +2,7 @@
 // several versions share them, so the format must not change.
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
-import { check } from './limits.js'
+import { check } from './check.js'
 import type { Rule } from './rule.js'
 
 /** Identifies a caller. A number is its decimal text, and bytes in UTF-8 are their text. */

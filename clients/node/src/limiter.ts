@@ -1,14 +1,16 @@
 import type { ConnectionOptions } from 'node:tls'
-import { Accounts, isUnlimited, isZero, type OnFailure } from './accounts.js'
-import { Backlog } from './backlog.js'
+import { Accounts, isUnlimited, isZero } from './accounts.js'
+import { check, checkFields } from './check.js'
 import { type Cost, replaceCosts } from './costs.js'
 import { waitAtMost } from './deadline.js'
 import { decide, type Decision } from './decision.js'
 import { closedError, type StoreError } from './error.js'
 import { type Key, readKey } from './key.js'
-import { check, checkFields, isPolicy, type Item, type Limits, readLimits } from './limits.js'
+import type { OnFailure } from './kind.js'
+import { isPolicy, type Item, type Limits, readLimits } from './limits.js'
 import { LocalCounts, overZero } from './local.js'
 import { Log, type Logger } from './log.js'
+import { Outbox } from './outbox.js'
 import { type Reservation, Reservations } from './reservation.js'
 import { combine, Steps } from './steps.js'
 import { CONNECT_TIMEOUT_MS, Store } from './store.js'
@@ -47,6 +49,11 @@ export interface ChargeOptions {
   id?: string
 }
 
+export interface CheckOptions {
+  /** A number replaces the cost of each limit, and an object those that it names. */
+  cost?: Cost
+}
+
 export interface ReserveOptions {
   /** The estimate. A number replaces the cost of each limit, and an object those that it names. */
   cost?: Cost
@@ -73,7 +80,7 @@ const OUTCOMES = {
 }
 
 /**
- * Closes the connections of a Limiter that was dropped without close. It watches the Backlog, which
+ * Closes the connections of a Limiter that was dropped without close. It watches the Outbox, which
  * lives on for as long as there are reservations or charges.
  */
 const dropped = new FinalizationRegistry<Store>(store => void store.close())
@@ -81,11 +88,11 @@ const dropped = new FinalizationRegistry<Store>(store => void store.close())
 /** Asks a cellserver about calls. Share one in a process: concurrent calls share its writes. */
 export class Limiter {
   readonly #store: Store | undefined
-  readonly #backlog: Backlog
+  readonly #outbox: Outbox
   readonly #accounts: Accounts
   readonly #steps: Steps
   readonly #reservations: Reservations
-  readonly #pacer = new Pacer()
+  readonly #pacer: Pacer
   readonly #timeoutMs: number
   readonly #closedTimeoutMs: number
   readonly #onDecision: LimiterOptions['onDecision']
@@ -117,21 +124,22 @@ export class Limiter {
     check(url !== '', 'the URL is empty; pass undefined to count in this process')
     const log = new Log(logger)
     const store = url === undefined ? undefined : new Store(parseUrl(url), tls, timeoutMs, log)
-    const backlog = new Backlog(Math.max(timeoutMs, CONNECT_TIMEOUT_MS), (name, tokens, cause) => {
+    const outbox = new Outbox(Math.max(timeoutMs, CONNECT_TIMEOUT_MS), (name, tokens, cause) => {
       log.dropped(name, tokens, cause)
       if (onChargeDropped) log.guard('onChargeDropped', () => onChargeDropped(name, tokens, cause))
     })
-    const parts = { store, backlog, log, local: new LocalCounts(maxLocalKeys, store ? localShare : 1) }
+    const parts = { store, outbox, log, local: new LocalCounts(maxLocalKeys, store ? localShare : 1) }
     this.log = log
     this.#store = store
-    this.#backlog = backlog
+    this.#outbox = outbox
     this.#accounts = new Accounts(parts, prefix, maxLocalKeys)
     this.#steps = new Steps(parts, this.#accounts)
-    this.#reservations = new Reservations(this.#accounts, backlog)
+    this.#reservations = new Reservations(this.#accounts, parts)
+    this.#pacer = new Pacer(parts, this.#accounts.rules, timeoutMs)
     this.#timeoutMs = timeoutMs
     this.#closedTimeoutMs = options.timeoutMs ?? 500
     this.#onDecision = onDecision
-    if (store) dropped.register(backlog, store)
+    if (store) dropped.register(outbox, store)
     else log.warn('no URL', 'there is no URL, so limits are counted in this process alone')
   }
 
@@ -139,9 +147,10 @@ export class Limiter {
    * Takes each limit's cost, all or nothing. key is the caller of those that name none.
    * If the store fails, the failure modes decide: it rejects only for invalid arguments.
    */
-  async check(key: Key, limits: Limits): Promise<Decision> {
+  async check(key: Key, limits: Limits, options?: CheckOptions): Promise<Decision> {
+    if (options !== undefined) checkOptions(options, ['cost'])
     const id = readKey(key)
-    return this.#observe(this.#report(await this.#check(id, this.#read(id, limits))))
+    return this.#observe(this.#report(await this.#check(id, this.#read(id, limits, options?.cost))))
   }
 
   /**
@@ -163,7 +172,8 @@ export class Limiter {
 
   /**
    * Sleeps until the call is allowed. It rejects with a RefusedError as soon as waiting cannot help
-   * or would outlast timeoutMs, and with the signal's reason if that aborts.
+   * or would outlast timeoutMs, and with the signal's reason if that aborts. Calls are served in order.
+   * In a bucket that holds across processes, and a turn that is given up stays unused.
    */
   async wait(key: Key, limits: Limits, options: WaitOptions = {}): Promise<Decision> {
     checkOptions(options, ['cost', 'timeoutMs', 'signal'])
@@ -172,10 +182,9 @@ export class Limiter {
     check(signal === undefined || typeof signal.throwIfAborted === 'function', 'signal is an AbortSignal')
     const id = readKey(key)
     const items = this.#read(id, limits, cost)
-    const name = JSON.stringify([id, ...items.map(item => [item.id, item.argument ?? item.name, item.rule?.text, item.cost, item.fail])])
-    const attempt = async () => this.#report(await this.#check(id, items))
+    const attempt = async (some: Item[]) => this.#report(await this.#check(id, some))
     try {
-      return this.#observe(await this.#pacer.wait(name, attempt, timeoutMs, signal))
+      return this.#observe(await this.#pacer.wait({ id, items, check: attempt, timeoutMs, signal }))
     } catch (error) {
       if (error instanceof RefusedError) this.#observe(error.decision)
       throw error
@@ -230,13 +239,13 @@ export class Limiter {
     this.#pacer.close()
     await waitAtMost(CLOSE_TIMEOUT_MS, this.#drain())
     this.#store?.abort()
-    this.#backlog.close()
+    this.#outbox.close()
     await this.#reservations.close() // for the calls that have just been cut off
   }
 
   async #drain(): Promise<void> {
     await this.#reservations.close()
-    if (!this.#backlog.isEmpty) await this.#backlog.finish()
+    if (!this.#outbox.isEmpty) await this.#outbox.finish()
     await this.#store?.close()
   }
 
@@ -263,14 +272,21 @@ export class Limiter {
     if (items.some(isZero)) return Promise.resolve(refuseZero(id, items))
     const timeoutMs = this.#prepare(items)
     if (!this.#store) return Promise.resolve(this.#accounts.decideLocally(id, items, false))
-    if (items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first))) {
-      return this.#accounts.ask(this.#store, id, items, timeoutMs, this.#decideLocally)
-    }
+    const { rejections } = this.#steps
+    const isPlain = items.length === 1
+      || items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first) && !rejections.of(item, false))
+    return isPlain ? this.#accounts.ask(this.#store, id, items, timeoutMs, this.#onFailure) : this.#checkInSteps(id, items, timeoutMs)
+  }
+
+  #checkInSteps(id: string, items: Item[], timeoutMs: number): Promise<Decision> {
     const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError())
     return this.#reservations.track(deciding).then(({ decision }) => decision)
   }
 
-  readonly #decideLocally: OnFailure = (id, items, error) => this.#accounts.decideLocally(id, items, false, error)
+  /** A policy that the store rejects must not keep it from deciding on the others. */
+  readonly #onFailure: OnFailure = (id, items, error, timeoutMs) => (items.length > 1 && this.#steps.rejections.note(error)
+    ? this.#checkInSteps(id, items, timeoutMs)
+    : this.#accounts.decideLocally(id, items, false, error))
 
   #report(decision: Decision, outcome = OUTCOMES[decision.source]): Decision {
     if (this.#closed && !this.#store) decision.error = closedError()

@@ -1,4 +1,6 @@
 // What callers pass to say which limits apply, and its validation.
+import { check, checkCost, checkFields } from './check.js'
+import type { Decision, Status } from './decision.js'
 import { type Key, readKey } from './key.js'
 import type { Log } from './log.js'
 import { invalidRule, parseRule, type Rule } from './rule.js'
@@ -54,13 +56,26 @@ export interface Limited {
   cost: number
   fail: FailureMode
 }
-export type LimitItem = Limited & { rule: Rule; argument: undefined }
-export type PolicyItem = Limited & { argument: string }
+/** hasCost says that the cost is not the default. */
+export type LimitItem = Limited & { rule: Rule; argument: undefined; hasCost: boolean }
+export type PolicyItem = Limited & { argument: string; hasCost: boolean }
 /** A valid Limit or Policy, with its defaults. */
 export type Item = LimitItem | PolicyItem
 
 export function isPolicy(item: Item): item is PolicyItem {
   return item.argument !== undefined
+}
+
+/** Returns the index of the item that a limit in the call's decision belongs to. */
+export function indexOf({ name, key, rule }: Status, items: Item[]): number {
+  return items.findIndex(item => item.id === key && (isPolicy(item)
+    ? (rule ? name.startsWith(`${item.name}/`) : name === item.name)
+    : name === item.name && rule === item.rule.text))
+}
+
+/** Returns the decision with its limits in the order of the call. */
+export function inOrder(decision: Decision, items: Item[]): Decision {
+  return { ...decision, limits: [...decision.limits].sort((a, b) => indexOf(a, items) - indexOf(b, items)) }
 }
 
 /** The server's bound for one command. */
@@ -84,6 +99,7 @@ export function readLimits(given: Limits, callId: string, log?: Log): Item[] {
     check(typeof key !== 'function', 'the key of a limit is no function; in middleware, let a function return the limits')
     const id = key === undefined ? callId : readKey(key)
     const item = 'policy' in spec ? readPolicy(spec, id, cost, log) : readLimit(spec, id, cost, log)
+    item.hasCost = spec.cost !== undefined
     for (const other of items) {
       if (other.name !== item.name || other.id !== id) continue
       if (isPolicy(item)) check(!isPolicy(other), 'a call can have a policy only once for a caller')
@@ -100,7 +116,7 @@ function readLimit({ name, rule: text, fail = 'local' }: Partial<Limit>, id: str
   // A fallback never reaches the server, so its zone need not be exact.
   if (rule.calendar?.zoneIsExact === false) throw invalidRule(rule.text, WANT_ZONE)
   if (rule.algorithm === 'concurrent') throw invalidRule(rule.text, 'only a policy or its fallback can limit requests in flight')
-  return { name, id, rule, cost, fail, argument: undefined }
+  return { name, id, rule, cost, fail, argument: undefined, hasCost: false }
 }
 
 function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cost: number, log?: Log): PolicyItem {
@@ -113,11 +129,11 @@ function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cos
   if (fallback === undefined || fallback === 'open' || fallback === 'closed') {
     check(fail !== 'local', 'a policy needs a rule as its fallback to fail "local"')
     check(!fail || !fallback || fail === fallback, 'the fallback and fail of a policy contradict each other')
-    return { name, id, rule: undefined, cost, fail: fail ?? fallback ?? 'closed', argument }
+    return { name, id, rule: undefined, cost, fail: fail ?? fallback ?? 'closed', argument, hasCost: false }
   }
   const rule = readRule(fallback, log)
   if (rule.text.includes(' lease ')) throw invalidRule(rule.text, 'a fallback has no lease')
-  return { name, id, rule, cost, fail: fail ?? 'local', argument }
+  return { name, id, rule, cost, fail: fail ?? 'local', argument, hasCost: false }
 }
 
 function readRule(text: unknown, log: Log | undefined): Rule {
@@ -126,19 +142,4 @@ function readRule(text: unknown, log: Log | undefined): Rule {
   if (rule.calendar?.zoneIsKnown === false) throw invalidRule(text, WANT_ZONE)
   if (rule.warning) log?.once(text, `rule ${JSON.stringify(text.slice(0, 80))}: ${rule.warning}`)
   return rule
-}
-
-/** Rejects a misspelt option, which would otherwise leave its default in force. */
-export function checkFields(options: object, known: readonly string[]): void {
-  for (const field in options) {
-    if (!known.includes(field)) check(false, `unknown option "${field}"; there are ${known.join(', ')}`)
-  }
-}
-
-export function checkCost(cost: unknown): void {
-  check(Number.isSafeInteger(cost) && (cost as number) >= 0, 'a cost is a whole number from 0')
-}
-
-export function check(ok: unknown, fault: string): asserts ok {
-  if (!ok) throw new TypeError(`cellserver: ${fault}`)
 }

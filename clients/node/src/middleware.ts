@@ -1,13 +1,13 @@
 // What the middleware of all frameworks has in common.
-import type { IncomingMessage, ServerResponse } from 'node:http'
 import { addressKey, type AddressOptions, withoutAddress } from './address.js'
+import { check, checkFields } from './check.js'
 import { type Cost, replaceCosts } from './costs.js'
 import type { Decision } from './decision.js'
-import { isOver, whenOver } from './ending.js'
+import { type Exchange, isOver, whenOver } from './ending.js'
 import { fieldKey, firstValue } from './field.js'
 import type { Key } from './key.js'
 import type { Limiter } from './limiter.js'
-import { check, checkFields, type Limits, readLimits } from './limits.js'
+import { type Limits, readLimits } from './limits.js'
 import { CANCEL, type Reservation } from './reservation.js'
 import { fieldText, type FieldValue } from './response.js'
 
@@ -32,14 +32,6 @@ export interface ReserveMiddlewareOptions<Request> extends RateLimitOptions<Requ
    * limit, and an object those that it names.
    */
   cost?: Cost | ((request: Request) => Cost | Promise<Cost>)
-}
-
-/** Node's request and response. A framework on another runtime has neither. */
-export interface Exchange {
-  /** Aborts when the peer hangs up, in a framework that has one. */
-  signal?: AbortSignal
-  incoming?: Partial<Pick<IncomingMessage, 'rawHeaders' | 'socket'>>
-  outgoing?: ServerResponse
 }
 
 /** The status for a request whose peer is gone. Only the application's log sees it. */

@@ -28,7 +28,7 @@ export interface Debt {
 
 export type OnDropped = (name: string, tokens: number, cause: StoreError) => void
 
-export class Backlog implements ExitWatcher {
+export class Outbox implements ExitWatcher {
   /** How long the store may take for a command that nobody waits for. */
   readonly timeoutMs: number
   readonly #onDropped: OnDropped

@@ -1,6 +1,4 @@
 // Calls that name the server's policies.
-import type { Kind, OnFailure } from './accounts.js'
-import type { Delivery } from './backlog.js'
 import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
@@ -8,8 +6,10 @@ import { decide, type Decision, type Status } from './decision.js'
 import { lacksAgo, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
+import type { Kind, OnFailure } from './kind.js'
 import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
+import type { Delivery } from './outbox.js'
 import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
 import { limitsPlaces, parseRule, type Rule } from './rule.js'
@@ -32,7 +32,7 @@ const BLOCKED = 2
 
 /**
  * The shortest period across whose end kept charges are never added up. Keeping them apart by the
- * minute too would fill the backlog within a long outage.
+ * minute too would fill the outbox within a long outage.
  */
 const EXACT_PERIOD_MS = 3_600_000
 
@@ -63,7 +63,7 @@ export class Policies implements Kind<PolicyItem> {
     try {
       return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
     } catch (error) {
-      return onFailure(id, items, error as StoreError)
+      return onFailure(id, items, error as StoreError, timeoutMs)
     }
   }
 
@@ -230,11 +230,10 @@ function countsUntil(rule: Rule, tokens: number, at: number): number {
 
 /** Returns the end of the time whose kept charges can be added up. */
 function groupEnd(rules: Rule[], at: number): number {
-  const spanOf = (rule: Rule) => Math.max(1000, Math.round((rule.burst * rule.periodMs) / rule.count))
-  const longestMs = rules.length > 0 ? Math.max(...rules.map(spanOf)) : DAY_MS
-  const exact = rules.filter(rule => rule.algorithm !== 'bucket' && rule.periodMs >= EXACT_PERIOD_MS)
-  const ends = exact.map(rule => windowAt(rule, at).end)
-  return ends.length > 0 ? Math.min(...ends) : at - (at % longestMs) + longestMs
+  if (rules.length === 0) return at - (at % DAY_MS) + DAY_MS
+  const leastMs = Math.min(EXACT_PERIOD_MS, Math.max(...rules.map(rule => (rule.burst / rule.count) * rule.periodMs)))
+  const exact = rules.filter(rule => (rule.algorithm === 'window' || rule.algorithm === 'sliding') && rule.periodMs >= leastMs)
+  return Math.min(...exact.map(rule => windowAt(rule, at).end))
 }
 
 function counterOf(id: string, limit: PolicyLimit, cost: number): Counter {

@@ -1,11 +1,14 @@
 // An estimate that is taken before the work, and corrected once afterwards.
 import { type Accounts, isCounted } from './accounts.js'
-import type { Backlog } from './backlog.js'
+import { checkCost } from './check.js'
 import { assignCost, type Cost } from './costs.js'
 import type { Decision } from './decision.js'
 import { StoreError } from './error.js'
 import { type ExitWatcher, watchExit } from './exit.js'
-import { checkCost, type Item } from './limits.js'
+import type { Item } from './limits.js'
+import type { Log } from './log.js'
+import type { Outbox } from './outbox.js'
+import type { Parts } from './parts.js'
 import type { Outcome } from './steps.js'
 
 /** It is empty for a compiler that does not know Symbol.asyncDispose. */
@@ -19,17 +22,23 @@ export type Reservation = Disposal & {
   readonly decision: Decision
   /**
    * Aborts when the reservation is settled, as by middleware after a hang-up or by close. Give it
-   * to the work, whose further tokens would be dropped. Its listeners can still report tokens.
+   * to the work, which then has no place any more. Its listeners can still report tokens.
    */
   readonly signal: AbortSignal
   /**
-   * Reports more of the cost, as for each part of a stream. A bare number is for all limits if they
-   * have the same estimate, and otherwise for those whose estimate is not 1.
+   * Aborts if the reservation loses a place before it is settled: a lease has ended without a renewal,
+   * or the store has refused one. Every reservation of a Limiter has it.
+   */
+  readonly lost?: AbortSignal
+  /**
+   * Reports more of the cost, as for each part of a stream. A bare number is for the limits whose
+   * estimate is not 1, or else for those that were given one, or else for all. After the settling,
+   * what goes beyond the settled cost is charged at once.
    */
   add(tokens: Cost): void
   /**
    * Tells the store what each limit has cost, and frees the places. That is the argument, or else
-   * the sum of what was added; without either, the estimate. Only the first call has an effect.
+   * the sum of what was added; without either, the estimate. A later call refunds nothing.
    */
   settle(cost?: Cost): Promise<void>
 }
@@ -45,15 +54,23 @@ class Ledger {
   readonly #items: Item[]
   readonly #outcome: Outcome
   readonly #controller = new AbortController()
+  #lost: AbortController | undefined
   readonly #reported = new Map<Item, number>()
   /** Set by the settling. */
-  #end: { costs: Map<Item, number>; cause: () => StoreError } | undefined
+  #settled: Map<Item, number> | undefined
   #sent: Promise<void> | undefined
 
   constructor(owner: Reservations, items: Item[], outcome: Outcome) {
     this.#owner = owner
     this.#items = items
     this.#outcome = outcome
+    for (const { renewal } of outcome.steps) {
+      if (renewal) renewal.onLost = () => { this.lost.abort(new DOMException('cellserver: the place is lost', 'AbortError')) }
+    }
+  }
+
+  get lost(): AbortController {
+    return (this.#lost ??= new AbortController())
   }
 
   get signal(): AbortSignal {
@@ -62,7 +79,7 @@ class Ledger {
 
   /** Changes nothing if it throws. With adds, the cost comes on top of what was reported. */
   report(cost: Cost, adds: boolean): void {
-    const totals = assignCost(this.#items, cost)
+    const totals = assignCost(this.#items, cost, this.#owner.log)
     for (const [item, tokens] of adds ? totals : []) {
       const total = tokens + (this.#reported.get(item) ?? 0)
       checkCost(total)
@@ -70,20 +87,20 @@ class Ledger {
     }
     for (const [item, total] of totals) {
       const before = this.#reported.get(item) ?? 0
-      this.#reported.set(item, this.#end ? Math.max(before, total) : total)
-      // A late report must not throw: a stream can go on for a moment after its client has hung up.
-      if (!this.#end || !this.#outcome.decision.allowed) continue
-      const missing = total - Math.max(before, this.#end.costs.get(item) ?? 0)
-      if (missing > 0) this.#owner.drop(item, missing, this.#end.cause())
+      this.#reported.set(item, this.#settled ? Math.max(before, total) : total)
+      // A handler can go on after its client has hung up.
+      if (!this.#settled || !this.#outcome.decision.allowed) continue
+      const missing = total - Math.max(before, this.#settled.get(item) ?? 0)
+      if (missing > 0) this.#sent = this.#owner.chargeLate(item, missing)
     }
   }
 
   /** A limit for which nothing was reported keeps its estimate, unless the work has not run. */
-  settle(hasRun: boolean, cause = settledError): Promise<void> {
+  settle(hasRun: boolean): Promise<void> {
     this.#controller.abort(SETTLED)
-    if (this.#end) return this.#sent ?? Promise.resolve()
+    if (this.#settled) return this.#sent ?? Promise.resolve()
     const costs = new Map(this.#items.map(item => [item, this.#reported.get(item) ?? (hasRun ? item.cost : 0)]))
-    this.#end = { costs, cause }
+    this.#settled = costs
     const steps = this.#outcome.steps.map(step => step.settle(item => costs.get(item) ?? 0))
     this.#sent = Promise.all(steps).then(() => undefined)
     this.#owner.ended(this, this.#sent)
@@ -94,29 +111,23 @@ class Ledger {
 /** One reason serves all signals, since making an error for each request would cost more than its check. */
 const SETTLED = new DOMException('cellserver: the reservation is settled', 'AbortError')
 
-function settledError(): StoreError {
-  return new StoreError('SETTLED', 'they were reported after the reservation was settled')
-}
-
-function lateError(): StoreError {
-  return new StoreError('CLOSED', 'they were reported after the Limiter was closed')
-}
-
 /** Settles a reservation that the application can no longer reach, so that its places are not renewed forever. */
 const forgotten = new FinalizationRegistry<Ledger>(ledger => void ledger.settle(true))
 
 /** @internal The open reservations of a Limiter. */
 export class Reservations implements ExitWatcher {
+  readonly log: Log
   readonly #accounts: Accounts
-  readonly #backlog: Backlog
+  readonly #outbox: Outbox
   readonly #open = new Set<Ledger>()
   /** The calls and settlements that closing waits for. */
   readonly #inFlight = new Set<Promise<unknown>>()
   #closed = false
 
-  constructor(accounts: Accounts, backlog: Backlog) {
+  constructor(accounts: Accounts, { outbox, log }: Parts) {
+    this.log = log
     this.#accounts = accounts
-    this.#backlog = backlog
+    this.#outbox = outbox
   }
 
   /** Returns the reservation for a call that is being decided. Closing settles it, even meanwhile. */
@@ -128,7 +139,7 @@ export class Reservations implements ExitWatcher {
         this.#open.add(ledger)
         watchExit(this, true)
       }
-      if (this.#closed && !wasClosed) void ledger.settle(true, lateError)
+      if (this.#closed && !wasClosed) void ledger.settle(true)
       return reservationFor(ledger, outcome.decision)
     }))
   }
@@ -155,24 +166,31 @@ export class Reservations implements ExitWatcher {
     void this.track(sent)
   }
 
-  drop(item: Item, tokens: number, cause: StoreError): void {
-    if (isCounted(item) && !this.#accounts.policies.hasPlaces(item)) this.#backlog.report(item.name, tokens, cause)
+  /** Charges tokens that were reported after the settling. */
+  async chargeLate(item: Item, tokens: number): Promise<void> {
+    if (!isCounted(item) || this.#accounts.policies.hasPlaces(item)) return
+    if (this.#closed) {
+      this.#outbox.report(item.name, tokens, new StoreError('CLOSED', 'they were reported after the Limiter was closed'))
+      return
+    }
+    const { error } = await this.#accounts.charge(item, tokens, this.#outbox.timeoutMs)
+    if (error) this.log.failed(error, 'charges have not reached the store')
   }
 
-  /** A cost that is only kept starts no work, so the backlog would get no turn of its own. */
+  /** A cost that is only kept starts no work, so the outbox would get no turn of its own. */
   beforeExit(): void {
     this.#settleAll()
-    this.#backlog.beforeExit()
+    this.#outbox.beforeExit()
   }
 
-  /** The backlog then reports the settlements as dropped. */
+  /** The outbox then reports the settlements as dropped. */
   atExit(): void {
     this.#settleAll()
-    this.#backlog.atExit()
+    this.#outbox.atExit()
   }
 
   #settleAll(): void {
-    for (const ledger of this.#open) void ledger.settle(true, lateError)
+    for (const ledger of this.#open) void ledger.settle(true)
   }
 }
 
@@ -187,6 +205,7 @@ function reservationFor(ledger: Ledger, decision: Decision): Reservation {
   return {
     decision,
     get signal() { return handle.ledger.signal },
+    get lost() { return handle.ledger.lost.signal },
     add: (tokens: Cost) => { handle.ledger.report(tokens, true) },
     settle,
     [DISPOSE]: () => settle(),

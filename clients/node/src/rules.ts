@@ -1,11 +1,11 @@
 // Calls whose rules the caller sends.
-import type { Kind, OnFailure } from './accounts.js'
 import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
 import type { StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { storedKey } from './key.js'
+import type { Kind, OnFailure } from './kind.js'
 import type { LimitItem } from './limits.js'
 import type { Counter } from './local.js'
 import type { Parts } from './parts.js'
@@ -53,8 +53,17 @@ export class Rules implements Kind<LimitItem> {
       })
       return decide(id, statuses, undefined, statuses[decisive])
     } catch (error) {
-      return onFailure(id, items, error as StoreError)
+      return onFailure(id, items, error as StoreError, timeoutMs)
     }
+  }
+
+  /** Books a turn in a bucket, unless that is more than longestMs away. It rejects if the store fails. */
+  async schedule(store: Store, item: LimitItem, longestMs: number, timeoutMs: number): Promise<[refused: number, waitMs: number]> {
+    const args = [this.account(item), ...item.rule.inMilliseconds, `${item.cost}`, `${longestMs}`]
+    const [refused, waitMs] = await store.send({ command: 'cl.pschedule', args, timeoutMs }) as [number, number]
+    // An outage must find the bucket empty until that turn.
+    if (!refused) this.read({ ...item, cost: 0 }, [1, item.rule.burst, 0, waitMs, waitMs + refillMs(item.rule)], false)
+    return [refused, waitMs]
   }
 
   account({ id, name, rule }: LimitItem): string {
@@ -78,7 +87,7 @@ export class Rules implements Kind<LimitItem> {
     const bucket = rule.algorithm === 'bucket'
     const agesApart = !bucket && rule.algorithm !== 'window'
     return {
-      name, account: key, group: bucket ? '' : `${windowAt(rule, at).end}`,
+      name, account: key, group: bucket || rule.algorithm === 'log' ? '' : `${windowAt(rule, at).end}`,
       tokens: Math.max(-most, Math.min(tokens, most)), most, at, agesApart,
       left: (sum, since, now) => {
         if (!bucket) return now < (sum > 0 && agesApart ? since + rule.periodMs : refundEnd(rule, since)) ? sum : 0
@@ -120,6 +129,11 @@ export class Rules implements Kind<LimitItem> {
         + `${JSON.stringify(name.slice(0, 80))}. Unless the caller's plan has changed, give them different names`)
     }
   }
+}
+
+/** Returns the time in which an empty bucket fills. */
+export function refillMs({ burst, periodMs, count }: Rule): number {
+  return Math.ceil((burst * periodMs) / count)
 }
 
 /** Returns the largest charge that a key can record. A larger one would fail, and so cost nothing. */

@@ -1,8 +1,11 @@
 // Sends CL.SETTLE until the store has answered. Its ticket makes it safe to repeat. Times are Unix
 // milliseconds.
-import type { Backlog, Debt, Delivery } from './backlog.js'
-import { lacksCommand, Rejection, StoreError, Unanswered } from './error.js'
+import { lacksCommand, rejectedPolicy, Rejection, StoreError, Unanswered } from './error.js'
+import type { Outbox, Debt, Delivery } from './outbox.js'
 import type { Store } from './store.js'
+
+/** With a cost of 0, it lets a triple name a caller and change nothing. */
+const ANY_RULE = '1/1s'
 
 /** One triple of a settlement. */
 export interface Entry {
@@ -16,6 +19,8 @@ export interface Entry {
   taken: number
   /** The tokens to report if the settlement is dropped. */
   atStake: number
+  /** Says why that figure is uncertain, if it is. */
+  doubt?: string | undefined
   /** Books the entry in another way, if its ticket is of no use. Without this it is dropped. */
   instead?: (cause: StoreError) => void
 }
@@ -32,18 +37,18 @@ export interface Ticket {
 
 export class Settlement implements Debt {
   readonly #store: Store
-  readonly #backlog: Backlog
+  readonly #outbox: Outbox
   readonly #ticket: Ticket
-  readonly #entries: [Entry, ...Entry[]]
+  #entries: [Entry, ...Entry[]]
   /** When the cost arose. */
   readonly #at: number
   readonly #forgotten = new Set<Entry>()
   /** The time of the first write of unknown fate. */
   #writtenAt: number | undefined
 
-  constructor(store: Store, backlog: Backlog, ticket: Ticket, entries: [Entry, ...Entry[]], at: number) {
+  constructor(store: Store, outbox: Outbox, ticket: Ticket, entries: [Entry, ...Entry[]], at: number) {
     this.#store = store
-    this.#backlog = backlog
+    this.#outbox = outbox
     this.#ticket = ticket
     this.#entries = entries
     this.#at = at
@@ -75,35 +80,59 @@ export class Settlement implements Debt {
       args.push(entry.caller, entry.limit, `${this.#forgotten.has(entry) ? entry.taken : entry.cost}`)
     }
     const reply = this.#store.send({ command: 'cl.settle', args, key: args[3], timeoutMs, probes: 'never' })
-    this.#backlog.await(this, reply, error => {
+    let rest: Promise<unknown> | undefined
+    this.#outbox.await(this, reply, error => {
       if (error instanceof Unanswered) this.#writtenAt ??= now
       // If an earlier write may have arrived, booking it in another way could count it twice.
       if (this.#writtenAt === undefined && (lacksCommand(error) || error.code === 'CROSSSLOT')) this.#giveUpTicket(error)
+      else if (this.#leaveOutRejected(error)) rest = this.send(timeoutMs).catch(() => undefined)
       else if (error instanceof Rejection) this.drop(error)
       else this.#keep()
     })
-    return reply
+    return reply.catch(async (error: unknown) => {
+      await rest
+      throw error
+    })
   }
 
   forget(account: string): boolean {
     for (const entry of this.#entries) if (entry.account === account) this.#forgotten.add(entry)
-    return this.#forgotten.size < this.#entries.length
+    return this.#owed().length > 0
   }
 
   drop(cause: StoreError): void {
-    for (const { name, atStake } of this.#owed()) this.#backlog.report(name, atStake, cause)
+    this.#report(this.#owed(), cause)
+  }
+
+  #report(entries: Entry[], cause: StoreError): void {
+    for (const { name, atStake, doubt } of entries) {
+      this.#outbox.report(name, atStake, doubt ? new StoreError(cause.code, `${cause.message}; ${doubt}`) : cause)
+    }
+  }
+
+  /** Drops the entries of a policy that the store lacks, if there are others. It reports whether it has. */
+  #leaveOutRejected(error: StoreError): boolean {
+    const isRejected = ({ limit }: Entry) => limit.split(':', 1)[0] === rejectedPolicy(error)
+    const rest = this.#entries.filter(entry => !isRejected(entry))
+    if (rest.length === 0 || rest.length === this.#entries.length) return false
+    this.#report(this.#owed().filter(isRejected), error)
+    const { caller } = this.#entries[0] // to whom the ticket belongs
+    const first = rest.find(entry => entry.caller === caller)
+      ?? { name: '', account: '', caller, limit: ANY_RULE, cost: 0, taken: 0, atStake: 0 }
+    this.#entries = [first, ...rest.filter(entry => entry !== first)]
+    return true
   }
 
   /** Of two charges with one ID, the store would take only the first. */
   #keep(): void {
     const id = `settlement ${this.#ticket.name} ${this.#entries[0].account}`
-    if (!this.#backlog.get(id)) this.#backlog.keep(id, this)
+    if (!this.#outbox.get(id)) this.#outbox.keep(id, this)
   }
 
   #giveUpTicket(cause: StoreError): void {
     for (const { name, atStake, instead } of this.#owed()) {
       if (instead) instead(cause)
-      else this.#backlog.report(name, atStake, cause)
+      else this.#outbox.report(name, atStake, cause)
     }
   }
 

@@ -1,28 +1,19 @@
 // One command of a call, and what the process owes the store for it afterwards.
-import { randomUUID } from 'node:crypto'
 import { type Accounts, isUnlimited } from './accounts.js'
-import { DAY_MS } from './calendar.js'
 import { keepCharge } from './charges.js'
-import type { Request } from './connection.js'
 import type { Decision } from './decision.js'
-import { ErrorReply, lacksCommand, needsReserve, Rejection, StoreError, Unanswered } from './error.js'
+import { ErrorReply, lacksCommand, needsReserve, needsReserveError, Rejection, StoreError, Unanswered } from './error.js'
 import { isPolicy, type Item } from './limits.js'
 import type { Parts } from './parts.js'
 import { type Reply, shortestLease } from './policies.js'
+import { newTicket, Renewal, RESERVATION_TTL_MS } from './renewal.js'
 import { limitsPlaces, MAX_LOG_COUNT, parseRule } from './rule.js'
-import { type Entry, Settlement } from './settlement.js'
+import { type Entry, Settlement, type Ticket } from './settlement.js'
 import type { Store } from './store.js'
 import { refundEnd } from './tally.js'
-import { clearTimeout, setTimeout } from './timers.js'
 
-const RESERVATION_TTL_MS = DAY_MS
 /** That of a plain check's step, whose ticket is needed only until the later steps are decided. */
 const CHECK_TTL_MS = 5000
-const RESEND_MS = 60_000
-/** Twice RESEND_MS, so that the store still knows the ticket if the last resend stalls. */
-const SETTLED_TTL_MS = 2 * RESEND_MS
-/** The longest pause after a renewal that has failed. */
-const RENEW_RETRY_MS = 500
 
 /**
  * - open: the store has confirmed the ticket.
@@ -46,20 +37,20 @@ export interface Call {
 }
 
 export class Step {
+  /** Set if it has places in the store, or is to take them. */
+  renewal: Renewal | undefined
   readonly #call: Call
   readonly #items: Item[]
   readonly #askedAt = Date.now()
   #state: State = 'unsent'
-  #ticket = ''
-  /** From when a settlement could miss the ticket, and so count twice. */
-  #ticketEndsAt = 0
+  /** From its endsAt, a settlement could miss it, and so count twice. */
+  #ticket: Ticket | undefined
   /** Whether the store has allowed it. */
   #confirmed = false
   /** Whether the failure modes have allowed it, so that the local counts have its estimates. */
   #countedLocally = false
   /** The accounts in which it counts as a request in flight. */
   #places: string[] = []
-  #renewal: NodeJS.Timeout | undefined
 
   constructor(call: Call, items: Item[]) {
     this.#call = call
@@ -80,18 +71,19 @@ export class Step {
   /** Sends CL.MCHECK, which nothing can take back. It rejects if the store fails. */
   async mcheck(store: Store): Promise<Decision> {
     const { accounts, id, timeoutMs } = this.#call
-    const reply = await store.send({ command: 'cl.mcheck', args: this.#triples(), timeoutMs }) as Reply
+    const reply = await store.send({ command: 'cl.mcheck', args: accounts.triples(this.#items), timeoutMs }) as Reply
     return this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
   }
 
   /** Sends CL.RESERVE. It rejects if the store fails. */
   async reserve(store: Store): Promise<Decision> {
     const { accounts, id, reserving, timeoutMs } = this.#call
-    this.#ticket = randomUUID()
-    this.#ticketEndsAt = this.#askedAt + (reserving ? RESERVATION_TTL_MS - RESEND_MS : CHECK_TTL_MS)
+    this.#ticket = reserving ? newTicket() : newTicket(this.#askedAt + CHECK_TTL_MS)
+    const triples = accounts.triples(this.#items)
+    const args = [this.#ticket.name, `${reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS}`, ...triples]
     let reply: Reply
     try {
-      reply = await store.send(this.#reserveRequest(timeoutMs)) as Reply
+      reply = await store.send({ command: 'cl.reserve', args, key: triples[0], timeoutMs }) as Reply
     } catch (error) {
       // A rejected command has taken nothing, and its settlement would be rejected as well.
       const inDoubt = error instanceof Unanswered || (error instanceof ErrorReply && !(error instanceof Rejection))
@@ -103,24 +95,24 @@ export class Step {
     const leaseMs = shortestLease(reply)
     if (leaseMs === Infinity) return decision
     if (reserving) {
-      this.#renewLater(store, leaseMs)
+      this.#renew(leaseMs)
       return decision
     }
     await this.cancel()
-    throw new Rejection('ERR', 'a policy of the call limits requests in flight')
+    throw needsReserveError(this.#items.find(item => accounts.policies.hasPlaces(item))?.name ?? '')
   }
 
   /** Decides by the failure modes, after one of the commands has failed or if there is no store. */
   decideLocally(error?: StoreError): Decision {
-    const { parts, accounts, id, reserving } = this.#call
+    const { accounts, id, reserving } = this.#call
     const decision = accounts.decideLocally(id, this.#items, reserving, error)
     this.#countedLocally = decision.allowed
     if (!decision.allowed) return decision
     this.#takePlaces()
-    if (parts.store && reserving && this.#state === 'unconfirmed') {
+    if (reserving) {
       // Renewing keeps the places that a slow store has granted, or takes those that it never got to.
       const leases = decision.limits.filter(({ rule }) => limitsPlaces(rule)).map(({ rule }) => parseRule(rule).periodMs)
-      this.#renewLater(parts.store, Math.min(...leases))
+      this.#renew(Math.min(...leases))
     }
     return decision
   }
@@ -131,7 +123,7 @@ export class Step {
   }
 
   /**
-   * Books what each limit has cost, and frees the places. The backlog has it before this returns
+   * Books what each limit has cost, and frees the places. The outbox has it before this returns
    * the promise, which resolves after the first attempt to send it.
    */
   async settle(costOf: (item: Item) => number): Promise<void> {
@@ -139,19 +131,20 @@ export class Step {
     const state = this.#state
     if (state === 'ended') return
     this.#state = 'ended'
-    clearTimeout(this.#renewal)
     for (const account of this.#places) local.freePlace(account, this)
     if (this.#countedLocally) this.#correctLocally(costOf)
     if (!store) return
 
     const now = Date.now()
+    const freed = this.renewal?.end(this.#call.timeoutMs)
     if (state === 'unsent') {
       for (const item of this.#items) this.#keep(store, item, costOf(item), now)
-    } else if (state === 'plain' || now >= this.#ticketEndsAt) {
+    } else if (!this.#ticket || now >= this.#ticket.endsAt) {
       await Promise.all(this.#items.map(item => this.#settlePlainly(store, item, costOf(item), now)))
     } else {
-      await this.#settleByTicket(store, costOf, now)
+      await this.#settleByTicket(store, this.#ticket, costOf, now)
     }
+    await freed
   }
 
   #answered(state: State, decision: Decision): Decision {
@@ -169,42 +162,18 @@ export class Step {
     for (const account of this.#places) parts.local.takePlace(account, this)
   }
 
-  #triples(): (string | Buffer)[] {
-    return this.#items.flatMap(item => [...this.#call.accounts.kindOf(item).words(item), `${item.cost}`])
+  #renew(leaseMs: number): void {
+    const { parts, accounts } = this.#call
+    if (!parts.store || !this.#ticket || leaseMs === Infinity || this.#state === 'ended' || this.#state === 'plain') return
+    this.renewal = new Renewal(parts.store, parts, accounts, this.#items, this.#ticket)
+    this.renewal.start(leaseMs, this.#state)
   }
 
-  #reserveRequest(timeoutMs: number): Request {
-    const triples = this.#triples()
-    const ttlMs = this.#call.reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS
-    return { command: 'cl.reserve', args: [this.#ticket, `${ttlMs}`, ...triples], key: triples[0], timeoutMs }
-  }
-
-  #renewLater(store: Store, leaseMs: number, delayMs = leaseMs / 3): void {
-    if (this.#state === 'ended' || delayMs >= RESERVATION_TTL_MS) return
-    this.#renewal = setTimeout(() => void this.#renew(store, leaseMs), delayMs).unref()
-  }
-
-  async #renew(store: Store, leaseMs: number): Promise<void> {
-    const { backlog, log } = this.#call.parts
-    const now = Date.now()
-    if (now >= this.#ticketEndsAt) return // it would take the estimates again
-    try {
-      const reply = await store.send({ ...this.#reserveRequest(backlog.timeoutMs), background: true }) as Reply
-      this.#ticketEndsAt = now + RESERVATION_TTL_MS - RESEND_MS
-      if (reply[0] !== 0) log.warn('renewal', 'a renewal was refused, so a request goes on without its place')
-      this.#renewLater(store, shortestLease(reply))
-    } catch (error) {
-      if (this.#state !== 'ended') log.failed(error as StoreError, 'places have not been renewed')
-      this.#renewLater(store, leaseMs, Math.min(leaseMs / 6, RENEW_RETRY_MS))
-    }
-  }
-
-  async #settleByTicket(store: Store, costOf: (item: Item) => number, now: number): Promise<void> {
-    const { parts: { backlog, log }, accounts, id, timeoutMs } = this.#call
+  async #settleByTicket(store: Store, ticket: Ticket, costOf: (item: Item) => number, now: number): Promise<void> {
+    const { parts: { outbox, log }, accounts, id, timeoutMs } = this.#call
     const entries = this.#items.map(item => this.#entry(store, item, costOf(item), now)) as [Entry, ...Entry[]]
-    const ticket = { name: this.#ticket, ttlMs: SETTLED_TTL_MS, resendMs: RESEND_MS, endsAt: this.#ticketEndsAt }
     try {
-      const reply = await new Settlement(store, backlog, ticket, entries, now).send(timeoutMs) as Reply
+      const reply = await new Settlement(store, outbox, ticket, entries, now).send(timeoutMs) as Reply
       accounts.readTriples(id, this.#items, reply, true)
     } catch (error) {
       if (!lacksCommand(error as StoreError)) log.failed(error as StoreError, 'charges have not reached the store')
@@ -217,10 +186,11 @@ export class Step {
     const kind = accounts.kindOf(item)
     const [caller, limit] = kind.words(item)
     const taken = this.#confirmed ? item.cost : 0
-    const atStake = this.#confirmed ? cost - item.cost : cost || -item.cost
+    const atStake = this.#confirmed || cost < item.cost ? cost - item.cost : cost
     return {
       name: item.name, account: kind.account(item), caller, limit, cost, taken,
       atStake: accounts.policies.hasPlaces(item) ? 0 : atStake,
+      doubt: this.#confirmed ? undefined : doubtOf(item.cost, cost),
       instead: cause => {
         if (lacksCommand(cause)) this.#call.lacks('cl.settle', cause)
         if (cause.code === 'EXPIRED' && !this.#confirmed) this.#settleInDoubt(store, item, cost, now)
@@ -245,12 +215,11 @@ export class Step {
 
   /** Without a ticket or a reply, only what is above the estimate certainly has not been charged. */
   #settleInDoubt(store: Store, item: Item, cost: number, now: number): void {
-    const { parts: { backlog }, accounts } = this.#call
+    const { parts: { outbox }, accounts } = this.#call
     if (accounts.policies.hasPlaces(item)) return
-    const inDoubt = this.#ticket === '' && isUnlimited(item) ? 0 : item.cost // no plain check has such a rule
+    const inDoubt = !this.#ticket && isUnlimited(item) ? 0 : item.cost // no plain check has such a rule
     this.#keep(store, item, Math.max(0, cost - inDoubt), now)
-    backlog.report(item.name, Math.min(cost, inDoubt) || -inDoubt,
-      new StoreError('DISCONNECTED', 'a check got no reply, so the store may or may not have them'))
+    outbox.report(item.name, cost < inDoubt ? cost - inDoubt : inDoubt, new StoreError('DISCONNECTED', doubtOf(inDoubt, cost)))
   }
 
   #keep(store: Store, item: Item, difference: number, now: number): void {
@@ -260,7 +229,7 @@ export class Step {
     const send: typeof charge.send = (...args) => charge.send(...args).catch((error: unknown) => {
       if (!needsReserve(error as StoreError)) throw error
     })
-    keepCharge(this.#call.parts.backlog, { ...charge, send })
+    keepCharge(this.#call.parts.outbox, { ...charge, send })
   }
 
   #correctLocally(costOf: (item: Item) => number): void {
@@ -284,4 +253,8 @@ export class Step {
   #dateOf(item: Item, tokens: number, now: number): number {
     return tokens < 0 && (isPolicy(item) || item.rule.algorithm !== 'bucket') ? Math.min(this.#askedAt, now) : now
   }
+}
+
+function doubtOf(estimate: number, cost: number): string {
+  return `the request cost ${cost}, and it is unknown whether the store took the estimate of ${estimate}`
 }

@@ -3,8 +3,9 @@
 import { type Accounts, isCounted } from './accounts.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { lacksCommand, type StoreError } from './error.js'
-import { isPolicy, type Item } from './limits.js'
+import { inOrder, isPolicy, type Item } from './limits.js'
 import type { Parts } from './parts.js'
+import { Rejections } from './rejections.js'
 import { limitsPlaces } from './rule.js'
 import { type Call, Step } from './step.js'
 import type { Store } from './store.js'
@@ -19,13 +20,24 @@ export interface Outcome {
   steps: Step[]
 }
 
+/** The limits of a step that is yet to be taken. */
+interface Group {
+  items: Item[]
+  /** It uses the commands that every release has. */
+  plain?: boolean
+  /** The store would answer so, and is not asked. */
+  rejection?: StoreError
+}
+
 export class Steps {
+  readonly rejections: Rejections
   readonly #parts: Parts
   readonly #accounts: Accounts
   /** When the store was last found to lack a command. */
   readonly #lackedAt = new Map<string, number>()
 
   constructor(parts: Parts, accounts: Accounts) {
+    this.rejections = new Rejections(parts)
     this.#parts = parts
     this.#accounts = accounts
   }
@@ -46,52 +58,63 @@ export class Steps {
   }
 
   async #ask(store: Store, call: Call, items: Item[]): Promise<Outcome> {
-    const queue = (await store.isCluster()) ? this.#bySlot(items) : [items]
+    const isCluster = await store.isCluster()
+    const queue = this.#setApart({ items }, call).flatMap(group => (isCluster && !group.rejection ? this.#bySlot(group) : [group]))
     const steps: Step[] = []
     const passed: Decision[] = []
-    let plain = false
     for (let group = queue.shift(); group; group = queue.shift()) {
-      const hasTicket = call.reserving || queue.length > 0
-      plain ||= hasTicket ? this.#lacks('cl.reserve') || this.#lacks('cl.settle') : this.#lacks('cl.mcheck')
-      if (plain) {
-        const [first = group, ...others] = this.#byPlainCheck(group)
-        group = first
-        queue.unshift(...others)
-      }
-      const step = new Step(call, group)
-      let decision: Decision
-      try {
-        decision = await (plain ? step.check(store) : hasTicket ? step.reserve(store) : step.mcheck(store))
-      } catch (cause) {
-        const error = cause as StoreError
-        const slots: Item[][] = error.code === 'CROSSSLOT' ? this.#bySlot(group) : [group]
-        const lacking: boolean = !plain && lacksCommand(error)
-        if (lacking) this.#noteLack(hasTicket ? 'cl.reserve' : 'cl.mcheck', error)
-        if (lacking || slots.length > 1) {
-          plain ||= lacking
-          queue.unshift(...slots)
-          continue
-        }
-        decision = step.decideLocally(error)
+      const step = new Step(call, group.items)
+      const decision = await this.#take(store, call, step, group, call.reserving || queue.length > 0)
+      if (Array.isArray(decision)) {
+        queue.unshift(...decision)
+        continue
       }
       if (!decision.allowed) {
-        if (call.reserving || !plain) void step.cancel() // a store that was only slow may yet take it
+        if (call.reserving || !group.plain) void step.cancel() // a store that was only slow may yet take it
         await Promise.all(steps.map(earlier => earlier.cancel()))
-        return { decision: refusal(passed, decision), steps: [] }
+        return { decision: inOrder(refusal(passed, decision), items), steps: [] }
       }
       steps.push(step)
       passed.push(decision)
     }
-    return { decision: combine(call.id, passed), steps }
+    const decision = combine(call.id, passed)
+    return { decision: passed.length > 1 ? inOrder(decision, items) : decision, steps }
   }
 
-  #bySlot(items: Item[]): Item[][] {
-    return groupBy(items, item => slotOf(this.#accounts.kindOf(item).words(item)[0]))
+  /** Decides on a step, or returns the groups to take in its place. */
+  async #take(store: Store, call: Call, step: Step, group: Group, hasTicket: boolean): Promise<Decision | Group[]> {
+    if (group.rejection) return step.decideLocally(group.rejection)
+    const command = hasTicket ? 'cl.reserve' : 'cl.mcheck'
+    if (!group.plain && (this.#lacks(command) || (hasTicket && this.#lacks('cl.settle')))) return this.#byPlainCheck(group)
+    try {
+      return await (group.plain ? step.check(store) : hasTicket ? step.reserve(store) : step.mcheck(store))
+    } catch (cause) {
+      const error = cause as StoreError
+      if (!group.plain && lacksCommand(error)) {
+        this.#noteLack(command, error)
+        return this.#byPlainCheck(group)
+      }
+      const instead = error.code === 'CROSSSLOT' ? this.#bySlot(group) : this.rejections.note(error) ? this.#setApart(group, call) : []
+      return instead.length > 1 ? instead : step.decideLocally(error)
+    }
+  }
+
+  /** Splits off the policies that the store rejects. They go first, since undoing them takes no round trip. */
+  #setApart(group: Group, { reserving }: Call): Group[] {
+    const { items } = group
+    const errors = items.length > 1 ? items.map(item => this.rejections.of(item, reserving)) : []
+    const rejection = errors.find(Boolean)
+    if (!rejection || errors.every(Boolean)) return [group]
+    return [{ items: items.filter((_, i) => errors[i]), rejection }, { ...group, items: items.filter((_, i) => !errors[i]) }]
+  }
+
+  #bySlot(group: Group): Group[] {
+    return groupBy(group, item => slotOf(this.#accounts.kindOf(item).words(item)[0]))
   }
 
   /** A check of a policy on requests in flight fails, which must not keep the others from the store. */
-  #byPlainCheck(items: Item[]): Item[][] {
-    return groupBy(items, item => `${isPolicy(item)} ${this.#accounts.policies.hasPlaces(item)} ${item.id}`)
+  #byPlainCheck(group: Group): Group[] {
+    return groupBy({ ...group, plain: true }, item => `${isPolicy(item)} ${this.#accounts.policies.hasPlaces(item)} ${item.id}`)
   }
 
   #lacks(command: string): boolean {
@@ -124,11 +147,11 @@ function refusal(passed: Decision[], refused: Decision): Decision {
 }
 
 /** The groups are in the order in which their keys first appear. */
-function groupBy(items: Item[], keyOf: (item: Item) => unknown): Item[][] {
+function groupBy(whole: Group, keyOf: (item: Item) => unknown): Group[] {
   const groups = new Map<unknown, Item[]>()
-  for (const item of items) {
+  for (const item of whole.items) {
     const key = keyOf(item)
     groups.set(key, [...(groups.get(key) ?? []), item])
   }
-  return [...groups.values()]
+  return [...groups.values()].map(items => ({ ...whole, items }))
 }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Limiter, RefusedError } from 'cellserver'
 import { Redis } from 'ioredis'
-import { Pacer } from '../dist/wait.js'
+import { Accounts } from '../dist/accounts.js'
 import { countAllowed, freePort, inTurn, newLimiter, policies, startServer, times } from './harness.mjs'
 
 const NOON = Date.parse('2026-01-01T12:00Z')
@@ -39,7 +39,7 @@ test('with a store and without', async t => {
       assert.deepEqual(dropped, [])
     })
 
-    await t.test(`a refused reservation settles nothing, and a wrong or late cost is not hidden ${where}`, async () => {
+    await t.test(`a refused reservation settles nothing, a wrong cost is an error, and a late one is charged ${where}`, async () => {
       const [first, refused] = await inTurn(2, () => limiter.reserve('late', { ...budget, cost: 600 }))
       assert.deepEqual([first.decision.allowed, refused.decision.allowed], [true, false])
       await refused.settle(1)
@@ -52,8 +52,15 @@ test('with a store and without', async t => {
       await first.settle(50)
       first.add(3)
       await first.settle(60)
-      assert.equal(await left(limiter, 'late', budget), 950)
-      assert.deepEqual(dropped, [['budget', 3, 'SETTLED'], ['budget', 7, 'SETTLED']])
+      assert.equal(await left(limiter, 'late', budget), 940)
+      assert.deepEqual(dropped, [])
+    })
+
+    await t.test(`a check takes the cost in its options ${where}`, async () => {
+      await limiter.check('cost', budget, { cost: 600 })
+      await limiter.check('cost', budget, { cost: { budget: 50 } })
+      for (const options of [600, { costs: 1 }]) await assert.rejects(limiter.check('cost', budget, options), /^TypeError: cellserver: /)
+      assert.equal(await left(limiter, 'cost', budget), 350)
     })
 
     await t.test(`a reset frees one caller ${where}`, async () => {
@@ -167,13 +174,11 @@ test('windows that share a counter are logged once, and plans are not', async t 
 test('waiting calls go in order, and few of them ask', async t => {
   t.mock.timers.enable({ apis: ['setTimeout', 'Date'], now: NOON })
   const limiter = newLimiter(t, undefined)
-  const pacer = new Pacer()
   const outcomes = []
-  let checks = 0
-  const check = () => (checks++, limiter.check('a', { name: 'n', rule: '10/1s window' }))
+  const { mock } = t.mock.method(Accounts.prototype, 'decideLocally')
   const controller = new AbortController()
   for (let i = 0; i < 50; i++) {
-    pacer.wait('a', check, i === 45 ? 2500 : Infinity, i === 10 ? controller.signal : undefined)
+    limiter.wait('a', { name: 'n', rule: '10/1s window' }, { timeoutMs: i === 45 ? 2500 : Infinity, signal: i === 10 ? controller.signal : undefined })
       .then(() => outcomes.push(i), error => outcomes.push(error.name))
   }
   await nextTurn()
@@ -187,7 +192,7 @@ test('waiting calls go in order, and few of them ask', async t => {
   assert.deepEqual(passed, [10, 20, 30, 40, 48])
   assert.deepEqual(outcomes.filter(Number.isInteger), [...Array(50).keys()].filter(i => i !== 10 && i !== 45))
   assert.deepEqual(outcomes.filter(outcome => !Number.isInteger(outcome)), ['AbortError', 'RefusedError'])
-  assert.ok(checks <= 95, `${checks} checks`)
+  assert.ok(mock.callCount() <= 95, `${mock.callCount()} checks`)
 })
 
 test('a long wait ends early once there are tokens again', async t => {

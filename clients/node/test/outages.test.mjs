@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { Backlog, MAX_KEPT_CHARGES } from '../dist/backlog.js'
+import { Outbox, MAX_KEPT_CHARGES } from '../dist/outbox.js'
 import { keepCharge } from '../dist/charges.js'
 import { replyError, StoreError, Unanswered } from '../dist/error.js'
 import { Store } from '../dist/store.js'
@@ -89,7 +89,7 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
   const store = new FakeStore(replies)
   t.mock.method(Date, 'now', () => now)
   t.mock.method(Store.prototype, 'send', request => store.send(request))
-  const uses = ['keep', 'await'].map(name => t.mock.method(Backlog.prototype, name).mock)
+  const uses = ['keep', 'await'].map(name => t.mock.method(Outbox.prototype, name).mock)
   const onChargeDropped = (name, tokens) => { dropped[name] = (dropped[name] ?? 0) + tokens }
   const limiter = newLimiter(t, `unix://${folder()}/none`, { localShare, onChargeDropped })
 
@@ -112,7 +112,14 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
       assertDecision(reservation.decision, step)
     },
     settle: step => reservation.settle(step.settle ?? undefined),
-    charge: (step, key, given) => limiter.charge(key, given, step.tokens, step.options),
+    charge: (step, key, given) => inTurn(step.times ?? 1, async () => {
+      await limiter.charge(key, given, step.tokens, step.options)
+      now += step.every_ms ?? 0
+    }),
+    booked(step) {
+      assert.equal(store.sent.splice(0).reduce((sum, { words }) => sum + Number(words.split(' ').at(-1)), 0), step.booked)
+      actions.sent({ ...step, sent: [] })
+    },
     async reset(step, key, given) {
       assert.equal(await limiter.reset(key, given), !step.fails)
     },
@@ -156,21 +163,11 @@ for (const [about, steps] of Object.entries({
       dropped: { quota: 20 },
     },
   ],
-  'fresh charges to a policy do not age with an old one': [
-    tokensUp, { check: ['tokens'] }, { store: 'down' }, { charge: ['tokens'], tokens: 1 }, { advance_ms: 600_000 },
-    { charge: ['tokens'], tokens: 900 }, tokensUp,
-    { sent: [{ command: 'CL.CHARGE alice tokens 1', ago_ms: 600_000 }, { command: 'CL.CHARGE alice tokens 900' }] },
-  ],
   'an old charge to a policy of unknown limits is kept for a day, and then a refund is reported too': [
     { store: 'down' }, { charge: ['tokens'], tokens: 7, options: { agoMs: 90_000_000 } }, tokensUp,
     { sent: [{ command: 'CL.CHARGE alice tokens 7', ago_ms: 90_000_000 }] },
     { store: 'down' }, { charge: ['tokens'], tokens: -5, options: { agoMs: 90_000_000 } }, { advance_ms: DAY_MS }, tokensUp,
     { sent: [], dropped: { tokens: -5 } },
-  ],
-  'a settlement that outlives its ticket becomes a charge of the difference': [
-    { store: 'up', reply: 'window, 80 left' }, { reserve: ['window'], cost: 20 }, { advance_ms: DAY_MS - 120_000 }, { store: 'down' },
-    { settle: 35 }, { advance_ms: 90_000 }, { store: 'up', reply: 'window, 80 left' },
-    { sent: [{ command: 'CL.PDEBIT rl:{alice}:quota:w/10m WINDOW 100 600000 15' }] },
   ],
   'a reset forgets one caller\'s part of a kept settlement, or all of it': [
     tokensUp, { reserve: ['tokens', 'acme'], cost: 200 }, { store: 'down' }, { settle: 350 }, { reset: ['tokens'], fails: true }, tokensUp,
@@ -195,28 +192,28 @@ for (const [about, steps] of Object.entries({
 test('the parts of a key are bounded, and the latest keeps its age', async t => {
   let now = 0
   t.mock.method(Date, 'now', () => now)
-  const backlog = new Backlog(100, assert.fail)
+  const outbox = new Outbox(100, assert.fail)
   const sent = []
   const send = async (tokens, agoMs) => tokens && sent.push([tokens, agoMs])
   for (let i = 0; i < 500; i++) {
     now += 60_000
-    keepCharge(backlog, { name: 'n', account: 'a', group: '', tokens: 2, most: 1e9, at: now, agesApart: true, left: tokens => tokens, send })
+    keepCharge(outbox, { name: 'n', account: 'a', group: '', tokens: 2, most: 1e9, at: now, agesApart: true, left: tokens => tokens, send })
   }
-  await backlog.flush()
-  assert.deepEqual([sent.length, sent.reduce((sum, [tokens]) => sum + tokens, 0), sent.at(-1)], [8, 1000, [2, 0]])
+  await outbox.flush()
+  assert.deepEqual([sent.length, sent.reduce((sum, [tokens]) => sum + tokens, 0), sent.at(-1)], [16, 1000, [2, 0]])
 })
 
-test('the backlog is bounded, and a key in it can still grow', async t => {
+test('the outbox is bounded, and a key in it can still grow', async t => {
   const dropped = []
-  const backlog = new Backlog(100, (name, tokens, cause) => dropped.push(`${name} ${tokens} ${cause.code}`))
-  t.after(() => backlog.close())
+  const outbox = new Outbox(100, (name, tokens, cause) => dropped.push(`${name} ${tokens} ${cause.code}`))
+  t.after(() => outbox.close())
   let total = 0
-  const keep = account => keepCharge(backlog, {
+  const keep = account => keepCharge(outbox, {
     name: account, account, group: '', tokens: 1, most: 9, at: 0, left: tokens => tokens, send: async tokens => { total += tokens },
   })
   for (let i = 0; i < MAX_KEPT_CHARGES; i++) keep(`${i}`)
   keep('one more')
   keep('0')
-  await Promise.all([backlog.flush(), backlog.flush()])
-  assert.deepEqual([dropped, total, backlog.isEmpty], [['one more 1 FULL'], MAX_KEPT_CHARGES + 1, true])
+  await Promise.all([outbox.flush(), outbox.flush()])
+  assert.deepEqual([dropped, total, outbox.isEmpty], [['one more 1 FULL'], MAX_KEPT_CHARGES + 1, true])
 })

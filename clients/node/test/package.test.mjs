@@ -23,7 +23,7 @@ function examples(path, count) {
 const PAGE = 'docs/reference/node-frameworks.md'
 const [first] = examples('docs/start/node.md', 1)
 const [readme] = examples('clients/node/README.md', 1)
-const [express, fastify, hono, login, ownRefusal, chat, routeHandler] = examples(PAGE, 7)
+const [express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = examples(PAGE, 8)
 const shutdown = examples('docs/reference/node.md').find(text => text.includes('SIGTERM'))
 const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/, return\s`(.*?)`/g)].map(match => match[1])
 // These run to their end, and a comment after a console.log says what it prints.
@@ -72,6 +72,9 @@ const programs = {
   policy: first.replace(/\{ name: .*? \}/, "'api'"),
   routes: withRoutes(first, `const passwordIsRight = async (body: { password: string }) => body.password === 'right'\n${login}${ownRefusal}`),
   'express-stream': chat + MODEL,
+  report: `${chat}${report}${MODEL}
+    const ended = new Promise(resolve => app.get('/end', (_, res) => resolve(res.end())))
+    const writeReport = () => ended.then(() => ({ text: '', tokens: 700 }))`,
   shutdown: chat + shutdown + MODEL,
   'fastify-stream': streaming(fastify, 'fastify', 'req.raw', `app.post('/chat', { preHandler: budget }, async request => ${fastifyBody})`),
   'hono-stream': streaming(hono, 'hono', 'req.env.incoming', `app.post('/chat', budget, c => ${honoBody})`),
@@ -122,9 +125,9 @@ test('the packed package', { concurrency: 3 }, async t => {
     return { store, port, app: await startProcess(t, port, process.execPath, [file], { cwd }) }
   }
   const useUp = store => store.cli('CL.DEBIT', 'rl:{127.0.0.1}:api:100/1m', 19, 100, 60, 1000) // the key of the Go library
-  const open = (t, port, customer) => {
+  const open = (t, port, customer, path = '/chat') => {
     const socket = net.connect(port, '127.0.0.1').on('error', () => {})
-    socket.write(`POST /chat HTTP/1.1\r\nHost: h\r\nX-Customer: ${customer}\r\nContent-Length: 0\r\n\r\n`)
+    socket.write(`POST ${path} HTTP/1.1\r\nHost: h\r\nX-Customer: ${customer}\r\nContent-Length: 0\r\n\r\n`)
     t.after(() => socket.destroy())
     return socket
   }
@@ -231,6 +234,18 @@ test('the packed package', { concurrency: 3 }, async t => {
       await settlesAt('early', 0)
       assert.doesNotMatch(app.output(), /cellserver: |running early/)
     })),
+
+    t.test('work that cannot be aborted keeps its place after a hang-up', async t => {
+      const { store, port, app } = await serve(t, 'report')
+      const uses = want => eventually(async () => assert.deepEqual(await usage(store, 'acme'), want))
+      const sockets = Array.from({ length: 5 }, () => open(t, port, 'acme', '/report'))
+      await uses([10_000, 5])
+      for (const socket of sockets) socket.destroy()
+      await until(() => app.output().split('closed acme').length > 5)
+      assert.equal((await request(port, '/report', { method: 'POST', headers: { 'x-customer': 'acme' } })).status, 429)
+      await request(port, '/end')
+      await uses([3500, 0])
+    }),
 
     t.test('SIGTERM in mid-stream settles at what was reported, and ends the process', async t => {
       const { store, port, app } = await serve(t, 'shutdown')

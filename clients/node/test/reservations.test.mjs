@@ -1,6 +1,6 @@
 // The scenarios of clients/testdata/reservations.json, which the Go and Python libraries run too.
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { connected, eventually, folder, newLimiter, PATIENT, policyFile, root, startServer, until, usedOf } from './harness.mjs'
@@ -42,6 +42,15 @@ async function play(t, { acl, cluster, no_url, timeout_ms = file.timeout_ms }, s
     add: step => report(step, async () => reservations[step.add].add(step.cost)),
     settle: step => report(step, () => reservations[step.settle].settle(step.cost)),
     charge: async (step, key) => assertDecision(await limiter.charge(key, step.charge, step.tokens, step.id && { id: step.id }), step),
+    async wait(step, key) {
+      assertDecision(await limiter.wait(key, step.wait, { timeoutMs: step.timeout_ms }).catch(error => error.decision), step)
+    },
+    async remove(step) {
+      writeFileSync(args[1], readFileSync(args[1], 'utf8').replace(new RegExp(`^${step.remove} .*`, 'm'), ''))
+      await server.cli('-e', 'CL.POLICY', 'LOAD')
+    },
+    lost: step => until(() => reservations[step.lost].lost.aborted),
+    logged: step => assert.equal(limiter.lines.filter(line => line.includes(step.logged)).length, 1),
     close: () => limiter.close(),
     async network(step) {
       await network.set(step.network)

@@ -127,7 +127,7 @@ describe('reservations', { concurrency: 3 }, () => {
   test('a cost that is wrong changes nothing', async t => {
     const { limiter, endsAt } = await start(t)
     const reservation = await limiter.reserve('a', ['streams', 'tokens', budget], { cost: { Tokens: 50, budget: 9 } })
-    assert.throws(() => reservation.add(7), /name those that the cost is for, as in \{ "tokens": 7, "budget": 7 \}/)
+    assert.throws(() => reservation.add(7), /name those that the cost is for, as in \{ "tokens": 7 \}/)
     reservation.add({ tokens: 3 })
     for (const cost of [new Map([['tokens', 1]]), [1], { tokens: undefined }, { tokens: 1, budget: -1 }, { tokens: Number.MAX_SAFE_INTEGER }]) {
       assert.throws(() => reservation.add(cost), /^TypeError: cellserver: a cost/)

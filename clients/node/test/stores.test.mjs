@@ -48,7 +48,7 @@ describe('stores', { concurrency: true }, () => {
       await server.cli('ACL', 'SETUSER', user, 'on', '>p@ss/', ...permissions)
       const limiter = newLimiter(t, `redis://${user}:p%40ss%2F@${server.address}`)
       await Promise.all([limiter.check('a', one), limiter.check('a', several), limiter.charge('a', one, 1), limiter.reset('a', several)])
-      await (await limiter.reserve('a', several)).settle(2)
+      await (await limiter.reserve('a', several)).settle({ api: 2 })
       await limiter.check('a', several.map((each, key) => ({ ...(each.name ? each : { policy: each }), key })))
       assert.deepEqual(limiter.lines, [])
     }
