@@ -25,6 +25,7 @@ export:pro  all  unlimited/18250d window
 tokens   long   1000/18250d window
 tokens   month  5000/month
 streams  open   5 concurrent
+watched  calls  1/1000d          shadow
 `
 
 const gatePolicyRules = `domain: api
@@ -39,6 +40,9 @@ descriptors:
   - {key: typo, metadata: {cellserver: {policy: nope}}}
   - {key: stream, metadata: {cellserver: {policy: streams}}}
   - {key: own, rate_limit: {unit: year, requests_per_unit: 1}}
+  - {key: lax, metadata: {cellserver: {policy: gone, on_failure: open}}}
+  - {key: quota, quota_mode: true, rate_limit: {unit: year, requests_per_unit: 1}}
+  - {key: watched, metadata: {cellserver: {policy: watched}}}
 check:
   descriptors:
     - {entries: [{key: user, header: X-User}], cost: header}
@@ -177,6 +181,31 @@ func TestCellgateChargesPoliciesAllOrNothing(t *testing.T) {
 	alone := harness.LaunchGate(t, harness.CellgateBinary(t), nil, flags[0])
 	if alone.Logs("rules.yaml:3: the rule names a policy, which only a store has"); alone.ExitCode() != 1 {
 		t.Errorf("without a store: exit code %d", alone.ExitCode())
+	}
+}
+
+func TestCellgateLeavesOnlyAnUnknownPolicyToItsFailureMode(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, _, flags := startPolicyGate(t)
+	g := harness.StartCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"}, append(flags, harness.LongStoreTimeout)...)
+	store.Do(t, "CL.ASSIGN", "eve", "BLOCK")
+	grpcClient(g).wantVerdicts("--", "lax=eve", "user=eve")
+	grpcClient(g).wantVerdicts("++-", "user=ada", "lax=ada")
+	g.Logs("reason=unknown_policy policy=gone")
+	if degraded, used := g.Metric("cellgate_store_degraded"), store.Used(t, "ada api"); degraded != 1 || used != 2 || g.Health() != 200 {
+		t.Errorf("degraded is %v, %d calls are counted, and the health is %d", degraded, used, g.Health())
+	}
+}
+
+// The shadow bucket is spent by the first request, so the second has taken nothing there.
+func TestCellgateGivesBackOnlyWhatARefusedRequestTook(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store, g, _ := startPolicyGate(t)
+	grpcClient(g).wantVerdicts("+-", "user=ada", "watched=ada", "quota=ada")
+	if calls, watched := store.Used(t, "ada api"), store.Used(t, "ada watched"); calls != 1 || watched != 1 {
+		t.Errorf("%d and %d calls are counted, want 1 each", calls, watched)
 	}
 }
 

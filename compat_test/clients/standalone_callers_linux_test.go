@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
@@ -126,7 +124,7 @@ func (c *portCluster) ownCaller(t *testing.T, name string, bound errorBound) *ca
 // dropped settlement would be a refund, and is not excused.
 func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
 	python := []string{"env", "PYTHONPATH=../../clients/python/src", programOf(t, "redis-py")[0], "-B", "python/own.py"}
-	for language, program := range map[string][]string{"Python": python, "Node": ownNodeProgram(t)} {
+	for language, program := range map[string][]string{"Python": python, "Node": harness.NodeProgram(t, "node/own.cjs")} {
 		for way, bound := range map[string]errorBound{"check": onePerClose, "reserve": unbounded} {
 			each := c.ownCaller(t, language+" "+way, bound)
 			each.call = startProgram(t, each.via, program, way)
@@ -155,18 +153,6 @@ func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
 		return 7 - usual.ChargesDropped.Swap(0), r.Err
 	}
 	return append(callers, checks, reserves)
-}
-
-func ownNodeProgram(t *testing.T) []string {
-	node, source := realredis.Tool(t, "node"), absolute(t, "../../clients/node")
-	modules := filepath.Join(source, "node_modules")
-	if _, err := os.Stat(modules); err != nil {
-		realredis.Missing(t, err, ": run clients/node/check")
-	}
-	compiled := testenv.Build(t, "node-package", func(path string) error {
-		return testenv.RunIn(source, node, "node_modules/typescript/bin/tsc", "--noCheck", "--outDir", path)
-	})
-	return []string{"env", "NODE_PATH=" + modules, node, "node/own.cjs", compiled}
 }
 
 const gateRules = `

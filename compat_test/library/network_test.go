@@ -1,9 +1,11 @@
 package library_test
 
 import (
+	"io"
 	"net"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -18,7 +20,7 @@ type faultyNetwork struct {
 	clients map[net.Conn]bool
 }
 
-func startFaultyNetwork(t *testing.T, target string) *faultyNetwork {
+func startFaultyNetwork(t testing.TB, target string) *faultyNetwork {
 	n := &faultyNetwork{target: target, state: "up", clients: map[net.Conn]bool{}}
 	n.changed = sync.NewCond(&n.mu)
 	n.address = testenv.ServeOnLoopback(t, n.relay).String()
@@ -79,4 +81,32 @@ func (n *faultyNetwork) relay(client net.Conn) {
 		_ = server.(*net.TCPConn).CloseWrite() // the server still runs what it has got
 	}()
 	forward(server, client, "replies lost")
+}
+
+// startSlowNetwork returns the address of a proxy that delays each reply by roundTrip.
+func startSlowNetwork(t testing.TB, target string, roundTrip time.Duration) string {
+	return testenv.ServeOnLoopback(t, func(client net.Conn) {
+		defer client.Close()
+		server, err := net.Dial("tcp", target)
+		if err != nil {
+			return
+		}
+		writes := make(chan func(), 1024)
+		go func() {
+			defer close(writes)
+			for {
+				buffer := make([]byte, 4096)
+				size, err := server.Read(buffer)
+				if err != nil {
+					return
+				}
+				due := time.After(roundTrip)
+				writes <- func() { <-due; _, _ = client.Write(buffer[:size]) }
+			}
+		}()
+		go func() { _, _ = io.Copy(server, client); server.Close() }()
+		for write := range writes {
+			write()
+		}
+	}).String()
 }

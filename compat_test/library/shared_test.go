@@ -2,7 +2,9 @@ package library_test
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -36,17 +38,19 @@ type reservationScenario struct {
 }
 
 type reservationStep struct {
-	Check, Reserve, Charge   []sharedLimit
-	Key, As, Outcome, Source string
-	Add, Settle              string
-	Cost                     json.RawMessage
-	Fails                    bool
-	Tokens                   int64
-	ID                       string
-	Close, Restart           bool
-	Network                  string
-	Redis                    []any
-	Used, Dropped            map[string]int64
+	Remove, Lost, Logged         string
+	TimeoutMs                    int `json:"timeout_ms"`
+	Check, Wait, Reserve, Charge []sharedLimit
+	Key, As, Outcome, Source     string
+	Add, Settle                  string
+	Cost                         json.RawMessage
+	Fails                        bool
+	Tokens                       int64
+	ID                           string
+	Close, Restart               bool
+	Network                      string
+	Redis                        []any
+	Used, Dropped                map[string]int64
 }
 
 type sharedLimit struct {
@@ -82,7 +86,9 @@ func TestLimiterSharedReservations(t *testing.T) {
 
 // A reservationRun is one scenario under way.
 type reservationRun struct {
-	t            *testing.T
+	t            testing.TB
+	policyFile   string
+	policies     []string
 	node         *harness.StoreNode
 	network      *faultyNetwork
 	limiter      *harness.WatchedLimiter
@@ -116,6 +122,7 @@ func (r *reservationRun) startStore(policies []string, scenario reservationScena
 	t, directory := r.t, r.t.TempDir()
 	path := filepath.Join(directory, "policies.conf")
 	harness.WriteText(t, path, strings.Join(policies, "\n")+"\n")
+	r.policyFile, r.policies = path, policies
 	arguments := []string{"--policy-file", path, "--dir", directory, "--appendonly", "yes", "--appendfsync", "always"}
 	if scenario.Cluster {
 		r.node = harness.StartClusterNode(t, testenv.FreePort(t), arguments...)
@@ -131,20 +138,54 @@ func (r *reservationRun) startStore(policies []string, scenario reservationScena
 	return strings.Replace(harness.Store{r.node}.AddUser(t, scenario.ACL), r.node.Address, r.network.address, 1)
 }
 
-func (r *reservationRun) do(step reservationStep) error {
-	t, l, ctx, key := r.t, r.limiter, r.t.Context(), cmp.Or(step.Key, "alice")
+func (r *reservationRun) setPolicies(policies []string) {
+	r.policies = policies
+	harness.WriteText(r.t, r.policyFile, strings.Join(policies, "\n")+"\n")
+	r.node.Do(r.t, "CL.POLICY", "LOAD")
+}
+
+func (r *reservationRun) decide(step reservationStep) limiter.Decision {
+	l, ctx, key := r.limiter, r.t.Context(), cmp.Or(step.Key, "alice")
 	var limits []limiter.LimitOrPolicy
 	for _, lim := range slices.Concat(step.Check, step.Reserve, step.Charge) {
-		limits = append(limits, lim.resolve(t, key))
+		limits = append(limits, lim.resolve(r.t, key))
 	}
 	switch {
 	case step.Check != nil:
-		return step.compare(l.Decide(ctx, key, limits...))
+		return l.Decide(ctx, key, limits...)
 	case step.Reserve != nil:
 		r.reservations[step.As] = l.Reserve(ctx, key, limits...)
-		return step.compare(r.reservations[step.As].Decision)
+		return r.reservations[step.As].Decision
 	case step.Charge != nil:
-		return step.compare(r.charge(key, limits[0], step))
+		return r.charge(key, limits[0], step)
+	}
+	var rules []limiter.Limit
+	for _, lim := range step.Wait {
+		rules = append(rules, lim.resolve(r.t, key).(limiter.Limit))
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(step.TimeoutMs)*time.Millisecond, time.Hour))
+	defer cancel()
+	return l.Wait(ctx, rules...)
+}
+
+func (r *reservationRun) do(step reservationStep) error {
+	t, l := r.t, r.limiter
+	if step.Fails { // which TestCostsGoToTheirLimits wants reported as dropped
+		defer func() { r.dropped = l.DroppedByName() }()
+	}
+	switch {
+	case step.Check != nil || step.Wait != nil || step.Reserve != nil || step.Charge != nil:
+		return step.compare(r.decide(step))
+	case step.Remove != "":
+		r.setPolicies(slices.DeleteFunc(slices.Clone(r.policies), func(line string) bool { return strings.HasPrefix(line, step.Remove+" ") }))
+	case step.Lost != "":
+		select {
+		case <-r.reservations[step.Lost].Lost():
+		case <-time.After(harness.Patience):
+			return errors.New("the place is not lost")
+		}
+	case step.Logged != "":
+		harness.Eventually(t, step.Logged, harness.Patience, func() bool { return strings.Count(l.Logged(), step.Logged) == 1 })
 	case step.Add != "":
 		return step.report(r.reservations[step.Add].Add)
 	case step.Settle != "":
@@ -192,7 +233,7 @@ func (r *reservationRun) charge(key string, limit limiter.LimitOrPolicy, step re
 	return l.Debit(ctx, lim)
 }
 
-func (s sharedLimit) resolve(t *testing.T, key string) limiter.LimitOrPolicy {
+func (s sharedLimit) resolve(t testing.TB, key string) limiter.LimitOrPolicy {
 	parse := func(text string) limiter.Limit {
 		if count, ok := strings.CutSuffix(text, " concurrent"); ok {
 			places, _ := strconv.ParseInt(count, 10, 64)
@@ -204,13 +245,14 @@ func (s sharedLimit) resolve(t *testing.T, key string) limiter.LimitOrPolicy {
 		}
 		return lim
 	}
-	cost := *cmp.Or(s.Cost, new(int64(1)))
+	cost := *cmp.Or(s.Cost, new(int64))
+	free := s.Cost != nil && cost == 0
 	if s.Policy == "" {
 		lim := parse(s.Rule)
-		lim.Name, lim.Key, lim.Cost, lim.Free, lim.OnFailure = s.Name, cmp.Or(s.Key, key), cost, cost == 0, s.Fail
+		lim.Name, lim.Key, lim.Cost, lim.Free, lim.OnFailure = s.Name, cmp.Or(s.Key, key), cost, free, s.Fail
 		return lim
 	}
-	policy := limiter.Policy{Key: s.Key, Cost: cost, Free: cost == 0, OnFailure: s.Fail}
+	policy := limiter.Policy{Key: s.Key, Cost: cost, Free: free, OnFailure: s.Fail}
 	if policy.Name, policy.Plan, _ = strings.Cut(s.Policy, ":"); s.Fallback != "" {
 		policy.Fallback = []limiter.Limit{parse(s.Fallback)}
 	}

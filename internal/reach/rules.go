@@ -33,7 +33,7 @@ var rules = map[string]rule{
 	},
 	"compat_test/library": {
 		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit"},
-		reads:  []string{"docs", "deploy", "clients/testdata"},
+		reads:  []string{"docs", "deploy", "clients/testdata", "clients/node", "clients/python"},
 	},
 	"compat_test/deploy": {
 		starts: []string{cellserver, cellgate, "limiter/httplimit"},

@@ -28,7 +28,7 @@ func ShippedPolicyArguments(t *testing.T) []string {
 }
 
 // WriteText creates or replaces a file.
-func WriteText(t *testing.T, path, text string) {
+func WriteText(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

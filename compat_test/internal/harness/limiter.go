@@ -57,13 +57,19 @@ type HealthReport struct {
 // OpenLimiter returns a Limiter that is closed with the test. Timeouts default to Patience.
 func OpenLimiter(t testing.TB, config limiter.Config) *WatchedLimiter {
 	t.Helper()
-	l := &WatchedLimiter{dropped: map[string]int64{}}
 	if config.Timeout == 0 {
 		config.Timeout = Patience
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = Patience
 	}
+	return OpenLimiterAsIs(t, config)
+}
+
+// OpenLimiterAsIs is OpenLimiter with the library's own default timeouts.
+func OpenLimiterAsIs(t testing.TB, config limiter.Config) *WatchedLimiter {
+	t.Helper()
+	l := &WatchedLimiter{dropped: map[string]int64{}}
 	config.Logger = slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	config.Observer = l
 	var err error

@@ -202,7 +202,7 @@ func StoredKeyOf(lim limiter.Limit) string {
 
 // Used returns what a caller has used of a policy's first limit, or a key of a rule. what is the two with
 // a space between them.
-func (n *StoreNode) Used(t *testing.T, what string) int64 {
+func (n *StoreNode) Used(t testing.TB, what string) int64 {
 	caller, limit, _ := strings.Cut(what, " ")
 	if strings.Contains(limit, "/") {
 		reply, err := n.Client.Do(t.Context(), "CL.MCHECK", caller, limit, 0).Slice()
