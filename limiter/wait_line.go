@@ -93,6 +93,7 @@ func (w *waiting) sleep(ctx context.Context) (state waitline.State, err error) {
 	for state, _ = w.place.State(); state == waitline.Queued; state, _ = w.place.State() {
 		select {
 		case <-w.place.Wake:
+			w.retryAt = 0 // those ahead have asked since its own refusal
 		case <-ctx.Done():
 			return state, ctx.Err()
 		case <-w.stop:

@@ -18,7 +18,8 @@
 //
 // A store error is a call that was decided by a failure mode, whether or not it was allowed. The
 // degraded gauge appears when a master first fails: it is 1 while the Limiter does without that
-// master, and 0 afterwards.
+// master, and 0 afterwards. It has the addresses "policy NAME" and "some calls" too; see
+// [limiter.Observer].
 //
 // The permit metrics are the places of Concurrency limits that this process holds, and those that
 // expired or that the store forgot while they were held. A dropped charge is one of Debit, Credit,

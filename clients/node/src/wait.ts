@@ -158,6 +158,7 @@ class Waiting {
     const { waiter } = this
     while (waiter.queued && line.retryAt <= waiter.deadline && Date.now() < waiter.deadline) {
       await this.#sleep(waiter.deadline - Date.now(), line.refusal)
+      this.#retryAt = 0 // those ahead have asked since its own refusal
     }
     if (!waiter.queued) await this.#sleep(Math.min(this.#retryAt - Date.now(), RETRY_INTERVAL_MS), line.refusal)
   }

@@ -100,6 +100,7 @@ class _Waiting:
         waiter = self._waiter
         while waiter.must_wait():
             yield waiter
+            self._retry_at = -math.inf  # those ahead have asked since its own refusal
         while not (waiter.queued or self._engine.closed) and time.monotonic() < self._retry_at:
             yield from self._sleep(min(self._retry_at, time.monotonic() + _LINE_PAUSE))
             if waiter.line and waiter.line.queue:  # a reset or a refund may have ended their wait
