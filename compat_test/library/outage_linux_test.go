@@ -3,6 +3,7 @@ package library_test
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -251,10 +252,13 @@ func wantFailureModes(t *testing.T, l *harness.WatchedLimiter, id string) {
 // wantOneOutage checks that the Limiter has reported one failure of a master, and its recovery.
 func wantOneOutage(t testing.TB, l *harness.WatchedLimiter, addr string) {
 	t.Helper()
+	var records []string
 	harness.WaitFor(t, "the Limiter reports the recovery", func() bool {
-		return len(l.HealthReports()) >= 2 && strings.Contains(l.Logged(), "level=INFO")
+		records = slices.DeleteFunc(slices.Collect(strings.Lines(l.Logged())), func(line string) bool {
+			return strings.Contains(line, `store="some calls"`)
+		})
+		return len(l.HealthReports()) >= 2 && strings.Contains(strings.Join(records, ""), "level=INFO")
 	})
-	records := strings.Split(strings.TrimSpace(l.Logged()), "\n")
 	if len(records) != 2 || !strings.Contains(records[0], "level=WARN") || !strings.Contains(records[0], addr) {
 		t.Errorf("want a warning that names %s, and then one record at level Info", addr)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,8 +121,9 @@ func TestLimiterPolicies(t *testing.T) {
 			t.Run(name, func(t *testing.T) { test(t, l, support, harness.IdentityOn(len(s)-1)) })
 		}
 		s.WantNothingRefused(t)
-		if reports := l.HealthReports(); len(reports) > 0 {
-			t.Errorf("the store counts as failing: %v", reports)
+		if reports := l.HealthReports(); len(reports) == 0 ||
+			slices.ContainsFunc(reports, func(r harness.HealthReport) bool { return r.Addr != "policy apj" }) {
+			t.Errorf("want only the unknown policy reported, got %v", reports)
 		}
 	})
 }

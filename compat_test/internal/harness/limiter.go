@@ -95,11 +95,14 @@ func (l *WatchedLimiter) Write(record []byte) (int, error) {
 // ObserveDecision does nothing, since the tests see each decision themselves.
 func (l *WatchedLimiter) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
 
-// ObserveHealth records a change for HealthReports.
+// ObserveHealth records a change for HealthReports. It leaves out single failed calls, whose report
+// depends on how soon a breaker opens.
 func (l *WatchedLimiter) ObserveHealth(addr string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.health = append(l.health, HealthReport{addr, err})
+	if addr != "some calls" {
+		l.health = append(l.health, HealthReport{addr, err})
+	}
 }
 
 // ObserveChargeDropped records a cost for DroppedByName.

@@ -76,7 +76,7 @@ func UseEveryFeature(t *testing.T, config limiter.Config) {
 		must(l.Reset(t.Context(), bucket, split))
 		must(l.Wait(t.Context(), bucket).Err)
 		r := l.Reserve(t.Context(), id, other, LongLimit(limiter.Window, "reserved", id, 3))
-		must(errors.Join(r.Err, r.Add(2), r.Settle(), l.ChargeOnce(t.Context(), id, other, 1, "event").Err))
+		must(errors.Join(r.Err, r.Add(2, "reserved", other.Name), r.Settle(), l.ChargeOnce(t.Context(), id, other, 1, "event").Err))
 		fast := limiter.Limit{Name: "fast", Key: id, Count: 1, Period: 1500 * time.Millisecond}
 		l.MustAllow(t, fast)
 		// A refund in a window's last second first asks whether it has ended.

@@ -69,7 +69,7 @@ func New(config settings.Metrics) *Metrics {
 	m.DroppedCharges = counter("cellgate_charges_dropped_total", "Costs and refunds that may never have reached the store.", nil)
 	m.stale = gauge("cellgate_rules_stale", "1 if the latest rules were rejected, so that older ones apply.")
 	m.ruleCount = gauge("cellgate_rules", "Rules that apply.")
-	m.DegradedMasters = gauge("cellgate_store_degraded", "Causes for which failure modes decide: failed masters, rejected policies and single failed calls.")
+	m.DegradedMasters = gauge("cellgate_store_degraded", "Masters of the store that have failed or refuse a command, and policies that it rejects.")
 	for source := range m.decisions {
 		for i, result := range []string{"allowed", "refused"} {
 			m.decisions[source][i] = counter("cellgate_decisions_total", "Requests, by result and by what decided.",

@@ -27,7 +27,7 @@ type health struct {
 	draining     bool
 	hasRules     bool
 	degraded     map[string]bool // masters, by address
-	undecided    int             // policies and calls that fail although the masters work
+	rejected     int             // policies that the store rejects
 	hasRecovered bool            // see needsProbe
 }
 
@@ -46,9 +46,12 @@ func (h *health) setHasRules(has bool) { h.update(func() { h.hasRules = has }) }
 func (h *health) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
 
 // ObserveHealth lets only a master fail the health check. A mistyped policy would take every instance
-// out of service.
+// out of service. Single failed calls have their own counter, and must not page anyone.
 func (h *health) ObserveHealth(addr string, err error) {
-	isMaster := addr != "some calls" && !strings.HasPrefix(addr, "policy ")
+	if addr == "some calls" {
+		return
+	}
+	isMaster := !strings.HasPrefix(addr, "policy ")
 	h.update(func() {
 		switch {
 		case isMaster && err != nil:
@@ -57,11 +60,11 @@ func (h *health) ObserveHealth(addr string, err error) {
 			delete(h.degraded, addr)
 			h.hasRecovered = true
 		case err != nil:
-			h.undecided++
+			h.rejected++
 		default:
-			h.undecided--
+			h.rejected--
 		}
-		h.metrics.DegradedMasters.Set(float64(len(h.degraded) + h.undecided))
+		h.metrics.DegradedMasters.Set(float64(len(h.degraded) + h.rejected))
 	})
 }
 
