@@ -58,12 +58,12 @@ func TestSingleTimeoutIsReported(t *testing.T) {
 
 // Plain rules time out at such distances, and open the breaker.
 func TestDistantStoreDecidesPolicies(t *testing.T) {
-	for _, c := range []struct{ roundTripMs, timeoutMs time.Duration }{{2, 0}, {10, 0}, {40, 0}, {80, 0}, {1200, 5000}} {
-		t.Run(fmt.Sprint(int(c.roundTripMs)), func(t *testing.T) {
+	for _, c := range []struct{ roundTripMs, timeoutMs int }{{2, 0}, {10, 0}, {40, 0}, {80, 0}, {1200, 5000}} {
+		t.Run(fmt.Sprint(c.roundTripMs), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTicketStore()
-				f.latency, f.refused = c.roundTripMs*time.Millisecond, []string{"acme"}
-				l, _ := f.limiter(t, Config{Timeout: c.timeoutMs * time.Millisecond})
+				f.latency, f.refused = time.Duration(c.roundTripMs)*time.Millisecond, []string{"acme"}
+				l, _ := f.limiter(t, Config{Timeout: time.Duration(c.timeoutMs) * time.Millisecond})
 				budget := Policy{Name: "tokens", OnFailure: FailOpen}
 				var calls sync.WaitGroup
 				for range 1000 {
