@@ -34,7 +34,7 @@ class Ticket:
     ends: float  # the Unix time until which it certainly does
 
 
-def _new_name() -> str:
+def new_ticket_name() -> str:
     return os.urandom(16).hex()
 
 
@@ -48,7 +48,7 @@ class Places:
 
     triples: list[Triple]
     ticket: Ticket | None
-    name: str = field(default_factory=_new_name)  # of the separate ticket
+    name: str = field(default_factory=new_ticket_name)  # of the separate ticket
     written: bool = False  # the store may have that
     lost: bool = False
 
@@ -152,7 +152,7 @@ class Renewals:
         """Move the places to a new ticket, without a policy that the store has rejected."""
         with self._lock:
             former = places.release()
-            places.ticket, places.name, places.written = None, _new_name(), False
+            places.ticket, places.name, places.written = None, new_ticket_name(), False
             places.triples = [t for t in places.triples if not rejects(rejection, t)]
             if not places.triples:
                 self._held.discard(places)

@@ -4,7 +4,6 @@ A call takes one step, or in a cluster one for each hash slot. The first refusal
 the earlier steps are settled at 0. (`Steps` is another thing: the type of generators that wait.)
 """
 
-import os
 import time
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping, Sequence
@@ -17,7 +16,7 @@ from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NotRun, Rejected, StoreError, concurrent_error
 from ._outbox import Debt
-from ._renewals import RESERVATION_TTL_MS, Places, Ticket
+from ._renewals import RESERVATION_TTL_MS, Places, Ticket, new_ticket_name
 from ._resp import Words
 from ._settlement import Line, Settlement
 from ._store import key_slot
@@ -40,7 +39,7 @@ class _Step:
 
     triples: list[Triple]
     state: State = "unsent"
-    name: str = field(default_factory=lambda: os.urandom(16).hex())  # of its ticket
+    name: str = field(default_factory=new_ticket_name)  # of its ticket
     asked: float = 0.0  # Unix seconds
     decision: Decision | None = None
     ticket: Ticket | None = None

@@ -49,15 +49,7 @@ def rate_limit(
     one too, and either may be `Depends(...)`. Without `key`, or if it gives None, `address`
     identifies the caller. `on_refusal(request, decision)` may return a Response.
     """
-    function = None if isinstance(key, params.Depends) else key
-    depends = isinstance(limits, params.Depends)
-    settings = Settings(
-        limiter,
-        _given_later if isinstance(limits, params.Depends) else limits,
-        function,
-        address,
-        on_refusal,
-    )
+    settings = _settings(limiter, limits, key, address, on_refusal)
 
     async def check(
         request: HTTPConnection,
@@ -65,9 +57,7 @@ def rate_limit(
         caller: Any = _dependency(key),  # noqa: B008
         chosen: Any = _dependency(limits),  # noqa: B008
     ) -> AsyncIterator[Decision]:
-        decision = await settings.acheck(
-            request, None if function else lambda _: caller, (lambda _: chosen) if depends else None
-        )
+        decision = await settings.acheck(request, _solved(key, caller), _solved(limits, chosen))
         async with _enforced(settings, request, response, decision):
             yield Decision(allowed=True) if decision is None else decision
 
@@ -91,15 +81,7 @@ def reserve(
     """
     if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
         raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
-    function = None if isinstance(key, params.Depends) else key
-    depends = isinstance(limits, params.Depends)
-    settings = Settings(
-        limiter,
-        _given_later if isinstance(limits, params.Depends) else limits,
-        function,
-        address,
-        on_refusal,
-    )
+    settings = _settings(limiter, limits, key, address, on_refusal)
     if not isinstance(cost, params.Depends):
         settings.validate_estimate(cost)
 
@@ -113,13 +95,31 @@ def reserve(
         decision, reservation = await settings.areserve(
             request,
             estimate if isinstance(cost, params.Depends) else cost,
-            None if function else lambda _: caller,
-            (lambda _: chosen) if depends else None,
+            _solved(key, caller),
+            _solved(limits, chosen),
         )
         async with reservation or nullcontext(), _enforced(settings, request, response, decision):
             yield reservation
 
     return Depends(take)
+
+
+def _settings(
+    limiter: Limiter,
+    limits: _Limits,
+    key: _Key,
+    address: ClientAddress | None,
+    on_refusal: _OnRefusal,
+) -> Settings:
+    """Leave out the dependencies, whose values each request brings."""
+    own_limits = _given_later if isinstance(limits, params.Depends) else limits
+    own_key = None if isinstance(key, params.Depends) else key
+    return Settings(limiter, own_limits, own_key, address, on_refusal)
+
+
+def _solved(argument: object, value: Any) -> Callable[[Any], Any] | None:
+    """Return a function that gives the value in place of a setting, if that is a dependency."""
+    return (lambda _: value) if isinstance(argument, params.Depends) else None
 
 
 def _dependency(argument: object) -> Any:
