@@ -157,9 +157,11 @@ func (l *Limiter) sweep() {
 // concurrent call may miss those tokens, so list the narrowest caller first.
 func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
 	start := l.now()
-	d := l.decide(ctx, start, limits)
-	l.observe(ctx, d, l.since(start))
-	return d
+	r := l.newRequest(start, len(limits))
+	defer r.release()
+	r.run(ctx, limits)
+	l.observe(ctx, r.Decision, l.since(start))
+	return r.Decision
 }
 
 func (l *Limiter) observe(ctx context.Context, d Decision, elapsed time.Duration) {

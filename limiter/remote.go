@@ -89,11 +89,7 @@ func (r *remote) basic(now time.Duration) bool { return int64(now) < r.basicUnti
 func (r *remote) lacksTriples() bool { return int64(r.now()) < r.noTriplesUntil.Load() }
 
 // command returns a call that needs only its limits.
-func (r *remote) command(name string) *store.Call {
-	call := r.client.NewCall()
-	call.Args = append(call.Args, name)
-	return call
-}
+func (r *remote) command(name string) *store.Call { return r.client.NewCall(name) }
 
 // wait returns the reply to a call that was started, which must have so many integers.
 func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {

@@ -62,13 +62,6 @@ func (l *Limiter) newRequest(start time.Duration, limits int) *request {
 	return r
 }
 
-func (l *Limiter) decide(ctx context.Context, start time.Duration, limits []Limit) Decision {
-	r := l.newRequest(start, len(limits))
-	defer r.release()
-	r.run(ctx, limits)
-	return r.Decision
-}
-
 func (r *request) run(ctx context.Context, limits []Limit) {
 	if r.Err = r.prepare(ctx, limits); r.Err == nil {
 		r.ask(ctx)

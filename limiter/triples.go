@@ -35,9 +35,7 @@ func millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(),
 
 // triplesCommand returns a call of a command that begins with words, and goes on with the Tokens of triples.
 func (r *remote) triplesCommand(triples []triple, words ...string) *store.Call {
-	call := r.client.NewCall()
-	call.Args = append(call.Args, words...)
-	return outbox.WithTriples(call, triples)
+	return outbox.WithTriples(r.client.NewCall(words...), triples)
 }
 
 func (r *request) has(position uint8) bool { return r.members&(1<<position) != 0 }

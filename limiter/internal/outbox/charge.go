@@ -66,11 +66,11 @@ func (o *Outbox) Keep(c Charge) {
 // chargeCommand returns a call that charges so many tokens in place of the charge's own.
 func (o *Outbox) chargeCommand(c Charge, tokens int64) *store.Call {
 	if c.Policy == "" {
-		call := o.command("CL.PDEBIT")
+		call := o.config.Client.NewCall("CL.PDEBIT")
 		call.Args = keyrule.AppendArguments(call.Args, []byte(c.Key), c.Rule.InMilliseconds(), tokens)
 		return call
 	}
-	call := o.command("CL.CHARGE", c.Key, c.Policy, strconv.FormatInt(tokens, 10))
+	call := o.config.Client.NewCall("CL.CHARGE", c.Key, c.Policy, strconv.FormatInt(tokens, 10))
 	call.Policy = true
 	if c.Late && tokens != 0 { // rounding up errs towards the period that has ended
 		call.Args = append(call.Args, "AGO", millis(min(max(o.now()-c.At, 0), MaxAge)+time.Millisecond-1))

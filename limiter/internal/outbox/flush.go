@@ -104,12 +104,6 @@ func (o *Outbox) take(which id) (taken debt) {
 	return taken
 }
 
-func (o *Outbox) command(words ...string) *store.Call {
-	call := o.config.Client.NewCall()
-	call.Args = append(call.Args, words...)
-	return call
-}
-
 func (o *Outbox) wait(ctx context.Context, call *store.Call, deadline time.Duration) ([]int64, error) {
 	integers := store.PolicyIntegers
 	switch call.Args[0] {

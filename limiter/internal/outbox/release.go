@@ -29,7 +29,7 @@ func (r *release) prune(o *Outbox) (func(), bool) { return nil, o.now() < r.expi
 
 // probe ignores the breaker: a store that is full, or too slow for decisions, still frees places.
 func (r *release) probe(o *Outbox) *store.Call {
-	call := o.command("CL.RELEASE", r.key, r.holder)
+	call := o.config.Client.NewCall("CL.RELEASE", r.key, r.holder)
 	call.Admission = store.Always
 	return call
 }

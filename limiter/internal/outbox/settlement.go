@@ -86,7 +86,7 @@ func (s *Settlement) start(o *Outbox, admission store.Admission, read Reader) (a
 	if s.HasID {
 		ttl = idTTL
 	}
-	call := WithTriples(o.command("CL.SETTLE", s.Ticket, millis(ttl), millis(sent-s.EndedAt)), s.Triples)
+	call := WithTriples(o.config.Client.NewCall("CL.SETTLE", s.Ticket, millis(ttl), millis(sent-s.EndedAt)), s.Triples)
 	call.Admission = admission
 	call.Start()
 	return func(deadline time.Duration) error {
@@ -174,7 +174,7 @@ func (s *Settlement) prune(o *Outbox) (report func(), remains bool) {
 func (s *Settlement) probe(o *Outbox) *store.Call {
 	first := s.Triples[0]
 	first.Tokens = 0
-	call := WithTriples(o.command("CL.SETTLE", ProbeTicket, "1", "0"), []Triple{first})
+	call := WithTriples(o.config.Client.NewCall("CL.SETTLE", ProbeTicket, "1", "0"), []Triple{first})
 	call.Admission = store.UnlessSilent
 	return call
 }

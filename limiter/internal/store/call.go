@@ -87,12 +87,14 @@ type Call struct {
 	unwritten bool          // err is a failure of the connection that came before any write
 }
 
-// NewCall returns a Call without arguments.
-func (c *Client) NewCall() *Call {
-	if call, ok := c.calls.Get().(*Call); ok {
-		return call
+// NewCall returns a Call whose Args begin with words.
+func (c *Client) NewCall(words ...string) *Call {
+	call, ok := c.calls.Get().(*Call)
+	if !ok {
+		call = &Call{client: c, done: make(chan struct{}, 1)}
 	}
-	return &Call{client: c, done: make(chan struct{}, 1)}
+	call.Args = append(call.Args, words...)
+	return call
 }
 
 // Release ends the use of the call and of its reply.
