@@ -235,9 +235,9 @@ def test_closing_ends_each_call_whatever_the_timeout_and_the_clock(
         [node] = store._nodes.values()
         stopped_clock()
         store.close(abort=True)
-        node.thread.join(LONG)
+        node._thread.join(LONG)
         assert type(call.result) is (Unanswered if connected else NotRun)
-        assert not node.thread.is_alive()
+        assert not node._thread.is_alive()
     assert (b"last" in proxy.received) == connected
 
 

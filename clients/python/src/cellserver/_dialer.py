@@ -4,6 +4,7 @@ import threading
 from collections.abc import Callable
 
 from ._connect import Connection
+from ._process import start_thread
 
 
 class Dialer:
@@ -26,9 +27,7 @@ class Dialer:
         self.busy = True
         try:
             if not self._thread:
-                thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
-                thread.start()
-                self._thread = thread
+                self._thread = start_thread(self._run)
             self._requests.release()
         except RuntimeError as error:
             self.result = error

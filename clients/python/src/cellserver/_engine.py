@@ -4,7 +4,7 @@ import threading
 import time
 from collections.abc import Sequence
 from typing import Any, Protocol
-from weakref import ReferenceType
+from weakref import ReferenceType, WeakSet
 
 from ._call import Call, Steps, run
 from ._charge import Charge
@@ -14,7 +14,7 @@ from ._errors import StoreError, concurrent_error, store_error
 from ._lines import Lines
 from ._local import Local
 from ._outbox import Debt, Outbox
-from ._process import uptime
+from ._process import start_thread, uptime
 from ._rejections import Rejections
 from ._renewals import Renewals
 from ._report import Reporter, log
@@ -24,6 +24,11 @@ from ._store import Store
 from ._triples import RuleTriple, Triple
 
 _RETRY_COMMAND = 10.0  # seconds after which a command that the store lacked is tried again
+_EXIT_TIMEOUT = 3.0  # seconds; closing takes at most two
+
+# The threads of `Engine.abandon`. They are daemons, since any other kind starts by taking a lock
+# that the garbage collector's thread may hold.
+_closing = WeakSet[threading.Thread]()
 
 
 class Open(Protocol):
@@ -161,11 +166,16 @@ class Engine:
         if not (self.outbox.busy or self.reservations):
             return self.store.close()
         try:
-            # It is no daemon, so that the program's exit waits for the charges.
-            closing = self.close()
-            threading.Thread(target=run, args=[closing], name="cellserver", daemon=False).start()
+            _closing.add(start_thread(lambda: run(self.close())))
         except RuntimeError as error:
             log.warning("the charges that a dropped Limiter has kept are lost: %r", error)
+
+
+def wait_for_abandoned() -> None:
+    """Let dropped Limiters send their charges before the process ends."""
+    deadline = uptime() + _EXIT_TIMEOUT
+    for thread in list(_closing):
+        thread.join(max(deadline - uptime(), 0))
 
 
 def switched_off(triples: Sequence[Triple]) -> Decision | None:

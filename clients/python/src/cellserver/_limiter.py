@@ -15,7 +15,7 @@ from typing import Any
 from ._call import Steps, run, run_async
 from ._decision import Decision, Limit, Policy, validate_age, validate_cost, validate_id
 from ._decision import Key as Key
-from ._engine import Engine
+from ._engine import Engine, wait_for_abandoned
 from ._errors import StoreError
 from ._local import Local
 from ._report import Hooks, Reporter
@@ -304,6 +304,7 @@ def _abandon(engines: dict[int, Engine]) -> None:
 def _close_all() -> None:
     for limiter in list(_limiters.values()):
         limiter.close()
+    wait_for_abandoned()
 
 
 _finalizers: dict[int, Any] = {}  # by process ID

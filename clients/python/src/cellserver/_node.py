@@ -20,7 +20,7 @@ from ._connect import CONNECT_TIMEOUT, Connection
 from ._dialer import Dialer
 from ._errors import Address, NotRun, Rejected, StoreError, Unanswered, store_error
 from ._poller import Poller
-from ._process import uptime
+from ._process import start_thread, uptime
 from ._report import log
 from ._resp import ReplyError, encode
 
@@ -51,7 +51,7 @@ class Router(Protocol):
 
 
 class Node:
-    """One master's connection. `submit`, `flush`, `retire` and `close` are for other threads."""
+    """One master's connection. Its public methods are for other threads."""
 
     def __init__(self, address: Address | None, timeout: float, router: Router, pid: int) -> None:
         self.address = address  # None until the store is discovered
@@ -82,8 +82,15 @@ class Node:
         self._poller = Poller(pid)
         self.flush = self._poller.wake
         self._dialer = Dialer(lambda: router.connect(self), self.flush)
-        self.thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
-        self.thread.start()
+        self._thread: threading.Thread | None = None
+
+    def start(self) -> None:
+        """Start its thread. After a RuntimeError, call `end`."""
+        self._thread = start_thread(self._run)
+
+    def join(self, seconds: float) -> None:
+        if self._thread:
+            self._thread.join(seconds)
 
     def submit(self, call: Call) -> None:
         """Queue the call until the next `flush`, or finish it at once."""
@@ -101,9 +108,8 @@ class Node:
         self._arrived.append(call)
 
     def retire(self) -> None:
-        """Close a node that is no longer a master, and return its unsent calls to the router."""
+        """Have a former master's node return its unsent calls to the router. Then close it."""
         self._retired = True
-        self.close()
 
     def close(self, *, abort: bool = False) -> None:
         """End the thread once no caller waits for it, or with `abort` at once."""
@@ -130,8 +136,12 @@ class Node:
             wake(self._to_wake)
             self._to_wake.clear()
         self._disconnect("the connection was closed before the reply")
+        self.end(_CLOSED)
+
+    def end(self, cause: object) -> None:
+        """Fail the queued calls of a node that will get no more, and free its descriptors."""
         for call in (*self._unsent, *self._arrived):
-            self._finish(call, store_error(self.address, _CLOSED))
+            self._finish(call, store_error(self.address, cause))
         wake(self._to_wake)
         self._poller.close()
         self._dialer.close()

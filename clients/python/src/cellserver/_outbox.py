@@ -19,7 +19,7 @@ from ._charge import Charge
 from ._commands import crosses_slots, lacks_age, lacks_command, needs_reserve
 from ._errors import NotRun, StoreError, Unanswered
 from ._policies import PolicyMemory
-from ._process import park_if_forked, uptime
+from ._process import park_if_forked, start_thread, uptime
 from ._report import Reporter
 from ._resp import Words
 from ._settlement import Settlement
@@ -58,7 +58,7 @@ class Outbox:
         self._kept: OrderedDict[Words, list[Any]] = OrderedDict()
         self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
         self._unattended: deque[Call] = deque()  # those of them that no caller waits for
-        self._thread: threading.Thread | None = None
+        self._running = False  # its thread
         self._closed = False
 
     @property
@@ -109,7 +109,7 @@ class Outbox:
         if calls:
             with self._lock:
                 self._unattended += calls
-                self._start_thread()
+            self._start_thread()
 
     def _resolve(self, call: Call) -> list[Debt] | None:
         """Act on a call's result, once. Return what to send in its place, if it can be replaced."""
@@ -191,7 +191,7 @@ class Outbox:
             elif not parts:  # or else it repeats an ID
                 parts.append(debt)
             self._put_back(debt.target, parts)
-            self._start_thread()
+        self._start_thread()
         return expired
 
     def _put_back(self, target: Words, parts: list[Any]) -> None:
@@ -266,13 +266,14 @@ class Outbox:
         return bool(calls or not parts)
 
     def _start_thread(self) -> None:
-        if self._thread or self._closed:
-            return
-        self._thread = threading.Thread(target=self._run, name="cellserver", daemon=True)
+        with self._lock:
+            if self._running or self._closed:
+                return
+            self._running = True
         try:
-            self._thread.start()
+            start_thread(self._run)
         except RuntimeError:  # the next charge tries again, and closing needs no thread
-            self._thread = None
+            self._running = False
 
     def _run(self) -> None:
         while True:
@@ -284,7 +285,7 @@ class Outbox:
                 self._reporter.warn("sending kept charges raised %r", error)
             with self._lock:
                 if self._closed or not (self._kept or self._unattended):
-                    self._thread = None
+                    self._running = False
                     return
 
     def _sleep(self, seconds: float) -> None:

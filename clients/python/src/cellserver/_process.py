@@ -4,6 +4,7 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 # uptime() is in seconds. It runs while the process or its machine is suspended, and tools such as
@@ -17,6 +18,17 @@ else:
 _parked: list[threading.Event] = []  # the garbage collector would resume a greenlet to end it
 
 
+def start_thread(run: Callable[[], object]) -> threading.Thread:
+    """Start a daemon thread, or raise RuntimeError. The caller must hold no lock.
+
+    Starting waits for the new thread. The garbage collector may run there first, and settle a
+    reservation, which takes the locks of this package.
+    """
+    thread = threading.Thread(target=run, name="cellserver", daemon=True)
+    thread.start()
+    return thread
+
+
 def park_if_forked(pid: int) -> None:
     """Stop the calling thread for good, unless this is the process with that ID.
 
@@ -27,3 +39,19 @@ def park_if_forked(pid: int) -> None:
         never = threading.Event()
         _parked.append(never)
         never.wait()
+
+
+class Signal:
+    """Wakes one thread. Unlike a threading.Event, it may be set by the garbage collector."""
+
+    def __init__(self) -> None:
+        self._unset = threading.Lock()
+        self._unset.acquire()
+
+    def set(self) -> None:
+        with suppress(RuntimeError):  # it was set already
+            self._unset.release()
+
+    def wait(self, seconds: float) -> bool:
+        """Report whether it was set in that time or before, and clear it."""
+        return self._unset.acquire(timeout=seconds)

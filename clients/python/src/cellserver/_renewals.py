@@ -10,7 +10,7 @@ from ._call import Call
 from ._commands import leases, rejected_policy, rejects, triple_words
 from ._errors import NotRun, Rejected
 from ._outbox import Outbox
-from ._process import park_if_forked, uptime
+from ._process import park_if_forked, start_thread, uptime
 from ._report import Reporter
 from ._resp import Words
 from ._settlement import Line, Settlement
@@ -101,7 +101,7 @@ class Renewals:
                 return
             self._running = True
         try:
-            threading.Thread(target=self._run, name="cellserver", daemon=True).start()
+            start_thread(self._run)
         except RuntimeError as error:  # the next reservation tries again
             self._running = False
             self._reporter.warn("places cannot be renewed: %r", error)

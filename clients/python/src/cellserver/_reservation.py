@@ -115,9 +115,12 @@ class Reservation:
 
     def _close(self) -> None:
         with self._lock:
-            if self._decision and not self._settled:
-                run_without_waiting(self._settle(None))
-                self._closed = True
+            if not self._decision or self._settled:
+                return
+            self._settled = True
+            self._closed = True
+            costs = self._costs()
+        run_without_waiting(self._book(costs))
 
     def _by_triple(self, cost: Cost) -> dict[int, int]:
         """Return a reported cost by the index of its triple."""
@@ -194,7 +197,11 @@ class Reservation:
                 raise RuntimeError("only the process that has taken a reservation can settle it")
             self._report(costs)
             self._settled = True
+        yield from self._book(self._costs())
+
+    def _book(self, costs: dict[Triple, int]) -> Steps[None]:
+        assert self._request
         try:
-            yield from self._request.settle(self._costs())
+            yield from self._request.settle(costs)
         finally:  # only now, or closing could end before the settlement has reached the outbox
             self._request.engine.reservations.pop(id(self), None)

@@ -11,7 +11,7 @@ from ._call import Call
 from ._connect import Connection, Connector, announced
 from ._errors import Address, store_error
 from ._node import Node
-from ._process import uptime
+from ._process import Signal, start_thread, uptime
 from ._resp import ReplyError
 from ._sentinel import Sentinels
 from ._url import Target
@@ -42,7 +42,7 @@ class Store:
         self._master: Address | None = None  # of all keys, unless there are slots
         self._slots: list[Address] = []
         self._known = list(target.addresses)  # whom to ask about the masters, in this order
-        self._failing = threading.Event()
+        self._failing = Signal()
         self._watching = self._closed = False
 
     @property
@@ -56,16 +56,28 @@ class Store:
                 return call.finish(store_error(None, _CLOSED))
             if not address:
                 address = self._slots[key_slot(call.key)] if self._slots else self._master
-            if address not in self._nodes:
+            is_new = address not in self._nodes
+            if is_new:
                 try:
                     self._nodes[address] = Node(address, self._timeout, self, self._connector.pid)
-                except (OSError, RuntimeError) as cause:  # no descriptor or thread is to be had
+                except OSError as cause:  # no descriptor is to be had
                     return call.finish(store_error(address, cause))
                 self._running.add(self._nodes[address])
             node = self._nodes[address]
             node.submit(call)
-        if call.keep or call.redirects:  # any other is flushed by the caller that waits for it
+        if is_new:
+            self._start(node)
+        elif call.keep or call.redirects:  # any other is flushed by the caller that waits for it
             node.flush()
+
+    def _start(self, node: Node) -> None:
+        try:
+            node.start()
+        except RuntimeError as cause:  # the next call tries again, with a new node
+            with self._lock:
+                if self._nodes.get(node.address) is node:
+                    self._nodes.pop(node.address, None)
+            node.end(cause)
 
     def close(self, *, abort: bool = False) -> None:
         """Refuse further calls, and let the threads end once those under way are answered.
@@ -80,7 +92,7 @@ class Store:
             node.close(abort=abort)
         deadline = uptime() + _JOIN_TIMEOUT
         for node in nodes if abort else ():
-            node.thread.join(max(deadline - uptime(), 0))
+            node.join(max(deadline - uptime(), 0))
 
     def resubmit(self, call: Call) -> None:
         """Find the present master for a call that a former one never got."""
@@ -123,11 +135,8 @@ class Store:
         """The first node has no address, and becomes that of the master which is discovered."""
         if self._sentinels:  # a lost connection may be the sign of a failover
             connection, master = self._sentinels.connect(node.address)
-            with self._lock:
-                if self._nodes.get(node.address) is node:  # or else its answer is outdated
-                    self._route(master, [])
-                elif not node.address:
-                    node.address = master
+            self._route(master, [], asker=node)
+            node.address = node.address or master
             if node.address == master:
                 return connection
             connection.close()
@@ -166,23 +175,32 @@ class Store:
             self._known = list(dict.fromkeys([a for a in self._known if a in members] + members))
         self._route(asked if asked in slots else slots[0], slots)
 
-    def _route(self, master: Address, slots: list[Address]) -> None:
+    def _route(self, master: Address, slots: list[Address], asker: Node | None = None) -> None:
         in_use = {master, *slots}
         with self._lock:
+            if asker and self._nodes.get(asker.address) is not asker:
+                return  # its answer is outdated
             self._master, self._slots = master, slots
             if first := self._nodes.pop(None, None):
                 first.address, self._nodes[master] = master, first
-            for address in self._nodes.keys() - in_use:
-                self._nodes.pop(address).retire()
+            former = [self._nodes.pop(address) for address in self._nodes.keys() - in_use]
+            for node in former:
+                node.retire()
+        for node in former:
+            node.close()
         if slots or self._sentinels:
             self._watch()
 
     def _watch(self) -> None:
         with self._lock:
-            if not self._watching:
-                run = self._watch_sentinels if self._sentinels else self._watch_cluster
-                threading.Thread(target=run, name="cellserver", daemon=True).start()
-                self._watching = True
+            if self._watching:
+                return
+            self._watching = True
+        try:
+            start_thread(self._watch_sentinels if self._sentinels else self._watch_cluster)
+        except RuntimeError:
+            self._watching = False
+            raise
 
     def _watch_sentinels(self) -> None:
         assert self._sentinels
@@ -199,7 +217,6 @@ class Store:
         source: tuple[Connection, Address] | None = None
         while not self._closed:
             failing = self._failing.wait(_CLUSTER_REFRESH)
-            self._failing.clear()
             if source and not failing:
                 with suppress(Exception):
                     self._learn(*source)
