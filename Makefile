@@ -2,7 +2,7 @@
 
 FUZZTIME ?= 1000000x
 
-.PHONY: build dist licenses test test-all heavy stress race fuzz bench compare latency algorithms plot clients screenshot lint ci
+.PHONY: docs build dist licenses test test-all heavy stress race fuzz bench compare latency algorithms plot clients screenshot lint ci
 
 # Without cgo the binaries are static, so that they run in a container that has nothing else. Go would link libc for looking up the
 # names of hosts, which it can do by itself.
@@ -39,7 +39,7 @@ fuzz:
 bench:
 	go test -run '^$$' -bench . ./...
 
-# These three make figures of docs/performance.md, which says what they need and has the other commands.
+# These three make figures of docs/performance.md. bench/README.md says what they need and has the other commands.
 compare:
 	go run ./bench/compare
 	go run ./bench/compare deployed
@@ -54,6 +54,10 @@ algorithms:
 # The plot in docs/how-to/choose-an-algorithm.md.
 plot:
 	go run ./bench/plot -out docs/algorithms.svg
+
+# The manual's lists of metrics and of cellgate's settings. Two packages write to one page, hence -p 1.
+docs:
+	CELLSERVER_WRITE_DOCS=1 go test -count=1 -p 1 -run '^TestGeneratedDocs$$' ./server/internal/metrics ./cmd/cellgate/internal/metrics ./cmd/cellgate/internal/settings
 
 clients:
 	compat_test/clients/install

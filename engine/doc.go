@@ -39,6 +39,22 @@
 // new keys once SparedBytes is above the limit. It also spares open tickets, which EvictTickets removes: call that in
 // place of Evict while TicketsGoFirst says so.
 //
+// # The order of eviction
+//
+// The server packs its tables from 99% of maxmemory on, and evicts or refuses only after that. Package
+// keyspace says how a key's second use protects it. Decisions, probes, writes, GET, MGET and TOUCH
+// count as uses. CL.INSPECT, TTL, EXISTS and SCAN do not, nor does a GET under CLIENT NO-TOUCH.
+//
+// Of open and settled tickets, those that take more memory go. They are chosen by samples, so this
+// order is not exact:
+//
+//  1. Open tickets that were neither opened nor renewed in the last ten minutes.
+//  2. The tickets of an organisation or caller that has most of them, the oldest first.
+//  3. The oldest open tickets, or the settled tickets that expire soonest.
+//
+// Within their quarter, open tickets are never evicted, and settled tickets are evicted like any key
+// that was used once.
+//
 // # Files
 //
 //	engine.go effects.go watch.go top.go  the shard; what is told of it; watched keys; keys in the lead

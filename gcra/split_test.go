@@ -8,7 +8,7 @@ import (
 
 // TestSplitLimit: a limit whose key is too hot for one node can be split into parts. Together they never admit more than the whole may. At 99 % of
 // the rate they refuse a few calls too early: fewer if callers go through the parts in turn than if they choose at random.
-// docs/dev/performance.md has the figures.
+// bench/README.md has the figures.
 func TestSplitLimit(t *testing.T) {
 	const (
 		parts   = 8

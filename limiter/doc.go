@@ -25,7 +25,7 @@
 //
 // Every call returns a decision. If the store does not answer in time, each limit's [FailureMode]
 // decides, and costs are sent when the store is back. Without a URL, the server's own engine decides in
-// process, which suits tests. In the repository, docs/reference/outages.md has the rules.
+// process, which suits tests. In the repository, docs/how-to/outages.md has the rules.
 //
 // # Other calls
 //

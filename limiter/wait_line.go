@@ -13,7 +13,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/waitline"
 )
 
-// This file has the calls of Wait that one booking cannot decide. docs/dev/outages.md has the
+// This file has the calls of Wait that one booking cannot decide. clients/README.md has the
 // algorithm, which the Python and Node packages share.
 
 // linePause is the longest that a call holds up its line without asking the store. A reset or a

@@ -36,6 +36,23 @@
 // The Go runtime keeps the memory of a large script as garbage, for minutes if the server is idle: [Runtime.Run] tells
 // when to call GiveBack.
 //
+// # Largest sizes
+//
+//	functions in a script          5,000
+//	constants in a script          10,000
+//	local variables in a function  200
+//	upvalues of a function         255
+//	a string or a reply            64 MB
+//	values on the stack            65,536
+//	depth of calls                 2,000; 200 in a coroutine or inside more than eight pcalls
+//
+// A script that needs too much memory fails with ERR not enough memory. It fails somewhat before it
+// reaches the limit. With the limit of 1 GB, the server collects garbage once the script has grown the
+// process by 768 MB. If the collection frees less than 128 MB of that, the script fails. With a lower
+// limit, both numbers shrink in proportion.
+//
+// A loaded script takes the length of its text plus 300 bytes. Its compiled code is cached separately.
+//
 // # Files
 //
 //	limits.go literals.go number.go program.go   what a script is, and how long it may be

@@ -8,7 +8,7 @@ import (
 )
 
 // This file makes random Lua programs whose result is a trace of all that they compute. They stay
-// clear of what docs/dev/compatibility.md lists as different, such as the order of fields, -0 and a fourth
+// clear of what compat_test/CLAIMS.md lists as different, such as the order of fields, -0 and a fourth
 // expression in a for loop.
 
 // prelude has what the programs call. tick ends each of them, and before any limit on depth.

@@ -143,7 +143,7 @@ func TestRedisAgreesOnLanguage(t *testing.T) {
 	}
 }
 
-// TestLanguageDifferences checks what docs/reference/scripting.md and docs/dev/compatibility.md list.
+// TestLanguageDifferences checks what docs/reference/redis.md and compat_test/CLAIMS.md list.
 // The comments have Redis 7.0's values.
 func TestLanguageDifferences(t *testing.T) {
 	r := New(Options{})

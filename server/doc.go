@@ -96,6 +96,43 @@
 // and so are the clients that use the most memory if all clients together use too much (evict.go). A protocol error is answered
 // in Redis's words and ends the connection.
 //
+// # Shutdown
+//
+// Package lifecycle decides the order of these steps:
+//
+//  1. The skipped calls go to the AOF, and a snapshot is taken if there are save points. Calls wait. If
+//     this fails, the server keeps running, unless another server has its keys.
+//  2. In a cluster, a master hands its slots to a replica, within 2 s. Calls wait.
+//  3. The leader hands its role to another node, within 4 s.
+//  4. Meanwhile the old master answers MOVED, for up to 3 s, until no call has come for 1 s, or for 0.1
+//     s without clients.
+//  5. The server stops accepting, answers the calls that have arrived, and closes its side of each
+//     connection. It waits up to 1 s, until each client has closed too or has been silent for 0.25 s.
+//  6. A master waits up to shutdown-timeout for its replicas to confirm the last changes.
+//  7. The calls that were decided since step 1 are saved.
+//
+// # Memory of connections
+//
+// An idle client counts as 2 KiB. With TLS it counts as about 14 KiB, and as up to 50 KiB after a long
+// pipeline. Other systems than Linux add 24 KiB and a reply buffer. A TLS handshake counts as 48 KiB,
+// and has 10 seconds. A relayed connection counts as 24 KiB, or 80 KiB with TLS.
+//
+// One client may fill a third of the space that is still free for unread replies, and CLIENT LIST then
+// shows events=w. Until Go collects them, such replies can grow the process by twice their size. A
+// client that has not authenticated may leave 8 KiB unread, for two seconds.
+//
+// # A node at maxclients
+//
+// Clients cannot lock the other nodes out of a node. The connections over which nodes vote and renew
+// leases do not count towards maxclients. The connections for replication and MIGRATE do count.
+//
+// Nodes and clients connect to the same port, so a node at maxclients must first see who has connected.
+// A client therefore gets ERR max number of clients reached only at its first command after AUTH, or
+// after one second.
+//
+// A node also sets aside up to 512 file descriptors for its connections to other nodes. Under a small
+// ulimit -n, it lowers maxclients to make room for them.
+//
 // # Files
 //
 // The state, whose types all know each other, and its life:

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -44,7 +45,8 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 // has dates, and so tells one story.
 func TestManualExamples(t *testing.T) {
 	for _, page := range []string{
-		"reference/commands.md", "reference/policies.md", "reference/strings.md", "how-to/plans.md", "how-to/logins.md",
+		"reference/commands-throttle.md", "reference/commands-policies.md", "reference/policies.md", "reference/redis.md",
+		"how-to/plans.md", "how-to/logins.md",
 	} {
 		sections := manualSections(t, page)
 		for heading, text := range sections {
@@ -76,7 +78,7 @@ func TestManualExamples(t *testing.T) {
 func TestBudgetsPage(t *testing.T) {
 	page, err := os.ReadFile("../docs/how-to/budgets.md")
 	examples := manualExample.FindAllStringSubmatch(string(page), -1)
-	if err != nil || len(examples) < 4 {
+	if err != nil || len(examples) < 3 {
 		t.Fatalf("%d examples: %v", len(examples), err)
 	}
 	c := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t)))
@@ -162,7 +164,9 @@ func TestPlansPage(t *testing.T) {
 // TestManualHasEveryCommand checks that each CL. command has a section with its syntax and an example.
 func TestManualHasEveryCommand(t *testing.T) {
 	var documented, served []string
-	for heading, text := range manualSections(t, "reference/commands.md") {
+	sections := manualSections(t, "reference/commands-throttle.md")
+	maps.Copy(sections, manualSections(t, "reference/commands-policies.md"))
+	for heading, text := range sections {
 		if !strings.HasPrefix(heading, "CL.") {
 			continue
 		}

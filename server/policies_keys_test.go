@@ -65,7 +65,7 @@ func TestResetAmongManyRules(t *testing.T) {
 }
 
 func TestManualsUserOfOneOrganisation(t *testing.T) {
-	page, err := os.ReadFile("../docs/operate/users.md")
+	page, err := os.ReadFile("../docs/operate/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 // answered, and the port stays within its limit.
 func TestProbesPassStalledConnections(t *testing.T) {
 	parallel(t)
-	const maxWebConns = 16 // as docs/operate/monitoring.md says
+	const maxWebConns = 16 // as package web says
 	const request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n"
 	for name, sent := range map[string]string{
 		"keep-alive":       request,

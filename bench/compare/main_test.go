@@ -83,7 +83,7 @@ func TestSetupsNameWhatExists(t *testing.T) {
 
 // The commands that the manual gives for its figures exist, with their flags.
 func TestCommandsOfManual(t *testing.T) {
-	for _, file := range []string{"docs/performance.md", "docs/dev/performance.md", "Makefile"} {
+	for _, file := range []string{"docs/performance.md", "bench/README.md", "Makefile"} {
 		text, err := os.ReadFile(filepath.Join("../..", file))
 		commands := regexp.MustCompile("go run ./bench/compare([^`#\n]*)").FindAllSubmatch(text, -1)
 		if err != nil || len(commands) == 0 {

@@ -148,7 +148,7 @@ func TestCellgateWithIngressHeaders(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	needLoopbackAddresses(t)
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/reference/proxies.md")
+	page, err := os.ReadFile("../../docs/how-to/proxies.md")
 	setting := regexp.MustCompile(`--proxy-headers (\S*X-Original-URL\S*)`).FindSubmatch(page)
 	if setting == nil {
 		t.Fatalf("the manual has no setting: %v", err)

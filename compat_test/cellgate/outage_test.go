@@ -10,7 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// cellgateUser is the ACL user that docs/operate/cellgate.md asks for.
+// cellgateUser is the ACL user that docs/operate/security.md asks for.
 const cellgateUser = "~gate:* +cl.pthrottle +cl.mthrottle +cl.ptake +cl.pdebit +cl.pprobe +ping"
 
 // cellgatePolicyUser is what the manual adds for rules with a policy.

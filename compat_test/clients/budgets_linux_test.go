@@ -27,7 +27,7 @@ func TestBudgetsPageInCluster(t *testing.T) {
 		withCommas := regexp.MustCompile(`"[^"]*"|\d+|\]`).ReplaceAllString(step[2], "$0,")
 		want = append(want, outcomeOf(t, strings.TrimSuffix(strings.ReplaceAll(withCommas, ",]", "]"), ",")))
 	}
-	if len(want) < 7 {
+	if len(want) < 5 {
 		t.Fatalf("the page has only these commands:\n%s", commands)
 	}
 	policies := filepath.Join(t.TempDir(), "policies.conf")

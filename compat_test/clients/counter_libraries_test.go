@@ -19,7 +19,7 @@ import (
 type counterLanguage struct {
 	folder    string
 	arguments []string  // each names a library, and how it is set up
-	libraries []library // with the names that docs/reference/limiter-libraries.md gives them
+	libraries []library // with the names that README.md gives them
 }
 
 var counterLanguages = []counterLanguage{
@@ -106,7 +106,7 @@ func TestLibraryThatNeedsLists(t *testing.T) {
 // TestCounterLibraryVersions: the versions that the page names are those in use.
 func TestCounterLibraryVersions(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/reference/limiter-libraries.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestCounterLibraryVersions(t *testing.T) {
 				t.Errorf("%s has no %q", file, pinned)
 			}
 			if named := fmt.Sprintf(" %s %s ", library.name, library.version); !bytes.Contains(page, []byte(named)) {
-				t.Errorf("reference/limiter-libraries.md has no %q", named)
+				t.Errorf("README.md has no %q", named)
 			}
 		}
 	}

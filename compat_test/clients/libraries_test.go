@@ -126,7 +126,7 @@ func TestClientLibraries(t *testing.T) {
 // TestClientVersions: the versions that the tests claim are those in use, and those that the document names.
 func TestClientVersions(t *testing.T) {
 	t.Parallel()
-	document, err := os.ReadFile("../../docs/dev/compatibility.md")
+	document, err := os.ReadFile("../../compat_test/CLAIMS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestClientVersions(t *testing.T) {
 				t.Errorf("%s of %s has no %q", language.pins, language.folder, pinned)
 			}
 			if row := fmt.Sprintf("| %s %s |", library.name, library.version); !bytes.Contains(document, []byte(row)) {
-				t.Errorf("dev/compatibility.md has no %q", row)
+				t.Errorf("CLAIMS.md has no %q", row)
 			}
 		}
 	}

@@ -16,11 +16,11 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// libraryRows returns the rows of the table in docs/reference/migrating.md, by library. A row that names no
+// libraryRows returns the rows of the table in docs/how-to/from-a-library.md, by library. A row that names no
 // library belongs to the one before.
 func libraryRows(t *testing.T) map[string][][]string {
 	rows, library := make(map[string][][]string), ""
-	for _, row := range tableRows(t, "reference/migrating.md", "From a library", 9) {
+	for _, row := range tableRows(t, "how-to/from-a-library.md", "Replace it with a command", 9) {
 		if name := regexp.MustCompile(`^([\w-]+): `).FindStringSubmatch(row[0]); name != nil {
 			library = name[1]
 		}
@@ -29,7 +29,7 @@ func libraryRows(t *testing.T) map[string][][]string {
 	return rows
 }
 
-// TestExpressRecipes: the commands in docs/reference/migrating.md decide as express-rate-limit does with its
+// TestExpressRecipes: the commands in docs/how-to/from-a-library.md decide as express-rate-limit does with its
 // own store.
 func TestExpressRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -55,11 +55,11 @@ func TestExpressRecipes(t *testing.T) {
 	runRecipe(t, append(program, fmt.Sprint(window)), harness.Start(t).Address)
 }
 
-// TestRateLimitRedisAfterAFailedStart runs the recipe of docs/reference/limiter-libraries.md.
+// TestRateLimitRedisAfterAFailedStart runs the recipe of docs/how-to/from-a-library.md.
 func TestRateLimitRedisAfterAFailedStart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store := harness.CodeBlocks(t, "reference/limiter-libraries.md", "rate-limit-redis with a timeout", 1)[0]
+	store := harness.CodeBlocks(t, "how-to/from-a-library.md", "rate-limit-redis with a timeout", 1)[0]
 	runRecipe(t, recipeProgram(t, "rate-limit-redis.cjs", "@STORE@", store), harness.Start(t).Address)
 }
 
@@ -172,7 +172,7 @@ func (l *goLibrary) compare(t *testing.T, client *redis.Client, steps []libraryS
 // pastTheBurst returns more single calls by a row than any limit of the table allows at once.
 func pastTheBurst(row int) []libraryStep { return slices.Repeat([]libraryStep{{row, 1}}, 33) }
 
-// TestRedisRateRecipes: the commands in docs/reference/migrating.md decide as redis_rate does with Redis.
+// TestRedisRateRecipes: the commands in docs/how-to/from-a-library.md decide as redis_rate does with Redis.
 func TestRedisRateRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -189,7 +189,7 @@ func TestRedisRateRecipes(t *testing.T) {
 	}
 }
 
-// TestThrottledRecipes: the commands in docs/reference/migrating.md decide as throttled does with its own store.
+// TestThrottledRecipes: the commands in docs/how-to/from-a-library.md decide as throttled does with its own store.
 func TestThrottledRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()

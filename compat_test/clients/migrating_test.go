@@ -52,7 +52,7 @@ func (l *expressRateLimit) allows(now, quantity int64) (bool, int64) {
 	return l.hits <= l.limit, max(0, l.limit-l.hits)
 }
 
-// TestLibrariesDecideTheSame: the arguments that docs/reference/migrating.md gives for a library's limit make cellserver decide as the library does.
+// TestLibrariesDecideTheSame: the arguments that docs/how-to/from-a-library.md gives for a library's limit make cellserver decide as the library does.
 func TestLibrariesDecideTheSame(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()

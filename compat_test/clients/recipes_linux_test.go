@@ -21,7 +21,7 @@ func TestFirstCallRecipe(t *testing.T) {
 	runRecipe(t, program, harness.Start(t).Address)
 }
 
-// TestTimeoutRecipes: with the settings in docs/reference/redis-clients.md, a call whose reply is late or lost fails,
+// TestTimeoutRecipes: with the settings in docs/start/redis-clients.md, a call whose reply is late or lost fails,
 // and is sent only once.
 func TestTimeoutRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -29,7 +29,7 @@ func TestTimeoutRecipes(t *testing.T) {
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
-	for _, row := range tableRows(t, "reference/redis-clients.md", "Timeouts and retries", len(extensions)) {
+	for _, row := range tableRows(t, "start/redis-clients.md", "Timeouts and retries", len(extensions)) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
@@ -99,12 +99,12 @@ func (l *replyLoser) serve(client net.Conn) {
 	}
 }
 
-// TestClusterRecipes: the code in docs/reference/redis-clients.md sends each call straight to the key's node.
+// TestClusterRecipes: the code in docs/start/redis-clients.md sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := harness.CodeBlocks(t, "reference/redis-clients.md", "Sentinel and Cluster", len(templates))
+	blocks := harness.CodeBlocks(t, "start/redis-clients.md", "Sentinel and Cluster", len(templates))
 	nodes := harness.CreateCluster(t, 3, 0)
 	for _, p := range nodes {
 		client := harness.GoRedis(t, p, nil)

@@ -24,13 +24,13 @@ func backupSteps(t *testing.T, heading string, steps int) string {
 func (f *fleet) backUp(address string) (backup string) {
 	f.t.Helper()
 	backup = filepath.Join(f.t.TempDir(), "backup")
-	f.run(backupSteps(f.t, "Several masters", 3), "NODE="+address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Several masters", 1), "NODE="+address, "BACKUP="+backup)
 	return backup
 }
 
 func (f *fleet) importBackup(backup string) {
 	f.t.Helper()
-	f.run(backupSteps(f.t, "Restoring", 2), "NODE="+f.nodes[0].Address, "BACKUP="+backup)
+	f.run(backupSteps(f.t, "Restoring", 1), "NODE="+f.nodes[0].Address, "BACKUP="+backup)
 }
 
 // testRestores restores a backup into a new cluster. Its keys had admitted so many calls.
@@ -58,7 +58,7 @@ func TestRunbookBackup(t *testing.T) {
 	// The recipe for one master, taken from a master or its replica, into a single server.
 	single, backup := newFleet(t), t.TempDir()
 	for i, n := range []*managedNode{masters[0].replica(), masters[1], masters[2]} {
-		f.run(backupSteps(t, "One master", 2), "NODE="+n.Address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
+		f.run(backupSteps(t, "One master", 1), "NODE="+n.Address, fmt.Sprintf("FILE=%s/%d.rdb", backup, i))
 	}
 	single.add(t.TempDir(), "--requirepass", f.password)
 	single.importBackup(backup)

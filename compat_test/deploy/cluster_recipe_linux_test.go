@@ -19,7 +19,8 @@ import (
 func TestShippedClusters(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 3)
+	steps := append(harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)[:1],
+		harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 2)...)
 	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(steps[0]))
 	compose := jsonWords(t, submatch(t, `(?s)entrypoint:\s+(\[.*?\])`, deployed(t, "compose-cluster.yaml")))
 	repository, err := filepath.Abs("../..")
@@ -81,21 +82,21 @@ func TestRecipeResharding(t *testing.T) {
 	first := f.create(0, passwordLines)[0] // it has the slots that the page moves
 	f.spend()
 	added, replica := f.addNode(t.TempDir(), passwordLines), f.addNode(t.TempDir(), passwordLines)
-	variables := []string{"NODE=" + first.Address, "NEW=" + added.Address, "REPLICA=" + replica.Address}
-	steps := harness.CodeBlocks(t, "operate/cluster.md", "Resharding", 4)
+	variables := []string{"NODE=" + first.Address, "NEW=" + added.Address}
+	steps := harness.CodeBlocks(t, "operate/cluster.md", "Resharding", 3)
 	f.wantOutput(nodeAdded, steps[0], variables...)
-	f.wantOutput(nodeAdded, steps[1], variables...)
-	f.run(steps[2], variables...)
-	harness.WaitFor(t, "the job has ended", func() bool { return strings.Contains(f.run(steps[3], variables...), "state\ncompleted") })
+	f.addReplica(replica, added)
+	f.run(steps[1], variables...)
+	harness.WaitFor(t, "the job has ended", func() bool { return strings.Contains(f.run(steps[2], variables...), "state\ncompleted") })
 	f.awaitRoles(4, 1)
 	f.spend()
 
-	steps = harness.CodeBlocks(t, "operate/cluster.md", "Removing a master", 3)
-	f.run(steps[0], variables...)
+	remove := harness.CodeBlocks(t, "operate/cluster.md", "Removing a master", 1)[0]
+	f.run(steps[1], "NEW="+first.Address)
 	withoutSlots := regexp.MustCompile("(?m)^" + added.id() + " .* connected$")
-	harness.WaitFor(t, "the slots are back", func() bool { return withoutSlots.MatchString(f.run(steps[1], variables...)) })
+	harness.WaitFor(t, "the slots are back", func() bool { return withoutSlots.MatchString(first.do("CLUSTER", "NODES")) })
 	for _, n := range []*managedNode{replica, added} {
-		f.wantOutput(nodeDeleted, steps[2], "NODE="+first.Address, "OLD_ID="+n.id())
+		f.wantOutput(nodeDeleted, remove, "NODE="+first.Address, "OLD_ID="+n.id())
 		f.lose(n)
 	}
 	f.awaitRoles(3, 0)
@@ -111,12 +112,10 @@ func TestRecipeImport(t *testing.T) {
 	old.spend()
 	f := newFleet(t)
 	f.admitted = old.admitted
-	variables := []string{"NODE=" + f.create(0, passwordLines)[0].Address, "OLD=" + source.Address, "OLD_PASSWORD=" + old.password}
-	steps := harness.CodeBlocks(t, "operate/cluster.md", "Importing a standalone server", 2)
-	f.wantOutput("Migrating user:1 to ", steps[0], variables...)
-	if left := f.run(steps[1], variables...); left != "0\n" {
-		t.Errorf("keys left on the old server: %q", left)
-	}
+	f.create(0, passwordLines)
+	backup := t.TempDir()
+	old.run(backupSteps(t, "One master", 1), "NODE="+source.Address, "FILE="+backup+"/old.rdb")
+	f.importBackup(backup)
 	f.wantExact()
 }
 
@@ -128,9 +127,9 @@ func TestRecipeFailingDisk(t *testing.T) {
 	master := f.create(1, passwordLines)[0]
 	f.spend()
 	const healthy = "rdb_last_bgsave_status:ok\r\naof_last_write_status:ok"
-	want, replica := []string{healthy, "OK", healthy}, master.replica()
-	for i, step := range harness.CodeBlocks(t, "operate/cluster-failures.md", "A full or failing disk", len(want)) {
-		f.wantOutput(want[i], step, "MASTER="+master.Address, "REPLICA="+replica.Address)
+	want, replica := []string{healthy, "OK"}, master.replica()
+	for i, step := range harness.CodeBlocks(t, "operate/persistence.md", "Recovering from a full disk", len(want)) {
+		f.wantOutput(want[i], step, "NODE="+master.Address, "REPLICA="+replica.Address)
 	}
 	f.wantExact()
 }

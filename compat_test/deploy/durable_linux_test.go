@@ -77,7 +77,7 @@ func TestRecipesKeepBudgets(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	pages := map[string]string{} // by the command's arguments
-	for _, pattern := range []string{"README.md", "docs/start/*", "docs/how-to/*", "docs/operate/monitoring.md", "deploy/*.conf", "deploy/archive/*", "deploy/cellgate/*"} {
+	for _, pattern := range []string{"README.md", "docs/start/*", "docs/how-to/*", "docs/operate/console.md", "deploy/*.conf", "deploy/archive/*", "deploy/cellgate/*"} {
 		files, _ := filepath.Glob("../../" + pattern)
 		for _, file := range files {
 			for _, found := range regexp.MustCompile("cellserver ([^`\n]*--policy-file deploy/[^`\n]*)").FindAllStringSubmatch(harness.ReadText(t, file), -1) {

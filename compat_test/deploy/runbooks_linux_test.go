@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,8 +20,8 @@ func runbook(t *testing.T, heading string, steps int) []string {
 // addReplica makes an empty node the replica of a master.
 func (f *fleet) addReplica(empty, master *managedNode) {
 	f.t.Helper()
-	steps := runbook(f.t, "A running node", 5)
-	f.run(steps[0]+steps[1], "NODE="+master.Address, "NEW="+empty.Address, "MASTER_ID="+master.id())
+	f.wantOutput(nodeAdded, strings.Join(runbook(f.t, "Adding a replica", 2), ""),
+		"NODE="+master.Address, "NEW="+empty.Address, "MASTER_ID="+master.id())
 }
 
 // wantOutput runs a step, and checks that it prints what its page tells the reader to expect.
@@ -32,8 +33,9 @@ func (f *fleet) wantOutput(want, step string, variables ...string) {
 }
 
 const (
-	nodeAdded   = "[OK] New node added correctly."
-	nodeDeleted = ">>> Sending CLUSTER RESET SOFT to the deleted node."
+	securityPage = "operate/security.md"
+	nodeAdded    = "[OK] New node added correctly."
+	nodeDeleted  = ">>> Sending CLUSTER RESET SOFT to the deleted node."
 )
 
 func (f *fleet) wantFirstPasswordRefused() {
@@ -52,7 +54,7 @@ func TestRunbookPassword(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	masters := f.create(1, passwordLines)
-	for i, step := range runbook(t, "Changing the password", 3) {
+	for i, step := range harness.CodeBlocks(t, securityPage, "Changing a password", 3) {
 		f.spend()
 		out := f.run(step, "NODE="+masters[0].Address, "NEW_PASSWORD=NEW")
 		if strings.Count(out, ": OK") != 2*len(f.nodes) {
@@ -74,10 +76,11 @@ func TestRunbookPasswordByRestarts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t)
 	f.create(0, passwordLines)
-	for _, lines := range runbook(t, "With a read-only configuration", 3) {
+	section := harness.DocSection(t, securityPage, "With a read-only configuration")
+	for _, lines := range regexp.MustCompile("(?m)^\\d\\. `(.*)` and `(.*)`").FindAllStringSubmatch(section, -1) {
 		f.spend()
 		for _, n := range f.nodes {
-			harness.WriteText(t, n.arguments[0], lines)
+			harness.WriteText(t, n.arguments[0], lines[1]+"\n"+lines[2])
 		}
 		f.rollingRestart()
 		f.password = "NEW"
@@ -92,10 +95,13 @@ func TestRunbookNodeUser(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
-	masters := f.create(1, passwordLines+strings.Join(runbook(t, "A user for the nodes", 2), ""))
+	masters := f.create(1, passwordLines+harness.CodeBlocks(t, securityPage, "A user for the nodes", 1)[0])
 	f.spend()
-	for _, step := range runbook(t, "Changing the password of the nodes' user", 3) {
-		out := f.run(step, "NODE="+masters[0].Address, "OLD_PASSWORD=SECRET", "NEW_PASSWORD=NEW")
+	removal := submatch(t, "`(ACL SETUSER node .*?)`", harness.DocSection(t, securityPage, "Changing a password"))
+	forNode := strings.NewReplacer("SETUSER default", "SETUSER node",
+		`export REDISCLI_AUTH="$NEW_PASSWORD"`, "", `CONFIG SET requirepass "$NEW_PASSWORD"`, removal)
+	for _, step := range harness.CodeBlocks(t, securityPage, "Changing a password", 3) {
+		out := f.run(forNode.Replace(step), "NODE="+masters[0].Address, "OLD_PASSWORD=SECRET", "NEW_PASSWORD=NEW")
 		if strings.Count(out, ": OK") != 2*len(f.nodes) {
 			t.Fatalf("not every node answered OK:\n%s", out)
 		}
@@ -123,9 +129,9 @@ func TestRunbookReplaceRunningNode(t *testing.T) {
 			"NODE=" + masters[1].Address, "NEW=" + empty.Address, "OLD_ID=" + old.id(), "MASTER_ID=" + master.id(),
 		}
 		const promotion = 2
-		want := []string{nodeAdded, "", "OK", nodeDeleted, empty.Address}
+		want := []string{nodeAdded, "", "OK", nodeDeleted}
 		f.wantOutput(old.id(), runbook(t, "Before you start", 2)[1], variables...)
-		for i, step := range runbook(t, "A running node", len(want)) {
+		for i, step := range append(runbook(t, "Adding a replica", 2), runbook(t, "A running node", 2)...) {
 			if f.spend(); i != promotion || old == master {
 				f.wantOutput(want[i], step, variables...)
 			}

@@ -26,7 +26,7 @@ func (f *fleet) replaceMasters(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
 		empty := f.addNode(f.t.TempDir(), passwordLines)
-		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 6)[:4], ""),
+		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 5)[:4], ""),
 			"NODE="+f.nodes[0].Address, "NEW="+empty.Address, "OLD_ID="+id)
 	}
 }
@@ -65,7 +65,7 @@ func TestRunbookReplaceLostNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost.start()
-	f.wantOutput(nodeAdded, strings.Join(runbook(t, "A lost node", 5), ""),
+	f.wantOutput(nodeAdded, strings.Join(append(runbook(t, "A lost node", 2), runbook(t, "Adding a replica", 2)...), ""),
 		"NODE="+masters[1].Address, "OLD_ID="+id, "NEW="+lost.Address, "MASTER_ID="+replica.id())
 	f.awaitRoles(3, 3)
 	f.spend()
@@ -89,9 +89,9 @@ func TestRunbookLostMaster(t *testing.T) {
 	if len(files) != 1 {
 		t.Fatalf("the lost master's files in the backup: %q", files)
 	}
-	steps, added := runbook(t, "A lost master without a replica", 6), f.nodes[len(f.nodes)-1]
+	steps, added := runbook(t, "A lost master without a replica", 5), f.nodes[len(f.nodes)-1]
 	f.wantOutput("restored ", steps[4], "NODE="+f.nodes[0].Address, "FILE="+files[0])
-	f.wantOutput(nodeAdded, steps[5], "NEW="+added.Address, "REPLICA="+f.addNode(t.TempDir(), passwordLines).Address)
+	f.addReplica(f.addNode(t.TempDir(), passwordLines), added)
 	f.awaitRoles(3, 1)
 	f.wantExact()
 }
@@ -113,8 +113,8 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 func TestRunbookLostMajority(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := runbook(t, "Recovering a lost majority", 6)
-	listNodes, takeOver, listUnserved, awaitService, forget, addNode := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5]
+	steps := runbook(t, "Recovering a lost majority", 5)
+	listNodes, takeOver, listUnserved, awaitService, forget := steps[0], steps[1], steps[2], steps[3], steps[4]
 
 	t.Run("all masters are replaced", func(t *testing.T) {
 		t.Parallel()
@@ -131,7 +131,7 @@ func TestRunbookLostMajority(t *testing.T) {
 			f.run(forget, node, "OLD_ID="+id)
 		}
 		f.spend()
-		f.wantOutput(nodeAdded, addNode, node, "NEW="+f.addNode(t.TempDir(), passwordLines).Address, "MASTER_ID="+f.nodes[0].id())
+		f.addReplica(f.addNode(t.TempDir(), passwordLines), f.nodes[0])
 		f.awaitRoles(3, 1)
 		f.rollingRestart()
 		f.awaitRoles(3, 1)

@@ -20,9 +20,9 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// documentedUsers returns the lines of the configuration that the page on users gives.
+// documentedUsers returns the lines of the configuration that the page on security gives.
 func documentedUsers(t *testing.T) []string {
-	return indentedCommands(harness.DocSection(t, "operate/users.md", "Permissions"))
+	return indentedCommands(harness.DocSection(t, "operate/security.md", "Permissions"))
 }
 
 func TestManualHasTheShippedUsers(t *testing.T) {
@@ -33,19 +33,15 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 		want = append(want, fmt.Sprintf("user %s on >%s_PASSWORD %s", name, strings.ToUpper(name), users[name]))
 	}
 	if got := documentedUsers(t); len(users) != len(want) || !slices.Equal(got, want) {
-		t.Errorf("users.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("security.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// The tests of each library and of cellgate show that the rights on these pages suffice.
-	for page, user := range map[string]string{
-		"reference/libraries.md": "app", "reference/go-library.md": "app", "operate/cellgate.md": "cellgate",
-	} {
-		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
-		text := strings.ReplaceAll(harness.ReadText(t, "../../docs/"+page), `\|`, "|") // as a table's cell has it
-		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
-			if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
-				t.Errorf("%s asks for %s, which %s lacks", page, right[1], user)
-			}
+	// The tests of each library and of cellgate show that the narrower rights suffice.
+	granted := strings.Fields(strings.ReplaceAll(users["app"], "(", ""))
+	text := strings.ReplaceAll(harness.DocSection(t, "operate/security.md", "Narrower users"), `\|`, "|") // as a table's cell has it
+	for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
+		if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
+			t.Errorf("the page asks for %s, which app lacks", right[1])
 		}
 	}
 }

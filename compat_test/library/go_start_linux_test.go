@@ -45,7 +45,7 @@ func TestGoStartPage(t *testing.T) {
 	}
 }
 
-// TestGoStreamShutsDown runs the stream of docs/reference/go-library.md, with a model that pauses after its first word.
+// TestGoStreamShutsDown runs the stream of docs/reference/go.md, with a model that pauses after its first word.
 func TestGoStreamShutsDown(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -53,7 +53,7 @@ func TestGoStreamShutsDown(t *testing.T) {
 	app := startGoProgram(t, strings.NewReplacer(
 		`127.0.0.1:6379"`, n.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
 		"After(time.Second)", "After(time.Hour)", "10*time.Second", "time.Millisecond",
-	).Replace(harness.CodeBlocks(t, "reference/go-library.md", "A streamed response", 1)[0]))
+	).Replace(harness.CodeBlocks(t, "reference/go.md", "A streamed response", 1)[0]))
 	stream := func() (response *http.Response) {
 		harness.WaitFor(t, "the first word", func() bool {
 			var err error

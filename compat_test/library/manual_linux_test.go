@@ -58,8 +58,8 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	t.Parallel()
 	server, address := harness.Start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
 	responses := harness.CodeBlocks(t, "reference/libraries.md", "Responses", 1)
-	source := fmt.Sprintf(limiterProgram, harness.CodeBlocks(t, "reference/go-library.md", "The Go library", 1)[0],
-		harness.CodeBlocks(t, "reference/go-library.md", "Who the caller is", 1)[0])
+	source := fmt.Sprintf(limiterProgram, harness.CodeBlocks(t, "reference/go.md", "The Go library", 1)[0],
+		harness.CodeBlocks(t, "reference/go.md", "Who the caller is", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
 		`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
@@ -133,9 +133,9 @@ func TestLimiterBudgetsInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	n := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0]
-	reserve := harness.CodeBlocks(t, "reference/go-library.md", "Costs that are known afterwards", 1)[0]
-	chargeOnce := harness.CodeBlocks(t, "reference/go-library.md", "Without a reservation", 1)[0]
-	decide := harness.CodeBlocks(t, "reference/go-library.md", "A user and an organisation", 1)[0]
+	reserve := harness.CodeBlocks(t, "reference/go.md", "Costs that are known afterwards", 1)[0]
+	chargeOnce := harness.CodeBlocks(t, "reference/go.md", "Without a reservation", 1)[0]
+	decide := harness.CodeBlocks(t, "reference/go.md", "A user and an organisation", 1)[0]
 	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.URL(), decide, reserve, chargeOnce)).Wait(); err != nil {
 		t.Fatal(err)
 	}

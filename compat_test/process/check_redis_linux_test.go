@@ -48,7 +48,7 @@ func (r *checkedRedis) info() string { return r.client.Info(r.t.Context(), "all"
 func (r *checkedRedis) addUser() string {
 	realredis.Tool(r.t, "redis-cli")
 	script := strings.NewReplacer("REDIS", r.host+" -p "+r.port, "PASSWORD", checkPassword).
-		Replace(harness.CodeBlocks(r.t, "reference/migrating.md", "A user for the check", 1)[0])
+		Replace(harness.CodeBlocks(r.t, "how-to/migrating.md", "A user for the check", 1)[0])
 	if out, err := testenv.Command("sh", "-c", script).CombinedOutput(); string(out) != "OK\n" {
 		r.t.Fatalf("%s: %v", out, err)
 	}

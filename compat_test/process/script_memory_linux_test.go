@@ -10,7 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// The memory that a script may use, as promised in docs/reference/scripting.md.
+// The memory that a script may use, as promised in docs/operate/memory.md.
 const (
 	scriptGrowthBytes = 1 << 30
 	// leftBytes is what may be left some seconds after the script.

@@ -24,7 +24,7 @@ var absentCommands = []struct{ commands, reason string }{
 // TestAbsentCommandsAreDocumented: R-36 lists the words of absentCommands, in that order.
 func TestAbsentCommandsAreDocumented(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/dev/compatibility.md")
+	text, err := os.ReadFile("../../compat_test/CLAIMS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestAbsentCommandsAreDocumented(t *testing.T) {
 	_, row, _ := strings.Cut(string(text), "\n| R-36 |")
 	row, _, _ = strings.Cut(row, "\n")
 	if want := ": " + strings.Join(names, ", ") + " |"; !strings.Contains(row, want) {
-		t.Errorf("docs/dev/compatibility.md, R-36: %s\ndoes not say%s", row, want)
+		t.Errorf("compat_test/CLAIMS.md, R-36: %s\ndoes not say%s", row, want)
 	}
 }
 

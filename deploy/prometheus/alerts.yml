@@ -82,7 +82,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't write its log of changes"
+          summary: "{{ $labels.instance }} can't write its AOF"
           why: What happens now is forgotten in a crash, and changes to customers are refused.
           todo: The log says why. The server keeps trying, so it is enough to remove the cause. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
@@ -284,7 +284,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gets requests that a rule can't limit: {{ $labels.reason }}"
           why: These requests pass without their limit, or share one with other callers.
-          todo: Its log has the first request of each kind, and docs/operate/cellgate.md the remedy for each reason.
+          todo: Its log has the first request of each kind, and docs/operate/troubleshooting.md the remedy for each reason.
 
       - alert: CellgateRulesStale
         expr: cellgate_rules_stale == 1

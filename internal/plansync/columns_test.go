@@ -87,7 +87,7 @@ columns ignored: "id", "timezone", "Stra\xdfe\x1b"`: {"id": "customer id", "cycl
 }
 
 func manual(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/reference/sync.md")
+	page, err := os.ReadFile("../../docs/how-to/sync.md")
 	if err != nil {
 		t.Fatal(err)
 	}

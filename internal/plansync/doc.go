@@ -8,4 +8,23 @@
 //
 // The file is read as spreadsheets and databases export it. A cell whose meaning is in doubt is a fault,
 // and the choice of columns is always printed. A file that a release has accepted keeps its meaning.
+//
+// # Costs
+//
+// A downgrade is a lower rate, a lower burst, fewer places, or a limit that begins to refuse. To
+// compare periods, a month is 30 days and a year is 12 such months. A downgrade counts even if a
+// temporary plan or override puts it off, and a count starts anew even if nothing is used yet. Plans
+// that calls name are not considered.
+//
+// # The column "plan in force"
+//
+// Older downloads of the console show a caller's temporary plan in this column. If a cell names the
+// temporary plan that the caller has now, the lasting plan stays. Any other plan becomes the lasting
+// plan, with a warning, because it may be a trial that has ended since the download.
+//
+// # Nodes that cannot save
+//
+// To learn whether a node can save, the sync needs the node's answer to a write. If it has no change
+// for that node, it sends one caller's assignment again, unchanged. That command writes nothing and
+// logs nothing.
 package plansync

@@ -31,4 +31,50 @@
 //
 // The key of a ticket is cl:{tag}name, with such a tag and a TicketName. It holds a record in the format
 // of package limitstate while the ticket is open, and a TAT, which is its end, once it is settled.
+//
+// # Top-ups
+//
+// The manual calls an extra a top-up, and docs/reference/policies.md has the usual cases. These are the
+// others.
+//
+// When a top-up moves, the server counts as spent whatever the caller has used above the count of the
+// assigned rule. It goes by the assigned rule even if the calls have named another plan. The usage
+// includes the estimates of open reservations, and a smaller settlement later does not give that part
+// of the top-up back.
+//
+// A top-up that was granted on a window outside the calendar never moves. It applies to any such
+// window, whatever its length, and is suspended while the limit follows the calendar.
+//
+// A top-up that moves keeps its EXAT. The same sum with a later EXAT makes it last longer, and does not
+// grant the spent part again. While its limit is a bucket, its state is unknown and not suspended.
+//
+// These commands are taken for repetitions, and change nothing:
+//
+//   - An EXTRA whose EXAT has passed, whatever its amount.
+//   - An EXTRA that repeats a suspended top-up. It does so if it has the same amount and no EXAT, or
+//     the same EXAT and an amount that is no larger.
+//   - An EXTRA with the EXAT of an earlier top-up that has ended early or was replaced, and an amount
+//     that is no larger than that top-up's.
+//
+// In the last case, a larger amount is taken as the new sum, and an earlier top-up that has ended
+// counts as fully spent. Say that a top-up of 500,000 has an EXAT of 1 February, but a new billing day
+// ends it on 15 January. On 21 January, the same command again grants nothing, and 600,000 with that
+// EXAT grants 100,000.
+//
+// To recognise such repetitions, the server remembers the EXAT of each top-up until that time. These
+// records use whatever room the caller's 64 assignments leave, and if there is none, the server forgets
+// the earliest EXAT first. Removing a top-up with EXTRA ... 0 or CL.UNASSIGN also makes the server
+// forget the earlier top-ups, so the next EXTRA applies in full. CL.RESET without a policy does the
+// same, but only for a caller who has no assignments.
+//
+// # Warnings about an edit
+//
+// To compare rates, a month is 30 days and a year is 365. A new limit gets a warning if it leaves
+// callers a tenth or less of an existing limit of the same policy and plan, unless another limit has
+// already done so:
+//
+//   - Beside a shorter limit of under a day, only the counts are compared, since that limit is there
+//     for peaks.
+//   - Beside an unlimited limit, its period must be at least as long, or a day or more.
+//   - Beside any other limit, the rates are compared.
 package policy

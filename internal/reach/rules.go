@@ -13,7 +13,7 @@ const (
 
 // rules has the folders with tests beyond the default level, which always runs whole.
 var rules = map[string]rule{
-	"bench/compare":      {starts: []string{cellserver, cellgate}, reads: []string{"docs/performance.md", "docs/dev/performance.md"}},
+	"bench/compare":      {starts: []string{cellserver, cellgate}, reads: []string{"docs/performance.md", "bench/README.md"}},
 	"internal/faulttest": {starts: []string{cellserver}},
 	"internal/upgrade":   {reads: []string{"clients/node", "compat_test/clients"}},
 	"server":             {starts: []string{cellserver}, reads: []string{"docs", "deploy", "cellserver.conf", "clients/testdata"}},
@@ -25,11 +25,11 @@ var rules = map[string]rule{
 
 	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "compat_test/clients"}},
 	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "cellserver.conf"}},
-	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"docs/dev/compatibility.md"}},
+	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"compat_test/CLAIMS.md"}},
 	"compat_test/replication": {starts: []string{cellserver}, reads: []string{"compat_test/clients"}},
 	"compat_test/clients": {
 		starts: []string{cellserver, cellgate},
-		reads:  []string{"docs", "deploy", "compat_test/clients", "clients/node", "clients/python/src"},
+		reads:  []string{"docs", "deploy", "compat_test/CLAIMS.md", "compat_test/clients", "clients/node", "clients/python/src"},
 	},
 	"compat_test/library": {
 		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit"},
@@ -45,4 +45,4 @@ var rules = map[string]rule{
 }
 
 // checkedAlways are the files that only the linters and the default level look at.
-var checkedAlways = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "staticcheck.conf", "bench/clients"}
+var checkedAlways = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "staticcheck.conf", "bench/clients", "clients/README.md"}

@@ -13,4 +13,28 @@
 //	keys.go                databases, and the types and sizes of keys
 //	settings.go            directives and ACL rules
 //	report.go              the findings as text
+//
+// # The answer
+//
+// A finding that is in the way makes the answer No. These are in the way:
+//
+//   - A command that cellserver lacks, even if its calls failed, and caching by CLIENT TRACKING.
+//     Commands of tools and handshakes only get a note.
+//   - A key of another type than string, a string or a name that is too long, and a database above 15,
+//     or above 0 in a cluster.
+//   - Any function, and a module that is not redis-cell and does not come with Redis or Valkey.
+//   - A setting or an ACL user that cellserver refuses.
+//
+// Otherwise the answer is Unknown in these cases:
+//
+//   - A server refuses one of the check's commands, is loading its data, or does not answer within 10
+//     seconds.
+//   - Nobody has called CL.THROTTLE. On a Redis without redis-cell, a write such as INCR or SET counts
+//     too.
+//   - The sample has ended, and INFO shows keys that may not be limits or short strings.
+//   - The server is a cellserver already.
+//
+// Redis 8 counts its keys by type and size, so there a sample can miss only an overlong name. Older
+// versions and Valkey count only the keys that never expire. For eviction, Redis counts each string in
+// the sample as recently used.
 package redischeck

@@ -9,7 +9,7 @@
 //	package    every package explains itself, at one place
 //	exported   an exported name is documented by a comment that begins with it
 //	comments   no marks of unfinished work, no code that is commented out
-//	compat     each claim of docs/dev/compatibility.md has an ID of its own and names a test or benchmark that exists
+//	compat     each claim of compat_test/CLAIMS.md has an ID of its own and names a test or benchmark that exists
 //	links      a relative link in a Markdown file leads to a file, and to the heading that it names
 //	files      files are text and small
 //

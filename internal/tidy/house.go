@@ -127,6 +127,7 @@ var cellserver = house{
 		"cmd/cellgate/internal/inflight": {row: 0},
 
 		"internal/chromium":   {row: testSupport},
+		"internal/gendoc":     {row: testSupport},
 		"internal/oldrelease": {row: testSupport},
 		"internal/realredis":  {row: testSupport},
 		"internal/respclient": {row: testSupport},
@@ -155,7 +156,7 @@ var cellserver = house{
 	},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
-		"docs/console.png":   "the picture in docs/operate/monitoring.md, by make screenshot",
+		"docs/console.png":   "the picture in docs/operate/console.md, by make screenshot",
 
 		"internal/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
 		"internal/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",

@@ -10,7 +10,7 @@ import (
 )
 
 // compatibilityPath is the document that says where cellserver agrees with redis-cell and Redis, and where it does not.
-const compatibilityPath = "docs/dev/compatibility.md"
+const compatibilityPath = "compat_test/CLAIMS.md"
 
 var (
 	claimID     = regexp.MustCompile(`^[A-Z]+-[0-9]+$`)
@@ -19,6 +19,7 @@ var (
 	inlineCode  = regexp.MustCompile("`[^`]*`")
 	link        = regexp.MustCompile(`\]\(<?([^)>\s]+)|^\[[^\]]+\]:\s+(\S+)`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
+	pageName    = regexp.MustCompile(`(?:^|[^\w/])(docs/[\w/-]+\.md)`)
 	scheme      = regexp.MustCompile(`^[a-z][a-z0-9+.-]*:`)
 )
 
@@ -109,6 +110,7 @@ func prose(text string) iter.Seq2[int, string] {
 // checkLinks follows the relative links in all Markdown files, to their headings too. Links with a scheme would need the network.
 func checkLinks(t *tree, report report) {
 	for _, name := range t.paths {
+		checkPageNames(t, name, report)
 		if path.Ext(name) != ".md" {
 			continue
 		}
@@ -128,6 +130,24 @@ func checkLinks(t *tree, report report) {
 				} else if fragment != "" && path.Ext(file) == ".md" && !hasHeading(string(content), fragment) {
 					report(place, "%s has no heading for #%s", file, fragment)
 				}
+			}
+		}
+	}
+}
+
+// checkPageNames looks for the pages of the manual that a file names in plain text, as error messages,
+// alerts and comments do. Tests may make names up, and their data may be from an old release.
+func checkPageNames(t *tree, name string, report report) {
+	if strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/testdata/") {
+		return
+	}
+	for i, line := range strings.Split(string(t.contents[name]), "\n") {
+		if !strings.Contains(line, "docs/") {
+			continue
+		}
+		for _, match := range pageName.FindAllStringSubmatch(link.ReplaceAllString(line, ""), -1) {
+			if _, exists := t.contents[match[1]]; !exists {
+				report(fmt.Sprintf("%s:%d", name, i+1), "there is no page %s", match[1])
 			}
 		}
 	}

@@ -11,21 +11,21 @@ import (
 
 // soundTree breaks no rule. Each case of TestRules changes it.
 var soundTree = map[string]string{
-	".gitignore":                "*.out\n/c\ntarget/\n",
-	"c":                         "\x00ignored",
-	"docs/target/a.bin":         "\x00ignored with its folder",
-	"README.md":                 "See [the claims](docs/dev/compatibility.md), [docs](docs) and [Go](https://go.dev).\n",
-	"docs/dev/compatibility.md": "| ID | claim | test |\n| --- | --- | --- |\n| C-1 | a \\| b | `TestClaim/sub` |\n",
-	"cmd/c/main.go":             docOf("c is a command.") + "package main\n\nimport (\n\t\"fmt\"\n\n\t\"example.org/m/server\"\n)\n\nfunc main() { fmt.Println(server.Name) }\n",
-	"server/doc.go":             docOf("Package server serves.") + "package server\n",
-	"server/server.go":          "package server\n\nimport _ \"example.org/m/engine\"\n\n// Name is one.\nconst Name = \"s\"\n",
-	"server/server_test.go":     "package server\n\nimport _ \"example.org/m/cmd/c\"\n\nfunc TestClaim() {}\n",
-	"engine/doc.go":             docOf("Package engine is one.") + "package engine\n\nimport _ \"example.org/m/gcra\"\n",
-	"gcra/doc.go":               docOf("Package gcra counts.") + "package gcra\n",
-	"internal/x/doc.go":         docOf("Package x helps.") + "package x\n",
-	"bench/doc.go":              docOf("Package bench measures.") + "package bench\n\nimport (\n\t_ \"example.org/m/bench/load\"\n\t_ \"example.org/m/server\"\n)\n",
-	"bench/load/doc.go":         docOf("Package load is load.") + "package load\n",
-	"gcra/testdata/x.gz":        "\x00",
+	".gitignore":            "*.out\n/c\ntarget/\n",
+	"c":                     "\x00ignored",
+	"docs/target/a.bin":     "\x00ignored with its folder",
+	"README.md":             "See [the claims](compat_test/CLAIMS.md), [tests](compat_test) and [Go](https://go.dev).\n",
+	"compat_test/CLAIMS.md": "| ID | claim | test |\n| --- | --- | --- |\n| C-1 | a \\| b | `TestClaim/sub` |\n",
+	"cmd/c/main.go":         docOf("c is a command.") + "package main\n\nimport (\n\t\"fmt\"\n\n\t\"example.org/m/server\"\n)\n\nfunc main() { fmt.Println(server.Name) }\n",
+	"server/doc.go":         docOf("Package server serves.") + "package server\n",
+	"server/server.go":      "package server\n\nimport _ \"example.org/m/engine\"\n\n// Name is one.\nconst Name = \"s\"\n",
+	"server/server_test.go": "package server\n\nimport _ \"example.org/m/cmd/c\"\n\nfunc TestClaim() {}\n",
+	"engine/doc.go":         docOf("Package engine is one.") + "package engine\n\nimport _ \"example.org/m/gcra\"\n",
+	"gcra/doc.go":           docOf("Package gcra counts.") + "package gcra\n",
+	"internal/x/doc.go":     docOf("Package x helps.") + "package x\n",
+	"bench/doc.go":          docOf("Package bench measures.") + "package bench\n\nimport (\n\t_ \"example.org/m/bench/load\"\n\t_ \"example.org/m/server\"\n)\n",
+	"bench/load/doc.go":     docOf("Package load is load.") + "package load\n",
+	"gcra/testdata/x.gz":    "\x00",
 }
 
 func soundHouse() house {
@@ -169,17 +169,19 @@ var commentCases = []ruleCase{
 }
 
 var documentCases = []ruleCase{
-	{name: "no document of claims", files: map[string]string{"docs/dev/compatibility.md": "", "README.md": "-\n", "docs/x": "-\n"},
-		want: []string{"compat docs/dev/compatibility.md"}},
-	{name: "document without claims", files: map[string]string{"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n"},
-		want: []string{"compat docs/dev/compatibility.md"}},
-	{name: "bad claims", files: map[string]string{"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n" +
+	{name: "no document of claims", files: map[string]string{"compat_test/CLAIMS.md": "", "README.md": "-\n", "docs/x": "-\n"},
+		want: []string{"compat compat_test/CLAIMS.md"}},
+	{name: "document without claims", files: map[string]string{"compat_test/CLAIMS.md": "| ID | test |\n| --- | --- |\n"},
+		want: []string{"compat compat_test/CLAIMS.md"}},
+	{name: "bad claims", files: map[string]string{"compat_test/CLAIMS.md": "| ID | test |\n| --- | --- |\n" +
 		"| C-1 | `TestClaim` |\n| C-1 | `TestClaim` |\n| no ID | `TestClaim` |\n| C-2 | `TestNone/sub` |\n| C-3 | TestClaim |\n"},
-		want: []string{"compat docs/dev/compatibility.md:4", "compat docs/dev/compatibility.md:5", "compat docs/dev/compatibility.md:6", "compat docs/dev/compatibility.md:7"}},
+		want: []string{"compat compat_test/CLAIMS.md:4", "compat compat_test/CLAIMS.md:5", "compat compat_test/CLAIMS.md:6", "compat compat_test/CLAIMS.md:7"}},
 	{name: "claims that name benchmarks", files: map[string]string{
-		"gcra/a_test.go":            source("func BenchmarkClaim() {}"),
-		"docs/dev/compatibility.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
-		want: []string{"compat docs/dev/compatibility.md:4"}},
+		"gcra/a_test.go":        source("func BenchmarkClaim() {}"),
+		"compat_test/CLAIMS.md": "| ID | test |\n| --- | --- |\n| C-1 | `BenchmarkClaim` |\n| C-2 | `BenchmarkNone` |\n"},
+		want: []string{"compat compat_test/CLAIMS.md:4"}},
+	{name: "dead page in a message", files: map[string]string{"docs/x.md": "-\n", "alerts.yml": "a: See docs/x.md.\nb: See docs/y.md.\n"},
+		want: []string{"links alerts.yml:2"}},
 	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n[h](#the-clcheck-reply)\n## The `CL.CHECK` reply\n"},
 		want: []string{"links docs/x.md:1", "links docs/x.md:7", "links docs/x.md:8"}},
 }

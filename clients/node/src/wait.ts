@@ -1,5 +1,5 @@
 // Lets a call wait for tokens: by a turn that the store books in a bucket, or else in a line.
-// docs/dev/outages.md has the algorithm, which the Go and Python libraries share. It sleeps by the
+// clients/README.md has the algorithm, which the Go and Python libraries share. It sleeps by the
 // global timers and clock, so that a test's fake timers can move it on.
 import { decide, type Decision, hasFigures, type Status } from './decision.js'
 import { closedError, lacksCommand, type StoreError } from './error.js'

@@ -20,15 +20,14 @@ function examples(path, count) {
   return found
 }
 
-const PAGE = 'docs/reference/node-frameworks.md'
+const PAGE = 'docs/reference/node.md'
 const [first] = examples('docs/start/node.md', 1)
 const [readme] = examples('clients/node/README.md', 1)
-const [express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = examples(PAGE, 8)
-const shutdown = examples('docs/reference/node.md').find(text => text.includes('SIGTERM'))
-const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/, return\s`(.*?)`/g)].map(match => match[1])
+const reference = examples(PAGE, 12)
+const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = reference.slice(3)
+const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/,\sreturn\s`(.*?)`/g)].map(match => match[1])
 // These run to their end, and a comment after a console.log says what it prints.
-const scripts = ['docs/reference/node.md', ...readdirSync(join(root, 'docs/how-to')).map(name => `docs/how-to/${name}`)]
-  .flatMap(path => examples(path)).filter(text => text !== shutdown)
+const scripts = [...reference.slice(0, 3), ...readdirSync(join(root, 'docs/how-to')).flatMap(name => examples(`docs/how-to/${name}`))]
 
 /** Puts routes before the last line of an example, which listens. */
 const withRoutes = (example, routes) => example.replace(/.*\n$/, listen => `${routes}\n${listen}`)
@@ -256,7 +255,7 @@ test('the packed package', { concurrency: 3 }, async t => {
     }),
 
     t.test('runs as an ESM bundle by esbuild', async t => {
-      const [command] = /esbuild app\.mjs.*\n.*/.exec(read('docs/reference/node.md'))
+      const [command] = /esbuild app\.mjs.*\n.*/.exec(read(PAGE))
       const env = { ...process.env, PATH: `${join(source, 'node_modules/.bin')}:${process.env.PATH}` }
       const { store, port, file } = await prepare(t, 'bundled')
       // The first bundle is run where it can find no package.

@@ -39,7 +39,7 @@ describe('stores', { concurrency: true }, () => {
   })
 
   test('the ACL user of the manual', async t => {
-    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/reference/libraries.md'), 'utf8')
+    const server = await startServer(t, policies), page = readFileSync(join(root, 'docs/operate/security.md'), 'utf8')
     const row = use => page.split('\n').find(line => line.startsWith(`| ${use}`)).match(/(?<=[` ])[+~][^` ]+/g)
     const [forRules, forPolicies] = ['Limits in your code', 'Policies'].map(use => [...row(use), ...row('Reservations')])
     for (const [user, permissions, one, several] of [

@@ -15,7 +15,6 @@ PAGES = [
     "clients/python/README.md",
     "docs/start/python.md",
     "docs/reference/python.md",
-    "docs/reference/python-frameworks.md",
     "docs/how-to/budgets.md",
     "docs/how-to/logins.md",
 ]

@@ -27,7 +27,7 @@ def left(limiter, key, *limits):
 
 
 def add_documented_user(server):
-    page = (ROOT / "docs/reference/libraries.md").read_text().replace("\\|", "|")
+    page = (ROOT / "docs/operate/security.md").read_text().replace("\\|", "|")
     rows = re.findall(r"^\| (.*?) \| `(\+.*?)` \|", page, re.M)
     rules = " ".join(commands for use, commands in rows if "Go" not in use).split()
     server.call("ACL", "SETUSER", "app", "on", ">p@ss/", "~id", "~rl:*", *rules)

@@ -42,7 +42,10 @@ func DocSection(t *testing.T, page, heading string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
+	_, section, found := strings.Cut(string(text), "# "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no heading %q", page, heading)
+	}
 	section, _, _ = strings.Cut(section, "\n#")
 	return section
 }

@@ -96,7 +96,7 @@ func TestSweepFreesFullBuckets(t *testing.T) {
 }
 
 // BenchmarkCountsKept measures how many buckets fit into the default of 64 MiB, for
-// docs/reference/outages.md. With a store, the Limiter keeps 10 MiB of that for its other tables.
+// clients/README.md. With a store, the Limiter keeps 10 MiB of that for its other tables.
 func BenchmarkCountsKept(b *testing.B) {
 	for _, c := range []struct {
 		name, key string

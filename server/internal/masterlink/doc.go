@@ -5,4 +5,36 @@
 // It changes keys and the stream only within [Options.InStep], which fails once the server follows
 // another master or none. So whatever a master has sent is applied as a whole or not at all, and the
 // server alone decides its role.
+//
+// # A master's address
+//
+// The replica resolves its master's name again every two seconds while it cannot connect, and while the
+// master is silent. It does not leave a master that keeps sending, even if the name now leads
+// elsewhere.
+//
+// # Full resyncs
+//
+// A replica that crashes during the AOF rewrite after a full resync restarts with its old keys, unless
+// it had dropped them, and requests another full resync. After each failed full resync, a replica waits
+// twice as long as before, up to a minute.
+//
+// A snapshot copies the keys piece by piece while they change. If an INCR, an APPEND or the like
+// arrived during a replica's snapshot, the replica cannot tell whether the snapshot has that change. It
+// therefore does not resume from that snapshot, but takes a full resync.
+//
+// # A Redis as the master
+//
+// Keys in a database that this server lacks are skipped. If MOVE, COPY or SWAPDB later brings them into
+// a lower database, the replica fetches them by a full resync, at most once a minute. Its own replicas
+// get NOMASTERLINK until then. A replica that has skipped anything reports the priority 0, so that
+// Sentinel does not promote it.
+//
+// The replica deletes a string that grows too long, or that may have been changed by BITFIELD, by
+// BITOP, by a HyperLogLog command, or by a script that the master replicates as text.
+//
+// A counter can expire here while the master still increments it. So the replica keeps a second copy of
+// each string with an expiry, until the master deletes the string. A copy takes about 100 bytes plus
+// the key and the value, and maxmemory does not count it. A snapshot lacks these copies, and strings
+// that came from a cellserver may have none. If a key without a copy expires here first, an INCR can
+// recreate it without an expiry, until the master deletes it.
 package masterlink

@@ -26,13 +26,13 @@ var clusterMetrics = []metricRow{
 			}
 		}},
 	ofCluster("cellserver_cluster_moving_slots", "Slots on their way from one node to another.", func(_ *scrape, v *cluster.View) float64 { return float64(v.Census.Moving) }),
-	{"cellserver_cluster_nodes", "Nodes that this one knows, itself included, by their part: master or replica.", gauge, "role", func(s *scrape, _ *stats.Totals, tell tell) {
+	{"cellserver_cluster_nodes", "Nodes that this one knows, itself included, by role: master or replica.", gauge, "role", func(s *scrape, _ *stats.Totals, tell tell) {
 		if v := s.state.View; v != nil {
 			tell(float64(v.Census.Masters), "master")
 			tell(float64(v.Census.Replicas), "replica")
 		}
 	}},
-	ofCluster("cellserver_cluster_failed_nodes", "Those of the nodes that have fallen silent.", func(s *scrape, v *cluster.View) float64 {
+	ofCluster("cellserver_cluster_failed_nodes", "Nodes that have failed or do not answer.", func(s *scrape, v *cluster.View) float64 {
 		return float64(v.Census.Failed + s.state.SilentNodes)
 	}),
 	ofCluster("cellserver_cluster_replicas", "Replicas that the map gives this node, connected or not.", func(_ *scrape, v *cluster.View) float64 {

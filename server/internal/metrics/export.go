@@ -51,6 +51,10 @@ type scrape struct {
 
 // Handler returns what answers /metrics. It calls state once for each request.
 func Handler(source *info.Source, state func() State, log *logging.Logger) http.Handler {
+	return promhttp.HandlerFor(newRegistry(source, state), promhttp.HandlerOpts{ErrorLog: promLog{log}})
+}
+
+func newRegistry(source *info.Source, state func() State) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(newExporter(source, state), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	registry.MustRegister(differingNodes(source))
@@ -60,7 +64,7 @@ func Handler(source *info.Source, state func() State, log *logging.Logger) http.
 	if source.HasPolicies() {
 		registry.MustRegister(policyMetrics{source.Policies})
 	}
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorLog: promLog{log}})
+	return registry
 }
 
 // promLog writes what goes wrong in a scrape.

@@ -20,7 +20,7 @@ var (
 	policyDecisions = prometheus.NewDesc("cellserver_policy_decisions_total",
 		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE, by limit: allowed, refused, shadow (it would have refused) or banned.", []string{"policy", "limit", "result"}, nil)
 	policyBlocked = prometheus.NewDesc("cellserver_policy_blocked_total",
-		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE that were refused because an identity is blocked.", nil, nil)
+		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE that were refused because a caller is blocked.", nil, nil)
 	policyUnknown = prometheus.NewDesc("cellserver_policy_unknown_plans_total",
 		"Calls whose plan or override is not in the policy file, so that the policy's own limits applied.", nil, nil)
 )

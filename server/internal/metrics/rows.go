@@ -154,7 +154,7 @@ func byShard(read func(l stats.LoopTotals) float64) func(*scrape, *stats.Totals,
 
 var clientMetrics = []metricRow{
 	one(gauge, "cellserver_connections", "Connections of clients and replicas.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.connections.Open) }),
-	one(gauge, "cellserver_max_connections", "maxclients.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxClients) }),
+	one(gauge, "cellserver_max_connections", "The setting maxclients.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxClients) }),
 	one(counter, "cellserver_connections_accepted_total", "Connections that clients opened.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.connections.Accepted) }),
 	{"cellserver_connections_refused_total", "Connections closed at once, by the directive that asked for it.", counter, "reason", func(s *scrape, _ *stats.Totals, tell tell) {
 		strangers := s.connections.Protected
@@ -173,7 +173,7 @@ var clientMetrics = []metricRow{
 
 var memoryMetricRows = []metricRow{
 	one(gauge, "cellserver_memory_used_bytes", "Memory in use, as maxmemory counts it.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.UsedBytes) }),
-	one(gauge, "cellserver_memory_max_bytes", "maxmemory; 0: no limit.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxMemoryBytes) }),
+	one(gauge, "cellserver_memory_max_bytes", "The setting maxmemory, or 0 for no limit.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxMemoryBytes) }),
 	{"cellserver_memory_part_bytes", "Parts of the memory in use.", gauge, "part", func(s *scrape, _ *stats.Totals, tell tell) {
 		tell(float64(s.memory.EntryBytes), "keys")
 		tell(float64(s.memory.ClientBytes), "clients")
@@ -182,11 +182,11 @@ var memoryMetricRows = []metricRow{
 
 var storageMetrics = []metricRow{
 	one(gauge, "cellserver_loading", "1 while the data is being loaded after a start.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.Loading.Active) }),
-	one(gauge, "cellserver_ready", "1 if /readyz says so.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Ready) }),
+	one(gauge, "cellserver_ready", "1 while /readyz answers 200.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Ready) }),
 	one(gauge, "cellserver_stalled", "1 while a disk that hangs or a script that does not end keeps the server from working.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Stalled) }),
 	one(counter, "cellserver_stalls_total", "How often the server has stalled.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.state.Stalls) }),
 	one(gauge, "cellserver_changes_refused", "1 while all writes are refused because they can't be saved.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.ChangesRefused) }),
-	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or else the server.", func(s *scrape, _ *stats.Totals) float64 {
+	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or when the server started if there is none.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.Snapshots.Saved.UnixNano()) / clock.NanosPerSecond
 	}),
 	one(counter, "cellserver_snapshots_total", "Good snapshots since the server started.", func(s *scrape, _ *stats.Totals) float64 {
@@ -197,14 +197,14 @@ var storageMetrics = []metricRow{
 		changes := s.persistence.Snapshots.SavedChanges
 		return float64(max(0, int64(t.Engine.Changes)-int64(changes)))
 	}),
-	one(gauge, "cellserver_log_enabled", "1 with appendonly yes.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.AOF.Enabled) }),
-	one(gauge, "cellserver_log_failed", "1 while the log of changes can't be written.", func(s *scrape, _ *stats.Totals) float64 {
+	one(gauge, "cellserver_log_enabled", "1 if the AOF is on.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.AOF.Enabled) }),
+	one(gauge, "cellserver_log_failed", "1 while the AOF can't be written.", func(s *scrape, _ *stats.Totals) float64 {
 		return flag(s.persistence.AOF.Err != nil)
 	}),
-	one(gauge, "cellserver_log_size_bytes", "Size of the log of changes.", func(s *scrape, _ *stats.Totals) float64 {
+	one(gauge, "cellserver_log_size_bytes", "Size of the AOF.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.AOF.Stats.CurrentBytes)
 	}),
-	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl or aof-slack-percent kept out of the log of changes.", func(_ *scrape, t *stats.Totals) float64 {
+	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl or aof-slack-percent kept out of the AOF.", func(_ *scrape, t *stats.Totals) float64 {
 		return float64(t.Engine.Skipped)
 	}),
 	one(gauge, "cellserver_budgets_at_risk", "1 at a master that has assignments or calendar limits, and neither an AOF nor a replica.",
@@ -212,11 +212,11 @@ var storageMetrics = []metricRow{
 }
 
 var replicationMetrics = []metricRow{
-	{"cellserver_role", "1 for the server's part: master or replica.", gauge, "role", func(s *scrape, _ *stats.Totals, tell tell) {
+	{"cellserver_role", "1 for the server's role: master or replica.", gauge, "role", func(s *scrape, _ *stats.Totals, tell tell) {
 		tell(flag(s.replication.Master == nil), "master")
 		tell(flag(s.replication.Master != nil), "replica")
 	}},
-	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the stream of changes.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.replication.History.Offset) }),
+	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the replication stream.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.replication.History.Offset) }),
 	{"cellserver_master_link_up", "At a replica: 1 while the master's changes are coming.", gauge, "master", func(s *scrape, _ *stats.Totals, tell tell) {
 		if k := s.replication.Master; k != nil {
 			tell(flag(k.IsUp), net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
@@ -227,7 +227,7 @@ var replicationMetrics = []metricRow{
 			tell(r.Lag.Seconds(), address)
 		}
 	}},
-	{"cellserver_replica_lag_bytes", "At a master: the part of the stream of changes that each replica has not confirmed.", gauge, "replica", func(s *scrape, _ *stats.Totals, tell tell) {
+	{"cellserver_replica_lag_bytes", "At a master: the part of the replication stream that each replica has not confirmed.", gauge, "replica", func(s *scrape, _ *stats.Totals, tell tell) {
 		for address, r := range s.replicaStandings() {
 			tell(float64(max(0, s.replication.History.Offset-r.Acked)), address)
 		}

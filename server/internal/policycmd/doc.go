@@ -25,4 +25,33 @@
 // CL.USAGE and CL.RESET find a caller's reservations in the caller's own shard. The record of the first
 // caller names the other slots, and its key alone remains when the ticket is settled. The engine has an
 // index from each caller to its records.
+//
+// A record must fit into 16 KiB, or the reservation gets an error. Only dozens of concurrent limits
+// with very long names can exceed that. CL.USAGE reads each of a caller's records. If there are
+// thousands, it serves other clients meanwhile, except in a transaction or a script, and may miss what
+// they change.
+//
+// A shadow limit is charged the real cost too. A shadow window has taken the estimate even beyond its
+// limit, so it is settled like any other limit. A shadow bucket, sliding counter or log took nothing if
+// it would have refused the reservation, and in that case the settlement charges it the whole cost.
+//
+// # Charges with an age
+//
+// A sliding counter or a log books the tokens of AGO at the time of the call, and they age from then
+// on.
+//
+// A bucket keeps no history, so it has to estimate what it would have regained. If the bucket is full
+// now, all the time since the call counts towards the charge. If it is not full, the server assumes
+// that the bucket first had to regain a whole capacity of earlier tokens, and only the time after that
+// counts. For a refund, the server assumes that the call emptied the bucket, and that the bucket
+// regains the call's tokens last.
+//
+// For example, this is what a bucket of 100 tokens that regains one a second does with a correction of
+// 50:
+//
+//	age    charged if full  charged if not full  refunded at most
+//	30 s   20               50                   50
+//	80 s   0                50                   20
+//	130 s  0                20                   0
+//	150 s  0                0                    0
 package policycmd

@@ -4,4 +4,15 @@
 //
 // The runtime's settings apply to the whole process, so several servers in one process share them.
 // [MemoryWatch] is the only state that belongs to a server, and any goroutine may use it.
+//
+// # Memory and processors
+//
+// Go's runtime collects garbage when there is as much garbage as live heap. The server lets a small
+// heap gather more garbage first: up to 32 MB, or a sixteenth of the memory budget if that is less.
+// GOGC overrides this. Collections become more frequent when the heap and the keys together reach 7/8
+// of that budget. Huge pages take up to 2.25 MiB that maxmemory does not count.
+//
+// Keys are outside Go's heap, so the runtime's metrics do not show them, and GOMEMLIMIT does not limit
+// them. When a container's CPU limit changes, the server adjusts GOMAXPROCS, and logs the new limit
+// within 10 seconds.
 package process

@@ -9,4 +9,60 @@
 // server lacks, it says so and keeps that file (unloaded.go).
 //
 // The shards append to the AOF themselves, and package server holds replies back until it is safe.
+//
+// # Choosing a file
+//
+// Each snapshot records how it relates to the AOF, so copying the files or changing their times makes
+// no difference. A snapshot that goes on from the AOF is always loaded. A later snapshot from a server
+// that had not loaded the AOF is loaded too, except under appendonly yes, and the start warns. Redis's
+// snapshots lack the record, and count as such unless the AOF is certain to be newer.
+//
+// A snapshot that was not loaded is kept by a hard link, and an AOF by renaming its manifest. If such a
+// name is taken, the next one gets a number. A newer file under another name than the configured one
+// only gets a warning, since it may be another server's.
+//
+// # Writes
+//
+// Up to 512 calls share a write, and under always an fsync.
+//
+// Under everysec, calls do not wait for each second's fsync. They do wait for a write that the kernel
+// delays, and for a few fsyncs at the start of a rewrite. On Linux, the server hands its files to the
+// disk in small pieces as they grow, and then drops those pieces from the page cache.
+//
+// While writes fail under everysec or no, the server buffers up to 16 MB of changes, and retries every
+// few seconds. Beyond that, after a failed fsync, or when another program has changed a file, it
+// rewrites the AOF from memory, and retries that at least once a minute. It notices an outside change
+// within five seconds. A file that reaches a limit on file size causes a rewrite too, unless
+// auto-aof-rewrite-percentage is 0. A failed snapshot is retried every five seconds.
+//
+// # Rewrites
+//
+// A rewrite is due when the AOF has grown by auto-aof-rewrite-percentage of its base, since the last
+// rewrite or the start. At 100, that is at the latest when the AOF has three times the size of its
+// base, plus 1 MiB.
+//
+// While keys change, a rewrite or a snapshot slows itself to about 600,000 keys a second, so that calls
+// do not wait. Once a rewrite's increment is 1 MiB longer than the base that it has written so far, it
+// stops pausing. One goroutine writes the base, so enough busy shards can still outrun it. The AOF's
+// first rewrite always runs at full speed.
+//
+// A snapshot takes up to 1.6 times the memory of its keys, and there are two while one replaces the
+// other. During a rewrite, the AOF takes up to five times the size of a snapshot.
+//
+// # Skipped calls
+//
+// Package engine decides which calls are skipped, in skip.go and slack.go. A replica writes every call.
+//
+// A rewrite cannot tell a bucket from a ban, a long window or a number that was SET. So each shard
+// keeps fingerprints of about the last 130,000 skipped states, in 512 KiB, and a rewrite leaves out
+// only those states.
+//
+// For a caller with a temporary assignment, or whose calls name a plan, the slack is a share of the
+// limit's lowest count in any plan, or of the usage once that is higher. With a top-up, a temporary
+// override or a count of a billion or more, it is a share of the usage. An edit of the policy file that
+// lowers a count starts a rewrite.
+//
+// Nothing records which counters lack calls, so lowering aof-slack-percent appends every key that may
+// be such a counter. A shutdown rewrites the AOF instead, unless another rewrite is running or
+// auto-aof-rewrite-percentage is 0.
 package storage

@@ -1,6 +1,6 @@
 """Lets a call wait for tokens: by a turn that the store books in a bucket, or else in a line.
 
-docs/dev/outages.md has the algorithm, which the Go and Node libraries share.
+clients/README.md has the algorithm, which the Go and Node libraries share.
 """
 
 import math

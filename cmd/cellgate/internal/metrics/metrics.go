@@ -72,7 +72,7 @@ func New(config settings.Metrics) *Metrics {
 	m.DegradedMasters = gauge("cellgate_store_degraded", "Masters of the store that have failed or refuse a command, and policies that it rejects.")
 	for source := range m.decisions {
 		for i, result := range []string{"allowed", "refused"} {
-			m.decisions[source][i] = counter("cellgate_decisions_total", "Requests, by result and by what decided.",
+			m.decisions[source][i] = counter("cellgate_decisions_total", "Requests, by result (allowed or refused) and by the source of the decision, such as store or local.",
 				prometheus.Labels{"source": limiter.Source(source).String(), "result": result})
 		}
 	}

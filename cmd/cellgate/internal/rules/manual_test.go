@@ -14,7 +14,7 @@ import (
 
 // The page on the notation begins with one limit, written in five ways.
 func TestEachWayInTheManualIsTheSameLimit(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/notation.md")
+	page, err := os.ReadFile("../../../../docs/reference/rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}

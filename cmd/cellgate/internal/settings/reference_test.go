@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/gendoc"
 )
 
 // The classes of variables.
@@ -124,8 +126,23 @@ func TestEnvoyGateway(t *testing.T) {
 	}
 }
 
+const settingsPage = "../../../../docs/reference/cellgate-settings.md"
+
+func TestGeneratedDocs(t *testing.T) {
+	var flags, unused [][]string
+	for _, o := range options {
+		flag := strings.TrimSpace("--" + o.name + " " + o.argument)
+		flags = append(flags, []string{gendoc.Code(flag), gendoc.Code(o.variable, o.others), gendoc.Code(strings.Split(o.fallback, ",")...), o.help})
+	}
+	for _, group := range ignorable {
+		unused = append(unused, []string{gendoc.Code(group.names...), group.reason})
+	}
+	gendoc.WantCurrent(t, settingsPage, "flags", gendoc.Table([]string{"Flag", "Variables", "Default", "Meaning"}, flags))
+	gendoc.WantCurrent(t, settingsPage, "ignored", gendoc.Table([]string{"Variables", "They have no effect, because"}, unused))
+}
+
 func TestPageIsInStep(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/cellgate-settings.md")
+	page, err := os.ReadFile(settingsPage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,16 +152,7 @@ func TestPageIsInStep(t *testing.T) {
 	}
 
 	classes := map[string]string{} // by variable
-	rows := regexp.MustCompile("(?m)^\\| `(--[^`]+)` \\|([^|]*)\\|([^|]*)\\|").FindAllStringSubmatch(sections[1], -1)
-	if len(rows) != len(options) {
-		t.Fatalf("the page has %d flags, want %d", len(rows), len(options))
-	}
-	for i, o := range options {
-		head, variables, fallback := rows[i][1], rows[i][2], strings.Trim(rows[i][3], " `")
-		if head != strings.TrimSpace("--"+o.name+" "+o.argument) || fallback != o.fallback ||
-			!strings.Contains(variables, o.variable) || !strings.Contains(variables, o.others) {
-			t.Errorf("the row %s does not describe %+v", rows[i][0], o)
-		}
+	for _, o := range options {
 		if o.variable != "" {
 			classes[o.variable] = works
 		}

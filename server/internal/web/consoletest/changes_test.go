@@ -19,7 +19,7 @@ import (
 // further rules.
 func addSupportUser(t *testing.T, s *testServer, rules ...string) {
 	t.Helper()
-	manual, err := os.ReadFile(root + "docs/operate/users.md")
+	manual, err := os.ReadFile(root + "docs/operate/security.md")
 	line := regexp.MustCompile(`user support on >\w+ (.*)`).FindSubmatch(manual)
 	if line == nil {
 		t.Fatal("the manual has no user support: ", err)
