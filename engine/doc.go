@@ -39,6 +39,12 @@
 // new keys once SparedBytes is above the limit. It also spares open tickets, which EvictTickets removes: call that in
 // place of Evict while TicketsGoFirst says so.
 //
+// # Rankings
+//
+// The ranking of refusals (top.go) includes the calls of blocked and banned callers, and those that a
+// shadow limit would have refused. For a reservation, the ranking by tokens counts the estimate and
+// any cost above it, and subtracts no refund.
+//
 // # The order of eviction
 //
 // The server packs its tables from 99% of maxmemory on, and evicts or refuses only after that. Package

@@ -37,4 +37,10 @@
 // the key and the value, and maxmemory does not count it. A snapshot lacks these copies, and strings
 // that came from a cellserver may have none. If a key without a copy expires here first, an INCR can
 // recreate it without an expiry, until the master deletes it.
+//
+// # Clocks
+//
+// A cellserver master sends its time, and a Redis master does not. The replica keeps its clock from
+// falling behind that time, and continues from there when it is promoted. INFO replication shows the
+// difference between the machines' clocks as master_clock_skew_ms.
 package masterlink

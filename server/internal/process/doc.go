@@ -15,4 +15,8 @@
 // Keys are outside Go's heap, so the runtime's metrics do not show them, and GOMEMLIMIT does not limit
 // them. When a container's CPU limit changes, the server adjusts GOMAXPROCS, and logs the new limit
 // within 10 seconds.
+//
+// maxmemory also leaves out garbage, the kernel's network buffers, the AOF's buffer, TLS handshakes,
+// and the connections to a master and to other nodes. While it evicts, the server can exceed
+// maxmemory by up to 16 MB.
 package process

@@ -21,6 +21,9 @@
 // name is taken, the next one gets a number. A newer file under another name than the configured one
 // only gets a warning, since it may be another server's.
 //
+// A load reads a whole RDB file first and then stores its keys, which takes about as long again. The
+// progress in the log and in INFO persistence stands still meanwhile.
+//
 // # Writes
 //
 // Up to 512 calls share a write, and under always an fsync.
