@@ -8,4 +8,11 @@
 // meets the rule that has as many levels as the descriptor has entries. At each level the exact
 // value comes first, then the patterns in the order of the file, then the key alone, and there is
 // no going back to a sibling. The cost of a match does not grow with the number of rules.
+//
+// With USE_CALENDAR_MONTH_RATE_LIMIT, unit: month follows the calendar unless the rule sets a period, a
+// calendar or an algorithm other than window. A descriptor's own limit then counts by the calendar
+// month if its period is one MONTH, and by the calendar year if it is twelve.
+//
+// An item of limits inherits the first limit's zone only in the long form. With a rule that names no
+// zone, it uses UTC.
 package rules
