@@ -62,7 +62,8 @@ type Claim struct {
 	pool    *pool
 	owner   io.Closer    // closing it ends the connection or request
 	since   atomic.Int64 // pool.opened when it began, or when the connection last spoke
-	served  atomic.Bool  // the connection has had a request answered
+	served  atomic.Bool  // its connection has had a request answered
+	arrived atomic.Bool  // Pin has been called, and may still wait for Budget.mu
 	writing atomic.Int32 // 0, or 1 and the ticks that a write has taken
 	granted int          // the most that Need has been asked for
 
@@ -88,8 +89,8 @@ func New(limits Limits) *Budget {
 // open begins a claim. It does not wait, but may close any owner, also this one.
 func (b *Budget) open(c *Claim, p *pool, owner io.Closer, bytes int) {
 	c.budget, c.pool, c.owner = b, p, owner
-	c.since.Store(p.opened.Add(1))
 	b.mu.Lock()
+	c.since.Store(p.opened.Add(1))
 	c.index, p.claims = len(p.claims), append(p.claims, c)
 	b.resizeAndUnlock(c, bytes)
 }
@@ -122,13 +123,13 @@ func (b *Budget) resizeAndUnlock(c *Claim, bytes int) {
 
 // worst returns the claim with the largest product of size and age, or nil if all are pinned. While
 // connections that were never served hold half the pool, it is one of them, so that a flood of those
-// does not close the ones that proxies keep.
+// does not close the ones that proxies keep, or end their requests.
 func (p *pool) worst() *Claim {
 	var worst, worstUnserved *Claim
 	var most, mostUnserved int64
 	now, unservedBytes := p.opened.Load(), 0
 	for _, c := range p.claims {
-		if c.pinned {
+		if c.arrived.Load() {
 			continue
 		}
 		score := int64(c.bytes) * (max(now-c.since.Load(), 0) + 1)
@@ -213,6 +214,8 @@ func (c *Claim) Unpin() {
 }
 
 func (c *Claim) setPinned(pinned bool) bool {
+	// In a flood, enough new claims can be ahead at the lock to make this one the oldest.
+	c.arrived.Store(pinned)
 	c.budget.mu.Lock()
 	defer c.budget.mu.Unlock()
 	c.budget.setPinnedLocked(c, pinned && !c.released)

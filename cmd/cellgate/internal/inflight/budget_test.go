@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -196,4 +197,19 @@ func TestGrowingRequestsDoNotDeadlock(t *testing.T) {
 			t.Errorf("not all is given back: %+v", b)
 		}
 	})
+}
+
+func TestRequestIsSparedWhileItWaitsToBePinned(t *testing.T) {
+	b := New(testLimits)
+	complete, stalled := b.begin(&b.requests, mebibyte/2), b.begin(&b.requests, mebibyte/2)
+	pinned := make(chan bool)
+	b.mu.Lock()
+	go func() { pinned <- complete.Pin() }()
+	for !complete.arrived.Load() {
+		runtime.Gosched()
+	}
+	b.resizeAndUnlock(&stalled.Claim, mebibyte/2+1)
+	if !<-pinned || !stalled.closed.Load() {
+		t.Error("the complete request was ended in place of the stalled one")
+	}
 }

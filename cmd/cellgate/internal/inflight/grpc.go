@@ -88,13 +88,14 @@ func (s *GRPCServer) claiming(handler grpc.StreamHandler) grpc.StreamHandler {
 	return func(service any, stream grpc.ServerStream) error {
 		c := &call{ServerStream: stream, maxMessageBytes: s.maxMessageBytes}
 		c.transport = grpc.ServerTransportStreamFromContext(stream.Context()).(transportStream)
+		from, _ := peer.FromContext(stream.Context())
+		served := &from.LocalAddr.(localAddr).conn.claim.served
+		c.claim.served.Store(served.Load())
 		s.budget.open(&c.claim, &s.budget.requests, c, callBytes+Copies*c.transport.HeaderWireLength())
 		defer c.claim.release()
 		err := handler(service, c)
-		if from, ok := peer.FromContext(stream.Context()); ok && err == nil {
-			if served := &from.LocalAddr.(localAddr).conn.claim.served; !served.Load() {
-				served.Store(true)
-			}
+		if err == nil && !served.Load() {
+			served.Store(true)
 		}
 		return err
 	}

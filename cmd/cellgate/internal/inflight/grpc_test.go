@@ -24,11 +24,15 @@ func TestGRPCCalls(t *testing.T) {
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	go server.Serve(listener)
 	defer server.Stop()
-	conn, err := grpc.NewClient("passthrough:///"+listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
-	if err != nil {
-		t.Fatal(err)
+	dial := func() *grpc.ClientConn {
+		conn, err := grpc.NewClient("passthrough:///"+listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
 	}
-	defer conn.Close()
+	conn := dial()
 
 	const framing = 4 // the tag and length of the name
 	for nameBytes, want := range map[int]codes.Code{
@@ -41,7 +45,7 @@ func TestGRPCCalls(t *testing.T) {
 	}
 
 	// send begins a call with so many messages, and does not end it.
-	send := func(messages int) grpc.ClientStream {
+	send := func(conn *grpc.ClientConn, messages int) grpc.ClientStream {
 		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, healthpb.Health_Check_FullMethodName)
 		for i := 0; err == nil && i < messages; i++ {
 			err = stream.SendMsg(&healthpb.HealthCheckRequest{})
@@ -52,16 +56,26 @@ func TestGRPCCalls(t *testing.T) {
 		return stream
 	}
 	for _, messages := range []int{0, 2} {
-		stream := send(messages)
+		stream := send(conn, messages)
 		stream.CloseSend()
 		if err := stream.RecvMsg(new(healthpb.HealthCheckResponse)); status.Code(err) != codes.Internal {
 			t.Errorf("%d messages: %v", messages, err)
 		}
 	}
 
-	oldest := send(0)
+	slow, flood := send(conn, 1), dial()
 	for range 3 * limits.SmallBytes / callBytes {
-		send(0)
+		send(flood, 0)
+	}
+	slow.CloseSend()
+	if err := slow.RecvMsg(new(healthpb.HealthCheckResponse)); err != nil {
+		t.Errorf("beside the stalled calls of a connection that was never served: %v", err)
+	}
+	flood.Close()
+
+	oldest := send(conn, 0)
+	for range 3 * limits.SmallBytes / callBytes {
+		send(conn, 0)
 		if _, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}); err != nil {
 			t.Fatalf("beside stalled calls: %v", err)
 		}

@@ -88,6 +88,7 @@ func (c *httpConn) requestClaim() *Claim {
 	request := c.request.Load()
 	if request == nil {
 		request = new(Claim)
+		request.served.Store(c.claim.served.Load())
 		c.claim.budget.open(request, &c.claim.budget.requests, c, 0)
 		c.request.Store(request)
 	}
