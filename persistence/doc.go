@@ -46,6 +46,9 @@
 // history. The [Applier] knows what each command does. It knows nothing of files, since the stream of a master consists of the
 // same commands. Some of Redis's, such as INCR, depend on a value that may have expired by our clock: see [Shadow].
 //
+// Without aof-timestamp-enabled, Redis records no times. Such calls are dated at the log's base, so they seem older
+// than they are, and callers get too many tokens. Without a base they are skipped. The load reports both.
+//
 // # When the disk fails
 //
 // A failed write is cut off and repeated. A failed sync is not, because the data that it should have saved may be lost even if
