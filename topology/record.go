@@ -52,7 +52,7 @@ func load(disk vfs.FS, path string) (*record, error) {
 	}
 	if bytes.Contains(content, []byte("vars currentEpoch ")) && !json.Valid(content) {
 		return nil, fmt.Errorf("%s is not a map that cellserver has written, but Redis's or Valkey's: move it away, "+
-			"and form the cluster anew as docs/operate/runbooks.md describes", path)
+			"and bring the keys into a new cluster as docs/operate/backup.md describes", path)
 	}
 	var r record
 	if err := json.Unmarshal(content, &r); err != nil || r.ID == "" || r.Map == nil || r.ResetsLog && r.Recovery == nil {
