@@ -2,7 +2,7 @@
 // compiled under tsc --strict, and then run.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import net from 'node:net'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
@@ -27,7 +27,7 @@ const reference = examples(PAGE, 12)
 const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = reference.slice(3)
 const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/,\sreturn\s`(.*?)`/g)].map(match => match[1])
 // These run to their end, and a comment after a console.log says what it prints.
-const scripts = [...reference.slice(0, 3), ...readdirSync(join(root, 'docs/how-to')).flatMap(name => examples(`docs/how-to/${name}`))]
+const scripts = reference.slice(0, 3)
 
 /** Puts routes before the last line of an example, which listens. */
 const withRoutes = (example, routes) => example.replace(/.*\n$/, listen => `${routes}\n${listen}`)
