@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/cluster"
 )
@@ -82,6 +83,30 @@ func TestIsReplaced(t *testing.T) {
 		await(t, "d decides", func() bool { return decides(d) })
 		if known, self := b.Map(); !known.Node(self).IsMaster() || !b.IsReplaced(t.Context()) {
 			t.Error("b does not find out, or has heard it from the log: ", describe(b))
+		}
+	})
+}
+
+// TestEachYieldGetsItsWholeTime: the timeout of one handover does not end the pause of the next, and the
+// clients go on even if that one fails.
+func TestEachYieldGetsItsWholeTime(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		var failure error
+		resumed := make(chan time.Time, 2)
+		a := newNetwork(t).openWith("a", func(o *Options) {
+			o.Yield = func(context.Context) (Ending, error) { return Ending{}, failure }
+			o.Resume = func() { resumed <- time.Now() }
+		})
+		for _, second := range []error{nil, errors.New("ERR not paused")} {
+			failure = nil
+			a.yield(t.Context())
+			time.Sleep(yieldTime - time.Millisecond)
+			failure = second
+			began := time.Now()
+			a.yield(t.Context())
+			if pause := (<-resumed).Sub(began); pause != yieldTime {
+				t.Fatalf("with the error %v, the second pause has ended after %v", second, pause)
+			}
 		}
 	})
 }

@@ -178,13 +178,24 @@ func (m *Member) yield(ctx context.Context) *answer {
 	if me := current.Node(self); me == nil || !me.IsMaster() {
 		return answerOf(0, errors.New("ERR This node is no master"))
 	}
+	m.pauses.Add(1) // the timeout of an earlier pause must not end this one
+	defer m.resumeLater()
 	end, err := m.options.Yield(ctx)
 	if err != nil {
 		return answerOf(0, err)
 	}
 	m.lease.use(func(rules *cluster.Lease) { rules.Yield(bootTime(), yieldTime) })
-	time.AfterFunc(yieldTime, m.options.Resume)
 	return &answer{End: end, Index: current.Index}
+}
+
+// resumeLater lets the clients go on after yieldTime, unless another pause has begun by then.
+func (m *Member) resumeLater() {
+	number := m.pauses.Add(1)
+	time.AfterFunc(yieldTime, func() {
+		if m.pauses.Load() == number {
+			m.options.Resume()
+		}
+	})
 }
 
 // awaitLease returns when this node may decide.

@@ -72,6 +72,7 @@ type Member struct {
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
 
 	briefings briefings
+	pauses    atomic.Uint64 // grows with each pause for a replica; see resumeLater
 
 	// otherGenerations counts the handshakes with nodes that were in another generation.
 	otherGenerations atomic.Uint64
