@@ -21,7 +21,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// podRules has a rule that is cheap to meet, and one that is as costly as a rule can be.
+// podRules has a rule that is cheap to meet, and one with the most limits, which is charged apart.
 const podRules = `domain: api
 descriptors:
   - {key: user, rate_limit: {unit: year, requests_per_unit: 1000000}}

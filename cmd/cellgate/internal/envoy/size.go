@@ -14,6 +14,14 @@ const (
 	entryBytes      = 128
 )
 
+// A descriptor in shadow or quota mode has its own goroutine and call, which may be kept to be undone.
+// That takes up to apartBytes more. They are claimed only beyond usualDescriptors, so that what proxies
+// usually send remains a small request, which never waits.
+const (
+	apartBytes       = 24 << 10
+	usualDescriptors = 25
+)
+
 // A request within both of these is covered by what each call claims anyway.
 const (
 	ordinaryBytes       = 1 << 10
@@ -30,6 +38,7 @@ type size struct {
 func (s size) reserve(claim *inflight.Claim) error {
 	if s.bytes > ordinaryBytes || s.descriptors > ordinaryDescriptors {
 		need := inflight.Copies*s.bytes + descriptorBytes*s.descriptors + entryBytes*s.entries
+		need += apartBytes * max(s.descriptors-usualDescriptors, 0)
 		if err := claim.Need(context.Background(), need); err != nil {
 			return err
 		}

@@ -109,6 +109,8 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 		apart      []batch
 		quotaFirst bool
 	)
+	// Without a rule in quota mode, shadow rules are charged last, when nothing can refuse any more.
+	hasQuota := slices.ContainsFunc(r.Statuses, func(s Status) bool { return s.Quota })
 	l, ordinary := g.config.Limiter, &byCharge[Take]
 	for i := range byCharge {
 		byCharge[i].deadline = deadline
@@ -119,7 +121,7 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 		case s.Charge == Take && (s.Shadow || s.Quota):
 			quotaFirst = quotaFirst || s.Quota && len(ordinary.statuses) == 0
 			ordinary.undoable = ordinary.undoable || s.Quota && !quotaFirst
-			apart = append(apart, batch{undoable: true})
+			apart = append(apart, batch{undoable: hasQuota})
 			apart[len(apart)-1].add(s)
 		default:
 			byCharge[s.Charge].add(s)
