@@ -20,7 +20,9 @@ func TestPoliciesInCluster(t *testing.T) {
 	for _, p := range nodes {
 		ids = append(ids, fmt.Sprint(harness.GoRedis(t, p, nil).Do(t.Context(), "CLUSTER", "MYID").Val()))
 	}
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].Address}, ReadTimeout: harness.Patience})
+	// go-redis sends an empty name to a random node, and after TRYAGAIN it begins anew. So a correct
+	// cluster can answer MOVED, TRYAGAIN, MOVED and ASK, which is more than its default allows.
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[2].Address}, ReadTimeout: harness.Patience, MaxRedirects: 8})
 	defer client.Close()
 	all := openAccounts(t, client)
 	wantOnlyAt := func(owner *harness.Process) {
