@@ -127,8 +127,9 @@ func TestRecipeFailingDisk(t *testing.T) {
 	master := f.create(1, passwordLines)[0]
 	f.spend()
 	const healthy = "rdb_last_bgsave_status:ok\r\naof_last_write_status:ok"
-	want, replica := []string{healthy, "OK"}, master.replica()
-	for i, step := range harness.CodeBlocks(t, "operate/persistence.md", "Recovering from a full disk", len(want)) {
+	want, replica := []string{healthy, "OK", healthy}, master.replica()
+	steps := harness.CodeBlocks(t, "operate/persistence.md", "Recovering from a full disk", 2)
+	for i, step := range append(steps, steps[0]) {
 		f.wantOutput(want[i], step, "NODE="+master.Address, "REPLICA="+replica.Address)
 	}
 	f.wantExact()

@@ -77,7 +77,11 @@ func TestRunbookPasswordByRestarts(t *testing.T) {
 	f := newFleet(t)
 	f.create(0, passwordLines)
 	section := harness.DocSection(t, securityPage, "With a read-only configuration")
-	for _, lines := range regexp.MustCompile("(?m)^\\d\\. `(.*)` and `(.*)`").FindAllStringSubmatch(section, -1) {
+	steps := regexp.MustCompile("(?m)^\\d\\. `(.*)` and `(.*)`").FindAllStringSubmatch(section, -1)
+	if len(steps) != 3 {
+		t.Fatalf("want three restarts: %q", steps)
+	}
+	for _, lines := range steps {
 		f.spend()
 		for _, n := range f.nodes {
 			harness.WriteText(t, n.arguments[0], lines[1]+"\n"+lines[2])

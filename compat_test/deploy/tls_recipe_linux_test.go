@@ -23,7 +23,7 @@ func TestRecipeTLS(t *testing.T) {
 	realredis.Tool(t, "redis-cli")
 	dir, port := t.TempDir(), strconv.Itoa(testenv.FreePort(t))
 	local := strings.NewReplacer("6379", port, "cellserver", "exec "+harness.Binary(t, false))
-	steps := harness.CodeBlocks(t, "operate/security.md", "TLS", 3)
+	steps := harness.CodeBlocks(t, securityPage, "TLS", 3)
 	if out, err := pasted(t, dir, steps[0]).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -22,7 +22,7 @@ import (
 
 // documentedUsers returns the lines of the configuration that the page on security gives.
 func documentedUsers(t *testing.T) []string {
-	return indentedCommands(harness.DocSection(t, "operate/security.md", "Permissions"))
+	return indentedCommands(harness.DocSection(t, securityPage, "Permissions"))
 }
 
 func TestManualHasTheShippedUsers(t *testing.T) {
@@ -37,11 +37,16 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 	}
 
 	// The tests of each library and of cellgate show that the narrower rights suffice.
-	granted := strings.Fields(strings.ReplaceAll(users["app"], "(", ""))
-	text := strings.ReplaceAll(harness.DocSection(t, "operate/security.md", "Narrower users"), `\|`, "|") // as a table's cell has it
-	for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
-		if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
-			t.Errorf("the page asks for %s, which app lacks", right[1])
+	section := strings.ReplaceAll(harness.DocSection(t, securityPage, "Narrower users"), `\|`, "|") // as a table's cell has it
+	for user, text := range map[string]string{
+		"app":      section + harness.ReadText(t, "../../docs/reference/go.md"),
+		"cellgate": submatch(t, `\| cellgate's rules(.*)`, section) + submatch(t, `\| The Go library(.*)`, section),
+	} {
+		granted := strings.Fields(strings.ReplaceAll(users[user], "(", ""))
+		for _, right := range regexp.MustCompile("[` ](\\+[a-z.|-]+)").FindAllStringSubmatch(text, -1) {
+			if !slices.Contains(granted, right[1]) && !strings.HasPrefix(right[1], "+sentinel|") {
+				t.Errorf("the manual asks for %s, which %s lacks", right[1], user)
+			}
 		}
 	}
 }
