@@ -31,10 +31,20 @@ run_tests() {
     jq -js 'map(select(.Test != null)) | group_by([.Package, .Test])[]
       | select(any(.Action == "pass" or .Action == "skip") | not)[]
       | select(.Action == "output").Output | select(startswith("=== ") | not)' "$output"
+    summarize_failures "$output"
     return $status
   fi
   skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
   [[ -z $skipped ]] || { printf 'skipped:\n%s\n' "$skipped"; return 1; }
+}
+
+# summarize_failures FILE names the tests and packages that failed, and repeats the first line of each
+# crash. Otherwise the end of a log would show only the last of thousands of lines of stack traces.
+summarize_failures() {
+  jq -r '([.Package, .Test // empty] | join(" ")) as $name
+    | if .Action == "fail" then "failed: \($name)"
+      else .Output // empty | select(test("^(panic|fatal error|SIG[A-Z]+|ThreadSanitizer): "))
+        | "crashed: \($name): \(rtrimstr("\n"))" end' "$1"
 }
 
 # tests_that ACTION FILE... lists the tests and subtests that ended so, as PACKAGE TEST.
