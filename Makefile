@@ -31,7 +31,7 @@ stress:
 	.ci/stress
 
 race:
-	go test -race ./...
+	.ci/run race
 
 fuzz:
 	FUZZTIME=$(FUZZTIME) .ci/run long_fuzz
