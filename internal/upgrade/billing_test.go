@@ -36,9 +36,11 @@ log        n      100/29220d log
 var billingTime = time.Date(2051, time.January, 22, 12, 0, 0, 0, time.UTC)
 
 // setClock writes an empty snapshot, from which a server in dir takes billingTime.
-func setClock(t *testing.T, dir string) string {
+func setClock(t *testing.T, dir string) string { return setClockTo(t, dir, billingTime) }
+
+func setClockTo(t *testing.T, dir string, now time.Time) string {
 	var file bytes.Buffer
-	check(t, persistence.NewRDBWriter(&file, persistence.RDBHeader{ClockNanos: billingTime.UnixNano()}).Close())
+	check(t, persistence.NewRDBWriter(&file, persistence.RDBHeader{ClockNanos: now.UnixNano()}).Close())
 	check(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), file.Bytes(), 0o644))
 	return dir
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/rueidis"
 
@@ -50,7 +51,8 @@ func TestRestoredPolicies(t *testing.T) {
 			check(t, err)
 			masterDir := dirWithPolicies(t, string(policies))
 			if name != "policies" {
-				setClock(t, masterDir)
+				// Recording began at billingTime and took a moment, and a restore sets no clock.
+				setClockTo(t, masterDir, billingTime.Add(time.Minute))
 			}
 			master := start(t, masterDir, testenv.FreePort(t), strings.Fields(policyArgs)...)
 			c := start(t, dirWithPolicies(t, string(policies)), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+master.port)...)

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -92,9 +93,15 @@ func TestStoredTickets(t *testing.T) {
 func TestTicketsAcrossReleases(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
+	binary := oldrelease.Server(t, oldrelease.Last)
 	for _, oldLeads := range []bool{true, false} {
-		master := start(t, setClock(t, dirWithPolicies(t, ticketFile)), testenv.FreePort(t), strings.Fields(policyArgs)...)
-		replica := startBinary(t, oldrelease.Server(t, oldrelease.Last), setClock(t, dirWithPolicies(t, ticketFile)), policyArgs)
+		// The replica's clock is ahead. One that lagged by a slow sync would show a token less in the bucket.
+		newTime, oldTime := billingTime, billingTime.Add(time.Minute)
+		if oldLeads {
+			newTime, oldTime = oldTime, newTime
+		}
+		master := start(t, setClockTo(t, dirWithPolicies(t, ticketFile), newTime), testenv.FreePort(t), strings.Fields(policyArgs)...)
+		replica := startBinary(t, binary, setClockTo(t, dirWithPolicies(t, ticketFile), oldTime), policyArgs)
 		if oldLeads {
 			master, replica = replica, master
 		}
