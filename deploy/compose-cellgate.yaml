@@ -15,7 +15,7 @@ services:
   cellserver:
     <<: *hardened
     build: ..
-    image: cellserver:0.7.0
+    image: cellserver:0.8.0
     command:
       ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
        "--requirepass", "${PASSWORD:?the server needs a password}"]
@@ -26,7 +26,7 @@ services:
   cellgate:
     <<: *hardened
     build: {context: .., target: cellgate}
-    image: cellgate:0.7.0
+    image: cellgate:0.8.0
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml
       # Unlike a URL in CELLGATE_STORE, these take any password without escaping.

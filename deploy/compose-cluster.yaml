@@ -6,7 +6,7 @@
 # Any Redis client in this file's network can use cellserver:6380. That name leads to all nodes that run.
 x-node: &node
   build: ..
-  image: cellserver:0.7.0
+  image: cellserver:0.8.0
   entrypoint:
     ["/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
      "--cluster-enabled", "yes", "--cluster-nodes", "node1:6379 node2:6379 node3:6379", "--cluster-node-timeout", "3000",

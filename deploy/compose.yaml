@@ -7,7 +7,7 @@
 services:
   cellserver:
     build: ..
-    image: cellserver:0.7.0
+    image: cellserver:0.8.0
     command:
       ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
        "--requirepass", "${PASSWORD:?the server needs a password}"]

@@ -1,6 +1,6 @@
 # docs/operate/kubernetes.md explains how to install, change and back up a release.
 
-# The image that the Dockerfile builds, by default cellserver:0.7.0. Give its whole name, or a map with any of
+# The image that the Dockerfile builds, by default cellserver:0.8.0. Give its whole name, or a map with any of
 # registry, repository, tag, digest and pullPolicy. global.imageRegistry replaces the registry of a map.
 image: null
 imagePullSecrets: [] # in addition to global.imagePullSecrets

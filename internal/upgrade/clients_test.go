@@ -145,6 +145,7 @@ var clientReleases = []struct {
 	{"0.4.0", withoutCycles, nil, []clientCall{{"check off 1 api", "failed"}}},
 	{"0.5.0", "6c4dbd8", callsSinceReservations, []clientCall{{"check off 1 api", "over"}}},
 	{"0.6.0", "8be4364", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
+	{"0.7.0", "5b619c79", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 }
 
 // TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,21 +23,28 @@ import (
 const clusterArgs = "--cluster-enabled yes --cluster-node-timeout 600000 --cluster-replica-no-failover yes " +
 	"--appendonly yes --appendfsync always"
 
+// failoverArgs start a node that takes over from a lost master.
+const failoverArgs = "--cluster-enabled yes --cluster-node-timeout 2000 --appendonly yes --strict-load yes"
+
 type storedNode struct {
 	dir  string
 	port int
 	want []string
 }
 
+func storedCluster(t *testing.T, release, name string) (nodes []storedNode) {
+	for i := range 3 {
+		dir, want := fixture(t, release, fmt.Sprint(name, i))
+		nodes = append(nodes, storedNode{dir, testenv.FreePort(t), want})
+	}
+	return nodes
+}
+
 // TestClusterDirectories opens a cluster of two masters and a replica.
 func TestClusterDirectories(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "node0", func(t *testing.T, release string) {
-		var nodes []storedNode
-		for i := range 3 {
-			dir, want := fixture(t, release, fmt.Sprint("node", i))
-			nodes = append(nodes, storedNode{dir, testenv.FreePort(t), want})
-		}
+		nodes := storedCluster(t, release, "node")
 		moveToOwnPorts(t, nodes)
 		// One at a time, so that each node answers from its own files and not from its master.
 		for i, node := range nodes {
@@ -48,9 +56,30 @@ func TestClusterDirectories(t *testing.T) {
 	})
 }
 
+// TestClusterAfterCleanStop starts only the two replicas. One of them can take over because the
+// release has sealed its files as complete.
+func TestClusterAfterCleanStop(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, "stopped0", func(t *testing.T, release string) {
+		nodes := storedCluster(t, release, "stopped")
+		moveToOwnPorts(t, nodes[1:])
+		var replicas []*client
+		for _, node := range nodes[1:] {
+			replicas = append(replicas, start(t, node.dir, node.port, strings.Fields(failoverArgs)...))
+		}
+		var master int
+		waitFor(t, "a replica to take over", func() bool {
+			master = slices.IndexFunc(replicas, func(c *client) bool { return c.try("GET", "counter").Err() == nil })
+			return master >= 0
+		})
+		compare(t, replicas[master].keys(0), nodes[0].want)
+	})
+}
+
 // moveToOwnPorts replaces the stored addresses, which a server would dial although the test does not
 // own them. It connects the members in memory and lets them agree on new ones. That takes an election
-// and a replay of the stored raft logs, so the map that they save comes from those logs.
+// and a replay of the stored raft logs, so the map that they save comes from those logs. A node
+// that is not given stays closed, and gets a port on which nothing listens.
 func moveToOwnPorts(t *testing.T, nodes []storedNode) {
 	var byID sync.Map
 	dial := func(_ context.Context, to *cluster.Node) (net.Conn, error) {
@@ -87,6 +116,14 @@ func moveToOwnPorts(t *testing.T, nodes []storedNode) {
 		_, id := member.Map()
 		byID.Store(id, member)
 		members, ports[id] = append(members, member), node.port
+	}
+	stored, _ := members[0].Map()
+	for _, node := range stored.Nodes() {
+		if ports[node.ID] == 0 {
+			ports[node.ID] = testenv.FreePort(t)
+			move := &cluster.Change{Action: cluster.Address, Joins: &cluster.Node{ID: node.ID, Host: "127.0.0.1", Port: ports[node.ID]}}
+			waitFor(t, "a leader", func() bool { return members[0].Change(move) == nil })
+		}
 	}
 	for _, member := range members {
 		for id, port := range ports {

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -78,17 +79,22 @@ func startBinary(t *testing.T, binary, dir, args string) *client {
 	cmd := testenv.Command(binary, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
 	check(t, cmd.Start())
+	interrupt := sync.OnceFunc(func() { check(t, cmd.Process.Signal(os.Interrupt)) })
 	t.Cleanup(func() {
-		check(t, cmd.Process.Signal(os.Interrupt))
+		interrupt()
 		check(t, cmd.Wait())
 	})
-	return connect(t, port)
+	c := connect(t, port)
+	c.interrupt = interrupt
+	return c
 }
 
 type client struct {
 	t    *testing.T
 	conn *respclient.Conn
 	port string
+
+	interrupt func() // asks a release's binary to stop
 }
 
 // connect waits until a server has loaded its files.

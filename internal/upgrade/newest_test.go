@@ -28,6 +28,22 @@ func TestSnapshotBesideOldAOFIsNoConflict(t *testing.T) {
 	}
 }
 
+// Only the snapshot's record of its AOF tells a start which file to load, and whether the AOF was on.
+func TestSnapshotThatNamesItsAOF(t *testing.T) {
+	t.Parallel()
+	for name, args := range map[string][]string{"snapshot-with-aof": nil, "snapshot-after-aof": {"--appendonly", "yes"}} {
+		eachRelease(t, name, func(t *testing.T, release string) {
+			dir, want := fixture(t, release, name)
+			c := start(t, dir, testenv.FreePort(t), args...)
+			compare(t, c.databases(), want)
+			containsAll(t, c.directives(), []string{`appendonly "yes"`})
+			if hasUnloadedSnapshot(dir) {
+				t.Errorf("%s was taken for a conflict", name)
+			}
+		})
+	}
+}
+
 // 0.6.0 ignores the AOF if appendonly is not set, and so leaves two files with different keys.
 func TestFilesAfterOldServerForgotItsAOF(t *testing.T) {
 	testenv.SkipUnlessAll(t)

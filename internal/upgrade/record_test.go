@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/oldrelease"
 )
 
-var (
-	releaseFlag = flag.String("release", "", "commit of the release, which names its folder in testdata")
-	binaryFlag  = flag.String("binary", "", "absolute path of the release's binary")
-)
+var releaseFlag = flag.String("release", "", "commit of the release, which names its folder in testdata")
 
 // isFirstRelease reports whether the binary is the one without windows and clusters.
 func isFirstRelease() bool { return *releaseFlag == "ee97e0c" }
@@ -32,6 +32,10 @@ func hasBilling() bool { return hasPolicies() && *releaseFlag != withoutCycles }
 
 // hasTickets reports whether the binary has tickets, places and top-ups with a period.
 func hasTickets() bool { return hasBilling() && *releaseFlag != "6c4dbd8" }
+
+// hasResets reports whether the binary has stored resets, snapshots that name their AOF, password
+// files, and the seals that a cluster leaves at a clean stop.
+func hasResets() bool { return hasTickets() && *releaseFlag != "8be4364" }
 
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
@@ -71,6 +75,12 @@ func TestRecord(t *testing.T) {
 	if hasTickets() {
 		t.Run("tickets", recordTickets)
 	}
+	if hasResets() {
+		t.Run("resets", recordResets)
+		t.Run("snapshots", recordSnapshotsBesideAOF)
+		t.Run("passwords", recordPasswords)
+		t.Run("stopped", recordStoppedCluster)
+	}
 }
 
 func recordPolicies(t *testing.T) {
@@ -85,6 +95,30 @@ func recordBilling(t *testing.T) {
 func recordTickets(t *testing.T) {
 	setClock(t, fixtureDir(t, "tickets"))
 	recordCallers(t, "tickets", ticketFile, func(c *client) { c.script(ticketCommands...) }, (*client).checkTickets)
+}
+
+func recordResets(t *testing.T) {
+	setClock(t, fixtureDir(t, "resets"))
+	recordCallers(t, "resets", ticketFile, (*client).fillResets, (*client).checkResets)
+}
+
+func recordSnapshotsBesideAOF(t *testing.T) {
+	for name, commands := range map[string][]string{
+		"snapshot-with-aof":  {"SET a 1", "SAVE"},
+		"snapshot-after-aof": {"SET a 1", "SET b 1", "CONFIG SET appendonly no", "DEL a", "SET b 2", "SAVE"},
+	} {
+		c := startRelease(t, name, "--appendonly yes --appendfsync always")
+		c.script(commands...)
+		write(t, name, "want.txt", c.databases()...)
+	}
+}
+
+func recordPasswords(t *testing.T) {
+	write(t, "passwords", "cellserver.conf", "user app on ~* +ping", "password-dir secret", "masteruser app")
+	for name, password := range map[string]string{"app": "new", "app-previous": "old", "default": " with spaces\n", "default-previous": ""} {
+		check(t, os.WriteFile(filepath.Join(fixtureDir(t, "passwords/secret"), name), []byte(password), 0o644))
+	}
+	write(t, "passwords", "want.txt", startRelease(t, "passwords", "cellserver.conf").logins()...)
 }
 
 // recordCallers records a policy file, and what fill stores under it.
@@ -157,6 +191,33 @@ func recordCluster(t *testing.T) {
 	}
 }
 
+// recordStoppedCluster stops a master and its two replicas at once.
+func recordStoppedCluster(t *testing.T) {
+	var nodes []*client
+	for i := range 3 {
+		nodes = append(nodes, startRelease(t, fmt.Sprint("stopped", i), failoverArgs))
+	}
+	master := nodes[0]
+	master.script("CLUSTER ADDSLOTSRANGE 0 16383")
+	for _, replica := range nodes[1:] {
+		replica.script("CLUSTER MEET 127.0.0.1 "+master.port, "CLUSTER REPLICATE "+master.do("CLUSTER", "MYID").Text)
+		replica.await("master_link_status:up", "INFO")
+	}
+	for _, c := range nodes {
+		c.await("cluster_state:ok", "CLUSTER", "INFO")
+	}
+	time.Sleep(5 * time.Second) // for the replicas to become voters, which no command shows
+	master.script("CL.THROTTLE gcra 0 1 " + longPeriod)
+	master.fillStrings("")
+	master.script("WAIT 2 0")
+	for i := range nodes {
+		write(t, fmt.Sprint("stopped", i), "want.txt", master.keys(0)...)
+	}
+	for _, c := range slices.Backward(nodes) {
+		c.interrupt()
+	}
+}
+
 // longPeriod is 180 years in seconds.
 const longPeriod = "5680000000"
 
@@ -224,5 +285,5 @@ func write(t *testing.T, name, file string, lines ...string) {
 // startRelease runs the binary until the test ends. The fixture is its working directory, so that
 // no absolute path gets into the files.
 func startRelease(t *testing.T, name, args string) *client {
-	return startBinary(t, *binaryFlag, fixtureDir(t, name), args)
+	return startBinary(t, oldrelease.Server(t, *releaseFlag), fixtureDir(t, name), args)
 }

@@ -44,6 +44,7 @@ func TestRestoredPolicies(t *testing.T) {
 	t.Parallel()
 	for name, verify := range map[string]func(*client){
 		"policies": (*client).checkPolicies, "billing": (*client).checkBilling, "tickets": (*client).checkTickets,
+		"resets": (*client).checkResets,
 	} {
 		eachRelease(t, name, func(t *testing.T, release string) {
 			dir, _ := fixture(t, release, name)

@@ -55,6 +55,13 @@ func TestNumberIsAboveAllReleases(t *testing.T) {
 
 func TestReleasesAreGuarded(t *testing.T) {
 	all := releases(t)
+	var table []release
+	for _, row := range regexp.MustCompile(`(?m)^\| ([\d.]+) \| (\w+) \|`).FindAllStringSubmatch(read(t, "CONTRIBUTING.md"), -1) {
+		table = append(table, release{row[1], row[2]})
+	}
+	if !slices.Equal(table, all) {
+		t.Errorf("CONTRIBUTING.md has the releases %v, and the changelog %v", table, all)
+	}
 	for _, r := range all {
 		if _, err := os.Stat("../upgrade/testdata/" + r.commit); err != nil {
 			t.Errorf("release %s has no fixtures: %v", r.number, err)
@@ -62,7 +69,7 @@ func TestReleasesAreGuarded(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"internal/oldrelease/oldrelease.go": fmt.Sprintf("Last = %q", all[0].commit),
-		"CONTRIBUTING.md":                   fmt.Sprintf("the last release is %s (%s)", all[0].commit, all[0].number),
+		"internal/upgrade/clients_test.go":  fmt.Sprintf("{%q, %q,", all[0].number, all[0].commit),
 	} {
 		if !strings.Contains(read(t, path), want) {
 			t.Errorf("%s lacks %q", path, want)
