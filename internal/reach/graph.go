@@ -16,12 +16,23 @@ const (
 	everything = "*"
 )
 
-// A graph has the module's packages, by folder.
+// A scope says how far a file reaches. The package's comment describes each.
+type scope string
+
+const (
+	own     scope = "own"
+	imports scope = "imports"
+	subject scope = "subject"
+)
+
+// A graph has the module's packages and the other folders with tests, by folder.
 type graph map[string]goPackage
 
 type goPackage struct {
 	ImportPath                                  string
 	Deps, TestImports, XTestImports, EmbedFiles []string
+
+	tests testIndex // only for folders with a rule
 }
 
 func load(root string) (graph, error) {
@@ -39,26 +50,38 @@ func load(root string) (graph, error) {
 		}
 		g[strings.TrimPrefix(p.ImportPath, module)] = p
 	}
+	for folder := range rules {
+		p := g[folder]
+		p.tests, err = indexTests(os.DirFS(path.Join(root, folder)))
+		if err != nil {
+			return nil, err
+		}
+		g[folder] = p
+	}
 	return g, nil
 }
 
-// reachedBy returns the sorted folders whose tests a file can affect. The file may have been deleted.
-func (g graph) reachedBy(file string, importsOnly bool) (folders []string) {
+// reachedBy returns the sorted folders whose tests must run for a file. The file may have been deleted.
+func (g graph) reachedBy(file string, s scope) (folders []string) {
 	owner, compiled := g.ownerOf(file)
-	if owner != "" {
-		folders = append(folders, owner)
-	}
-	for folder, p := range g {
-		if compiled && g.links(slices.Concat([]string{folder}, p.TestImports, p.XTestImports), owner) {
-			folders = append(folders, folder)
-		}
-	}
 	known := owner != "" || isIn(checkedAlways, file)
-	for folder, r := range rules {
-		reads := owner == "" && isIn(r.reads, file)
-		starts := compiled && g.links(r.starts, owner)
+	for folder, p := range g {
+		r := rules[folder]
+		reads := owner == "" && (isIn(r.reads, file) || p.tests.readersOf(file) != nil)
 		known = known || reads
-		if !importsOnly && (reads || starts) {
+		linked := compiled && g.links(slices.Concat([]string{folder}, p.TestImports, p.XTestImports), owner)
+		var reached bool
+		switch s {
+		case own:
+			reached = compiled && strings.HasPrefix(owner, folder+"/internal/")
+		case imports:
+			reached = linked
+		case subject:
+			started := compiled && g.links(r.starts, owner)
+			unrelated := r.subject != nil && g.links([]string{cellserver}, owner) && !isIn(r.subject, file)
+			reached = reads || (linked || started) && !unrelated
+		}
+		if reached || folder == owner {
 			folders = append(folders, folder)
 		}
 	}
@@ -66,7 +89,7 @@ func (g graph) reachedBy(file string, importsOnly bool) (folders []string) {
 		return []string{everything}
 	}
 	slices.Sort(folders)
-	return slices.Compact(folders)
+	return folders
 }
 
 // ownerOf returns the package that a file belongs to, if any, and whether its importers get the file too.

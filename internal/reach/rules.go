@@ -3,7 +3,11 @@ package main
 // A rule has what the tests in a folder depend on without importing it.
 type rule struct {
 	starts []string // packages that they build into programs
-	reads  []string // files and folders that belong to no package
+	reads  []string // files and folders that belong to no package; pages in docs are found by their names
+
+	// subject, if set, has the only parts of the cellserver program whose changes select these tests.
+	// It is for slow tests of something else, which other changes leave to a slice.
+	subject []string
 }
 
 const (
@@ -11,38 +15,57 @@ const (
 	cellgate   = "cmd/cellgate"
 )
 
+// ofLibraries has what shapes the replies and keys that our libraries rely on.
+var ofLibraries = []string{"server/internal/policycmd", "internal/policy", "internal/policykey", "internal/notation", "internal/version"}
+
 // rules has the folders with tests beyond the default level, which always runs whole.
 var rules = map[string]rule{
-	"bench/compare":      {starts: []string{cellserver, cellgate}, reads: []string{"docs/performance.md", "bench/README.md"}},
+	"bench/compare":      {starts: []string{cellserver, cellgate}, reads: []string{"bench/README.md"}, subject: []string{cellserver}},
 	"internal/faulttest": {starts: []string{cellserver}},
 	"internal/upgrade":   {reads: []string{"clients/node", "compat_test/clients"}},
-	"server":             {starts: []string{cellserver}, reads: []string{"docs", "deploy", "cellserver.conf", "clients/testdata"}},
+	"server":             {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
 
-	"server/internal/web/consoletest": {reads: []string{"docs", "deploy"}},
+	"server/internal/web/consoletest": {
+		reads:   []string{"deploy"},
+		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info"},
+	},
 
-	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "clients/testdata", "docs", "deploy/policies.conf"}},
-	"clients/python": {starts: []string{cellserver}, reads: []string{"clients/python", "clients/testdata", "docs", "deploy/policies.conf"}},
+	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
+	"clients/python": {starts: []string{cellserver}, reads: []string{"clients/python", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
 
-	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "compat_test/clients"}},
-	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"docs", "deploy", "cellserver.conf"}},
+	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "compat_test/clients"}},
+	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "cellserver.conf"}},
 	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"compat_test/CLAIMS.md"}},
 	"compat_test/replication": {starts: []string{cellserver}, reads: []string{"compat_test/clients"}},
 	"compat_test/clients": {
 		starts: []string{cellserver, cellgate},
-		reads:  []string{"docs", "deploy", "compat_test/CLAIMS.md", "compat_test/clients", "clients/node", "clients/python/src"},
+		reads:  []string{"deploy", "compat_test/CLAIMS.md", "compat_test/clients", "clients/node", "clients/python/src"},
+		subject: []string{
+			"resp", "command", "script", "server/internal/cmdinfo", "server/internal/clustercmd", "server/internal/relay",
+			"server/standalone.go", "server/standaloneconn.go", "server/cmd_connection.go", "server/cmd_client.go", "server/redirect.go",
+		},
 	},
 	"compat_test/library": {
 		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit"},
-		reads:  []string{"docs", "deploy", "clients/testdata", "clients/node", "clients/python"},
+		reads:  []string{"deploy", "clients/testdata", "clients/node", "clients/python"},
 	},
 	"compat_test/deploy": {
 		starts: []string{cellserver, cellgate, "limiter/httplimit"},
 		reads: []string{
-			"docs", "deploy", "clients/node", "clients/python", "README.md", "CHANGELOG.md", "LICENSE", "Makefile",
+			"deploy", "clients/node", "clients/python", "README.md", "LICENSE", "Makefile",
 			"Dockerfile", "cellserver.conf", ".ci/dist", ".gitignore", ".dockerignore",
+		},
+		subject: []string{
+			cellserver, "acl", "config", "cluster", "topology", "server/health.go", "server/maxmemory.go",
+			"internal/cgroup", "internal/container", "internal/lifecycle", "internal/rediscli", "internal/restore", "internal/version",
+			"server/internal/metrics", "server/internal/nodelist", "server/internal/passwords", "server/internal/peer", "server/internal/process",
 		},
 	},
 }
 
-// checkedAlways are the files that only the linters and the default level look at.
-var checkedAlways = []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "staticcheck.conf", "bench/clients", "clients/README.md"}
+// checkedAlways are the files that only the linters and the default level look at, but for the pages
+// that tests name.
+var checkedAlways = []string{
+	"docs", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md",
+	"staticcheck.conf", "bench/clients", ".github", ".ci/apidiff", ".ci/publish", ".ci/release", ".ci/stress",
+}

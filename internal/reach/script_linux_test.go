@@ -10,20 +10,23 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// smallRepository commits this command and three packages, of which b imports a. The last commit is
-// empty and years later, so nothing counts as changed.
+// smallRepository commits this command and three packages, of which b imports a. That commit has
+// passed a landing. All of stage race is in slice 6.
 const smallRepository = `
 mkdir -p a b c internal/reach
-cp "$0"/internal/reach/{main,graph,rules}.go internal/reach
+cp "$0"/internal/reach/{main,graph,pages,rules}.go internal/reach
 grep -E '^(module|go) ' "$0/go.mod" >go.mod
 for name in a b c; do echo "package $name" >$name/doc.go; done
 echo 'import _ "` + module + `a"' >>b/doc.go
 commit() { git add . && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test; }
 git init -q
-GIT_COMMITTER_DATE=2020-01-01T00:00:00Z commit
 commit
 asked_for= stage=race CELLSERVER_BASE=
 source "$0/.ci/changes.sh"
+begin() { XDG_CACHE_HOME=$PWD/.git begin_landing; }
+land() { begin >/dev/null; record_landing; }
+land
+change() { echo >>$1/doc.go; commit; }
 `
 
 // TestSelection runs the shell functions of .ci/run, from a change in git to the selected packages.
@@ -43,10 +46,23 @@ func TestSelection(t *testing.T) {
 		"a base":       {"echo >>a/doc.go; commit; echo >>c/doc.go; commit; CELLSERVER_BASE=HEAD~", "", "./c"},
 		"a wrong base": {"CELLSERVER_BASE=missing", "missing", ""},
 		"broken code":  {"echo broken >a/doc.go", "go list", ""},
+
+		"none has passed":          {`rm -r "$landings"`, "every file counts", "./a ./b ./c"},
+		"a pass":                   {"change a; land; change c", "slice: 4", "./c"},
+		"a failure":                {"change b; begin >/dev/null; change c", "slice: 3", "./b ./c"},
+		"a pass with edits":        {"change b; echo >>c/doc.go; land; git checkout -q c", "", "./b"},
+		"edits during a pass":      {"change b; begin; change c; record_landing", "", "./b ./c"},
+		"a pass from a given base": {"change b; CELLSERVER_BASE=HEAD land", "", "./b"},
+		"another branch":           {"change b; land; git reset -q --hard HEAD~; change c", "", "./c"},
+		"a page":                   {"touch SECURITY.md", "slice: none", "none"},
+		"after a page":             {"touch SECURITY.md; commit; land; change c", "slice: 3", "./c"},
+		"its slice":                {"for _ in 3 4 5; do change c; land; done; change c", "runs ./a in slice 6", "./a ./b ./c"},
+		"a whole round":            {"for _ in $(seq 3 $slices); do change c; land; done; change c", "slice: 1\n", "./c"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			script := smallRepository + test.change + `
-				if select_reached ./a ./b ./c; then echo "selected: ${selected[*]}"; else echo "selected: none"; fi`
+				begin
+				if select_reached subject ./a ./b ./c; then echo "selected: ${selected[*]}"; else echo "selected: none"; fi`
 			shell := testenv.Command(realredis.Tool(t, "bash"), "-euo", "pipefail", "-c", script, absolute)
 			shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
 			output, err := shell.CombinedOutput()
