@@ -1,0 +1,60 @@
+# Gives .ci/run the machine that it asks for. The other workflows call this one.
+name: Run
+
+on:
+  workflow_call:
+    inputs:
+      part:
+        description: A part of .ci/run full, or nothing for a landing
+        type: string
+        default: ""
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: rust:1.95-bookworm # Debian 12, as root
+      options: --init --shm-size 1g # tests wait for orphans to go, and run Chromium
+    env:
+      PART: ${{ inputs.part }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # tests build earlier releases
+          persist-credentials: false
+      - name: Let root use the runner's checkout
+        run: git config --system --add safe.directory '*'
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Keep builds and tools
+        if: inputs.part == ''
+        uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/cellserver-clients
+            ~/.cache/cellserver-peers
+            ~/go/pkg/mod
+          key: tools-${{ hashFiles('go.sum', '.ci/*', 'internal/version/doc.go') }}
+      # A pull request can read the records of main, but cannot add to them.
+      - name: Keep the record of the commits that have passed
+        if: inputs.part == ''
+        uses: actions/cache@v5
+        with:
+          path: ~/.cache/cellserver-landings
+          key: landings-${{ github.sha }}
+          restore-keys: landings-
+      - run: .ci/run ${PART:+full "$PART"}
