@@ -102,6 +102,14 @@ func recordResets(t *testing.T) {
 	recordCallers(t, "resets", ticketFile, (*client).fillResets, (*client).checkResets)
 }
 
+// fillResets resets a caller with so many open tickets that the server stores the time of the reset.
+func (c *client) fillResets() {
+	for i := range 300 {
+		c.script(fmt.Sprintf("CL.RESERVE before%d 86400000 acme tokens 3", i))
+	}
+	c.script("CL.RESET acme", "CL.CHECK acme tokens 100", "CL.RESERVE after 86400000 acme tokens 50")
+}
+
 func recordSnapshotsBesideAOF(t *testing.T) {
 	for name, commands := range map[string][]string{
 		"snapshot-with-aof":  {"SET a 1", "SAVE"},

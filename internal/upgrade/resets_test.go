@@ -1,20 +1,11 @@
 package upgrade
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
 )
-
-// fillResets resets a caller with so many open tickets that the server stores the time of the reset.
-func (c *client) fillResets() {
-	for i := range 300 {
-		c.script(fmt.Sprintf("CL.RESERVE before%d 86400000 acme tokens 3", i))
-	}
-	c.script("CL.RESET acme", "CL.CHECK acme tokens 100", "CL.RESERVE after 86400000 acme tokens 50")
-}
 
 // checkResets requires that only the ticket from after the reset refunds anything.
 func (c *client) checkResets() {
