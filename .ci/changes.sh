@@ -3,6 +3,7 @@
 # A failure of git or go ends the run, since it is no reason to skip anything.
 
 slices=8
+latest_start_minutes=45 # of an extra stage, so that a landing ends within the hour
 
 # slice_of [./FOLDER] prints the slice in which this stage runs a package, whatever has changed. Each
 # takes a few minutes. The last line leaves nothing without a slice.
@@ -10,11 +11,11 @@ slice_of() {
   case $stage:${1:-} in
     all:./compat_test/clients) echo 1 ;;
     all:./compat_test/deploy | all:./bench/* | all:*/consoletest) echo 2 ;;
-    all:*) echo 3 ;;
-    clients:*) echo 4 ;;
+    all:* | foreign_vet:*) echo 3 ;;
+    clients:* | bench:*) echo 4 ;;
     peers:*) echo 5 ;;
     race:*) echo 6 ;;
-    fuzz:* | invariants:*) echo 7 ;;
+    fuzz:*) echo 7 ;;
     *) echo 8 ;;
   esac
 }
@@ -117,4 +118,22 @@ is_due() {
     return 1
   fi
   echo "runs because ${found%%$'\n'*} has changed"
+}
+
+# is_too_late STAGE reports whether a landing has no time left for a stage outside its slice, and says so.
+is_too_late() {
+  local stage=$1
+  [[ -z $asked_for ]] && ((SECONDS >= latest_start_minutes * 60)) && ! in_slice '' &&
+    echo "== $stage is left to slice $(slice_of ''), since $latest_start_minutes minutes have passed; .ci/run $stage runs it anyway"
+}
+
+# some_tests FOLDER lists the tests of a quarter of its files, which rotates with the slice, those of
+# the changed test files, and those of NAME*_test.go for each changed NAME.go.
+some_tests() {
+  local file other changed=
+  [[ -z $base ]] || changed=$(changed_files ":(glob)$1/*.go") || exit
+  for file in "$1"/*_test.go; do
+    if (($(cksum <<<"$file" | cut -d ' ' -f 1) % 4 == slice % 4)); then echo "$file"; fi
+    for other in $changed; do [[ $file != "${other%.go}"* ]] || echo "$file"; done
+  done | sort -u | xargs -r sed -nE 's/^func ((Test|Fuzz|Example)\w*).*/\1/p'
 }

@@ -29,14 +29,20 @@ land
 change() { echo >>$1/doc.go; commit; }
 `
 
-// TestSelection runs the shell functions of .ci/run, from a change in git to the selected packages.
-func TestSelection(t *testing.T) {
-	testenv.SkipUnlessAll(t)
+func runInSmallRepository(t *testing.T, script string) ([]byte, error) {
 	realredis.Tool(t, "git")
 	absolute, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
+	shell := testenv.Command(realredis.Tool(t, "bash"), "-euo", "pipefail", "-c", smallRepository+script, absolute)
+	shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
+	return shell.CombinedOutput()
+}
+
+// TestSelection runs the shell functions of .ci/run, from a change in git to the selected packages.
+func TestSelection(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	for name, test := range map[string]struct{ change, says, selects string }{
 		"nothing":      {"", "anyway): ./a ./b ./c", "none"},
 		"committed":    {"echo >>a/doc.go; commit", "runs ./b because a/doc.go has changed", "./a ./b"},
@@ -60,16 +66,35 @@ func TestSelection(t *testing.T) {
 		"a whole round":            {"for _ in $(seq 3 $slices); do change c; land; done; change c", "slice: 1\n", "./c"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			script := smallRepository + test.change + `
+			output, err := runInSmallRepository(t, test.change+`
 				begin
-				if select_reached subject ./a ./b ./c; then echo "selected: ${selected[*]}"; else echo "selected: none"; fi`
-			shell := testenv.Command(realredis.Tool(t, "bash"), "-euo", "pipefail", "-c", script, absolute)
-			shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull)
-			output, err := shell.CombinedOutput()
+				if select_reached subject ./a ./b ./c; then echo "selected: ${selected[*]}"; else echo "selected: none"; fi`)
 			said, selected, _ := strings.Cut(strings.TrimSpace(string(output)), "selected: ")
 			if selected != test.selects || !strings.Contains(said, test.says) || (err != nil) != (test.selects == "") {
 				t.Errorf("want %q and the selection %q, got %v:\n%s", test.says, test.selects, err, output)
 			}
 		})
+	}
+}
+
+// TestRotation counts in how many of the slices something runs.
+func TestRotation(t *testing.T) {
+	const setUp = `for name in one two three; do echo "func Test_$name() {}" >a/${name}_more_test.go; done
+		commit; land; begin >/dev/null
+		count() { for slice in $(seq $slices); do "$@"; done | sort | uniq -c | xargs; }
+		starts() { is_too_late "$1" >/dev/null || echo "$1"; }
+	`
+	for script, want := range map[string]string{
+		"count some_tests a":                              "2 Test_one 2 Test_three 2 Test_two",
+		"touch a/two.go; count some_tests a":              "2 Test_one 2 Test_three 8 Test_two",
+		"echo >>a/one_more_test.go; count some_tests a":   "8 Test_one 2 Test_three 2 Test_two",
+		"count starts peers":                              "8 peers",
+		"SECONDS=3000; count starts peers":                "1 peers",
+		"SECONDS=3000; count starts new":                  "1 new",
+		"SECONDS=3000 asked_for=full; count starts peers": "8 peers",
+	} {
+		if output, err := runInSmallRepository(t, setUp+script); err != nil || string(output) != want+"\n" {
+			t.Errorf("%s: got %q (%v), want %q", script, output, err, want)
+		}
 	}
 }
