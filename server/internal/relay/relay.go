@@ -185,6 +185,9 @@ func (r *Relay) reserve(client *Client, bytes int64) error {
 	r.stats.Waiting++
 	r.stats.MemoryBytes += bytes
 	r.running.Add(1)
+	if r.stats.Open == 1 && r.route.Load().kind == noMaster {
+		r.Wake() // a relay without clients does not probe
+	}
 	return nil
 }
 

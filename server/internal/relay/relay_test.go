@@ -29,6 +29,7 @@ type fixture struct {
 	t            *testing.T
 	port, master net.Listener
 	masterIsGone atomic.Bool
+	isUntrusted  atomic.Bool
 }
 
 func must[T any](value T, err error) T {
@@ -46,7 +47,7 @@ func newFixture(t *testing.T, on network.Network) *fixture {
 	views := map[bool]*cluster.View{false: cluster.NewView(full, "", cluster.Rules{}), true: cluster.NewView(empty, "", cluster.Rules{})}
 	f.Relay = New(Options{
 		Config: func() *config.Config { return c }, Network: on, Warn: t.Logf,
-		Map:            func() Map { return Map{View: views[f.masterIsGone.Load()], IsTrusted: true} },
+		Map:            func() Map { return Map{View: views[f.masterIsGone.Load()], IsTrusted: !f.isUntrusted.Load()} },
 		Admit:          func(*Client) error { return nil },
 		MaxConnections: func() int { return 100 },
 		MaxBytes:       2 * connectionBytes,
@@ -103,6 +104,22 @@ func TestNothingIsSentBeforeTheMasterAccepts(t *testing.T) {
 		fmt.Fprint(link, "reply")
 		link.Close()
 		f.expectAll(client, "reply")
+	})
+}
+
+// A node that has just started has no route, and does not trust its map.
+func TestFirstClientStartsTheSearch(t *testing.T) {
+	inFakeTime(t, func(f *fixture) {
+		f.masterIsGone.Store(true)
+		time.Sleep(routeInterval + time.Millisecond)
+		f.isUntrusted.Store(true)
+		began, client := time.Now(), f.dial()
+		f.answer("+OK").Close() // the probe
+		f.answer("+OK").Close()
+		f.expectAll(client, "")
+		if took := time.Since(began); took > routeInterval/10 {
+			f.t.Errorf("the client waited for %v", took)
+		}
 	})
 }
 
