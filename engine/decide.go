@@ -25,10 +25,11 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
 		return err
 	}
-	markUse(entry, decision)
+	e.recent.Note(key.Hash)
 	switch {
 	case quantity <= 0: // it looks, or gives back
 	case decision.Limited:
+		markRefused(entry, decision)
 		e.countRefused(key)
 	default:
 		e.countAllowed(key, quantity)
@@ -39,10 +40,12 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		table.Delete(key.Hash, key.Bytes)
 		e.deleted(key)
 	case gcra.Store:
+		e.level = levelAfter(decision)
 		if entry.Exists() {
+			entry.Mark(useOf(e.level))
 			*entry.Value() = decision.TAT
 		} else {
-			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now)
+			table.InsertMarked(key.place, key.Hash, key.Bytes, decision.TAT, e.now, useOf(e.level))
 		}
 		e.decided(key, limit, quantity, stored, decision)
 	}
@@ -80,7 +83,7 @@ func (e *Engine) Take(key *Key, limit *gcra.Limit, quantity int64, decision *gcr
 	if err != nil {
 		return err
 	}
-	markUse(entry, decision)
+	e.noteDecision(key, entry, decision)
 	e.carryOut(key, entry, limit, min(quantity, max(1, decision.Taken)), decision)
 	return nil
 }
@@ -97,7 +100,7 @@ func (e *Engine) Debit(key *Key, limit *gcra.Limit, quantity int64, decision *gc
 	if err != nil {
 		return err
 	}
-	markUse(entry, decision)
+	e.noteDecision(key, entry, decision)
 	e.carryOut(key, entry, limit, quantity, decision)
 	return nil
 }
@@ -118,7 +121,7 @@ func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64
 	if err != nil {
 		return err
 	}
-	markUse(entry.Entry, decision)
+	e.noteDecision(key, entry.Entry, decision)
 	e.count(key, quantity, decision)
 	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
@@ -136,7 +139,7 @@ func (e *Engine) Schedule(key *Key, limit *gcra.Limit, quantity, maxWaitMillis i
 	if err != nil {
 		return err
 	}
-	markUse(entry, decision)
+	e.noteDecision(key, entry, decision)
 	e.carryOut(key, entry, limit, quantity, decision)
 	return nil
 }
@@ -148,7 +151,7 @@ func (e *Engine) decideOnTAT(key *Key, limit *gcra.Limit, quantity int64, decisi
 		err = gcra.Decide(stored, e.now, limit, quantity, decision)
 	}
 	if err == nil {
-		markUse(entry, decision)
+		e.noteDecision(key, entry, decision)
 	}
 	return entry, err
 }
@@ -187,6 +190,7 @@ func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, qua
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
+		e.level = levelAfter(decision)
 		if before, lives := e.put(key, entry, decision.TAT); lives {
 			e.decided(key, limit, quantity, before, decision)
 		}

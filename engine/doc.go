@@ -48,18 +48,18 @@
 // # The order of eviction
 //
 // The server packs its tables from 99% of maxmemory on, and evicts or refuses only after that. Package
-// keyspace says how a key's second use protects it. Decisions, probes, writes, GET, MGET and TOUCH
-// count as uses. CL.INSPECT, TTL, EXISTS and SCAN do not, nor does a GET under CLIENT NO-TOUCH.
+// internal/eviction says which keys go. Decisions, probes, writes, GET, MGET and TOUCH count as uses.
+// CL.INSPECT, TTL, EXISTS and SCAN do not, nor does a GET under CLIENT NO-TOUCH.
 //
-// Of open and settled tickets, those that take more memory go. They are chosen by samples, so this
+// Tickets are evicted only beyond their quarter, except that the random order takes settled ones too. Of
+// open and settled tickets, those that take more memory go. A ticket has the level of its callers' most
+// spent limit, and stays if most tickets have a lower one. The others are chosen by samples, so this
 // order is not exact:
 //
 //  1. Open tickets that were neither opened nor renewed in the last ten minutes.
-//  2. The tickets of an organisation or caller that has most of them, the oldest first.
-//  3. The oldest open tickets, or the settled tickets that expire soonest.
-//
-// Within their quarter, open tickets are never evicted, and settled tickets are evicted like any key
-// that was used once.
+//  2. The open tickets of the policy that has most of them.
+//  3. Among those, or among settled ones, the tickets of an organisation or caller that has most of them.
+//  4. Among those, the oldest open tickets, or the settled tickets that expire soonest.
 //
 // # Files
 //
@@ -68,5 +68,6 @@
 //	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
 //	strings.go value.go                   the second table; both tables as one
 //	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all
+//	level.go census.go evict.go           what a key has spent; what all take; evicting by both
 //	index.go tickets.go evicttickets.go   finding the counters of a caller, and its tickets; evicting tickets
 package engine

@@ -43,6 +43,9 @@ func (e *Engine) Detach(sink Effects) {
 func (e *Engine) setSinks(sinks fanOut) {
 	e.sinks, e.stringSinks = sinks, nil
 	for _, sink := range sinks {
+		if leveled, ok := sink.(levelSink); ok {
+			leveled.ReadLevelsFrom(&e.level)
+		}
 		stringSink, ok := sink.(StringEffects)
 		if !ok {
 			stringSink = tatsOnly{sink}

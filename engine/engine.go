@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/keyspace"
@@ -28,8 +29,10 @@ type Engine struct {
 	strings   [Databases]*keyspace.Strings // nil until the database has had one
 	indexes   [Databases]*index            // nil until the database has needed one
 	sweeps    [Databases]sweeps
-	eviction  eviction
-	now       int64 // Unix ns, the latest time given
+	eviction  evictionCursor
+	recent    eviction.Recent
+	level     eviction.Level // of the key that is being stored
+	now       int64          // Unix ns, the latest time given
 	stats     Stats
 	swaps     uint64  // of databases, ever
 	effects   Effects // is told of every change: the one sink, or all of them; nil: there is none
@@ -46,6 +49,8 @@ type Engine struct {
 
 	suffixes policykey.Suffixes
 	tickets  tickets
+	census   census
+	choice   choice
 
 	packedTable int // where Pack continues: twice the database, and 1 more for its strings
 
@@ -68,8 +73,8 @@ type Stats struct {
 	Evicted uint64 // live keys removed by Evict
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 
-	EvictedTickets uint64 // the open tickets among Evicted
-	EvictedBudgets uint64 // those of Evicted that had more than an hour left, except tickets
+	EvictedTickets uint64 // the tickets, open or settled, among Evicted
+	EvictedBudgets uint64 // the bans among Evicted, and the limits that were at least half spent
 }
 
 // Add adds the counters of another engine.
@@ -161,7 +166,7 @@ func (e *Engine) Get(key Key) (tatNanos int64, live bool) {
 // Touch is Get for a read that counts as a use of the key when keys are evicted.
 func (e *Engine) Touch(key Key) (tatNanos int64, live bool) {
 	if tatNanos, live = e.Get(key); live {
-		e.find(&key).Mark(keyspace.Reused)
+		e.recent.Note(key.Hash)
 	}
 	return tatNanos, live
 }
@@ -189,22 +194,23 @@ func (e *Engine) countLookup(storedNanos int64) {
 	}
 }
 
-// Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key, so a
-// replica learns which keys are busy.
-func (e *Engine) Store(key Key, tatNanos int64) {
+// Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key.
+func (e *Engine) Store(key Key, tatNanos int64) { e.StoreLeveled(key, tatNanos, eviction.Unknown) }
+
+// StoreLeveled is Store for a caller who knows the key's level.
+func (e *Engine) StoreLeveled(key Key, tatNanos int64, level eviction.Level) {
 	e.NoteKey(&key)
+	e.recent.Note(key.Hash)
+	e.level = level
 	entry := e.find(&key)
-	if entry.Exists() {
-		entry.Mark(keyspace.Reused)
-	}
 	if before, lives := e.put(&key, entry, tatNanos); lives {
 		e.sampleSettled(&key, before, tatNanos)
 		e.stored(&key, before, tatNanos)
 	}
 }
 
-// put is Store for a caller who has looked for the key's entry. If the key lives, the caller must
-// pass before on to stored or decided. It is tatNanos if a string was replaced.
+// put is Store for a caller who has looked for the key's entry and set e.level. If the key lives, the
+// caller must pass before on to stored or decided. It is tatNanos if a string was replaced.
 func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int64, lives bool) {
 	before = e.now
 	switch {
@@ -213,11 +219,12 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int
 		return before, false
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
+		entry.Mark(useOf(e.level))
 	default:
 		if e.mayBeString(key) && e.dropString(key) {
 			before = tatNanos
 		}
-		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now)
+		e.databases[key.DB].InsertMarked(key.place, key.Hash, key.Bytes, tatNanos, e.now, useOf(e.level))
 	}
 	return before, true
 }
@@ -286,7 +293,7 @@ func (e *Engine) Adopt(other *Engine) {
 	e.tickets, other.tickets = other.tickets, e.tickets
 	e.TellReclaimed(e.reclaimed)
 	other.TellReclaimed(other.reclaimed)
-	e.sweeps, e.eviction = [Databases]sweeps{}, eviction{}
+	e.sweeps, e.eviction = [Databases]sweeps{}, evictionCursor{}
 	e.Advance(other.now)
 	e.stats.Changes++
 	e.swaps++

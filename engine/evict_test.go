@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -78,30 +79,41 @@ func TestFloodFreesNoCaller(t *testing.T) {
 	}
 }
 
-// TestUsedKeysOutlastFlood: any second use keeps a key through a flood of keys that are used once,
-// even if its caller then waits. Merely inspecting it does not.
-func TestUsedKeysOutlastFlood(t *testing.T) {
-	f := newFlood(t)
-	var d gcra.Decision
-	uses := map[string]func(Key){
-		"throttle": func(k Key) { f.Throttle(&k, &hourLimit, 1, &d) },
-		"refused":  func(k Key) { f.Throttle(&k, &hourLimit, 5, &d) },
-		"probe":    func(k Key) { f.Probe(&k, &hourLimit, 1, &d) },
-		"take":     func(k Key) { f.Take(&k, &hourLimit, 1, &d) },
-		"debit":    func(k Key) { f.Debit(&k, &hourLimit, 1, &d) },
-		"several":  func(k Key) { f.ThrottleAll([]Request{{Key: k, Limit: hourLimit, Quantity: 5}}) },
-		"store":    func(k Key) { f.Store(k, start+60e9) },
-		"touch":    func(k Key) { f.Touch(k) },
-		"get":      func(k Key) { f.Get(k) },
-	}
-	for name, use := range uses {
-		f.allows(f.key(0, name), hourLimit)
-		use(f.key(0, name))
-	}
-	f.add(4*floodRoomKeys, 1)
-	for name := range uses {
-		if live := f.Live(f.key(0, name)); live != (name != "get") {
-			t.Errorf("%s: live = %t", name, live)
+// TestLevelFollowsWhatIsSpent: calls that spend nothing earn no protection, and a refund takes it away.
+func TestLevelFollowsWhatIsSpent(t *testing.T) {
+	for _, limit := range []gcra.Limit{
+		{MaxBurst: 99, Count: 100, Period: 3600},
+		{Count: 100, Period: 3600, Window: true},
+		{Count: 100, Period: 3600, Window: true, Kind: gcra.Sliding},
+		{Count: 100, Period: 3600, Window: true, Kind: gcra.Log},
+	} {
+		f, d, lowered := newFlood(t), new(gcra.Decision), limit
+		lowered.MaxBurst, lowered.Count = 1, map[bool]int64{false: 100, true: 2}[limit.Window]
+		refusing := Request{Key: f.key(0, "other"), Limit: hourLimit, Quantity: 6}
+		for name, test := range map[string]struct {
+			call func(k *Key)
+			want eviction.Level
+		}{
+			"under a tenth": {func(k *Key) { f.Throttle(k, &limit, 7, d) }, eviction.Little},
+			"a tenth":       {func(k *Key) { f.Throttle(k, &limit, 8, d) }, eviction.Some},
+			"under half":    {func(k *Key) { f.Take(k, &limit, 47, d) }, eviction.Some},
+			"half":          {func(k *Key) { f.Take(k, &limit, 48, d) }, eviction.Half},
+			"debit":         {func(k *Key) { f.Debit(k, &limit, 500, d) }, eviction.Half},
+			"late debit":    {func(k *Key) { f.DebitLate(k, &limit, 90, 0, d) }, eviction.Half},
+			"several":       {func(k *Key) { f.ThrottleAll([]Request{{Key: *k, Limit: limit, Quantity: 90}}) }, eviction.Half},
+			"lowered limit": {func(k *Key) { f.Throttle(k, &lowered, 1, d) }, eviction.Half},
+			"too much":      {func(k *Key) { f.Throttle(k, &limit, 99, d) }, eviction.Little},
+			"probe":         {func(k *Key) { f.Probe(k, &limit, 90, d) }, eviction.Little},
+			"other refuses": {func(k *Key) { f.ThrottleAll([]Request{{Key: *k, Limit: limit, Quantity: 90}, refusing}) }, eviction.Little},
+			"refund":        {func(k *Key) { f.Throttle(k, &limit, 90, d); f.Throttle(k, &limit, -90, d) }, eviction.Little},
+			"set":           {func(k *Key) { v, _ := f.Value(*k); f.StoreValue(*k, v) }, eviction.Unknown},
+		} {
+			key := f.key(0, name)
+			f.Throttle(&key, &limit, 2, d)
+			test.call(&key)
+			if entry, _, live := f.findValue(&key); !live || levelIn(entry.Use()) != test.want {
+				t.Errorf("%+v, %s: level %d, want %d", limit, name, levelIn(entry.Use()), test.want)
+			}
 		}
 	}
 }
@@ -120,14 +132,33 @@ func TestNewKeysGetTimeForSecondUse(t *testing.T) {
 	}
 }
 
-// TestUnusedKeysAge: keys that were refused long ago give way to keys that are in use.
-func TestUnusedKeysAge(t *testing.T) {
-	f := newFlood(t)
-	old := f.key(0, "old")
-	for f.allows(old, hourLimit) {
+// TestNewcomerIsLimitedAmongSpentKeys: memory that is full of refused callers still has room for the next.
+func TestNewcomerIsLimitedAmongSpentKeys(t *testing.T) {
+	f, allowed := newFlood(t), 0
+	f.add(2*floodRoomKeys, 11)
+	for range 100 {
+		if f.allows(f.key(0, "newcomer"), dayLimit) {
+			allowed++
+		}
+		f.add(floodRoomKeys/100, 11)
 	}
-	if f.add(5*floodRoomKeys, 2); f.Live(old) {
-		t.Error("the key is still there")
+	if allowed != 10 {
+		t.Errorf("%d calls were allowed", allowed)
+	}
+}
+
+// TestEvictionEndsWhileAllKeysAreUsed: a flood that keeps all its keys recent cannot jam eviction.
+func TestEvictionEndsWhileAllKeysAreUsed(t *testing.T) {
+	f := newFlood(t)
+	f.add(2*floodRoomKeys, 1)
+	for goal, steps := f.UsedBytes()/2, 0; f.UsedBytes() > goal; steps++ {
+		f.Each(0, func(key []byte, _ int64) { f.recent.Note(f.hasher.Sum(key)) })
+		for range 4 {
+			f.Evict(keyspace.StaleOnly)
+		}
+		if steps > 200 {
+			t.Fatalf("%d bytes are left", f.UsedBytes())
+		}
 	}
 }
 

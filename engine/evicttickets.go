@@ -5,6 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/keyindex"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
@@ -66,8 +69,7 @@ func (e *Engine) ticketBytes(db int) (open, settled int) {
 // EvictTickets removes some open tickets or some settled ones, whichever take more memory. A step takes
 // about as long as one of Evict.
 //
-// Abandoned open tickets go first. Otherwise, if most tickets are of one organisation, only that loses
-// any. Open tickets go in the order of their last use, and settled ones in that of their expiry.
+// The package comment has the order.
 func (e *Engine) EvictTickets() {
 	most, inDB, evict := 0, 0, e.evictOpen
 	for db := range e.indexes {
@@ -89,43 +91,58 @@ type drawnTicket struct {
 	hash  uint64 // at least the bits that choose the segment
 	group int    // the same for all tickets of an organisation
 	time  int64  // the earliest goes first
+
+	rank   eviction.Level
+	policy int // a hash of its first policy, if it is open
 }
 
-// anyGroup stands for the tickets of all organisations.
+// anyGroup stands for the tickets of all organisations, or of all policies.
 const anyGroup = -1
 
 // covers reports whether a ticket goes with the chosen one.
 func (chosen drawnTicket) covers(other drawnTicket) bool {
-	return other.time <= chosen.time && (chosen.group == anyGroup || other.group == chosen.group)
+	return other.time <= chosen.time && other.rank <= chosen.rank &&
+		(chosen.group == anyGroup || other.group == chosen.group) &&
+		(chosen.policy == anyGroup || other.policy == chosen.policy)
 }
 
-// chooseTicket returns the segment, the group and the latest time to evict. It chooses among the tickets
-// from before the time abandoned, or else among those of the group that has the majority, or else among all.
-// It moves the earliest of them to the front.
+// chooseTicket returns the segment and the tickets to evict. It chooses among those up to the median
+// rank: the tickets from before the time abandoned, or else those of the commonest policy, and of the
+// group that has the majority if one does. It moves the earliest of them to the front.
 func chooseTicket(drawn []drawnTicket, abandoned int64) drawnTicket {
+	slices.SortFunc(drawn, func(a, b drawnTicket) int { return cmp.Compare(a.rank, b.rank) })
+	chosen := drawnTicket{group: anyGroup, policy: anyGroup, time: math.MaxInt64, rank: drawn[(len(drawn)-1)/2].rank}
+	narrow := func() { drawn = slices.DeleteFunc(drawn, func(d drawnTicket) bool { return !chosen.covers(d) }) }
+	narrow()
 	slices.SortFunc(drawn, func(a, b drawnTicket) int { return cmp.Compare(a.time, b.time) })
-	among := drawnTicket{group: anyGroup, time: abandoned}
-	if drawn[0].time > abandoned {
-		among = drawnTicket{group: majorityOf(drawn), time: math.MaxInt64}
+	if drawn[0].time <= abandoned {
+		chosen.time = abandoned
+	} else {
+		chosen.policy, _ = commonest(drawn, func(d drawnTicket) int { return d.policy })
+		narrow()
+		if group, members := commonest(drawn, func(d drawnTicket) int { return d.group }); members > len(drawn)/2 {
+			chosen.group = group
+		}
 	}
-	drawn = slices.DeleteFunc(drawn, func(d drawnTicket) bool { return !among.covers(d) })
-	return drawnTicket{drawn[0].hash, among.group, drawn[min(chosenTickets, len(drawn))-1].time}
+	narrow()
+	chosen.hash, chosen.time = drawn[0].hash, drawn[min(chosenTickets, len(drawn))-1].time
+	return chosen
 }
 
-// majorityOf returns the group of more than half of the tickets, or anyGroup.
-func majorityOf(drawn []drawnTicket) (group int) {
+// commonest returns the value of a field that most tickets have, and how many do.
+func commonest(drawn []drawnTicket, field func(drawnTicket) int) (value, most int) {
 	for _, d := range drawn {
 		members := 0
 		for _, other := range drawn {
-			if other.group == d.group {
+			if field(other) == field(d) {
 				members++
 			}
 		}
-		if members > len(drawn)/2 {
-			return d.group
+		if members > most {
+			value, most = field(d), members
 		}
 	}
-	return anyGroup
+	return value, most
 }
 
 // draw returns a random entry, by Knuth's linear congruential generator.
@@ -137,24 +154,25 @@ func (t *tickets) draw(m *keyindex.Multiset) uint64 {
 func (e *Engine) evictOpen(db int) {
 	x, table := e.indexes[db], e.strings[db]
 	describe := func(hash uint64, value []byte) drawnTicket {
-		return drawnTicket{hash, keyspace.SlotOfHash(hash), max(limitstate.TimeOfRecord(value), x.renewed[hash])}
+		atNanos, policy := limitstate.HeadOfRecord(value)
+		return drawnTicket{
+			hash: hash, group: keyspace.SlotOfHash(hash), time: max(atNanos, x.renewed[hash]),
+			rank: levelIn(table.VisitedUse()).Rank(), policy: int(xxhash.Sum64(policy) >> 33),
+		}
 	}
 	drawn := make([]drawnTicket, 0, drawnTickets)
 	for range drawnTickets {
 		table.EachAt(keyindex.KeyHash(e.tickets.draw(&x.open)), func(key []byte, expiryMillis int64, value []byte) {
 			d := describe(e.hasher.Sum(key), value)
 			if expiryMillis <= e.stringClock() {
-				d.time = 0
+				d.time, d.rank = 0, eviction.Little
 			}
 			drawn = append(drawn, d)
 		})
 	}
 	chosen := chooseTicket(drawn, e.now-abandonedNanos)
 	goes := func(hash uint64, _ int64, value []byte) bool { return chosen.covers(describe(hash, value)) }
-	table.EvictTickets(chosen.hash, e.stringClock(), goes, func(hash uint64, key []byte, _ int64) {
-		e.stats.EvictedTickets++
-		e.evicted(&Key{DB: db, Hash: hash, Bytes: key})
-	})
+	table.EvictTickets(chosen.hash, e.stringClock(), goes, e.evictedFrom(db, true))
 }
 
 func (e *Engine) evictSettled(db int) {
@@ -164,37 +182,42 @@ func (e *Engine) evictSettled(db int) {
 		drawn[i] = describeSettled(e.tickets.draw(sample))
 	}
 	chosen := chooseTicket(drawn[:], e.now)
-	sample.Remove(settledEntry(drawn[0].hash, drawn[0].time)) // even if its key is gone
+	sample.Remove(settledEntry(drawn[0].hash, drawn[0].time, drawn[0].rank)) // even if its key is gone
 	goes := func(hash uint64, tatNanos int64, _ []byte) bool {
-		return chosen.covers(describeSettled(settledEntry(hash, tatNanos)))
+		return chosen.covers(describeSettled(settledEntry(hash, tatNanos, levelIn(e.databases[db].VisitedUse()))))
 	}
-	e.databases[db].EvictTickets(chosen.hash, e.now, goes, func(hash uint64, key []byte, tatNanos int64) {
-		gone := Key{DB: db, Hash: hash, Bytes: key}
-		e.sampleSettled(&gone, tatNanos, 0)
-		e.evicted(&gone)
-	})
+	e.databases[db].EvictTickets(chosen.hash, e.now, goes, e.evictedFrom(db, false))
 }
 
-// settledEntry is the second in which a ticket expires, and then the bits of its hash from 47 down.
-func settledEntry(hash uint64, tatNanos int64) uint64 {
-	return uint64(tatNanos)>>settledTimeShift<<settledTimeShift | hash<<16>>(64-settledTimeShift)
+// settledEntry is the second in which a ticket expires, then the bits of its hash from 47 down, and in
+// the last two bits its rank.
+func settledEntry(hash uint64, tatNanos int64, level eviction.Level) uint64 {
+	return uint64(tatNanos)>>settledTimeShift<<settledTimeShift | hash<<16>>(64-settledTimeShift)&^rankMask | uint64(level.Rank())
 }
+
+const rankMask = eviction.Levels - 1
 
 func describeSettled(entry uint64) drawnTicket {
 	hash := entry << (64 - settledTimeShift) >> 16
-	return drawnTicket{hash, regionOf(hash), int64(entry >> settledTimeShift << settledTimeShift)}
+	return drawnTicket{
+		hash: hash, group: regionOf(hash), time: int64(entry >> settledTimeShift << settledTimeShift),
+		rank: eviction.Level(entry & rankMask),
+	}
 }
 
 // sampleSettled follows the change of a key's TAT, if it is a ticket in the sample. A time that has passed
-// stands for no key.
+// stands for no key. Its level afterwards is e.level.
 func (e *Engine) sampleSettled(key *Key, before, after int64) {
 	if !slot.IsTicket(key.Bytes) || key.Hash>>7%settledSample != 0 {
 		return
 	}
 	sample := &e.indexOf(key.DB).settled
-	sample.Remove(settledEntry(key.Hash, before))
+	lowest := settledEntry(key.Hash, before, eviction.Little)
+	if old, found := sample.Next(lowest); found && old|rankMask == lowest|rankMask {
+		sample.Remove(old)
+	}
 	if after > e.now {
-		sample.Add(settledEntry(key.Hash, after))
+		sample.Add(settledEntry(key.Hash, after, e.level))
 	}
 }
 

@@ -127,6 +127,15 @@ func TestWhichTicketsAreEvicted(t *testing.T) {
 			}
 			return kept
 		},
+		"an older ticket outlasts a flood in another policy": func(f *flood) Key {
+			kept, r := f.ticketKey(0, "bob", 0), limitstate.Record{AtNanos: f.now, Triples: []limitstate.Triple{{Policy: []byte("own")}}}
+			f.StoreVerbatim(kept, r.Append(nil), f.now/nanosPerMilli+60_000)
+			for n := range 5000 {
+				f.Advance(f.now + 1000)
+				f.reserve(0, spread(n), n, day)
+			}
+			return kept
+		},
 		"a renewed ticket outlasts younger ones": func(f *flood) Key {
 			kept := f.reserve(0, "bob", 0, time.Minute)
 			for n := range 5000 {
@@ -164,8 +173,8 @@ func TestWhichTicketsAreEvicted(t *testing.T) {
 }
 
 func TestAbandonedTicketGoesBeforeTheMajority(t *testing.T) {
-	for abandoned, want := range map[int64]drawnTicket{5: {3, 7, 30}, 15: {2, anyGroup, 10}} {
-		if got := chooseTicket([]drawnTicket{{1, 7, 30}, {2, 8, 10}, {3, 7, 20}}, abandoned); got != want {
+	for abandoned, want := range map[int64]drawnTicket{5: {3, 7, 30, 0, 0}, 15: {2, anyGroup, 10, 0, anyGroup}} {
+		if got := chooseTicket([]drawnTicket{{1, 7, 30, 0, 0}, {2, 8, 10, 0, 0}, {3, 7, 20, 0, 0}}, abandoned); got != want {
 			t.Errorf("abandoned before %d: got %v, want %v", abandoned, got, want)
 		}
 	}

@@ -64,6 +64,8 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 			missing = true
 		case d.Write == gcra.Store && r.Quantity > 0: // what carryOut would do, without its three calls
 			e.countAllowed(&r.Key, r.Quantity)
+			e.level = levelAfter(d)
+			r.entry.Mark(useOf(e.level))
 			before := *r.entry.Value()
 			*r.entry.Value() = d.TAT
 			e.decided(&r.Key, &r.Limit, r.Quantity, before, d)
@@ -119,8 +121,9 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 	}
 	e.countLookup(stored)
 	err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision)
-	if err == nil {
-		markUse(r.entry, decision)
+	e.recent.Note(r.Key.Hash) // noteDecision is too large to inline
+	if err == nil && decision.Limited {
+		markRefused(r.entry, decision)
 	}
 	return err
 }

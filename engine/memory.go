@@ -1,15 +1,11 @@
 package engine
 
-import (
-	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/keyspace"
-)
+import "github.com/cellserver/cellserver/keyspace"
 
 // Bytes returns how much of the system's memory the tables hold. It takes well under a microsecond, so callers may use it
 // freely.
 func (e *Engine) Bytes() int {
-	total := 0
+	total := e.recent.Bytes()
 	for db, table := range e.databases {
 		total += table.Bytes() + e.indexes[db].bytes()
 		if e.strings[db] != nil {
@@ -72,24 +68,11 @@ func (e *Engine) Pack() (worked bool) {
 	return false
 }
 
-// eviction is where the next step of Evict continues.
-type eviction struct {
+// evictionCursor is where the next step of Evict continues, in an order other than keyspace.StaleOnly.
+type evictionCursor struct {
 	db      int
 	strings bool // the cursor is in the database's second table
 	cursor  uint64
-	aging   keyspace.Aging // of all databases together
-}
-
-// markUse records a decision on a key that had an entry before it. A caller that is being refused
-// gains the most from an eviction, so its key is kept the longest.
-func markUse(entry keyspace.Entry, decision *gcra.Decision) {
-	use := keyspace.Reused
-	if decision.Limited {
-		use = keyspace.Favored
-	}
-	if entry.Exists() {
-		entry.Mark(use)
-	}
 }
 
 // evictedSegments is the most segments that a step of Evict looks at. It can nearly always free memory in the first.
@@ -100,8 +83,8 @@ const evictedSegments = 64
 // left. To free more, call it again, as often as a pass has time for. Each removal is an effect, like one by Delete.
 //
 // keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
-// does that among the keys that were used once or not lately; a step that finds none only ages
-// keys and frees nothing. keyspace.Shuffled removes any keys.
+// removes keys that have spent little of their limits and were not used lately; some of its steps only
+// look, and free nothing. keyspace.Shuffled removes any keys.
 //
 // Keys that hold permits are never removed, and do not count as left.
 func (e *Engine) Evict(order keyspace.Order) (freedBytes int, more bool) {
@@ -114,25 +97,35 @@ func (e *Engine) EvictExpiring(order keyspace.Order) (freedBytes int, more bool)
 }
 
 func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int, more bool) {
+	if order == keyspace.StaleOnly {
+		freedBytes = e.evictAlone(expiringOnly)
+	} else {
+		freedBytes = e.evictInOrder(order, expiringOnly)
+	}
+	return freedBytes, e.hasEvictable(expiringOnly)
+}
+
+func (e *Engine) hasEvictable(expiringOnly bool) bool {
+	for db := range e.databases {
+		if tats, strings := e.evictable(db, expiringOnly); tats || strings {
+			return true
+		}
+	}
+	return false
+}
+
+func (e *Engine) evictInOrder(order keyspace.Order, expiringOnly bool) (freedBytes int) {
 	at := &e.eviction
 	for range evictedSegments {
 		tats, strings := e.evictable(at.db, expiringOnly)
-		cursor, ages, looked := at.cursor, order == keyspace.StaleOnly, true
+		cursor, evicted, looked := at.cursor, e.evictedFrom(at.db, at.strings), false
 		at.cursor = 0
 		switch {
-		case !at.strings && tats:
-			table := e.databases[at.db]
-			if at.cursor, freedBytes = table.EvictEntries(cursor, e.now, order, e.evictedTAT); ages {
-				table.Age(cursor, &at.aging)
-			}
-			looked = ages // otherwise it frees nothing only in an empty segment
+		case !at.strings && tats: // it frees nothing only in an empty segment
+			at.cursor, freedBytes = e.databases[at.db].EvictEntries(cursor, e.now, order, evicted)
 		case at.strings && strings:
-			table := e.strings[at.db]
-			if at.cursor, freedBytes = table.EvictEntries(cursor, e.stringClock(), order, expiringOnly, e.evictedString); ages {
-				table.Age(cursor, expiringOnly, &at.aging)
-			}
-		default:
-			looked = false
+			at.cursor, freedBytes = e.strings[at.db].EvictEntries(cursor, e.stringClock(), order, expiringOnly, evicted)
+			looked = true
 		}
 		if at.cursor == 0 {
 			at.nextTable(strings)
@@ -141,12 +134,7 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 			break
 		}
 	}
-	for db := range e.databases {
-		if tats, strings := e.evictable(db, expiringOnly); tats || strings {
-			return freedBytes, true
-		}
-	}
-	return freedBytes, false
+	return freedBytes
 }
 
 // evictable reports which tables of a database have entries that may be evicted.
@@ -156,32 +144,9 @@ func (e *Engine) evictable(db int, expiringOnly bool) (tats, strings bool) {
 }
 
 // nextTable goes on to the database's strings, if it has any to evict, or to the next database.
-func (at *eviction) nextTable(hasStrings bool) {
+func (at *evictionCursor) nextTable(hasStrings bool) {
 	if at.strings = !at.strings && hasStrings; at.strings {
 		return
 	}
-	if at.db = (at.db + 1) % Databases; at.db == 0 {
-		at.aging.NextRound()
-	}
-}
-
-// budgetMillis is how long a key must have left to count as a budget. A table cannot tell a month's
-// window from a bucket or a ban, but the time that is left shows what a caller gains by the eviction.
-const budgetMillis = 3600 * 1000
-
-func (e *Engine) evictedTAT(hash uint64, key []byte, tatNanos int64) {
-	e.sampleSettled(&Key{DB: e.eviction.db, Hash: hash, Bytes: key}, tatNanos, 0)
-	e.evictedString(hash, key, tatNanos/nanosPerMilli)
-}
-
-func (e *Engine) evictedString(hash uint64, key []byte, expiryMillis int64) {
-	if expiryMillis-e.now/nanosPerMilli > budgetMillis && !slot.IsTicket(key) {
-		e.stats.EvictedBudgets++
-	}
-	e.evicted(&Key{DB: e.eviction.db, Hash: hash, Bytes: key})
-}
-
-func (e *Engine) evicted(key *Key) {
-	e.stats.Evicted++
-	e.deleted(key)
+	at.db = (at.db + 1) % Databases
 }

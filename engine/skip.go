@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -95,10 +96,10 @@ func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.
 	case onlyAdds && decision.Remaining > 0 && e.isSlackInCounter(key, entry, limit):
 		e.noteSlack(end)
 	default:
-		e.writeState(key, entry)
+		e.writeState(key, entry, levelAfter(decision))
 		return
 	}
-	e.storeString(key, entry, e.change.Value, expiryMillis, e.skip.others)
+	e.storeString(key, entry, e.change.Value, expiryMillis, levelAfter(decision), e.skip.others)
 }
 
 // continues reports whether the key has no state, or one that expires when this limit would let it.
@@ -152,7 +153,7 @@ func (e *Engine) TellSkipped(afterPiece func()) {
 	for db := 0; db < Databases && (e.skip.untilNanos > e.now || e.HasSlack()); db++ {
 		tell := func(key []byte, v Value) {
 			if e.maybeSkipped(v) || e.maybeHasSlack(v) {
-				e.tellSink(Key{DB: db, Hash: e.hasher.Sum(key), Bytes: key}, v)
+				e.tellSink(Key{DB: db, Hash: e.hasher.Sum(key), Bytes: key}, v, e.VisitedLevel(db, v))
 			}
 		}
 		for cursor, done := uint64(0), false; !done; done = cursor == 0 {
@@ -165,7 +166,8 @@ func (e *Engine) TellSkipped(afterPiece func()) {
 }
 
 // tellSink tells the sink of SkipShortLived of a key's value.
-func (e *Engine) tellSink(key Key, v Value) {
+func (e *Engine) tellSink(key Key, v Value, level eviction.Level) {
+	e.level = level
 	if v.IsTAT() {
 		e.skip.sink.Set(key.DB, key.Hash, key.Bytes, v.TATNanos)
 	} else {

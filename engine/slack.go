@@ -47,8 +47,8 @@ func (e *Engine) ForgetSlack() { e.skip.slack.untilNanos = 0 }
 
 // TellSlack tells the sink of one key, if it may lack calls because of SetSlack.
 func (e *Engine) TellSlack(key Key) {
-	if v, live := e.PeekValue(key); live && e.maybeHasSlack(v) {
-		e.tellSink(key, v)
+	if entry, v, live := e.findValue(&key); live && e.maybeHasSlack(v) {
+		e.tellSink(key, v, levelIn(entry.Use()))
 	}
 }
 

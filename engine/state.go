@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -40,7 +41,7 @@ func (e *Engine) decideOnState(
 		err = limitstate.Decide(op, value, e.now, limit, quantity, decision, &e.change)
 	}
 	if err == nil {
-		markUse(entry.Entry, decision)
+		e.noteDecision(key, entry.Entry, decision)
 	}
 	return entry, err
 }
@@ -60,13 +61,13 @@ func (e *Engine) applyToState(op limitstate.Operation, key *Key, limit *gcra.Lim
 }
 
 // writeState does to the key what e.change says.
-func (e *Engine) writeState(key *Key, entry keyspace.StringEntry) {
+func (e *Engine) writeState(key *Key, entry keyspace.StringEntry, level eviction.Level) {
 	switch e.change.Write {
 	case gcra.Keep:
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis, e.stringSinks)
+		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis, level, e.stringSinks)
 	}
 }
 
@@ -90,9 +91,8 @@ func (e *Engine) Acquire(key *Key, limit, ttlMillis int64, id []byte) (Grant, er
 		return Grant{}, err
 	}
 	decision := gcra.Decision{Limited: grant.Refused, Write: e.change.Write}
-	markUse(entry.Entry, &decision)
 	e.count(key, 1, &decision)
-	e.writeState(key, entry)
+	e.writeState(key, entry, eviction.Unknown)
 	return Grant{Refused: grant.Refused, InFlight: grant.InFlight, RetryAfterMillis: grant.RetryMillis()}, nil
 }
 
@@ -103,8 +103,7 @@ func (e *Engine) Renew(key *Key, ttlMillis int64, id []byte) (held bool, err err
 		held, err = limitstate.Renew(value, e.now, ttlMillis, id, &e.change)
 	}
 	if held {
-		entry.Mark(keyspace.Reused)
-		e.writeState(key, entry)
+		e.writeState(key, entry, eviction.Unknown)
 	}
 	return held, err
 }
@@ -116,7 +115,7 @@ func (e *Engine) Release(key *Key, id []byte) (held bool, err error) {
 		held, err = limitstate.Release(value, e.now, id, &e.change)
 	}
 	if held {
-		e.writeState(key, entry)
+		e.writeState(key, entry, eviction.Unknown)
 	}
 	return held, err
 }

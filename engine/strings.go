@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
@@ -100,7 +101,9 @@ func (e *Engine) makeStrings(db int) {
 
 // storeString stores a value that is not a TAT, and tells the sinks. The entry is what stringEntry
 // returns for the key.
-func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, sinks []StringEffects) {
+func (e *Engine) storeString(
+	key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, level eviction.Level, sinks []StringEffects,
+) {
 	wasLive := e.lives(entry)
 	if !entry.Exists() {
 		if tat := e.find(key); tat.Exists() {
@@ -114,16 +117,13 @@ func (e *Engine) storeString(key *Key, entry keyspace.StringEntry, value []byte,
 	// tickets are left to EvictTickets. Any other record has the time of a reset, and prevents refunds.
 	expires := expiryMillis != NoExpiry
 	isTicket := expires && slot.IsTicket(key.Bytes)
-	if isTicket || expires && (limitstate.IsPermits(value) || limitstate.IsRecord(value)) || limitstate.IsAssignments(value) {
-		e.strings[key.DB].PutPinned(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
-	} else {
-		e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock())
-	}
+	pin := isTicket || expires && (limitstate.IsPermits(value) || limitstate.IsRecord(value)) || limitstate.IsAssignments(value)
+	e.strings[key.DB].PutMarked(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock(), useOf(level), pin)
 	if isTicket {
 		e.storedTicket(key, wasLive)
 	}
 	e.stats.Changes++
-	e.hasAdded = !wasLive
+	e.hasAdded, e.level = !wasLive, level
 	for _, sink := range sinks {
 		sink.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
 	}

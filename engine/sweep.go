@@ -20,6 +20,7 @@ type sweptTable interface {
 // Sweep reclaims dead entries: a bounded number, which is small unless the caller is idle. It also returns unused memory to the
 // system, bit by bit. It reports whether there is more to do at once; only an idle caller should do so.
 func (e *Engine) Sweep(idle bool) (more bool) {
+	e.dropIdleCensus()
 	for db, table := range e.databases {
 		more = more || table.GiveBack() // one table per call is enough
 		if table.Len() > 0 {

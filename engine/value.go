@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -89,10 +90,10 @@ func (e *Engine) Value(key Key) (v Value, live bool) {
 
 // TouchValue is Value for a read that counts as a use of the key when keys are evicted.
 func (e *Engine) TouchValue(key Key) (v Value, live bool) {
-	entry, v, live := e.findValue(&key)
+	_, v, live = e.findValue(&key)
 	e.countLookup(v.endNanos())
 	if live {
-		entry.Mark(keyspace.Reused)
+		e.recent.Note(key.Hash)
 	}
 	return v, live
 }
@@ -143,14 +144,16 @@ func (e *Engine) StoreString(key Key, value []byte, expiryMillis int64) {
 // StoreVerbatim is StoreString for a caller who has found that the value is not a TAT. A load needs
 // it: its engine does not know the time yet, and would take a TAT that has passed for a live one.
 func (e *Engine) StoreVerbatim(key Key, value []byte, expiryMillis int64) {
+	e.StoreVerbatimLeveled(key, value, expiryMillis, eviction.Unknown)
+}
+
+// StoreVerbatimLeveled is StoreVerbatim for a caller who knows the key's level.
+func (e *Engine) StoreVerbatimLeveled(key Key, value []byte, expiryMillis int64, level eviction.Level) {
 	if expiryMillis <= e.stringClock() {
 		e.Delete(key)
 		return
 	}
 	e.NoteKey(&key)
-	entry := e.stringEntry(&key)
-	if entry.Exists() {
-		entry.Mark(keyspace.Reused)
-	}
-	e.storeString(&key, entry, value, expiryMillis, e.stringSinks)
+	e.recent.Note(key.Hash)
+	e.storeString(&key, e.stringEntry(&key), value, expiryMillis, level, e.stringSinks)
 }

@@ -70,10 +70,10 @@
 // 900. A segment is a random sample of the table, so these are nearly the smallest of all, without any order kept among entries. Redis
 // compares five keys at a time; here it is hundreds, since their values lie side by side.
 //
-// Values alone would let a flood of keys that are used once push out the keys in use. So each entry
-// has a Use, and the order StaleOnly chooses among the entries that Age has lowered to Stale. This
-// is segmented LRU, approximated by a clock hand. Uses are kept whether or not anything is evicted:
-// they share a cache line with the tags, and they are known when memory first runs short.
+// Values alone would let a flood of new keys push out those that matter. So each entry has a Use, two
+// bits on the cache line of its tag. Package engine keeps there how much of its limit a key has spent,
+// and chooses among the Candidates itself. For other callers, the order StaleOnly chooses among the
+// entries that Age has lowered to Stale: segmented LRU, approximated by a clock hand.
 //
 // # Strings
 //
@@ -102,6 +102,7 @@
 //	operations.go reserve.go     Find, Insert, Delete; making room for the keys of a load
 //	sweep.go scan.go random.go   going through all entries, or picking one
 //	pack.go evict.go             making room where memory is short
+//	candidates.go                sampling entries, and evicting those that the caller chooses
 //	use.go spared.go             which entries to evict last, and which not at all
 //	preload.go                   fetching the memory of many lookups at once
 //	strings.go data.go           the table with data; its records

@@ -87,6 +87,7 @@ func (t *Table) evictFirst(s *segment, entries []entry, victims int, evicted Evi
 	t.refill(s, min(len(s.groups), blocksFor(len(entries)-victims)), entries[victims:], &old)
 	t.entries -= victims
 	for _, e := range entries[:victims] {
+		t.visited = e.use
 		evicted(e.hash, old.key(e.record, &t.keyScratch), e.value)
 	}
 	t.releaseArena(old)

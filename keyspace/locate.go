@@ -24,6 +24,7 @@ func (t *Table) eachAt(hash, tagMask uint64, visit Visitor) {
 			}
 			record := g.record(m.first())
 			if key := s.arena.key(record, &t.keyScratch); (t.hash(key)^hash)&locationBits == 0 {
+				t.visited = g.use(m.first())
 				visit(key, g.values[m.first()], t.dataOf(s, record))
 			}
 		}

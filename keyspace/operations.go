@@ -36,6 +36,11 @@ func (t *Table) Insert(hash uint64, key []byte, value, now int64) {
 
 // InsertAt is Insert for a caller who may know the key's place already.
 func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64) {
+	t.InsertMarked(place, hash, key, value, now, Fresh)
+}
+
+// InsertMarked is InsertAt for an entry with that use.
+func (t *Table) InsertMarked(place *Place, hash uint64, key []byte, value, now int64, use Use) {
 	if len(key) > MaxKeyBytes {
 		panic("keyspace: Insert of a key longer than MaxKeyBytes")
 	}
@@ -50,7 +55,7 @@ func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64
 	}
 	s := place.segment
 	if t.reclaimed == nil { // putAtHome writes over dead entries and tells nobody
-		if grown, ok := s.putAtHome(place.group, hash, key, value, now); ok {
+		if grown, ok := s.putAtHome(place.group, hash, key, value, now, use); ok {
 			t.entries += grown
 			t.checkAfter(s)
 			return
@@ -61,7 +66,7 @@ func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64
 	if to.group.hasDisplaced() {
 		t.removeDisplaced(s, to.group, now)
 	}
-	s.occupy(to.group, to.slot, entry{hash, value, t.recordFor(s, to, key), Fresh})
+	s.occupy(to.group, to.slot, entry{hash, value, t.recordFor(s, to, key), use, false})
 	t.entries += int(s.live - before)
 	t.checkAfter(s)
 }

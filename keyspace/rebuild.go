@@ -16,7 +16,7 @@ func (t *Table) entriesFrom(s *segment, from uint64) []entry {
 				slot := m.first()
 				hash := t.hash(s.arena.key(g.record(slot), &t.keyScratch))
 				if position(hash) >= from {
-					entries = append(entries, entry{hash, g.values[slot], g.record(slot), g.use(slot)})
+					entries = append(entries, entry{hash, g.values[slot], g.record(slot), g.use(slot), false})
 				}
 			}
 		}

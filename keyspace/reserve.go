@@ -21,6 +21,11 @@ func (s *Strings) Reserve(hashes []uint64) { s.table.Reserve(hashes) }
 // InsertReserved is a faster Insert for a segment that has room and no spare records, as after Reserve.
 // It does nothing and returns false for any other segment, and if the table has the key.
 func (t *Table) InsertReserved(hash uint64, key []byte, value int64) bool {
+	return t.InsertReservedMarked(hash, key, value, Fresh)
+}
+
+// InsertReservedMarked is InsertReserved for an entry with that use.
+func (t *Table) InsertReservedMarked(hash uint64, key []byte, value int64, use Use) bool {
 	s := t.segmentOf(hash)
 	if int(s.live) >= s.capacity() || s.arena.dead != s.arena.lost || len(key) > MaxKeyBytes ||
 		!s.arena.hasRoom(recordBytes(len(key))) {
@@ -29,7 +34,7 @@ func (t *Table) InsertReserved(hash uint64, key []byte, value int64) bool {
 	if g, _ := s.find(s.at(s.home(hash)), hash, key); g != nil {
 		return false
 	}
-	s.put(entry{hash, value, s.arena.append(key, &t.arenaPool), Fresh})
+	s.put(entry{hash, value, s.arena.append(key, &t.arenaPool), use, false})
 	t.entries++
 	t.checkAfter(s)
 	return true

@@ -81,6 +81,7 @@ func (t *Table) scanRange(from, to uint64, visit Visitor) {
 					if s.hasData {
 						data = s.arena.data(record, &t.dataScratch)
 					}
+					t.visited = g.use(m.first())
 					visit(key, g.values[m.first()], data)
 				}
 			}

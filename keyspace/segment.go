@@ -158,7 +158,7 @@ func (s *segment) vacancyIn(g *group, keyBytes, n int, now int64) (best vacancy)
 // putAtHome puts a new entry into its home group g, if a vacancy there has a spare record: what five insertions of six do
 // where keys come and go. It looks at no other group and moves nothing, so it leaves the insertion to the longer way where
 // the group has dead entries that are displaced. grown is 1 if there is an entry more than before.
-func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64) (grown int, ok bool) {
+func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64, use Use) (grown int, ok bool) {
 	vacant := g.vacant(now)
 	if g.hasDisplaced() && g.anyDisplaced(vacant&g.full()) || int(s.live) >= s.capacity() {
 		return 0, false
@@ -174,7 +174,7 @@ func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64)
 			grown = 1
 		}
 		g.setTag(slot, tagOf(hash))
-		g.setUse(slot, Fresh)
+		g.setUse(slot, use)
 		g.values[slot] = value
 		return grown, true
 	}

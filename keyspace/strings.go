@@ -52,20 +52,21 @@ func (s *Strings) Data(e StringEntry) []byte {
 // Put gives a key that data and deadline. old is what Find returned for the key. It panics on a key
 // longer than MaxKeyBytes and on data longer than MaxDataBytes.
 func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
-	s.put(old, hash, key, data, deadline, now, false)
+	s.PutMarked(old, hash, key, data, deadline, now, old.Use(), false)
 }
 
 // PutPinned is Put for an entry that Evict must leave alone, until the next Put.
 func (s *Strings) PutPinned(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
-	s.put(old, hash, key, data, deadline, now, true)
+	s.PutMarked(old, hash, key, data, deadline, now, old.Use(), true)
 }
 
-func (s *Strings) put(old StringEntry, hash uint64, key, data []byte, deadline, now int64, pin bool) {
+// PutMarked is Put or PutPinned, and gives the entry that use.
+func (s *Strings) PutMarked(old StringEntry, hash uint64, key, data []byte, deadline, now int64, use Use, pin bool) {
 	if len(key) > MaxKeyBytes || len(data) > MaxDataBytes {
 		panic("keyspace: Put of a key or of data that is too long")
 	}
 	s.count(deadline, +1)
-	use, room := Fresh, roomFor(len(data))
+	room := roomFor(len(data))
 	if old.Exists() {
 		s.count(*old.Value(), -1)
 		a, record := &old.segment.arena, old.group.record(old.slot)
@@ -76,12 +77,13 @@ func (s *Strings) put(old StringEntry, hash uint64, key, data []byte, deadline, 
 				s.table.countBytes(old.segment, record, *old.Value(), -1)
 			}
 			a.writeData(record, data, pin)
+			old.Mark(use)
 			if *old.Value() = deadline; mayChangeClass {
 				s.table.countBytes(old.segment, record, deadline, +1)
 			}
 			return
 		}
-		if use = old.group.use(old.slot); !pin || deadline != Never { // what is kept for good seldom grows again
+		if !pin || deadline != Never { // what is kept for good seldom grows again
 			room = roomAfter(len(data), oldRoom)
 		}
 		s.table.remove(old.segment, old.group, old.slot)

@@ -30,6 +30,10 @@ type Table struct {
 	classBytes   [classes]int // of slots and records; counted only with data
 	tickets      ticketCount
 
+	visited Use    // see VisitedUse
+	dice    uint64 // of Candidates
+
+	candidate    Candidate
 	entryScratch []entry
 	keyScratch   []byte
 	dataScratch  []byte
@@ -38,10 +42,11 @@ type Table struct {
 
 // An entry is one that is being moved.
 type entry struct {
-	hash   uint64
-	value  int64
-	record uint32
-	use    Use
+	hash     uint64
+	value    int64
+	record   uint32
+	use      Use
+	isVictim bool // of Candidates.Evict
 }
 
 // moves counts what rebuilds have moved since the table was made: the bound on one operation is tested by it.

@@ -98,6 +98,7 @@ func (t *Table) EvictTickets(hash uint64, now int64, chooses TicketFilter, evict
 	t.dropDead(s, now)
 	entries := t.gather(s)
 	victims := partition(entries, func(e entry) bool {
+		t.visited = e.use
 		return e.value != Never && slot.IsTicket(s.arena.key(e.record, &t.keyScratch)) &&
 			chooses(e.hash, e.value, t.dataOf(s, e.record))
 	})

@@ -30,6 +30,21 @@ func (e Entry) Value() *int64 { return &e.group.values[uint(e.slot)%slotsPerGrou
 // Mark records the entry's latest use.
 func (e Entry) Mark(use Use) { e.group.setUse(e.slot, use) }
 
+// Use returns the entry's use, or Fresh if it does not exist.
+func (e Entry) Use() Use {
+	if !e.Exists() {
+		return Fresh
+	}
+	return e.group.use(e.slot)
+}
+
+// VisitedUse returns the use of the entry that an Evicted or a TicketFilter is being called for, or the
+// Visitor of EachAt or Both.ScanSegment.
+func (t *Table) VisitedUse() Use { return t.visited }
+
+// VisitedUse is Table.VisitedUse.
+func (s *Strings) VisitedUse() Use { return s.table.visited }
+
 // Aging lowers the uses of entries as far as needed to keep some of them Stale. Its caller visits
 // all segments of its tables in rounds. Each round counts the uses, and the counts decide what the
 // next round lowers, so a small table of busy keys does not age while a large one is flooded.

@@ -115,7 +115,8 @@ func (e *encoder) begin(clockNanos, syncedBytes int64) {
 func (e *encoder) batch(b *Batch, from, to int) {
 	for i := from; i < to; i++ {
 		r := &b.records[i]
-		switch r.effect {
+		e.commands.Level = r.effect.level()
+		switch r.effect.kind() {
 		case setsTAT:
 			e.commands.Set(int(r.db), b.key(r), r.deadline)
 		case setsString:

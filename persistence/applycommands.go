@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -79,6 +80,10 @@ func parseDatabase(word []byte) int {
 func (a *Applier) exists(db int) bool { return db < a.databases }
 
 func (a *Applier) set(words [][]byte, at Times) (Outcome, error) {
+	if sink, ok := a.Sink.(levelSink); ok {
+		sink.SetLevel(levelOfSet(words[3:]))
+		defer sink.SetLevel(eviction.Unknown)
+	}
 	return a.store(words[1], words[2], a.expiryOfSet(words[1], words[3:], at), at)
 }
 

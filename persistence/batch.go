@@ -1,6 +1,10 @@
 package persistence
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/cellserver/cellserver/internal/eviction"
+)
 
 // Batch collects the effects on one shard's keys until they go to a log. It keeps only the last effect on each key, so a key
 // that changes a thousand times costs one record. The zero value is an empty batch. It belongs to the shard's owner, since
@@ -12,6 +16,8 @@ type Batch struct {
 	spans   []span   // of the records, by position, up to the last one that has had a string
 	values  []byte   // of all spans
 	epoch   uint64   // of the log when the batch was last empty
+
+	level eviction.Level // that Set and SetString give their keys
 }
 
 // record says that a key has this TAT or string, or is gone.
@@ -24,7 +30,14 @@ type record struct {
 	effect    effect
 }
 
+// An effect is one of the constants, and above that the key's level. So a record takes 24 bytes.
 type effect uint8
+
+const levelShift = 2
+
+func (e effect) with(level eviction.Level) effect { return e | effect(level)<<levelShift }
+func (e effect) level() eviction.Level            { return eviction.Level(e >> levelShift) }
+func (e effect) kind() effect                     { return e % (1 << levelShift) }
 
 const (
 	setsTAT effect = iota
@@ -49,7 +62,7 @@ const (
 // Set records that the key has this TAT. The hash is any function of the key's bytes.
 func (b *Batch) Set(db int, hash uint64, key []byte, tatNanos int64) {
 	i := b.position(db, hash, key)
-	b.records[i].deadline, b.records[i].effect = tatNanos, setsTAT
+	b.records[i].deadline, b.records[i].effect = tatNanos, setsTAT.with(b.level)
 }
 
 // Delete records that the key is gone.
@@ -130,7 +143,8 @@ func (b *Batch) rehash(slots int) {
 func (b *Batch) absorb(later *Batch) {
 	for i := range later.records {
 		r := &later.records[i]
-		switch r.effect {
+		b.level = r.effect.level()
+		switch r.effect.kind() {
 		case setsTAT:
 			b.Set(int(r.db), r.hash, later.key(r), r.deadline)
 		case setsString:
@@ -139,6 +153,7 @@ func (b *Batch) absorb(later *Batch) {
 			b.Delete(int(r.db), r.hash, later.key(r))
 		}
 	}
+	b.level = eviction.Unknown
 }
 
 // empty drops all effects but keeps the memory, unless there is a lot of it.

@@ -11,7 +11,7 @@ type span struct{ start, length, room uint32 }
 // four times its longest value.
 func (b *Batch) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
 	i := b.position(db, hash, key)
-	b.records[i].deadline, b.records[i].effect = expiryMillis, setsString
+	b.records[i].deadline, b.records[i].effect = expiryMillis, setsString.with(b.level)
 	if missing := i + 1 - len(b.spans); missing > 0 {
 		b.spans = append(b.spans, make([]span, missing)...)
 	}

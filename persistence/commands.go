@@ -3,13 +3,16 @@ package persistence
 import (
 	"encoding/binary"
 	"strconv"
+
+	"github.com/cellserver/cellserver/internal/eviction"
 )
 
 // Commands encodes effects as commands, by which any Redis repeats them. A log consists of such commands, and so does what a
 // master sends to its replicas. Reset makes an empty one.
 type Commands struct {
 	Bytes []byte
-	Count int // of the commands, without SELECT
+	Count int            // of the commands, without SELECT
+	Level eviction.Level // that Set and SetString give their keys
 
 	db      int // that the last SELECT has chosen; -1: there was none
 	firstDB int // that the first SELECT has chosen
@@ -25,10 +28,11 @@ func (c *Commands) Set(db int, key []byte, tatNanos int64) {
 	c.Bytes = appendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key)
 	if tatNanos >= firstUsualTAT {
 		c.Bytes = appendUsualTAT(c.Bytes, tatNanos)
+		*(*[4]byte)(c.Bytes[len(c.Bytes)-len("PXAT\r\n$13\r\n0000000000000\r\n"):]) = pxatOfLevel[c.Level%eviction.Levels]
 		return
 	}
 	c.number(tatNanos)
-	c.Bytes = append(c.Bytes, "$4\r\nPXAT\r\n"...)
+	c.pxat()
 	c.number(ExpiryMillis(tatNanos))
 }
 
@@ -86,7 +90,7 @@ func (c *Commands) SetString(db int, key, value []byte, expiryMillis int64) {
 		return
 	}
 	c.Bytes = appendBulk(appendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key), value)
-	c.Bytes = append(c.Bytes, "$4\r\nPXAT\r\n"...)
+	c.pxat()
 	c.number(expiryMillis)
 }
 
@@ -142,6 +146,12 @@ func (c *Commands) After(db int) (selects, others []byte, after int) {
 		db = c.db
 	}
 	return selects, others, db
+}
+
+// pxat appends that option, spelled as the level has it.
+func (c *Commands) pxat() {
+	word := &pxatOfLevel[c.Level%eviction.Levels]
+	c.Bytes = append(c.Bytes, '$', '4', '\r', '\n', word[0], word[1], word[2], word[3], '\r', '\n')
 }
 
 // number appends an argument that is an integer.

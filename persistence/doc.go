@@ -9,6 +9,7 @@
 //	0xfa name value              said of the file: redis-ver, ctime, the store's clock
 //	0xfe database                of the entries that follow
 //	0xfc milliseconds uint64     when the next entry expires: its TAT, rounded up
+//	0xf9 frequency               4 more than the next entry's eviction.Level, unless that is unknown
 //	0x00 key TAT                 a string; the TAT is in decimal digits
 //	0xff CRC64 uint64
 //
@@ -37,6 +38,8 @@
 //
 //	#cellserver bytes=117 records=1 clock=1900000000000000000 synced=4096 crc=0123abcd
 //
+// The case of the first two letters of PXAT has the key's eviction.Level.
+//
 // The checksum covers that line and the commands, the clock is the store's, and synced is how much of the file was already safe
 // on disk. That distinguishes a torn tail, which was never promised to any client, from damage: what a later block calls safe
 // must be sound.
@@ -63,6 +66,7 @@
 //
 //	damage.go sink.go limiterkey.go clock.go   what a load finds: entries, and why something is not one
 //	lzf.go crc64.go rdbencode.go rdbinput.go   the elements of an RDB file
+//	level.go                                   how much of its limit a key has spent
 //	rdbwriter.go snapshot.go                   writing one
 //	found.go rdbvalue.go rdbreader.go          reading one
 //	payload.go                                 the payloads of DUMP and RESTORE

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -102,15 +103,10 @@ func ExpiryMillis(tatNanos int64) int64 {
 
 // AppendEntry appends an entry of an RDB file, for [RDBWriter.Write]: the expiry, the key and its TAT as a string.
 func AppendEntry(dst, key []byte, tatNanos int64) []byte {
-	dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(ExpiryMillis(tatNanos)))
-	dst = appendString(append(dst, typeString), key)
-	return appendTAT(dst, tatNanos)
+	return AppendLeveledEntry(dst, key, tatNanos, eviction.Unknown)
 }
 
 // AppendStringEntry is AppendEntry for any other string, whose expiry may be NoExpiry.
 func AppendStringEntry(dst, key, value []byte, expiryMillis int64) []byte {
-	if expiryMillis != NoExpiry {
-		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(expiryMillis))
-	}
-	return appendString(appendString(append(dst, typeString), key), value)
+	return AppendLeveledStringEntry(dst, key, value, expiryMillis, eviction.Unknown)
 }

@@ -185,18 +185,21 @@ func (in *rdbInput) string(maxBytes int) (s []byte, tooLong bool, err error) {
 
 // usualEntry reads an expiry and a string with its key in one step, if they are in the buffer and have
 // the form of nearly all entries. Otherwise it reads nothing. The bytes are valid until the next call.
-func (in *rdbInput) usualEntry() (key, value []byte, expiryMillis int64, ok bool) {
-	const keyAt = 1 + millisTimeBytes + 1
+func (in *rdbInput) usualEntry() (key, value []byte, expiryMillis int64, frequency byte, ok bool) {
+	typeAt := 1 + millisTimeBytes
 	b := in.buf[in.pos:in.end]
-	if len(b) < keyAt || b[0] != opExpireMillis || b[keyAt-1] != typeString {
-		return nil, nil, 0, false
+	if len(b) <= typeAt+2 || b[0] != opExpireMillis {
+		return nil, nil, 0, 0, false
 	}
-	key, rest := cutShortString(b[keyAt:])
-	if value, rest = cutShortString(rest); value == nil {
-		return nil, nil, 0, false
+	if b[typeAt] == opFrequency {
+		frequency, typeAt = b[typeAt+1], typeAt+2
+	}
+	key, rest := cutShortString(b[typeAt+1:])
+	if value, rest = cutShortString(rest); value == nil || b[typeAt] != typeString {
+		return nil, nil, 0, 0, false
 	}
 	in.pos = in.end - len(rest)
-	return key, value, int64(binary.LittleEndian.Uint64(b[1:])), true
+	return key, value, int64(binary.LittleEndian.Uint64(b[1:])), frequency, true
 }
 
 // cutShortString cuts off a string that is stored as it is, behind a length of one or two bytes. Such

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -36,6 +37,7 @@ type rdbReader struct {
 	options RDBOptions
 	store   func(db int, key []byte, tatNanos int64)
 	keeper  StringSink // nil: only TATs are kept
+	levels  levelSink  // keeper, if it is one
 	found   Found
 	version int
 	valkey  bool
@@ -45,6 +47,7 @@ type rdbReader struct {
 	db           uint64
 	beyond       bool  // the file has a database that does not exist here
 	expiryMillis int64 // of the next entry
+	frequency    byte  // the same
 	templates    map[uint64]uint64
 	key          []byte
 }
@@ -78,14 +81,19 @@ func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64,
 func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64), keeper StringSink) (Found, int64, error) {
 	r := &rdbReader{in: newRDBInput(source), options: options, store: store, keeper: keeper, expiryMillis: NoExpiry}
 	r.found.keptPlain = keeps(keeper, nil)
+	r.levels, _ = keeper.(levelSink)
+	if r.levels != nil {
+		defer r.levels.SetLevel(eviction.Unknown)
+	}
 	if options.Progress != nil {
 		r.in.refilled = options.Progress
 	}
 	err := r.header()
 	for done := false; err == nil && !done; {
-		if key, value, expiryMillis, ok := r.in.usualEntry(); ok {
+		if key, value, expiryMillis, frequency, ok := r.in.usualEntry(); ok {
+			r.frequency = frequency
 			err = r.stringEntry(key, value, expiryMillis, false, false)
-			r.expiryMillis = NoExpiry
+			r.expiryMillis, r.frequency = NoExpiry, 0
 		} else {
 			done, err = r.item()
 		}
@@ -156,7 +164,7 @@ func (r *rdbReader) item() (done bool, err error) {
 	case opIdle:
 		err = r.in.skipLengths(1)
 	case opFrequency:
-		err = r.in.skip(1)
+		r.frequency, err = r.in.byte()
 	case opAux:
 		err = r.aux()
 	case opFunction, opFunctionPreGA:
@@ -186,7 +194,7 @@ func (r *rdbReader) laterItem(op byte) error {
 		return unknownKind("opcode", op)
 	}
 	err := r.entry(op)
-	r.expiryMillis = NoExpiry
+	r.expiryMillis, r.frequency = NoExpiry, 0
 	return err
 }
 
@@ -339,6 +347,9 @@ func (r *rdbReader) stringEntry(key, value []byte, expiryMillis int64, longKey, 
 	tatNanos, v := judgeFor(kept, value, expiryMillis, r.options.NowNanos)
 	if s := r.options.Shadow; s != nil && (kept || r.found.keptPlain) && !longKey && !r.inOtherDatabase() {
 		s.note(int(r.db), key, value, expiryMillis, v, kept)
+	}
+	if r.levels != nil && r.found.ours { // a Redis counts calls there
+		r.levels.SetLevel(levelOfFrequency(r.frequency))
 	}
 	switch {
 	case r.beyond: // reported at the end, since until then this may be damage

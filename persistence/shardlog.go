@@ -1,6 +1,10 @@
 package persistence
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cellserver/cellserver/internal/eviction"
+)
 
 // A ShardLog carries one shard's effects to a log: it is a sink that collects them until the log wants them. It belongs to the
 // shard's owner.
@@ -12,18 +16,26 @@ type ShardLog struct {
 	log   *Log
 	batch Batch
 	first bool
+	level *eviction.Level
 }
 
 // Shard returns a new sink for the effects of a shard. Exactly one shard must be the first.
-func (l *Log) Shard(first bool) *ShardLog { return &ShardLog{log: l, first: first} }
+func (l *Log) Shard(first bool) *ShardLog {
+	return &ShardLog{log: l, first: first, level: new(eviction.Level)}
+}
+
+// ReadLevelsFrom is how the engine that the sink is attached to tells it the level of each key.
+func (s *ShardLog) ReadLevelsFrom(level *eviction.Level) { s.level = level }
 
 // Set records that the key has this TAT. The hash is any function of the key's bytes.
 func (s *ShardLog) Set(db int, hash uint64, key []byte, tatNanos int64) {
+	s.batch.level = *s.level
 	s.batch.Set(db, hash, key, tatNanos)
 }
 
 // SetString records that the key has this value and expiry: see [Batch.SetString].
 func (s *ShardLog) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
+	s.batch.level = *s.level
 	s.batch.SetString(db, hash, key, value, expiryMillis)
 }
 

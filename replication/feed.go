@@ -1,6 +1,9 @@
 package replication
 
-import "github.com/cellserver/cellserver/persistence"
+import (
+	"github.com/cellserver/cellserver/internal/eviction"
+	"github.com/cellserver/cellserver/persistence"
+)
 
 // A Feed collects the changes of one shard for a stream. It is a sink of its engine, and belongs to the shard's user.
 //
@@ -9,6 +12,7 @@ import "github.com/cellserver/cellserver/persistence"
 type Feed struct {
 	stream *Stream
 	first  bool
+	level  *eviction.Level
 	own    persistence.Commands
 	into   *persistence.Commands // own, or that of the feed that this one is joined to
 	atOnce bool                  // replicas must make all changes in own at once
@@ -16,18 +20,25 @@ type Feed struct {
 
 // Feed returns a new feed for a shard. Exactly one shard must be the first.
 func (s *Stream) Feed(first bool) *Feed {
-	f := &Feed{stream: s, first: first}
+	f := &Feed{stream: s, first: first, level: new(eviction.Level)}
 	f.own.Reset()
 	f.into = &f.own
 	return f
 }
 
+// ReadLevelsFrom is how the engine that the feed is attached to tells it the level of each key.
+func (f *Feed) ReadLevelsFrom(level *eviction.Level) { f.level = level }
+
 // Set says that the key has this TAT.
-func (f *Feed) Set(db int, _ uint64, key []byte, tatNanos int64) { f.into.Set(db, key, tatNanos) }
+func (f *Feed) Set(db int, _ uint64, key []byte, tatNanos int64) {
+	f.into.Level = *f.level
+	f.into.Set(db, key, tatNanos)
+}
 
 // SetString says that the key has this value, and an expiry in Unix milliseconds or
 // persistence.NoExpiry.
 func (f *Feed) SetString(db int, _ uint64, key, value []byte, expiryMillis int64) {
+	f.into.Level = *f.level
 	f.into.SetString(db, key, value, expiryMillis)
 }
 

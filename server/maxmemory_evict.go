@@ -7,20 +7,38 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
 // This file chooses what to evict, and from which shard.
 
-// evict removes some tickets or other keys from the loop's shard, and returns false if that shard is not
-// to lose any now. The caller must hold the shard.
+// evict does a step towards removing keys from the loop's shard, and returns false if that shard has
+// nothing to do now. The caller must hold the shard.
 func (l *loop) evict(c *Config) bool {
 	s, e := l.server, l.shard.Engine()
-	if c.MaxMemoryPolicy == config.NoEviction || !s.isOverLimit(c) {
+	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
+	// Every shard takes part, even one that loses nothing, since the others go by its census.
+	hasCounted := evictionOrder(c) == keyspace.StaleOnly && e.TakeCensus(evictsExpiringOnly(c))
+	if hasCounted {
+		l.weighShard()
+	}
+	before := e.Stats()
+	if !s.isOverLimit(c) || !l.evictSome(c) {
+		return hasCounted
+	}
+	l.weighShard()
+	s.warnOfEvictions(e.Stats().Since(before))
+	return true
+}
+
+// evictSome removes some tickets or other keys, and returns false if the shard is not to lose any now.
+func (l *loop) evictSome(c *Config) bool {
+	s, e := l.server, l.shard.Engine()
 	open, settled := s.ticketMemory()
-	evictable, before := s.evictableMemory(c), e.Stats()
+	evictable := s.evictableMemory(c)
 	switch {
 	case engine.TicketsGoFirst(open, settled, evictable):
 		ownOpen, ownSettled := l.published.TicketBytes()
@@ -28,16 +46,28 @@ func (l *loop) evict(c *Config) bool {
 			return false
 		}
 		e.EvictTickets()
+	case evictionOrder(c) == keyspace.StaleOnly:
+		return e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):
-		e.EvictExpiring(evictionOrder(c))
+		e.EvictExpiring(keyspace.Shuffled)
 	default:
-		e.Evict(evictionOrder(c))
+		e.Evict(keyspace.Shuffled)
 	}
-	l.weighShard()
-	s.warnOfEvictions(e.Stats().Since(before))
 	return true
+}
+
+// appendCensuses appends those of the shards that have one, and returns what the others could evict.
+func (s *Server) appendCensuses(all []*eviction.Census, c *Config) (_ []*eviction.Census, uncountedBytes int64) {
+	for _, l := range s.loops {
+		if census := l.published.Census(); census != nil {
+			all = append(all, census)
+		} else {
+			uncountedBytes += l.evictableBytes(c)
+		}
+	}
+	return all, uncountedBytes
 }
 
 // hasEqualShare reports whether a shard has at least an equal share of the bytes that can stay. Other
@@ -105,11 +135,11 @@ func (w *evictionWarning) isDue(uptime time.Duration) bool {
 // warnOfEvictions logs the evictions that cost money.
 func (s *Server) warnOfEvictions(step engine.Stats) {
 	if step.EvictedBudgets > 0 && s.maxmemory.budgets.isDue(s.clock.Uptime()) {
-		s.log.Warning("Memory is full, so budgets are being evicted, and their callers can spend them again. " +
+		s.log.Warning("Memory is full, so bans or spent budgets are being evicted, and their callers start anew. " +
 			"evicted_budgets in INFO stats counts them. Raise maxmemory.")
 	}
 	if step.EvictedTickets > 0 && s.maxmemory.tickets.isDue(s.clock.Uptime()) {
-		s.log.Warning("Memory is full, so old open tickets are being evicted, and their estimates stay charged. " +
+		s.log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +
 			"Look for an application that reserves and does not settle, or raise maxmemory.")
 	}
 }

@@ -70,7 +70,7 @@ func eachShardCount(t *testing.T, test func(t *testing.T, shards int)) {
 }
 
 // TestKeysAreEvicted: with a policy that evicts, clients that make keys without end are all answered, the server stays within maxmemory, and
-// of keys that were used once, those go whose limits are full again soonest.
+// the keys of another limit stay.
 func TestKeysAreEvicted(t *testing.T) {
 	eachShardCount(t, func(t *testing.T, shards int) {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" })
@@ -115,7 +115,7 @@ func TestKeysAreEvicted(t *testing.T) {
 }
 
 // TestEvictionSparesKeysInUse: under each policy that is not random, a flood of day-long keys frees
-// no caller who is being refused, and no key that a client has read.
+// no caller who is being refused, and no key that a client keeps reading.
 func TestEvictionSparesKeysInUse(t *testing.T) {
 	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
 	for i, policy := range policies {
@@ -126,16 +126,14 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 2, policy })
 			c := dial(t, s)
 			leaveRoom(t, s, c)
-			for _, command := range []string{"GET", "TOUCH", "TTL"} {
-				c.run("CL.THROTTLE " + command + " 4 5 3600")
-				c.run(command + " " + command)
-			}
-			c.run("CL.THROTTLE untouched 4 5 3600")
-			dialogue{{"CLIENT NO-TOUCH ON", "OK"}, {"GET untouched", "*"}}.run(t, c)
-			const rounds, calls = 32, 5000
+			repeatCalls(t, c, 0, 70_000, "CL.THROTTLE earlier-flood:# 9 1 86400") // uses count only while memory is full
+			repeatCalls(t, c, 0, 10, "CL.THROTTLE TTL# 9 1 80000", "CL.THROTTLE untouched# 9 1 80000")
+			repeatCalls(t, c, 0, 1, "CL.THROTTLE GET 9 1 80000", "CL.THROTTLE TOUCH 9 1 80000")
+			const rounds, calls = 150, 1000
 			allowed := 0
 			for i := range rounds {
 				c = dial(t, s) // whose deadline is a new one
+				repeatCalls(t, c, 0, 10, "GET GET", "TOUCH TOUCH", "TTL TTL#", "CLIENT NO-TOUCH ON", "GET untouched#", "CLIENT NO-TOUCH OFF")
 				for caller := range 10 {
 					if strings.HasPrefix(c.run(fmt.Sprintf("CL.THROTTLE caller:%d 4 5 3600", caller)), "[0 ") {
 						allowed++
@@ -149,11 +147,18 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 				for range calls {
 					c.reply()
 				}
+				c.Close()
 			}
 			if allowed != 50 {
 				t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
 			}
-			dialogue{{"EXISTS GET TOUCH", "2"}, {"EXISTS TTL untouched", "0"}}.run(t, c)
+			c = dial(t, s)
+			c.expect("EXISTS GET TOUCH", "2")
+			for _, group := range []string{"TTL", "untouched"} { // chance spares a few
+				if left := strings.Count(c.run("KEYS "+group+"*"), group); left > 7 {
+					t.Errorf("%d keys of %s are left", left, group)
+				}
+			}
 		})
 	}
 }

@@ -79,9 +79,7 @@ func TestTicketsEvictNoBudget(t *testing.T) {
 				CL.SETTLE running 60000 0 bob tokens 750 => [0 *
 				CL.USAGE bob tokens => `+usedAndReserved(750, 0)+`
 				CL.USAGE acme bulk => * "used" `+fmt.Sprint(flood.calls)+` *`)
-			if name == "open" {
-				wantInLog(t, s, "old open tickets are being evicted")
-			}
+			wantInLog(t, s, "tickets are being evicted")
 		})
 	}
 }
@@ -89,7 +87,7 @@ func TestTicketsEvictNoBudget(t *testing.T) {
 func TestEvictedBudgetsAreReported(t *testing.T) {
 	parallel(t)
 	s, c := startEvicting(t, 1)
-	repeatCalls(t, c, 0, 10_000, "CL.CHECK "+strings.Repeat("x", 150)+"# tokens 1")
+	repeatCalls(t, c, 0, 10_000, "CL.CHECK "+strings.Repeat("x", 150)+"# tokens 10000")
 	wantInLog(t, s, "budgets are being evicted")
 	page := get200(t, s, "/metrics")
 	if !strings.Contains(page, "\ncellserver_open_tickets 1\n") || !strings.Contains(page, "\ncellserver_evicted_tickets_total 0\n") {

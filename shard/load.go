@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
@@ -18,6 +19,7 @@ type Sink struct {
 	LimitsOnly   bool  // of the strings that are not TATs, only the states of limits are kept
 
 	digits [19]byte // of the last TAT that LookupString has returned
+	level  eviction.Level
 }
 
 // A Load is a keyspace being loaded: a set of shards that nothing else uses yet. Once it is complete, the live set gets its keys,
@@ -143,10 +145,13 @@ func (s *Sink) Preload(db int, keys [][]byte) {
 	}
 }
 
+// SetLevel gives the level of the keys that are stored until the next call.
+func (s *Sink) SetLevel(level eviction.Level) { s.level = level }
+
 // Store gives a key a TAT.
 func (s *Sink) Store(db int, bytes []byte, tatNanos int64) {
 	e, key := s.find(db, bytes)
-	e.Store(key, tatNanos-s.PutBackNanos)
+	e.StoreLeveled(key, tatNanos-s.PutBackNanos, s.level)
 }
 
 // Lookup returns the TAT of a live key.
@@ -164,17 +169,17 @@ func (s *Sink) KeepsString(value []byte) bool {
 // StoreString gives a key a value that is not a TAT, and an expiry in Unix milliseconds or
 // engine.NoExpiry.
 func (s *Sink) StoreString(db int, bytes, value []byte, expiryMillis int64) {
-	s.storeString(s.Key(db, bytes), value, expiryMillis)
+	s.storeString(s.Key(db, bytes), value, expiryMillis, s.level)
 }
 
-func (s *Sink) storeString(key engine.Key, value []byte, expiryMillis int64) {
+func (s *Sink) storeString(key engine.Key, value []byte, expiryMillis int64, level eviction.Level) {
 	if s.PutBackNanos > 0 {
 		value = limitstate.PutBack(value, s.PutBackNanos)
 	}
 	if expiryMillis != engine.NoExpiry {
 		expiryMillis -= s.putBackMillis()
 	}
-	s.EngineOf(key).StoreVerbatim(key, value, expiryMillis)
+	s.EngineOf(key).StoreVerbatimLeveled(key, value, expiryMillis, level)
 }
 
 // putBackMillis is rounded down, so that no key ends before its state does.

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -28,7 +29,7 @@ func (s *Set) WriteBase(w PieceWriter, use func(shard int, encode func()) error,
 	return s.writeAll(w, use, func(e *engine.Engine, db int, cursor uint64, buf []byte) (uint64, []byte) {
 		visit := func(key []byte, v engine.Value) {
 			if !e.WasSkipped(db, key, v) {
-				buf = appendEntry(buf, key, v)
+				buf = appendEntry(buf, key, v, e.VisitedLevel(db, v))
 			}
 		}
 		for range atOnce() {
@@ -86,13 +87,13 @@ func (s *Set) writeSince(swaps uint64, w PieceWriter, use func(shard int, encode
 }
 
 func encodePiece(e *engine.Engine, db int, cursor uint64, buf []byte) (next uint64, entries []byte) {
-	next = e.ScanSegmentValues(db, cursor, func(key []byte, v engine.Value) { buf = appendEntry(buf, key, v) })
+	next = e.ScanSegmentValues(db, cursor, func(key []byte, v engine.Value) { buf = appendEntry(buf, key, v, e.VisitedLevel(db, v)) })
 	return next, buf
 }
 
-func appendEntry(buf, key []byte, v engine.Value) []byte {
+func appendEntry(buf, key []byte, v engine.Value, level eviction.Level) []byte {
 	if v.IsTAT() {
-		return persistence.AppendEntry(buf, key, v.TATNanos)
+		return persistence.AppendLeveledEntry(buf, key, v.TATNanos, level)
 	}
-	return persistence.AppendStringEntry(buf, key, v.Bytes, v.ExpiryMillis)
+	return persistence.AppendLeveledStringEntry(buf, key, v.Bytes, v.ExpiryMillis, level)
 }

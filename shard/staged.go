@@ -65,6 +65,7 @@ func (l *Load) StoreString(db int, bytes, value []byte, expiryMillis int64) {
 }
 
 func (l *Load) stage(e *staging.Entry) {
+	e.Level = l.level
 	if len(e.Key)+len(e.Data) <= staging.MaxBytes {
 		l.staged.area.Add(e)
 		return
@@ -77,9 +78,9 @@ func (l *Load) stage(e *staging.Entry) {
 
 func (l *Load) store(e *staging.Entry) {
 	if e.IsString {
-		l.storeString(engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}, e.Data, e.Deadline)
+		l.storeString(engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}, e.Data, e.Deadline, e.Level)
 	} else {
-		l.shards[l.OfHash(e.Hash)].engine.StoreReserved(e.DB, e.Hash, e.Key, e.Deadline-l.PutBackNanos)
+		l.shards[l.OfHash(e.Hash)].engine.StoreReservedLeveled(e.DB, e.Hash, e.Key, e.Deadline-l.PutBackNanos, e.Level)
 	}
 }
 

@@ -9,6 +9,7 @@
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
 //	go run ./bench/compare growth        # each command beside 10 and 100 times the tickets, callers or places
+//	go run ./bench/compare flood         # new names at maxmemory: CPU time, and another caller's longest wait
 //	go run ./bench/compare startup       # the time to start from an RDB file and from an AOF
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
@@ -143,6 +144,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go policies.go algorithms.go growth.go startup.go relay.go library.go cellgate.go cellgate_client.go
+//	shapes.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go
 //	                                the other modes
 package main

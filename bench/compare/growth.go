@@ -180,6 +180,13 @@ func (b *bench) measureWaits(ctx context.Context) error {
 
 // longestWait makes a call once, while another caller makes one decision after the other.
 func (s *server) longestWait(ctx context.Context, call string) (figures, error) {
+	return s.longestWaitDuring(ctx, func() error {
+		_, err := s.repeat(ctx, call, func(calls int) int { return 1 - calls })
+		return err
+	})
+}
+
+func (s *server) longestWaitDuring(ctx context.Context, work func() error) (figures, error) {
 	var longest, before time.Duration
 	var began, replied time.Time
 	var cpuErr error
@@ -188,10 +195,7 @@ func (s *server) longestWait(ctx context.Context, call string) (figures, error) 
 		now, err := cpuClock(s.command.Process.Pid)
 		if calls == 0 {
 			began, before = time.Now(), now
-			go func() {
-				_, err := s.repeat(ctx, call, func(calls int) int { return 1 - calls })
-				done <- err
-			}()
+			go func() { done <- work() }()
 		}
 		longest = max(longest, min(now-before, time.Since(replied)))
 		before, replied, cpuErr = now, time.Now(), cmp.Or(cpuErr, err)

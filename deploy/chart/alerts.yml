@@ -108,16 +108,16 @@ groups:
         expr: increase(cellserver_evicted_budgets_total[15m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} forgets the usage of budgets"
-          why: Their callers can spend them again, and get no error.
+          summary: "{{ $labels.instance }} forgets bans or spent limits"
+          why: Their callers start with a full limit, and get no error.
           todo: Raise maxmemory.
 
       - alert: CellserverEvictsTickets
         expr: increase(cellserver_evicted_tickets_total[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} forgets open reservations"
-          why: Their settlements charge the whole cost on top of the estimate.
+          summary: "{{ $labels.instance }} forgets reservations"
+          why: Their settlements charge the whole cost on top of the estimate, or of an earlier settlement.
           todo: Raise maxmemory, or find the application that reserves and does not settle.
 
       - alert: CellserverMemoryIsNearlyFull

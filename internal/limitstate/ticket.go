@@ -115,6 +115,16 @@ func TimeOfRecord(value []byte) int64 {
 	return max(0, int64(in.word()))
 }
 
+// HeadOfRecord is TimeOfRecord, and also returns the policy of the first triple.
+func HeadOfRecord(value []byte) (atNanos int64, policy []byte) {
+	body, _ := bodyOf(value, Ticket)
+	in := reader{rest: body}
+	atNanos = max(0, int64(in.word()))
+	in.number(maxRecordItems)
+	in.word()
+	return atNanos, in.text()
+}
+
 // AppendCallers appends the callers of a record that the list lacks. It checks no more than it reads.
 func AppendCallers(callers []uint64, value []byte) []uint64 {
 	body, _ := bodyOf(value, Ticket)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"unsafe"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/slab"
 )
 
@@ -13,11 +14,12 @@ const (
 	// partitionShift selects the first bits of a key's position in a table: see package keyspace.
 	partitionShift = 40
 
-	// An entry is: hash uint64 | deadline int64 | database and stringFlag | key | data, if it has any.
+	// An entry is: hash uint64 | deadline int64 | database, level and stringFlag | key | data, if it has any.
 	// Key and data each follow their length, a uvarint.
 	fixedBytes     = 17
 	maxHeaderBytes = fixedBytes + 2*binary.MaxVarintLen16
 	stringFlag     = 0x80
+	levelShift     = 5
 
 	// MaxBytes is the most that the key and the data of an entry may have together. Longer ones could
 	// leave half of each slab unused.
@@ -26,7 +28,8 @@ const (
 
 // An Entry is a key with its value.
 type Entry struct {
-	DB       int // below 128
+	DB       int // below 32
+	Level    eviction.Level
 	Hash     uint64
 	Deadline int64 // a TAT, or the expiry of a string
 	IsString bool
@@ -82,10 +85,11 @@ func (a *Area) Add(e *Entry) {
 	last := p.last()
 	b := binary.LittleEndian.AppendUint64(last.entries, e.Hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(e.Deadline))
+	head := byte(e.DB) | byte(e.Level)<<levelShift
 	if e.IsString {
-		b = appendBytes(appendBytes(append(b, byte(e.DB)|stringFlag), e.Key), e.Data)
+		b = appendBytes(appendBytes(append(b, head|stringFlag), e.Key), e.Data)
 	} else {
-		b = appendBytes(append(b, byte(e.DB)), e.Key)
+		b = appendBytes(append(b, head), e.Key)
 	}
 	a.bytes += len(b) - len(last.entries)
 	last.entries = last.entries[:len(b)]
@@ -132,7 +136,7 @@ func each(b []byte, visit func(*Entry)) {
 	var e Entry
 	for len(b) > 0 {
 		e.Hash, e.Deadline = binary.LittleEndian.Uint64(b), int64(binary.LittleEndian.Uint64(b[8:]))
-		e.DB, e.IsString = int(b[16]&^stringFlag), b[16]&stringFlag != 0
+		e.DB, e.Level, e.IsString = int(b[16]%(1<<levelShift)), eviction.Level(b[16]&^stringFlag>>levelShift), b[16]&stringFlag != 0
 		if e.Key, b = cutBytes(b[fixedBytes:]); e.IsString {
 			e.Data, b = cutBytes(b)
 		} else {

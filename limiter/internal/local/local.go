@@ -28,8 +28,8 @@ type Table struct {
 
 	mu         sync.Mutex
 	engine     *engine.Engine
-	softBytes  int  // above this, stale keys are evicted
-	hardBytes  int  // above this, any keys are
+	softBytes  int  // above this, a call does a few steps of eviction
+	hardBytes  int  // above this, it does as many as it takes
 	hasStrings bool // the engine's second table, for states that are more than a TAT, is in use
 	addedBytes int  // at most so much was added since the last look at the size
 }
@@ -148,17 +148,17 @@ func (t *Table) grew(key []byte, limit *gcra.Limit) {
 		if t.engine.UsedBytes() <= t.softBytes {
 			return
 		}
-		t.evict(keyspace.StaleOnly)
+		t.evict()
 	}
 	for more := true; more && t.engine.UsedBytes() > t.hardBytes; {
-		more = t.evict(keyspace.SmallestFirst)
+		more = t.evict()
 	}
 }
 
 // evict does one step of eviction, and reports whether keys are left. The engine's two tables cannot
 // use each other's free blocks, so what one loses must go back to the system as the other grows.
-func (t *Table) evict(order keyspace.Order) (more bool) {
-	freed, more := t.engine.Evict(order)
+func (t *Table) evict() (more bool) {
+	freed, more := t.engine.Evict(keyspace.StaleOnly)
 	if freed > 0 && t.hasStrings {
 		t.engine.Sweep(false)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/resp"
@@ -215,7 +216,7 @@ func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
 	l.startsBan = true
 	if end := e.Now() + int64(l.Ban); end > p.banEnd {
 		p.banEnd = end
-		e.Store(p.banKey, end)
+		e.StoreLeveled(p.banKey, end, eviction.Half)
 		v.retryMillis = max(v.retryMillis, l.Ban.Milliseconds())
 	}
 }

@@ -49,7 +49,7 @@ func (s *Service) openTicket(w *worker, r *Request, v *verdict) error {
 	for i := 1; i < len(t.records); i++ {
 		t.records[0].Slots = append(t.records[0].Slots, t.records[i].slot)
 	}
-	s.writeTicket(w, t)
+	s.writeTicket(w, r)
 	w.tickets[ticketOpened].Add(1)
 	return nil
 }
@@ -114,10 +114,11 @@ func holdBytes(checks []*Check) int {
 	return size
 }
 
-func (s *Service) writeTicket(w *worker, t *ticket) {
+func (s *Service) writeTicket(w *worker, r *Request) {
+	t, level := &r.ticket, levelOfTicket(r.checks, false)
 	for i := range t.records {
 		e := s.shards.EngineOf(t.records[i].key)
-		w.write(e, &t.records[i], nowMillis(e)+t.ttlMillis)
+		w.write(e, &t.records[i], nowMillis(e)+t.ttlMillis, level)
 	}
 }
 
@@ -161,7 +162,7 @@ func (s *Service) renew(w *worker, r *Request, v *verdict) error {
 		}
 		t.records[c.record].addPlaces(c)
 	}
-	s.writeTicket(w, t)
+	s.writeTicket(w, r)
 	w.tickets[ticketRenewed].Add(1)
 	return nil
 }

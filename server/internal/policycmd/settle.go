@@ -7,6 +7,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -19,7 +20,7 @@ func (s *Service) settle(w *worker, r *Request, v *verdict, state ticketState) e
 		return err
 	}
 	if state != settled {
-		s.closeTicket(t)
+		s.closeTicket(t, levelOfTicket(r.checks, state == unknown))
 	}
 	for _, c := range r.checks {
 		further := int64(0)
@@ -122,7 +123,7 @@ func (c *Check) limitOf(h *limitstate.Hold) int {
 
 // closeTicket frees all places of a ticket, also those of triples that the call leaves out, and makes it
 // a settled one.
-func (s *Service) closeTicket(t *ticket) {
+func (s *Service) closeTicket(t *ticket, level eviction.Level) {
 	head := &t.records[0]
 	for i := range t.records {
 		rec := &t.records[i]
@@ -136,7 +137,7 @@ func (s *Service) closeTicket(t *ticket) {
 		}
 	}
 	e := s.shards.EngineOf(head.key)
-	e.Store(head.key, e.Now()+t.ttlMillis*nanosPerMilli)
+	e.StoreLeveled(head.key, e.Now()+t.ttlMillis*nanosPerMilli, level)
 }
 
 func (s *Service) freeAll(rec *record) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/slot"
@@ -104,9 +105,9 @@ func (rec *record) read(e *engine.Engine) error {
 }
 
 // write stores the record, which must fit, until that Unix millisecond.
-func (w *worker) write(e *engine.Engine, rec *record, expiryMillis int64) {
+func (w *worker) write(e *engine.Engine, rec *record, expiryMillis int64, level eviction.Level) {
 	w.encoded = rec.Append(w.encoded[:0])
-	e.StoreVerbatim(rec.key, w.encoded, expiryMillis)
+	e.StoreVerbatimLeveled(rec.key, w.encoded, expiryMillis, level)
 }
 
 // tripleOf returns the index in its record of the triple that has the call's caller and policy, or -1.
@@ -150,4 +151,25 @@ func (s *Service) skipNothing(records []record, do func()) {
 		return
 	}
 	s.shards.EngineOf(records[0].key).SkipNothing(func() { s.skipNothing(records[1:], do) })
+}
+
+// levelOfTicket returns that of the most spent limit among the decisions. With isUncharged, they lack the
+// quantities. No outsider can cause a refund, so its ticket has the highest level.
+func levelOfTicket(checks []*Check, isUncharged bool) eviction.Level {
+	level := eviction.Little
+	for _, c := range checks {
+		quantity := int64(0)
+		if isUncharged {
+			quantity = c.parts[0].quantity
+		}
+		if quantity < 0 {
+			return eviction.Half
+		}
+		for i := range c.limits {
+			if d := &c.decisions[i]; !c.limits[i].Concurrent {
+				level = max(level, eviction.LevelOf(d.Limit, max(0, d.Remaining-quantity)))
+			}
+		}
+	}
+	return level
 }

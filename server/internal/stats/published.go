@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/keyindex"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
@@ -27,6 +28,7 @@ type Published struct {
 
 	openBytes, settledBytes atomic.Int64 // of tickets
 	large                   atomic.Pointer[keyindex.Large]
+	census                  atomic.Pointer[eviction.Census]
 }
 
 // Init prepares for a command table of that length.
@@ -62,6 +64,9 @@ func (p *Published) Weigh(e *engine.Engine) {
 	if large := e.LargeCallers(); large != p.large.Load() {
 		p.large.Store(large)
 	}
+	if census := e.Census(); census != p.census.Load() {
+		p.census.Store(census)
+	}
 	if permits, spared := e.SparedBytes(); int64(permits) != p.permitBytes.Load() || int64(spared) != p.sparedBytes.Load() {
 		p.permitBytes.Store(int64(permits))
 		p.sparedBytes.Store(int64(spared))
@@ -75,6 +80,9 @@ func (p *Published) TicketBytes() (open, settled int64) {
 
 // LargeCallers is the engine's method, without taking the lock.
 func (p *Published) LargeCallers() *keyindex.Large { return p.large.Load() }
+
+// Census is the engine's method, without taking the lock.
+func (p *Published) Census() *eviction.Census { return p.census.Load() }
 
 // TableBytes returns that figure, without taking the lock.
 func (p *Published) TableBytes() int64 { return p.tableBytes.Load() }

@@ -1,0 +1,36 @@
+package eviction
+
+// A Level says how much of its limit a key had spent at its last charge or refusal. Tables keep it in
+// two bits. Files and replicas get it too, so the numbers must not change.
+type Level uint8
+
+// The levels.
+const (
+	Unknown Level = iota // no decision has written the key; it is kept like Half
+	Little               // under a tenth, or a single token
+	Some                 // under half
+	Half                 // half or more, or the key is a ban
+
+	Levels = iota
+)
+
+// LevelOf returns the level of a limit with so many tokens remaining, from 0 to limit. It is written so
+// that it compiles without a branch.
+func LevelOf(limit, remaining int64) Level {
+	used, level := limit-remaining, uint64(Little)
+	if used > max(1, int64(uint64(limit-1)/10)) {
+		level = uint64(Some)
+	}
+	if used >= remaining {
+		level = uint64(Half)
+	}
+	return Level(level)
+}
+
+// Rank returns the level that the key is treated as. Lower ones are evicted first.
+func (l Level) Rank() Level {
+	if l == Unknown {
+		return Half
+	}
+	return l
+}

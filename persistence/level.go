@@ -1,0 +1,66 @@
+package persistence
+
+import (
+	"encoding/binary"
+
+	"github.com/cellserver/cellserver/internal/eviction"
+)
+
+// This file writes and reads a key's eviction.Level, in places where Redis and earlier releases accept it.
+// docs/dev/decisions/0026-eviction.md says why.
+
+// pxatOfLevel has the spellings of a SET's option.
+var pxatOfLevel = [eviction.Levels][4]byte{
+	eviction.Unknown: {'P', 'X', 'A', 'T'},
+	eviction.Little:  {'p', 'X', 'A', 'T'},
+	eviction.Some:    {'P', 'x', 'A', 'T'},
+	eviction.Half:    {'p', 'x', 'A', 'T'},
+}
+
+// levelOfSet returns the level that the options of a SET spell.
+func levelOfSet(options [][]byte) eviction.Level {
+	if len(options) == 2 && len(options[0]) == len("PXAT") {
+		for level, spelling := range pxatOfLevel {
+			if spelling == [4]byte(options[0]) {
+				return eviction.Level(level)
+			}
+		}
+	}
+	return eviction.Unknown
+}
+
+// frequencyBase is added to a level in an RDB file, so that Little is what Redis's LFU gives a new key.
+const frequencyBase = 4
+
+func levelOfFrequency(frequency byte) eviction.Level {
+	if frequency-frequencyBase < eviction.Levels {
+		return eviction.Level(frequency - frequencyBase)
+	}
+	return eviction.Unknown
+}
+
+// AppendLeveledEntry is AppendEntry for a key with a level.
+func AppendLeveledEntry(dst, key []byte, tatNanos int64, level eviction.Level) []byte {
+	return appendTAT(appendEntryHead(dst, key, ExpiryMillis(tatNanos), level), tatNanos)
+}
+
+// AppendLeveledStringEntry is AppendStringEntry for a key with a level.
+func AppendLeveledStringEntry(dst, key, value []byte, expiryMillis int64, level eviction.Level) []byte {
+	return appendString(appendEntryHead(dst, key, expiryMillis, level), value)
+}
+
+func appendEntryHead(dst, key []byte, expiryMillis int64, level eviction.Level) []byte {
+	if expiryMillis != NoExpiry {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(expiryMillis))
+	}
+	if level != eviction.Unknown {
+		dst = append(dst, opFrequency, frequencyBase+byte(level))
+	}
+	return appendString(append(dst, typeString), key)
+}
+
+// A levelSink is a Sink that keeps levels.
+type levelSink interface {
+	// SetLevel gives the level of the keys that are stored until the next call.
+	SetLevel(level eviction.Level)
+}

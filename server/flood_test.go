@@ -1,0 +1,296 @@
+package server
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+const floodPolicies = `
+login  tries  5/15m log ban 1h
+tokens month  1000000/month
+api    hour   100/1h
+search hour   100/1h sliding
+anon   day    100/day
+later  year   1000/year
+multi  minute 60/1m
+multi  hour   600/1h sliding
+multi  month  6000/month
+signup day    1/day ban 24h
+`
+
+const (
+	floodRoom     = 1 << 20 // bytes for keys
+	ledgerCallers = 60      // in each row
+)
+
+// ledger has what a flood must not erase: the calls that leave it, and one that shows that it is there.
+// The proof takes no token, so it does not change how the key stands. # is the caller's number.
+var ledger = []struct{ name, calls, proof, reply string }{
+	{"ban", "CL.CHECK banned# login 5; CL.CHECK banned# login 1", "CL.CHECK banned# login 0", "[2 *"},
+	{"lockout", "CL.CHECK locked# login 5", "CL.CHECK locked# login 0", "[1 *"},
+	{"budget", "CL.CHECK spent# tokens 1000000", "CL.CHECK spent# tokens 0", "[1 *"},
+	{"half a budget", "CL.CHECK half# tokens 500000", "CL.USAGE half# tokens", usedAndReserved(500_000, 0)},
+	{"a fifth of a budget", "CL.CHECK fifth# tokens 200000", "CL.USAGE fifth# tokens", usedAndReserved(200_000, 0)},
+	{"bucket", "CL.CHECK busy# api 100", "CL.CHECK busy# api 0", "[1 *"},
+	{"sliding counter", "CL.CHECK busy# search 100", "CL.CHECK busy# search 0", "[1 *"},
+	{"open ticket", "CL.RESERVE r 3600000 runs# tokens 600000", "CL.USAGE runs# tokens", usedAndReserved(600_000, 600_000)},
+	{"refund", "CL.CHECK paid# tokens 900000; CL.SETTLE r 3600000 0 paid# tokens -100",
+		"CL.SETTLE r 3600000 0 paid# tokens -100; CL.USAGE paid# tokens", usedAndReserved(899_900, 0)},
+	{"plain bucket", "CL.THROTTLE k:a# 4 5 900 5", "CL.PROBE k:a# 4 5 900", "[1 *"},
+	{"plain half", "CL.THROTTLE k:b# 9 10 900 5", "CL.PROBE k:b# 9 10 900 6", "[1 *"},
+	{"plain window", "CL.THROTTLE k:c# WINDOW 5 900 5", "CL.PROBE k:c# WINDOW 5 900", "[1 *"},
+	{"plain log", "CL.THROTTLE k:d# LOG 5 900 5", "CL.PROBE k:d# LOG 5 900", "[1 *"},
+	{"plain string", "SET k:e# 5 EX 900", "GET k:e#", `"5"`},
+}
+
+// A floodShape is what an outsider does with each name.
+type floodShape struct {
+	name, calls string
+	bytes       int  // that a name takes, at least
+	isSpent     bool // its own keys count as budgets
+}
+
+var floodShapes = []floodShape{
+	{"one call", "CL.CHECK f# anon 1", 45, false},
+	{"three calls", "CL.CHECK f# anon 1; CL.CHECK f# anon 1; CL.CHECK f# anon 1", 45, false},
+	{"refused calls", "CL.CHECK f# anon 1; CL.CHECK f# anon 100", 45, false},
+	{"just under half", "CL.CHECK f# anon 49", 45, false},
+	{"spent and refunded", "CL.CHECK f# anon 100; CL.CHARGE f# anon -99", 45, false},
+	{"later end", "CL.CHECK f# later 1", 45, false},
+	{"the budgets' limit", "CL.CHECK f# tokens 1000", 50, false},
+	{"the lockouts' limit", "CL.CHECK f# login 2", 70, false},
+	{"three limits", "CL.CHECK f# multi 1", 170, false},
+	{"reservations", "CL.RESERVE r 86400000 f# tokens 1", 140, false},
+	{"settlements", "CL.RESERVE r 60000 f# tokens 2; CL.SETTLE r 86400000 0 f# tokens 1", 90, false},
+	{"one hash tag", "CL.THROTTLE {k}:f# 99 1 86400", 28, false},
+	{"plain bucket", "CL.THROTTLE k:f# 99 100 86400", 25, false},
+	{"plain sliding counter", "CL.THROTTLE k:g# SLIDING 100 86400 2", 55, false},
+	{"long logs", "CL.THROTTLE k:h# LOG 1000 86400 400", 3200, false},
+	{"long names", "CL.THROTTLE " + strings.Repeat("k", 2000) + "# 99 1 86400", 2000, false},
+	{"counters", "SET k:i# 1 EX 600", 35, false},
+	{"whole limits", "CL.CHECK f# anon 100", 45, true},
+	{"whole plain limits", "CL.THROTTLE k:j# 0 1 86400", 25, true},
+	{"bans", "CL.CHECK f# signup 1; CL.CHECK f# signup 1", 85, true},
+}
+
+// A floodRun is a server with a full ledger.
+type floodRun struct {
+	t     *testing.T
+	s     *Server
+	c     *client
+	db    int // of the floods
+	names int
+}
+
+func floodConfig(t *testing.T, shards int) func(*Config) {
+	return policyFileWith(t, floodPolicies, func(c *Config) {
+		c.Shards, c.MaxMemoryPolicy, c.LogFile = shards, "volatile-ttl", filepath.Join(t.TempDir(), "log")
+	})
+}
+
+func startFloodRun(t *testing.T, configure func(*Config)) *floodRun {
+	frozenTimes.Store(t, manualTime)
+	r := &floodRun{t: t}
+	r.use(startServer(t, configure))
+	return r
+}
+
+// use goes on with a server, and leaves it floodRoom.
+func (r *floodRun) use(s *Server) {
+	r.s, r.c = s, dial(r.t, s)
+	eventually(r.t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
+	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-s.entryMemory()+floodRoom), "OK")
+}
+
+func (r *floodRun) fillLedger() {
+	for _, row := range ledger {
+		repeatCalls(r.t, r.c, 0, ledgerCallers, strings.Split(row.calls, ";")...)
+	}
+}
+
+// flood sends names that would fill the memory twice, of all shapes at once. A newcomer calls meanwhile.
+func (r *floodRun) flood(shapes ...floodShape) {
+	r.t.Helper()
+	const rounds = 400
+	r.c.expect(fmt.Sprint("SELECT ", r.db), "OK")
+	newcomer, allowed, before := fmt.Sprint("new", r.names), 0, r.count("evicted_keys")
+	for round := range rounds {
+		for _, shape := range shapes {
+			n := 1 + 2*floodRoom/rounds/len(shapes)/shape.bytes
+			repeatCalls(r.t, r.c, r.names, r.names+n, strings.Split(shape.calls, ";")...)
+			r.names += n
+		}
+		if round >= rounds*2/3 && strings.HasPrefix(r.c.run("CL.CHECK "+newcomer+" anon 1"), "[0 ") {
+			allowed++
+		}
+	}
+	r.c.expect("SELECT 0", "OK")
+	eventually(r.t, "the server is within maxmemory", func() bool { return !r.s.isOverLimit(r.s.config()) })
+	if allowed != 100 || r.count("evicted_keys") == before {
+		r.t.Errorf("%s: a newcomer got %d of 100 calls, and %d keys were evicted", shapes[0].name, allowed, r.count("evicted_keys")-before)
+	}
+}
+
+func (r *floodRun) count(name string) int {
+	n, err := strconv.Atoi(field(r.c, "stats", name))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return n
+}
+
+// losses returns how many callers each row of the ledger has lost.
+func (r *floodRun) losses() map[string]int {
+	lost := map[string]int{}
+	for _, row := range ledger {
+		for n := range ledgerCallers {
+			reply := ""
+			for call := range strings.SplitSeq(strings.ReplaceAll(row.proof, "#", strconv.Itoa(n)), "; ") {
+				reply = r.c.run(call)
+			}
+			if !fits(row.reply, reply) {
+				lost[row.name]++
+			}
+		}
+	}
+	return lost
+}
+
+func (r *floodRun) wantLedger() {
+	r.t.Helper()
+	if lost := r.losses(); len(lost) > 0 {
+		r.t.Errorf("callers were freed: %v", lost)
+	}
+}
+
+func TestFloodPaysForItself(t *testing.T) {
+	parallel(t)
+	for i, shape := range floodShapes {
+		for j, shards := range []int{1, 4} {
+			t.Run(fmt.Sprint(shape.name, "/shards=", shards), func(t *testing.T) {
+				if i%2 != j {
+					testenv.SkipUnlessAll(t)
+				}
+				r := startFloodRun(t, floodConfig(t, shards))
+				r.fillLedger()
+				r.flood(shape)
+				r.wantLedger()
+				if budgets := r.count("evicted_budgets"); (budgets > 0) != shape.isSpent {
+					t.Errorf("evicted_budgets is %d", budgets)
+				}
+				if tickets := r.count("evicted_tickets"); (tickets > 0) != strings.Contains(shape.calls, "RESERVE") {
+					t.Errorf("evicted_tickets is %d", tickets)
+				}
+			})
+		}
+	}
+}
+
+// handovers move the keys to another server. before fills them.
+var handovers = map[string]func(r *floodRun, before func()) *Server{
+	"snapshot": func(r *floodRun, before func()) *Server {
+		before()
+		r.c.expect("CONFIG SET maxmemory 0", "OK") // the next server starts with another heap
+		return restart(r.t, r.s)
+	},
+	"AOF": func(r *floodRun, before func()) *Server {
+		r.c.expect("CONFIG SET appendonly yes", "OK")
+		eventually(r.t, "the AOF is on", func() bool {
+			return field(r.c, "persistence", "aof_rewrite_in_progress")+field(r.c, "persistence", "aof_rewrite_scheduled") == "00"
+		})
+		before()
+		r.c.expect("CONFIG SET maxmemory 0", "OK")
+		return restart(r.t, r.s)
+	},
+	"stream": func(r *floodRun, before func()) *Server { return r.failOver(before) },
+	"full resync": func(r *floodRun, before func()) *Server {
+		before()
+		return r.failOver(func() {})
+	},
+}
+
+func (r *floodRun) failOver(meanwhile func()) *Server {
+	replica := startServer(r.t, floodConfig(r.t, 5-len(r.s.loops)))
+	follows(r.t, replica, address(r.s))
+	meanwhile()
+	c := dial(r.t, replica)
+	caughtUp(r.t, r.c, c)
+	c.expect("REPLICAOF NO ONE", "OK")
+	return replica
+}
+
+// TestFloodsAroundAHandover: the next server tells the keys of an earlier flood from those that matter,
+// although no caller comes back.
+func TestFloodsAroundAHandover(t *testing.T) {
+	parallel(t)
+	light := slices.DeleteFunc(slices.Clone(floodShapes), func(s floodShape) bool { return s.isSpent })
+	for name, handover := range handovers {
+		for seed := range testenv.Size[uint64](1, 4) {
+			t.Run(fmt.Sprint(name, "/seed=", seed), func(t *testing.T) {
+				random := rand.New(rand.NewPCG(seed, uint64(len(name))))
+				draw := func(from []floodShape) floodShape { return from[random.IntN(len(from))] }
+				r := startFloodRun(t, floodConfig(t, 1+3*random.IntN(2)))
+				// By its name and expiry, this key looks more spent than the ledger's plain buckets.
+				alike := floodShape{"alike", "CL.THROTTLE k:l# 99 1 3000", 25, false}
+				r.use(handover(r, func() {
+					r.fillLedger()
+					r.flood(alike, draw(light))
+				}))
+				r.db = 3 * random.IntN(2)
+				r.flood(draw(light), draw(light))
+				if budgets := r.count("evicted_budgets"); budgets > 0 {
+					t.Errorf("evicted_budgets is %d", budgets)
+				}
+				r.flood(draw(floodShapes[len(light):]), draw(floodShapes), draw(floodShapes))
+				r.wantLedger()
+			})
+		}
+	}
+}
+
+// TestSpentKeysKeepTheirShare: budgets that take much of the memory outlast any flood that spends less,
+// even if all are on one shard. One that spends as much leaves them their share.
+func TestSpentKeysKeepTheirShare(t *testing.T) {
+	parallel(t)
+	for name, caller := range map[string]string{"spread": "c#", "one organisation": "{org}#"} {
+		t.Run(name, func(t *testing.T) {
+			r, budgets := startFloodRun(t, floodConfig(t, 4)), 0
+			for ; r.s.entryMemory() < floodRoom/2; budgets += 100 {
+				repeatCalls(t, r.c, budgets, budgets+100, "CL.CHECK "+caller+" tokens 500000")
+			}
+			left := func() int { return strings.Count(r.c.run("KEYS *:tokens:*"), "cl:{") }
+			r.flood(floodShape{"little", "CL.CHECK f# later 1", 45, false}, floodShape{"some", "CL.CHECK f# later 499", 45, false})
+			if lost := r.count("evicted_budgets"); lost > 0 {
+				t.Errorf("%d of %d budgets are lost", lost, budgets)
+			}
+			r.flood(floodShape{"all", "CL.CHECK f# later 1000", 45, true})
+			r.c.expect("CONFIG SET maxmemory 0", "OK") // the reply takes memory too
+			if n := left(); n < budgets/2 {
+				t.Errorf("%d of %d budgets are left", n, budgets)
+			}
+		})
+	}
+}
+
+// TestCheapestFloodIsCounted: to free anybody, a flood must fill the memory with keys of the same limit
+// that have spent as much. That frees nobody else, and is counted.
+func TestCheapestFloodIsCounted(t *testing.T) {
+	parallel(t)
+	r := startFloodRun(t, floodConfig(t, 1))
+	r.fillLedger()
+	setTime(r.s, manualTime.Add(time.Millisecond))
+	r.flood(floodShape{"four tries", "CL.CHECK f# login 4", 85, true})
+	r.wantLedger()
+	r.flood(floodShape{"five tries", "CL.CHECK f# login 5", 95, true})
+	if lost := r.losses(); len(lost) != 1 || lost["lockout"] == 0 || r.count("evicted_budgets") < lost["lockout"] {
+		t.Errorf("freed: %v; evicted_budgets is %d", lost, r.count("evicted_budgets"))
+	}
+}
