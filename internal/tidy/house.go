@@ -95,8 +95,8 @@ var cellserver = house{
 		"internal/keyrule":    {row: 2, only: []string{"gcra", "internal/limitstate"}, pure: true},
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
-		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
-		"internal/restore":   {row: 4, only: []string{"engine", "persistence"}},
+		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/cgroup", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
+		"internal/restore":   {row: 4, only: []string{"engine", "persistence", "internal/cgroup"}},
 		"internal/container": {row: 4, only: []string{"config"}},
 		"internal/rediscli":  {row: 4, only: []string{"resp"}},
 		"internal/storeconn": {row: 2},
