@@ -3,8 +3,8 @@ package main
 import (
 	"errors"
 	"flag"
-	"io"
 	"os"
+	"runtime/debug"
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/plansync"
@@ -39,15 +39,14 @@ func syncCustomers(args []string) error {
 	} else if len(paths) != 1 {
 		return errors.New("usage: cellserver sync " + syncArguments)
 	}
-	var content []byte
-	if paths[0] == "-" {
-		content, err = io.ReadAll(os.Stdin)
-	} else {
-		content, err = os.ReadFile(paths[0])
+	file := os.Stdin
+	if paths[0] != "-" {
+		if file, err = os.Open(paths[0]); err != nil {
+			return err
+		}
+		defer file.Close()
 	}
-	if err != nil {
-		return err
-	}
-	sync.Connect = server.connect
-	return sync.Run(content)
+	debug.SetGCPercent(plansync.GCPercent)
+	sync.Connect, sync.Root = server.connect, os.DirFS("/")
+	return sync.RunFrom(file)
 }

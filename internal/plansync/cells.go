@@ -3,6 +3,7 @@ package plansync
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 	"strconv"
@@ -52,11 +53,11 @@ func parseID(cell string) (string, error) {
 
 // checkRounding finds that a spreadsheet has kept only 15 digits of long numbers. One ID cannot show
 // that, but so many zeros are chance in only one file of a million.
-func checkRounding(customers []customer) error {
+func checkRounding(customers iter.Seq[customer]) error {
 	const keptDigits, tellingZeros = 15, 6
 	var last customer
 	zeros := 0
-	for _, c := range customers {
+	for c := range customers {
 		if len(c.id) > keptDigits && strings.Trim(c.id, "0123456789") == "" {
 			if strings.Trim(c.id[keptDigits:], "0") != "" {
 				return nil

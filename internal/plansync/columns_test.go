@@ -76,7 +76,7 @@ note: "timezone" is ignored; to use it as the zone, add --column 'zone=timezone'
 		`columns used: "Customer ID" as the id, "plan" as the plan, "billing day" as the cycle
 columns ignored: "id", "timezone", "Stra\xdfe\x1b"`: {"id": "customer id", "cycle": "billing day", "zone": ""},
 	} {
-		table, err := readTable(header, given)
+		table, err := tableOf(header, given)
 		if err != nil {
 			t.Fatal(err)
 		}

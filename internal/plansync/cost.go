@@ -42,6 +42,7 @@ type estimator struct {
 	file          *policy.Set
 	before, after policy.Resolver
 	known         map[string][]cost
+	size          int // the cases and the costs in known
 }
 
 // maxKnown bounds that memory, since billing days in many zones can make each customer's case another.
@@ -70,7 +71,8 @@ func (e *estimator) costs(before, after []assignment) []cost {
 			costs = append(costs, e.costOfTopUp(a, before, after)...)
 		}
 	}
-	if len(e.known) < maxKnown {
+	if e.size < maxKnown {
+		e.size += 1 + len(costs)
 		e.known[key] = costs
 	}
 	return costs

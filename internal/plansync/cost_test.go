@@ -103,15 +103,15 @@ func TestChangesForARow(t *testing.T) {
 		{"id,cycle\na,2026-03-28\n", "cycle=31", "cycle 31>28", ""},
 		{"id,cycle\na,28\n", "cycle=31", "cycle 31>28", ""},
 	} {
-		table, err := readTable(c.file, nil)
+		table, err := tableOf(c.file, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		l, err := table.customers([]string{"pro", "team"})
+		l, err := table.customers([]string{"pro", "team"}, newGuard(nil))
 		if err != nil {
 			t.Fatal(err)
 		}
-		changes, warnings := l.changesFor(l.customers[0], assigned(c.has))
+		changes, warnings := l.changesFor(l.at(0), assigned(c.has))
 		got := ""
 		for _, change := range changes {
 			got += fmt.Sprintf("%s %s>%s", change.kind, change.from, change.to)

@@ -3,6 +3,7 @@ package plansync
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,9 +17,10 @@ const (
 
 // A customer is a row of the file.
 type customer struct {
-	line   int
-	id     string
-	values []string // for each of the list's kinds, as the server spells it; empty for no assignment
+	position int64 // in its list
+	line     int
+	id       string
+	values   []string // for each of the list's kinds, as the server spells it; empty for no assignment
 
 	dayMayBeLater bool // see parseCycle
 }
@@ -26,9 +28,43 @@ type customer struct {
 // A list is what a file says.
 type list struct {
 	kinds     []string // plan, cycle or both
-	customers []customer
+	customers recordList
 
 	plansInForce bool // a plan may be a temporary one
+}
+
+// add appends a customer, and returns its position for at.
+func (l *list) add(c customer) int64 {
+	return l.customers.add(int64(c.line), append([]string{c.id, packBool(c.dayMayBeLater)}, c.values...)...)
+}
+
+func customerOf(position int64, r record) customer {
+	return customer{position: position, line: int(r.number), id: r.fields[0], dayMayBeLater: r.fields[1] != "", values: r.fields[2:]}
+}
+
+func (l *list) at(position int64) customer { return customerOf(position, l.customers.at(position)) }
+
+func (l *list) all() iter.Seq[customer] {
+	return func(yield func(customer) bool) {
+		for position, r := range l.customers.all() {
+			if !yield(customerOf(position, r)) {
+				return
+			}
+		}
+	}
+}
+
+// An entry is what is kept of a row until the server's plans are known: its id and the cells of the
+// other roles, or else its fault.
+type entry struct {
+	line                         int
+	id, plan, cycle, zone, fault string
+}
+
+func (e entry) addTo(l *recordList) { l.add(int64(e.line), e.id, e.plan, e.cycle, e.zone, e.fault) }
+
+func entryOf(r record) entry {
+	return entry{int(r.number), r.fields[0], r.fields[1], r.fields[2], r.fields[3], r.fields[4]}
 }
 
 func faultAt(line int, format string, args ...any) error {
@@ -42,8 +78,9 @@ func quote(value string) string {
 	return strconv.Quote(value)
 }
 
-// customers checks all rows against the server's plans. Its error has a line for each fault.
-func (t *table) customers(plans []string) (l list, err error) {
+// customers checks all rows against the server's plans, and takes them out of the table. Its error is
+// a shortage, or has a line for each fault.
+func (t *table) customers(plans []string, g *guard) (l list, err error) {
 	for _, kind := range []string{planColumn, cycleColumn} {
 		if t.column(kind) >= 0 {
 			l.kinds = append(l.kinds, kind)
@@ -51,59 +88,85 @@ func (t *table) customers(plans []string) (l list, err error) {
 	}
 	l.plansInForce = t.hasPlansInForce()
 	var faults []error
+	more := 0
+	report := func(fault error) {
+		if len(faults) < maxFaults {
+			faults = append(faults, fault)
+		} else {
+			more++
+		}
+	}
 	for _, r := range t.above {
-		if c, err := t.customer(r, l.kinds, plans); err == nil && !t.isTitle(r) {
-			faults = append(faults, faultAt(r.line, "customer %s stands above the header: move line %d to the top",
+		if c, err := t.entry(r).customer(l.kinds, plans); err == nil && !t.isTitle(r) {
+			report(faultAt(r.line, "customer %s stands above the header: move line %d to the top",
 				quote(c.id), t.header.line))
 		}
 	}
-	seen := make(map[string]customer, len(t.rows))
-	for _, r := range t.rows {
-		if slices.EqualFunc(r.cells[:min(len(r.cells), len(t.header.cells))], t.header.cells, strings.EqualFold) {
-			continue // the header of a further file that was appended
-		}
-		c, err := t.customer(r, l.kinds, plans)
-		if first, isRepeated := seen[c.id]; err != nil {
-			faults = append(faults, faultAt(r.line, "%v", err))
+	seen := map[string]int64{} // positions by id
+	for r := range t.rows.drain() {
+		e := entryOf(r)
+		c, err := e.customer(l.kinds, plans)
+		if position, isRepeated := seen[c.id]; err != nil {
+			report(faultAt(e.line, "%v", err))
 		} else if !isRepeated {
-			seen[c.id], l.customers = c, append(l.customers, c)
-		} else if !slices.Equal(first.values, c.values) {
-			faults = append(faults, faultAt(r.line, "customer %s has %q here, but %q on line %d: keep one of the rows",
+			position = l.add(c)
+			seen[l.at(position).id] = position // c.id would keep the table's memory in use
+		} else if first := l.at(position); !slices.Equal(first.values, c.values) {
+			report(faultAt(e.line, "customer %s has %q here, but %q on line %d: keep one of the rows",
 				quote(c.id), strings.Join(c.values, ","), strings.Join(first.values, ","), first.line))
 		}
+		if err := g.step(); err != nil {
+			return l, err
+		}
 	}
-	if more := len(faults) - maxFaults; more > 0 {
-		faults = append(faults[:maxFaults], fmt.Errorf("and %d more", more))
+	if more > 0 {
+		faults = append(faults, fmt.Errorf("and %d more", more))
 	}
-	return l, errors.Join(append(faults, t.checkEnd(), checkRounding(l.customers))...)
+	return l, errors.Join(append(faults, t.checkEnd(), checkRounding(l.all()))...)
 }
 
-func (t *table) customer(r row, kinds, plans []string) (c customer, err error) {
+func (t *table) entry(r row) entry {
+	id, err := t.identify(r)
+	if err != nil {
+		return entry{line: r.line, fault: err.Error()}
+	}
+	return entry{line: r.line, id: id, plan: t.cell(r, planColumn), cycle: t.cell(r, cycleColumn), zone: t.cell(r, zoneColumn)}
+}
+
+// identify returns a row's id, after the checks that need all its cells.
+func (t *table) identify(r row) (id string, err error) {
 	switch width := len(t.header.cells); {
 	case len(r.cells) < width:
-		return c, fmt.Errorf("%s has %d of the header's %d cells: complete or remove the row, or export the file again if it was cut off",
+		return "", fmt.Errorf("%s has %d of the header's %d cells: complete or remove the row, or export the file again if it was cut off",
 			quote(strings.Join(r.cells, ",")), len(r.cells), width)
 	case !isEmpty(r.cells[width:]):
-		return c, fmt.Errorf("%s has more than the header's %d cells: put quotes around a cell that contains the separator",
+		return "", fmt.Errorf("%s has more than the header's %d cells: put quotes around a cell that contains the separator",
 			quote(strings.Join(r.cells, ",")), width)
 	}
 	for _, role := range roles {
 		if cell := t.cell(r, role); !utf8.ValidString(cell) {
-			return c, fmt.Errorf("the %s %s is neither UTF-8 nor UTF-16: %s", role, quote(cell), saveAsUTF8)
+			return "", fmt.Errorf("the %s %s is neither UTF-8 nor UTF-16: %s", role, quote(cell), saveAsUTF8)
 		}
 	}
-	c = customer{line: r.line, values: make([]string, len(kinds))}
-	c.id, err = parseID(t.cell(r, idColumn))
+	id, err = parseID(t.cell(r, idColumn))
 	if err == nil && t.hasPlansInForce() && slices.ContainsFunc(r.cells, isNoteOfFailure) {
-		err = fmt.Errorf("the console could not read %s, so its empty cells mean nothing: remove the row, or download the list again", quote(c.id))
+		err = fmt.Errorf("the console could not read %s, so its empty cells mean nothing: remove the row, or download the list again", quote(id))
 	}
+	return id, err
+}
+
+func (e entry) customer(kinds, plans []string) (c customer, err error) {
+	if e.fault != "" {
+		return c, errors.New(e.fault)
+	}
+	c = customer{line: e.line, id: e.id, values: make([]string, len(kinds))}
 	for i, kind := range kinds {
-		if cell := t.cell(r, kind); err != nil || cell == "" {
-			continue
-		} else if kind == planColumn {
-			c.values[i], err = parsePlan(cell, plans)
-		} else {
-			c.values[i], c.dayMayBeLater, err = parseCycle(cell, t.cell(r, zoneColumn))
+		switch {
+		case err != nil:
+		case kind == planColumn && e.plan != "":
+			c.values[i], err = parsePlan(e.plan, plans)
+		case kind == cycleColumn && e.cycle != "":
+			c.values[i], c.dayMayBeLater, err = parseCycle(e.cycle, e.zone)
 		}
 	}
 	return c, err
@@ -127,10 +190,10 @@ func isNoteOfFailure(cell string) bool { return strings.HasPrefix(cell, "the usa
 // checkEnd refuses a file that may have been cut off after a separator, which would remove an assignment
 // or a time zone.
 func (t *table) checkEnd() error {
-	if !t.unended || len(t.rows) == 0 {
+	if !t.unended || t.last.cells == nil {
 		return nil
 	}
-	last, width := t.rows[len(t.rows)-1], len(t.header.cells)
+	last, width := t.last, len(t.header.cells)
 	for _, role := range roles {
 		if role != idColumn && t.column(role) == width-1 && len(last.cells) == width && last.cells[width-1] == "" {
 			return faultAt(last.line, "the file ends where the %s of %s would stand: if it was not cut off, add a line break",

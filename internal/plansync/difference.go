@@ -1,6 +1,9 @@
 package plansync
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // A change is a lasting assignment that the file has otherwise than the server.
 type change struct {
@@ -10,8 +13,49 @@ type change struct {
 
 // A difference is all that would change for one customer.
 type difference struct {
+	has     []assignment
 	changes []change
-	costs   []cost
+}
+
+// A differenceList keeps only what each customer has. The changes and their costs follow from that,
+// and would take several times the memory.
+type differenceList struct{ records recordList }
+
+const fieldsOfAssignment = 6
+
+func (d *differenceList) add(c customer, has []assignment) {
+	fields := make([]string, 0, len(has)*fieldsOfAssignment)
+	for _, a := range has {
+		fields = append(fields, a.kind, a.policy, a.limit, a.value, packBool(a.isTemporary), packBool(a.isActive))
+	}
+	d.records.add(c.position, fields...)
+}
+
+// all returns the differences, given the list that their customers are from.
+func (d *differenceList) all(l list) iter.Seq[difference] {
+	return func(yield func(difference) bool) {
+		for _, r := range d.records.all() {
+			var has []assignment
+			for f := range slices.Chunk(r.fields, fieldsOfAssignment) {
+				has = append(has, assignment{f[0], f[1], f[2], f[3], f[4] != "", f[5] != ""})
+			}
+			if changes, _ := l.changesFor(l.at(r.number), has); !yield(difference{has, changes}) {
+				return
+			}
+		}
+	}
+}
+
+func (d *differenceList) changes(l list) iter.Seq[change] {
+	return func(yield func(change) bool) {
+		for one := range d.all(l) {
+			for _, c := range one.changes {
+				if !yield(c) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // The warnings are about changes that the file asks for, but that its author may not mean.

@@ -9,6 +9,15 @@
 // The file is read as spreadsheets and databases export it. A cell whose meaning is in doubt is a fault,
 // and the choice of columns is always printed. A file that a release has accepted keeps its meaning.
 //
+// # Memory
+//
+// The file is read once, as a stream, and only the cells in use are kept. A sync may run in a server's
+// container, where the kernel would kill both, so it compares its needs with the control group's
+// headroom. It refuses a file whose estimate does not fit, and before the first change it checks that a
+// server in the group has room for the new assignments. It also reads the headroom once in each batch,
+// and stops when the reserve is in use. Only that check can fail after a change, when other processes
+// have grown meanwhile.
+//
 // # Costs
 //
 // A downgrade is a lower rate, a lower burst, fewer places, or a limit that begins to refuse. To

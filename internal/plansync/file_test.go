@@ -8,6 +8,10 @@ import (
 	"unicode/utf16"
 )
 
+func tableOf(content string, given Columns) (*table, error) {
+	return readTable(&source{file: strings.NewReader(content)}, given, newGuard(nil))
+}
+
 // read returns a file's customers as id=plan,cycle.
 func read(content string, columns ...string) (string, error) {
 	given := Columns{}
@@ -16,17 +20,13 @@ func read(content string, columns ...string) (string, error) {
 			return "", err
 		}
 	}
-	text, err := decode([]byte(content))
+	t, err := tableOf(content, given)
 	if err != nil {
 		return "", err
 	}
-	t, err := readTable(text, given)
-	if err != nil {
-		return "", err
-	}
-	l, err := t.customers([]string{"pro", "team"})
+	l, err := t.customers([]string{"pro", "team"}, newGuard(nil))
 	var all []string
-	for _, c := range l.customers {
+	for c := range l.all() {
 		all = append(all, c.id+"="+strings.Join(c.values, ","))
 	}
 	return strings.Join(all, " "), err

@@ -15,8 +15,8 @@ const (
 )
 
 // some joins the first names, and says how many there are besides.
-func some(names []string) string {
-	if more := len(names) - maxNamed; more > 0 {
+func some(names []string, total int) string {
+	if more := total - maxNamed; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
 	}
 	return strings.Join(names, ", ")
@@ -24,77 +24,89 @@ func some(names []string) string {
 
 // remarks has one line for each thing that is said of customers, however many they are.
 type remarks struct {
-	texts     []string // in the order of their first use
-	customers map[string][]customer
+	inOrder []*remark // of their first use
+	byText  map[string]*remark
+}
+
+type remark struct {
+	text      string
+	line      int      // of the first customer
+	names     []string // of the first maxNamed
+	customers int
 }
 
 func (r *remarks) add(text string, c customer) {
-	if r.customers == nil {
-		r.customers = map[string][]customer{}
+	if r.byText == nil {
+		r.byText = map[string]*remark{}
 	}
-	if r.customers[text] == nil {
-		r.texts = append(r.texts, text)
+	m := r.byText[text]
+	if m == nil {
+		m = &remark{text: text, line: c.line}
+		r.byText[text], r.inOrder = m, append(r.inOrder, m)
 	}
-	r.customers[text] = append(r.customers[text], c)
-}
-
-// each passes on every text with the line of its first customer, and the names of all.
-func (r *remarks) each(visit func(text string, line int, names []string)) {
-	for _, text := range r.texts {
-		var names []string
-		for _, c := range r.customers[text] {
-			names = append(names, quote(c.id))
-		}
-		visit(text, r.customers[text][0].line, names)
+	m.customers++
+	if len(m.names) < maxNamed {
+		m.names = append(m.names, quote(c.id))
 	}
 }
 
 func (r *remarks) printAsWarnings(w io.Writer) {
-	r.each(func(text string, _ int, names []string) { fmt.Fprintf(w, "warning: %s: %s\n", some(names), text) })
-}
-
-func (r *remarks) printAsRefusals(w io.Writer) {
-	r.each(func(text string, line int, names []string) {
-		verb := "were"
-		if len(names) == 1 {
-			verb = "was"
-		}
-		fmt.Fprintln(w, faultAt(line, "%s %s refused: %s", some(names), verb, text))
-	})
-}
-
-// printChanges lists each customer's changes, and below them what they cost.
-func printChanges(w io.Writer, differences []difference) {
-	for _, d := range differences {
-		for _, c := range d.changes {
-			fmt.Fprintf(w, "%q: %s %s -> %s\n", c.customer.id, c.kind, cmp.Or(c.from, none), cmp.Or(c.to, none))
-		}
-		for _, c := range d.costs {
-			fmt.Fprintf(w, "  %s of %s: %s -> %s\n", costNames[c.kind].one, c.limit, c.before, c.after)
-		}
+	for _, m := range r.inOrder {
+		fmt.Fprintf(w, "warning: %s: %s\n", some(m.names, m.customers), m.text)
 	}
 }
 
-// printCosts counts the customers who have each kind of cost, in all and for the commonest limits.
-func printCosts(w io.Writer, differences []difference) {
-	for kind := range costKinds {
-		customers, byLimit := 0, map[string]int{}
-		for _, d := range differences {
-			has := 0
-			for _, c := range d.costs {
-				if c.kind == kind {
-					has = 1
-					byLimit[c.limit]++
-				}
-			}
-			customers += has
+func (r *remarks) printAsRefusals(w io.Writer) {
+	for _, m := range r.inOrder {
+		verb := "were"
+		if m.customers == 1 {
+			verb = "was"
 		}
+		fmt.Fprintln(w, faultAt(m.line, "%s %s refused: %s", some(m.names, m.customers), verb, m.text))
+	}
+}
+
+// printChanges lists a customer's changes, and below them what they cost.
+func printChanges(w io.Writer, changes []change, costs []cost) {
+	for _, c := range changes {
+		fmt.Fprintf(w, "%q: %s %s -> %s\n", c.customer.id, c.kind, cmp.Or(c.from, none), cmp.Or(c.to, none))
+	}
+	for _, c := range costs {
+		fmt.Fprintf(w, "  %s of %s: %s -> %s\n", costNames[c.kind].one, c.limit, c.before, c.after)
+	}
+}
+
+// costTotals counts the customers who have each kind of cost, in all and for each limit.
+type costTotals [costKinds]struct {
+	customers int
+	byLimit   map[string]int
+}
+
+// add counts one customer.
+func (t *costTotals) add(costs []cost) {
+	var has [costKinds]int
+	for _, c := range costs {
+		if t[c.kind].byLimit == nil {
+			t[c.kind].byLimit = map[string]int{}
+		}
+		t[c.kind].byLimit[c.limit]++
+		has[c.kind] = 1
+	}
+	for kind := range costKinds {
+		t[kind].customers += has[kind]
+	}
+}
+
+// print names only the commonest limits.
+func (t *costTotals) print(w io.Writer) {
+	for kind := range costKinds {
+		customers, byLimit := t[kind].customers, t[kind].byLimit
 		limits := slices.SortedFunc(maps.Keys(byLimit), func(a, b string) int { return cmp.Or(byLimit[b]-byLimit[a], cmp.Compare(a, b)) })
 		for i, limit := range limits {
 			limits[i] = fmt.Sprintf("%s: %d", limit, byLimit[limit])
 		}
 		if fmt.Fprintf(w, "%s: %d", costNames[kind].all, customers); customers > 0 {
-			fmt.Fprintf(w, " (%s)", some(limits))
+			fmt.Fprintf(w, " (%s)", some(limits, len(limits)))
 		}
 		fmt.Fprintln(w)
 	}

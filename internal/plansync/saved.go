@@ -3,6 +3,8 @@ package plansync
 import (
 	"context"
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 
 	"github.com/redis/rueidis"
@@ -17,23 +19,23 @@ import (
 // has taken one of the changes needs no more, and each other node is sent one customer's assignment
 // again. That writes and logs nothing. The assignment is read just before, so that one which has changed
 // during the sync is not set back.
-func (s *server) confirmSaved(l list, changes []change) error {
+func (s *server) confirmSaved(l list, changes iter.Seq[change]) error {
 	nodeOf, err := s.nodes()
 	if err != nil {
 		return err
 	}
 	isAsked := map[string]bool{}
-	for _, c := range changes {
+	for c := range changes {
 		isAsked[nodeOf(c.customer.id)] = true
 	}
 	var samples []customer
-	for _, c := range l.customers {
+	for c := range l.all() {
 		if node := nodeOf(c.id); !isAsked[node] {
 			isAsked[node], samples = true, append(samples, c)
 		}
 	}
 	var repeats []change
-	err = pipeline(s, samples, s.usage, func(c customer, reply rueidis.RedisResult) error {
+	err = pipeline(s, slices.Values(samples), s.usage, func(c customer, reply rueidis.RedisResult) error {
 		usage, err := reply.AsMap()
 		// The cycle, if the file has one, is the less likely to change in the next instant.
 		kind := l.kinds[len(l.kinds)-1]
@@ -43,7 +45,7 @@ func (s *server) confirmSaved(l list, changes []change) error {
 	if err != nil {
 		return fmt.Errorf("cannot tell whether the server has saved what it shows, so sync again: %w", err)
 	}
-	return pipeline(s, repeats, s.assign, func(_ change, reply rueidis.RedisResult) error {
+	return pipeline(s, slices.Values(repeats), s.assign, func(_ change, reply rueidis.RedisResult) error {
 		switch refusal, isRefusal := rueidis.IsRedisErr(reply.Error()); {
 		case !isRefusal:
 			return reply.Error()

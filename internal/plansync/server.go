@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"iter"
 	"strings"
 	"time"
 
@@ -102,8 +102,8 @@ func (s *server) assign(c change) rueidis.Completed {
 // pipeline sends a command for each item, and passes on each reply, which may be a refusal. handle stops
 // it with an error, but still gets the rest of that batch, which has been sent. All commands must be safe
 // to send twice.
-func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, handle func(T, rueidis.RedisResult) error) (err error) {
-	for batch := range slices.Chunk(items, batchSize) {
+func pipeline[T any](s *server, items iter.Seq[T], command func(T) rueidis.Completed, handle func(T, rueidis.RedisResult) error) (err error) {
+	for batch := range batches(items) {
 		commands := make([]rueidis.Completed, len(batch))
 		for i, item := range batch {
 			commands[i] = command(item).ToRetryable()
@@ -119,6 +119,24 @@ func pipeline[T any](s *server, items []T, command func(T) rueidis.Completed, ha
 		}
 	}
 	return nil
+}
+
+// batches returns the items in slices of up to batchSize, each valid until the next.
+func batches[T any](items iter.Seq[T]) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
+		var batch []T
+		for item := range items {
+			if batch = append(batch, item); len(batch) == batchSize {
+				if !yield(batch) {
+					return
+				}
+				batch = batch[:0]
+			}
+		}
+		if len(batch) > 0 {
+			yield(batch)
+		}
+	}
 }
 
 // general returns an error, with advice, unless it is the refusal of one customer. Those have few codes,

@@ -1,9 +1,13 @@
 package plansync
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/redis/rueidis"
@@ -22,16 +26,20 @@ type Sync struct {
 	// Out gets the columns, that list, the costs and a summary. Errors gets a line for each fault, and
 	// for each kind of warning and of refusal.
 	Out, Errors io.Writer
+	// Root, unless it is nil, is the file system that shows the control group whose memory limit applies.
+	Root fs.FS
 }
 
 // Run makes the server match the content of a file. It fails if the server refuses any customer, or cannot save.
-func (s Sync) Run(content []byte) error {
-	var t *table
-	text, err := decode(content)
-	if err == nil {
-		t, err = readTable(text, s.Columns)
-	}
-	if err != nil {
+func (s Sync) Run(content []byte) error { return s.RunFrom(bytes.NewReader(content)) }
+
+// RunFrom is Run for a file that is not in memory. It keeps only the cells that it uses.
+func (s Sync) RunFrom(content io.Reader) error {
+	file, g := &source{file: content}, newGuard(s.Root)
+	t, err := readTable(file, s.Columns, g)
+	if file.end != io.EOF {
+		return file.end
+	} else if err != nil {
 		return s.reject(err)
 	}
 	fmt.Fprintln(s.Out, strings.Join(t.describeColumns(s.Columns), "\n"))
@@ -44,16 +52,19 @@ func (s Sync) Run(content []byte) error {
 	if err != nil {
 		return err
 	}
-	l, err := t.customers(target.file.Plans)
-	if err != nil && !hasOwnNames(t.header.cells) {
+	l, err := t.customers(target.file.Plans, g)
+	if err != nil && !isShortage(err) && !hasOwnNames(t.header.cells) {
 		return fmt.Errorf("%w (if a column is misread, name another or none, as in --column cycle=)", s.reject(err))
 	} else if err != nil {
 		return s.reject(err)
 	}
-	return s.apply(&run{target: target, list: l, refused: map[int]bool{}})
+	return s.apply(&run{target: target, list: l, guard: g})
 }
 
 func (s Sync) reject(faults error) error {
+	if isShortage(faults) {
+		return fmt.Errorf("nothing was changed: %w", faults)
+	}
 	fmt.Fprintln(s.Errors, faults)
 	return errors.New("the file has faults, so nothing was changed")
 }
@@ -62,61 +73,76 @@ func (s Sync) reject(faults error) error {
 type run struct {
 	target             *server
 	list               list
-	differences        []difference
+	guard              *guard
+	differences        differenceList
+	commands           int    // that make the changes
+	stored             volume // the customers for whom the server needs more memory
 	warnings, refusals remarks
-	refused            map[int]bool // by line
+	refused            int // customers
+	lastRefusedLine    int
 }
 
+// refuse counts a customer once, since the commands for one follow each other.
 func (r *run) refuse(c customer, reason string) {
 	r.refusals.add(reason, c)
-	r.refused[c.line] = true
+	if c.line != r.lastRefusedLine {
+		r.refused, r.lastRefusedLine = r.refused+1, c.line
+	}
 }
 
 func (s Sync) apply(r *run) error {
 	if err := r.compare(); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if s.DryRun {
-		printChanges(s.Out, r.differences)
-	}
-	printCosts(s.Out, r.differences)
+	s.printDifferences(r)
 	r.warnings.printAsWarnings(s.Errors)
 
-	total := len(r.list.customers)
-	unchanged := total - len(r.differences) - len(r.refused)
-	isTooMuch, verb := s.MaxChanges != nil && len(r.differences) > *s.MaxChanges, "to change"
-	var changes []change
+	total, differing := r.list.customers.count, r.differences.records.count
+	unchanged := total - differing - r.refused
+	isTooMuch, verb := s.MaxChanges != nil && differing > *s.MaxChanges, "to change"
 	if !s.DryRun && !isTooMuch {
-		for _, d := range r.differences {
-			changes = append(changes, d.changes...)
+		if err := r.guard.checkFor(r.stored); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
 		}
-		if err := r.send(changes); err != nil {
+		if err := r.send(); err != nil {
 			return err
 		}
 		verb = "changed"
 	}
 	r.refusals.printAsRefusals(s.Errors)
 	fmt.Fprintf(s.Out, "%d customers (%s): %d %s, %d unchanged, %d refused\n", total, strings.Join(r.list.kinds, ", "),
-		total-unchanged-len(r.refused), verb, unchanged, len(r.refused))
+		total-unchanged-r.refused, verb, unchanged, r.refused)
 	switch {
 	case isTooMuch:
-		return fmt.Errorf("nothing was changed: %d of the customers would change, and --max-changes allows %d", len(r.differences), *s.MaxChanges)
-	case len(r.refused) > 0:
-		return fmt.Errorf("the server refused %d of the customers", len(r.refused))
+		return fmt.Errorf("nothing was changed: %d of the customers would change, and --max-changes allows %d", differing, *s.MaxChanges)
+	case r.refused > 0:
+		return fmt.Errorf("the server refused %d of the customers", r.refused)
 	case s.DryRun:
 		return nil
 	}
-	return r.target.confirmSaved(r.list, changes)
+	return r.target.confirmSaved(r.list, r.differences.changes(r.list))
+}
+
+func (s Sync) printDifferences(r *run) {
+	e := estimator{file: r.target.file, known: map[string][]cost{}}
+	var totals costTotals
+	for d := range r.differences.all(r.list) {
+		costs := e.costs(d.has, applied(d.has, d.changes))
+		totals.add(costs)
+		if s.DryRun {
+			printChanges(s.Out, d.changes, costs)
+		}
+	}
+	totals.print(s.Out)
 }
 
 // compare reads every customer, and changes none.
 func (r *run) compare() error {
-	e := estimator{file: r.target.file, known: map[string][]cost{}}
-	return pipeline(r.target, r.list.customers, r.target.usage, func(c customer, reply rueidis.RedisResult) error {
+	return pipeline(r.target, r.list.all(), r.target.usage, func(c customer, reply rueidis.RedisResult) error {
 		usage, err := reply.AsMap()
 		if err != nil {
 			r.refuse(c, err.Error())
-			return general(err)
+			return cmp.Or(general(err), r.guard.step())
 		}
 		has := assignmentsIn(usage)
 		changes, warnings := r.list.changesFor(c, has)
@@ -129,15 +155,19 @@ func (r *run) compare() error {
 			r.warnings.add(warning, c)
 		}
 		if changes != nil {
-			r.differences = append(r.differences, difference{changes, e.costs(has, applied(has, changes))})
+			r.differences.add(c, has)
+			r.commands += len(changes)
 		}
-		return nil
+		if slices.ContainsFunc(changes, func(c change) bool { return len(c.to) > len(c.from) }) {
+			r.stored.add(c.id, c.values...)
+		}
+		return r.guard.step()
 	})
 }
 
-func (r *run) send(changes []change) error {
+func (r *run) send() error {
 	accepted := 0
-	err := pipeline(r.target, changes, r.target.assign, func(c change, reply rueidis.RedisResult) error {
+	err := pipeline(r.target, r.differences.changes(r.list), r.target.assign, func(c change, reply rueidis.RedisResult) error {
 		switch err := reply.Error(); {
 		case err == nil:
 			accepted++
@@ -148,10 +178,10 @@ func (r *run) send(changes []change) error {
 		default:
 			r.refuse(c.customer, c.kind+": "+err.Error())
 		}
-		return nil
+		return r.guard.step()
 	})
 	if err != nil {
-		return fmt.Errorf("the sync broke off with %d of %d commands confirmed, and is safe to repeat: %w", accepted, len(changes), err)
+		return fmt.Errorf("the sync broke off with %d of %d commands confirmed, and is safe to repeat: %w", accepted, r.commands, err)
 	}
 	return nil
 }

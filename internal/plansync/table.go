@@ -1,6 +1,8 @@
 package plansync
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"io"
@@ -12,7 +14,10 @@ import (
 // maxTitleLines is how many lines may stand above the header. It bounds the search in a file without one.
 const maxTitleLines = 100
 
-// A row is a record that is not empty, with its cells trimmed.
+// maxHeaderBytes is how far the search reads beyond those lines, for a header with line breaks in its cells.
+const maxHeaderBytes = 32 << 10
+
+// A row is a record of the file, with its cells trimmed.
 type row struct {
 	line  int
 	cells []string
@@ -20,10 +25,13 @@ type row struct {
 
 // A table is a CSV file, taken apart at its header.
 type table struct {
-	above, rows []row
-	header      row            // without empty cells at its end
-	columns     map[string]int // the position of each role that has a column
-	unended     bool           // the last row has no line end
+	above     []row
+	rows      recordList     // those below the header, as entries
+	last      row            // of those, with all its cells
+	malformed int            // how many of those have a fault
+	header    row            // without empty cells at its end
+	columns   map[string]int // the position of each role that has a column
+	unended   bool           // the last row has no line end
 }
 
 // column returns the position of a role's column, or -1.
@@ -44,19 +52,49 @@ func (t *table) cell(r row, role string) string {
 
 var separatorLine = regexp.MustCompile(`(?i)^"?sep=([^"\n])`)
 
-// readTable finds the header, which also shows the separator, and reads the rows on both sides of it.
-func readTable(text string, given Columns) (*table, error) {
-	separators := ",;\t|"
+// readTable reads a file to its end. A fault of the encoding comes first, since it explains any other.
+func readTable(file *source, given Columns, g *guard) (*table, error) {
+	text := newDecoder(file)
+	t, err := findTable(&rowLimiter{text: text, guard: g, separators: ",;\t|"}, given)
+	if err = cmp.Or(text.finish(), err); err != nil {
+		return nil, err
+	}
+	t.unended = len(text.lineStart) > 0
+	return t, nil
+}
+
+// readStart returns the part of a text in which the header must be.
+func readStart(text io.Reader) (string, error) {
+	var start bytes.Buffer
+	for lines := 0; ; {
+		n, err := start.ReadFrom(io.LimitReader(text, maxHeaderBytes))
+		if err != nil {
+			return "", err
+		} else if n == 0 || lines > maxTitleLines {
+			return start.String(), nil
+		}
+		lines += bytes.Count(start.Bytes()[start.Len()-int(n):], []byte("\n"))
+	}
+}
+
+// findTable finds the header, which also shows the separator, and reads the rows on both sides of it.
+func findTable(in *rowLimiter, given Columns) (*table, error) {
+	text, err := readStart(in)
+	if err != nil {
+		return nil, err
+	}
 	if named := separatorLine.FindStringSubmatch(text); named != nil {
-		separators = named[1]
+		in.separators = named[1]
 	}
 	// A title that happens to have usual names must not take the place of a header with our own.
 	for _, isHeader := range []func([]string) bool{hasOwnNames, given.isHeader} {
 		rest := text
 		for line := 1; line <= maxTitleLines+1 && rest != ""; line++ {
-			for _, separator := range separators {
-				if cells, _ := newReader(rest, separator).Read(); rest[0] != '\n' && isHeader(trimAll(cells)) {
-					return split(text[:len(text)-len(rest)], rest, line, separator, given)
+			for _, separator := range in.separators {
+				if cells, _ := newReader(strings.NewReader(rest), separator).Read(); rest[0] != '\n' && isHeader(trimAll(cells)) {
+					in.text, in.separators = io.MultiReader(strings.NewReader(rest), in.text), string(separator)
+					in.startRowAfter(line - 1)
+					return split(text[:len(text)-len(rest)], in, line, separator, given)
 				}
 			}
 			_, rest, _ = strings.Cut(rest, "\n")
@@ -67,46 +105,88 @@ func readTable(text string, given Columns) (*table, error) {
 		"give other names as in --column id=NAME --column plan=NAME; the file begins with " + quote(first))
 }
 
-func split(title, body string, headerLine int, separator rune, given Columns) (*table, error) {
-	t := &table{unended: !strings.HasSuffix(body, "\n")}
-	loose := newReader(title, separator)
+func split(title string, body *rowLimiter, headerLine int, separator rune, given Columns) (*table, error) {
+	t, g := &table{}, body.guard
+	loose := newReader(strings.NewReader(title), separator)
 	loose.LazyQuotes = true // with which no text is an error
-	t.above, _ = readRows(loose, 1)
-	rows, err := readRows(newReader(body, separator), headerLine)
-	if err != nil {
+	readRows(loose, 1, func(r row) {
+		if !isEmpty(r.cells) {
+			t.above = append(t.above, r)
+		}
+	})
+	var headerFault error
+	err := readRows(newReader(body, separator), headerLine, func(r row) {
+		body.startRowAfter(r.line)
+		switch {
+		case isEmpty(r.cells) || headerFault != nil:
+		case t.header.cells == nil:
+			headerFault = t.setHeader(r, given)
+		default:
+			t.add(r, g)
+		}
+	})
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	t.header, t.rows = rows[0], rows[1:]
-	for t.header.cells[len(t.header.cells)-1] == "" {
-		t.header.cells = t.header.cells[:len(t.header.cells)-1]
-	}
-	if t.columns, err = given.choose(t.header.cells); err != nil {
-		return nil, faultAt(headerLine, "%v", err)
+	case headerFault != nil:
+		return nil, faultAt(headerLine, "%v", headerFault)
+	case int64(t.rows.count) < g.file.rows:
+		return nil, g.refuseFile()
 	}
 	return t, nil
 }
 
-func newReader(text string, separator rune) *csv.Reader {
-	r := csv.NewReader(strings.NewReader(text))
+func (t *table) setHeader(r row, given Columns) (err error) {
+	for r.cells[len(r.cells)-1] == "" {
+		r.cells = r.cells[:len(r.cells)-1]
+	}
+	t.header = r
+	t.columns, err = given.choose(r.cells)
+	return err
+}
+
+// add keeps what the sync needs of a row. Once a row has not fitted, the rest are only counted, so
+// that the error can say what the whole file needs.
+func (t *table) add(r row, g *guard) {
+	t.last = r
+	if slices.EqualFunc(r.cells[:min(len(r.cells), len(t.header.cells))], t.header.cells, strings.EqualFold) {
+		return // the header of a further file that was appended
+	}
+	e := t.entry(r)
+	if e.fault != "" {
+		t.malformed++
+		if t.malformed > maxFaults {
+			e.fault = "not shown"
+		}
+	}
+	hasAll := int64(t.rows.count) == g.file.rows
+	g.file.add(e.id, e.plan, e.cycle, e.zone)
+	if hasAll && g.fitsFile() && g.step() == nil {
+		e.addTo(&t.rows)
+		g.keptBytes = g.file.bytesInSync()
+	}
+}
+
+func newReader(text io.Reader, separator rune) *csv.Reader {
+	r := csv.NewReader(text)
 	// Trimming would take an empty cell between two tabs for padding.
 	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = separator, -1, separator != '\t' && separator != ' '
 	return r
 }
 
-func readRows(r *csv.Reader, firstLine int) (rows []row, err error) {
+func readRows(r *csv.Reader, firstLine int, visit func(row)) error {
 	for {
 		cells, err := r.Read()
 		if err == io.EOF {
-			return rows, nil
+			return nil
 		} else if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, faultAt(firstLine+bad.StartLine-1, `cell %d has a stray or unclosed quote: `+
+			return faultAt(firstLine+bad.StartLine-1, `cell %d has a stray or unclosed quote: `+
 				`put quotes around the whole cell, and double those inside it, as in "a ""b"" c"`, len(cells)+1)
 		} else if err != nil {
-			return nil, err
+			return err
 		}
-		if line, _ := r.FieldPos(0); !isEmpty(trimAll(cells)) {
-			rows = append(rows, row{firstLine + line - 1, cells})
-		}
+		line, _ := r.FieldPos(0)
+		visit(row{firstLine + line - 1, trimAll(cells)})
 	}
 }
 

@@ -1,53 +1,136 @@
 package plansync
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
+	"io"
 	"strings"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
 const saveAsUTF8 = `save it as "CSV UTF-8"`
 
-var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
+// maxLineStartBytes is how much of a line is kept for a message, which trims and shortens it.
+const maxLineStartBytes = 4096
 
-// decode returns a file in UTF-8 or UTF-16 as UTF-8, with LF for every line end and no byte order marks.
-// Bytes of another encoding, such as Windows-1252, stay, since they do no harm in a column that is ignored.
-func decode(content []byte) (string, error) {
-	text := string(content)
-	if strings.HasPrefix(text, "PK\x03\x04") || strings.HasPrefix(text, "\xd0\xcf\x11\xe0") {
-		return "", errors.New("this is a workbook or an archive: " + saveAsUTF8)
-	}
-	if textfile.CheckEncoding(text) != nil {
-		if len(content)%2 != 0 {
-			return "", errors.New("the file ends in the middle of a UTF-16 character: export it again")
-		}
-		text = fromUTF16(content)
-	}
-	// A file that was joined from several has a mark at the start of each.
-	text = strings.ReplaceAll(lineEnds.Replace(strings.TrimPrefix(text, textfile.BOM)), "\n"+textfile.BOM, "\n")
-	number := 0
-	for line := range strings.Lines(text) {
-		if number++; strings.Contains(line, "\x00") {
-			return "", faultAt(number, "%s is neither UTF-8 nor UTF-16: %s", quote(strings.TrimSpace(line)), saveAsUTF8)
-		}
-	}
-	return text, nil
+// A source counts a file's bytes, and keeps the error that has ended it.
+type source struct {
+	file  io.Reader
+	bytes int64
+	end   error
 }
 
-func fromUTF16(content []byte) string {
-	var order binary.ByteOrder = binary.LittleEndian
-	if content[0] == 0xfe || content[0] == 0 {
-		order = binary.BigEndian
+func (s *source) Read(p []byte) (n int, err error) {
+	if s.end == nil {
+		n, s.end = s.file.Read(p)
+		s.bytes += int64(n)
 	}
-	units := make([]uint16, len(content)/2)
-	for i := range units {
-		units[i] = order.Uint16(content[2*i:])
+	return n, s.end
+}
+
+// A decoder reads a file in UTF-8 or UTF-16 as UTF-8, with LF for every line end and no byte order marks.
+// Bytes of another encoding, such as Windows-1252, stay, since they do no harm in a column that is ignored.
+// The text ends early at a fault, which finish returns.
+type decoder struct {
+	source    *source
+	unitBytes int64         // of the encoding
+	in        *bufio.Reader // in UTF-8
+	fault     error
+
+	line      int    // the number of the current line
+	lineStart []byte // its first bytes
+	zeroLine  int    // the line that has a zero byte, or 0
+}
+
+func newDecoder(file *source) *decoder {
+	d := &decoder{source: file, unitBytes: 1, in: bufio.NewReader(file), line: 1}
+	first, _ := d.in.Peek(4)
+	switch start := string(first); {
+	case start == "PK\x03\x04" || start == "\xd0\xcf\x11\xe0":
+		d.fault = errors.New("this is a workbook or an archive: " + saveAsUTF8)
+	case textfile.CheckEncoding(start) != nil:
+		var order binary.ByteOrder = binary.LittleEndian
+		if start[0] == 0xfe || start[0] == 0 {
+			order = binary.BigEndian
+		}
+		d.in, d.unitBytes = bufio.NewReader(utf16Reader{d.in, order}), 2
 	}
-	return string(utf16.Decode(units))
+	d.skip(textfile.BOM)
+	return d
+}
+
+// skip drops a text if it comes next.
+func (d *decoder) skip(text string) bool {
+	if next, _ := d.in.Peek(len(text)); string(next) != text {
+		return false
+	}
+	d.in.Discard(len(text))
+	return true
+}
+
+func (d *decoder) Read(p []byte) (int, error) {
+	for n := range p {
+		b, err := d.in.ReadByte()
+		if d.zeroLine != 0 && (err != nil || b == '\r' || b == '\n') && d.fault == nil {
+			d.fault = faultAt(d.zeroLine, "%s is neither UTF-8 nor UTF-16: %s", quote(strings.TrimSpace(string(d.lineStart))), saveAsUTF8)
+		}
+		switch {
+		case err != nil || d.fault != nil:
+			return n, io.EOF
+		case b == '\r' || b == '\n':
+			if b == '\r' && !d.skip("\r\n") {
+				d.skip("\n")
+			}
+			d.skip(textfile.BOM) // a file that was joined from several has a mark at the start of each
+			b, d.line, d.lineStart = '\n', d.line+1, d.lineStart[:0]
+		case len(d.lineStart) < maxLineStartBytes:
+			d.lineStart = append(d.lineStart, b)
+		}
+		if b == 0 {
+			d.zeroLine = d.line
+		}
+		p[n] = b
+	}
+	return len(p), nil
+}
+
+// finish reads the rest of the file, and returns what is wrong with its encoding.
+func (d *decoder) finish() error {
+	io.Copy(io.Discard, d)
+	io.Copy(io.Discard, d.source)
+	if d.source.bytes%d.unitBytes != 0 {
+		return errors.New("the file ends in the middle of a UTF-16 character: export it again")
+	}
+	return d.fault
+}
+
+// A utf16Reader converts to UTF-8, with U+FFFD for half a surrogate pair. Read needs room for a character.
+type utf16Reader struct {
+	in    *bufio.Reader
+	order binary.ByteOrder
+}
+
+func (u utf16Reader) Read(p []byte) (n int, err error) {
+	for n+utf8.UTFMax <= len(p) {
+		units, err := u.in.Peek(4)
+		if len(units) < 2 {
+			return n, err
+		}
+		r, size := rune(u.order.Uint16(units)), 2
+		if len(units) == 4 {
+			if pair := utf16.DecodeRune(r, rune(u.order.Uint16(units[2:]))); pair != utf8.RuneError {
+				r, size = pair, 4
+			}
+		}
+		u.in.Discard(size)
+		n += utf8.EncodeRune(p[n:], r)
+	}
+	return n, nil
 }
 
 // trim removes the padding of a cell, also where it cannot be seen.
