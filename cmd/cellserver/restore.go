@@ -37,5 +37,5 @@ func restoreFiles(args []string) error {
 	return restore.Run(func(db int) (rueidis.Client, error) {
 		server.DB = db
 		return server.connect()
-	}, files, os.Stdout)
+	}, files, os.Stdout, os.DirFS("/"))
 }

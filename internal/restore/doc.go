@@ -11,4 +11,5 @@
 //	restore.go   the steps of a restore, and reading a file
 //	sender.go    the keys on their way to the server
 //	masters.go   whether the keys have stayed
+//	memory.go    whether the container has room
 package restore

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"time"
 
@@ -23,7 +24,11 @@ const (
 
 // Run restores the files in their order, and writes a line about each to out. Connect returns a new
 // client for a database. A file that can be read twice, unlike a pipe, is checked before any key is sent.
-func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.Writer) error {
+// Root is the file system that shows the control group whose memory limit applies.
+func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.Writer, root fs.FS) error {
+	if err := checkMemory(root, workBytes); err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
 	client, err := connect(0)
 	if err != nil {
 		return fmt.Errorf("cannot connect: %w", err)
@@ -48,7 +53,7 @@ func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.
 		}
 	}
 
-	s := &sender{StringSink: discard, connect: connect, first: client, client: client}
+	s := &sender{StringSink: discard, root: root, connect: connect, first: client, client: client}
 	defer s.use(0)
 	options.Progress = func(int64) error { return s.err }
 	var usable, otherDatabases int64

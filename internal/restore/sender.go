@@ -1,8 +1,10 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +26,7 @@ const (
 type sender struct {
 	persistence.StringSink // wants all strings, and has the methods that only an AOF needs
 
+	root          fs.FS
 	connect       func(db int) (rueidis.Client, error)
 	first, client rueidis.Client // for database 0, and for db
 	db            int
@@ -58,6 +61,7 @@ func (s *sender) add(db int, key, payload []byte, expiryMillis int64) {
 	s.batch, s.bytes = append(s.batch, command.Build().ToRetryable()), s.bytes+len(key)+len(payload)
 	if len(s.batch) >= batchKeys || s.bytes >= batchBytes {
 		s.flush()
+		s.err = cmp.Or(s.err, checkMemory(s.root, 0))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -25,7 +26,7 @@ func (c *client) restore(dir string) {
 		file, err := os.Open(filepath.Join(dir, "dump.rdb"))
 		check(c.t, err)
 		defer file.Close()
-		check(c.t, restore.Run(connect, []*os.File{file}, io.Discard))
+		check(c.t, restore.Run(connect, []*os.File{file}, io.Discard, fstest.MapFS{}))
 	}
 }
 
