@@ -15,7 +15,7 @@ import (
 )
 
 // withPlans adds a policy file to a server's arguments.
-func withPlans(t *testing.T, arguments ...string) []string {
+func withPlans(t testing.TB, arguments ...string) []string {
 	path := filepath.Join(t.TempDir(), "policies.conf")
 	if err := os.WriteFile(path, []byte("api month 10/month\napi:pro month 20/month\napi:team month 30/month\n"), 0o600); err != nil {
 		t.Fatal(err)
