@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -21,6 +22,7 @@ type Handshakes struct {
 	// connections wait in the listener's backlog, and a handshake fails if it needs more than usual.
 	MaxBytes int64
 
+	mu       sync.Mutex // guards MaxBytes
 	underWay atomic.Int64
 	bytes    atomic.Int64 // set aside for them
 }
@@ -56,12 +58,21 @@ func (h *Handshakes) AcceptConns(listeners []net.Listener, by *Acceptor, take fu
 	})
 }
 
+// SetMaxBytes changes MaxBytes, also while connections are accepted.
+func (h *Handshakes) SetMaxBytes(bytes int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.MaxBytes = bytes
+}
+
 // UnderWay returns the number of handshakes in progress.
 func (h *Handshakes) UnderWay() int { return int(h.underWay.Load()) }
 
 // reserve sets memory aside, and returns false if that would exceed MaxBytes. One usual handshake
 // always fits.
 func (h *Handshakes) reserve(bytes int) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if all := h.bytes.Add(int64(bytes)); h.MaxBytes > 0 && all > max(h.MaxBytes, usualHandshakeBytes) {
 		h.bytes.Add(-int64(bytes))
 		return false

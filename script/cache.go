@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -37,8 +38,8 @@ type cache struct {
 	used      *list.List // of the programs with code, the one used last in front
 	codeBytes int
 
-	maxCacheBytes int // of all programs, without their code
-	maxBodyBytes  int // of one
+	maxCacheBytes int          // of all programs, without their code
+	maxBodyBytes  atomic.Int64 // of one
 }
 
 // programBytes is how much memory a script uses besides its body and its code: the Program and its entries in the two maps and
@@ -51,8 +52,8 @@ func (c *cache) Load(body []byte) (*Program, error) {
 	if p := c.loaded(body); p != nil {
 		return p, nil
 	}
-	if len(body) > c.maxBodyBytes {
-		return nil, fmt.Errorf("ERR Error compiling script (new function): %s:1: script is longer than %d bytes", chunkName, c.maxBodyBytes)
+	if most := c.maxBodyBytes.Load(); int64(len(body)) > most {
+		return nil, fmt.Errorf("ERR Error compiling script (new function): %s:1: script is longer than %d bytes", chunkName, most)
 	}
 	flags, code, err := build(body)
 	if err != nil {
@@ -68,10 +69,24 @@ func (c *cache) Load(body []byte) (*Program, error) {
 	p.request = c.requests.PushFront(p)
 	c.bodyBytes += len(body)
 	c.keep(p, code)
+	c.trim()
+	return p, nil
+}
+
+// resize sets the limits, and forgets the scripts that no longer fit.
+func (c *cache) resize(maxCacheBytes, maxBodyBytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxCacheBytes = maxCacheBytes
+	c.maxBodyBytes.Store(int64(maxBodyBytes))
+	c.trim()
+}
+
+// trim forgets the least recently requested scripts until the rest fit. The caller holds mu.
+func (c *cache) trim() {
 	for c.bytesWithoutCode() > c.maxCacheBytes && c.requests.Len() > 1 {
 		c.forget(c.requests.Back().Value.(*Program))
 	}
-	return p, nil
 }
 
 // bytesWithoutCode is the memory of all programs without their code. The caller has the lock.

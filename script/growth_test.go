@@ -2,7 +2,6 @@ package script
 
 import (
 	"fmt"
-	"math"
 	"runtime/debug"
 	"strings"
 	"sync/atomic"
@@ -17,7 +16,7 @@ import (
 func watchGrowth() (most func() int64) {
 	var peak atomic.Int64
 	stop, stopped := make(chan struct{}), make(chan struct{})
-	g := newGuard(0, math.MaxInt64) // for its samples
+	g := newGuard() // for its samples
 	before := g.mappedBytes()
 	go func() {
 		defer close(stopped)

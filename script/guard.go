@@ -67,10 +67,15 @@ type guard struct {
 
 var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
-// newGuard keeps a quarter of the growth for what is not charged: the stack of Go, the collector's own memory, the list of a
+// setLimits keeps a quarter of the growth for what is not charged: the stack of Go, the collector's own memory, the list of a
 // table's keys, which the machine copies as it grows, the reply on its way through the server.
-func newGuard(maxGrowthBytes, maxProcessBytes int64) *guard {
-	g := &guard{maxBytes: maxGrowthBytes / 4 * 3, spareBytes: maxGrowthBytes / 8, ceiling: maxProcessBytes}
+func (g *guard) setLimits(maxGrowthBytes, maxProcessBytes int64) {
+	g.maxBytes, g.spareBytes, g.ceiling = maxGrowthBytes/4*3, maxGrowthBytes/8, maxProcessBytes
+	g.limit = min(g.limit, g.ceiling)
+}
+
+func newGuard() *guard {
+	g := new(guard)
 	g.samples[0].Name = "/memory/classes/total:bytes"
 	g.samples[1].Name = "/memory/classes/heap/released:bytes"
 	return g

@@ -10,23 +10,29 @@ import (
 
 // New returns a runtime without scripts.
 func New(o Options) *Runtime {
-	if o.MaxStringBytes == 0 {
-		o.MaxStringBytes = DefaultMaxStringBytes
-	}
-	if o.MaxGrowthBytes == 0 {
-		o.MaxGrowthBytes = DefaultMaxGrowthBytes
-	}
-	if o.MaxProcessBytes == 0 {
-		o.MaxProcessBytes = math.MaxInt64
-	}
-	if o.MaxCacheBytes == 0 {
-		o.MaxCacheBytes = DefaultMaxCacheBytes
-	}
-	r := &Runtime{guard: newGuard(o.MaxGrowthBytes, o.MaxProcessBytes), maxStringBytes: o.MaxStringBytes}
-	r.maxCacheBytes, r.maxBodyBytes = o.MaxCacheBytes, min(MaxBodyBytes, int(o.MaxGrowthBytes/compileFactor))
+	r := &Runtime{guard: newGuard()}
 	r.Flush()
+	r.SetLimits(o)
+	r.applyLimits()
 	r.sandbox, r.random = newSandbox(r), unseeded
 	return r
+}
+
+// SetLimits replaces the options that New was given. Any goroutine may call it. A script that is
+// running keeps the old ones.
+func (r *Runtime) SetLimits(o Options) {
+	o.MaxStringBytes = cmp.Or(o.MaxStringBytes, DefaultMaxStringBytes)
+	o.MaxGrowthBytes = cmp.Or(o.MaxGrowthBytes, DefaultMaxGrowthBytes)
+	o.MaxProcessBytes = cmp.Or(o.MaxProcessBytes, math.MaxInt64)
+	r.limits.Store(&o)
+	r.resize(cmp.Or(o.MaxCacheBytes, DefaultMaxCacheBytes), min(MaxBodyBytes, int(o.MaxGrowthBytes/compileFactor)))
+}
+
+// applyLimits must be called between runs.
+func (r *Runtime) applyLimits() {
+	o := r.limits.Load()
+	r.maxStringBytes = o.MaxStringBytes
+	r.guard.setLimits(o.MaxGrowthBytes, o.MaxProcessBytes)
 }
 
 // Run runs a script and appends its reply, or the error that ended it, to w in w's version. Where the process has grown much by
@@ -37,6 +43,7 @@ func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer
 	r.json = defaultJSON
 	start := len(w.Buf)
 
+	r.applyLimits()
 	r.guard.begin(host)
 	failure := r.protectedRun(code, keys, args, w)
 	r.guard.end()

@@ -1,5 +1,7 @@
 package script
 
+import "sync/atomic"
+
 // Host runs the commands of a running script. It may use words and the reply only until it returns or is called again.
 type Host interface {
 	// Call runs a command and returns its reply in RESP2, or in RESP3 if version is 3. An error begins with '-'; commands that a
@@ -49,6 +51,7 @@ type Options struct {
 type Runtime struct {
 	cache
 
+	limits         atomic.Pointer[Options] // for the next run
 	guard          *guard
 	maxStringBytes int
 	sandbox        *sandbox

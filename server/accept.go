@@ -25,7 +25,6 @@ func (s *Server) accept(l *loop) error {
 	}
 	s.handshakes.Config = s.tls.Load
 	s.handshakes.Admit = s.admitHandshake
-	s.handshakes.MaxBytes = s.bounds.Handshakes
 	s.handshakes.Accept(s.listeners.TLS, s.acceptor)
 	s.acceptStandalone()
 	return nil

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/durability"
@@ -240,7 +239,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		users, err = s.users().UserLines(current)
 	}
 	if err == nil {
-		err = process.WithoutDefaultMaxMemory(current, cgroup.LimitsMemory()).Rewrite(users)
+		err = process.WithoutDefaultMaxMemory(current, s.bounds.Load().Limit.OfGroup).Rewrite(users)
 	}
 	if err != nil {
 		s.log.Warning("CONFIG REWRITE failed: %v", err)

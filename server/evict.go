@@ -23,7 +23,7 @@ const (
 
 // clientsLimit returns how many bytes all clients together may use, or 0 for no limit. A percentage refers to the memory that
 // the server may use. If the configuration sets no limit, the one in bounds applies.
-func clientsLimit(set config.Share, bounds process.MemoryBounds) int64 {
+func clientsLimit(set config.Share, bounds *process.MemoryBounds) int64 {
 	switch {
 	case set.Percent > 0 && bounds.Allowed > 0:
 		return max(leastClientsBytes, bounds.Allowed/100*int64(set.Percent))
@@ -37,7 +37,7 @@ func clientsLimit(set config.Share, bounds process.MemoryBounds) int64 {
 // two passes, and also while a script keeps it from its shard: a script may run for ever.
 func (l *loop) evictClients() {
 	s := l.server
-	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds)
+	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
 	if limit == 0 || s.clientMemory() <= limit || l.now-l.evictedNs < int64(evictEvery) {
 		return
 	}

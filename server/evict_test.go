@@ -104,7 +104,7 @@ func TestClientsLimit(t *testing.T) {
 		{config.Share{Percent: 10}, process.BoundsWithin(0), 0},
 		{config.Share{Percent: 1}, process.BoundsWithin(1 << 20), leastClientsBytes},
 	} {
-		if got := clientsLimit(row.set, row.bounds); got != row.want {
+		if got := clientsLimit(row.set, &row.bounds); got != row.want {
 			t.Errorf("%+v within %+v: %d, not %d", row.set, row.bounds, got, row.want)
 		}
 	}

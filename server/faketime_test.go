@@ -50,6 +50,7 @@ func machineOf(t testing.TB, ip string) machine {
 	m := realMachine
 	if n := fakeNetworkOf(t); n != nil {
 		m.network, m.newPoller = n.NewHost(ip), newFakeTimePoller
+		m.memory = new(fakeContainer)
 	}
 	return m
 }

@@ -4,15 +4,17 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/network"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // A machine is what a server uses of the operating system. Tests replace it to run in fake time.
 type machine struct {
 	network   network.Network
 	disk      vfs.FS // has the AOF, snapshots and nodes.conf, but not the Raft directory
+	memory    process.Gauge
 	newPoller func(frontEnd string) (netio.Poller, error)
 	// delayRaft is called before each write to the Raft directory, so that a test can make it wait.
 	delayRaft func()
 }
 
-var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}
+var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, memory: process.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}

@@ -6,12 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/internal/meter"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/observe"
-	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file keeps the server within maxmemory.
@@ -27,9 +25,6 @@ import (
 // Before it evicts or refuses, it packs the tables, which frees the space of the keys that are gone.
 
 const (
-	// leastBoundedBytes is the smallest value from which the bounds for scripts and clients are derived, however small
-	// maxmemory is.
-	leastBoundedBytes = 64 << 20
 	// evictTime is how long a loop evicts keys before a batch. In that time it frees more memory than nearly any batch needs.
 	evictTime = 300 * time.Microsecond
 	// evictionSlackBytes is by how much the server may exceed maxmemory while it evicts keys. It is enough for a few batches of
@@ -49,21 +44,6 @@ type maxMemory struct {
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 
 	budgets, tickets evictionWarning
-}
-
-// boundMemory sets the default of maxmemory, and derives the bounds for scripts and clients from maxmemory.
-func (s *Server) boundMemory(c *Config) {
-	if cgroup.LimitsMemory() && process.DefaultMaxMemory(c, cgroup.MemoryBytes()) {
-		s.log.Notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
-			c.MaxMemoryBytes, cgroup.MemoryBytes(), c.MaxMemoryPolicy)
-	}
-	if 0 < c.MaxMemoryBytes && c.MaxMemoryBytes < 1<<20 {
-		s.log.Warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
-			"what you really want?", c.MaxMemoryBytes)
-	}
-	if c.MaxMemoryBytes > 0 {
-		s.bounds = process.BoundsWithin(max(leastBoundedBytes, c.MaxMemoryBytes))
-	}
 }
 
 // applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory.
@@ -91,7 +71,7 @@ func (s *Server) entryMemory() (bytes int64) {
 // fitHeap tells the Go runtime how much memory it may use.
 func (s *Server) fitHeap() {
 	indexes, directories := s.heapOfKeys()
-	s.memory.FitHeap(s.bounds.Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexes+directories)
+	s.memory.FitHeap(s.bounds.Load().Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexes+directories)
 }
 
 // heapOfKeys adds up the engines' HeapBytes.

@@ -45,7 +45,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		machine:  m,
 		shards:   newShards(&config),
 		commands: newOperations(&config),
-		bounds:   process.BoundsWithin(process.AllowedMemory()),
+		scripts:  script.New(script.Options{}),
 		pubsub:   newPubsub(),
 		replicating: replicating{
 			runID:  identity.NewID(),
@@ -92,7 +92,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	if err := process.FitMaxClients(&config, log); err != nil {
 		return nil, err
 	}
-	s.boundMemory(&config)
+	s.boundMemory(&config, m.memory.Limit())
 	s.settings.Store(&config)
 	s.store.ApplySkipping()
 	listeners, err := listen.Open(m.network, &config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
@@ -115,7 +115,6 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		l.published.Init(len(s.commands.all))
 		s.loops, s.stats.Loops = append(s.loops, l), append(s.stats.Loops, &l.published)
 	}
-	s.scripts = script.New(s.bounds.Scripts)
 	s.memory.NoteStartup()
 	process.WritePIDFile(&config, log)
 	s.tellInitialized()

@@ -16,7 +16,7 @@ func (s *Server) makeRoomForResync(k *masterlink.Link, loaded *shard.Load) error
 	overMaxMemory := c.MaxMemoryBytes > 0 && s.usedMemory()+loadedBytes > c.MaxMemoryBytes
 	switch {
 	case loadedBytes == 0:
-	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull()):
+	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull(s.bounds.Load().Limit)):
 		return s.follower.DropKeys(k, s.awaitLookAround)
 	case overMaxMemory && !c.ReplicaIgnoreMaxMemory && c.MaxMemoryPolicy != config.NoEviction:
 		evictTo := loaded.EvictTo

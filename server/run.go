@@ -25,7 +25,7 @@ func (l *loop) run() {
 			l.lookAtDisk() // the last look may be as long ago as the loop has rested
 			l.server.weighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
 			l.server.fitHeap()
-			l.server.memory.PaceCollector(l.server.bounds.Allowed)
+			l.server.memory.PaceCollector(l.server.bounds.Load().Allowed)
 			l.surveyClients()
 			l.judgeFull()
 		}

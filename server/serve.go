@@ -33,6 +33,7 @@ func (s *Server) Serve() error {
 		s.keepers.Go(s.watchPolicies)
 	}
 	s.keepers.Go(s.watchProgress)
+	s.keepers.Go(s.followMemoryLimit)
 	var failed error
 	s.keepers.Go(func() {
 		if failed = s.bringUp(); failed != nil {

@@ -64,7 +64,7 @@ type Server struct {
 	unsentMemory atomic.Int64                // bytes of output that clients have not read: see unsent.go
 	pause        atomic.Pointer[clientPause] // what CLIENT PAUSE has set; nil: nothing
 
-	bounds process.MemoryBounds
+	bounds atomic.Pointer[process.MemoryBounds] // see memorylimit.go
 
 	stats     stats.Registry
 	memory    process.MemoryWatch

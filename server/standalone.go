@@ -38,7 +38,6 @@ func (s *Server) makeRelay() *relay.Relay {
 		Serve:          s.serveDirect,
 		Admit:          func(client *relay.Client) error { return s.checkProtectedMode(client.IsLocal()) },
 		MaxConnections: func() int { return s.config().MaxClients - s.clients() },
-		MaxBytes:       s.bounds.Relay,
 	})
 }
 

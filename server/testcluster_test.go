@@ -205,6 +205,7 @@ func (n *testNode) start() {
 	n.process.Store(p)
 	gate := func(kind vfs.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
+		memory:  new(fakeContainer),
 		network: p.host, newPoller: newFakeTimePoller, disk: vfs.Gated{FS: n.disk, Gate: gate},
 		delayRaft: func() { _ = gate(vfs.OpSync) }, // it has room in reserve, so it never fails
 	}

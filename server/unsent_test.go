@@ -23,7 +23,7 @@ var unsentBytes = testenv.Size(16<<20, int(maxUnsentBytes))
 func startWithUnsentBytes(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
 	s := newServer(t, configure)
-	s.bounds.Unsent = int64(unsentBytes)
+	s.bounds.Load().Unsent = int64(unsentBytes)
 	serveLoaded(t, s)
 	return s
 }
@@ -134,7 +134,7 @@ func TestReadsAfterTheBound(t *testing.T) {
 			_ = c.Conn.(*net.TCPConn).CloseWrite()
 		}()
 		eventually(t, "the client is not read", func() bool { return strings.Contains(other.run("CLIENT LIST"), " events=w ") })
-		if held := s.unsentMemory.Load(); held < s.bounds.Unsent/(unsentShare+1) {
+		if held := s.unsentMemory.Load(); held < s.bounds.Load().Unsent/(unsentShare+1) {
 			t.Errorf("%d bytes are held", held)
 		}
 		for i := range calls {

@@ -4,29 +4,77 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 )
 
 // MemoryBytes returns how much memory this process may use: the machine's memory, or the limit of its control groups if that is
-// lower. It returns 0 if neither is known. Later calls return the result of the first.
-var MemoryBytes = sync.OnceValue(func() int64 { return memoryBytes(os.DirFS("/")) })
+// lower. It returns 0 if neither is known.
+func MemoryBytes() int64 { return memoryBytes(os.DirFS("/")) }
 
-// LimitsMemory reports whether a control group allows the process less memory than the machine has.
-func LimitsMemory() bool { return limitsMemory(os.DirFS("/")) }
+func memoryBytes(root fs.FS) int64 { return memoryLimitReader(root)().Bytes }
 
-func limitsMemory(root fs.FS) bool {
-	allowed := memoryBytes(root)
-	return allowed > 0 && float64(allowed) < machineMemory(root)
+// A MemoryLimit is how much memory this process may use.
+type MemoryLimit struct {
+	Bytes   int64 // 0: unknown
+	OfGroup bool  // a control group allows less than the machine has
 }
 
-func memoryBytes(root fs.FS) int64 {
-	available := min(machineMemory(root), least(root, "memory", memoryLimit("memory.limit_in_bytes"), memoryLimit("memory.max")))
-	if math.IsInf(available, 1) {
+// MemoryLimitReader finds the process's groups, and returns a function that reads their present limit.
+// Any goroutine may call that. A group whose file cannot be read, as when the process is out of
+// descriptors, keeps its last limit.
+func MemoryLimitReader() func() MemoryLimit { return memoryLimitReader(os.DirFS("/")) }
+
+func memoryLimitReader(root fs.FS) func() MemoryLimit {
+	var mu sync.Mutex
+	limits := make(map[string]float64) // by file
+	note := func(file string) limit {
+		return func(_ fs.FS, folder string) float64 {
+			limits[folder+"/"+file] = math.Inf(1)
+			return 0
+		}
+	}
+	least(root, "memory", note("memory.limit_in_bytes"), note("memory.max"))
+	machine := machineMemory(root)
+	return func() MemoryLimit {
+		mu.Lock()
+		defer mu.Unlock()
+		lowest := machine
+		for file := range limits {
+			if text := read(root, file); text != "" {
+				limits[file] = bytesOf(text)
+			}
+			lowest = min(lowest, limits[file])
+		}
+		if math.IsInf(lowest, 1) {
+			return MemoryLimit{}
+		}
+		return MemoryLimit{Bytes: int64(lowest), OfGroup: lowest < machine}
+	}
+}
+
+// SwapBytes returns how much swap space this process may use beyond MemoryBytes.
+func SwapBytes() int64 { return swapBytes(os.DirFS("/")) }
+
+func swapBytes(root fs.FS) int64 {
+	words := strings.Fields(read(root, "proc/meminfo"))
+	i := slices.Index(words, "SwapTotal:")
+	if i < 0 || i+1 == len(words) {
 		return 0
 	}
-	return int64(available)
+	kilobytes, _ := strconv.ParseFloat(words[i+1], 64)
+	version1 := func(root fs.FS, folder string) float64 { // which limits memory and swap together
+		return bytesOf(read(root, folder+"/memory.memsw.limit_in_bytes")) - float64(memoryBytes(root))
+	}
+	version2 := func(root fs.FS, folder string) float64 {
+		if text := read(root, folder+"/memory.swap.max"); text != "0" {
+			return bytesOf(text)
+		}
+		return 0
+	}
+	return int64(min(1024*kilobytes, least(root, "memory", version1, version2)))
 }
 
 // machineMemory returns the size of the main memory in bytes, or infinity if it is unknown.
@@ -36,11 +84,6 @@ func machineMemory(root fs.FS) float64 {
 		return math.Inf(1)
 	}
 	return 1024 * bytesOf(words[1])
-}
-
-// memoryLimit returns a limit that reads the given file in a group's folder.
-func memoryLimit(file string) limit {
-	return func(root fs.FS, folder string) float64 { return bytesOf(read(root, folder+"/"+file)) }
 }
 
 // noLimitBytes is more than any real limit. If there is no limit, version 1 has a number near 2^63, and version 2 has "max".

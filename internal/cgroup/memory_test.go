@@ -46,3 +46,41 @@ func TestMemoryBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryLimitReader(t *testing.T) {
+	const file = "sys/fs/cgroup/a/memory.max"
+	root := fstest.MapFS{
+		"proc/meminfo":        {Data: []byte("MemTotal: 16 kB\n")},
+		"proc/self/cgroup":    {Data: []byte("0::/a\n")},
+		"proc/self/mountinfo": {Data: []byte(mount2)},
+	}
+	limit := memoryLimitReader(root)
+	for _, step := range []struct {
+		text string
+		want MemoryLimit
+	}{
+		{"8192", MemoryLimit{8192, true}},
+		{"4096", MemoryLimit{4096, true}},
+		{"", MemoryLimit{4096, true}}, // unreadable
+		{"max", MemoryLimit{16384, false}},
+	} {
+		root[file] = &fstest.MapFile{Data: []byte(step.text)}
+		if got := limit(); got != step.want {
+			t.Errorf("after %q: %+v, not %+v", step.text, got, step.want)
+		}
+	}
+}
+
+func TestSwapBytes(t *testing.T) {
+	for text, want := range map[string]int64{"0": 0, "4096": 4096, "max": 8192, "": 8192} {
+		got := swapBytes(fstest.MapFS{
+			"proc/meminfo":                    {Data: []byte("MemTotal: 16 kB\nSwapTotal: 8 kB\n")},
+			"proc/self/cgroup":                {Data: []byte("0::/a\n")},
+			"proc/self/mountinfo":             {Data: []byte(mount2)},
+			"sys/fs/cgroup/a/memory.swap.max": {Data: []byte(text)},
+		})
+		if got != want {
+			t.Errorf("memory.swap.max %q: %d, not %d", text, got, want)
+		}
+	}
+}

@@ -18,6 +18,8 @@ const maxUnsentBytes = 256 << 20
 // MemoryBounds limits the memory of clients and scripts, in bytes. On a large machine the bounds are what a rate limiter can
 // spare. In a small container they are smaller, so that they leave room for the keys.
 type MemoryBounds struct {
+	Limit cgroup.MemoryLimit // from which the others are derived
+
 	Allowed int64 // for the whole process; 0: unknown
 	Scripts script.Options
 	Unsent  int64 // for output that clients have not read, while they are still read
@@ -28,6 +30,24 @@ type MemoryBounds struct {
 	Handshakes int64
 	// Relay is for the connections that standalone-port relays, which do not count either; 0: no limit.
 	Relay int64
+}
+
+// leastBoundedBytes is the smallest value from which the bounds are derived, however small maxmemory
+// is, if the container has room for it.
+const leastBoundedBytes = 64 << 20
+
+// BoundsUnder returns the bounds for a server with the given limit and maxmemory.
+func BoundsUnder(limit cgroup.MemoryLimit, maxMemoryBytes int64) MemoryBounds {
+	allowed := allowedMemory(limit)
+	if maxMemoryBytes > 0 {
+		allowed = max(leastBoundedBytes, maxMemoryBytes)
+	}
+	if limit.OfGroup {
+		allowed = min(allowed, limit.Bytes)
+	}
+	bounds := BoundsWithin(allowed)
+	bounds.Limit = limit
+	return bounds
 }
 
 // BoundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.
@@ -55,20 +75,17 @@ func BoundsWithin(allowed int64) MemoryBounds {
 // beyond it.
 const heapShare = 7
 
-// AllowedMemory returns how much memory the process may use: the machine's memory, or the limit of its control groups if that
-// is lower; 0 if neither is known. GOMEMLIMIT in the environment may lower it. Otherwise the first call sets the runtime's
-// limit to match.
-var AllowedMemory = sync.OnceValue(func() int64 {
-	allowed := cgroup.MemoryBytes()
-	set := debug.SetMemoryLimit(-1)
-	switch {
-	case set == math.MaxInt64 && allowed > 0:
-		debug.SetMemoryLimit(allowed / 8 * heapShare)
-	case set < math.MaxInt64 && (allowed == 0 || set/heapShare*8 < allowed):
+// givenHeapLimit is the runtime's limit before any server has changed it, which GOMEMLIMIT sets.
+var givenHeapLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
+
+// allowedMemory returns how much memory the process may use: the limit, unless GOMEMLIMIT lowers it;
+// 0 if neither is known.
+func allowedMemory(limit cgroup.MemoryLimit) int64 {
+	if set := givenHeapLimit(); set < math.MaxInt64 && (limit.Bytes == 0 || set/heapShare*8 < limit.Bytes) {
 		return set / heapShare * 8
 	}
-	return allowed
-})
+	return limit.Bytes
+}
 
 // FitHeap tells the runtime how much of the allowed memory tables leave it, since it does not count them, but at least a quarter, and
 // an eighth more than clients hold: with less it would do little else than collect garbage. Each loop's tick calls it; a small

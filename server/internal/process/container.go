@@ -1,6 +1,9 @@
 package process
 
-import "github.com/cellserver/cellserver/config"
+import (
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/cgroup"
+)
 
 // This file fits maxmemory into the memory of a container.
 
@@ -46,7 +49,7 @@ func WithoutDefaultMaxMemory(c *config.Config, inContainer bool) *config.Config 
 
 // IsFull reports whether the process nears the limit of its container or machine, which
 // applies even if maxmemory is higher or not set.
-func IsFull() bool {
-	allowed := AllowedMemory()
+func IsFull(limit cgroup.MemoryLimit) bool {
+	allowed := allowedMemory(limit)
 	return allowed > 0 && int64(AllocatedBytes()) > allowed/100*containerPercent
 }

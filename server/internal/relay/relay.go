@@ -99,6 +99,13 @@ func New(options Options) *Relay {
 	return r
 }
 
+// SetMaxBytes changes Options.MaxBytes for new connections.
+func (r *Relay) SetMaxBytes(bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.options.MaxBytes = bytes
+}
+
 // Start begins to follow the master.
 func (r *Relay) Start() { r.running.Go(r.watchRoute) }
 
