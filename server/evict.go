@@ -33,6 +33,12 @@ func clientsLimit(set config.Share, bounds *process.MemoryBounds) int64 {
 	return bounds.Clients
 }
 
+// clientsExceedLimit reports whether all clients together use more memory than they may.
+func (s *Server) clientsExceedLimit() bool {
+	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
+	return limit > 0 && s.clientMemory() > limit
+}
+
 // evictClients closes the clients that use the most memory, until the others are within the limit. The loop calls it between
 // two passes, and also while a script keeps it from its shard: a script may run for ever.
 func (l *loop) evictClients() {

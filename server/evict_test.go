@@ -109,3 +109,17 @@ func TestClientsLimit(t *testing.T) {
 		}
 	}
 }
+
+// Keys make room for clients until those are evicted, so one pass must not take them far past their limit.
+func TestPassEndsAtTheClientsLimit(t *testing.T) {
+	const limit = 1 << 20
+	l, conns := newScriptedLoop(t, 100, 600, 1)
+	l.server.config().MaxMemoryClients = config.Share{Bytes: limit}
+	for _, c := range conns {
+		l.rouse(c)
+	}
+	l.pass()
+	if bytes := l.server.clientMemory(); bytes <= limit || bytes > limit+3*readBytes {
+		t.Errorf("clients use %d bytes", bytes)
+	}
+}

@@ -10,6 +10,9 @@ func (l *loop) pass() {
 		for ; left > 0 && l.turns.len() > 0 && !b.full(); left-- {
 			l.serve(b, l.turns.pop())
 		}
+		if left > 0 && l.server.clientsExceedLimit() {
+			left = 0 // clients are evicted between passes, and until then keys would make room for them
+		}
 		b.isFollowed = left > 0
 		l.endBatch(b)
 		if left > 0 && len(l.uncommitted) == 0 {
