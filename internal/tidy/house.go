@@ -64,6 +64,7 @@ var cellserver = house{
 		"server/internal/identity":   {row: 4, only: ofServer},
 		"server/internal/logging":    {row: 4, only: ofServer},
 		"server/internal/longdouble": {row: 4, only: ofServer},
+		"server/internal/sockmem":    {row: 4, only: ofServer},
 		"server/internal/network":    {row: 4, only: ofServer},
 
 		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction"}},
