@@ -54,7 +54,7 @@ func TestDefaultMaxMemoryFollowsTheLimit(t *testing.T) {
 			return c
 		}
 		const greedy = "return #string.rep('x', 30e6)"
-		c := resize(48e6, 36e6, "volatile-ttl")
+		c := resize(48e6, 24e6, "volatile-ttl")
 		if got := c.do("EVAL", greedy, "0"); !strings.Contains(got, "not enough memory") {
 			t.Error("a script under the lower limit:", got)
 		}

@@ -39,11 +39,12 @@ const leastBoundedBytes = 64 << 20
 // BoundsUnder returns the bounds for a server with the given limit and maxmemory.
 func BoundsUnder(limit cgroup.MemoryLimit, maxMemoryBytes int64) MemoryBounds {
 	allowed := allowedMemory(limit)
-	if maxMemoryBytes > 0 {
+	switch {
+	case maxMemoryBytes > 0 && limit.OfGroup:
+		least := min(leastBoundedBytes, limit.Bytes/100*containerPercent)
+		allowed = min(max(least, maxMemoryBytes), limit.Bytes)
+	case maxMemoryBytes > 0:
 		allowed = max(leastBoundedBytes, maxMemoryBytes)
-	}
-	if limit.OfGroup {
-		allowed = min(allowed, limit.Bytes)
 	}
 	bounds := BoundsWithin(allowed)
 	bounds.Limit = limit

@@ -1,6 +1,8 @@
 package process
 
 import (
+	"math"
+
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
 )
@@ -14,6 +16,9 @@ const (
 	// logRoomBytes is how much less that is with a log, whose changes wait in memory until the disk has them; but it stays at half of the
 	// container's limit at least.
 	logRoomBytes = 16 << 20
+	// leastRoomBytes is what the default leaves of a small container, again down to half of it. The
+	// runtime, its garbage and the program's code take about 16 MB, and sockets need some too.
+	leastRoomBytes = 24 << 20
 )
 
 // DefaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
@@ -23,14 +28,19 @@ func DefaultMaxMemory(c *config.Config, containerBytes int64) bool {
 	if c.Given("maxmemory") || containerBytes == 0 {
 		return false
 	}
-	c.MaxMemoryBytes = containerBytes / 100 * containerPercent
-	if c.AppendOnly {
-		c.MaxMemoryBytes = max(containerBytes/2, c.MaxMemoryBytes-logRoomBytes)
-	}
+	c.MaxMemoryBytes = maxMemoryWithin(containerBytes, c.AppendOnly)
 	if !c.Given("maxmemory-policy") {
 		c.MaxMemoryPolicy = "volatile-ttl"
 	}
 	return true
+}
+
+func maxMemoryWithin(containerBytes int64, appendOnly bool) int64 {
+	bytes := containerBytes / 100 * containerPercent
+	if appendOnly {
+		bytes -= logRoomBytes
+	}
+	return max(containerBytes/2, min(bytes, containerBytes-leastRoomBytes))
 }
 
 // WithoutDefaultMaxMemory undoes DefaultMaxMemory for CONFIG REWRITE. Written to the file, the default
@@ -52,4 +62,21 @@ func WithoutDefaultMaxMemory(c *config.Config, inContainer bool) *config.Config 
 func IsFull(limit cgroup.MemoryLimit) bool {
 	allowed := allowedMemory(limit)
 	return allowed > 0 && int64(AllocatedBytes()) > allowed/100*containerPercent
+}
+
+const (
+	// socketRecordBytes is the kernel's memory for a socket with empty buffers.
+	socketRecordBytes = 4 << 10
+	// leastSocketShare is the part of the limit that socket buffers may take however full the process is.
+	leastSocketShare = 64
+)
+
+// SocketBudget returns how many bytes the kernel's buffers for so many sockets may take: half of what
+// the process leaves of its limit. The other half is for what both may add before the next check.
+func SocketBudget(g Gauge, limitBytes int64, sockets int) int64 {
+	if limitBytes == 0 {
+		return math.MaxInt64
+	}
+	free := limitBytes - killMarginBytes - g.HeldBytes() - int64(sockets)*socketRecordBytes
+	return max(limitBytes/leastSocketShare, free/2)
 }

@@ -88,6 +88,9 @@ func (l *load) run() (*persistence.Log, error) {
 		l.options.Shadow = &persistence.Shadow{}
 	}
 	found, fromLog, err := l.read(l.data)
+	if full, isFull := errors.AsType[*process.FullError](err); isFull {
+		return nil, l.explainTooLarge(full)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +155,8 @@ func (l *load) acceptMachineClock(filesNanos int64) {
 		"Remove the option after this start.", time.Duration(ahead).Round(time.Millisecond))
 }
 
-// progress records how far the load is, reports it to the log and systemd every second, and ends the load if the server ends.
+// progress records how far the load is, reports it to the log and systemd every second, and ends the load if the server ends
+// or its memory is full.
 func (l *load) progress(done, total int64) error {
 	const mib = 1 << 20
 	s := l.store
@@ -163,6 +167,11 @@ func (l *load) progress(done, total int64) error {
 		status := fmt.Sprintf("Loading: %d of %d MB", done/mib, total/mib)
 		s.Log.Notice("%s", status)
 		process.TellSupervisor(s.Config(), s.Log, "STATUS="+status+"\n"+process.NeedsTime)
+	}
+	if s.CheckRoom != nil {
+		if err := s.CheckRoom(); err != nil {
+			return err
+		}
 	}
 	return s.Closing()
 }

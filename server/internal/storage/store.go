@@ -34,6 +34,8 @@ type Options struct {
 	Advanced func()
 	// Closing returns an error if the server is ending, with which a load is abandoned.
 	Closing func() error
+	// CheckRoom, if set, returns a process.FullError if a load must not take any more memory.
+	CheckRoom func() error
 
 	// IsReplica reports whether the server follows a master.
 	IsReplica func() bool
