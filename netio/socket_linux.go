@@ -96,6 +96,9 @@ func (t *socket) Release() (net.Conn, error) {
 	return net.FileConn(file)
 }
 
+// Descriptor returns that of Describe, without a system call.
+func (t *socket) Descriptor() int { return t.fd }
+
 func (t *socket) IsUnix() bool { return t.unix }
 
 func (t *socket) isLoopback() bool { return t.loopback }

@@ -226,4 +226,7 @@ func (t *stream) Describe() (peer, local string, fd int) {
 	return t.conn.RemoteAddr().String(), t.conn.LocalAddr().String(), -1
 }
 
+// NetConn returns the connection below, as that of a tls.Conn does.
+func (t *stream) NetConn() net.Conn { return t.conn }
+
 func (t *stream) IsUnix() bool { return t.conn.RemoteAddr().Network() == "unix" }

@@ -25,7 +25,7 @@ func (s *Server) accept(l *loop) error {
 	}
 	s.handshakes.Config = s.tls.Load
 	s.handshakes.Admit = s.admitHandshake
-	s.handshakes.Accept(s.listeners.TLS, s.acceptor)
+	s.handshakes.Accept(s.sockets.WatchAccepted(s.listeners.TLS), s.acceptor)
 	s.acceptStandalone()
 	return nil
 }
@@ -79,6 +79,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		session:   session{version: 2},
 		profile:   profile{id: s.nextID.Add(1), created: s.clock.Uptime(), lastUseNs: s.clock.Now()},
 		transport: t,
+		socket:    s.watchTransport(t),
 		loop:      chosen,
 		awaits:    netio.ForInput,
 		inReserve: isFull,
@@ -107,6 +108,7 @@ func (l *loop) register(c *conn) {
 	}
 	if err != nil {
 		l.server.standalone.remove(c)
+		c.socket.Forget()
 		c.transport.Close()
 		l.connections.Add(-1)
 		return

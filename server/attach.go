@@ -36,6 +36,7 @@ func (r *replica) name() string {
 func (l *loop) attach(c *conn) {
 	r := c.replica
 	r.follows, r.gone = true, make(chan struct{})
+	c.spareSocket()
 	r.heardNs.Store(l.now)
 	l.server.replicas.add(r)
 	l.replicas[c] = struct{}{}

@@ -13,5 +13,6 @@ func (l *loop) enterBus(c *conn) {
 		l.server.log.Warning("Cluster: a connection from another node is lost: %v", err)
 		return
 	}
+	l.server.sockets.Watch(conn).Spare(true)
 	l.server.keepers.Go(func() { l.server.member.Serve(conn) })
 }

@@ -27,6 +27,7 @@ func (l *loop) close(c *conn) {
 	if c.life == closed {
 		return
 	}
+	c.socket.Closing()
 	l.forget(c)
 	if c.awaitsEnd {
 		l.awaitEnd = append(l.awaitEnd, c.transport)
@@ -64,6 +65,7 @@ func (l *loop) forget(c *conn) {
 	l.leave(c)
 	l.stopMonitoring(c)
 	l.detach(c)
+	c.socket.Forget()
 	l.poller.Remove(c.transport)
 	if c.inReserve {
 		l.server.reserve.remove(c)

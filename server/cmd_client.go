@@ -48,7 +48,11 @@ func clientSetInfo(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-func clientNoEvict(_ *loop, c *conn, args [][]byte, w *resp.Writer) { setFlag(&c.noEvict, args[2], w) }
+func clientNoEvict(_ *loop, c *conn, args [][]byte, w *resp.Writer) {
+	setFlag(&c.noEvict, args[2], w)
+	c.spareSocket()
+}
+
 func clientNoTouch(_ *loop, c *conn, args [][]byte, w *resp.Writer) { setFlag(&c.noTouch, args[2], w) }
 
 func setFlag(flag *bool, word []byte, w *resp.Writer) {

@@ -177,6 +177,7 @@ func (l *loop) resetConn(c *conn) {
 	c.version, c.db, c.reply = 2, 0, replyOn
 	c.setText(&c.name, "")
 	c.noEvict, c.noTouch = false, false
+	c.spareSocket()
 	c.setTracking(tracking{})
 	c.endTransaction()
 	c.routing = routing{}

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/sockmem"
 )
 
 // The states that CLIENT REPLY sets for a connection.
@@ -29,7 +30,8 @@ type conn struct {
 	schedule
 
 	transport netio.Transport
-	notice    notice // from the goroutines that serve the transport
+	socket    *sockmem.Socket // below transport; nil: none that counts
+	notice    notice          // from the goroutines that serve the transport
 	loop      *loop
 	life      life
 	awaits    netio.Interest

@@ -160,6 +160,7 @@
 //	stall.go                                whether it makes progress
 //	durability.go                           whether a crash would lose budgets
 //	maxmemory*.go resyncmemory.go           making room
+//	memorylimit.go sockets.go               the container's limit, and the kernel's buffers
 //
 // Replication, where a replica is a connection, and the cluster, where all loops change at once:
 //

@@ -35,6 +35,7 @@ func (l *loop) read(b *batch, c *conn) (data []byte, alive bool) {
 		room = c.in[:min(cap(c.in), kept+readBytes)]
 	}
 	n, err := c.transport.Read(room[kept:])
+	c.socket.Received(n)
 	c.chargeTransport()
 	l.tally.Reads++
 	l.tally.InputBytes += uint64(n)

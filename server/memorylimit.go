@@ -59,3 +59,12 @@ func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	s.fitHeap()
 	s.tell(func(*loop) {}) // wakes resting loops, which may have to evict now
 }
+
+// checkRoom returns a process.FullError if loading more keys would get the server killed.
+func (s *Server) checkRoom() error {
+	limit, sockets := s.bounds.Load().Limit.Bytes, s.sockets.Bytes()
+	if int64(process.AllocatedBytes())+sockets < limit/4 {
+		return nil // asking the kernel would slow down the load
+	}
+	return process.CheckRoom(s.machine.memory, limit, sockets)
+}

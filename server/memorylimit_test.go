@@ -2,25 +2,41 @@ package server
 
 import (
 	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A fakeContainer is a process.Gauge whose figures a test sets. Its zero value knows no limit.
-type fakeContainer struct{ limit, held atomic.Int64 }
+type fakeContainer struct {
+	limit, swap atomic.Int64
+	held        func() int64 // set before the server runs
+}
 
 func (f *fakeContainer) Limit() cgroup.MemoryLimit {
 	bytes := f.limit.Load()
 	return cgroup.MemoryLimit{Bytes: bytes, OfGroup: bytes > 0}
 }
 
-func (f *fakeContainer) SwapBytes() int64 { return 0 }
-func (f *fakeContainer) HeldBytes() int64 { return f.held.Load() }
+func (f *fakeContainer) SwapBytes() int64 { return f.swap.Load() }
+
+func (f *fakeContainer) HeldBytes() int64 {
+	if f.held == nil {
+		return 0
+	}
+	return f.held()
+}
 
 // newServerInContainer sets the runtime's memory limit, so its test must not run in parallel.
 func newServerInContainer(t *testing.T, limit int64, configure func(*Config)) (*Server, *fakeContainer) {
@@ -71,4 +87,113 @@ func TestDefaultMaxMemoryFollowsTheLimit(t *testing.T) {
 		resize(4e9, 2e9, "allkeys-random")
 		resize(0, 2e9, "allkeys-random")
 	})
+}
+
+// holdNewKeys makes the container hold what all tables take from now on. No other test may run in
+// the process.
+func (f *fakeContainer) holdNewKeys() {
+	before := slab.InUse()
+	f.held = func() int64 { return slab.InUse() - before }
+}
+
+// setLongKeys sets 16 MB of keys.
+func setLongKeys(c *client) (keys int) {
+	for ; keys < 16_000; keys += 100 {
+		var commands strings.Builder
+		for i := range 100 {
+			commands.WriteString(encode("CL.THROTTLE", fmt.Sprintf("%01000d", keys+i), "15", "1", "3600"))
+		}
+		c.send(commands.String())
+		for range 100 {
+			c.reply()
+		}
+	}
+	return keys
+}
+
+func contentsOfFolder(t *testing.T, dir string) map[string]string {
+	files := make(map[string]string)
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[path] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestFilesThatDoNotFit(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+	for _, appendOnly := range []bool{false, true} {
+		dir := t.TempDir()
+		configure := func(c *Config) { c.Dir, c.AppendOnly, c.Shards = dir, appendOnly, 1 }
+		stop := func(s *Server) {
+			if err := s.Shutdown(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		inContainer := func(mib, swapMiB int64) *Server {
+			s, container := newServerInContainer(t, mib<<20, configure)
+			container.holdNewKeys()
+			container.swap.Store(swapMiB << 20)
+			return s
+		}
+		first := startRealTimeServer(t, configure)
+		c := dial(t, first)
+		keys := setLongKeys(c)
+		setLongKeys(c) // more records must not raise the estimate
+		if !appendOnly {
+			c.expect("SAVE", "OK")
+		}
+		stop(first)
+		before := contentsOfFolder(t, dir)
+
+		err := inContainer(12, 0).Serve()
+		found := regexp.MustCompile(`limit of 12 MB: they take about (?:1[3-9]|2[0-2]) MB. Raise the limit to (\d+) MB`).FindStringSubmatch(err.Error())
+		if found == nil {
+			t.Fatal(err)
+		}
+		if !maps.Equal(before, contentsOfFolder(t, dir)) {
+			t.Error("the files have changed")
+		}
+		needed, _ := strconv.ParseInt(found[1], 10, 64)
+		// Keys beyond maxmemory are loaded too, also into swap space. Only noeviction shows that.
+		for _, room := range [][2]int64{{needed, 0}, {26, 0}, {12, 14}} {
+			s := inContainer(room[0], room[1])
+			s.config().MaxMemoryPolicy = "noeviction"
+			serveLoaded(t, s)
+			dial(t, s).expect("DBSIZE", fmt.Sprint(keys))
+			stop(s)
+		}
+	}
+}
+
+func TestResyncThatDoesNotFit(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+	master, log := startRealTimeServer(t, nil), filepath.Join(t.TempDir(), "log")
+	keys := setLongKeys(dial(t, master))
+	replica, container := newServerInContainer(t, 12<<20, func(c *Config) {
+		c.LogFile, c.ReplicaOf = log, fmt.Sprint("127.0.0.1 ", master.config().Port)
+	})
+	container.holdNewKeys()
+	serveLoaded(t, replica)
+	eventually(t, "the replica gives up", func() bool {
+		text, _ := os.ReadFile(log)
+		return strings.Contains(string(text), "do not fit in the memory limit of 12 MB")
+	})
+	if len(replica.obstacles()) == 0 {
+		t.Error("the replica is ready")
+	}
+	container.limit.Store(1 << 30)
+	c := dial(t, replica)
+	eventually(t, "it has all keys", func() bool { return c.run("DBSIZE") == fmt.Sprint(keys) })
 }

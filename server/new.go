@@ -55,6 +55,8 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.clock.Start(0)
 	s.statusCell.set(lifecycle.State{InCluster: config.ClusterEnabled}, nil)
 	s.stopTimes, s.lingering = usualStopTimes, linger.NewGroup()
+	s.sockets = s.makeSockets()
+	s.lingering.Sockets = s.sockets
 	s.resting.Log = log
 	s.standalone = standalonePort{relay: s.makeRelay(), direct: make(map[*conn]func())}
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
@@ -105,7 +107,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		return nil, err
 	}
 	process.SetProcessors(config.Shards)
-	process.ChoosePages(config.Shards)
+	process.ChoosePages(config.Shards, s.bounds.Load().Limit)
 	for i := range config.Shards {
 		l, err := s.newLoop(i)
 		if err != nil {

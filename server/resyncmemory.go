@@ -1,6 +1,8 @@
 package server
 
 import (
+	"fmt"
+
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -24,6 +26,12 @@ func (s *Server) makeRoomForResync(k *masterlink.Link, loaded *shard.Load) error
 			evictTo = loaded.EvictExpiringTo
 		}
 		evictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
+	}
+	if err := s.checkRoom(); err != nil {
+		if s.entryMemory() > 0 {
+			return s.follower.DropKeys(k, s.awaitLookAround)
+		}
+		return fmt.Errorf("%w. Give this replica at least its master's memory", err)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 // snapshot is taken: ErrServerClosed after Shutdown, or another error if the data can't be loaded.
 func (s *Server) Serve() error {
 	defer close(s.ended)
+	defer s.sockets.Close()
 	defer s.tellEnd()
 	defer process.RemovePIDFile(s.config())
 	s.store.BeginLoading()
@@ -34,6 +35,7 @@ func (s *Server) Serve() error {
 	}
 	s.keepers.Go(s.watchProgress)
 	s.keepers.Go(s.followMemoryLimit)
+	s.keepers.Go(s.tendSockets)
 	var failed error
 	s.keepers.Go(func() {
 		if failed = s.bringUp(); failed != nil {

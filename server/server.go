@@ -22,6 +22,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/passwords"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/sockmem"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/shard"
@@ -79,6 +80,7 @@ type entrance struct {
 	listeners    *listen.Listeners
 	tls          atomic.Pointer[tls.Config] // for new connections to tls-port
 	handshakes   netio.Handshakes           // of its clients
+	sockets      *sockmem.Set
 	acceptor     *netio.Acceptor
 	standalone   standalonePort
 	resting      listen.RestLog

@@ -31,6 +31,7 @@ func (s *Server) makeRelay() *relay.Relay {
 	return relay.New(relay.Options{
 		Config:  s.config,
 		Network: s.machine.network,
+		Sockets: s.sockets,
 		Warn:    s.log.Warning,
 		Map: func() relay.Map {
 			return relay.Map{View: s.view.Load(), IsMaster: s.takesStandaloneClients(), IsTrusted: s.trustsMap()}
@@ -48,7 +49,7 @@ func (s *Server) acceptStandalone() {
 	r := s.standalone.relay
 	r.Start()
 	s.acceptor.AcceptConns(s.listeners.Standalone, r.Take)
-	s.handshakes.AcceptConns(s.listeners.StandaloneTLS, s.acceptor, r.Take)
+	s.handshakes.AcceptConns(s.sockets.WatchAccepted(s.listeners.StandaloneTLS), s.acceptor, r.Take)
 }
 
 func ownsAllSlots(view *cluster.View) bool { return view.Census.Own == slot.Count && !view.IsDown }

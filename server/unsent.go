@@ -43,6 +43,7 @@ func exceedsShare(held, total, most int64) bool { return held > (most-total)/uns
 // put writes to the transport and counts the bytes.
 func (c *conn) put(p []byte) (n int, err error) {
 	n, err = c.transport.Write(p)
+	c.socket.Moved(n)
 	c.chargeTransport()
 	if n > 0 {
 		c.lastUseNs = c.loop.now

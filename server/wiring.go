@@ -33,6 +33,7 @@ func (s *Server) makeStore() *storage.Store {
 		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
 		StandBy:       s.standBy,
 		Advanced:      s.progress.Excuse,
+		CheckRoom:     s.checkRoom,
 		Closing: func() error {
 			if s.isDraining() {
 				return ErrServerClosed
@@ -57,7 +58,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Stream: s.stream,
 		Drift:  &s.policies.Drift,
 
-		Dial:        s.dialMaster,
+		Dial:        s.dialWatchedMaster,
 		LookUp:      s.machine.network.LookUp,
 		InStep:      s.inStep,
 		Play:        s.connectStream,
@@ -139,7 +140,7 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 // openWeb begins to serve the metrics port.
 func (s *Server) openWeb() *web.Port {
 	return web.Open(web.Options{
-		Listeners:  s.listeners.Metrics,
+		Listeners:  s.sockets.WrapAccepted(s.listeners.Metrics),
 		Log:        s.log,
 		Config:     s.config,
 		ACL:        s.acl,

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/server/internal/sockmem"
 )
 
 // lookEvery is how often a silent connection is asked whether its output has left.
@@ -14,6 +16,9 @@ const lookEvery = 5 * time.Millisecond
 
 // A Group is a set of connections that are being closed.
 type Group struct {
+	// Sockets, if set, counts the buffers of the connections.
+	Sockets *sockmem.Set
+
 	ctx     context.Context
 	abort   context.CancelFunc
 	closing sync.WaitGroup
@@ -31,9 +36,11 @@ func (g *Group) Close(conn net.Conn, idle, silence, timeout time.Duration) {
 	heard := time.Now().Add(-idle)
 	layers := layersOf(conn)
 	socket := layers[len(layers)-1]
+	watched := g.Sockets.Watch(socket)
 	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	g.closing.Go(func() {
 		<-ctx.Done()
+		watched.Closing()
 		_ = socket.Close() // ends whatever waits for the peer
 	})
 	// Input is discarded while the last output is written, since the peer may not read before that.

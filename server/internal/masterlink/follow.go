@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/identity"
+	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -72,7 +73,7 @@ func (b *backoff) after(err error) time.Duration {
 		return b.connect
 	}
 	least := reconnectSoon
-	if errors.Is(err, persistence.ErrDamage) {
+	if _, isFull := errors.AsType[*process.FullError](err); isFull || errors.Is(err, persistence.ErrDamage) {
 		least = reconnectEvery // the next one is likely to be the same
 	}
 	b.resync = min(max(2*b.resync, least), resyncEvery)

@@ -30,10 +30,13 @@ func SetProcessors(loops int) {
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), loops+1))
 }
 
+// leastBytesForHugePages is the smallest container that can spare the huge page that is kept ready.
+const leastBytesForHugePages = 128 << 20
+
 // ChoosePages lets large tables have huge pages if there is a core to spare. Preparing one can take
 // milliseconds, for which a loop that shared its core would wait.
-func ChoosePages(loops int) {
-	if hasSpareCore(loops, cgroup.Cores()) {
+func ChoosePages(loops int, limit cgroup.MemoryLimit) {
+	if hasSpareCore(loops, cgroup.Cores()) && (!limit.OfGroup || limit.Bytes >= leastBytesForHugePages) {
 		slab.UseHugePages()
 	}
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/server/internal/linger"
+	"github.com/cellserver/cellserver/server/internal/sockmem"
 )
 
 // This file copies the bytes of one connection.
@@ -24,7 +24,7 @@ const (
 
 // A pipe joins a client to its link.
 type pipe struct {
-	client, link net.Conn
+	client, link *sockmem.Conn
 	ending       atomic.Bool // no further input goes to the master
 }
 
@@ -36,7 +36,7 @@ func (p *pipe) run(ctx context.Context) (timedOut bool) {
 	forwarding.Go(p.forwardCommands)
 	err := p.forwardReplies()
 	stop()
-	_ = linger.Socket(p.link).Close()
+	p.closeLink()
 	_ = p.client.SetReadDeadline(time.Now())
 	forwarding.Wait()
 	return errors.Is(err, os.ErrDeadlineExceeded)
@@ -49,7 +49,12 @@ func (p *pipe) end() {
 	p.closeWrite()
 }
 
-func (p *pipe) closeWrite() { _ = p.link.(interface{ CloseWrite() error }).CloseWrite() }
+func (p *pipe) closeWrite() { _ = p.link.CloseWrite() }
+
+func (p *pipe) closeLink() {
+	p.link.Socket.Closing()
+	_ = linger.Socket(p.link).Close()
+}
 
 // forwardCommands goes on reading when the link takes no more, because a client may send its whole
 // pipeline before it reads the replies.
@@ -67,7 +72,7 @@ func (p *pipe) forwardCommands() {
 			return
 		}
 		if err != nil {
-			_ = linger.Socket(p.link).Close()
+			p.closeLink()
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/network"
+	"github.com/cellserver/cellserver/server/internal/sockmem"
 )
 
 const (
@@ -35,6 +36,7 @@ const (
 type Options struct {
 	Config  func() *config.Config
 	Network network.Network
+	Sockets *sockmem.Set // counts the buffers of both sides; may be nil
 	Warn    func(format string, args ...any)
 	Map     func() Map
 	// Serve takes over a connection on the master.
@@ -152,6 +154,7 @@ func (r *Relay) Take(conn net.Conn) {
 		_ = conn.Close() // lingering would take the room that it has not got
 		return
 	}
+	r.options.Sockets.Watch(conn) // its input piles up while it waits for a master
 	go func() {
 		defer r.running.Done()
 		isForThisNode := r.handle(conn, client)
@@ -216,12 +219,14 @@ func (r *Relay) handle(conn net.Conn, client *Client) (isForThisNode bool) {
 		repeatRefusal(r.route.Load().ctx, conn, err)
 	} else {
 		r.count(func(s *Stats) { s.Relaying, s.Relayed = s.Relaying+1, s.Relayed+1 })
-		if p := (&pipe{client: conn, link: link}); p.run(via.ctx) {
+		p := &pipe{client: r.options.Sockets.Wrap(conn), link: r.options.Sockets.Wrap(link)}
+		if p.run(via.ctx) {
 			r.count(func(s *Stats) { s.TimedOut++ })
 		}
 		r.count(func(s *Stats) { s.Relaying-- })
 	}
 	closing := linger.NewGroup()
+	closing.Sockets = r.options.Sockets
 	closing.Close(conn, 0, CloseSilence, CloseTimeout)
 	closing.Wait()
 	return false
