@@ -23,7 +23,8 @@
 // samples. So while the budget cannot give each socket its usual receive buffer, new and quiet sockets
 // get a cap of a few packets or more. A large read lifts the cap, for as many sockets as the budget has
 // room for, and the kernel tunes their buffers again. A burst that meets a new cap may have to be
-// retransmitted once. Send buffers are never capped, since only the server fills them.
+// retransmitted once, so distant peers get none. Send buffers are never capped, since only the server
+// fills them.
 //
 // # Closed sockets
 //

@@ -52,6 +52,15 @@ func (f *fixture) connect() (own *Conn, peer net.Conn) {
 	}
 	f.t.Cleanup(func() { peer.Close(); accepted.Close() })
 	_ = peer.SetDeadline(time.Now().Add(time.Minute))
+	isDistant := false // as a handshake can seem on a busy machine
+	raw, _ := accepted.(*net.TCPConn).SyscallConn()
+	_ = raw.Control(func(fd uintptr) {
+		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		isDistant = err == nil && info.Min_rtt >= distantMicros
+	})
+	if isDistant {
+		return f.connect()
+	}
 	return f.Wrap(accepted), peer
 }
 
@@ -245,4 +254,21 @@ func TestReceiveBuffersAreCappedAmongManySockets(t *testing.T) {
 	node, _ := f.connect()
 	node.Socket.Forget()
 	expect("a forgotten one", node, false)
+}
+
+func TestCapFor(t *testing.T) {
+	for _, row := range []struct {
+		segment, micros      uint32
+		buffer, wanted, want int
+	}{
+		{1460, distantMicros - 1, mostRestoredBytes, 16_000, 16_000},
+		{1460, distantMicros, usualReceiveBytes, 16_000, 0},
+		{1460, 100, mostRestoredBytes + 1, 16_000, 0},
+		{8960, 100, usualReceiveBytes, 16_000, leastSegments * 8960},
+		{65483, 100, usualReceiveBytes, 16_000, 0},
+	} {
+		if got := capFor(&unix.TCPInfo{Advmss: row.segment, Min_rtt: row.micros}, row.buffer, row.wanted); got != row.want {
+			t.Errorf("%+v: %d", row, got)
+		}
+	}
 }

@@ -59,10 +59,23 @@ const (
 	// mostRestoredBytes is the largest buffer that a process may set, by the default of net.core.rmem_max.
 	// The kernel would not grow a buffer to its former size by itself.
 	mostRestoredBytes = 416 << 10
+	// distantMicros is the round trip from which a peer gets no cap. It would need seconds to regain its
+	// speed after a dropped packet, and TCP's slow start leaves time to measure its socket.
+	distantMicros = 3000
 )
 
-// capReceive lowers a receive buffer. It returns nil if the packets need all of that, as on loopback,
-// or if the cap could not be taken back, as before Linux 5.14.
+// capFor returns the cap nearest to the wanted one for a socket with the given buffer, or 0 for none.
+// On loopback, the packets need the whole buffer.
+func capFor(info *unix.TCPInfo, buffer, wanted int) int {
+	bytes := max(wanted, leastSegments*int(info.Advmss))
+	if bytes >= min(buffer, usualReceiveBytes) || buffer > mostRestoredBytes || info.Min_rtt >= distantMicros {
+		return 0
+	}
+	return bytes
+}
+
+// capReceive lowers a receive buffer, or returns nil. Before Linux 5.14 it always does the latter,
+// since the kernel would never tune that buffer again.
 func capReceive(fd, bytes int) *receiveSizes {
 	info, infoErr := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	_, lockErr := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
@@ -71,8 +84,8 @@ func capReceive(fd, bytes int) *receiveSizes {
 	if cmp.Or(infoErr, lockErr, bufferErr, windowErr) != nil {
 		return nil
 	}
-	bytes = max(bytes, leastSegments*int(info.Advmss))
-	if bytes >= min(buffer, usualReceiveBytes) || buffer > mostRestoredBytes {
+	bytes = capFor(info, buffer, bytes)
+	if bytes == 0 {
 		return nil
 	}
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, bytes/2) // the kernel doubles it
