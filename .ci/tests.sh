@@ -35,6 +35,7 @@ run_tests() {
     return $status
   fi
   skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
+  [[ $stage == guest ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only that stage has a kernel
   [[ -z $skipped ]] || { printf 'skipped:\n%s\n' "$skipped"; return 1; }
 }
 

@@ -34,6 +34,7 @@ var rules = map[string]rule{
 	"clients/python": {starts: []string{cellserver}, reads: []string{"clients/python", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
 
 	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "compat_test/clients"}},
+	"compat_test/guest":       {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf"}},
 	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "cellserver.conf"}},
 	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"compat_test/CLAIMS.md"}},
 	"compat_test/replication": {starts: []string{cellserver}, reads: []string{"compat_test/clients"}},
@@ -56,7 +57,7 @@ var rules = map[string]rule{
 			"Dockerfile", "cellserver.conf", ".ci/dist", ".gitignore", ".dockerignore",
 		},
 		subject: []string{
-			cellserver, "acl", "config", "cluster", "topology", "server/health.go", "server/maxmemory.go",
+			cellserver, "acl", "config", "cluster", "topology", "server/health.go", "server/maxmemory.go", "server/memorylimit.go",
 			"internal/cgroup", "internal/container", "internal/lifecycle", "internal/rediscli", "internal/restore", "internal/version",
 			"server/internal/metrics", "server/internal/nodelist", "server/internal/passwords", "server/internal/peer", "server/internal/process",
 		},
