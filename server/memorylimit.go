@@ -66,5 +66,5 @@ func (s *Server) checkRoom() error {
 	if int64(process.AllocatedBytes())+sockets < limit/4 {
 		return nil // asking the kernel would slow down the load
 	}
-	return process.CheckRoom(s.machine.memory, limit, sockets)
+	return s.memory.CheckRoom(s.machine.memory, limit, sockets)
 }

@@ -29,6 +29,8 @@ func (f *fakeContainer) Limit() cgroup.MemoryLimit {
 	return cgroup.MemoryLimit{Bytes: bytes, OfGroup: bytes > 0}
 }
 
+func (f *fakeContainer) MajorFaults() int64 { return 0 }
+
 func (f *fakeContainer) SwapBytes() int64 { return f.swap.Load() }
 
 func (f *fakeContainer) HeldBytes() int64 {

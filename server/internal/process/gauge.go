@@ -19,6 +19,8 @@ type Gauge interface {
 	// HeldBytes returns the memory that the kernel cannot take back without killing the process. It
 	// includes what is swapped out, but neither the page cache nor sockets.
 	HeldBytes() int64
+	// MajorFaults returns how often the process has waited for one of its pages to be read from disk.
+	MajorFaults() int64
 }
 
 // OS is the operating system's Gauge. Outside Linux it knows no limit.

@@ -80,6 +80,8 @@ type MemoryWatch struct {
 	released atomic.Int64 // bytes that connections have released since memory was last returned to the system
 	isOwing  atomic.Bool  // memory will be returned soon, or was recently
 
+	faultsWithRoom atomic.Int64 // the major faults when CheckRoom was last far from the limit
+
 	heapLimit atomic.Int64 // as FitHeap has last set it
 
 	garbagePercent atomic.Int64 // as PaceCollector has last set it

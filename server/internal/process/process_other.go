@@ -20,3 +20,6 @@ func MonotonicMicros() int64 { return 0 }
 
 // CPU is unknown on this system.
 func CPU() (user, system time.Duration, known bool) { return 0, 0, false }
+
+// MajorFaults is unknown on this system.
+func (OS) MajorFaults() int64 { return 0 }

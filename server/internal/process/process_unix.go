@@ -82,3 +82,10 @@ func CPU() (user, system time.Duration, known bool) {
 	}
 	return time.Duration(usage.Utime.Nano()), time.Duration(usage.Stime.Nano()), true
 }
+
+// MajorFaults asks the kernel.
+func (OS) MajorFaults() int64 {
+	var usage unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &usage) // fails only for wrong arguments
+	return int64(usage.Majflt)
+}

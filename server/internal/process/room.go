@@ -10,6 +10,10 @@ import (
 // refuse files that fit.
 const killMarginBytes = 3 << 20
 
+// Before it kills, the kernel drops the program's code, and a load can then spend minutes reading that
+// again and again. So it also stops after mostFaults major faults within thrashMarginBytes of the limit.
+const thrashMarginBytes, mostFaults = 8 << 20, 500
+
 // A FullError says that the kernel would kill the process if it took any more memory.
 type FullError struct{ LimitBytes int64 }
 
@@ -19,20 +23,23 @@ func (e *FullError) Error() string {
 
 // CheckRoom returns a FullError if the process and its sockets have all but filled limitBytes and
 // the swap space, even without garbage. A limit of 0 is never filled.
-func CheckRoom(g Gauge, limitBytes, socketBytes int64) error {
-	excess := func() int64 { return g.HeldBytes() + socketBytes + killMarginBytes - limitBytes }
-	if limitBytes == 0 || excess() <= 0 {
-		return nil
+func (m *MemoryWatch) CheckRoom(g Gauge, limitBytes, socketBytes int64) error {
+	room, held := limitBytes-socketBytes, g.HeldBytes()
+	if limitBytes > 0 && held+thrashMarginBytes > room {
+		room += g.SwapBytes()
 	}
-	swap := g.SwapBytes()
-	if excess() <= swap {
-		return nil
+	switch {
+	case limitBytes == 0 || held+thrashMarginBytes <= room:
+		m.faultsWithRoom.Store(g.MajorFaults())
+	case g.MajorFaults()-m.faultsWithRoom.Load() > mostFaults:
+		return &FullError{limitBytes}
+	case held+killMarginBytes > room:
+		debug.FreeOSMemory()
+		if g.HeldBytes()+killMarginBytes > room {
+			return &FullError{limitBytes}
+		}
 	}
-	debug.FreeOSMemory()
-	if excess() <= swap {
-		return nil
-	}
-	return &FullError{limitBytes}
+	return nil
 }
 
 // LimitFor returns a container's limit whose default maxmemory holds keys of the given size.
