@@ -88,7 +88,7 @@ func TestHandlersAreCommandsOnKeys(t *testing.T) {
 	}
 }
 
-// TestNoTouch: a key that was read outlasts unused keys in an eviction, although it expires sooner.
+// TestNoTouch: a key that is being read outlasts unused keys in an eviction, although it expires sooner.
 // With CLIENT NO-TOUCH only TOUCH has that effect.
 func TestNoTouch(t *testing.T) {
 	for _, row := range []struct {
@@ -105,11 +105,13 @@ func TestNoTouch(t *testing.T) {
 		f.noTouch = row.noTouch
 		key := f.Shards.Key(0, []byte("k"))
 		e := f.Shards.EngineOf(key)
-		e.Store(key, now+60e9)
-		f.reply(unittest.Words(row.command))
-		for i := range 2000 {
+		for i := range 30_000 {
+			if i == 6000 { // uses count only while keys are being evicted
+				e.Store(key, now+60e9)
+			}
 			e.Store(f.Shards.Key(0, fmt.Append(nil, "{k}", i)), now+90e9+int64(i))
-			for e.Len(0) > 500 {
+			for e.Len(0) > 5000 {
+				f.reply(unittest.Words(row.command))
 				e.Evict(keyspace.StaleOnly)
 			}
 		}
