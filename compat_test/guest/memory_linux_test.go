@@ -51,14 +51,8 @@ func TestNeverKilled(t *testing.T) {
 
 var checkCall = respclient.Append(nil, "CL.CHECK", "acme", "api", "1")
 
-// burstClients returns how many clients send at once. Each can put some 16 KB into the kernel before the
-// server can react, and the image's settings leave room for fewer than 1,000 of those in 64 MiB.
-func (c *container) burstClients() int {
-	if numberAfter(c.t, "", readFile(c.t, c.group+"/memory.max"))-c.info("maxmemory") < 32<<20 {
-		return 500
-	}
-	return 1000
-}
+// burstClients send at once. Each can put some 16 KB into the kernel before the server can react.
+const burstClients = 1000
 
 func unreadReplies(t *testing.T, s setup, mib int) {
 	c := startContainer(t, s, 0, mib).ready()
@@ -92,7 +86,7 @@ func sendWithoutReading(t *testing.T, entry, master *container, port int) {
 	reader, err := entry.dial(port)
 	check(t, err)
 	var clients []*respclient.Conn
-	for range entry.burstClients() {
+	for range burstClients {
 		conn, err := entry.dial(port)
 		if err != nil && entry != master && len(clients) >= 50 {
 			break
@@ -133,7 +127,7 @@ func burstWhileFrozen(t *testing.T, s setup, mib int) {
 	c := startContainer(t, s, 0, mib).ready()
 	c.fill()
 	var clients []*respclient.Conn
-	for range c.burstClients() {
+	for range burstClients {
 		conn, err := c.dial(6379)
 		check(t, err)
 		defer conn.Close()
@@ -170,6 +164,7 @@ func unreadAfterQuit(t *testing.T, s setup, mib int) {
 
 func syncBesideServer(t *testing.T, s setup, mib int) {
 	const rows = 500_000
+	check(t, exec.Command("/bin/ip", "link", "set", "lo", "mtu", "65536").Run()) // as within a pod, and far faster to emulate
 	c := startContainer(t, s, 0, mib).ready()
 	file := []byte("id,plan,cycle\n")
 	for i := range rows {

@@ -17,8 +17,9 @@ const (
 	// container's limit at least.
 	logRoomBytes = 16 << 20
 	// leastRoomBytes is what the default leaves of a small container, again down to half of it. The
-	// runtime, its garbage and the program's code take about 16 MB, and sockets need some too.
-	leastRoomBytes = 24 << 20
+	// runtime and its garbage take up to 18 MB, and sockets need some too. With less than 8 MB for the
+	// program's code, the kernel keeps dropping it, and the server all but stops.
+	leastRoomBytes = 32 << 20
 )
 
 // DefaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
@@ -77,6 +78,6 @@ func SocketBudget(g Gauge, limitBytes int64, sockets int) int64 {
 	if limitBytes == 0 {
 		return math.MaxInt64
 	}
-	free := limitBytes - killMarginBytes - g.HeldBytes() - int64(sockets)*socketRecordBytes
+	free := limitBytes - thrashMarginBytes - g.HeldBytes() - int64(sockets)*socketRecordBytes
 	return max(limitBytes/leastSocketShare, free/2)
 }

@@ -22,7 +22,7 @@ func TestMemoryInContainers(t *testing.T) {
 		{"", limit, limit / 100 * 75, "volatile-ttl"},
 		{"appendonly yes", limit, limit/100*75 - 16<<20, "volatile-ttl"},
 		{"appendonly yes", 64 << 20, 32 << 20, "volatile-ttl"},
-		{"", 64 << 20, 40 << 20, "volatile-ttl"},
+		{"", 96 << 20, 64 << 20, "volatile-ttl"},
 		{"", 32 << 20, 16 << 20, "volatile-ttl"},
 		{"", 0, 0, config.NoEviction},
 		{"maxmemory 0", limit, 0, config.NoEviction},
