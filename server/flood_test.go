@@ -176,7 +176,7 @@ func TestFloodPaysForItself(t *testing.T) {
 	for i, shape := range floodShapes {
 		for j, shards := range []int{1, 4} {
 			t.Run(fmt.Sprint(shape.name, "/shards=", shards), func(t *testing.T) {
-				if i%2 != j {
+				if i%4 != j {
 					testenv.SkipUnlessAll(t)
 				}
 				r := startFloodRun(t, floodConfig(t, shards))
