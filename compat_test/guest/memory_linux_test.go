@@ -29,7 +29,7 @@ func TestNeverKilled(t *testing.T) {
 		{"relayed", unreadThroughRelay, []setup{cluster, clusterTLS}, []int{64, 256}},
 		{"frozen", burstWhileFrozen, []setup{image}, []int{64, 256}},
 		{"closed", unreadAfterQuit, []setup{image}, []int{64}},
-		{"sync", syncBesideServer, []setup{single}, []int{256}},
+		{"sync", syncBesideServer, []setup{single}, []int{128}},
 		{"restart", restartWithHalf, []setup{image, single}, []int{64, 256}},
 		{"resync", resyncIntoHalf, []setup{image}, []int{64}},
 		{"resize", resizeWhileRunning, []setup{image, single}, []int{256}},
@@ -162,8 +162,10 @@ func unreadAfterQuit(t *testing.T, s setup, mib int) {
 	c.fill()
 }
 
+// syncBesideServer has rows that would overfill the container at 2,000 bytes each. The emulator does not
+// get through 500,000 of them in 24 minutes.
 func syncBesideServer(t *testing.T, s setup, mib int) {
-	const rows = 500_000
+	const rows = 80_000
 	check(t, exec.Command("/bin/ip", "link", "set", "lo", "mtu", "65536").Run()) // as within a pod, and far faster to emulate
 	c := startContainer(t, s, 0, mib).ready()
 	file := []byte("id,plan,cycle\n")
