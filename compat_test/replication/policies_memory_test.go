@@ -43,8 +43,8 @@ func (f *flooder) send(command string, words ...any) (accepted []string, isFull 
 }
 
 // TestPoliciesAtMaxMemory: a flood of bans and counters evicts no assignment, lasting or temporary.
-// Unless eviction is random, identities that keep calling keep their counters and bans too. Assignments
-// that fill the memory are refused with OOM, and can still be removed.
+// Unless eviction is random, neither flood frees a caller who has used up a limit, and the counters lift
+// no ban. Assignments that fill the memory are refused with OOM, and can still be removed.
 func TestPoliciesAtMaxMemory(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -54,24 +54,27 @@ func TestPoliciesAtMaxMemory(t *testing.T) {
 			t.Parallel()
 			client := harness.GoRedis(t, harness.Start(t, withSlowPolicies(t, "--save", "", "--maxmemory-policy", eviction)...), nil)
 			all, f := openAccounts(t, client), &flooder{t: t, client: client}
+			all.wantExact(t, client)
 			if err := client.ConfigSet(t.Context(), "maxmemory", fmt.Sprint(harness.InfoNumber(t, client, "used_memory")+roomBytes)).Err(); err != nil {
 				t.Fatal(err)
 			}
 			evicts, keepsCallers := eviction != "noeviction", !strings.HasSuffix(eviction, "random")
-			for flood, words := range [][]any{{"login", 2}, {"api", 1}} { // the first stores nothing but bans
+			for flood, words := range [][]any{{"api", 1}, {"login", 2}} { // the second stores nothing but bans
 				for evicts && harness.InfoNumber(t, client, "evicted_keys") < 2*roomKeys*(flood+1) {
 					if _, isFull := f.send("CL.CHECK", words...); isFull {
 						t.Fatalf("the flood of %s is refused after %d calls", words[0], f.made)
 					}
-					for i := 0; keepsCallers && i < len(all); i++ {
-						all[i].mustCheck(t, client, "api", 1)
-						all[i].mustCheck(t, client, "login", 0)
+				}
+				for i := 0; keepsCallers && i < len(all); i++ {
+					if all[i].mustCheck(t, client, "api", 1) {
+						t.Errorf("the flood of %s has refilled the limit of %.30q", words[0], all[i].id)
+					}
+					if words[0] == "api" && all[i].mustCheck(t, client, "login", 1) {
+						t.Errorf("%.30q has lost its ban", all[i].id)
 					}
 				}
 			}
-			if all.wantAssignments(t, client); keepsCallers {
-				all.wantExact(t, client)
-			}
+			all.wantAssignments(t, client)
 
 			var assigned []string
 			for isFull := false; !isFull; {
