@@ -2,7 +2,8 @@
 //
 // The file NAME holds a password of the user NAME, and NAME-previous may hold a second. Servers and
 // clients learn of a change at different times, so a running server adds each new password and
-// removes none: a password that has left the directory is valid until the server restarts.
+// removes none: a password that has left the directory is valid until the server restarts. A new
+// password counts once two looks have found the same.
 //
 // The files of masteruser also give masterauth. The previous password is preferred for that, since
 // the other servers may not have the new one yet.

@@ -85,9 +85,14 @@ func (d *Dir) Watch(stop <-chan struct{}, setMasterAuth func(string) error) {
 }
 
 func (d *Dir) reload(now time.Time, setMasterAuth func(string) error) error {
+	before := d.files
 	fault := d.read()
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
-		fault = cmp.Or(fault, d.add(name, d.files[name], now))
+		if d.files[name] == before[name] { // otherwise it may be half-written
+			fault = cmp.Or(fault, d.add(name, d.files[name], now))
+		} else if strings.HasPrefix(d.files[name], before[name]) {
+			d.withdraw(name, before[name], now)
+		}
 	}
 	next := d.preferredLogin()
 	if since, added := d.added[credential{d.masterUser, next}]; added && next != d.masterAuth && now.Sub(since) >= loginDelay {
@@ -161,4 +166,18 @@ func (d *Dir) add(file, password string, now time.Time) error {
 		d.log.Notice("password-dir: the user %q has a new password. Earlier ones remain valid until a restart", name)
 	}
 	return nil
+}
+
+// withdraw takes back a recent password that has turned out to be the beginning of its file's. It would
+// be easier to guess, and valid until a restart.
+func (d *Dir) withdraw(file, part string, now time.Time) {
+	name := strings.TrimSuffix(file, previous)
+	since, added := d.added[credential{name, part}]
+	if !added || now.Sub(since) >= loginDelay || d.files[name] == part || d.files[name+previous] == part {
+		return
+	}
+	delete(d.added, credential{name, part})
+	if d.users.SetUser(name, []string{fmt.Sprintf("!%x", sha256.Sum256([]byte(part)))}) == nil { // or it is gone already
+		d.log.Warning("password-dir: the file %q was half-written, and its first part is no longer a password", file)
+	}
 }

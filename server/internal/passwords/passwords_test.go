@@ -1,6 +1,7 @@
 package passwords
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -111,7 +112,8 @@ func TestRotation(t *testing.T) {
 	} {
 		f.write(step.change)
 		now = now.Add(step.after)
-		err := f.reload(now, func(password string) error { login = password; return nil })
+		set := func(password string) error { login = password; return nil }
+		err := errors.Join(f.reload(now, set), f.reload(now, set))
 		if got := f.accepted("node"); err != nil || got != step.accepted || login != step.login {
 			t.Fatalf("step %d: accepts %q and logs in with %q: %v", i, got, login, err)
 		}
@@ -132,5 +134,25 @@ func TestFaultWhileRunning(t *testing.T) {
 	})
 	if f.accepted("default") != "a" || f.accepted("node") != "ab" || strings.Count(f.logged(), "is empty") != 1 {
 		t.Errorf("default: %q, node: %q, log: %s", f.accepted("default"), f.accepted("node"), f.logged())
+	}
+}
+
+func TestHalfWrittenPassword(t *testing.T) {
+	f, err := load(t, files{"default": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct{ content, accepted string }{
+		{"a, but longer", "a"},
+		{"b", "a"}, {"b and the rest", "a"},
+		{"c", "a"}, {"c", "ac"}, {"c from a slow writer", "a"}, {"c from a slow writer", "a"},
+	} {
+		f.write(files{"default": step.content})
+		if err := f.reload(time.Unix(1e9, 0), nil); err != nil || f.accepted("default") != step.accepted {
+			t.Fatalf("step %d: accepts %q: %v", i, f.accepted("default"), err)
+		}
+	}
+	if _, err := f.users.Authenticate("default", []byte("c from a slow writer")); err != nil {
+		t.Error(err)
 	}
 }
