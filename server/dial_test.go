@@ -124,7 +124,7 @@ func TestClientCertificateChanges(t *testing.T) {
 	if got := a.presented(s); got != "renewed" {
 		t.Errorf("presents %s", got)
 	}
-	for _, want := range []string{"take effect only together", "New connections to other servers will fail"} {
+	for _, want := range []string{"take effect only together", "go on with the old client certificate"} {
 		if strings.Count(logged(), want) != 1 {
 			t.Errorf("not one %q in %s", want, logged())
 		}

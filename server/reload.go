@@ -59,14 +59,20 @@ func (s *Server) reloadFiles() {
 // keeps the old certificates.
 func (s *Server) reloadCertificates() {
 	config := s.config()
+	const kept = "Could not reload the certificates, the old ones remain in use: %v"
+	if err := peer.CheckWhole(peer.TLSOptions(config)); err != nil {
+		s.log.Warning(kept, err)
+		return
+	}
+	peer.Remember(config)
 	if err := peer.CheckClientCertificate(config, s.log); err != nil {
-		s.log.Warning("New connections to other servers will fail: %v", err)
+		s.log.Warning("Connections to other servers go on with the old client certificate: %v", err)
 	}
 	if config.TLSPort == 0 {
 		return
 	}
 	if err := s.ReloadTLS(peer.TLSOptions(config)); err != nil {
-		s.log.Warning("Could not reload the certificates, the old ones remain in use: %v", err)
+		s.log.Warning(kept, err)
 		return
 	}
 	s.log.Notice("Certificates reloaded.")

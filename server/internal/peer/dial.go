@@ -25,7 +25,7 @@ func DialServer(ctx context.Context, over network.Network, c *config.Config, add
 	if err != nil || !secured {
 		return conn, err
 	}
-	settings, err := masterTLS(TLSOptions(c))
+	settings, err := outgoingTLS(TLSOptions(c))
 	if err == nil {
 		client := tls.Client(conn, settings)
 		if err = client.HandshakeContext(ctx); err == nil {
@@ -53,6 +53,7 @@ func CheckSourceAddress(c *config.Config, log *logging.Logger) {
 // CheckOutgoing checks, at the start, the directives of connections to other servers.
 func CheckOutgoing(c *config.Config, log *logging.Logger) error {
 	CheckSourceAddress(c, log)
+	Remember(c)
 	return CheckClientCertificate(c, log)
 }
 

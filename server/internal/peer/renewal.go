@@ -32,14 +32,17 @@ func WatchCertificates(current func() *config.Config, stop <-chan struct{}, relo
 	}
 }
 
-func digestOfFiles(o config.TLSOptions) string {
-	var paths []string
+func filesOf(o config.TLSOptions) (paths []string) {
 	if o.CACertDir != "" {
 		paths, _ = filepath.Glob(filepath.Join(o.CACertDir, "*")) // the reload reports any fault
 	}
+	return append(paths, o.CertFile, o.KeyFile, o.CACertFile, o.ClientCertFile, o.ClientKeyFile)
+}
+
+func digestOfFiles(o config.TLSOptions) string {
 	digest := sha256.New()
-	for _, path := range append(paths, o.CertFile, o.KeyFile, o.CACertFile) {
-		content, _ := os.ReadFile(path) // likewise
+	for _, path := range filesOf(o) {
+		content, _ := os.ReadFile(path) // the reload reports any fault
 		digest.Write(content)
 	}
 	return string(digest.Sum(nil))

@@ -70,6 +70,10 @@ func loadClientCertificate(o *config.TLSOptions) (tls.Certificate, error) {
 	return certificate, fmt.Errorf("tls-client-cert-file or tls-client-key-file: %w", err)
 }
 
+// Remember reads the certificates for outgoing connections now, so that they are the last good ones if
+// the next connection comes in the middle of a renewal.
+func Remember(c *config.Config) { _, _ = outgoingTLS(TLSOptions(c)) } // a connection reports a fault
+
 // CheckClientCertificate returns an error if outgoing connections need the client certificate and it cannot be read. Where
 // none needs it, or only one of the two directives is set, it logs a warning.
 func CheckClientCertificate(c *config.Config, log *logging.Logger) error {
@@ -195,12 +199,7 @@ func masterTLS(o config.TLSOptions) (*tls.Config, error) {
 		Certificates: own.Certificates, MinVersion: own.MinVersion, MaxVersion: own.MaxVersion, CipherSuites: own.CipherSuites,
 		InsecureSkipVerify: true, // because that compares names; VerifyConnection does the rest
 		VerifyConnection: func(state tls.ConnectionState) error {
-			others := x509.NewCertPool()
-			for _, certificate := range state.PeerCertificates[1:] {
-				others.AddCert(certificate)
-			}
-			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: own.ClientCAs, Intermediates: others})
-			return err
+			return verify(state.PeerCertificates, own.ClientCAs, x509.ExtKeyUsageServerAuth)
 		},
 	}, nil
 }
