@@ -64,6 +64,26 @@ func TestChartRotatesPasswords(t *testing.T) {
 	r.wantExact()
 }
 
+func TestChartTakesSeparateAuthorities(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const roots = `":{"items":[{"key":"ca.crt","path":"ca.crt"}],"name":"cellserver"}}`
+	const pair = `{"secret":{"items":[{"key":"tls.crt","path":"tls.crt"},{"key":"tls.key","path":"tls.key"}],"name":"certificate"}}`
+	for kind, source := range map[string]string{"Secret": "secret", "ConfigMap": "configMap"} {
+		values := "--set=cellgate.rules=x," + withTLS + ",tls.ca" + kind + "=cellserver"
+		c := renderChart(t, values)
+		c.want("StatefulSet", "cellserver", map[string]string{podSpec + "volumes": source + roots + "," + pair})
+		c.want("Deployment", "cellserver-cellgate", map[string]string{podSpec + "volumes": source + roots + "]"})
+		// The chart's own objects of that name lack the key.
+		if _, err := helmTemplate(t, append(upgradeFrom(t, c), values)...); !strings.Contains(fmt.Sprint(err), kind+" cellserver has nothing under the key ca.crt") {
+			t.Errorf("%s: %v", kind, err)
+		}
+	}
+	if _, err := helmTemplate(t, "--set="+withTLS+",tls.caSecret=a,tls.caConfigMap=b"); !strings.Contains(fmt.Sprint(err), "only one of") {
+		t.Errorf("with both: %v", err)
+	}
+}
+
 // renewCertificate fills the Secret as cert-manager does, with a certificate that has no IP address,
 // from a new authority. The fleet's client then trusts only that one.
 func (r *release) renewCertificate() {

@@ -29,6 +29,9 @@ tls:
   serverPublicKey: tls.crt
   serverKey: tls.key
   caPublicKey: ca.crt
+  # A Secret or a ConfigMap that has caPublicKey instead, so that a renewal cannot change the authorities.
+  caSecret: ""
+  caConfigMap: ""
   requireClientCertificate: false
 
 standalone:

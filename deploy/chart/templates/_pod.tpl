@@ -48,6 +48,21 @@ securityContext: {{ include "cellserver.override" (list $security .Values.securi
 {{- define "cellserver.tlsVolume" -}}
 {{- $tls := (first .).Values.tls -}}
 - name: tls
+  {{- if or $tls.caSecret $tls.caConfigMap }}
+  projected:
+    sources:
+      - {{ if $tls.caSecret }}secret{{ else }}configMap{{ end }}:
+          name: {{ tpl (or $tls.caSecret $tls.caConfigMap) (first .) | quote }}
+          items:
+            - {key: {{ $tls.caPublicKey | default "ca.crt" | quote }}, path: ca.crt}
+      {{- if last . }}
+      - secret:
+          name: {{ tpl $tls.existingSecret (first .) | quote }}
+          items:
+            - {key: {{ $tls.serverPublicKey | default "tls.crt" | quote }}, path: tls.crt}
+            - {key: {{ $tls.serverKey | default "tls.key" | quote }}, path: tls.key}
+      {{- end }}
+  {{- else }}
   secret:
     secretName: {{ tpl $tls.existingSecret (first .) | quote }}
     items:
@@ -56,4 +71,5 @@ securityContext: {{ include "cellserver.override" (list $security .Values.securi
       - {key: {{ $tls.serverPublicKey | default "tls.crt" | quote }}, path: tls.crt}
       - {key: {{ $tls.serverKey | default "tls.key" | quote }}, path: tls.key}
       {{- end }}
+  {{- end }}
 {{- end }}

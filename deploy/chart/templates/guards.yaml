@@ -28,14 +28,23 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 
 {{- if $tls.enabled }}
 {{- $secret := tpl (required "tls.enabled needs the name of a Secret in tls.existingSecret." $tls.existingSecret) . }}
-{{- with $found := lookup "v1" "Secret" .Release.Namespace $secret }}
-{{- range (include "cellserver.tlsVolume" (list $ true) | fromYamlArray | first).secret.items }}
+{{- if and $tls.caSecret $tls.caConfigMap }}
+{{- fail "Set only one of tls.caSecret and tls.caConfigMap." }}
+{{- end }}
+{{- $volume := include "cellserver.tlsVolume" (list $ true) | fromYamlArray | first }}
+{{- range ($volume.projected).sources | default (list $volume) }}
+{{- $kind := hasKey . "secret" | ternary "Secret" "ConfigMap" }}
+{{- $source := .secret | default .configMap }}
+{{- $object := $source.name | default $secret }}
+{{- with $found := lookup "v1" $kind $.Release.Namespace $object }}
+{{- range $source.items }}
 {{- if not (dig "data" .key "" $found) }}
-{{- fail (printf "The Secret %s has nothing under the key %s. %s" $secret .key $manual) }}
+{{- fail (printf "The %s %s has nothing under the key %s. %s" $kind $object .key $manual) }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- else if and (kindIs "invalid" $tls.enabled) (or $tls.existingSecret $tls.requireClientCertificate) }}
+{{- end }}
+{{- else if and (kindIs "invalid" $tls.enabled) (or $tls.existingSecret $tls.caSecret $tls.caConfigMap $tls.requireClientCertificate) }}
 {{- fail "The values under tls take effect only with tls.enabled=true." }}
 {{- end }}
 
