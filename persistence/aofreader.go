@@ -271,6 +271,10 @@ func (r *aofReader) command(end int) error {
 				r.loaded.Stream.Offset = max(r.loaded.Stream.Offset, offset)
 				return nil
 			}
+			if revision, ok := parseRevision(args); ok && r.blocks {
+				r.loaded.Revision = r.loaded.Revision.Then(revision)
+				return nil
+			}
 			return r.applier.Apply(args, r.history.times())
 		case !errors.Is(err, resp.ErrIncomplete):
 			r.parser = resp.Parser{Limits: resp.DefaultLimits()}

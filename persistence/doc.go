@@ -85,6 +85,7 @@
 //	logwatch.go newbase.go                     other programs may change them; a new base takes their place
 //	log.go                                     what a server has of them
 //	writethrough.go logoffset.go               writing before replies; the replication offset
+//	logrevision.go                             which changes the files of a cluster's node have
 //	logpersist.go                              whether a start would find a change
 //	openlog.go rewrite.go shardlog.go          how it gets it, renews it, and writes to it
 package persistence

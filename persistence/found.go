@@ -1,6 +1,10 @@
 package persistence
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/cellserver/cellserver/internal/revision"
+)
 
 // Found counts what a load found.
 type Found struct {
@@ -15,6 +19,8 @@ type Found struct {
 	CompleteAt   int64 // see RDBWriter.CompleteAt; 0: the entries are of one moment
 
 	OtherDatabases int64 // left out: limits in databases that do not exist; see RDBOptions
+
+	Revision revision.Revision // of the keys, if a node of a cluster wrote them
 
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown
@@ -55,6 +61,7 @@ func (f *Found) add(other *Found) {
 	f.OtherDatabases += other.OtherDatabases
 	f.Functions += other.Functions
 	f.ClockNanos = max(f.ClockNanos, other.ClockNanos)
+	f.Revision = f.Revision.Then(other.Revision)
 	f.created, f.keptPlain, f.ours = other.created, other.keptPlain, other.ours
 	if other.Stream.ID != "" {
 		f.Stream = other.Stream

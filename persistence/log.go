@@ -63,6 +63,7 @@ type Log struct {
 
 	offset        int64 // see RecordOffset
 	writtenOffset int64 // its value at the last write
+	revisions     revisions
 
 	schedule
 	disk disk
@@ -182,9 +183,13 @@ func (l *Log) writeQueue(maySync bool) {
 		l.written = position
 		return
 	}
+	end := trailer{offset: offset}
+	if len(items) > 0 && !l.outdated {
+		end.revision = l.revisions.current()
+	}
 	l.writing = items
 	l.mu.Unlock()
-	records, err := l.disk.append(items, offset, settings, clock)
+	records, err := l.disk.append(items, end, settings, clock)
 	if err == nil && settings.Policy != Always {
 		l.disk.answered = l.disk.size
 	}
@@ -199,8 +204,9 @@ func (l *Log) writeQueue(maySync bool) {
 		l.written, l.writtenOffset = position, max(l.writtenOffset, offset)
 		l.stats.Records += records
 		l.unsynced = !syncs
+		l.revisions.written = l.revisions.written.Then(end.revision)
 		if syncs {
-			l.durable = position
+			l.durable, l.revisions.synced = position, l.revisions.written
 			l.stats.Syncs++
 		}
 		l.recycle(items)
@@ -228,6 +234,7 @@ func (l *Log) StartOver() {
 func (l *Log) settle() {
 	if l.outdated {
 		l.outdated, l.writtenOffset = false, 0
+		l.revisions = revisions{source: l.revisions.source}
 		l.stats.WaitingForBase = true
 		l.mu.Unlock()
 		l.disk.outdate()
@@ -319,6 +326,7 @@ func (l *Log) Tick(nowNanos int64) {
 	l.tell(nowNanos)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.followClockBack(nowNanos)
 	if nowNanos-l.epochNanos >= collectEvery {
 		l.epochNanos = nowNanos
 		l.epoch.Add(1)
@@ -340,6 +348,15 @@ func (l *Log) Tick(nowNanos int64) {
 	if l.owesSync(l.settings) && nowNanos-l.syncNanos >= syncEvery {
 		l.syncNanos = nowNanos
 		l.syncInBackground()
+	}
+}
+
+// followClockBack lets a log that starts over go on at an earlier time. Otherwise its new files would
+// have the later one, and it would not sync again before that. The caller holds mu.
+func (l *Log) followClockBack(nowNanos int64) {
+	if (l.outdated || l.stats.WaitingForBase) && nowNanos < l.clock.Load()-collectEvery {
+		l.clock.Store(nowNanos)
+		l.schedule = schedule{rewriteWait: l.rewriteWait}
 	}
 }
 
@@ -439,12 +456,16 @@ func (l *Log) Close() error {
 	l.flushQueue()
 	l.acquire()
 	defer l.release()
+	l.writeLastRevision()
 	l.closed = true
 	if l.disk.rewrite != nil {
 		l.disk.rewrite.doomed = ErrClosed
 	}
 	err := l.err
 	l.unlocked(func() { err = errors.Join(err, l.disk.close(), l.disk.unlock()) })
+	if err == nil {
+		l.revisions.synced = l.revisions.written
+	}
 	return err
 }
 

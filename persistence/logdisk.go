@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -61,11 +62,18 @@ type newBase struct {
 	incr   listed // the first increment that belongs to it
 	offset int64  // the log's replication offset when the rewrite began
 	doomed error  // why it can no longer become the log's base
+
+	revision revision.Revision // in its header
 }
 
-// append writes the items and then the replication offset, unless that is 0. If it fails,
-// the file is as it was before, or abandoned.
-func (d *disk) append(items []item, offset int64, settings Settings, clockNanos int64) (records uint64, err error) {
+// A trailer says how far the changes before it reach. A zero field is not written.
+type trailer struct {
+	offset   int64
+	revision revision.Revision
+}
+
+// append writes the items and then the trailer. If it fails, the file is as it was before, or abandoned.
+func (d *disk) append(items []item, end trailer, settings Settings, clockNanos int64) (records uint64, err error) {
 	if d.file == nil {
 		return 0, errNoIncrement
 	}
@@ -76,7 +84,7 @@ func (d *disk) append(items []item, offset int64, settings Settings, clockNanos 
 	d.encoder.begin(clockNanos, d.synced)
 	start := d.size
 	lastSecond := d.encoder.lastSecond
-	if records, err = d.write(items, offset); err != nil {
+	if records, err = d.write(items, end); err != nil {
 		d.size = start
 		d.encoder.lastSecond = lastSecond
 		if cutErr := d.file.Truncate(start); cutErr != nil {
@@ -87,7 +95,7 @@ func (d *disk) append(items []item, offset int64, settings Settings, clockNanos 
 	return records, nil
 }
 
-func (d *disk) write(items []item, offset int64) (records uint64, err error) {
+func (d *disk) write(items []item, end trailer) (records uint64, err error) {
 	e := &d.encoder
 	for _, i := range items {
 		if i.batch == nil {
@@ -113,8 +121,11 @@ func (d *disk) write(items []item, offset int64) (records uint64, err error) {
 		}
 		records += uint64(len(i.batch.records))
 	}
-	if offset > 0 {
-		e.offset(offset)
+	if end.offset > 0 {
+		e.offset(end.offset)
+	}
+	if !end.revision.IsZero() {
+		e.revision(end.revision)
 	}
 	e.end()
 	return records, d.drain()

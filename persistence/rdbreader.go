@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/eviction"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -29,6 +30,8 @@ type RDBOptions struct {
 	Progress func(bytesRead int64) error
 	// Shadow, if set, is filled by ReadRDBInto, for the Applier of the commands that follow the file.
 	Shadow *Shadow
+	// HearClock, if set, gets the time of a cellserver's file before any entry. That time replaces NowNanos.
+	HearClock func(nanos int64)
 }
 
 // An rdbReader reads one file.
@@ -227,6 +230,10 @@ func (r *rdbReader) aux() error {
 		return r.in.skipStrings(1)
 	case auxAOF:
 		return r.auxAOFMark()
+	case auxRevision:
+		value, _, err := r.in.string(revision.MaxBytes)
+		r.found.Revision = revision.Parse(string(value))
+		return err
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:
@@ -252,6 +259,9 @@ func (r *rdbReader) aux() error {
 	r.found.ClockNanos = max(r.found.ClockNanos, nanos)
 	if unitNanos > 1 {
 		r.found.created = nanos
+	} else if r.options.HearClock != nil {
+		r.options.NowNanos = nanos
+		r.options.HearClock(nanos)
 	}
 	return nil
 }

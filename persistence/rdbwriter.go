@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"io"
 	"strconv"
+
+	"github.com/cellserver/cellserver/internal/revision"
 )
 
 const (
@@ -38,6 +40,7 @@ type RDBHeader struct {
 	ForReplica bool   // the file goes to a replica
 	Stream     StreamPlace
 	AOF        AOFMark
+	Revision   revision.Revision // the keys may include later changes too
 
 	// UsedBytes is written as used-mem.
 	//
@@ -96,6 +99,9 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 	}
 	if header.AOF.Relation != "" {
 		w.aux(auxAOF, header.AOF.text())
+	}
+	if !header.Revision.IsZero() {
+		w.aux(auxRevision, header.Revision.String())
 	}
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
 	w.aux(auxClock, strconv.FormatInt(header.ClockNanos, 10))

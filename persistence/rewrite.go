@@ -79,6 +79,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	case l.disk.rewrite != nil:
 		return nil, ErrRewriting
 	}
+	l.followClockBack(header.ClockNanos)
 	l.beginning = true
 	defer func() { l.beginning = false }()
 	var next *newIncrement
@@ -106,6 +107,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 		return nil, failure
 	}
 	swaps := l.swaps
+	header.Revision = l.revisions.current()
 	var base *newBase
 	if err == nil || l.disk.waiting {
 		l.mu.Unlock()
@@ -116,7 +118,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 		l.rewriteFailed(err)
 		return nil, err
 	}
-	base.offset = l.offset
+	base.offset, base.revision = l.offset, header.Revision
 	l.disk.rewrite = base
 	l.updateSizes()
 	return &Rewrite{log: l, base: base, swaps: swaps}, nil
@@ -234,6 +236,7 @@ func (l *Log) switchBase(base *newBase) (err error) {
 	if err == nil {
 		d.baseBytes, d.earlierBytes = base.writer.Written(), 0
 		d.rewriteBytes = d.total()
+		l.revisions.written, l.revisions.synced = base.revision.Then(l.revisions.written), base.revision.Then(l.revisions.synced)
 	}
 	return err
 }

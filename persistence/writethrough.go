@@ -45,7 +45,7 @@ func (l *Log) syncInBackground() {
 	l.mu.Lock()
 	l.acquire()
 	defer l.release()
-	file, position := l.disk.file, l.written
+	file, position, revision := l.disk.file, l.written, l.revisions.written
 	if file == nil {
 		return
 	}
@@ -67,6 +67,7 @@ func (l *Log) syncInBackground() {
 	}
 	if running.err == nil {
 		l.durable = max(l.durable, position)
+		l.revisions.synced = l.revisions.synced.Then(revision.In(l.revisions.written.Lineage))
 		l.stats.Syncs++
 	}
 }

@@ -37,5 +37,6 @@
 // # Files
 //
 //	backlog.go stream.go reader.go feed.go        the stream, at a master and at a replica
+//	revision.go                                   which changes a cluster's node has
 //	link.go handshake.go payload.go incoming.go   a replica's connection to its master
 package replication

@@ -45,6 +45,9 @@ func (l *Link) Next() (words [][]byte, err error) {
 
 var errNoCommand = errors.New("the master's stream has something that is not a command")
 
+// Pending returns how many bytes Take would return now.
+func (l *Link) Pending() int { return l.whole }
+
 // Take returns the exact bytes of the commands that Next has returned since the last call, except for those of an open transaction.
 // They are valid until Receive.
 func (l *Link) Take() []byte {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -37,6 +38,9 @@ type Stream struct {
 
 	abandoned  History // the last one that Restart replaced and that was not empty
 	resumeFrom int64   // the lowest offset for a partial resync, apart from what the backlog has
+
+	revision revision.Revision
+	term     uint64 // the last that this server has begun as a master
 }
 
 // NewStream returns an empty stream with that history, which keeps its last size bytes, rounded up.
@@ -238,6 +242,9 @@ func (s *Stream) appendCommands(changes *persistence.Commands, atOnce bool) (off
 	s.append(others)
 	if atOnce {
 		s.append([]byte("*1\r\n$4\r\nEXEC\r\n"))
+	}
+	if changes.Count > 0 {
+		s.revision = s.revision.ChangedAt(s.history.Offset)
 	}
 	s.published()
 	return s.history.Offset

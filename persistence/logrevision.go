@@ -1,0 +1,75 @@
+package persistence
+
+import (
+	"bytes"
+
+	"github.com/cellserver/cellserver/internal/revision"
+)
+
+// The files of a cluster's node record the revision of their keys. An RDB file has the field auxRevision.
+// In a log, each write of changes ends with
+//
+//	DEL cellserver:rev cellserver:rev:5f3a9c01:12:34567
+//
+// which is harmless to Redis and earlier releases, for the reasons given at offsetKey.
+const (
+	auxRevision = "cellserver-revision"
+	revisionKey = "cellserver:rev"
+)
+
+// revisions are those of a log's files. Each is zero until this process has written one.
+type revisions struct {
+	source          func() revision.Revision // nil: there is none
+	written, synced revision.Revision
+}
+
+func (r *revisions) current() revision.Revision {
+	if r.source == nil {
+		return revision.Revision{}
+	}
+	return r.source()
+}
+
+// RecordRevisions makes the log record what current returns. All changes up to that revision must have
+// been appended, or skipped on purpose. It must be called before the log is shared, and current must
+// not use the log.
+func (l *Log) RecordRevisions(current func() revision.Revision) { l.revisions.source = current }
+
+// SavedRevision returns a revision that a start would find even after a power cut, or the zero value.
+func (l *Log) SavedRevision() revision.Revision {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stats.WaitingForBase || l.outdated {
+		return revision.Revision{}
+	}
+	return l.revisions.synced
+}
+
+// writeLastRevision records a revision that came without a change. A failure loses no key, so it is no
+// error. The caller holds mu and has acquired the disk.
+func (l *Log) writeLastRevision() {
+	last := l.revisions.current()
+	if l.err != nil || l.revisions.written.Includes(last) {
+		return
+	}
+	var err error
+	l.unlocked(func() { _, err = l.disk.append(nil, trailer{revision: last}, Settings{}, l.clock.Load()) })
+	if err == nil {
+		l.revisions.written = last
+	}
+}
+
+// revision encodes the record of a revision.
+func (e *encoder) revision(r revision.Revision) {
+	var buf [len(revisionKey) + 1 + revision.MaxBytes]byte
+	value := r.Append(append(buf[:0], revisionKey+":"...))
+	e.commands.Bytes = AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(revisionKey), value})
+}
+
+// parseRevision returns the revision if the command is the record of one.
+func parseRevision(words [][]byte) (r revision.Revision, ok bool) {
+	if len(words) != 3 || string(words[0]) != "DEL" || string(words[1]) != revisionKey {
+		return r, false
+	}
+	return revision.Parse(string(bytes.TrimPrefix(words[2], []byte(revisionKey+":")))), true
+}
