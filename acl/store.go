@@ -41,6 +41,20 @@ func NewStore(c *Catalogue) *Store {
 	return s
 }
 
+// Clone returns a store with copies of the users, on which a change can be tried.
+func (s *Store) Clone() *Store {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	clone := &Store{catalogue: s.catalogue, channelsByDefault: s.channelsByDefault, configured: maps.Clone(s.configured)}
+	users := make(map[string]*User)
+	for name, user := range *s.users.Load() {
+		users[name] = &User{name: name}
+		users[name].current.Store(user.current.Load()) // a profile in use never changes
+	}
+	clone.users.Store(&users)
+	return clone
+}
+
 // Catalogue returns the commands that rules can name.
 func (s *Store) Catalogue() *Catalogue { return s.catalogue }
 

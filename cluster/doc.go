@@ -33,6 +33,7 @@
 //	apply.go recover.go        from one map to the next
 //	voters.go lease.go successor.go
 //	                           who votes on changes; who may decide, and who takes over
+//	restart.go clock.go        whether a restarted master keeps its slots; the cluster's time
 //	view.go judge.go           what a node decides
 //	describe.go news.go        what CLUSTER and the log show
 package cluster

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/revision"
 )
 
 // This file decides which master may decide, and who takes over from one that is silent. All times are a node's own, by a clock that never
@@ -113,6 +115,13 @@ type Report struct {
 	IsSlow       bool `json:",omitempty"` // it is waiting for something, such as its disk, and may be about to stall
 	IsStopping   bool `json:",omitempty"` // it has been asked to shut down
 	WasSaved     bool `json:",omitempty"` // its last process stopped as the master, and saved all that it had
+
+	// Nodes of 0.7.0 and before leave these out.
+	IsLoading     bool              `json:",omitempty"` // so the next two are not known yet
+	IsEmpty       bool              `json:",omitempty"` // it has no keys
+	Revision      revision.Revision `json:",omitzero"`  // of its keys
+	SavedRevision revision.Revision `json:",omitzero"`  // what its files once had, by nodes.conf
+	MachineTime   int64             `json:",omitempty"` // Unix ns
 }
 
 // A Watch is what the leader knows of the nodes.
@@ -127,12 +136,13 @@ type Watch struct {
 // A sighting is what a node has said last.
 type sighting struct {
 	Report
-	heard   time.Duration // the leader's time
-	booted  time.Duration // when this boot was first heard
-	granted time.Duration // when the last request came that was granted; 0: none
-	trusted string        // the boot that was granted it
-	amnesic bool          // it has restarted, and one of its replicas remembers more
-	unsaved bool          // the files of the trusted boot may lack calls that it has answered
+	heard    time.Duration // the leader's time
+	booted   time.Duration // when this boot was first heard
+	granted  time.Duration // when the last request came that was granted; 0: none
+	trusted  string        // the boot that was granted it
+	loaded   time.Duration // when this boot was last heard to be loading, or else booted
+	standing standing      // of a master that has restarted
+	unsaved  bool          // the files of the trusted boot may lack calls that it has answered
 }
 
 // NewWatch begins a leader's watch.
@@ -154,23 +164,21 @@ func (w *Watch) Hear(t *Topology, r *Report, at, lease time.Duration) (granted b
 	if n.IsMaster() && r.HasSynced && r.Index < n.Since {
 		return false // it is promoted, and counts as silent until it knows: its Raft log may have failed
 	}
-	seen := &sighting{Report: *r, heard: at, booted: at}
+	seen := &sighting{Report: *r, heard: at, booted: at, loaded: at}
 	if before != nil {
 		seen.granted, seen.trusted, seen.unsaved = before.granted, before.trusted, before.unsaved
 		if before.Boot == r.Boot {
 			seen.booted = before.booted
 		}
+		if before.Boot == r.Boot && !r.IsLoading {
+			seen.loaded = before.loaded
+		}
 	}
 	w.nodes[r.Node] = seen
-	// If this leader has not known the master's last process, only the replicas can tell how its files were.
-	forgot, isUnknown := r.Forgets || seen.unsaved, seen.trusted == ""
-	mayLack := r.IsNew && r.Boot != seen.trusted && n.IsMaster() && (forgot || isUnknown) && !r.WasSaved
-	waits := mayLack && w.expectsReplicas(t, n, seen.booted, at, lease)
-	if mayLack && !waits {
-		heir := w.successor(t, n, at, lease)
-		seen.amnesic = heir != nil && (forgot || w.nodes[heir.ID].DoubtsMaster)
+	if r.IsNew && r.Boot != seen.trusted && n.IsMaster() {
+		seen.standing, _ = w.judgeRestart(t, n, at, lease)
 	}
-	if n.Failed || seen.amnesic || waits || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
+	if n.Failed || seen.standing != keepsSlots || r.Index < n.Lost || w.barred[r.Node] > 0 || w.accuse == r.Node {
 		return false
 	}
 	if r.Lease > n.Lease {
@@ -231,10 +239,16 @@ func (w *Watch) next(t *Topology, now, lease time.Duration) *Change {
 		if isGone && seen != nil && w.expectsReplicas(t, n, seen.heard+max(lease, seen.Lease)/2, now, lease) {
 			continue
 		}
-		if n.IsMaster() && (isGone || seen != nil && seen.amnesic) {
-			if heir := w.successor(t, n, now, lease); heir != nil && (!isGone || len(t.Slots(n.ID)) > 0) {
-				return &Change{Action: Promote, By: heir.ID, Node: n.ID, AsOf: t.Index}
-			}
+		var heir *Node
+		switch {
+		case !n.IsMaster():
+		case isGone && len(t.Slots(n.ID)) > 0:
+			heir = w.successor(t, n, now, lease)
+		case !isGone && seen != nil && seen.standing == givesWay:
+			_, heir = w.judgeRestart(t, n, now, lease)
+		}
+		if heir != nil {
+			return &Change{Action: Promote, By: heir.ID, Node: n.ID, AsOf: t.Index}
 		}
 		switch {
 		case isGone && !n.Failed:

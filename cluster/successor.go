@@ -67,6 +67,12 @@ type Briefing struct {
 	MasterEpoch uint64        `json:",omitempty"`
 	MasterIdle  time.Duration `json:",omitempty"` // since the end of the last such lease
 	MasterSaves bool          `json:",omitempty"` // its files had all that it had answered
+	// MasterLeaseAge is how long ago it has asked for that lease. A leader of 0.7.0 or before leaves it 0.
+	MasterLeaseAge time.Duration `json:",omitempty"`
+
+	// Time is the cluster's, in Unix nanoseconds, by so many machines' Clocks; 0: it is not known.
+	Time   int64 `json:",omitempty"`
+	Clocks int   `json:",omitempty"`
 
 	// Outages are lines for the server log. Each says which slots have no master, why, and what to do.
 	Outages []string `json:",omitempty"`
@@ -75,10 +81,12 @@ type Briefing struct {
 // Brief returns the briefing for a node.
 func (w *Watch) Brief(t *Topology, id string, now, lease time.Duration) *Briefing {
 	b := &Briefing{Outages: w.outages(t, now, lease)}
+	b.Time, b.Clocks = w.agreedTime(t, now)
 	if n := t.Node(id); n != nil && w.nodes[n.Master] != nil && w.nodes[n.Master].trusted != "" {
 		master := t.Node(n.Master)
 		b.Master, b.MasterEpoch, b.MasterSaves = master.ID, master.Epoch, !w.nodes[master.ID].unsaved
 		b.MasterIdle = max(0, now-w.leaseEnd(master, lease))
+		b.MasterLeaseAge = max(1, now-w.nodes[master.ID].granted)
 	}
 	return b
 }
@@ -91,6 +99,10 @@ func (w *Watch) outages(t *Topology, now, lease time.Duration) (lines []string) 
 	}
 	for i := range t.nodes {
 		master := &t.nodes[i]
+		if master.IsMaster() && w.IsHeard(master.ID, now, lease) && w.nodes[master.ID].standing == awaitsReplica {
+			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s %s", len(SlotsOf(t.Slots(master.ID))), master.name(), lossRemedy))
+			continue
+		}
 		if !master.Failed || !master.IsMaster() || w.successor(t, master, now, lease) != nil {
 			continue
 		}

@@ -120,6 +120,9 @@ func New(hasher keyspace.Hasher) *Engine {
 // Advance tells the engine the time, in Unix nanoseconds. It ignores a time earlier than a previous one.
 func (e *Engine) Advance(now int64) { e.now = max(e.now, now) }
 
+// Rewind is Advance to an earlier time. The engine must have no key that was written by the later one.
+func (e *Engine) Rewind(now int64) { e.now, e.sweeps = now, [Databases]sweeps{} }
+
 // Now returns the engine's time, in Unix nanoseconds.
 func (e *Engine) Now() int64 { return e.now }
 

@@ -51,7 +51,7 @@ func onTable(h cmdinfo.Handler) handler {
 func onUsers(h aclcmd.Handler) handler {
 	return handler{own: func(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		s := l.server
-		h(aclcmd.Call{Users: s.users(), Config: s.config(), NowNanos: l.now, Caller: aclCaller{l, c}}, args, w)
+		h(aclcmd.Call{Users: s.users(), Config: s.config(), NowNanos: l.now, Caller: aclCaller{l, c}, Vet: c.vetUsers}, args, w)
 	}}
 }
 

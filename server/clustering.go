@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/masterlink"
 	"github.com/cellserver/cellserver/server/internal/nodelist"
 	"github.com/cellserver/cellserver/server/internal/peer"
+	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/topology"
 )
 
@@ -48,6 +50,12 @@ func (s *Server) followsInCluster() bool {
 	return view != nil && view.Self != nil && !view.Self.IsMaster()
 }
 
+// hasCopiesInCluster reports whether the server then had a master or a replica.
+func (s *Server) hasCopiesInCluster() bool {
+	view := s.view.Load()
+	return s.followsInCluster() || view != nil && view.Self != nil && len(view.Replicas(view.Self.ID)) > 0
+}
+
 // dialChecked connects to a node of this cluster and to no other server, or, if node is nil, to whichever
 // server is at address.
 func (s *Server) dialChecked(ctx context.Context, address string, node *cluster.Node, secured bool) (net.Conn, error) {
@@ -69,4 +77,8 @@ func (s *Server) dialMaster(ctx context.Context, address string) (net.Conn, erro
 		master = view.Node(view.Self.Master)
 	}
 	return s.dialChecked(ctx, address, master, s.config().TLSReplication)
+}
+
+func (s *Server) hasKeys() bool {
+	return slices.ContainsFunc(s.stats.Loops, (*stats.Published).HasKeys)
 }

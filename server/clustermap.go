@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"time"
 
@@ -24,6 +25,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		return nil
 	}
 	s.learned = make(chan struct{}, 1)
+	s.startAtFiles(c)
 	s.member, err = topology.Open(topology.Options{
 		Disk:  s.machine.disk,
 		Path:  c.Path(c.ClusterConfigFile),
@@ -50,11 +52,16 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		HearDigest:  s.hearNodeDigest,
 		Writing:     s.beginRaftWrite,
 		CheckMove:   s.checkSlotMove,
+		Saved:       s.store.SavedRevision,
+		HearTime:    s.hearTime,
 	})
 	if err != nil {
 		return err
 	}
 	s.view.Store(s.newView())
+	if s.mayDecide() && !s.followsInCluster() { // it is alone, or needs no lease
+		s.clock.BeginDeciding()
+	}
 	s.node = s.makeNode()
 	if s.listed, err = s.makeNodeList(); err != nil {
 		s.leaveCluster()
@@ -146,6 +153,7 @@ func (s *Server) replaceView() (strays []int) {
 	s.shards.ExclusivelyAll(waitForShard, func() {
 		s.view.Store(view)
 		s.takeRoleFromMap(before, view)
+		s.beginTerm(view)
 	})
 	s.standalone.relay.Wake()
 	s.tell(func(l *loop) {
@@ -170,6 +178,19 @@ func (s *Server) takeRoleFromMap(before, view *cluster.View) {
 		changed.SameShard = before.SameShard(view.Self.ID, master.ID)
 	}
 	s.notify(changed)
+}
+
+// beginTerm makes a master's keys the latest revision, once the leader has accepted them by granting a
+// lease. The caller has all shards.
+func (s *Server) beginTerm(view *cluster.View) {
+	if view.Self == nil || !view.Self.IsMaster() || !s.member.MayDecide() || s.store.IsLoading() {
+		return
+	}
+	s.clock.BeginDeciding()
+	if s.stream.BeginTerm(view.Self.Since+1, rand.Uint32()) && s.replicas.isOn.Load() {
+		s.stream.AnnounceRevision()
+		s.wakeFeeders()
+	}
 }
 
 // keepMap shows the loops each map that the server learns of.

@@ -147,6 +147,12 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: string(args[i]), Value: string(args[i+1])})
 	}
+	if c.isShared() {
+		if err := l.checkSharedConfig(pairs); err != nil {
+			w.Error("ERR " + err.Error())
+			return
+		}
+	}
 	if err := l.server.set(pairs, c.mayChangeProtected()); err != nil {
 		w.Error("ERR " + err.Error())
 		return
@@ -161,6 +167,7 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	if skippingDirectives.concerns(pairs) != "" {
 		l.exclusively(l.server.shards.All(), l.server.store.ApplySkipping)
 	}
+	c.warnOfLocalChange("CONFIG SET")
 	w.OK()
 }
 
@@ -188,6 +195,9 @@ func (s *Server) set(pairs []config.Pair, protectedToo bool) error {
 		}
 	}
 	s.settings.Store(next)
+	if next.TLS != before.TLS {
+		peer.Remember(next)
+	}
 	s.tell(func(*loop) {}) // wakes resting loops, which may have work now
 	if s.member != nil {
 		s.learn() // some settings say what a node of a cluster answers

@@ -193,7 +193,7 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 	switch {
 	case s.status().Role.IsFailingOver():
 		w.Error("NOMASTERLINK Can't SYNC while failing over")
-	case s.member != nil && !s.isReplica() && !s.mayDecide():
+	case s.member != nil && !s.isReplica() && (!s.mayDecide() || s.member.HasLostChanges(s.stream.Revision())):
 		w.Error("NOMASTERLINK Can't SYNC before it is clear that this node is still the master") // a replica may know more than it
 	case s.isBehindReplica():
 		w.Error(errNoRollback.Error())
@@ -214,7 +214,7 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 // has lost its master or waits for a full resync. If it is the first that wants to hear of reclaimed
 // keys, the server has to ask its master for them before, which takeStream does.
 func (s *Server) hasStreamFor(r *replica) bool {
-	if s.follower.NeedsResync() {
+	if s.follower.NeedsResync() || s.follower.MovesKeysBack() && !r.wantsCopy {
 		return false
 	}
 	k := s.status().link

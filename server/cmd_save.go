@@ -72,6 +72,12 @@ func shutdown(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR No shutdown in progress.")
 		return
 	}
+	if c.isShared() {
+		if err := l.checkSharedShutdown(); err != nil {
+			w.Error(err.Error())
+			return
+		}
+	}
 	l.server.log.Warning("User requested shutdown...")
 	c.awaitsEnd = true
 	err := l.requestShutdown(options.Options)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -94,7 +95,7 @@ func (s *Server) saveSeal() {
 	if view.Self != nil && view.Self.IsMaster() && (s.member.HasHadLease() || s.isOwnSeal(s.follower.Seal())) {
 		seal = masterlink.Seal{MasterID: view.Self.ID, Index: view.Index}
 	}
-	if err := s.store.SaveSeal(seal.String()); err != nil {
+	if err := errors.Join(s.member.RecordSaved(), s.store.SaveSeal(seal.String())); err != nil {
 		s.log.Warning("Can't record that this node's files are complete, so its next start will rely on the other nodes: %v", err)
 	}
 }

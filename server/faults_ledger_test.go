@@ -38,6 +38,7 @@ type faultLedger struct {
 	excused  time.Time // until when calls did not have to be answered
 	longest  time.Duration
 	failures int
+	floor    int // the least usage from which any files may go on
 }
 
 type ledgerAnswer struct {
@@ -50,11 +51,14 @@ type ledgerAnswer struct {
 
 // A ledgerCopy is what a node has of the answers.
 type ledgerCopy struct {
-	server       *Server // the process that has got them
-	usage, saved int     // in its memory, and at least in its files
-	faults       int     // that affect the node now
-	healthySince time.Time
-	portAnswered time.Time // when its standalone-port last did, or did not have to
+	server        *Server // the process that has got them
+	usage, saved  int     // in its memory, and at least in its files
+	faults        int     // that affect the node now
+	healthySince  time.Time
+	portAnswered  time.Time // when its standalone-port last did, or did not have to
+	readyAnswered time.Time // the same, if only a node that is ready has to
+	cutUntil      time.Time // the end of the last cut of a route to or from it
+	isSpoiled     bool      // its files were, and it has not had the keys since
 }
 
 func newFaultLedger(c *testCluster) *faultLedger {
@@ -124,11 +128,14 @@ func (l *faultLedger) record(n *testNode, a ledgerAnswer) {
 		l.fail("%s has answered after its successor", n)
 	}
 	if a.usage <= last.usage {
-		l.checkLoss(n, a.usage-1)
+		l.checkLoss(n, a.by, a.usage-1)
+	}
+	if ahead := time.Until(time.Unix(0, a.by.clock.Now())); ahead > time.Second {
+		l.fail("%s decides by a time that is %v ahead", n, ahead)
 	}
 	l.answers = append(l.answers, a)
 	own := l.copies[n]
-	own.server, own.usage = a.by, a.usage
+	own.server, own.usage, own.isSpoiled, l.floor = a.by, a.usage, false, 0
 	if a.by.store.AOF().Trouble() == nil {
 		own.saved = a.usage
 		if c := a.by.config(); c.AOFSlackPercent > 0 && c.SyncReplicas == 0 {
@@ -138,20 +145,23 @@ func (l *faultLedger) record(n *testNode, a ledgerAnswer) {
 }
 
 // checkLoss checks that a master which goes on from an earlier usage is allowed to.
-func (l *faultLedger) checkLoss(master *testNode, kept int) {
+func (l *faultLedger) checkLoss(master *testNode, by *Server, kept int) {
 	last, own := l.last(), l.copies[master]
 	first := slices.IndexFunc(l.answers, func(a ledgerAnswer) bool { return a.usage > kept })
 	switch hasRestarted := own.server != master.server(); {
 	case hasRestarted && kept < own.saved:
 		l.fail("%s goes on from %d, but its files had %d", master, kept, own.saved)
-	case !hasRestarted && kept < own.usage:
+	case hasRestarted:
+		l.checkFiles(master, by, kept)
+	case kept < own.usage:
 		l.fail("%s goes on from %d, but it had %d", master, kept, own.usage)
-	case !hasRestarted && last.at.Sub(l.answers[first].at) > maxLostSpan && l.answers[first].by == last.by:
+	case last.at.Sub(l.answers[first].at) > maxLostSpan && l.answers[first].by == last.by:
 		l.fail("%s has taken over without the calls of %v", master, last.at.Sub(l.answers[first].at))
 	}
 	for n, c := range l.copies {
+		// A master that is cut off loses what only it has, whichever end of the route is at fault.
 		if l.isHealthy(n) && c.healthySince.Before(last.at.Add(-testTimeout)) && c.server == n.server() && c.usage > kept &&
-			!(c.server == last.by && wasReplacedBefore(c.server, master.server())) {
+			!(c.server == last.by && c.cutUntil.After(last.at)) {
 			l.fail("%s goes on from %d, although the healthy %s had %d", master, kept, n, c.usage)
 		}
 		c.usage, c.saved = min(c.usage, kept), min(c.saved, kept)
@@ -159,11 +169,15 @@ func (l *faultLedger) checkLoss(master *testNode, kept int) {
 	l.answers = l.answers[:first]
 }
 
-// wasReplacedBefore reports whether a third node was the master between two. The loss was then decided by
-// that first failover, at which the old master was not healthy.
-func wasReplacedBefore(old, master *Server) bool {
-	at := old.status().DeposedAt
-	return at > 0 && at < master.view.Load().Self.Since
+// noteCut says that a route between two nodes is cut from now on.
+func (l *faultLedger) noteCut(lasts time.Duration, ends ...*testNode) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range ends {
+		if until := time.Now().Add(lasts); until.After(l.copies[n].cutUntil) {
+			l.copies[n].cutUntil = until
+		}
+	}
 }
 
 func (l *faultLedger) isHealthy(n *testNode) bool {
@@ -185,16 +199,19 @@ func (l *faultLedger) check() {
 			continue
 		}
 		if link := s.status().link; link != nil && link.IsUp() && s.stream.Has(last.stream.ID, last.stream.Offset) {
-			c.server, c.usage = s, last.usage
+			c.server, c.usage, c.isSpoiled = s, last.usage, false
+			if aof := s.store.AOF(); aof.Trouble() == nil && aof.Stats().QueuedBytes == 0 && n.trouble.Load() == diskWorks {
+				c.saved = max(c.saved, c.usage-budgetSlack) // it may have skipped calls as a master
+			}
 		}
 		if l.isHealthy(n) {
 			healthy++
-			hasCopy = hasCopy || c.server == s && c.usage == last.usage || s.view.Load().Self.IsMaster()
+			hasCopy = hasCopy || c.server == s && c.usage == last.usage || s.view.Load().Self.IsMaster() && !c.isSpoiled
 		}
 	}
 	// appendfsync always asks for MISCONF on a full disk.
 	refuses := len(masters) == 1 && masters[0].server() != nil && masters[0].server().diskTrouble() != nil
-	if healthy <= len(l.copies)/2 || !hasCopy || refuses {
+	if healthy <= len(l.copies)/2 || !hasCopy && healthy < len(l.copies) || refuses {
 		l.excused = time.Now()
 	}
 	l.checkPorts(masters)

@@ -42,13 +42,20 @@ func (l *faultLedger) recordPort(n *testNode, reply string) {
 		l.fail("the standalone port of %s answers %s", n, reply)
 	}
 	if reply[0] != '-' {
-		l.copies[n].portAnswered = time.Now()
+		l.copies[n].portAnswered, l.copies[n].readyAnswered = time.Now(), time.Now()
 	}
 }
 
-// checkPorts checks that the port of every healthy node answers if a healthy master must.
+// checkPorts checks that the port of every healthy node answers if a healthy master must, and that a
+// node that is ready answers while the master does, whatever its faults.
 func (l *faultLedger) checkPorts(masters []*testNode) {
 	for n, c := range l.copies {
+		if len(masters) != 1 || time.Since(l.last().at) > time.Second || !n.isReady() || c.readyAnswered.IsZero() {
+			c.readyAnswered = time.Now()
+		}
+		if silent := time.Since(c.readyAnswered); silent > 2*testTimeout+time.Second {
+			l.fail("%s is ready, but its standalone port has answered no call for %v", n, silent)
+		}
 		if !l.isHealthy(n) || len(masters) == 1 && !l.isHealthy(masters[0]) || c.portAnswered.IsZero() {
 			c.portAnswered = time.Now()
 		}

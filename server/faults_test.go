@@ -41,6 +41,10 @@ type faultRun struct {
 	*testCluster
 	ledger *faultLedger
 	inUse  sync.Map // a process, disk or route, while it has a fault
+
+	// Only one node of a run has bad files or a wrong clock, so that the others can make up for it.
+	unlucky *testNode
+	backup  map[string][]byte // of its files
 }
 
 func runFaults(t *testing.T, seed uint64) {
@@ -80,6 +84,7 @@ func runFaults(t *testing.T, seed uint64) {
 	upTo := func(seconds ...time.Duration) time.Duration {
 		return time.Duration(random.Int64N(int64(seconds[random.IntN(len(seconds))] * time.Second)))
 	}
+	ofNode := rand.New(rand.NewPCG(seed, 1))
 	var faults sync.WaitGroup
 	for range 6 {
 		time.Sleep(upTo(1, 5, 10, 30))
@@ -87,6 +92,10 @@ func runFaults(t *testing.T, seed uint64) {
 		n, other := c.nodes[order[0]], c.nodes[order[1]]
 		if masters := c.masters(); random.IntN(3) == 0 && len(masters) > 0 && masters[0] != other {
 			n = masters[0]
+		}
+		if seed%2 == 1 && ofNode.IntN(3) > 0 {
+			faults.Go(r.planNodeFault(ofNode, n, other, lasts))
+			continue
 		}
 		faults.Go(func() { r.inject(kind, n, other, lasts) })
 	}
@@ -104,6 +113,40 @@ func runFaults(t *testing.T, seed uint64) {
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
 	t.Logf("longest outage: %.1f s", r.ledger.longest.Seconds())
+}
+
+// planNodeFault returns a fault after which a node is alive and wrong.
+func (r *faultRun) planNodeFault(random *rand.Rand, n, other *testNode, lasts time.Duration) func() {
+	if r.unlucky == nil {
+		r.unlucky = append(r.masters(), n)[0]
+		r.backup = r.unlucky.readFiles()
+	}
+	kind, grace, isFullStop := random.IntN(8), time.Duration(random.IntN(2))*30*time.Second, random.IntN(2) == 0
+	spoil := func() {
+		if kind < len(fileFaults) {
+			r.ledger.noteSpoiled(r.unlucky)
+			r.unlucky.spoil(fileFaults[kind], r.backup)
+			return
+		}
+		r.unlucky.clockError = time.Duration(kind%2*80-40) * 24 * time.Hour
+		r.note("the clock of %s is %v ahead", r.unlucky, r.unlucky.clockError)
+	}
+	return func() {
+		var parts sync.WaitGroup
+		defer parts.Wait()
+		if kind >= 6 {
+			parts.Go(func() { r.cut(n, other, other, lasts) })
+			r.cut(other, n, other, lasts)
+			return
+		}
+		for _, each := range r.nodes {
+			if each == r.unlucky {
+				parts.Go(func() { r.restart(each, grace, lasts/30, spoil) })
+			} else if isFullStop {
+				parts.Go(func() { r.restart(each, grace, map[*testNode]time.Duration{other: lasts}[each]) })
+			}
+		}
+	}
 }
 
 // inject returns when the fault is over.
@@ -150,7 +193,7 @@ func (r *faultRun) during(what string, fault func(), nodes ...*testNode) {
 }
 
 // restart gives a node some time to stop, kills it, and later starts it until it stays up.
-func (r *faultRun) restart(n *testNode, grace, lasts time.Duration) {
+func (r *faultRun) restart(n *testNode, grace, lasts time.Duration, whileDown ...func()) {
 	r.during("process "+n.name, func() {
 		if grace > 0 {
 			n.terminate()
@@ -160,13 +203,11 @@ func (r *faultRun) restart(n *testNode, grace, lasts time.Duration) {
 		}
 		r.ledger.affect(0)
 		n.kill()
-		time.Sleep(lasts)
-		for s := n.server(); s == nil || s.store.IsLoading(); s = n.server() {
-			if n.hasExited() {
-				n.start()
-			}
-			time.Sleep(500 * time.Millisecond)
+		for _, do := range whileDown {
+			do()
 		}
+		time.Sleep(lasts)
+		n.startUntilUp()
 	}, n)
 }
 
@@ -176,6 +217,7 @@ func (r *faultRun) cut(from, to, blamed *testNode, lasts time.Duration) {
 	}
 	r.during("route "+from.name+to.name, func() {
 		r.note("nothing gets from %s to %s", from, to)
+		r.ledger.noteCut(lasts, from, to)
 		r.network.Cut(from.ip, to.ip)
 		time.Sleep(lasts)
 		r.note("the route from %s to %s works", from, to)

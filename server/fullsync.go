@@ -171,6 +171,7 @@ func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 		Version:    identity.RedisVersion,
 		ForReplica: true,
 		Stream:     t.place,
+		Revision:   t.server.stream.Revision(),
 	})
 	if !t.replica.wantsNoKeys {
 		if err := t.server.shards.WritePiecesSince(t.swaps, w, use); err != nil {

@@ -31,14 +31,24 @@ func (s *Server) obstacles() (found []string) {
 		add(!s.config().ReplicaServeStaleData, "the master can't be reached")
 	}
 	if s.member != nil {
-		add(!s.mayDecide(), "calls get CLUSTERDOWN: no leader of the cluster has confirmed lately that this node may decide")
+		add(!s.mayDecide() && !s.relaysThroughElection(), "calls get CLUSTERDOWN: no leader of the cluster has confirmed lately that this node may decide")
 		add(master == nil && s.isToFollow(), noCopy)
+	}
+	if err := s.standalone.relay.Obstacle(); err != nil {
+		add(true, "standalone-port cannot take clients to the master: %v", err)
 	}
 	if s.listed != nil {
 		reason := s.listed.Obstacle()
 		add(reason != "", "%s", reason)
 	}
 	return found
+}
+
+// relaysThroughElection reports whether a replica's lease has ended so recently that a new leader may be
+// about to renew it. All leases can end in an election, and a load balancer without any node would refuse
+// the clients that a relay keeps waiting.
+func (s *Server) relaysThroughElection() bool {
+	return s.isReplica() && s.config().HasStandalonePort() && s.member.HasHadLease() && s.member.LeaseLeft() > -s.nodeTimeout()
 }
 
 // isOutOfMemory reports whether a client that connects to a master now would find it over maxmemory,

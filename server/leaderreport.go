@@ -24,6 +24,10 @@ func (s *Server) reportToLeader() cluster.Report {
 	r.IsSlow, r.IsStopping = s.progress.IsSlow(), status.Phase != lifecycle.Serving
 	r.HasSynced = status.IsCopy(now, link, math.MaxInt64)
 	r.IsCopy = status.IsCopy(now, link, maxAge)
+	r.MachineTime, r.IsLoading = s.clock.Vote(), s.store.IsLoading()
+	if !r.IsLoading {
+		r.Revision, r.IsEmpty = s.stream.Revision(), !s.hasKeys()
+	}
 	if view == nil {
 		return r // the server is still being made
 	}

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"time"
+
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/network"
@@ -14,7 +16,8 @@ type machine struct {
 	memory    process.Gauge
 	newPoller func(frontEnd string) (netio.Poller, error)
 	// delayRaft is called before each write to the Raft directory, so that a test can make it wait.
-	delayRaft func()
+	delayRaft  func()
+	clockError time.Duration // is added to the wall clock
 }
 
 var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, memory: process.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}

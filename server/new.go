@@ -52,7 +52,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 			stream: replication.NewStream(replication.History{ID: identity.NewID()}, config.ReplBacklogSize),
 		},
 	}
-	s.clock.Start(0)
+	s.clock.Start(m.clockError)
 	s.statusCell.set(lifecycle.State{InCluster: config.ClusterEnabled}, nil)
 	s.stopTimes, s.lingering = usualStopTimes, linger.NewGroup()
 	s.sockets = s.makeSockets()

@@ -1,6 +1,10 @@
 package server
 
 import (
+	"cmp"
+	"net"
+	"strconv"
+
 	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/metrics"
 )
@@ -30,7 +34,19 @@ func (s *Server) report() *info.Source {
 		Persistence: s.store.Status,
 		Replication: s.reportReplication,
 		NodeList:    s.listed,
+		Leader:      s.leaderAddress(),
 	}
+}
+
+func (s *Server) leaderAddress() string {
+	if s.member == nil {
+		return ""
+	}
+	n := s.member.Leader()
+	if n == nil {
+		return ""
+	}
+	return net.JoinHostPort(cmp.Or(n.Hostname, n.Host), strconv.Itoa(n.PortFor(false)))
 }
 
 func (s *Server) reportConnections() info.Connections {
@@ -86,6 +102,7 @@ func (s *Server) reportReplication() info.Replication {
 
 func (s *Server) reportState() metrics.State {
 	state := metrics.State{
+		ClockOffset:    s.clock.Offset(),
 		Ready:          len(s.obstacles()) == 0,
 		Stalled:        s.stall() != "",
 		Stalls:         s.progress.stalls.Load(),

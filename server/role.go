@@ -58,6 +58,9 @@ func (s *Server) becomeReplica() {
 // master has sent is either applied as a whole or dropped as a whole.
 func (s *Server) becomeMaster() {
 	s.standalone.promotedAt.Store(int64(s.clock.Uptime()))
+	if s.follower.MovesKeysBack() {
+		s.restartStream() // so that all others copy the keys, with their time
+	}
 	s.follower.Promote()
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.connectStream(s.replicas.isOn.Load())
@@ -84,6 +87,7 @@ func (s *Server) tellReclaimed() {
 func (s *Server) startStream() {
 	s.restartStream()
 	s.connectStream(true)
+	s.stream.AnnounceRevision()
 }
 
 // stopStream turns the stream off if the server is a master without replicas. The caller has all shards.

@@ -93,7 +93,7 @@ func (s *Server) tagHistory() {
 // snapshotPlace returns what a snapshot that begins now records of the replication stream.
 func (s *Server) snapshotPlace() persistence.StreamPlace {
 	switch place := s.stream.Place(); {
-	case s.follower.NeedsResync(): // the keys lack a part of the history
+	case s.follower.NeedsResync(), s.follower.MovesKeysBack(): // the keys are not those of the history
 	case s.isReplica():
 		return place
 	case s.member == nil && place.Offset > 0:

@@ -27,10 +27,10 @@ type progress struct {
 // watchProgress runs until the loops have ended.
 func (s *Server) watchProgress() {
 	p := &s.progress
-	p.Watch(&p.raftWrites, "a write to the Raft log does not return")
+	p.Watch(&p.raftWrites, "a write to the Raft log does not return: the disk hangs, or the process gets no CPU time")
 	p.Watch(&p.replicaWrites, "a write to the AOF does not return")
 	for _, l := range s.loops {
-		p.Watch(&l.work, "an event loop is blocked, most likely by the disk")
+		p.Watch(&l.work, "an event loop is blocked by the disk, or gets no CPU time")
 	}
 	for resting := restingCheck; s.standBy(watchdog.Interval, resting); {
 		timeout, wasStalled := standaloneStallTimeout, p.Stall() != ""

@@ -34,11 +34,12 @@ func (s *Server) makeRelay() *relay.Relay {
 		Sockets: s.sockets,
 		Warn:    s.log.Warning,
 		Map: func() relay.Map {
-			return relay.Map{View: s.view.Load(), IsMaster: s.takesStandaloneClients(), IsTrusted: s.trustsMap()}
+			return relay.Map{View: s.view.Load(), IsMaster: s.takesStandaloneClients(), IsTrusted: s.trustsMap(), HearsLeader: s.member.MayDecide()}
 		},
-		Serve:          s.serveDirect,
-		Admit:          func(client *relay.Client) error { return s.checkProtectedMode(client.IsLocal()) },
-		MaxConnections: func() int { return s.config().MaxClients - s.clients() },
+		HasRenewedWithin: func(id string, span time.Duration) bool { return s.member.HasRenewedWithin(id, span) },
+		Serve:            s.serveDirect,
+		Admit:            func(client *relay.Client) error { return s.checkProtectedMode(client.IsLocal()) },
+		MaxConnections:   func() int { return s.config().MaxClients - s.clients() },
 	})
 }
 

@@ -33,6 +33,9 @@ func (s *Server) bringUp() error {
 		return err
 	}
 	s.follower.SetSeal(seal)
+	if s.member != nil && s.member.HasLostChanges(s.stream.Revision()) {
+		s.log.Warning("This node's files lack changes that it had saved. If another node has more, this one will copy from it")
+	}
 	s.store.SetLoading(false)
 	if impatient.Stop() {
 		s.startAccepting()
@@ -43,6 +46,7 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(s.store.Snapshots.ByPoints)
 	s.keepers.Go(s.store.KeepLog)
 	s.keepers.Go(s.keepStream)
+	s.keepers.Go(s.watchClock)
 	s.keepers.Go(s.keepComparingDigests)
 	s.keepers.Go(s.keepCheckingDurability)
 	if s.member != nil {

@@ -40,6 +40,8 @@ type testNode struct {
 	disk     *vfs.Disk
 	trouble  atomic.Value // a diskTrouble
 	process  atomic.Pointer[testProcess]
+
+	clockError time.Duration // of its machine, from the next start
 }
 
 // A testProcess is one run of a node's server.
@@ -205,7 +207,7 @@ func (n *testNode) start() {
 	n.process.Store(p)
 	gate := func(kind vfs.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
-		memory:  new(fakeContainer),
+		memory: new(fakeContainer), clockError: n.clockError,
 		network: p.host, newPoller: newFakeTimePoller, disk: vfs.Gated{FS: n.disk, Gate: gate},
 		delayRaft: func() { _ = gate(vfs.OpSync) }, // it has room in reserve, so it never fails
 	}

@@ -41,11 +41,12 @@ func (s *Server) makeStore() *storage.Store {
 			return nil
 		},
 
-		IsReplica:        s.isReplica,
-		FollowsInCluster: s.followsInCluster,
-		SnapshotPlace:    s.snapshotPlace,
-		GuardsReplicas:   s.guardsReplicas,
-		WatchRollback:    s.replicas.guard.watch,
+		IsReplica:          s.isReplica,
+		FollowsInCluster:   s.followsInCluster,
+		HasCopiesInCluster: s.hasCopiesInCluster,
+		SnapshotPlace:      s.snapshotPlace,
+		GuardsReplicas:     s.guardsReplicas,
+		WatchRollback:      s.replicas.guard.watch,
 	})
 }
 
@@ -81,6 +82,8 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		MakeRoom: s.makeRoomForResync,
 		AOF:      s.store.AOF,
 		WriteAOF: s.writeReplicatedAOF,
+
+		SetClockBack: s.setClockBack,
 	})
 }
 
@@ -127,7 +130,7 @@ func (s *Server) makeNodeList() (*nodelist.List, error) {
 
 		IsLoading: s.store.IsLoading,
 		IsEnding:  s.endsSoon,
-		HasKeys:   func() bool { return s.stats.Collect().Keys[0] > 0 },
+		HasKeys:   s.hasKeys,
 		IsInService: func() bool {
 			link := s.status().link
 			return s.mayDecide() && s.stall() == "" && (link == nil && !s.isToFollow() || link != nil && link.IsUp())

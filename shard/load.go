@@ -18,6 +18,8 @@ type Sink struct {
 	PutBackNanos int64 // how much earlier all times are here than in the loaded files
 	LimitsOnly   bool  // of the strings that are not TATs, only the states of limits are kept
 
+	PutBackFromNanos int64 // with PutBackNanos, the present by the files' clock
+
 	digits [19]byte // of the last TAT that LookupString has returned
 	level  eviction.Level
 }
@@ -151,7 +153,7 @@ func (s *Sink) SetLevel(level eviction.Level) { s.level = level }
 // Store gives a key a TAT.
 func (s *Sink) Store(db int, bytes []byte, tatNanos int64) {
 	e, key := s.find(db, bytes)
-	e.StoreLeveled(key, tatNanos-s.PutBackNanos, s.level)
+	e.StoreLeveled(key, s.putBack(bytes, tatNanos), s.level)
 }
 
 // Lookup returns the TAT of a live key.

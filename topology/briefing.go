@@ -17,31 +17,35 @@ const logOutageAfter = 2 * time.Second
 
 // briefings is what a node has been told.
 type briefings struct {
-	mu          sync.Mutex
-	master      cluster.Briefing // the last that was about a master
-	masterUntil time.Duration    // by bootTime, until when the node's master may have decided
+	mu           sync.Mutex
+	master       cluster.Briefing // the last that was about a master
+	masterUntil  time.Duration    // by bootTime, until when the node's master may have decided
+	masterLeased time.Duration    // it has got a lease at that time or later
 
 	// Only keepLease uses these.
 	outages, logged []string
 	outagesSince    time.Duration
 }
 
-// takeBriefing takes the answer to a report.
-func (m *Member) takeBriefing(a *answer) {
+// takeBriefing takes the answer to a report, which was sent at asked.
+func (m *Member) takeBriefing(a *answer, asked time.Duration) {
 	switch {
 	case a.Briefing != nil:
-		m.briefings.noteMaster(a.Briefing)
+		m.briefings.noteMaster(a.Briefing, asked)
+		if a.Briefing.Time != 0 && m.options.HearTime != nil {
+			m.options.HearTime(a.Briefing.Time, a.Briefing.Clocks)
+		}
 		m.logOutages(a.Briefing.Outages)
 	case a.Granted: // by a leader of 0.6.0 or before
 		m.briefings.assumeMasterDecides()
 	}
 }
 
-func (b *briefings) noteMaster(told *cluster.Briefing) {
+func (b *briefings) noteMaster(told *cluster.Briefing, asked time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if told.Master != "" {
-		b.master, b.masterUntil = *told, bootTime()-told.MasterIdle
+		b.master, b.masterUntil, b.masterLeased = *told, bootTime()-told.MasterIdle, asked-told.MasterLeaseAge
 	}
 }
 
@@ -65,6 +69,15 @@ func (m *Member) MasterIdleFor() time.Duration {
 	m.briefings.mu.Lock()
 	defer m.briefings.mu.Unlock()
 	return bootTime() - m.briefings.masterUntil
+}
+
+// HasRenewedWithin reports whether a leader has told this replica that its master, which has that ID, got
+// a lease less than that long ago.
+func (m *Member) HasRenewedWithin(id string, span time.Duration) bool {
+	b := &m.briefings
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.master.Master == id && b.master.MasterLeaseAge > 0 && bootTime()-b.masterLeased < span
 }
 
 // MasterStays reports whether this replica's master answers that it has not been asked to stop.

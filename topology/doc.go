@@ -13,7 +13,7 @@
 // If a master and the leader have different node timeouts, the longer one applies. A master whose lease
 // runs out in the middle of a call closes that connection instead of replying. A restarted master keeps
 // its slots only if its files lack nothing, which takes appendfsync always, a disk that worked, and no
-// skipped calls.
+// skipped calls. If its replicas have restarted too, the node with the latest revision gets them.
 //
 // When all nodes get SIGTERM, the replicas wait up to 3 seconds for their master's last changes, and
 // record in nodes.conf.seal that they are complete. The time after a master's last lease does not count
@@ -40,6 +40,7 @@
 // # Files
 //
 //	record.go store.go machine.go    the file; the Raft directory; the log's state
+//	saved.go                         what the data files are known to have had
 //	reserve.go                       room for the log on a full disk
 //	stream.go transport.go commit.go raft's connections and calls
 //	grumble.go steady.go             what raft logs, and its votes

@@ -47,6 +47,16 @@ func (m *Member) KnowsLeader() bool {
 	return g == nil || g.leader() != ""
 }
 
+// Leader returns the node that leads the cluster, or nil if this node is alone or knows of none.
+func (m *Member) Leader() *cluster.Node {
+	g := m.group.Load()
+	if g == nil {
+		return nil
+	}
+	current, _ := m.Map()
+	return current.Node(g.leader())
+}
+
 // IsCatchingUp reports whether this node has restarted and is getting the Raft log from a leader.
 // Meanwhile Map passes through past states. Options.Learn is called when it has caught up.
 func (m *Member) IsCatchingUp() (behind bool) {
@@ -74,9 +84,14 @@ const (
 func (m *Member) keepLease(g *group) {
 	confirmed, isTold := bootTime(), false
 	var explained time.Duration                // what confirmed was when noMajority was last logged
+	inTouch := confirmed                       // when the node last knew a leader, or was too stalled to know
 	quickUntil := confirmed + quickReportsLast // the master may be starting too
-	for g.ctx.Err() == nil {
+	for looked := confirmed; g.ctx.Err() == nil; {
 		length, asked, wait := m.options.NodeTimeout(), bootTime(), askAgain
+		if g.leader() != "" || g.stalled.Load() || asked-looked > 2*length { // or the process was frozen
+			inTouch = asked
+		}
+		looked = asked
 		if m.renewLease(g, length, asked) {
 			wait = length / asksPerLease
 			if asked < quickUntil {
@@ -89,7 +104,7 @@ func (m *Member) keepLease(g *group) {
 		} else if !isTold && asked-confirmed > length {
 			isTold = true
 			m.options.Log(lostLease)
-		} else if explained != confirmed && asked-confirmed > length+2*slowestElection && g.leader() == "" && !g.stalled.Load() {
+		} else if explained != confirmed && asked-inTouch > length+2*slowestElection && g.leader() == "" {
 			explained = confirmed
 			m.options.Log(noMajority)
 		}
@@ -143,7 +158,7 @@ func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 	leader := g.leader()
 	if leader == g.self {
 		a := g.hear(m.report(length), now)
-		m.takeBriefing(a)
+		m.takeBriefing(a, now)
 		return a.Granted
 	}
 	to := m.find(leader)
@@ -156,7 +171,7 @@ func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 	if err != nil {
 		return false
 	}
-	m.takeBriefing(a)
+	m.takeBriefing(a, now)
 	// A node that has been out of touch catches up before it counts as ready again.
 	return a.Granted && (m.MayDecide() || g.machine.reach(ctx, a.Index) == nil)
 }
@@ -164,7 +179,7 @@ func (m *Member) askLease(g *group, length, now time.Duration) (granted bool) {
 func (m *Member) report(lease time.Duration) *cluster.Report {
 	r := m.options.Report()
 	current, self := m.Map()
-	r.Node = self
+	r.Node, r.SavedRevision = self, m.current.Load().Saved
 	if me := current.Node(self); me != nil && !me.IsMaster() {
 		r.DoubtsMaster = m.briefings.doubts(current.Node(me.Master))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/boottime"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -50,6 +51,10 @@ type Options struct {
 	Writing func() (done func())
 	// CheckMove, if set, returns why this node takes no part in moving slots, or nil.
 	CheckMove func() error
+	// Saved, if set, returns a revision that the server's files have, if it knows one.
+	Saved func() (saved revision.Revision, known bool)
+	// HearTime, if set, gets Time and Clocks of a cluster.Briefing, before the lease that comes with it.
+	HearTime func(nanos int64, clocks int)
 }
 
 // patience is how long a change of the cluster may take: several elections.
@@ -192,12 +197,16 @@ const saveEvery = time.Second
 // keepFile saves what the member learns from the log, and keeps room for that, until the group ends.
 func (m *Member) keepFile(g *group) {
 	var saved *record
+	noted := bootTime()
 	for ended, failing := false, false; !ended; {
 		_ = g.keepReserve() // or else in the next round; raft tells when the log itself fails
 		select {
 		case <-time.After(saveEvery):
 		case <-g.ctx.Done():
 			ended = true
+		}
+		if m.noteSaved(bootTime()-noted >= noteSavedEvery) {
+			noted = bootTime()
 		}
 		if r := m.current.Load(); r != saved {
 			err := r.save(m.options.Disk, m.options.Path)

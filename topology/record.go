@@ -9,6 +9,7 @@ import (
 	"io/fs"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -22,6 +23,8 @@ type record struct {
 	Cluster   string    `json:",omitempty"` // the cluster's ID: see nameCluster
 	Recovery  *recovery `json:",omitempty"` // the latest, if there was any
 	ResetsLog bool      `json:",omitempty"` // the Raft directory is still that of before Recovery
+
+	Saved revision.Revision `json:",omitzero"` // see saved.go
 }
 
 func (r *record) generation() uint64 {

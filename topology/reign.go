@@ -72,6 +72,8 @@ func (g *group) hear(r *cluster.Report, received time.Duration) *answer {
 	a := &answer{Index: state.Index}
 	if trusted && watch != nil && watch.Hear(state, r, received, g.lease()) {
 		a.Granted, a.Briefing = true, watch.Brief(state, r.Node, received, g.lease())
+	} else if trusted && watch != nil && r.IsNew { // it may be the reason for an outage
+		a.Briefing = &cluster.Briefing{Outages: watch.Brief(state, r.Node, received, g.lease()).Outages}
 	}
 	g.terms.mu.Unlock()
 	if !a.Granted {

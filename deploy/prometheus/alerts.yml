@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} runs, and does not answer calls as configured"
-          why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its cluster.
+          why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its master or cluster.
           todo: The path /readyz on the metrics port names the reason.
 
       # A script that caused a failover ends seconds later, so the counter catches what a scrape would miss.
@@ -49,6 +49,15 @@ groups:
           summary: "{{ $labels.instance }} has stalled: its disk hangs, or a script does not end"
           why: It answers no calls meanwhile. In a cluster a replica takes over, and the next failure can stop the cluster.
           todo: The log and the path /readyz name the cause. Repair the volume, or send SCRIPT KILL. The server then recovers by itself.
+
+      - alert: CellserverClockDiffers
+        expr: abs(cellserver_clock_offset_seconds) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the server's time by {{ $value | humanizeDuration }}"
+          why: If the server's time is wrong, windows end at the wrong moment. If the machine's is, a restart can refill limits unless other nodes outvote it.
+          todo: Correct the machine's clock. If the alert stays, follow "Clock faults" in docs/operate/persistence.md.
 
       - alert: CellserverRelayRefuses
         expr: rate(cellserver_relay_refused_total{reason!="denied"}[2m]) > 0

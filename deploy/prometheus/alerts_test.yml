@@ -8,6 +8,7 @@ tests:
     input_series:
       - {series: 'up{instance="bad",job="cellserver"}', values: '0x60'}
       - {series: 'cellserver_ready{instance="bad"}', values: '0x60'}
+      - {series: 'cellserver_clock_offset_seconds{instance="bad"}', values: '-86400x60'}
       - {series: 'cellserver_stalls_total{instance="bad"}', values: '0x45 1x15'}
       - {series: 'cellserver_relay_refused_total{instance="bad",reason="full"}', values: '0+1x60'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
@@ -42,6 +43,7 @@ tests:
       - {series: 'up{instance="good",job="cellserver"}', values: '1x60'}
       - {series: 'cellserver_ready{instance="good"}', values: '1x60'}
       - {series: 'cellserver_stalled{instance="good"}', values: '0x60'}
+      - {series: 'cellserver_clock_offset_seconds{instance="good"}', values: '0.3x60'}
       - {series: 'cellserver_stalls_total{instance="good"}', values: '1x60'}
       - {series: 'cellserver_relay_refused_total{instance="good",reason="full"}', values: '3x60'}
       - {series: 'cellserver_changes_refused{instance="good"}', values: '0x60'}
@@ -80,6 +82,7 @@ tests:
           - {labels: '{alertname="CellserverDown", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverNotReady", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverStalled", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverClockDiffers", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRelayRefuses", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}

@@ -110,6 +110,7 @@ func (t *transition) follow(role Role, master Address) {
 // promote changes to a role that has no master, and ends any FAILOVER.
 func (t *transition) promote(role Role) {
 	if t.Role.Follows() {
+		t.promotedAt = t.now
 		t.do(BecomeMaster{})
 	}
 	t.Role, t.Failover = role, Failover{}

@@ -65,7 +65,7 @@ var events = []Event{
 	ReplicaOf{}, ReplicaOfNoOne{}, MapChanged{}, PauseClients{}, ClientsPaused{}, ResumeClients{},
 	BeginFailover{}, CheckReplicas{}, AbortFailover{}, FailoverAccepted{}, PsyncFailover{},
 	Signal{}, PeersAwaited{}, RequestShutdown{}, SaveSucceeded{}, SaveFailed{}, CopySought{}, BeginTakeover{}, TakeoverEnded{},
-	Stop{}, HandOverEnded{}, RedirectEnded{}, Abort{}, LoopsEnded{},
+	Stop{}, HandOverEnded{}, RedirectEnded{}, Abort{}, LoopsEnded{}, SharedShutdown{},
 }
 
 func parseEvent(text string) Event {

@@ -18,9 +18,10 @@ type State struct {
 	// had decided by an earlier map must not be answered.
 	DeposedAt uint64
 
-	masterID  string        // in the cluster's map
-	syncedAt  time.Duration // when the node last had its shard's keys before it followed Master; 0: never
-	failovers int           // how many have begun
+	masterID   string        // in the cluster's map
+	syncedAt   time.Duration // when the node last had its shard's keys before it followed Master; 0: never
+	promotedAt time.Duration // when it last took over; 0: never
+	failovers  int           // how many have begun
 
 	Phase Phase
 	End   End

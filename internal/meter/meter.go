@@ -27,7 +27,7 @@ func (c *Counter) Add(now, n int64) {
 	c.total += n
 	interval := now / intervalNanos
 	bucket := &c.recent[interval%int64(len(c.recent))]
-	if interval > bucket.interval {
+	if interval != bucket.interval { // the clock may have been set back
 		bucket.interval, bucket.count = interval, 0
 	}
 	bucket.count += n

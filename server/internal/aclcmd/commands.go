@@ -49,7 +49,7 @@ func aclSetUser(c Call, args [][]byte, w *resp.Writer) {
 		rules = append(rules, string(rule))
 	}
 	name := string(args[2])
-	if err := c.Users.Store.SetUser(name, rules); err != nil {
+	if err := c.change(func(users *acl.Store) error { return users.SetUser(name, rules) }); err != nil {
 		w.Error("ERR " + err.Error())
 		return
 	}
@@ -62,7 +62,11 @@ func aclDelUser(c Call, args [][]byte, w *resp.Writer) {
 	for _, name := range args[2:] {
 		names = append(names, string(name))
 	}
-	deleted, err := c.Users.Store.Delete(names)
+	var deleted []*acl.User
+	err := c.change(func(users *acl.Store) (err error) {
+		deleted, err = users.Delete(names)
+		return err
+	})
 	if err != nil {
 		w.Error("ERR " + err.Error())
 		return
@@ -128,7 +132,11 @@ func aclLoad(c Call, _ [][]byte, w *resp.Writer) {
 		w.Error(errNoACLFile)
 		return
 	}
-	replaced, err := c.Users.Store.Load(c.Config.Path(c.Config.ACLFile))
+	var replaced []*acl.User
+	err := c.change(func(users *acl.Store) (err error) {
+		replaced, err = users.Load(c.Config.Path(c.Config.ACLFile))
+		return err
+	})
 	if err != nil {
 		w.Error("ERR " + err.Error())
 		return

@@ -27,6 +27,18 @@ type Call struct {
 	Config   *config.Config
 	NowNanos int64 // the store's clock
 	Caller   Caller
+	// Vet, if set, tries a change of the users on a copy, and returns why it must not be made.
+	Vet func(change func(trial *acl.Store) error) error
+}
+
+// change makes a change of the users unless Vet objects. Only the last call of apply is the real one.
+func (c Call) change(apply func(users *acl.Store) error) error {
+	if c.Vet != nil {
+		if err := c.Vet(apply); err != nil {
+			return err
+		}
+	}
+	return apply(c.Users.Store)
 }
 
 // A Handler appends exactly one reply.

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -21,16 +22,28 @@ const (
 type Clock struct {
 	start time.Time
 	ahead atomic.Int64 // nanoseconds that the store was ahead of the wall clock at the start
+
+	machineError atomic.Int64 // what a test adds to the wall clock
+
+	mu     sync.Mutex // held to set the clock
+	source source
 }
 
-// Start starts the clock, at the wall time plus offset. It must be called before any other use.
+// Start starts the clock, as if the wall time were later by offset. It must be called before any other use.
 func (c *Clock) Start(offset time.Duration) {
 	c.start = time.Now()
 	c.ahead.Store(int64(offset))
+	c.machineError.Store(int64(offset))
 }
 
 // NotBefore sets the clock ahead if it is behind a time that the store saw before a restart.
-func (c *Clock) NotBefore(nanos int64) { c.ahead.Add(max(0, nanos-c.Now())) }
+func (c *Clock) NotBefore(nanos int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.notBefore(nanos)
+}
+
+func (c *Clock) notBefore(nanos int64) { c.ahead.Add(max(0, nanos-c.Now())) }
 
 // Now returns the store's time in Unix nanoseconds.
 func (c *Clock) Now() int64 { return c.At(c.Uptime()) }

@@ -26,7 +26,7 @@ const (
 // Options are what a Tracker needs of a server.
 type Options struct {
 	Log    *logging.Logger
-	Now    func() int64  // in nanoseconds; it never goes back
+	Now    func() int64  // in nanoseconds
 	Digest func() string // of the policies in use; "": there is no policy file
 }
 
@@ -61,7 +61,7 @@ func (t *Tracker) Hear(address, digest string) {
 			t.Log.Warning("The policies no longer differ from those of %s: both have digest %s", address, own)
 		}
 		delete(t.differences, address)
-	case d == nil:
+	case d == nil, now < d.heardNs: // the clock has been set back
 		if t.differences == nil {
 			t.differences = make(map[string]*difference)
 		}
@@ -87,7 +87,7 @@ func (t *Tracker) Expire() (left bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for address, d := range t.differences {
-		if t.Now()-d.heardNs < int64(Grace) {
+		if time.Duration(t.Now()-d.heardNs).Abs() < Grace {
 			continue
 		}
 		if d.lasts {

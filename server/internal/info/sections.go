@@ -81,6 +81,7 @@ func infoServer(s *Source, _ *stats.Totals, b *strings.Builder) {
 	line(b, "run_id", s.RunID)
 	line(b, "tcp_port", cmp.Or(s.Config().Port, s.Config().TLSPort))
 	line(b, "server_time_usec", s.Clock.Now()/1000)
+	line(b, "clock_offset_ms", s.Clock.Offset().Milliseconds())
 	line(b, "uptime_in_seconds", uptime)
 	line(b, "uptime_in_days", uptime/(24*3600))
 	line(b, "hz", int(time.Second/clock.Tick))
@@ -264,6 +265,9 @@ func infoCluster(s *Source, _ *stats.Totals, b *strings.Builder) {
 	flagLine(b, "cluster_enabled", s.Config().ClusterEnabled)
 	if s.NodeList != nil {
 		line(b, nodelist.InfoField, s.NodeList.State())
+	}
+	if s.Config().ClusterEnabled && s.Leader != "" {
+		line(b, "cluster_leader", s.Leader)
 	}
 }
 

@@ -24,6 +24,7 @@ type Source struct {
 	MemoryWatch *process.MemoryWatch
 	Policies    *policycmd.Service // may be nil
 	NodeList    *nodelist.List     // may be nil
+	Leader      string             // of the cluster, as host:port; empty if none is known
 
 	Connections func() Connections
 	Channels    func() Channels

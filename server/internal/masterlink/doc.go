@@ -42,5 +42,6 @@
 //
 // A cellserver master sends its time, and a Redis master does not. The replica keeps its clock from
 // falling behind that time, and continues from there when it is promoted. INFO replication shows the
-// difference between the machines' clocks as master_clock_skew_ms.
+// difference between the machines' clocks as master_clock_skew_ms. In a cluster, a full resync also
+// sets a clock back that is ahead: see clock.go.
 package masterlink

@@ -1,6 +1,7 @@
 package masterlink
 
 import (
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/shard"
@@ -8,7 +9,7 @@ import (
 
 // replaceKeys swaps in the loaded keys. The AOF keeps the old ones, with their replication offset,
 // until it has been rewritten. The caller has all shards.
-func (f *Follower) replaceKeys(loaded *shard.Load) {
+func (f *Follower) replaceKeys(loaded *shard.Load, at revision.Revision) {
 	if aof := f.AOF(); aof != nil {
 		// Adopt tells the AOF that each database is emptied, and another goroutine may write that at once.
 		// So the old files are ended first, and what Adopt has queued is dropped afterwards.
@@ -16,6 +17,10 @@ func (f *Follower) replaceKeys(loaded *shard.Load) {
 		defer aof.StartOver()
 	}
 	f.Shards.Adopt(loaded)
+	f.putBackNanos.Store(loaded.PutBackNanos)
+	if f.Config().ClusterEnabled {
+		f.Stream.SetRevision(at)
+	}
 }
 
 // DropKeys frees the memory of all keys. The server first gives up its replication history, so that
@@ -26,6 +31,7 @@ func (f *Follower) DropKeys(k *Link, endReads func() error) error {
 		f.keysDropped.Store(true)
 		k.downSinceNs.Store(-1)
 		f.Stream.Restart(replication.History{ID: identity.NewID()})
+		f.Stream.SetRevision(revision.Revision{})
 		f.Play(false)
 	}) {
 		return ErrReplaced
@@ -36,7 +42,7 @@ func (f *Follower) DropKeys(k *Link, endReads func() error) error {
 	}
 	empty := f.Shards.NewLoad()
 	defer empty.Discard() // afterwards it has the old keys
-	if !f.InStep(k, func(int64) { f.replaceKeys(empty) }) {
+	if !f.InStep(k, func(int64) { f.replaceKeys(empty, revision.Revision{}) }) {
 		return ErrReplaced
 	}
 	f.Log.Warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
@@ -110,7 +111,7 @@ func TestAOFKeepsTheOldKeys(t *testing.T) {
 	aof.Flush()
 	f.Shards.At(0).Engine().Attach(writingSink{aof: aof})
 
-	f.replaceKeys(f.Shards.NewLoad())
+	f.replaceKeys(f.Shards.NewLoad(), revision.Revision{})
 	_ = aof.Close() // it may report that the rewrite is missing
 	restarted := f.Shards.NewLoad()
 	options := persistence.LoadOptions{NowNanos: f.Clock.Now(), Databases: engine.Databases}

@@ -36,6 +36,8 @@ const (
 // Follow keeps the server connected to a master until the link ends. After a link that was up, it tries again at once.
 func (f *Follower) Follow(k *Link) {
 	var retry backoff
+	var failures repeatFilter
+	f.Log.Notice("Connecting to MASTER %s:%d", k.Host, k.Port)
 	for !k.Ended() {
 		err := f.converse(k)
 		wasUp := k.IsUp()
@@ -48,10 +50,12 @@ func (f *Follower) Follow(k *Link) {
 		}
 		if wasUp {
 			f.Log.Warning("Connection with master lost: %v", err)
-			retry = backoff{}
+			retry, failures = backoff{}, repeatFilter{}
 			continue
 		}
-		f.Log.Warning("Error condition on socket for SYNC: %v", err)
+		if errors.Is(err, errResyncFailed) || failures.isNews(err.Error(), f.Clock.Uptime()) {
+			f.Log.Warning("Error condition on socket for SYNC: %v", err)
+		}
 		select {
 		case <-k.ctx.Done():
 		case <-time.After(retry.after(err)):
@@ -83,7 +87,6 @@ func (b *backoff) after(err error) time.Duration {
 // converse follows the master over one connection, and returns why that has ended.
 func (f *Follower) converse(k *Link) error {
 	k.state.Store(linkConnects)
-	f.Log.Notice("Connecting to MASTER %s:%d", k.Host, k.Port)
 	conn, err := f.dialMaster(k)
 	if err != nil {
 		return err
@@ -92,7 +95,6 @@ func (f *Follower) converse(k *Link) error {
 	defer context.AfterFunc(k.ctx, func() { _ = conn.Close() })() // ends whatever waits for the master
 	defer f.watchName(k, conn)()
 	k.state.Store(linkAsks)
-	f.Log.Notice("MASTER <-> REPLICA sync started")
 	link := replication.NewLink(conn)
 	self := f.introduction()
 	k.wantsReclaimed.Store(self.WantsReclaimed)
@@ -113,7 +115,7 @@ func (f *Follower) converse(k *Link) error {
 	if k.failover != nil {
 		settle = k.failover()
 	}
-	takesOver := settle != nil
+	takesOver, asked := settle != nil, f.Clock.Uptime()
 	answer, err := link.Ask(place.ID, place.Offset, takesOver)
 	if takesOver {
 		settle(err)
@@ -121,8 +123,9 @@ func (f *Follower) converse(k *Link) error {
 	if err != nil {
 		return err
 	}
+	f.Log.Notice("MASTER <-> REPLICA sync started")
 	if answer.Full {
-		if err := f.copyKeys(k, link, answer); err != nil {
+		if err := f.copyKeys(k, link, answer, asked); err != nil {
 			return fmt.Errorf("%w: %w", errResyncFailed, err)
 		}
 	} else if err := f.resumeStream(k, answer); err != nil {
@@ -199,7 +202,7 @@ var ErrReplaced = errors.New("the server no longer follows this master")
 
 // copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served,
 // if there is memory for both.
-func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.Answer) error {
+func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.Answer, asked time.Duration) error {
 	f.Log.Notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
 	k.lacksCopy.Store(true)
 	k.copied.Store(0)
@@ -215,7 +218,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	data.LimitsOnly = f.Config().LimitsOnly
 	shadow := &persistence.Shadow{}
 	told := f.Clock.Uptime()
-	found, _, err := persistence.ReadRDBInto(payload, persistence.RDBOptions{
+	options := persistence.RDBOptions{
 		NowNanos:           f.Clock.Now(),
 		Databases:          f.Config().Databases,
 		SkipOtherDatabases: true,
@@ -231,7 +234,9 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 			}
 			return nil
 		},
-	}, data)
+	}
+	heard := f.readMasterClock(&options, data, asked)
+	found, _, err := persistence.ReadRDBInto(payload, options, data)
 	if err == nil {
 		_, err = io.Copy(io.Discard, payload)
 	}
@@ -242,11 +247,11 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	if answer.ID == "" {
 		history.ID = identity.NewID()
 	}
-	f.Clock.NotBefore(found.ClockNanos)
+	f.Clock.HearMaster(max(found.ClockNanos-data.PutBackNanos, heard.nanos+int64(f.Clock.Uptime()-heard.at)))
 	warning := (&persistence.Loaded{Found: found}).Warning()
-	if !f.InStep(k, func(int64) {
+	if !f.inStepAt(k, heard, func(int64) {
 		f.seal.Store(nil)
-		f.replaceKeys(data)
+		f.replaceKeys(data, found.Revision)
 		f.Stream.Restart(history)
 		f.Stream.Relay(nil, found.Stream.DB)
 		f.Stream.SetLeftOut(warning != "" || found.Stream.LeftOut)
@@ -262,6 +267,10 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	k.lacksCopy.Store(false)
 	f.CutReplicas()
 	f.Log.Notice("MASTER <-> REPLICA sync: Finished with success: %d keys", found.Entries)
+	if f.MovesKeysBack() {
+		f.Log.Warning("The master is %v ahead of this machine's clock. Under accept-machine-clock, this replica moves its limits back "+
+			"by that much, and the other nodes will do so once it is the master", time.Duration(data.PutBackNanos).Round(time.Second))
+	}
 	if warning != "" {
 		f.Log.Warning("Of the master's keys, %s", warning)
 	}

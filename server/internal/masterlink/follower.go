@@ -49,6 +49,8 @@ type Options struct {
 	AOF func() *persistence.Log
 	// WriteAOF makes the changes so far outlive the process.
 	WriteAOF func()
+	// SetClockBack sets the clock back and calls rewind, which returns whether it has rewound the shards.
+	SetClockBack func(by time.Duration, rewind func() bool) bool
 }
 
 // A Follower is the server's part as a replica.
@@ -72,6 +74,7 @@ type Follower struct {
 	// lacksStrings says that limits-only has left out strings that a cellserver has.
 	lacksStrings atomic.Bool
 	seal         atomic.Pointer[Seal]
+	putBackNanos atomic.Int64 // see MovesKeysBack
 
 	ReceivedBytes meter.Counter // from masters
 }
@@ -99,6 +102,7 @@ func (f *Follower) NeedsResync() bool { return f.needsResync.Load() }
 func (f *Follower) Promote() {
 	f.completeAt.Store(0)
 	f.seal.Store(nil)
+	f.putBackNanos.Store(0)
 	f.needsResync.Store(false)
 	f.lacksStrings.Store(false)
 	f.Stream.SetShadow(nil)

@@ -3,6 +3,7 @@ package masterlink
 import (
 	"time"
 
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
@@ -24,6 +25,10 @@ type replayer struct {
 	link     *Link
 	stream   *replication.Link
 	applier  *persistence.Applier
+	sink     *shard.Sink
+
+	revision revision.Revision // of the keys, during apply
+	obeyed   int               // how many commands were no changes
 
 	mustAnswer bool // the master wants to hear at once how far the server is
 	leftString bool // a string that came over this connection was left out
@@ -43,8 +48,8 @@ type replayer struct {
 
 func newReplayer(f *Follower, k *Link, stream *replication.Link) *replayer {
 	r := &replayer{follower: f, link: k, stream: stream, leftOut: f.Stream.LeftOut()}
-	sink := &shard.Sink{Set: f.Shards, LimitsOnly: f.Config().LimitsOnly}
-	r.applier = persistence.NewApplier(f.Config().Databases, sink, r.heed)
+	r.sink = &shard.Sink{Set: f.Shards, LimitsOnly: f.Config().LimitsOnly, PutBackNanos: f.putBackNanos.Load()}
+	r.applier = persistence.NewApplier(f.Config().Databases, r.sink, r.heed)
 	r.applier.Shadow = f.Stream.Shadow()
 	r.applier.Renamed = cmdinfo.Renamed(f.Config().Renames)
 	r.applier.Restart(f.Stream.Place().DB)
@@ -60,11 +65,22 @@ func (r *replayer) apply() (err error) {
 		if !r.heardClock {
 			r.applier.Shadow.Reconnected()
 		}
+		at, offset := now+r.sink.PutBackNanos, f.Stream.Offset()
+		r.sink.PutBackFromNanos, r.revision = at, f.Stream.Revision()
 		for words := [][]byte(nil); ; {
 			if words, err = r.stream.Next(); err != nil || len(words) == 0 {
 				break
 			}
-			_ = r.applier.Apply(words, persistence.Times{NowNanos: now, FromNanos: now, CallNanos: now}) // heed returns no error
+			obeyed := r.obeyed
+			_ = r.applier.Apply(words, persistence.Times{NowNanos: at, FromNanos: at, CallNanos: at}) // heed returns no error
+			if r.obeyed == obeyed && r.stream.Pending() > done {                                      // a transaction counts at its end
+				r.revision = r.revision.ChangedAt(offset + int64(r.stream.Pending()))
+			}
+			done = r.stream.Pending()
+		}
+		if f.Config().ClusterEnabled {
+			f.Shards.HandOver(now) // the AOF must get the changes before their revision
+			f.Stream.SetRevision(r.revision)
 		}
 		f.Stream.SetLeftOut(r.leftOut || r.applier.HasWaitingStrings())
 		if r.applier.LacksKeys() {
@@ -136,11 +152,13 @@ func (r *replayer) obey(words [][]byte) (known bool) {
 			r.mustAnswer = true
 			if len(words) > 2 && string(words[2]) != "*" {
 				r.follower.SetSeal(string(words[2]))
+				r.revision = r.revision.Then(replication.AnnouncedRevision(words[2]))
 			}
 		}
 	default:
 		return false
 	}
+	r.obeyed++
 	return true
 }
 
@@ -152,6 +170,7 @@ func (r *replayer) hearClock(word []byte) {
 		return
 	}
 	f := r.follower
+	nanos -= r.sink.PutBackNanos
 	r.judgeSkew(time.Duration(f.Clock.Now() - nanos))
 	r.heardClock = true
 	r.applier.Shadow.FromCellserver()
@@ -162,7 +181,7 @@ func (r *replayer) hearClock(word []byte) {
 		f.lacksStrings.Store(true)
 	}
 	r.leftOut = f.lacksStrings.Load()
-	f.Clock.NotBefore(nanos)
+	f.Clock.HearMaster(nanos)
 }
 
 // judgeSkew reports by how much the store's clock seems to be ahead of the master's, if that is credible. A

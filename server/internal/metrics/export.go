@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -24,6 +25,7 @@ import (
 // State has the figures that /metrics tells and INFO does not.
 type State struct {
 	Ready          bool // as /readyz says
+	ClockOffset    time.Duration
 	Stalled        bool // see package watchdog
 	ChangesRefused bool // because they can't be saved
 	BudgetsAtRisk  bool // see package durability

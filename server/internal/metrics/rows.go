@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -185,6 +186,7 @@ var storageMetrics = []metricRow{
 	one(gauge, "cellserver_ready", "1 while /readyz answers 200.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Ready) }),
 	one(gauge, "cellserver_stalled", "1 while a disk that hangs or a script that does not end keeps the server from working.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.Stalled) }),
 	one(counter, "cellserver_stalls_total", "How often the server has stalled.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.state.Stalls) }),
+	one(gauge, "cellserver_clock_offset_seconds", "How far the time by which limits are decided is ahead of this machine's clock.", func(s *scrape, _ *stats.Totals) float64 { return s.state.ClockOffset.Round(time.Millisecond).Seconds() }),
 	one(gauge, "cellserver_changes_refused", "1 while all writes are refused because they can't be saved.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.state.ChangesRefused) }),
 	one(gauge, "cellserver_snapshot_timestamp_seconds", "When the last good snapshot began, or when the server started if there is none.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.Snapshots.Saved.UnixNano()) / clock.NanosPerSecond

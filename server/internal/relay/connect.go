@@ -32,6 +32,8 @@ const SeveralMasters = "ERR standalone-port needs a cluster with one master, and
 
 var errNoTLSPort = errors.New("it has no tls-port, and what came by TLS goes on only by TLS")
 
+var errNoAnswer = errors.New("it does not answer")
+
 // A refusal is an error reply that ends a connection.
 type refusal struct {
 	reason Reason
@@ -42,7 +44,11 @@ func (r *refusal) Error() string { return r.reply }
 
 // waitTimeout is a little longer than the slowest failover, which is that of a master that hangs.
 func (r *Relay) waitTimeout() time.Duration {
-	return 3*time.Duration(r.options.Config().ClusterNodeTimeoutMillis)*time.Millisecond + 2*time.Second
+	return 3*r.nodeTimeout() + 2*time.Second
+}
+
+func (r *Relay) nodeTimeout() time.Duration {
+	return time.Duration(r.options.Config().ClusterNodeTimeoutMillis) * time.Millisecond
 }
 
 // connect waits for a master, and returns a link to it, or no link if it is this node. The error is
@@ -73,7 +79,7 @@ func (r *Relay) connectBy(via *route, client *Client, deadline time.Time) (link 
 	ctx, cancel := context.WithDeadline(via.ctx, deadline)
 	defer cancel()
 	for pause := firstRetry; ; pause = min(2*pause, longestRetry) {
-		switch m := r.options.Map(); {
+		switch m, failed := r.options.Map(), r.failure.Load(); {
 		case m.IsMaster:
 			return nil, nil
 		case via.kind == otherNode:
@@ -84,7 +90,11 @@ func (r *Relay) connectBy(via *route, client *Client, deadline time.Time) (link 
 		case m.View.Census.Owners > 1:
 			err = &refusal{ManyMasters, SeveralMasters}
 		case m.IsTrusted:
-			err = errors.New("no master serves all slots. The log of the cluster's leader has the reason")
+			err = errors.New("no master serves all slots. This node's log has the reason")
+		case m.HearsLeader && failed != nil:
+			err = failed.cause
+		case m.HearsLeader:
+			err = errors.New("this node reaches no master")
 		default:
 			err = errors.New("this node reaches neither a master nor a majority of the cluster")
 		}
@@ -121,7 +131,7 @@ func explain(master *cluster.Node, err error) error {
 // openLink connects to a node, which has accepted a Request when it returns.
 func (r *Relay) openLink(ctx context.Context, to *cluster.Node, client *Client) (net.Conn, error) {
 	c := r.options.Config()
-	secured := c.TLSCluster
+	secured := c.TLSCluster || client == nil && c.StandalonePort == 0 && to.TLSPort != 0 // as all clients would
 	if client != nil && client.TLS {
 		if to.TLSPort == 0 {
 			return nil, errNoTLSPort
@@ -138,7 +148,7 @@ func (r *Relay) openLink(ctx context.Context, to *cluster.Node, client *Client) 
 		_, err = peer.Exchange(link, in, Request{to.ID, client}.words()...)
 	}
 	if !stop() {
-		err = errors.New("it does not answer")
+		err = errNoAnswer
 	}
 	if err != nil {
 		_ = link.Close()

@@ -39,6 +39,8 @@ type Options struct {
 	Sockets *sockmem.Set // counts the buffers of both sides; may be nil
 	Warn    func(format string, args ...any)
 	Map     func() Map
+	// HasRenewedWithin reports whether the master with that ID is known to have got a lease so recently.
+	HasRenewedWithin func(id string, span time.Duration) bool
 	// Serve takes over a connection on the master.
 	Serve func(conn net.Conn)
 	// Admit returns the reply for a client that this node's own settings keep out, or nil.
@@ -81,6 +83,7 @@ type Stats struct {
 type Relay struct {
 	options Options
 	route   atomic.Pointer[route]
+	failure atomic.Pointer[failure] // nil: the last check has reached the master
 	woken   chan struct{}
 
 	serving, alive context.Context // until Stop, and until Abort
@@ -109,7 +112,10 @@ func (r *Relay) SetMaxBytes(bytes int64) {
 }
 
 // Start begins to follow the master.
-func (r *Relay) Start() { r.running.Go(r.watchRoute) }
+func (r *Relay) Start() {
+	r.running.Go(r.watchRoute)
+	r.running.Go(r.watchHealth)
+}
 
 // Stop begins to end all connections, and gives their last replies a short time.
 func (r *Relay) Stop() {

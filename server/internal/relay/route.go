@@ -25,6 +25,8 @@ type Map struct {
 	IsMaster bool
 	// IsTrusted reports whether this node would have heard if the master had failed or changed.
 	IsTrusted bool
+	// HearsLeader reports whether this node is in touch with a majority.
+	HearsLeader bool
 }
 
 type routeKind int
@@ -67,6 +69,9 @@ func (r *Relay) setRoute(to target) {
 		old.end()
 	}
 }
+
+// renewRoute ends the connections that are being relayed.
+func (r *Relay) renewRoute() { r.setRoute(r.route.Load().target) }
 
 // watchRoute keeps the route current until the relay stops.
 func (r *Relay) watchRoute() {

@@ -46,6 +46,13 @@ func (p *Published) Settle(tally *observe.Tally, e *engine.Engine, now int64) {
 	p.mu.Unlock()
 }
 
+// RestartTimers must be called when the clock has been set back.
+func (p *Published) RestartTimers() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.Rates, p.shard.sampledNs = observe.Rates{}, 0
+}
+
 // UpdateShard reads the figures of the shard, which the caller has.
 func (p *Published) UpdateShard(e *engine.Engine, now int64) {
 	p.Weigh(e)
@@ -93,6 +100,13 @@ func (p *Published) SparedBytes(expiringOnly bool) int64 {
 		return p.sparedBytes.Load()
 	}
 	return p.permitBytes.Load()
+}
+
+// HasKeys reports whether database 0 has any entry.
+func (p *Published) HasKeys() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shard.keys[0] > 0
 }
 
 // HasAssignments reports whether the shard had any at the last tick. It has no count of them, so after

@@ -60,6 +60,9 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 		return nil, err
 	}
 	aof.WriteThroughWhen(func() bool { return WritesThrough(s.Config()) })
+	if c.ClusterEnabled {
+		aof.RecordRevisions(s.Stream.Revision)
+	}
 	if s.GuardsReplicas() {
 		aof.RecordOffset(s.Stream.Offset())
 	}

@@ -46,7 +46,7 @@ type load struct {
 func (s *Store) Load() (*shard.Load, *persistence.Log, error) {
 	l := newLoad(s)
 	aof, err := l.run()
-	return l.data, aof, err
+	return l.data, aof, l.adviseOnDamage(err)
 }
 
 // UseAOF goes on with the AOF that Load has returned, once the shards write to it.
@@ -100,6 +100,9 @@ func (l *load) run() (*persistence.Log, error) {
 		}
 	}
 	l.finish(found)
+	if l.config.ClusterEnabled {
+		l.store.Stream.SetRevision(found.Revision)
+	}
 	l.warnOfOtherNames(found.ClockNanos)
 	if !fromLog {
 		l.passOverAOF()
@@ -148,7 +151,7 @@ func (l *load) acceptMachineClock(filesNanos int64) {
 	if ahead <= 0 {
 		return
 	}
-	l.data.PutBackNanos = ahead
+	l.data.PutBackNanos, l.data.PutBackFromNanos = ahead, filesNanos
 	l.options.NowNanos += ahead
 	l.store.Log.Warning("The data is %v ahead of this machine's clock. The server now uses the machine's clock and has moved all limits back by the difference, "+
 		"as accept-machine-clock says: they stand as they did when the data was written, so callers wait longer by the time since then. "+
@@ -208,7 +211,7 @@ func (l *load) finish(found *persistence.Loaded) {
 			s.Log.Warning("A copy of what was left out is in %s", strings.Join(names, ", "))
 		}
 	}
-	if ahead := time.Duration(found.ClockNanos - l.data.PutBackNanos - time.Now().UnixNano()); ahead > clockStep {
+	if ahead := time.Duration(found.ClockNanos - l.data.PutBackNanos - s.Clock.Machine()); ahead > clockStep && !l.config.ClusterEnabled {
 		s.Log.Warning("The data is %v ahead of this machine's clock, so the store's clock is too: it never goes back. "+
 			"Start with accept-machine-clock yes to use the machine's clock instead.", ahead.Round(time.Millisecond))
 	}
@@ -226,6 +229,8 @@ func (l *load) keys() (n int) {
 func (l *load) resume(place persistence.StreamPlace) {
 	switch {
 	case place.ID == "" || !l.followsMaster():
+	case l.config.ClusterEnabled && (l.config.AcceptMachineClock || l.store.Clock.Now() > l.store.Clock.Machine()+int64(clockStep)):
+		// Only a full resync can give the keys an earlier time.
 	case place.SkipsStrings && !l.config.LimitsOnly:
 		l.store.Log.Notice("The snapshot was written by a server that skipped strings, so this replica asks for a full resync")
 	default:

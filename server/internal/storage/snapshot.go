@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -35,15 +36,16 @@ type Snapshots struct {
 
 	mu           sync.Mutex
 	running      bool
-	began        time.Time         // when the current snapshot began, or else the last one
-	took         time.Duration     // duration of the last one; negative: there was none
-	saved        time.Time         // when the last good one began, or else the server
-	savedChanges uint64            // number of changes to the keyspace at that time
-	count        uint64            // number of good ones
-	found        persistence.Found // by the last load
-	failed       atomic.Bool       // whether the last one in the background failed; the loops read it
-	savedOffset  atomic.Int64      // of the stream in the last snapshot
-	savingAtEnd  atomic.Int32      // saveByPoints, saveAlways or saveNever
+	began        time.Time                         // when the current snapshot began, or else the last one
+	took         time.Duration                     // duration of the last one; negative: there was none
+	saved        time.Time                         // when the last good one began, or else the server
+	savedChanges uint64                            // number of changes to the keyspace at that time
+	count        uint64                            // number of good ones
+	found        persistence.Found                 // by the last load
+	failed       atomic.Bool                       // whether the last one in the background failed; the loops read it
+	savedOffset  atomic.Int64                      // of the stream in the last snapshot
+	savingAtEnd  atomic.Int32                      // saveByPoints, saveAlways or saveNever
+	revision     atomic.Pointer[revision.Revision] // of the last snapshot; nil: this process has taken none
 }
 
 // TryOut warns if the configuration asks for snapshots that can't be written. An operator who has just set up the server should
@@ -161,6 +163,7 @@ func (p *Snapshots) write(use UsePiece) error {
 		shadow = p.store.Stream.Shadow()
 		edits = shadow.Edits()
 		header.Stream = p.store.SnapshotPlace() // read before the keys are, which may then include later changes
+		header.Revision = p.store.Stream.Revision()
 		header.Stream.SkipsStrings = p.store.Config().LimitsOnly
 	}); err != nil {
 		return err
@@ -180,6 +183,7 @@ func (p *Snapshots) write(use UsePiece) error {
 	}
 	if err = file.Finish(); err == nil {
 		p.savedOffset.Store(header.Stream.Offset)
+		p.revision.Store(&header.Revision)
 		p.store.Log.Notice("DB saved on disk")
 	}
 	return err

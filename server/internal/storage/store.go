@@ -41,6 +41,8 @@ type Options struct {
 	IsReplica func() bool
 	// FollowsInCluster reports whether it was a replica when it last heard of its cluster.
 	FollowsInCluster func() bool
+	// HasCopiesInCluster reports whether it then had a master or a replica.
+	HasCopiesInCluster func() bool
 	// SnapshotPlace returns what a snapshot that begins now records of the replication stream.
 	SnapshotPlace func() persistence.StreamPlace
 	// GuardsReplicas reports whether the AOF has to record the replication offset.

@@ -1,0 +1,42 @@
+package topology
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/internal/revision"
+)
+
+// This file records in nodes.conf what the node's data files have. A start that loads less knows that it
+// has lost changes, even while no replica is there to compare with. An earlier release drops the field
+// when it writes the file, so the record never outlasts a downgrade.
+
+// noteSavedEvery is how often the file is written only because keys have changed.
+const noteSavedEvery = 5 * time.Second
+
+// noteSaved brings the record up to date if isDue is set or there is a new term. Before its first lease
+// the node may have lost changes, and must not forget that.
+func (m *Member) noteSaved(isDue bool) (changed bool) {
+	if m.options.Saved == nil || !m.HasHadLease() {
+		return false
+	}
+	saved, known := m.options.Saved()
+	before := m.current.Load().Saved
+	if !known || saved == before || !isDue && saved.Term == before.Term {
+		return false
+	}
+	m.update(func(r *record) { r.Saved = saved })
+	return true
+}
+
+// RecordSaved writes what Options.Saved returns at the very end, after Close.
+func (m *Member) RecordSaved() error {
+	if !m.noteSaved(true) {
+		return nil
+	}
+	return m.current.Load().save(m.options.Disk, m.options.Path)
+}
+
+// HasLostChanges reports whether the node has loaded less than it once saved, and no leader has judged that.
+func (m *Member) HasLostChanges(loaded revision.Revision) bool {
+	return m.group.Load() != nil && !m.HasHadLease() && !loaded.Includes(m.current.Load().Saved)
+}
