@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -23,18 +24,21 @@ func TestTakeover(t *testing.T) {
 		want  Change
 	}{
 		"the replica with the most changes": {func(_ *Watch, d, _ *Report) { d.Offset = 11 }, Change{Action: Promote, By: idD, Node: idA}},
-		"the first priority":                {func(_ *Watch, d, e *Report) { d.Offset, e.Priority = 11, 10 }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"priority 0":                        {func(_ *Watch, d, _ *Report) { d.Offset, d.Priority = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"gone on since it said that":        {func(_ *Watch, d, _ *Report) { d.Offset, d.Index = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"no copy yet":                       {func(_ *Watch, d, _ *Report) { d.Offset, d.IsCopy = 11, false }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"a working disk":                    {func(_ *Watch, d, _ *Report) { d.DiskFails = true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"one that would decide":             {func(_ *Watch, d, e *Report) { d.DiskFails, d.Refuses, e.DiskFails = true, true, true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"changes before the disk":           {func(_ *Watch, _, e *Report) { e.Offset, e.DiskFails = 11, true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"a copy when the lease ended":       {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy, e.WasCopy = false, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"complete, though restarted":        {func(_ *Watch, _, e *Report) { e.Offset, e.IsCopy, e.IsComplete = 0, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"one that is not slow":              {func(_ *Watch, d, _ *Report) { d.IsSlow = true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"one that is not stopping":          {func(_ *Watch, d, _ *Report) { d.IsStopping = true }, Change{Action: Promote, By: e.ID, Node: idA}},
-		"nobody":                            {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy = false, false }, Change{Action: Fail, Node: idA}},
+		"followed the restarted master": {func(_ *Watch, d, e *Report) {
+			d.Offset, d.Revision, e.Revision = 99, revision.Parse("1:4:99"), revision.Parse("1:5:10")
+		}, Change{Action: Promote, By: e.ID, Node: idA}},
+		"the first priority":          {func(_ *Watch, d, e *Report) { d.Offset, e.Priority = 11, 10 }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"priority 0":                  {func(_ *Watch, d, _ *Report) { d.Offset, d.Priority = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"gone on since it said that":  {func(_ *Watch, d, _ *Report) { d.Offset, d.Index = 11, 0 }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"no copy yet":                 {func(_ *Watch, d, _ *Report) { d.Offset, d.IsCopy = 11, false }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"a working disk":              {func(_ *Watch, d, _ *Report) { d.DiskFails = true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that would decide":       {func(_ *Watch, d, e *Report) { d.DiskFails, d.Refuses, e.DiskFails = true, true, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"changes before the disk":     {func(_ *Watch, _, e *Report) { e.Offset, e.DiskFails = 11, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"a copy when the lease ended": {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy, e.WasCopy = false, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"complete, though restarted":  {func(_ *Watch, _, e *Report) { e.Offset, e.IsCopy, e.IsComplete = 0, false, true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that is not slow":        {func(_ *Watch, d, _ *Report) { d.IsSlow = true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"one that is not stopping":    {func(_ *Watch, d, _ *Report) { d.IsStopping = true }, Change{Action: Promote, By: e.ID, Node: idA}},
+		"nobody":                      {func(_ *Watch, d, e *Report) { d.IsCopy, e.IsCopy = false, false }, Change{Action: Fail, Node: idA}},
 	} {
 		w := NewWatch(0)
 		d, e := report(idD), report(e.ID)

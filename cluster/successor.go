@@ -45,7 +45,9 @@ func (w *Watch) objection(t *Topology, replica *Node, now, lease time.Duration) 
 
 // compareReplicas puts the replica first that should take over.
 func compareReplicas(a, b *Report) int {
-	return cmp.Or(cmp.Compare(a.Priority, b.Priority), first(a.IsComplete, b.IsComplete), cmp.Compare(b.Offset, a.Offset),
+	// Offsets begin anew when a master restarts, and a replica may have missed that.
+	later := b.Revision.In(a.Revision.Lineage).Compare(a.Revision.In(b.Revision.Lineage))
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), first(a.IsComplete, b.IsComplete), later, cmp.Compare(b.Offset, a.Offset),
 		cmp.Compare(diskRank(a), diskRank(b)), first(!a.IsStopping, !b.IsStopping), cmp.Compare(a.Node, b.Node))
 }
 

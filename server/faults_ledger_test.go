@@ -206,7 +206,8 @@ func (l *faultLedger) check() {
 		}
 		if l.isHealthy(n) {
 			healthy++
-			hasCopy = hasCopy || c.server == s && c.usage == last.usage || s.view.Load().Self.IsMaster() && !c.isSpoiled
+			// A restarted master needs the leader, and its restarted replicas may not take over without it.
+			hasCopy = hasCopy || c.server == s && c.usage == last.usage || s.view.Load().Self.IsMaster() && !c.isSpoiled && time.Now().After(c.cutUntil)
 		}
 	}
 	// appendfsync always asks for MISCONF on a full disk.

@@ -17,8 +17,8 @@ import (
 var faultSeeds = flag.Int("fault-seeds", testenv.Size(3, 1000), "how many seeds TestOverlappingFaults runs")
 
 // hardSeeds always run. A master's disk hangs in the first, it restarts under appendfsync always in the
-// second, and it dies while a replica is down in the third.
-var hardSeeds = []int{32, 76, 82}
+// second, and it dies while a replica is down in the third. In the fourth, a replica misses its restart.
+var hardSeeds = []int{32, 76, 82, 89}
 
 // TestOverlappingFaults takes clusters of real servers through random faults, under the checks of a
 // faultLedger. A seed fixes the faults but not the order of goroutines, so a failure may need repeating:
@@ -106,6 +106,9 @@ func runFaults(t *testing.T, seed uint64) {
 		return r.ledger.last().at.After(r.ledger.excused.Add(maxPortOutage))
 	})
 	endCalls()
+	c.within(time.Minute, "failed rewrites are repeated", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.server().diskTrouble() != nil })
+	})
 	c.awaitAllUp()
 	c.within(time.Minute, "all nodes have the same keys", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return digest(n.server()) != digest(c.nodes[0].server()) })
