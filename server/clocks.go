@@ -29,7 +29,8 @@ func (s *Server) hearTime(nanos int64, clocks int) {
 	s.clock.HearCluster(nanos)
 	ahead := time.Duration(s.clock.Now() - nanos)
 	isOwnFault := s.clock.Offset().Abs() <= clock.Tolerance
-	if ahead <= clock.Tolerance || !isOwnFault || s.store.IsLoading() || s.isToFollow() ||
+	mayBeDelay := ahead <= clock.Tolerance+s.nodeTimeout()
+	if mayBeDelay || !isOwnFault || s.store.IsLoading() || s.isToFollow() ||
 		clocks < 3 && s.view.Load().Census.Own > 0 || s.hasKeys() {
 		return
 	}

@@ -23,6 +23,9 @@ const grumbleEvery = time.Minute
 func (g *grumble) Write(line []byte) (int, error) {
 	text := strings.TrimSuffix(string(line), "\n")
 	kind, _, _ := strings.Cut(text, "=")
+	if strings.Contains(text, `error="dial `) { // votes, entries and heartbeats all say that a node is down
+		kind = "dial"
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := bootTime()

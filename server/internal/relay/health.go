@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
@@ -28,7 +29,10 @@ type failure struct {
 // there is none, since clients wait for the new master here as well as anywhere.
 func (r *Relay) Obstacle() error {
 	f := r.failure.Load()
-	if f == nil || r.options.Map().IsMaster {
+	if f == nil {
+		return nil
+	}
+	if owner := r.options.Map().View.Owner(0); owner == nil || targetOf(owner) != f.master {
 		return nil
 	}
 	lasted, timeout := time.Since(f.since), r.nodeTimeout()
@@ -93,8 +97,9 @@ func (r *Relay) tryMaster(master *cluster.Node) error {
 		_ = link.Close() // the answer has come
 		return nil
 	}
-	// A master that is full answers, and no other node would do better.
-	if answer, _ := errors.AsType[peer.AnsweredError](err); answer == maxClientsReply {
+	// A master that is full answers, and no other node would do better. One whose version has no
+	// relays is replaced last in an upgrade, which must not wait for that.
+	if answer, _ := errors.AsType[peer.AnsweredError](err); answer == maxClientsReply || string(answer) == resp.WrongArity("cluster|bus") {
 		return nil
 	}
 	if ctx.Err() != nil {
