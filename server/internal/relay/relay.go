@@ -40,6 +40,7 @@ type Options struct {
 	Warn    func(format string, args ...any)
 	Map     func() Map
 	// HasRenewedWithin reports whether the master with that ID is known to have got a lease so recently.
+	// If it is nil, the relay connects to the master only for clients, and has no Obstacle.
 	HasRenewedWithin func(id string, span time.Duration) bool
 	// Serve takes over a connection on the master.
 	Serve func(conn net.Conn)
@@ -114,7 +115,9 @@ func (r *Relay) SetMaxBytes(bytes int64) {
 // Start begins to follow the master.
 func (r *Relay) Start() {
 	r.running.Go(r.watchRoute)
-	r.running.Go(r.watchHealth)
+	if r.options.HasRenewedWithin != nil {
+		r.running.Go(r.watchHealth)
+	}
 }
 
 // Stop begins to end all connections, and gives their last replies a short time.

@@ -52,7 +52,7 @@ func newFixture(t *testing.T, on network.Network) *fixture {
 		MaxConnections: func() int { return 100 },
 		MaxBytes:       2 * connectionBytes,
 	})
-	f.running.Go(f.watchRoute) // without watchHealth, each connection to the master is a client's
+	f.Start()
 	t.Cleanup(func() {
 		f.Stop()
 		f.Wait()
