@@ -71,7 +71,7 @@ func (d *jsonDecoder) value(t jsonToken, depth int) lua.LValue {
 		if t.kind == jsonObjectBegin {
 			return d.object(depth)
 		}
-		return d.array(depth)
+		return d.markedArray(depth)
 	}
 	d.unexpected("value", t)
 	return lua.LNil
@@ -103,7 +103,16 @@ func (d *jsonDecoder) object(depth int) lua.LValue {
 	}
 }
 
-func (d *jsonDecoder) array(depth int) lua.LValue {
+func (d *jsonDecoder) markedArray(depth int) lua.LValue {
+	table := d.array(depth)
+	if d.r.json.marksArrays {
+		d.r.shorten(d.L, table)
+		table.Metatable = d.r.sandbox.jsonArray
+	}
+	return table
+}
+
+func (d *jsonDecoder) array(depth int) *lua.LTable {
 	table := d.L.CreateTable(0, 0)
 	t := d.next()
 	if t.kind == jsonArrayEnd {

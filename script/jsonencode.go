@@ -45,7 +45,9 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 			raise(e.L, "Cannot serialise, excessive nesting (%d)", depth)
 		}
 		t := e.r.sandbox.real(v)
-		if n := e.arrayLength(v, t); n > 0 {
+		if e.isMarkedArray(t) {
+			e.array(t, tableLength(t), depth)
+		} else if n := e.arrayLength(v, t); n > 0 {
 			e.array(t, n, depth)
 		} else {
 			e.object(t, depth)
@@ -57,6 +59,11 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 		}
 		e.refuse(v, "type not supported")
 	}
+}
+
+func (e *jsonEncoder) isMarkedArray(t *lua.LTable) bool {
+	meta, hasMeta := t.Metatable.(*lua.LTable)
+	return hasMeta && lua.LVAsBool(e.r.sandbox.real(meta).RawGetString(jsonArrayMark))
 }
 
 // arrayLength is the largest key of a table whose keys are all positive integers, else 0.

@@ -21,6 +21,8 @@ func (r *Runtime) jsonFunctions() map[string]lua.LGFunction {
 		"encode_invalid_numbers": jsonSetting("encode_invalid_numbers", invalidSetting(&o.encodeInvalid)),
 		"decode_invalid_numbers": jsonSetting("decode_invalid_numbers", booleanSetting(&o.decodeInvalid)),
 		"new":                    r.jsonNew,
+
+		"decode_array_with_array_mt": jsonSetting("decode_array_with_array_mt", booleanSetting(&o.marksArrays)),
 	}
 }
 

@@ -11,7 +11,12 @@ type jsonOptions struct {
 	decodeMaxDepth int
 	digits         int
 	keepBuffer     bool
+	marksArrays    bool
 }
+
+// jsonArrayMark is the field of a metatable that makes cjson encode a table as an array, even an empty
+// one. Decoded arrays get it after cjson.decode_array_with_array_mt(true).
+const jsonArrayMark = "__is_cjson_array"
 
 // invalidNumbers says what becomes of infinities and NaN.
 type invalidNumbers int

@@ -43,11 +43,21 @@ func newSandbox(r *Runtime) *sandbox {
 	s.library("math", r.mathFunctions(), mathConstants)
 	s.library("coroutine", r.coroutineFunctions(), map[string]lua.LValue{"yield": L.NewFunctionFromProto(yieldCode)})
 	s.library("redis", r.redisFunctions(), redisConstants)
+	// Valkey's fields are only under its own name, so that a script which looks for them in redis
+	// does not take this server for a Valkey.
+	server := s.library("server", r.redisFunctions(), redisConstants)
+	server.RawSetString("SERVER_NAME", lua.LString("cellserver"))
+	server.RawSetString("VALKEY_VERSION", redisConstants["REDIS_VERSION"])
+	server.RawSetString("VALKEY_VERSION_NUM", redisConstants["REDIS_VERSION_NUM"])
+	s.library("os", map[string]lua.LGFunction{"clock": r.osClock}, nil)
 	s.library("bit", bitFunctions, nil)
 	s.library("struct", r.structFunctions(), nil)
 	s.library("cmsgpack", r.msgpackFunctions(), msgpackConstants)
 	json := s.library("cjson", r.jsonFunctions(), jsonConstants)
 	json.RawSetString("null", s.null)
+	jsonArray := L.NewTable()
+	jsonArray.RawSetString(jsonArrayMark, lua.LTrue)
+	s.jsonArray = s.freeze(jsonArray)
 	return s
 }
 

@@ -20,6 +20,8 @@ type sandbox struct {
 	missing *lua.LTable                 // metatable of _G, frozen
 	long    *lua.LTable                 // metatable of long tables
 
+	jsonArray *lua.LTable // metatable of decoded arrays, frozen: see jsonArrayMark
+
 	protected   *lua.LFunction // calls what is to be protected
 	protections []protection   // by how many are under way
 

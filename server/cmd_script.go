@@ -119,6 +119,9 @@ func (r *scriptRun) Log(level int, message string) {
 	}
 }
 
+// Uptime answers os.clock.
+func (r *scriptRun) Uptime() time.Duration { return r.loop.server.clock.Uptime() }
+
 // CheckACL answers redis.acl_check_cmd.
 func (r *scriptRun) CheckACL(words [][]byte) (allowed, known bool) {
 	cmd, err := r.loop.lookup(words)
