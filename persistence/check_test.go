@@ -177,7 +177,7 @@ func TestCheckManifest(t *testing.T) {
 		t.Error(reports, err)
 	}
 	putFile(t, at.FS, "appendonlydir", at.path("appendonly.aof.2.incr.aof"), respOf("SELECT 16", "SET b "+tat))
-	if c := checked(t, at.FS, at.path("appendonly.aof.2.incr.aof"), false); !strings.HasSuffix(c.String(), "0 entries, 1 commands: Data file was created with a Redis server configured to handle more than 16 databases") {
+	if c := checked(t, at.FS, at.path("appendonly.aof.2.incr.aof"), false); !strings.Contains(c.String(), "0 entries, 1 commands: Data file was created with a Redis server configured to handle more than 16 databases") {
 		t.Error(c.String())
 	}
 	if _, err := Check(at.FS, "absent", false, checkOptions); !errors.Is(err, fs.ErrNotExist) {

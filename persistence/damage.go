@@ -57,12 +57,13 @@ var errStrict = errors.New("strict-load refuses them")
 // errStrictCalls is the same for calls.
 var errStrictCalls = fmt.Errorf("it holds CL.THROTTLE commands of which nothing tells when they were made, and %w", errStrict)
 
-// A databasesError ends the load of a file that uses a database which does not exist here. Its words are Redis's, which also
+// A databasesError ends the load of a file that uses a database which does not exist here. Its first words are Redis's, which also
 // stops then. (In a log, Redis applies such commands to the previously selected database.)
 type databasesError struct{ databases int }
 
 func (e *databasesError) Error() string {
-	return fmt.Sprintf("Data file was created with a Redis server configured to handle more than %d databases", e.databases)
+	return fmt.Sprintf("Data file was created with a Redis server configured to handle more than %d databases. "+
+		"Raise the directive databases, which allows up to 16, or first move those keys at the server that wrote the file", e.databases)
 }
 
 // isRefusal reports whether an error is about the contents of a sound file, as opposed to damage.

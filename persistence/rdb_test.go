@@ -283,7 +283,7 @@ func TestReaderOfMoreDatabases(t *testing.T) {
 	} {
 		_, _, _, err := readAll(rdbFile(12, c.database, tat), RDBOptions{NowNanos: now, Databases: c.databases})
 		want := fmt.Sprintf("Data file was created with a Redis server configured to handle more than %d databases", c.databases)
-		if c.refused && (err == nil || err.Error() != want) || !c.refused && err != nil {
+		if c.refused && (err == nil || !strings.HasPrefix(err.Error(), want)) || !c.refused && err != nil {
 			t.Errorf("%q: %v", c.database, err)
 		}
 	}

@@ -91,6 +91,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 // acceptInProcess takes in a connection of the console, by the same rules as any other.
 func (s *Server) acceptInProcess(conn net.Conn) {
 	if c := s.newConn(netio.NewTransport(conn)); c != nil {
+		c.console = true
 		c.place()
 	}
 }

@@ -66,6 +66,7 @@ func (l *loop) denial(c *conn, cmd *operation, words [][]byte, context acl.Conte
 	denial := l.server.acl.Check(c.user, l.accessRequest(cmd, words))
 	if denial != nil {
 		l.logDenial(c, acl.LogEntry{Reason: denial.Reason, Context: context, Object: denial.Object, Username: c.user.Name()})
+		c.noteDenial(cmd, denial)
 	}
 	return denial
 }
@@ -85,6 +86,7 @@ func (l *loop) authenticate(c *conn, command []byte, name string, password []byt
 	user, err := l.server.acl.Authenticate(name, password)
 	if err != nil {
 		l.logDenial(c, acl.LogEntry{Reason: acl.DeniedAuth, Object: string(command), Username: name})
+		c.noteFailedLogin(name)
 		return err
 	}
 	c.user = user

@@ -38,7 +38,11 @@ func join(tables ...map[string]handler) map[string]handler {
 
 func onKeys(h keycmd.Handler) handler {
 	return handler{keyed: func(s *Server, c *call, w *resp.Writer) {
-		h(&s.keys, keycmd.Call{Command: &c.command.Command, Key: c.key, Args: c.args, NoTouch: c.conn != nil && c.conn.noTouch}, w)
+		call := keycmd.Call{Command: &c.command.Command, Key: c.key, Args: c.args}
+		if c.conn != nil {
+			call.NoTouch, call.Standalone = c.conn.noTouch, c.conn.standalone
+		}
+		h(&s.keys, call, w)
 	}}
 }
 

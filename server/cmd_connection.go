@@ -37,30 +37,13 @@ func quit(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	c.end()
 }
 
-func selectDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
-	db, err := l.server.keys.ParseDB(args[1])
-	if err != nil {
-		w.Error(err.Error())
-		return
-	}
-	if db != 0 && s.standalone {
-		w.Error(errOneDatabase)
-		return
-	}
-	if db != 0 && l.view != nil {
-		w.Error("ERR SELECT is not allowed in cluster mode")
-		return
-	}
-	s.db = db
-	w.OK()
-}
-
 const errNoPassword = argv.ReplyError("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 
 func auth(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	var err error
 	switch {
 	case len(args) == 2 && l.server.acl.Default().HasNoPassword():
+		c.noteFailedLogin(acl.DefaultUser)
 		err = errNoPassword
 	case len(args) == 2:
 		err = l.authenticate(c, args[0], acl.DefaultUser, args[1])

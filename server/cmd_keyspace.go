@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -72,22 +73,17 @@ func dbSize(l *loop, s *session, _ [][]byte, w *resp.Writer) {
 	w.Int(int64(total))
 }
 
-func flushDB(l *loop, s *session, args [][]byte, w *resp.Writer) { flush(l, args, w, []int{s.db}) }
+func flushDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
+	flush(l, args, w, func() { l.server.shards.Flush(s.db) })
+}
 
 func flushAll(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	var all []int
-	for db := range l.server.config().Databases {
-		all = append(all, db)
-	}
-	if l.server.config().ClusterEnabled {
-		all = all[:1] // Redis and earlier releases refuse a node's AOF that names any other
-	}
-	flush(l, args, w, all)
+	flush(l, args, w, l.server.flushAll)
 }
 
 // swapDB answers SWAPDB index index. Connections that have selected one of the two databases see the other's keys from then on.
-func swapDB(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	if l.view != nil {
+func swapDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
+	if l.view != nil && !s.standalone {
 		w.Error("ERR SWAPDB is not allowed in cluster mode")
 		return
 	}
@@ -103,6 +99,10 @@ func swapDB(l *loop, _ *session, args [][]byte, w *resp.Writer) {
 		return
 	case err != nil || err2 != nil:
 		w.Error(argv.ErrDBIndex.Error())
+		return
+	}
+	if err := cmp.Or(l.checkSelect(s, first), l.checkSelect(s, second)); err != nil {
+		w.Error(err.Error())
 		return
 	}
 	l.changeAll(w, func() { l.server.shards.Swap(first, second) })
@@ -121,16 +121,12 @@ func (l *loop) changeAll(w *resp.Writer, change func()) {
 }
 
 // flush answers FLUSHDB and FLUSHALL. ASYNC and SYNC are the same here, since neither takes time.
-func flush(l *loop, args [][]byte, w *resp.Writer, databases []int) {
+func flush(l *loop, args [][]byte, w *resp.Writer, empty func()) {
 	if len(args) > 2 || len(args) == 2 && !argv.Is(args[1], "ASYNC") && !argv.Is(args[1], "SYNC") {
 		w.Error(argv.ErrSyntax.Error())
 		return
 	}
-	l.changeAll(w, func() {
-		for _, db := range databases {
-			l.server.shards.Flush(db)
-		}
-	})
+	l.changeAll(w, empty)
 }
 
 // randomKey draws a shard in proportion to its number of keys, and then a key of that shard. If nearly all keys are dead, it

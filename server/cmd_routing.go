@@ -1,6 +1,9 @@
 package server
 
-import "github.com/cellserver/cellserver/resp"
+import (
+	"github.com/cellserver/cellserver/resp"
+	"github.com/cellserver/cellserver/server/internal/argv"
+)
 
 // This file has the commands by which a client of a cluster, or another node, says how its connection
 // is to be routed. The rest of CLUSTER is in package clustercmd.
@@ -20,8 +23,15 @@ func asking(_ *loop, s *session, _ [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-// clusterBus answers CLUSTER BUS, with which another node begins.
+// clusterBus answers CLUSTER BUS, with which another node begins. After CLUSTER BUS CONSOLE, the
+// connection is a client's again, which may select the databases of standalone-port.
 func clusterBus(l *loop, c *conn, args [][]byte, w *resp.Writer) {
+	if len(args) == 3 && argv.Is(args[2], "CONSOLE") {
+		l.resetConn(c) // which drops the node's login
+		c.console = true
+		w.OK()
+		return
+	}
 	if len(args) > 2 {
 		clusterBusRelay(l, c, args, w)
 		return

@@ -62,6 +62,7 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 	cmd, err := l.lookup(words)
 	switch {
 	case cmd == nil:
+		l.client.noteUnknownCommand(words)
 		return nil, argv.ReplyError(l.unknownInScript(words))
 	case !cmd.Takes(len(words)) && !cmd.Has(command.Module):
 		return nil, argv.ReplyError(errScriptArity)

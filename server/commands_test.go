@@ -381,7 +381,7 @@ func TestCommands(t *testing.T) {
 		serverFor := startForDialogues(t, configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
-				c, d := dial(t, serverFor(name)), d.applicable(t)
+				c := dial(t, serverFor(name))
 				c.run("FLUSHALL")
 				d.run(t, c)
 			})
@@ -396,7 +396,7 @@ func TestCommandsPipelined(t *testing.T) {
 		serverFor := startForDialogues(t, configure)
 		for name, d := range dialogues {
 			t.Run(name, func(t *testing.T) {
-				c, d := dial(t, serverFor(name)), d.applicable(t)
+				c := dial(t, serverFor(name))
 				c.run("FLUSHALL")
 				var all strings.Builder
 				for _, line := range d {

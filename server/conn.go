@@ -21,7 +21,7 @@ const (
 )
 
 // A conn is one client's connection. It belongs entirely to its loop, with two exceptions: a loop that executes one of its
-// calls reads version and noTouch, and a loop that holds all shards may read the connection and kill it.
+// calls reads version, noTouch and standalone, and a loop that holds all shards may read the connection and kill it.
 type conn struct {
 	session
 	profile

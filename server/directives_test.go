@@ -30,7 +30,7 @@ func TestFilesOfMoreDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		few.Databases = 8
-		if err := startFails(t, few); err == nil || !strings.HasSuffix(err.Error(), ": Data file was created with a Redis server configured to handle more than 8 databases") {
+		if err := startFails(t, few); err == nil || !strings.Contains(err.Error(), ": Data file was created with a Redis server configured to handle more than 8 databases. Raise") {
 			t.Errorf("appendonly %v: %v", appendOnly, err)
 		}
 		few.Databases = 9

@@ -168,6 +168,8 @@
 //	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
 //	clustering.go clustermap.go yield.go leaderreport.go complete.go carry.go busconn.go busreserve.go
 //	standalone.go standaloneconn.go         the port on which a cluster looks like one server
+//	databases.go                            who may use a database other than 0
+//	refusals.go                             reporting the clients that cannot work
 //
 // The commands are in cmd_*.go, and handlers.go lists them by name.
 package server

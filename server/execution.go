@@ -19,6 +19,7 @@ type session struct {
 	routing
 
 	standalone bool // the client has come to standalone-port, and sees no cluster
+	console    bool // the client is the console of this node or of another
 }
 
 // routing is what a client of a cluster has said about where its commands belong.

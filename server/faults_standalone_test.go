@@ -23,7 +23,12 @@ func (l *faultLedger) keepCallingPort(ctx context.Context, n *testNode) {
 			continue
 		}
 		context.AfterFunc(ctx, func() { conn.Close() })
-		for in := bufio.NewReader(conn); ; time.Sleep(pause) {
+		in := bufio.NewReader(conn)
+		_, _ = io.WriteString(conn, "SELECT 1\r\n")
+		if reply, err := readReply(in); err == nil && reply != "OK" {
+			l.recordPort(n, reply)
+		}
+		for ; ; time.Sleep(pause) {
 			_, _ = io.WriteString(conn, "CL.MTHROTTLE a 999 1000 1 1 b 999 1000 1 1\r\n")
 			reply, err := readReply(in)
 			if err != nil {

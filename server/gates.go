@@ -120,6 +120,7 @@ func judgeAccess(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
 	switch by {
 	case asGiven, asQueued:
 		if c.mustAuthenticate() && !cmd.Has(command.NoAuth) {
+			c.noteMissingLogin(cmd)
 			return errNoAuth
 		}
 		if by == asQueued {

@@ -106,6 +106,8 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 	if cmd != nil {
 		c.last = cmd
 		c.tracking.endCaching(cmd)
+	} else {
+		c.noteUnknownCommand(words)
 	}
 	l.asked = c.asking || c.multi != nil && c.multi.asked || cmd != nil && cmd.Has(command.Asking)
 	if err == nil && !(short && l.server.short.passesOpenGates(cmd) && l.view == nil && c.user.Unrestricted()) {

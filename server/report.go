@@ -109,6 +109,7 @@ func (s *Server) reportState() metrics.State {
 		ChangesRefused: s.diskTrouble() != nil,
 		BudgetsAtRisk:  s.durability.AtRisk(),
 		EventsLost:     s.pubsub.lost.Load(),
+		Refusals:       s.refusals.Counts(),
 		View:           s.view.Load(),
 
 		StandaloneServed: s.standalone.served.Load(),

@@ -22,6 +22,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/passwords"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/refusals"
 	"github.com/cellserver/cellserver/server/internal/sockmem"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -84,6 +85,7 @@ type entrance struct {
 	acceptor     *netio.Acceptor
 	standalone   standalonePort
 	resting      listen.RestLog
+	refusals     refusals.Watch
 	acceptFailed error // read when the loops have ended
 	nextID       atomic.Int64
 	clientIDs    clientIDs

@@ -115,6 +115,9 @@ var errSecondMaster = errors.New("a second master would cut off the clients of s
 
 // checkSlotMove refuses to move slots while plain clients depend on there being one master.
 func (s *Server) checkSlotMove() error {
+	if err := s.checkOtherDatabases(); err != nil {
+		return err
+	}
 	census := s.view.Load().Census
 	if census.Owners == 1 && census.Assigned == slot.Count && (s.config().HasStandalonePort() || s.standalone.served.Load() > 0) {
 		return errSecondMaster

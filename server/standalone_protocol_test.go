@@ -2,7 +2,6 @@ package server
 
 import (
 	"net"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -94,16 +93,4 @@ func startRelay(t testing.TB, s *Server) {
 		r.Abort()
 		r.Wait()
 	})
-}
-
-var otherDatabase = regexp.MustCompile(`^(SELECT [1-9]|SWAPDB |COPY .* DB 1$)`)
-
-// applicable returns the dialogue, but through a relay only up to its first use of another database.
-func (d dialogue) applicable(t *testing.T) dialogue {
-	for i, line := range d {
-		if isThroughRelay(t) && otherDatabase.MatchString(line.command) {
-			return d[:i]
-		}
-	}
-	return d
 }

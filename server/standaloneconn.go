@@ -23,11 +23,7 @@ const (
 	relayedRemote        // for any other
 )
 
-const (
-	errOneDatabase = "ERR standalone-port has only database 0, since it leads to a cluster. " +
-		"Set the client's database to 0, and use a key prefix instead"
-	errStandaloneSync = argv.ReplyError("ERR standalone-port does not replicate. Connect to the master's ordinary port")
-)
+const errStandaloneSync = argv.ReplyError("ERR standalone-port does not replicate. Connect to the master's ordinary port")
 
 // clusterBusRelay answers a relay.Request.
 func clusterBusRelay(l *loop, c *conn, args [][]byte, w *resp.Writer) {

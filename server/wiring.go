@@ -110,11 +110,12 @@ func (s *Server) makeNode() *clustercmd.Node {
 			link := s.status().link
 			return link != nil, link != nil && link.IsUp()
 		},
-		ShowMap: s.showMap,
-		CatchUp: s.follower.CatchUp,
+		ShowMap:             s.showMap,
+		CatchUp:             s.follower.CatchUp,
+		CheckOtherDatabases: s.checkOtherDatabases,
 		Flush: func() {
 			s.shards.ExclusivelyAll(waitForShard, func() {
-				s.shards.Flush(0)
+				s.flushAll()
 				s.shards.HandOver(s.clock.Now())
 			})
 		},

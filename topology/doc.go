@@ -48,7 +48,7 @@
 //	bus.go cargo.go connections.go   what nodes say to each other
 //	handshake.go dial.go addressbook.go discover.go
 //	                                 finding a node, and checking which one was reached
-//	digests.go                       comparing the nodes' configuration
+//	digests.go versions.go           comparing the nodes' configuration and releases
 //	member.go                        what a node knows
 //	publish.go change.go give.go progress.go jobs.go lease.go handover.go meet.go leave.go
 //	                                 changes; slots move; the right to decide; coming together and parting

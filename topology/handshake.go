@@ -20,10 +20,14 @@ import (
 //	1  Release 0.2.0. It sends no greeting, and answers Hello with its node ID alone.
 //	2  Greetings, Raft on the greeted connection, address lists and recovery.
 //	3  Cargo with strings.
-const busVersion = 3
+//	4  Release 0.8.0, whose nodes keep all databases. It adds no request.
+const busVersion = 4
 
 // stringsVersion is the first version that knows Cargo.Strings.
 const stringsVersion = 3
+
+// databasesVersion is the first version whose nodes load and serve other databases than 0.
+const databasesVersion = 4
 
 // A greeting says who is at one end of a connection. A peer of version 1 has only Node.ID.
 type greeting struct {
@@ -106,6 +110,7 @@ func (m *Member) answerHello(conn net.Conn, peer *greeting, q *request) *answer 
 // which would otherwise each have to time out if the old address drops packets.
 func (m *Member) notePeer(conn *knownConn, peer *greeting) {
 	m.book.set(peer.Node)
+	m.versions.Store(peer.Node.ID, peer.Version)
 	for _, stale := range conn.identify(peer.Node.ID, peer.Process) {
 		_ = stale.Close()
 	}

@@ -76,6 +76,7 @@ type Member struct {
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
 
+	versions  sync.Map // the bus version in each node's last greeting, by ID
 	briefings briefings
 	pauses    atomic.Uint64 // grows with each pause for a replica; see resumeLater
 

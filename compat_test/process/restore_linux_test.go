@@ -202,7 +202,7 @@ func TestRestoreIntoCluster(t *testing.T) {
 	want(1, "keys may be missing")
 	replica.Await(t, "state=online", "INFO", "replication")
 	wantRestore(t, url, backup, 0, "restored 1500 keys")
-	wantRestore(t, url, backupOf(t, 5, 0, 1), 1, "restored 5 keys, but not the 5 in other databases: a cluster has only database 0")
+	wantRestore(t, url, backupOf(t, 5, 0, 1), 1, "restored 5 keys, but not the 5 in other databases: a cluster's ordinary port has only database 0")
 
 	for i, master := range []*harness.StoreNode{replica, s[1], s[2]} {
 		if got := master.Do(t, "CL.RELEASE", "{"+ids[i]+"}exports", "job"); got != "1" {

@@ -68,6 +68,16 @@ groups:
           why: These clients get no decisions, even if the master is healthy.
           todo: The node's log has the error, and docs/operate/high-availability.md says what to do about each.
 
+      # One refused SELECT counts, since that client may go on in database 0. Others have to recur, unlike a typing error.
+      - alert: CellserverRefusesClients
+        expr: increase(cellserver_commands_refused_total{reason="database"}[30m]) > 0 or increase(cellserver_commands_refused_total[4m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a client's commands: {{ $labels.reason }}"
+          why: Many limiters swallow the error, and then let every request pass.
+          todo: Search the log for "Refused the client". Each line names the client and the remedy.
+
       - alert: CellserverRefusesChanges
         expr: cellserver_changes_refused == 1
         for: 30s

@@ -11,6 +11,8 @@ tests:
       - {series: 'cellserver_clock_offset_seconds{instance="bad"}', values: '-86400x60'}
       - {series: 'cellserver_stalls_total{instance="bad"}', values: '0x45 1x15'}
       - {series: 'cellserver_relay_refused_total{instance="bad",reason="full"}', values: '0+1x60'}
+      - {series: 'cellserver_commands_refused_total{instance="bad",reason="database"}', values: '0x20 1x40'}
+      - {series: 'cellserver_commands_refused_total{instance="bad",reason="permission"}', values: '0+1x60'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -46,6 +48,7 @@ tests:
       - {series: 'cellserver_clock_offset_seconds{instance="good"}', values: '0.3x60'}
       - {series: 'cellserver_stalls_total{instance="good"}', values: '1x60'}
       - {series: 'cellserver_relay_refused_total{instance="good",reason="full"}', values: '3x60'}
+      - {series: 'cellserver_commands_refused_total{instance="good",reason="unknown_command"}', values: '0x38 1x22'}
       - {series: 'cellserver_changes_refused{instance="good"}', values: '0x60'}
       - {series: 'cellserver_snapshot_failed{instance="good"}', values: '0x60'}
       - {series: 'cellserver_log_failed{instance="good"}', values: '0x60'}
@@ -84,6 +87,7 @@ tests:
           - {labels: '{alertname="CellserverStalled", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverClockDiffers", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRelayRefuses", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverRefusesClients", instance="bad"}', value: 2}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverLogFails", instance="bad"}', value: 1}

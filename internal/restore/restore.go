@@ -72,7 +72,8 @@ func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.
 	case err != nil:
 		return fmt.Errorf("keys may be missing: %w", err)
 	case otherDatabases > 0:
-		return fmt.Errorf("restored %d keys, but not the %d in other databases: a cluster has only database 0, and a single server at most 0 to %d",
+		return fmt.Errorf("restored %d keys, but not the %d in other databases: a cluster's ordinary port has only database 0. "+
+			"Its standalone-port and a single server have at most 0 to %d",
 			s.restored, otherDatabases, engine.Databases-1)
 	case usable == 0:
 		return errors.New("nothing was restored: the backup has no limits or strings")

@@ -6,6 +6,7 @@ import (
 	"net"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
@@ -112,6 +113,10 @@ func clusterAddSlots(c Call, args [][]byte, w *resp.Writer) {
 }
 
 func clusterDelSlots(c Call, args [][]byte, w *resp.Writer) {
+	if err := c.Node.CheckOtherDatabases(); err != nil {
+		w.Error("ERR Slots cannot be given up: " + err.Error())
+		return
+	}
 	c.changeSlots(args, w, cluster.DelSlots)
 }
 
@@ -143,8 +148,8 @@ func clusterFlushSlots(c Call, args [][]byte, w *resp.Writer) {
 func (c Call) hasKeys() (has bool) {
 	shards := c.Node.Shards
 	c.Caller.Exclusively(shards.All(), func() {
-		for _, i := range shards.All() {
-			has = has || shards.At(i).Engine().Len(0) > 0
+		for db := range engine.Databases {
+			has = has || shards.Len(db) > 0
 		}
 	})
 	return has

@@ -31,6 +31,8 @@ type Node struct {
 	CatchUp func(ctx context.Context, end topology.Ending) error
 	// Flush deletes all keys.
 	Flush func()
+	// CheckOtherDatabases returns an error if the node has keys that need it to own all slots.
+	CheckOtherDatabases func() error
 }
 
 // A Caller is the client that has sent a command. Work in the background must not use it.

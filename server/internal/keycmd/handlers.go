@@ -14,6 +14,8 @@ type Env struct {
 	Shards *shard.Set
 	Config func() *config.Config
 	Events *notify.Notifier
+	// CheckDatabase returns why a client of standalone-port may not use a database, or nil.
+	CheckDatabase func(db int) error
 }
 
 // A Call is one command. It is passed by value, because a pointer would escape to the heap.
@@ -22,6 +24,8 @@ type Call struct {
 	Key     engine.Key // the first one, in the client's database
 	Args    [][]byte   // all words; their number fits the command's arity
 	NoTouch bool       // CLIENT NO-TOUCH: reading a key does not count as a use of it
+
+	Standalone bool // the client has come to standalone-port
 }
 
 // A Handler appends exactly one reply. The caller has the shards of all the call's keys.

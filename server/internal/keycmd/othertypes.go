@@ -32,10 +32,18 @@ var otherTypes = []struct {
 // that name on hashes, sorted sets, lists or sets. The error begins as before, for programs that
 // match on it.
 func WithAdvice(unknown string, name []byte) string {
-	for _, t := range otherTypes {
-		if slices.ContainsFunc(t.commands, func(command string) bool { return argv.Is(name, command) }) {
-			return strings.TrimSuffix(unknown, " ") + " - " + t.advice
-		}
+	if advice := Advice(name); advice != "" {
+		return strings.TrimSuffix(unknown, " ") + " - " + advice
 	}
 	return unknown
+}
+
+// Advice returns what WithAdvice adds, or "".
+func Advice(name []byte) string {
+	for _, t := range otherTypes {
+		if slices.ContainsFunc(t.commands, func(command string) bool { return argv.Is(name, command) }) {
+			return t.advice
+		}
+	}
+	return ""
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/refusals"
 	"github.com/cellserver/cellserver/server/internal/relay"
 	"github.com/cellserver/cellserver/server/internal/storage"
 )
@@ -31,6 +32,7 @@ type State struct {
 	BudgetsAtRisk  bool // see package durability
 	Stalls         int64
 	EventsLost     int64
+	Refusals       refusals.Counts
 
 	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning
 	MayDecide   bool

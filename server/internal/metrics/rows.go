@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/info"
+	"github.com/cellserver/cellserver/server/internal/refusals"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
@@ -161,6 +162,11 @@ var clientMetrics = []metricRow{
 		strangers := s.connections.Protected
 		tell(float64(strangers), "protected-mode")
 		tell(float64(max(0, s.connections.Rejected-strangers)), "maxclients")
+	}},
+	{"cellserver_commands_refused_total", "Commands of misconfigured clients, by reason: database, unknown_command, permission or login.", counter, "reason", func(s *scrape, _ *stats.Totals, tell tell) {
+		for reason, count := range s.state.Refusals {
+			tell(float64(count), refusals.Reason(reason).String())
+		}
 	}},
 	{"cellserver_connections_closed_total", "Connections closed to protect others, by the directive that asked for it.", counter, "reason", func(_ *scrape, t *stats.Totals, tell tell) {
 		tell(float64(t.QueryLimitCloses), "client-query-buffer-limit")

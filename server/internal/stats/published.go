@@ -102,11 +102,18 @@ func (p *Published) SparedBytes(expiringOnly bool) int64 {
 	return p.permitBytes.Load()
 }
 
-// HasKeys reports whether database 0 has any entry.
+// HasKeys reports whether any database has an entry.
 func (p *Published) HasKeys() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.shard.keys[0] > 0
+	return p.shard.keys != [engine.Databases]int{}
+}
+
+// HasKeysIn reports whether a database has an entry.
+func (p *Published) HasKeysIn(db int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.shard.keys[db] > 0
 }
 
 // HasAssignments reports whether the shard had any at the last tick. It has no count of them, so after

@@ -56,3 +56,11 @@ func (l *load) adviseOnDamage(err error) error {
 	}
 	return fmt.Errorf("%w. %s", err, advice)
 }
+
+// warnOfOtherDatabases logs the keys that a node has loaded, and that none of its ports serves.
+func (l *load) warnOfOtherDatabases() {
+	if others := l.keys() - l.data.Len(0); others > 0 && l.config.ClusterEnabled && !l.config.HasStandalonePort() {
+		l.store.Log.Warning("%d keys are in other databases than 0, which a cluster serves only on standalone-port. "+
+			"Set that port on all nodes, and keep to one master", others)
+	}
+}

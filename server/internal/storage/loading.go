@@ -68,9 +68,6 @@ func newLoad(s *Store) *load {
 		Progress:    l.progress,
 	}
 	l.data.LimitsOnly = l.config.LimitsOnly
-	if l.config.ClusterEnabled {
-		l.options.Databases = 1 // no client could select another
-	}
 	return l
 }
 
@@ -99,6 +96,7 @@ func (l *load) run() (*persistence.Log, error) {
 			return nil, err
 		}
 	}
+	l.warnOfOtherDatabases()
 	l.finish(found)
 	if l.config.ClusterEnabled {
 		l.store.Stream.SetRevision(found.Revision)

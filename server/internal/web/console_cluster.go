@@ -13,6 +13,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
 // This file follows MOVED and ASK for the console. A command goes only to a node of this node's map,
@@ -98,8 +99,13 @@ type nodeClient struct {
 	err    error
 }
 
+type nodeDatabase struct {
+	node string // its ID
+	db   int
+}
+
 // doAt pipelines commands to a node, or to this server if node is nil. A session connects to each node
-// at most once.
+// at most once for each database.
 func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string) []result {
 	if node == nil {
 		return s.client.doAll(commands)
@@ -107,10 +113,10 @@ func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string)
 	if self := p.View().Self; self != nil && self.ID == node.ID {
 		return s.client.doAll(commands)
 	}
-	other, found := s.others[node.ID]
+	other, found := s.others[nodeDatabase{node.ID, s.db}]
 	if !found {
 		other.client, other.err = p.dial(s, node)
-		s.others[node.ID] = other
+		s.others[nodeDatabase{node.ID, s.db}] = other
 	}
 	if other.err != nil {
 		return slices.Repeat([]result{{err: other.err}}, len(commands))
@@ -118,8 +124,8 @@ func (p *Port) doAt(s *consoleSession, node *cluster.Node, commands ...[]string)
 	return other.client.doAll(commands)
 }
 
-// dial connects to another node as the session's user. A client that comes with an error must be closed
-// too.
+// dial connects to another node as the session's user, in the session's database. A client that comes
+// with an error must be closed too.
 func (p *Port) dial(s *consoleSession, node *cluster.Node) (*consoleClient, error) {
 	ctx, cancel := context.WithDeadline(context.Background(), s.client.deadline)
 	defer cancel()
@@ -128,10 +134,28 @@ func (p *Port) dial(s *consoleSession, node *cluster.Node) (*consoleClient, erro
 		return nil, err
 	}
 	client, err := newConsoleClient(conn, s.client.deadline)
-	if err = cmp.Or(err, s.mayUse(conn)); err == nil && s.password != "" {
+	err = cmp.Or(err, s.mayUse(conn))
+	if err == nil && s.db != 0 {
+		err = p.introduce(client)
+	}
+	if err == nil && s.password != "" {
 		err = client.authenticate(s.user, s.password)
 	}
+	if err == nil && s.db != 0 {
+		_, err = client.do("SELECT", strconv.Itoa(s.db))
+	}
 	return client, err
+}
+
+// introduce tells another node that a connection to its ordinary port is a console's, which may select
+// a database. That takes this node's login, which the other drops as it answers.
+func (p *Port) introduce(client *consoleClient) error {
+	config := p.Config()
+	err := peer.LogIn(client, client.in, config.MasterUser, config.MasterAuth)
+	if err == nil {
+		_, err = peer.Exchange(client, client.in, "CLUSTER", "BUS", "CONSOLE")
+	}
+	return err
 }
 
 var (

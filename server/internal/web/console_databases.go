@@ -2,8 +2,10 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/engine"
@@ -40,7 +42,11 @@ func (p *Port) inEachDatabase(s *consoleSession, selected int, visit func(db int
 			skipped = append(skipped, db)
 			continue
 		}
-		if _, err := s.client.do(words...); err != nil {
+		err := s.selectDB(db)
+		if refusal, _ := errors.AsType[errorReply](err); strings.HasPrefix(string(refusal), "ERR ") && p.View() != nil {
+			continue // no client of this cluster can use the database any more
+		}
+		if err != nil {
 			return nil, err
 		}
 		if err := visit(db); err != nil {

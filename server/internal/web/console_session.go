@@ -41,7 +41,8 @@ func (sessionOptions) check() error              { return nil }
 // A consoleSession is the connection on which one request of a browser runs.
 type consoleSession struct {
 	client         *consoleClient
-	others         map[string]nodeClient // by the node's ID
+	others         map[nodeDatabase]nodeClient
+	db             int // that client has selected
 	browser        net.Addr
 	user, password string
 	verified       bool // the user has a password, and it is this one
@@ -56,9 +57,17 @@ func (s *consoleSession) close() {
 	}
 }
 
+func (s *consoleSession) selectDB(db int) error {
+	_, err := s.client.do("SELECT", strconv.Itoa(db))
+	if err == nil {
+		s.db = db
+	}
+	return err
+}
+
 // inSession signs in for a request, and calls use unless that fails.
 func (p *Port) inSession(r *http.Request, o sessionOptions, use func(*consoleSession) error) (err error) {
-	s := &consoleSession{user: cmp.Or(o.User, "default"), password: o.Password, others: map[string]nodeClient{}}
+	s := &consoleSession{user: cmp.Or(o.User, "default"), password: o.Password, others: map[nodeDatabase]nodeClient{}}
 	if s.browser, err = net.ResolveTCPAddr("tcp", r.RemoteAddr); err != nil {
 		return err
 	}
@@ -91,7 +100,7 @@ func (p *Port) inSession(r *http.Request, o sessionOptions, use func(*consoleSes
 		return fmt.Errorf("%w, and this user has none", needsPassword)
 	}
 	if o.DB != 0 { // so that a user of database 0 needs no right to SELECT
-		if _, err := s.client.do("SELECT", strconv.Itoa(o.DB)); err != nil {
+		if err := s.selectDB(o.DB); err != nil {
 			return err
 		}
 	}
