@@ -81,13 +81,17 @@ func TestCounterLibraries(t *testing.T) {
 			for _, argument := range language.arguments {
 				t.Run(argument, func(t *testing.T) {
 					t.Parallel()
-					steps, stderr, err := runClient(t, startForClient(t, access{}), append(slices.Clone(program), argument))
-					if err != nil || !slices.Equal(steps, counterSteps) {
-						t.Errorf("%v after the steps %q\n%s", err, steps, stderr)
-					}
+					testCounters(t, startForClient(t, access{}), append(slices.Clone(program), argument))
 				})
 			}
 		})
+	}
+}
+
+func testCounters(t *testing.T, server restartable, program []string, environment ...string) {
+	steps, stderr, err := runClient(t, server, program, environment...)
+	if err != nil || !slices.Equal(steps, counterSteps) {
+		t.Errorf("%v after the steps %q\n%s", err, steps, stderr)
 	}
 }
 

@@ -53,6 +53,7 @@ var languages = []language{
 		libraries: []library{
 			{name: "redis-py", version: "8.1.0", pin: "redis==", resp3: true},
 			{name: "redis-py-asyncio", version: "8.1.0", pin: "redis==", resp3: true},
+			{name: "valkey-glide", version: "2.6.0", pin: "valkey-glide-sync==", resp3: true},
 		},
 	},
 	{
@@ -115,7 +116,7 @@ func TestClientLibraries(t *testing.T) {
 				for _, access := range library.accesses(files, appRules) {
 					t.Run(library.name+"/"+access.name, func(t *testing.T) {
 						t.Parallel()
-						testClient(t, append(slices.Clone(program), library.name), access, language.limits)
+						testClient(t, startForClient(t, access), append(slices.Clone(program), library.name), access.client, language.limits)
 					})
 				}
 			}
@@ -197,32 +198,38 @@ func (l library) accesses(files harness.Certificates, appRules []string) []acces
 // clientPatience is how long a program may take, even if it has to start Java on a busy machine.
 const clientPatience = 2 * time.Minute
 
-// testClient runs a client's program against its own server, which it restarts when the program asks for it. limits says that
+// testClient runs a client's program against a server, which it restarts when the program asks for it. limits says that
 // the program knows that step; it takes it unless the server is a reference.
-func testClient(t *testing.T, program []string, access access, limits bool) {
-	environment, wanted := slices.Clone(access.client), slices.Clone(clientSteps)
+func testClient(t *testing.T, server restartable, program, environment []string, limits bool) {
+	environment, wanted := slices.Clone(environment), slices.Clone(clientSteps)
 	if limits && os.Getenv("CELLSERVER_REFERENCE") == "" {
 		environment = append(environment, "CELLSERVER_LIMITS=limits.txt")
 	} else {
 		wanted = slices.DeleteFunc(wanted, func(step string) bool { return step == "ok limits" })
 	}
-	steps, stderr, err := runClient(t, startForClient(t, access), program, environment...)
+	steps, stderr, err := runClient(t, server, program, environment...)
 	if err != nil || !slices.Equal(steps, wanted) {
 		t.Errorf("%v after the steps %q\n%s", err, steps, stderr)
 	}
 }
 
+// A restartable is the server or the cluster that a program talks to.
+type restartable interface {
+	clientAddress() string
+	restart()
+}
+
 // runClient runs a program to its end, and restarts the server when the program asks for it. It returns the lines of its
 // standard output, its standard error, and how it ended.
-func runClient(t *testing.T, server *clientServer, program []string, environment ...string) (steps []string, stderr string, err error) {
+func runClient(t *testing.T, server restartable, program []string, environment ...string) (steps []string, stderr string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), clientPatience)
 	defer cancel()
 	command := testenv.CommandContext(ctx, program[0], program[1:]...)
-	host, port, err := net.SplitHostPort(server.address)
+	host, port, err := net.SplitHostPort(server.clientAddress())
 	if err != nil {
 		t.Fatal(err)
 	}
-	command.Env = append(os.Environ(), "CELLSERVER_HOST="+host, "CELLSERVER_PORT="+port)
+	command.Env = append(os.Environ(), "CELLSERVER_HOST="+host, "CELLSERVER_PORT="+port, "CELLSERVER_URL=redis://"+server.clientAddress())
 	command.Env = append(command.Env, environment...)
 	var errorOutput strings.Builder
 	command.Stderr = &errorOutput

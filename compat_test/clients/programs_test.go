@@ -158,6 +158,8 @@ func (s *clientServer) stop() {
 	<-s.ended
 }
 
+func (s *clientServer) clientAddress() string { return s.address }
+
 func (s *clientServer) restart() {
 	s.t.Helper()
 	s.stop()

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -28,6 +30,7 @@ type portCluster struct {
 	t         *testing.T
 	nodes     []*portNode
 	arguments []string
+	password  string // of the default user
 	balancers atomic.Int64
 }
 
@@ -39,17 +42,22 @@ type portNode struct {
 	unlisted                    atomic.Bool // it gets no new connections, like a pod that is not ready
 }
 
-// startPortCluster runs oldPrograms on the first nodes.
-func startPortCluster(t *testing.T, oldPrograms ...string) *portCluster {
-	c := &portCluster{t: t}
-	var addresses []string
-	for i := range clusterSize {
+// newPortCluster starts no node yet. It also returns the addresses of their ordinary ports.
+func newPortCluster(t *testing.T) (c *portCluster, addresses []string) {
+	c = &portCluster{t: t}
+	for range clusterSize {
 		n := &portNode{folder: t.TempDir(), standalonePort: testenv.FreePort(t), metricsPort: testenv.FreePort(t)}
 		n.Port = testenv.FreePort(t)
-		if i < len(oldPrograms) {
-			n.oldProgram = oldPrograms[i]
-		}
 		c.nodes, addresses = append(c.nodes, n), append(addresses, testenv.Address(n.Port))
+	}
+	return c, addresses
+}
+
+// startPortCluster runs oldPrograms on the first nodes.
+func startPortCluster(t *testing.T, oldPrograms ...string) *portCluster {
+	c, addresses := newPortCluster(t)
+	for i, program := range oldPrograms {
+		c.nodes[i].oldProgram = program
 	}
 	policies := filepath.Join(t.TempDir(), "policies.conf")
 	harness.WriteText(t, policies, portPolicies)
@@ -82,7 +90,7 @@ func (c *portCluster) start(n *portNode) {
 		program, arguments = harness.Binary(t, false), append(arguments, "--standalone-port", fmt.Sprint(n.standalonePort))
 	}
 	p := harness.LaunchCommand(t, testenv.Command(program, arguments...), n.Port)
-	n.Process, n.Client = p, harness.GoRedis(t, p, nil)
+	n.Process, n.Client = p, harness.GoRedis(t, p, func(o *redis.Options) { o.Password = c.password })
 	t.Cleanup(func() {
 		if t.Failed() {
 			p.Kill()

@@ -225,7 +225,12 @@ descriptors:
 }
 
 func (s userStore) wantLimited(t *testing.T) {
-	everyone := []string{"FLUSHALL", "CLIENT PAUSE 1", "CLIENT KILL ID 0", "CONFIG GET dir", "CL.POLICY LOAD", "SET cl:{acme} x", "DEL cl:{acme}"}
+	everyone := []string{
+		"FLUSHALL", "CLIENT PAUSE 1", "CLIENT KILL ID 0", "CONFIG GET dir", "CL.POLICY LOAD", "SET cl:{acme} x", "DEL cl:{acme}",
+		"CONFIG SET maxmemory 1", "ACL SETUSER app +@all", "FLUSHDB", "SWAPDB 0 1", "KEYS *", "SUBSCRIBE __cell@0__:denied",
+		"GET cl:{acme}", "MSET {acme} x cl:{acme} x", "GETDEL cl:{acme}", "UNLINK cl:{acme}", "PEXPIRE cl:{acme} 1",
+		"RENAME {acme} cl:{acme}", "MOVE cl:{acme} 1", "PUBLISH __Booksleeve_MasterChanged x",
+	}
 	for user, own := range map[string][]string{
 		"app":      {"CL.ASSIGN acme PLAN pro", "CL.UNASSIGN acme BLOCK", "CL.SCAN 0"},
 		"support":  {"CL.CHARGE acme tokens 1", "EVAL return 0"},

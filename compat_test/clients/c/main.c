@@ -62,6 +62,8 @@ static void authenticate(void) {
     const char *user = getenv("CELLSERVER_USER"), *password = getenv("CELLSERVER_PASSWORD");
     if (user) freeReplyObject(want(REDIS_REPLY_STATUS, redisCommand(context, "AUTH %s %s", user, password)));
     else if (password) freeReplyObject(want(REDIS_REPLY_STATUS, redisCommand(context, "AUTH %s", password)));
+    const char *db = getenv("CELLSERVER_DB");
+    if (db) freeReplyObject(want(REDIS_REPLY_STATUS, redisCommand(context, "SELECT %s", db)));
 }
 
 static void connect_and_ping(void) {

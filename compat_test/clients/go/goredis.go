@@ -14,7 +14,7 @@ type goRedis struct {
 
 func newGoRedis(encryption *tls.Config) library {
 	options := &redis.Options{
-		Addr: address(), Username: user(), Password: password(), TLSConfig: encryption, Protocol: protocol(),
+		Addr: address(), DB: database(), Username: user(), Password: password(), TLSConfig: encryption, Protocol: protocol(),
 	}
 	return goRedis{redis.NewClient(options), redis.NewScript(script)}
 }

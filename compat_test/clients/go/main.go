@@ -193,6 +193,11 @@ func user() string { return os.Getenv("CELLSERVER_USER") }
 
 func password() string { return os.Getenv("CELLSERVER_PASSWORD") }
 
+func database() int {
+	db, _ := strconv.Atoi(os.Getenv("CELLSERVER_DB"))
+	return db
+}
+
 // protocol is the version of RESP to use, or 0 for the library's default.
 func protocol() int {
 	version, _ := strconv.Atoi(os.Getenv("CELLSERVER_RESP"))

@@ -15,7 +15,7 @@ type redigo struct {
 func newRedigo(encryption *tls.Config) library {
 	dial := func(ctx context.Context) (redis.Conn, error) {
 		return redis.DialContext(ctx, "tcp", address(), redis.DialUsername(user()), redis.DialPassword(password()),
-			redis.DialUseTLS(encryption != nil), redis.DialTLSConfig(encryption))
+			redis.DialDatabase(database()), redis.DialUseTLS(encryption != nil), redis.DialTLSConfig(encryption))
 	}
 	return redigo{&redis.Pool{DialContext: dial, MaxIdle: 1}, redis.NewScript(1, script)}
 }

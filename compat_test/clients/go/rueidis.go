@@ -18,7 +18,7 @@ func newRueidis(encryption *tls.Config) (library, error) {
 	resp2 := protocol() == 2
 	client, err := rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{address()}, Username: user(), Password: password(), TLSConfig: encryption,
-		AlwaysRESP2: resp2, DisableCache: resp2,
+		SelectDB: database(), AlwaysRESP2: resp2, DisableCache: resp2,
 	})
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ final class JedisLibrary implements Library {
 
     JedisLibrary() throws Exception {
         DefaultJedisClientConfig.Builder config =
-                DefaultJedisClientConfig.builder().user(Settings.USER).password(Settings.PASSWORD);
+                DefaultJedisClientConfig.builder().user(Settings.USER).password(Settings.PASSWORD).database(Settings.DATABASE);
         if (Settings.PROTOCOL != null) {
             config.protocol(Settings.PROTOCOL.equals("3") ? RedisProtocol.RESP3 : RedisProtocol.RESP2);
         }

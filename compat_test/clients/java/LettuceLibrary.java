@@ -33,7 +33,7 @@ final class LettuceLibrary implements Library {
     private final RedisCommands<String, String> sync;
 
     LettuceLibrary() {
-        RedisURI.Builder address = RedisURI.builder().withHost(Settings.HOST).withPort(Settings.PORT);
+        RedisURI.Builder address = RedisURI.builder().withHost(Settings.HOST).withPort(Settings.PORT).withDatabase(Settings.DATABASE);
         if (Settings.USER != null) {
             address.withAuthentication(Settings.USER, Settings.PASSWORD);
         } else if (Settings.PASSWORD != null) {

@@ -23,7 +23,7 @@ final class RedissonLibrary implements Library {
             config.setSslTrustManagerFactory(Settings.trust());
         }
         String scheme = Settings.AUTHORITY == null ? "redis://" : "rediss://";
-        config.useSingleServer().setAddress(scheme + Settings.HOST + ":" + Settings.PORT);
+        config.useSingleServer().setAddress(scheme + Settings.HOST + ":" + Settings.PORT).setDatabase(Settings.DATABASE);
         client = Redisson.create(config);
     }
 

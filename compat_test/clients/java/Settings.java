@@ -8,6 +8,7 @@ import javax.net.ssl.TrustManagerFactory;
 final class Settings {
     static final String HOST = System.getenv("CELLSERVER_HOST");
     static final int PORT = Integer.parseInt(System.getenv("CELLSERVER_PORT"));
+    static final int DATABASE = Integer.parseInt(System.getenv().getOrDefault("CELLSERVER_DB", "0"));
     static final String USER = System.getenv("CELLSERVER_USER");
     static final String PASSWORD = System.getenv("CELLSERVER_PASSWORD");
     static final String PROTOCOL = System.getenv("CELLSERVER_RESP");

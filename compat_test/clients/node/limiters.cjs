@@ -7,7 +7,7 @@ const { once } = require('node:events')
 const { setTimeout: pause } = require('node:timers/promises')
 
 const [libraryName, clientName] = process.argv[2].split('/')
-const address = { host: process.env.CELLSERVER_HOST, port: Number(process.env.CELLSERVER_PORT) }
+const url = process.env.CELLSERVER_URL
 const long = 86400 // seconds of a window that does not end during a run
 
 // until waits for a condition. The test ends a program that waits too long.
@@ -22,10 +22,10 @@ function assertLeft (leftMillis, seconds) {
 
 async function connect () {
   if (clientName === 'ioredis') {
-    const client = new (require('ioredis'))(address).on('error', () => {})
+    const client = new (require('ioredis'))(url).on('error', () => {})
     return { client, sendCommand: (...words) => client.call(...words) }
   }
-  const client = await require('redis').createClient({ socket: address }).on('error', () => {}).connect()
+  const client = await require('redis').createClient({ url }).on('error', () => {}).connect()
   return { client, sendCommand: (...words) => client.sendCommand(words) }
 }
 

@@ -31,6 +31,7 @@ async function nodeRedis () {
     socket: { host: env.CELLSERVER_HOST, port: Number(env.CELLSERVER_PORT), ...(tls && { tls: true, ...tls }) },
     username: env.CELLSERVER_USER,
     password: env.CELLSERVER_PASSWORD,
+    database: Number(env.CELLSERVER_DB ?? 0),
     ...(protocol && { RESP: protocol }),
     scripts: { idiom }
   }).on('error', () => {}).connect()
@@ -58,6 +59,7 @@ async function ioredis () {
     port: Number(env.CELLSERVER_PORT),
     username: env.CELLSERVER_USER,
     password: env.CELLSERVER_PASSWORD,
+    db: Number(env.CELLSERVER_DB ?? 0),
     tls,
     ...(protocol && { protocol }),
     scripts: { idiom: { lua: script, numberOfKeys: 1 } }

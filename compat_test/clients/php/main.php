@@ -35,6 +35,9 @@ final class PhpRedis
         if ($credentials) {
             $this->client->auth($credentials);
         }
+        if (getenv('CELLSERVER_DB')) {
+            $this->client->select((int) getenv('CELLSERVER_DB'));
+        }
     }
 
     public function ping(): bool

@@ -13,7 +13,7 @@ from limits import RateLimitItemPerDay, RateLimitItemPerSecond
 from limits.storage import storage_from_string
 
 STRATEGY = sys.argv[1].split("/")[1]
-URL = f"redis://{os.environ['CELLSERVER_HOST']}:{os.environ['CELLSERVER_PORT']}"
+URL = os.environ["CELLSERVER_URL"]
 DAY = 86400
 
 storage = storage_from_string(URL)
@@ -48,8 +48,9 @@ def api():
     # reset deletes the keys with its storage's prefix, and no others.
     apart = limits.strategies.STRATEGIES[STRATEGY](storage_from_string(URL, key_prefix="APART"))
     want([apart.hit(ten, key, cost=10) for key in "abcde"], [True] * 5)
-    want(apart.storage.reset(), 5)
-    want([apart.test(ten, key, cost=10) for key in "abcde"], [True] * 5)
+    if "CELLSERVER_USER" not in os.environ:  # reset sends KEYS, by which app could list all callers
+        want(apart.storage.reset(), 5)
+        want([apart.test(ten, key, cost=10) for key in "abcde"], [True] * 5)
 
 
 async def asynchronous_api():

@@ -1,4 +1,4 @@
-"""Takes the steps of ../README.md with redis-py, as its argument says: redis-py or redis-py-asyncio."""
+"""Takes the steps of ../README.md with the library that its argument names."""
 
 import asyncio
 import inspect
@@ -6,6 +6,8 @@ import json
 import os
 import sys
 import time
+from pathlib import Path
+from types import SimpleNamespace
 
 import redis
 import redis.asyncio
@@ -15,6 +17,48 @@ LIMIT = (1, 3600)  # count and period: one in an hour, beyond the burst
 SLACK = 5  # seconds that a program may spend, on a busy machine, between calls of one step
 
 
+class Glide:
+    """Gives Valkey GLIDE the methods of redis-py that the steps call."""
+
+    def __init__(self, host, port, db, ssl, username=None, password=None, ssl_ca_certs=None, protocol=None):
+        import glide_sync as glide
+
+        options = {"use_tls": ssl, "database_id": db, "request_timeout": 10_000}
+        advanced = {"connection_timeout": 10_000}  # the defaults are too short for a busy machine
+        if password:
+            options["credentials"] = glide.ServerCredentials(password, username)
+        if protocol:
+            options["protocol"] = glide.ProtocolVersion[f"RESP{protocol}"]
+        if ssl:
+            advanced["tls_config"] = glide.TlsAdvancedConfiguration(root_pem_cacerts=Path(ssl_ca_certs).read_bytes())
+        options["advanced_config"] = glide.AdvancedGlideClientConfiguration(**advanced)
+        self.glide = glide
+        self.client = glide.GlideClient.create(glide.GlideClientConfiguration([glide.NodeAddress(host, port)], **options))
+
+    def ping(self):
+        return self.client.ping() == b"PONG"
+
+    def execute_command(self, *words):
+        try:
+            return self.client.custom_command(list(map(str, words)))
+        except self.glide.ConnectionError as error:
+            raise redis.ConnectionError from error
+
+    def pipeline(self, transaction=True):
+        batch = self.glide.Batch(is_atomic=transaction)
+        return SimpleNamespace(
+            execute_command=lambda *words: batch.custom_command(list(map(str, words))),
+            execute=lambda: self.client.exec(batch, raise_on_error=True),
+        )
+
+    def register_script(self, text):
+        script = self.glide.Script(text)
+        return lambda keys, args: self.client.invoke_script(script, keys, list(map(str, args)))
+
+    def close(self):
+        self.client.close()
+
+
 def connect(name):
     if name == "redis-py/from_url":  # which has other defaults
         return redis.from_url("redis://{CELLSERVER_HOST}:{CELLSERVER_PORT}".format_map(os.environ))
@@ -22,10 +66,11 @@ def connect(name):
     for option, variable in ("username", "CELLSERVER_USER"), ("password", "CELLSERVER_PASSWORD"), ("ssl_ca_certs", "CELLSERVER_CA"):
         if variable in os.environ:
             options[option] = os.environ[variable]
+    options["db"] = int(os.environ.get("CELLSERVER_DB", 0))
     options["ssl"] = "ssl_ca_certs" in options
     if "CELLSERVER_RESP" in os.environ:
         options["protocol"] = int(os.environ["CELLSERVER_RESP"])
-    libraries = {"redis-py": redis.Redis, "redis-py-asyncio": redis.asyncio.Redis}
+    libraries = {"redis-py": redis.Redis, "redis-py-asyncio": redis.asyncio.Redis, "valkey-glide": Glide}
     return libraries[name](**options)
 
 
@@ -64,6 +109,10 @@ async def script(client):
     idiom = client.register_script(SCRIPT)
     for i in range(4):
         compare(await result(idiom(keys=["script"], args=[2, *LIMIT, 1])), 2, i)
+    if not isinstance(client, Glide):  # in a pipeline, redis-py first sends SCRIPT EXISTS
+        pipe = client.pipeline()
+        await result(idiom(keys=["script"], args=[2, *LIMIT, 1], client=pipe))
+        compare((await result(pipe.execute()))[0], 2, 4)
 
 
 async def limits(client):

@@ -14,7 +14,7 @@ def connect
   authority = ENV['CELLSERVER_CA']
   options = {
     host: ENV.fetch('CELLSERVER_HOST'), port: ENV.fetch('CELLSERVER_PORT').to_i,
-    username: ENV['CELLSERVER_USER'], password: ENV['CELLSERVER_PASSWORD']
+    username: ENV['CELLSERVER_USER'], password: ENV['CELLSERVER_PASSWORD'], db: ENV['CELLSERVER_DB'].to_i
   }
   options.update(ssl: true, ssl_params: { ca_file: authority }) if authority
   Redis.new(**options.compact)

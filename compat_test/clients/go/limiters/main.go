@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -15,9 +14,9 @@ import (
 )
 
 var (
-	ctx     = context.Background()
-	address = net.JoinHostPort(os.Getenv("CELLSERVER_HOST"), os.Getenv("CELLSERVER_PORT"))
-	client  = redis.NewClient(&redis.Options{Addr: address})
+	ctx    = context.Background()
+	url    = os.Getenv("CELLSERVER_URL")
+	client = redis.NewClient(must(redis.ParseURL(url)))
 )
 
 // long is a period of which no token comes back during a run.

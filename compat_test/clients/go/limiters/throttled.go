@@ -12,7 +12,7 @@ import (
 func goRedisStore() throttled.GCRAStoreCtx { return must(goredisstore.NewCtx(client, "throttled:")) }
 
 func redigoStore() throttled.GCRAStoreCtx {
-	pool := &redigo.Pool{Dial: func() (redigo.Conn, error) { return redigo.Dial("tcp", address) }}
+	pool := &redigo.Pool{Dial: func() (redigo.Conn, error) { return redigo.DialURL(url) }}
 	return must(redigostore.NewCtx(pool, "throttled:", 1))
 }
 

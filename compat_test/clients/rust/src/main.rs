@@ -40,6 +40,9 @@ fn client() -> Result<Client, Box<dyn Error>> {
     if let Ok(password) = env::var("CELLSERVER_PASSWORD") {
         settings = settings.set_password(password);
     }
+    if let Ok(db) = env::var("CELLSERVER_DB") {
+        settings = settings.set_db(db.parse()?);
+    }
     match env::var("CELLSERVER_RESP").as_deref() {
         Ok("2") => settings = settings.set_protocol(ProtocolVersion::RESP2),
         Ok("3") => settings = settings.set_protocol(ProtocolVersion::RESP3),
