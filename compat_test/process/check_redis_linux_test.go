@@ -95,7 +95,10 @@ func TestCheckRedis(t *testing.T) {
 		{"refused setting", "--databases 17", [][]any{use}, "No", "at most 16 databases"},
 		{"high database", "--databases 17", [][]any{{"SELECT", 16}, use}, "No", "keys in database 16"},
 		{"no INFO", "--rename-command INFO x", [][]any{use}, "Unknown", "INFO: "},
-		{"no CONFIG", "--rename-command CONFIG x", [][]any{use}, "Unknown", "the settings"},
+		{"no CONFIG", "--rename-command CONFIG x", [][]any{use}, "Yes", "Check by hand: the settings"},
+		{"no ACL", "--rename-command ACL x", [][]any{use}, "Yes", "Check by hand: the ACL users"},
+		{"categories", "", [][]any{use, {"ACL", "SETUSER", "app", "+@read", "+@write", "-@dangerous"}}, "Yes", "can grow past"},
+		{"a limiter with hashes", "", [][]any{{"HSET", "rate", "tokens", 1}}, "No", "may itself need"},
 		{"no SCAN", "--rename-command SCAN x", [][]any{use}, "Unknown", "read 0 of 1"},
 		{"renamed", "--rename-command ZCARD x", [][]any{use, {"x", "z"}}, "No", "ZCARD"},
 		{"password", "", [][]any{use, {"CONFIG", "SET", "requirepass", checkPassword}}, "Unknown", "REDISCLI_AUTH"},
@@ -125,7 +128,7 @@ func TestCheckRedis(t *testing.T) {
 }
 
 // TestCheckRedisOnlyReads: even with all rights, the check sends only the commands of the manual's
-// user. A user who can see less gets no yes.
+// user. A user who cannot see all commands and keys gets no yes.
 func TestCheckRedisOnlyReads(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -151,9 +154,12 @@ func TestCheckRedisOnlyReads(t *testing.T) {
 	if denied, err := r.client.Do(t.Context(), "ACL", "LOG").Slice(); len(denied) > 0 || err != nil {
 		t.Error(denied, err)
 	}
-	for _, rule := range []string{"-info", "-select", "-scan", "-type", "-strlen", "-config", "-acl", "resetkeys"} {
+	for rule, answer := range map[string]string{
+		"-info": "Unknown", "-select": "Unknown", "-scan": "Unknown", "-type": "Unknown", "-strlen": "Unknown", "resetkeys": "Unknown",
+		"-config": "Yes", "-acl": "Yes",
+	} {
 		r.do("ACL", "SETUSER", "check", rule)
-		wantCheckAnswer(t, "Unknown", "NOPERM", url)
+		wantCheckAnswer(t, answer, "NOPERM", url)
 		r.do("ACL", "DELUSER", "check")
 		r.addUser()
 	}

@@ -26,7 +26,7 @@ type check struct {
 	report   Report
 	commands commandStats
 	keys     keyStats
-	visited  map[string]bool // by run ID, since a server can have several addresses
+	visited  map[string]bool // by ID, since a server can have several addresses
 }
 
 // Run checks the server, and all masters and replicas that belong with it. Whatever fails is a
@@ -51,7 +51,10 @@ func Run(o Options) *Report {
 	}
 	c.commands.conclude(r)
 	c.keys.conclude(r)
-	servers := first.product() + " at " + first.address
+	r.add(byHand, "%s", neverSeen)
+	product, version := first.product()
+	r.product, r.throttles = product, c.commands.throttles
+	servers := product + " " + version + " at " + first.address
 	if others := int64(len(c.visited) - 1); others > 0 {
 		servers += " and " + count(others, "other server")
 	}
@@ -61,7 +64,7 @@ func Run(o Options) *Report {
 
 // visit reads one server. A replica has its master's keys, but its own readers and settings.
 func (c *check) visit(n *node) {
-	c.visited[n.fields["run_id"]] = true
+	c.visited[n.id()] = true
 	if n.isCellserver() {
 		if n.isMaster() {
 			c.report.add(unseen, "a Redis master: %s is a cellserver already", n.address)
@@ -69,9 +72,14 @@ func (c *check) visit(n *node) {
 		return
 	}
 	c.commands.add(n.info)
-	checkModules(n, &c.report)
 	checkFeatures(n.info, &c.report)
-	checkSettings(n, &c.report)
+	if n.isDragonfly() { // its modules are built in
+		c.report.add(advice, "cellserver cannot be a replica of Dragonfly, and runs scripts in Lua 5.1, not 5.4")
+		c.report.add(byHand, "the settings, since cellserver takes Redis's directives and not Dragonfly's flags")
+	} else {
+		checkModules(n, &c.report)
+		checkSettings(n, &c.report)
+	}
 	checkUsers(n, &c.report)
 	if n.isMaster() {
 		c.keys.add(n, &c.report)
@@ -94,22 +102,32 @@ func (c *check) visitReplication(n *node) {
 	for _, address := range addresses {
 		other, err := n.options.open(address)
 		if err != nil {
-			c.report.add(unseen, "%s, which replicates with %s (%v)", address, n.address, err)
+			c.missPeer(n, address, err.Error())
 			continue
 		}
 		// Behind a tunnel or a published port, an announced address can lead to an unrelated server,
 		// or back to this one.
-		if other.fields["master_replid"] != n.fields["master_replid"] || other.fields["run_id"] == n.fields["run_id"] {
-			c.report.add(unseen, "%s, which replicates with %s (it is not in sync, or another server answers there)", address, n.address)
-		} else if !c.visited[other.fields["run_id"]] {
+		if other.fields["master_replid"] != n.fields["master_replid"] || other.id() == n.id() {
+			c.missPeer(n, address, "it is not in sync, or another server answers there")
+		} else if !c.visited[other.id()] {
 			c.visitReplication(other)
 		}
 		other.client.Close()
 	}
 }
 
+// missPeer records a master or a replica of n that cannot be visited. A managed service's replicas
+// announce addresses in its own network, and have no keys that their master lacks.
+func (c *check) missPeer(n *node, address, why string) {
+	if n.isMaster() && n.hidesSettings {
+		c.report.add(byHand, "what your applications read from the replica %s (%s)", address, why)
+	} else {
+		c.report.add(unseen, "%s, which replicates with %s (%s)", address, n.address, why)
+	}
+}
+
 func (c *check) visitCluster(first *node) {
-	c.report.add(note, "this is a cluster: move it to a cellserver cluster, by backup and restore")
+	c.report.add(advice, "this is a cluster: move it to a cellserver cluster, by backup and restore")
 	c.visit(first)
 	nodes, err := ask(first, (*rueidis.RedisMessage).ToString, "CLUSTER", "NODES")
 	if err != nil {
@@ -132,7 +150,7 @@ func (c *check) visitCluster(first *node) {
 			c.report.add(unseen, "the node %s (%v)", address, err)
 			continue
 		}
-		if !n.inCluster() || c.visited[n.fields["run_id"]] {
+		if !n.inCluster() || c.visited[n.id()] {
 			c.report.add(unseen, "the node %s (another server answers there)", address)
 		} else {
 			c.visit(n)

@@ -71,7 +71,8 @@ func TestStockRedisWithRedisCell(t *testing.T) {
 	o := mock(t, "", nil)
 	want := "Redis 8.8.0 at " + o.Target.Addrs[0] + `: 70 calls of CL.THROTTLE in 11 days; read 1 of 1 key, in database 0.
 Note: do not copy stop-writes-on-bgsave-error yes: with it, a full disk stops all decisions.
-Yes: cellserver can replace this Redis. Your applications need only the new address.
+Check by hand: scripts' texts, commands' options, and whether a string can grow past 16384 bytes, as a limiter's list of timestamps does.
+Yes: cellserver can replace this Redis, going by its commands and keys.
 `
 	if r := Run(o); !r.Replaceable() || r.String() != want {
 		t.Error(r)
@@ -86,6 +87,8 @@ func TestFindings(t *testing.T) {
 	unknown := func(name string) string {
 		return "-ERR unknown command '" + name + "', with args beginning with: '" + password + "'\r\n"
 	}
+	managed := replies{"CONFIG": unknown("CONFIG"), "ACL": "-NOPERM this user has no permissions\r\n"}
+	closed := fmt.Sprint(testenv.FreePort(t))
 	for _, row := range []struct {
 		name, info   string
 		replies      replies
@@ -102,7 +105,19 @@ func TestFindings(t *testing.T) {
 		{"just started", "uptime_in_seconds:86399", nil, "Yes", "less than a day"},
 		{"loading", "loading:1", nil, "Unknown", "still loading"},
 		{"a proxy", "", replies{"INFO": bulk("# Server\n")}, "Unknown", "no section replication"},
-		{"a database in a cluster", "cluster_enabled:1\ndb1:keys=1", replies{"CLUSTER": bulk("a :1@2 myself\n")}, "No", "last database is 0"},
+		{"a database in a cluster", "cluster_enabled:1\ndb1:keys=1", replies{"CLUSTER": bulk("a :1@2 myself\n")}, "No", "cluster clients only database 0"},
+		{"another database", "db1:keys=1", nil, "Yes", "standalone-port"},
+		{"another database, now empty", "cmdstat_select:calls=1", nil, "Yes", "standalone-port"},
+		{"hashes beside CL.THROTTLE", "cmdstat_hset:calls=1", nil, "No", "calls CL.THROTTLE a second client"},
+		{"managed", "", managed, "Yes", "Check by hand: the ACL users"},
+		{"managed, with hashes", "cmdstat_hset:calls=1", managed, "No", "HSET"},
+		{"managed, with a hidden replica", "slave0:ip=127.0.0.1,port=" + closed, managed, "Yes", "read from the replica"},
+		{"managed, with a hidden master", "role:slave\nmaster_host:127.0.0.1\nmaster_port:" + closed, managed, "Unknown", "replicates with"},
+		{"a replica is down", "slave0:ip=127.0.0.1,port=" + closed, nil, "Unknown", "replicates with"},
+		{"no MODULE", "", replies{"INFO": bulk(strings.ReplaceAll(stockInfo, "# Modules", "")), "MODULE": unknown("MODULE")}, "Yes", "by hand: the modules"},
+		{"busy", "", replies{"CONFIG": "-BUSY Redis is busy running a script\r\n"}, "Unknown", "Not seen: the settings"},
+		{"rules of Redis 6", "", replies{"ACL": respclient.Encode("user a on -@all +@string +post -stralgo +host:")}, "Yes", "leave out +host: +post -stralgo."},
+		{"a user of one database", "", replies{"ACL": respclient.Encode("user a on +@all $1")}, "No", "a ($1)"},
 		{"millions of limits", large, endless, "Yes", "read 10 of 5000000 keys"},
 		{"one never expires", "db0:keys=5000000,expires=4999999", endless, "Unknown", "--sample all"},
 		{"all strings are short", sizes + ",8K=1", endless, "Yes", "read 10 of"},
@@ -117,7 +132,7 @@ func TestFindings(t *testing.T) {
 		{"a later setting", "", settings("search-timeout", "1", "novel", password), "Yes", "names novel."},
 		{"replicas needed", "", settings("min-replicas-to-write", "2"), "Yes", "has 2 replicas"},
 		{"no eviction", "", settings("maxmemory", "9999999", "maxmemory-policy", "noeviction"), "Yes", "memory is full"},
-		{"no settings", "", settings(), "Unknown", "shows none"},
+		{"no settings", "", settings(), "Yes", "shows none"},
 		{"an ACL rule", "", replies{"ACL": respclient.Encode("user app on #"+password+" +json.get", "user b on (~a +get) +cl.throttle")}, "No", "refuses: app (+json.get)."},
 		{"AUTH is renamed", "", replies{"HELLO": unknown("HELLO"), "AUTH": unknown("AUTH")}, "Unknown", "unknown command 'AUTH'"},
 		{"Redis 5", "", replies{
@@ -155,5 +170,33 @@ func TestAnotherServerAtTheMastersAddress(t *testing.T) {
 	r := Run(mock(t, "role:slave\nmaster_host:"+host+"\nmaster_port:"+port, nil))
 	if r.Replaceable() || !strings.Contains(r.String(), "another server answers") {
 		t.Error(r)
+	}
+}
+
+// A limiter that keeps hashes would fail on cellserver, so nothing may advise to move it.
+func TestLimiterWithHashes(t *testing.T) {
+	const info = "cmdstat_cl.throttle:calls=0\ncmdstat_hset:calls=9\ncluster_enabled:1"
+	text := Run(mock(t, info, replies{"CLUSTER": bulk("a :1@2 myself\n")})).String()
+	for part, want := range map[string]bool{
+		"\nNo: ": true, "may itself need": true, "cellgate": true, "libraries": true, "second client": false, "move it": false,
+	} {
+		if strings.Contains(text, part) != want {
+			t.Errorf("%q should be there: %t\n%s", part, want, text)
+		}
+	}
+}
+
+func TestDragonfly(t *testing.T) {
+	const info = "dragonfly_version:df-v1.34.0\nrun_id:\nmaster_replid:m\nmodule:name=ReJSON\ncmdstat_acl list:calls=1\ncmdstat_dfly:calls=4\n"
+	users := replies{"ACL": respclient.Encode("user default on nopass ~* &* +@all $all")}
+	master := mock(t, info, users)
+	host, port, _ := net.SplitHostPort(master.Target.Addrs[0])
+	replica := mock(t, info+"role:slave\nmaster_host:"+host+"\nmaster_port:"+port, users)
+	for _, o := range []Options{master, replica} {
+		text := Run(o).String()
+		if !strings.HasPrefix(text, "Dragonfly 1.34.0 at ") || !strings.Contains(text, "Yes: cellserver can replace this Dragonfly") ||
+			!strings.Contains(text, "leave out $all") || strings.Contains(text, "loadmodule") {
+			t.Error(text)
+		}
 	}
 }

@@ -22,6 +22,7 @@ var toolCommands = strings.Fields(`
 	pfdebug pfselftest script|debug script|show sflush trimslots post host_
 	function|delete function|dump function|flush function|kill function|list function|restore function|stats
 	client|capa client|import-source client|maint_notifications
+	addreplicaof dfly dflycluster dflymigrate repltakeover
 	ft._list ft.config _ft.config search.clusterinfo search.clusterrefresh timeseries.refreshcluster`)
 
 func isToolCommand(name string) bool {
@@ -57,6 +58,7 @@ func (s *commandStats) add(in info) {
 		if !ok {
 			continue
 		}
+		name = strings.ReplaceAll(name, " ", "|") // Dragonfly has "acl list"
 		stats := pairs(value)
 		calls := number(stats["calls"]) // includes failed calls, but not rejected ones
 		shown := strings.ToUpper(strings.ReplaceAll(name, "|", " "))
@@ -150,7 +152,7 @@ func checkModules(n *node, r *Report) {
 	if !n.sections["modules"] { // before Redis 6
 		modules, err := ask(n, (*rueidis.RedisMessage).ToArray, "MODULE", "LIST")
 		if err != nil {
-			r.add(unseen, "the modules (%v)", err)
+			r.add(kindOfFailure(err), "the modules (%v)", err)
 		}
 		for _, module := range modules {
 			fields, _ := module.AsStrMap() // without a name, it counts as unknown

@@ -1,11 +1,11 @@
-// Package redischeck says whether cellserver can replace a running Redis or Valkey. It is
+// Package redischeck says whether cellserver can replace a running Redis, Valkey or Dragonfly. It is
 // `cellserver check URL`.
 //
 // It sends only commands that read, and that cellserver has too, so one run cannot change the answer
 // of the next. What cellserver supports comes from the packages command, config, acl and keyspace.
 //
 // A finding is an obstacle, something that could not be seen, or a note. The answer is yes only if
-// there are none of the first two kinds.
+// there are none of the first two kinds. A yes also lists what is left to check by hand.
 //
 //	check.go               visits every master and replica
 //	node.go info.go        one server's connection, and its INFO
@@ -28,7 +28,8 @@
 // Otherwise the answer is Unknown in these cases:
 //
 //   - A server refuses one of the check's commands, is loading its data, or does not answer within 10
-//     seconds.
+//     seconds. Managed services refuse CONFIG, ACL and MODULE, so what those show is left to check by
+//     hand. So is a replica that is out of reach, if its master refuses CONFIG.
 //   - Nobody has called CL.THROTTLE. On a Redis without redis-cell, a write such as INCR or SET counts
 //     too.
 //   - The sample has ended, and INFO shows keys that may not be limits or short strings.

@@ -46,12 +46,17 @@ func (in info) numbered(prefix string) map[int]map[string]string {
 func (in info) isMaster() bool     { return in.fields["role"] == "master" }
 func (in info) inCluster() bool    { return in.number("cluster_enabled") == 1 }
 func (in info) isCellserver() bool { return in.fields["cellserver_version"] != "" }
+func (in info) isDragonfly() bool  { return in.fields["dragonfly_version"] != "" }
 
-func (in info) product() string {
-	if version := in.fields["valkey_version"]; version != "" {
-		return "Valkey " + version
+// product names the server. Others also have a redis_version, for the sake of clients.
+func (in info) product() (name, version string) {
+	switch {
+	case in.isDragonfly():
+		return "Dragonfly", strings.TrimPrefix(in.fields["dragonfly_version"], "df-v")
+	case in.fields["valkey_version"] != "":
+		return "Valkey", in.fields["valkey_version"]
 	}
-	return "Redis " + in.fields["redis_version"]
+	return "Redis", in.fields["redis_version"]
 }
 
 // pairs reads a value such as keys=3,expires=1.

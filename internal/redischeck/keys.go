@@ -76,8 +76,15 @@ func (s *keyStats) add(n *node, r *Report) {
 		}
 		maps.Copy(s.examples, sample.examples)
 	}
-	if len(beyond) > 0 {
+	selects := number(pairs(n.fields["cmdstat_select"])["calls"]) // a limiter's keys may all have expired
+	switch {
+	case len(beyond) > 0 && n.inCluster():
+		r.add(obstacle, "keys in database %s, whereas cellserver gives cluster clients only database 0; "+
+			"the others need plain clients, and one server or a cluster's standalone-port", list(beyond))
+	case len(beyond) > 0:
 		r.add(obstacle, "keys in database %s, whereas cellserver's last database is %d", list(beyond), last)
+	case !n.inCluster() && (selects > 0 || slices.ContainsFunc(s.databases, func(db int) bool { return db > 0 })):
+		r.add(advice, "databases other than 0 need one server, or the standalone-port of a cluster with one master")
 	}
 }
 

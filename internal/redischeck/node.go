@@ -1,6 +1,7 @@
 package redischeck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,16 @@ type node struct {
 	address string
 	options Options
 	client  rueidis.Client
+
+	hidesSettings bool // as a managed service does; known after checkSettings
+}
+
+// id tells servers apart. Dragonfly has no run ID.
+func (n *node) id() string {
+	if n.isMaster() {
+		return cmp.Or(n.fields["run_id"], n.fields["master_replid"], n.address)
+	}
+	return cmp.Or(n.fields["run_id"], n.address)
 }
 
 func (o Options) connect(address string, db int) (*node, error) {
@@ -56,6 +67,21 @@ func ask[T any](n *node, decode func(*rueidis.RedisMessage) (T, error), words ..
 	return decode(&replies[0])
 }
 
+// A refusal is an error that a server has answered.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// kindOfFailure classifies a failed CONFIG, ACL or MODULE. Managed services forbid those, each in
+// its own words, and their customers cannot change that. Other failures may be over by the next run.
+func kindOfFailure(err error) kind {
+	reply, refused := errors.AsType[refusal](err)
+	if code, _, _ := strings.Cut(string(reply), " "); !refused || code == "BUSY" || code == "LOADING" || code == "MASTERDOWN" {
+		return unseen
+	}
+	return byHand
+}
+
 // explain returns an error in words for the user, and without a password.
 func (o Options) explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -67,7 +93,7 @@ func (o Options) explain(err error) error {
 		if strings.HasPrefix(text, "NOAUTH") {
 			text = "it needs a password, in the URL or in REDISCLI_AUTH"
 		}
-		return errors.New(text)
+		return refusal(text)
 	}
 	return err
 }

@@ -5,28 +5,38 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // A kind says what a finding means for the answer.
 type kind int
 
 const (
-	otherUse kind = iota // an obstacle that a second client avoids
+	otherUse kind = iota // data or commands for which the Redis has to stay
 	obstacle
 	unseen
 	note
+	advice // on how to move, and so shown only with a yes
+	byHand // what no further run would see; likewise
 	kinds
 )
 
-var labels = [kinds]string{"In the way", "In the way", "Not seen", "Note"}
+var labels = [kinds]string{"In the way", "In the way", "Not seen", "Note", "Note", "Check by hand"}
+
+// neverSeen is what the statistics and the keys of no server show.
+var neverSeen = fmt.Sprintf("scripts' texts, commands' options, and whether a string can grow past %d bytes, "+
+	"as a limiter's list of timestamps does", keyspace.MaxDataBytes)
 
 // maxListed bounds the names in a line, so that the report stays short.
 const maxListed = 8
 
 // A Report is the answer, with its reasons.
 type Report struct {
-	summary  string
-	findings [kinds][]string
+	product   string // such as Valkey
+	throttles int64  // calls of CL.THROTTLE
+	summary   string
+	findings  [kinds][]string
 }
 
 // add records a finding once, however many servers have it.
@@ -48,6 +58,9 @@ func (r *Report) String() string {
 		fmt.Fprintln(&b, printable(r.summary))
 	}
 	for k, findings := range r.findings {
+		if kind(k) >= advice && !r.Replaceable() {
+			break
+		}
 		for _, text := range findings {
 			fmt.Fprintf(&b, "%s: %s.\n", labels[k], printable(text))
 		}
@@ -58,11 +71,14 @@ func (r *Report) String() string {
 func (r *Report) answer() string {
 	switch {
 	case r.Replaceable():
-		return "Yes: cellserver can replace this Redis. Your applications need only the new address."
+		return "Yes: cellserver can replace this " + r.product + ", going by its commands and keys."
+	case r.has(otherUse) && r.throttles == 0:
+		return "No: keep this " + r.product + ". The check saw no CL.THROTTLE, so your rate limiter may itself need what is in the way, " +
+			"and would then fail on cellserver. cellgate can replace a proxy's limiter, and the Go, Python and Node libraries an application's."
 	case r.has(otherUse):
-		return "No: keep this Redis, and give the rate limiter a second client for cellserver."
+		return "No: keep this " + r.product + ", and give the code that calls CL.THROTTLE a second client for cellserver."
 	case r.has(obstacle):
-		return "No: cellserver cannot replace this Redis as it is set up."
+		return "No: cellserver cannot replace this " + r.product + " as it is set up."
 	}
 	return "Unknown: the check has not seen enough to say yes."
 }

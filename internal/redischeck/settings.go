@@ -17,10 +17,11 @@ import (
 func checkSettings(n *node, r *Report) {
 	settings, err := ask(n, (*rueidis.RedisMessage).AsStrMap, "CONFIG", "GET", "*")
 	if err == nil && len(settings) == 0 {
-		err = errors.New("CONFIG GET shows none")
+		err = refusal("CONFIG GET shows none")
 	}
 	if err != nil {
-		r.add(unseen, "the settings (%v)", err)
+		n.hidesSettings = kindOfFailure(err) == byHand
+		r.add(kindOfFailure(err), "the settings (%v); put those that you need into a file for cellserver check --config", err)
 		return
 	}
 	var unknown []string
@@ -64,6 +65,11 @@ func noteRisks(settings map[string]string, r *Report) {
 	}
 }
 
+// addedRules appear in ACL LIST although nobody has written them, and would mean nothing to cellserver.
+// Redis 6 spells categories out, with commands that Redis 7 has dropped. $all is Dragonfly's default
+// of all databases.
+var addedRules = strings.Fields("+post -post +host: -host: +stralgo -stralgo $all")
+
 // checkUsers gives each user's ACL rules to cellserver's own parser.
 func checkUsers(n *node, r *Report) {
 	if major, _, _ := strings.Cut(n.fields["redis_version"], "."); number(major) < 6 {
@@ -71,7 +77,7 @@ func checkUsers(n *node, r *Report) {
 	}
 	users, err := ask(n, (*rueidis.RedisMessage).AsStrSlice, "ACL", "LIST")
 	if err != nil {
-		r.add(unseen, "the ACL users (%v)", err)
+		r.add(kindOfFailure(err), "the ACL users, if you have any (%v)", err)
 	}
 	var commands []acl.Command
 	for _, c := range command.All() {
@@ -79,18 +85,30 @@ func checkUsers(n *node, r *Report) {
 	}
 	store := acl.NewStore(acl.NewCatalogue(commands))
 	var refused []string
+	added := map[string]bool{}
 	for _, user := range users {
 		// Without the hashes of passwords, no error can show one.
 		words := slices.DeleteFunc(strings.Split(user, " "), func(word string) bool { return strings.HasPrefix(word, "#") })
 		if len(words) < 2 {
 			continue
 		}
-		err := store.SetUser(words[1], words[2:])
+		var rules []string
+		for _, rule := range words[2:] {
+			if slices.Contains(addedRules, rule) {
+				added[rule] = true
+			} else {
+				rules = append(rules, rule)
+			}
+		}
+		err := store.SetUser(words[1], rules)
 		if wrong, ok := errors.AsType[*acl.RuleError](err); ok {
 			refused = append(refused, words[1]+" ("+wrong.Rule+")")
 		} else if err != nil {
 			refused = append(refused, words[1])
 		}
+	}
+	if len(added) > 0 {
+		r.add(advice, "if you copy users that this server has listed or saved, leave out %s", strings.Join(slices.Sorted(maps.Keys(added)), " "))
 	}
 	if len(refused) > 0 {
 		r.add(obstacle, "ACL users with a rule that cellserver refuses: %s", list(refused))
