@@ -33,7 +33,7 @@ RUN mkdir -m 777 /out/volume/data
 # Envoy Gateway and most manifests for envoyproxy/ratelimit run /bin/ratelimit.
 RUN ln -s ../cellgate /out/bin/ratelimit
 # With CELLSERVER_IMAGE set, the program acts by the name that it is called with.
-RUN for name in cellserver docker-entrypoint.sh redis-server redis-cli; do ln -s ../../../cellserver /out/links/$name; done
+RUN for name in cellserver docker-entrypoint.sh redis-server redis-cli valkey-server valkey-cli; do ln -s ../../../cellserver /out/links/$name; done
 
 FROM scratch AS cellgate
 COPY --from=build /out/cellgate /cellgate

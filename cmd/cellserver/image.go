@@ -13,16 +13,16 @@ import (
 	"github.com/cellserver/cellserver/server"
 )
 
-// runInImage acts as the program of that name. The Dockerfile links the names of Redis's image to
-// this binary.
+// runInImage acts as the program of that name. The Dockerfile links the names of Redis's and Valkey's
+// images to this binary.
 func runInImage(name string, args []string) error {
 	load := (*config.Config).Load
 	switch name {
 	case "docker-entrypoint.sh":
 		return container.Exec(args)
-	case "redis-cli":
+	case "redis-cli", "valkey-cli":
 		os.Exit(rediscli.Run(args, os.Stdout, os.Stderr))
-	case "redis-server":
+	case "redis-server", "valkey-server":
 		load = container.Load
 	}
 	return run(args, func(args []string) (*server.Server, error) {

@@ -52,6 +52,9 @@ func TestImageCLIAgreesWithRedis(t *testing.T) {
 	}
 	for _, line := range []string{
 		"-p OPEN ping", "-h localhost -p OPEN -c --raw PING", "-p OPEN ping hello", "-p OPEN --no-raw ping hello", "-p OPEN ping -a x",
+		"-p OPEN --raw incrby ping 0", "-p LOCKED incrby ping 0", "-p OPEN set k v", "-p OPEN get k", "-p OPEN get none", "-p OPEN -e incr k",
+		"-p OPEN info cluster", "-p OPEN --no-raw info cluster", "-p LOCKED info cluster", "-p OPEN cluster info", "-p OPEN keys none",
+		"-p OPEN eval return{1,{'a',{},false},{err='E'}} 0", "-p OPEN --no-raw eval return{1,{'a',{},false},{err='E'},4,5,6,7,8,9,10} 0",
 		"-p OPEN -n 3 ping", "-p OPEN -e -n 99 ping", "-p OPEN -e -a x ping", "-p OPEN -a  ping", "-p OPEN --user app ping",
 		"-p LOCKED ping", "-p LOCKED -e ping", "-p LOCKED --no-raw ping", "-p LOCKED -n 1 ping", "-p LOCKED -a x ping",
 		"-p LOCKED --no-auth-warning --pass x ping", "-p LOCKED -a -wrong -n 1 ping", "-p LOCKED -e -a wrong ping",

@@ -115,6 +115,7 @@ func TestImageTakesRedisCommands(t *testing.T) {
 	}{
 		{s.entry(), "", all},
 		{s.entry("redis-server"), "", all},
+		{s.entry("valkey-server"), "", all},
 		{s.entry("redis-server", "--loadmodule", "/m/libredis_cell.so"), "", all},
 		{s.entry("/usr/local/bin/redis-server", "--requirepass", "x.conf"), "x.conf", all},
 		{s.entry("docker-entrypoint.sh", "--requirepass x", "--save 60 1"), "x", all},
@@ -203,6 +204,8 @@ func TestImageReplacesRedis(t *testing.T) {
 	s.want(s.command("/bin/sh", "-c", check), 1, "")
 	s.env = append(s.env, submatch(t, `\+ +environment: \{(\w+): "x"`, page)+"=x")
 	s.want(s.command("/bin/sh", "-c", check), 0, "PONG")
+	s.want(s.entry("redis-cli", "-p", s.port, "--raw", "incr", "ping"), 0, "1\n")
+	s.want(s.entry("valkey-cli", "-p", s.port, "--raw", "incr", "ping"), 0, "2\n")
 	if got, err := s.client("x").Get(t.Context(), "k").Result(); got != "kept" {
 		t.Error(got, err)
 	}

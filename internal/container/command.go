@@ -24,7 +24,7 @@ func Exec(args []string) error {
 	args = withProgram(args)
 	path, err := exec.LookPath(args[0])
 	if err != nil {
-		return fmt.Errorf("%w; this image runs redis-server, cellserver, redis-cli ping, and sh with BusyBox's tools", err)
+		return fmt.Errorf("%w; this image runs redis-server, cellserver, redis-cli, and sh with BusyBox's tools", err)
 	}
 	return fmt.Errorf("cannot run %s, or the interpreter that it names: %w", path, syscall.Exec(path, args, os.Environ()))
 }

@@ -4,28 +4,14 @@ import (
 	"bufio"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/cellserver/cellserver/resp"
 )
-
-// The first bytes of the replies that AUTH, SELECT and PING can get.
-const (
-	statusReply = '+'
-	errorReply  = '-'
-	bulkReply   = '$'
-)
-
-type reply struct {
-	kind byte
-	text string
-}
 
 type connection struct {
 	net.Conn
@@ -73,20 +59,7 @@ func (c *connection) do(words []string) (reply, error) {
 	if _, err := c.Write(w.Buf); err != nil {
 		return reply{}, err
 	}
-	line, err := c.in.ReadSlice('\n')
-	if err != nil {
-		return reply{}, err
-	}
-	r := reply{line[0], strings.TrimRight(string(line[1:]), "\r\n")}
-	switch message := words[len(words)-1]; {
-	case r.kind == statusReply || r.kind == errorReply:
-		return r, nil
-	case r.kind == bulkReply && r.text == strconv.Itoa(len(message)): // PING echoes its argument
-		echo := make([]byte, len(message)+len("\r\n"))
-		_, err := io.ReadFull(c.in, echo)
-		return reply{bulkReply, string(echo[:len(message)])}, err
-	}
-	return reply{}, fmt.Errorf("unexpected reply %.40q", line)
+	return readReply(c.in, 0)
 }
 
 // reason words a network error as redis-cli does.

@@ -8,19 +8,20 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-const usage = `This redis-cli sends only PING, for health checks. In a Compose file, use this line:
+const usage = `This redis-cli sends one command, for health checks. In a Compose file, use this line:
 
     test: ["CMD", "redis-cli", "ping"]
 
-These options may come before ping: -h HOST, -p PORT, -s SOCKET, -u URL, -a PASSWORD, --pass PASSWORD,
+These options may come first: -h HOST, -p PORT, -s SOCKET, -u URL, -a PASSWORD, --pass PASSWORD,
 --user NAME, -n DB, -t SECONDS, -e, -c, --raw, --no-raw, --no-auth-warning, --tls, --cacert FILE,
 --cacertdir FOLDER, --cert FILE, --key FILE, --sni NAME and --insecure. REDISCLI_AUTH may hold the
-password. For other commands, run redis-cli from Redis's image.`
+password. For anything else, run redis-cli from Redis's image.`
 
 // defaultTimeout is that of Docker's health checks, so that a check's own timeout usually decides.
 const defaultTimeout = 30 * time.Second
@@ -33,7 +34,7 @@ type options struct {
 	timeout            time.Duration // 0: none
 	tls                tlsOptions
 
-	failOnError, formatted, warnOfPassword bool
+	failOnError, formatted, warnOfPassword, expectsRedirects bool
 
 	command []string
 }
@@ -55,7 +56,7 @@ func parse(args []string) (*options, error) {
 	flags.IntVar(&o.db, "n", 0, "")
 	flags.Func("t", "", o.setTimeout)
 	flags.BoolVar(&o.failOnError, "e", false, "")
-	flags.Bool("c", false, "") // PING is never redirected
+	flags.BoolVar(&o.expectsRedirects, "c", false, "")
 	flags.BoolVar(&o.formatted, "no-raw", false, "")
 	flags.BoolFunc("raw", "", func(string) error { o.formatted = false; return nil })
 	quiet := flags.Bool("no-auth-warning", false, "")
@@ -72,10 +73,18 @@ func parse(args []string) (*options, error) {
 	switch {
 	case len(o.command) == 0 && len(args) > 0 && strings.EqualFold(args[len(args)-1], "ping"):
 		return nil, errors.New("the last option took ping for its value, perhaps because a variable is empty")
-	case len(o.command) == 0 || !strings.EqualFold(o.command[0], "ping"):
-		return nil, errors.New("the command must be ping")
+	case len(o.command) == 0:
+		return nil, errors.New("there is no command")
+	case o.commandIs("monitor", "subscribe", "psubscribe", "ssubscribe", "sync", "psync"):
+		return nil, errors.New("the command has more than one reply")
 	}
 	return o, nil
+}
+
+// commandIs reports whether the command begins with one of the names, such as "cluster info".
+func (o *options) commandIs(names ...string) bool {
+	line := strings.ToLower(strings.Join(o.command, " ")) + " "
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(line, name+" ") })
 }
 
 func (o *options) setTimeout(seconds string) (err error) {

@@ -1,12 +1,14 @@
 package rediscli
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -26,8 +28,8 @@ func wantFailure(t *testing.T, line string, texts ...string) {
 func TestMistakesNameTheLineToUse(t *testing.T) {
 	port := testenv.FreePort(t)
 	for line, want := range map[string]string{
-		"":                                   "must be ping",
-		"-a secret --raw incr ping":          "must be ping",
+		"":                                   "no command",
+		"-a secret MONITOR":                  "more than one reply",
 		"-a ping":                            "a variable is empty",
 		"--scan":                             "-scan",
 		"-t -1 ping":                         "seconds",
@@ -46,6 +48,8 @@ func TestBrokenServers(t *testing.T) {
 		{"-t 0.05 --tls", "", "Could not connect"},
 		{"", "HTTP/1.1 400 Bad Request\r\n", "unexpected reply"},
 		{"", "$99999999999\r\n", "unexpected reply"},
+		{"", strings.Repeat("*1\r\n", maxDepth+1), "unexpected reply"},
+		{"-c", "-MOVED 1 127.0.0.1:1\r\n", "follows no redirect"},
 		{"", "\n", "unexpected reply"},
 	} {
 		address := testenv.ServeOnLoopback(t, func(conn net.Conn) {
@@ -53,5 +57,24 @@ func TestBrokenServers(t *testing.T) {
 			_, _ = io.Copy(io.Discard, conn)
 		})
 		wantFailure(t, fmt.Sprint(row.options, " -p ", address.Port, " ping"), row.want)
+	}
+}
+
+func TestOtherCommands(t *testing.T) {
+	for _, row := range []struct{ line, reply, want string }{
+		{"--raw incr ping", ":1\r\n", "1\n"},
+		{"--no-raw CLUSTER INFO", "$6\r\na:ok\r\n\r\n", "a:ok\r\n"},
+		{"role", strings.Repeat("*1\r\n", maxDepth) + "+master\r\n", "master\n"},
+		{"shutdown nosave", "", ""},
+	} {
+		address := testenv.ServeOnLoopback(t, func(conn net.Conn) {
+			defer conn.Close()
+			_, _ = respclient.Read(bufio.NewReader(conn))
+			fmt.Fprint(conn, row.reply)
+		})
+		var out strings.Builder
+		if code := Run(strings.Fields(fmt.Sprint("-p ", address.Port, " ", row.line)), &out, &out); code != 0 || out.String() != row.want {
+			t.Errorf("%s: exit code %d, output %q", row.line, code, &out)
+		}
 	}
 }

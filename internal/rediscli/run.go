@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 )
 
 // Run runs redis-cli with the arguments, and returns its exit code.
@@ -28,28 +29,30 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return 1
 	}
 	defer c.Close()
-	r, err := ping(c, o, stderr)
+	r, err := send(c, o, stderr)
 	switch {
+	case errors.Is(err, io.EOF) && o.commandIs("shutdown"): // which has no reply
 	case err != nil:
 		fmt.Fprintln(stderr, "Error:", reason(err))
+		return 1
+	case o.expectsRedirects && r.kind == errorReply && (strings.HasPrefix(r.text, "MOVED ") || strings.HasPrefix(r.text, "ASK ")):
+		fmt.Fprintln(stderr, "redis-cli: this redis-cli follows no redirect, so use the standalone-port:", r.text)
 		return 1
 	case r.kind == errorReply && o.failOnError:
 		fmt.Fprintln(stderr, r.text)
 		return 1
-	case r.kind == errorReply && o.formatted:
-		fmt.Fprintln(stdout, "(error)", r.text)
-	case r.kind == errorReply:
-		fmt.Fprint(stdout, r.text, "\n\n")
-	case r.kind == bulkReply && o.formatted:
-		fmt.Fprintf(stdout, "%q\n", r.text)
+	case o.commandIs(reportCommands...):
+		fmt.Fprint(stdout, r.raw())
+	case o.formatted:
+		fmt.Fprintln(stdout, r.formatted())
 	default:
-		fmt.Fprintln(stdout, r.text)
+		fmt.Fprintln(stdout, r.raw())
 	}
 	return 0
 }
 
-// ping logs in and selects the database, as far as the server agrees, and then sends PING.
-func ping(c *connection, o *options, stderr io.Writer) (reply, error) {
+// send logs in and selects the database, as far as the server agrees, and then sends the command.
+func send(c *connection, o *options, stderr io.Writer) (reply, error) {
 	type step struct {
 		name  string
 		words []string
