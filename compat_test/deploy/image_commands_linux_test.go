@@ -241,6 +241,7 @@ func TestImageNamesTheLineToAdd(t *testing.T) {
 
 	s.up(s.entry())
 	s.awaitLog(userLine, 1)
+	s.want(s.entry("redis-cli", "-p", s.port, "info", "persistence"), 0, "rdb_last_bgsave_status:err")
 	if s.client("").Save(t.Context()).Err() == nil {
 		t.Error("SAVE succeeds")
 	}

@@ -49,7 +49,7 @@ type Snapshots struct {
 }
 
 // TryOut warns if the configuration asks for snapshots that can't be written. An operator who has just set up the server should
-// learn it now, not when the first snapshot fails.
+// learn it now, not when the first snapshot fails. So that counts as a failed snapshot, which is retried.
 func (p *Snapshots) TryOut(c *config.Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,9 +62,11 @@ func (p *Snapshots) TryOut(c *config.Config) {
 		file.Abort()
 		return
 	}
-	consequence := "Data that is not saved is lost when the server ends."
+	p.failed.Store(true)
+	p.began = time.Now()
+	consequence := `Until that is repaired, the server cannot save when it is told to stop. If you need no snapshots, set save "".`
 	if c.StopWritesOnBGSaveError {
-		consequence = "After the first failure, changes will be refused (stop-writes-on-bgsave-error)."
+		consequence = "Until that is repaired, changes are refused (stop-writes-on-bgsave-error)."
 	}
 	p.store.Log.Warning("Snapshots can't be saved to %s, although 'save' asks for them: %v. %s", path, err, consequence)
 }

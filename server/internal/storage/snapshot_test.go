@@ -213,3 +213,20 @@ func TestSnapshotDuringIncrements(t *testing.T) {
 		})
 	}
 }
+
+func TestUnwritableFolderFailsFromTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, vfs.NewDisk(1), "save 3600 1")
+		c := f.Config()
+		f.breakDisk()
+		f.Snapshots.TryOut(c)
+		if !f.Status().Snapshots.Failed || !f.IsFailing(c) || f.SnapshotTrouble(c) == nil {
+			t.Error("the disk does not count as failing")
+		}
+		f.must(f.DiskTrouble(c)) // decisions go on
+		go f.Snapshots.ByPoints()
+		f.disk.FailWith(nil)
+		f.wantSavedAfter(saveRetry)
+		f.must(f.SnapshotTrouble(c))
+	})
+}
