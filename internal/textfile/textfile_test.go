@@ -41,3 +41,15 @@ func TestInvisible(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestAsTyped(t *testing.T) {
+	for content, want := range map[string]string{
+		"": "", "ab": "ab", "ab\n": "ab", "ab\r": "ab", BOM + "ab\r\n\r\n": "ab", " a\nb \n": " a\nb ", "\xe4\n": "\xe4",
+		"\xff\xfe\xe4\x00\r\x00\n\x00": "ä", "\xfe\xff\xd8\x3d\xdd\x11": "\U0001f511", "a\x00b\x00": "ab", "\x00a\x00b": "ab",
+		"\xff\xfe": "", "\xff\xfea": "\xff\xfea", "\xfe\xff\xd8\x3d": "\xfe\xff\xd8\x3d",
+	} {
+		if got := AsTyped(content); got != want {
+			t.Errorf("%q: %q, want %q", content, got, want)
+		}
+	}
+}

@@ -5,6 +5,9 @@
 // removes none: a password that has left the directory is valid until the server restarts. A new
 // password counts once two looks have found the same.
 //
+// A file stands for its whole content, which a client gets from the same Secret, and also for the
+// text as it was typed, before echo or an editor added to it. ACL SETUSER sees two passwords.
+//
 // The files of masteruser also give masterauth. The previous password is preferred for that, since
-// the other servers may not have the new one yet.
+// the other servers may not have the new one yet. It is the whole content, which every release accepts.
 package passwords

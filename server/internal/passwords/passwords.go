@@ -2,7 +2,6 @@ package passwords
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -54,6 +53,9 @@ func Load(c *config.Config, users *acl.Store, log *logging.Logger, defineUsers f
 		return nil, fmt.Errorf("password-dir: %w", err)
 	}
 	d.masterAuth = d.preferredLogin()
+	if c.MasterAuth != "" && d.masterAuth != "" && c.MasterAuth != d.masterAuth {
+		log.Warning("password-dir: the password of the user %q replaces masterauth. To log in with another, use CONFIG SET", d.masterUser)
+	}
 	c.RequirePass, c.MasterAuth = cmp.Or(d.files[acl.DefaultUser], c.RequirePass), cmp.Or(d.masterAuth, c.MasterAuth)
 	if err := defineUsers(c); err != nil {
 		return nil, err
@@ -156,12 +158,12 @@ func (d *Dir) add(file, password string, now time.Time) error {
 		d.log.Warning("password-dir: the file %q has no effect, because its user has the rule nopass", file)
 		return nil
 	}
-	if err := d.users.SetUser(name, []string{fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))}); err != nil {
-		return err
+	for _, spelling := range spellings(password) {
+		if err := d.users.SetUser(name, []string{"#" + hashOf(spelling)}); err != nil {
+			return err
+		}
 	}
-	if strings.HasSuffix(password, "\n") {
-		d.log.Warning("password-dir: the file %q ends in a newline, which is part of the password. Write it with printf", file)
-	}
+	d.tellOfSpelling(file, password)
 	if !now.IsZero() {
 		d.log.Notice("password-dir: the user %q has a new password. Earlier ones remain valid until a restart", name)
 	}
@@ -177,7 +179,13 @@ func (d *Dir) withdraw(file, part string, now time.Time) {
 		return
 	}
 	delete(d.added, credential{name, part})
-	if d.users.SetUser(name, []string{fmt.Sprintf("!%x", sha256.Sum256([]byte(part)))}) == nil { // or it is gone already
+	removed := false
+	for _, spelling := range spellings(part) {
+		if !d.stillGives(name, spelling) && d.users.SetUser(name, []string{"!" + hashOf(spelling)}) == nil { // or it is gone already
+			removed = true
+		}
+	}
+	if removed {
 		d.log.Warning("password-dir: the file %q was half-written, and its first part is no longer a password", file)
 	}
 }

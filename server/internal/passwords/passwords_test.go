@@ -82,7 +82,9 @@ func TestFaultsAtTheStart(t *testing.T) {
 		`"defualt" is not named after`:      {"defualt": "a"},
 		"at most 4096 bytes":                {"node": strings.Repeat("x", maxBytes+1)},
 		"<nil>":                             {"node": strings.Repeat("x", maxBytes), "node-previous": ""},
-		`"node" ends in a newline`:          {"node": "a\n"},
+		`"node" has a space at one end`:     {"node": "a \r\n"},
+		`"node" has only a line end`:        {"node": "\n"},
+		`is all of the file "node"`:         {"node": "a\n"},
 		`"open" has no effect, because its`: {"open": "a"},
 	} {
 		if f, err := load(t, content); !strings.Contains(fmt.Sprint(err, f.logged()), want) {
@@ -154,5 +156,43 @@ func TestHalfWrittenPassword(t *testing.T) {
 	}
 	if _, err := f.users.Authenticate("default", []byte("c from a slow writer")); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestPasswordAsTyped(t *testing.T) {
+	for content, want := range map[string]string{
+		"a\n": "a", "a\r\n": "a", "\ufeffa": "a", "\xff\xfea\x00\r\x00\n\x00": "a", "\n": "", "a\nb\n": "",
+	} {
+		f, err := load(t, files{"default": content, "node": content})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, user := range []string{"default", "node"} {
+			_, whole := f.users.Authenticate(user, []byte(content))
+			_, empty := f.users.Authenticate(user, nil)
+			if got := f.accepted(user); got != want || whole != nil || empty == nil {
+				t.Errorf("%q: %s logs in with %q; with the whole file: %v; with nothing: %v", content, user, got, whole, empty)
+			}
+		}
+		if f.config.MasterAuth != content {
+			t.Errorf("%q: masterauth is %q", content, f.config.MasterAuth)
+		}
+	}
+}
+
+func TestHalfWrittenPasswordAsTyped(t *testing.T) {
+	f, err := load(t, files{"default": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct{ content, accepted string }{
+		{"a\n", "a"}, {"a\n", "a"}, {"a\nmore", "a"},
+		{"\ufeffb", "a"}, {"\ufeffb", "ab"}, {"\ufeffb and the rest", "a"},
+		{"c", "a"}, {"c", "ac"}, {"c\n", "ac"}, {"c\n", "ac"},
+	} {
+		f.write(files{"default": step.content})
+		if err := f.reload(time.Unix(1e9, 0), nil); err != nil || f.accepted("default") != step.accepted {
+			t.Fatalf("step %d: accepts %q: %v", i, f.accepted("default"), err)
+		}
 	}
 }
