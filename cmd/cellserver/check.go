@@ -29,7 +29,8 @@ Each FILE is a snapshot, an AOF, an AOF's manifest or a policy file.
 --fix cuts an incomplete last command off an AOF, and keeps the original beside it.
 --limits-only counts plain strings as skipped, as that directive does.
 --against OLD says what would be lost if the policy file FILE replaced OLD.
---config, followed by a server's arguments, validates its directives and users, but not the files that they name.`
+--config, followed by a server's arguments, validates its directives, users, passwords, policies and certificates.
+It names the files that are missing or closed to you, but exits with 0, since they may be on another machine.`
 
 // check reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all
 // files that it lists. With --fix it cuts off a torn tail and keeps the original file beside it. It goes on after a file that

@@ -20,9 +20,24 @@ func checkConfig(args []string) error {
 	if err := server.CheckConfig(settings); err != nil {
 		return err
 	}
+	unread, err := server.CheckConfigFiles(settings)
+	if err != nil {
+		return err
+	}
 	for _, warning := range settings.Warnings {
 		fmt.Println("warning:", warning)
 	}
-	fmt.Println("the configuration is valid")
+	fmt.Println("not checked: the data files, whether dir and logfile can be written, and whether the addresses can be bound")
+	if settings.ClusterNodes != "" { // the nodes often share a file, and get their own names as options
+		fmt.Println("not checked: whether cluster-nodes names this node")
+	}
+	for _, err := range unread {
+		fmt.Println("not checked:", err)
+	}
+	if len(unread) > 0 {
+		fmt.Println("the directives are valid, but a start fails unless it can read those files")
+	} else {
+		fmt.Println("the configuration is valid")
+	}
 	return nil
 }

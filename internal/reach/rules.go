@@ -60,6 +60,7 @@ var rules = map[string]rule{
 			cellserver, "acl", "config", "cluster", "topology", "server/health.go", "server/maxmemory.go", "server/memorylimit.go",
 			"internal/cgroup", "internal/container", "internal/lifecycle", "internal/rediscli", "internal/restore", "internal/version",
 			"server/internal/metrics", "server/internal/nodelist", "server/internal/passwords", "server/internal/peer", "server/internal/process",
+			"server/internal/preflight",
 		},
 	},
 }

@@ -50,6 +50,7 @@ var cellserver = house{
 
 		"server/internal/metrics":    {row: 8, only: ofServer},
 		"server/internal/info":       {row: 7, only: ofServer},
+		"server/internal/preflight":  {row: 7, only: ofServer},
 		"server/internal/*":          {row: 6, only: ofServer},
 		"server/internal/cmdinfo":    {row: 5, only: ofServer},
 		"server/internal/drift":      {row: 5, only: ofServer},
