@@ -1,7 +1,10 @@
 # An image with the server:
 #
 #     docker build -t cellserver .
-#     docker run -p 6379:6379 -v cellserver:/data cellserver --include /etc/durable.conf --requirepass PASSWORD
+#     mkdir -p ~/.cellserver/passwords && chmod 700 ~/.cellserver
+#     echo PASSWORD >~/.cellserver/passwords/default
+#     docker run -p 6379:6379 -v ~/.cellserver/passwords:/etc/passwords:ro \
+#         -v cellserver:/data cellserver --include /etc/durable.conf --password-dir /etc/passwords
 #
 # Without a password protected-mode turns away everyone outside the container. What follows the image's name are directives; a
 # configuration file goes to /etc/cellserver.conf. /etc/durable.conf turns on the append-only file, which plans and budgets need

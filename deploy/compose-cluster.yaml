@@ -7,11 +7,16 @@
 x-node: &node
   build: ..
   image: cellserver:0.8.0
+  environment: {REDISCLI_AUTH: "${PASSWORD:?the nodes need a password}"}
+  # The password goes into a file in memory, since ps would show an option. Compose cannot make a
+  # secret of a variable for a read-only container.
   entrypoint:
-    ["/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
+    ["/bin/sh", "-ec",
+     'mkdir -p -m 700 /dev/shm/passwords; printf %s "$$REDISCLI_AUTH" >/dev/shm/passwords/default; exec "$$0" "$$@"',
+     "/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
      "--cluster-enabled", "yes", "--cluster-nodes", "node1:6379 node2:6379 node3:6379", "--cluster-node-timeout", "3000",
      "--standalone-port", "6380",
-     "--requirepass", "${PASSWORD:?the nodes need a password}", "--masterauth", "${PASSWORD}"]
+     "--password-dir", "/dev/shm/passwords"]
   networks: {default: {aliases: [cellserver]}}
   mem_limit: 256m
   read_only: true

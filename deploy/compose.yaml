@@ -8,9 +8,16 @@ services:
   cellserver:
     build: ..
     image: cellserver:0.8.0
+    environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
+    # The password goes into a file in memory, since ps would show an option. Compose cannot make a
+    # secret of a variable for a read-only container.
+    entrypoint:
+      ["/bin/sh", "-ec",
+       'mkdir -p -m 700 /dev/shm/passwords; printf %s "$$REDISCLI_AUTH" >/dev/shm/passwords/default; exec "$$0" "$$@"',
+       "docker-entrypoint.sh"]
     command:
       ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
-       "--requirepass", "${PASSWORD:?the server needs a password}"]
+       "--password-dir", "/dev/shm/passwords"]
     ports: ["127.0.0.1:6379:6379"]
     volumes:
       - data:/data

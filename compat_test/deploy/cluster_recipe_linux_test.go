@@ -22,7 +22,10 @@ func TestShippedClusters(t *testing.T) {
 	steps := append(harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)[:1],
 		harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 2)...)
 	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(steps[0]))
-	compose := jsonWords(t, submatch(t, `(?s)entrypoint:\s+(\[.*?\])`, deployed(t, "compose-cluster.yaml")))
+	compose := composeServer(t, "compose-cluster.yaml").Entrypoint
+	compose = compose[slices.Index(compose, "/cellserver"):] // TestComposeHidesThePassword runs the shell before it
+	passwords := t.TempDir()
+	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
 	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +37,7 @@ func TestShippedClusters(t *testing.T) {
 			durable := filepath.Join(repository, "deploy/durable.conf")
 			pairs := []string{
 				"deploy/durable.conf", durable, "/etc/durable.conf", durable, "/etc/cellserver.conf", filepath.Join(repository, "cellserver.conf"),
-				"${PASSWORD:?the nodes need a password}", firstPassword, "${PASSWORD}", firstPassword,
+				"/dev/shm/passwords", passwords,
 			}
 			var nodes []*managedNode
 			for i := 1; i <= 3; i++ {

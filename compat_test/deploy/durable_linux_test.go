@@ -107,13 +107,6 @@ func TestRecipesKeepBudgets(t *testing.T) {
 	}
 }
 
-// composeWords returns the command of a Compose file's server, and mounts its folder of policies.
-func composeWords(i *imageRoot, file string) []string {
-	text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(i.t, file), "x")
-	i.addFile(submatch(i.t, `source: "\$\{POLICIES:-\.\}", target: (\S+),`, text)+"/policies.conf", deployed(i.t, "policies.conf"))
-	return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), jsonWords(i.t, submatch(i.t, `(?s)command:\s+(\[.*?\])`, text))...)
-}
-
 // unitWords follows the systemd unit's steps in the image's folder, and returns the unit's command.
 func unitWords(i *imageRoot) []string {
 	unit := deployed(i.t, "cellserver.service")
@@ -140,13 +133,14 @@ func TestDeploymentsKeepBudgets(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for name, words := range map[string]func(i *imageRoot) []string{
-		"compose":          func(i *imageRoot) []string { return composeWords(i, "compose.yaml") },
-		"compose cellgate": func(i *imageRoot) []string { return composeWords(i, "compose-cellgate.yaml") },
+		"compose":          func(i *imageRoot) []string { return composeWords(i, "compose.yaml", "x") },
+		"compose cellgate": func(i *imageRoot) []string { return composeWords(i, "compose-cellgate.yaml", "x") },
 		"systemd":          unitWords,
 		"docker run": func(i *imageRoot) []string {
 			file := harness.ReadText(i.t, "../../Dockerfile")
 			i.addFile(submatch(i.t, `-v "\$PWD/deploy:(.*):ro"`, file)+"/policies.conf", deployed(i.t, "policies.conf"))
-			example := submatch(i.t, `docker run .*:/data cellserver (.*)`, file) + submatch(i.t, `(?m)^#( --policy-file \S+)\.$`, file)
+			i.addFile(submatch(i.t, `/passwords:(\S+):ro`, file)+submatch(i.t, `echo PASSWORD >\S+(/\w+)`, file), "x\n")
+			example := submatch(i.t, `-v cellserver:/data cellserver (.*)`, file) + submatch(i.t, `(?m)^#( --policy-file \S+)\.$`, file)
 			return append(jsonWords(i.t, i.line(`ENTRYPOINT (.*)`)), strings.Fields(example)...)
 		},
 	} {

@@ -29,13 +29,18 @@ func newService(t *testing.T) *service {
 	t.Helper()
 	testenv.SkipUnlessAll(t)
 	s := &service{imageRoot: newImage(t), port: fmt.Sprint(testenv.FreePort(t)), logFile: filepath.Join(t.TempDir(), "log")}
-	s.prepare("mkdir bin; cp " + realredis.Tool(t, "busybox") + " bin; for name in sh grep chown; do ln -s busybox bin/$name; done")
-	if err := s.command("/bin/sh", "-c", ":").Run(); err != nil {
-		realredis.Missing(t, "busybox must be static: ", err)
+	s.addShell()
+	s.prepare("echo port " + s.port + " >>etc/cellserver.conf")
+	return s
+}
+
+func (i *imageRoot) addShell() {
+	i.prepare("mkdir -p bin; cp " + realredis.Tool(i.t, "busybox") + " bin; for name in sh grep chown mkdir; do ln -sf busybox bin/$name; done")
+	if err := i.command("/bin/sh", "-c", ":").Run(); err != nil {
+		realredis.Missing(i.t, "busybox must be static: ", err)
 	}
 	// Debian's shell runs its tools through /proc.
-	s.prepare("mkdir -p proc/self; ln -s /bin/busybox proc/self/exe; echo port " + s.port + " >>etc/cellserver.conf")
-	return s
+	i.prepare("mkdir -p proc/self; ln -sf /bin/busybox proc/self/exe")
 }
 
 // entry returns the entry point with a container's command.
@@ -193,6 +198,7 @@ func TestImageReplacesRedis(t *testing.T) {
 
 	page := strings.ReplaceAll(harness.ReadText(t, "../../docs/operate/server.md"), "${PASSWORD}", "x")
 	command := strings.Fields(submatch(t, `\+ +command: (.*)`, page))
+	s.addFile("/run/secrets/"+submatch(t, `\+ +secrets: \[(\w+)\]`, page), "x")
 	check := "redis-cli -p " + s.port + submatch(t, `test: redis-cli(.*)`, page)
 	s.want(s.entry(command...), 1, userLine)
 

@@ -129,10 +129,6 @@ func jsonWords(t *testing.T, list string) (words []string) {
 func TestShippedFilesBoundMemory(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	listAfter := func(t *testing.T, file, key string) []string {
-		text := regexp.MustCompile(`\$\{PASSWORD.*?\}`).ReplaceAllString(deployed(t, file), "x")
-		return jsonWords(t, submatch(t, `(?s)`+key+`:\s+(\[.*?\])`, text))
-	}
 	pod := func(i *imageRoot, values string) []string {
 		c := renderChart(i.t, "--set="+values, "--set-file=policies=../../deploy/policies.conf")
 		for name, content := range c.find("ConfigMap", "cellserver").Data {
@@ -143,9 +139,9 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 		return append(c.command(c.server(), "cellserver-0"), "--metrics-port", "0")
 	}
 	for name, words := range map[string]func(i *imageRoot) []string{
-		"compose": func(i *imageRoot) []string { return composeWords(i, "compose.yaml") },
+		"compose": func(i *imageRoot) []string { return composeWords(i, "compose.yaml", "x") },
 		"compose cluster": func(i *imageRoot) []string {
-			return append(listAfter(i.t, "compose-cluster.yaml", "entrypoint"), "--cluster-nodes", "")
+			return append(composeWords(i, "compose-cluster.yaml", "x"), "--cluster-nodes", "")
 		},
 		"chart":        func(i *imageRoot) []string { return pod(i, "single=false") },
 		"chart single": func(i *imageRoot) []string { return pod(i, "single=true") },
