@@ -68,7 +68,7 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 	}
 	c.noteRefusal(reason, name, c.user.Name(), func() string {
 		if denial.Reason == acl.DeniedCommand {
-			return fmt.Sprintf("its user may not run %s. If it should, add +%s to the user's rules", name, name)
+			return fmt.Sprintf("its user may not run %s. If it should, add +%s as docs/operate/security.md shows", name, name)
 		}
 		return fmt.Sprintf("its user may not run %s on a key or channel that ACL LOG names. If it should, add a pattern to the user's rules", name)
 	})

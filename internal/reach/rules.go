@@ -44,6 +44,7 @@ var rules = map[string]rule{
 		subject: []string{
 			"resp", "command", "script", "server/internal/cmdinfo", "server/internal/clustercmd", "server/internal/relay",
 			"server/standalone.go", "server/standaloneconn.go", "server/cmd_connection.go", "server/cmd_client.go", "server/redirect.go",
+			"server/databases.go", "server/refusals.go", "server/internal/refusals", "topology/versions.go",
 		},
 	},
 	"compat_test/library": {
