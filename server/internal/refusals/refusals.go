@@ -1,5 +1,3 @@
-// Package refusals reports clients that cannot work as they are set up. Many limiters swallow an error
-// and let every request pass, so the server's log and metrics may be the only sign.
 package refusals
 
 import (
