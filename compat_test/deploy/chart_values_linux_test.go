@@ -184,3 +184,28 @@ func TestSubchartKeepsItsName(t *testing.T) {
 		t.Errorf("the same with a value that 0.6.0 lacks: %v", err)
 	}
 }
+
+// With --create-namespace, the lookups find nothing at all. That must not pass for Argo CD.
+func TestSubchartInNewNamespace(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	install := append(upgradeFrom(t, &chart{}), "--is-upgrade=false", "--set=cellserver.existingSecret=own")
+	parent := parentChart(t, chartDir, "")
+	for _, values := range []string{"--set=cellserver.masters=1", "--set=cellserver.enabled=true"} {
+		renderRelease(t, "shop", parent, append(install, values)...).find("StatefulSet", "shop-cellserver")
+	}
+	_, err := runHelm(t, append([]string{"template", "shop", parent, "--set=cellserver.memory=8Gi"}, install...)...)
+	if !strings.Contains(fmt.Sprint(err), "needs storage=73Gi") {
+		t.Errorf("with too small a volume: %v", err)
+	}
+}
+
+func TestSubchartsCannotShareAName(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	parent := parentChart(t, chartDir, "alias: a", "alias: b")
+	_, err := runHelm(t, "template", "shop", parent, "--set=a.existingSecret=own,b.existingSecret=own")
+	if !strings.Contains(fmt.Sprint(err), "would both have the name shop.") {
+		t.Errorf("as Argo CD renders them: %v", err)
+	}
+}

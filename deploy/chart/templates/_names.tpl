@@ -38,9 +38,12 @@ to choose, or adding that value would rename a release.
 {{- end }}
 {{- end }}
 
-{{/* Whether this may be an upgrade by Argo CD or helm template, which have no lookups and need existingSecret. */}}
+{{/*
+Whether this may be an upgrade by Argo CD or helm template, which have no lookups and need existingSecret.
+An API server answers with a list even if that has no items, or the namespace does not exist yet.
+*/}}
 {{- define "cellserver.mayExistUnseen" -}}
-{{- if and .Values.existingSecret (not (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt")) }}true{{ end }}
+{{- if and .Values.existingSecret (not (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}true{{ end }}
 {{- end }}
 
 {{/* Whether this chart has servers of some name, or has left their volumes. It takes the root and the name. */}}

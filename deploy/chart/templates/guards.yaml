@@ -15,6 +15,11 @@
 {{- if gt (len $name) 52 }}
 {{- fail (printf "The name %s has more than the 52 characters that a StatefulSet can have. Set fullnameOverride." $name) }}
 {{- end }}
+{{- /* Helm 4 lets one object replace another of its name. Subcharts share nothing but .Release. */}}
+{{- with get .Release (print "cellserver/" $name) }}
+{{- fail (printf "The subcharts %s and %s would both have the name %s. Give the new one another in fullnameOverride." . $.Chart.Name $name) }}
+{{- end }}
+{{- $_ := set .Release (print "cellserver/" $name) .Chart.Name }}
 
 {{- define "cellserver.standaloneInUse" -}}
 Several masters would cut off the clients of the Service {{ include "cellserver.name" . }}-standalone. Move them to cluster mode, and first upgrade with only standalone.enabled=false.
