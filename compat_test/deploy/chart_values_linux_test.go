@@ -209,3 +209,27 @@ func TestSubchartsCannotShareAName(t *testing.T) {
 		t.Errorf("as Argo CD renders them: %v", err)
 	}
 }
+
+// Helm drops a null in a parent's values, so no switch may need one.
+func TestSubchartTurnsDefaultsOff(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	parent := parentChart(t, chartDir, "")
+	harness.WriteText(t, parent+"/values.yaml", `cellserver:
+  networkPolicy: false
+  podSecurityContext: {runAsUser: "", runAsGroup: "", seccompProfile: "", fsGroup: 0}
+  securityContext: {capabilities: "", allowPrivilegeEscalation: "", readOnlyRootFilesystem: false}
+  cellgate: {rules: x, trustedProxies: ""}
+`)
+	c := renderRelease(t, "shop", parent)
+	for kind, suffix := range map[string]string{"StatefulSet": "", "Deployment": "-cellgate", "Job": "-check"} {
+		c.want(kind, "shop-cellserver"+suffix, map[string]string{
+			podSpec + "securityContext":        `{"fsGroup":0,"runAsNonRoot":true}`,
+			firstContainer + "securityContext": `{"readOnlyRootFilesystem":false}`,
+		})
+	}
+	c.want("Deployment", "shop-cellserver-cellgate", map[string]string{firstContainer + "env": `PROXIES","value":""`})
+	if left := c.names("NetworkPolicy"); len(left) > 0 {
+		t.Errorf("networkPolicy: false leaves %v", left)
+	}
+}

@@ -1,4 +1,5 @@
 # docs/operate/kubernetes.md explains how to install, change and back up a release.
+# Turn things off with false or "", as described here. Some versions of Helm ignore null.
 
 # The image that the Dockerfile builds, by default cellserver:0.8.0. Give its whole name, or a map with any of
 # registry, repository, tag, digest and pullPolicy. global.imageRegistry replaces the registry of a map.
@@ -93,7 +94,7 @@ serviceAccount:
   name: ""
   annotations: {}
   automount: false
-# Each field replaces that of the defaults, which meet the Pod Security level "restricted", and null removes it.
+# Each field replaces that of the defaults, which meet the Pod Security level "restricted", and "" removes it.
 # runAsUser, runAsGroup and fsGroup are 65532, except on OpenShift, which assigns them.
 podSecurityContext: {}
 securityContext: {}

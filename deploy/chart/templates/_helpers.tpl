@@ -12,7 +12,10 @@ templates must work without any value that 0.6.0 lacked: (.Values.tls).enabled i
 {{- if kindIs "map" . }}{{ include "cellserver.isOn" .enabled }}{{ else if ne (toString .) "false" }}true{{ end }}
 {{- end }}
 
-{{/* null turns it off. values.yaml has no default, because Helm warns if a map replaces a boolean. */}}
+{{/*
+false turns it off, and so does a null that Helm passes on. values.yaml has no default, because Helm
+warns if a map replaces a boolean.
+*/}}
 {{- define "cellserver.hasNetworkPolicy" -}}
 {{- if not (and (hasKey .Values "networkPolicy") (kindIs "invalid" .Values.networkPolicy)) }}
 {{- include "cellserver.isOn" .Values.networkPolicy }}
@@ -56,11 +59,14 @@ templates must work without any value that 0.6.0 lacked: (.Values.tls).enabled i
 {{- toJson $texts }}
 {{- end }}
 
-{{/* It takes a list of the defaults and the user's map, in which null removes a default. */}}
+{{/*
+It takes a list of the defaults and the user's map, in which "" removes a default. So does null, but
+some versions of Helm drop that before a template sees it.
+*/}}
 {{- define "cellserver.override" -}}
 {{- $all := first . }}
 {{- range $key, $value := last . | default dict }}
-  {{- if kindIs "invalid" $value }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
+  {{- if or (kindIs "invalid" $value) (eq (toString $value) "") }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
 {{- end }}
 {{- toJson $all }}
 {{- end }}
