@@ -25,7 +25,7 @@ func upgradeFrom(t *testing.T, installed *chart) []string {
 	pages["/api"] = map[string]any{"versions": []string{"v1"}}
 	var groups []any
 	for version, kinds := range map[string][]string{
-		"v1": {"ConfigMap", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"}, "apps/v1": {"StatefulSet", "Deployment"}, "batch/v1": {"Job"},
+		"v1": {"ConfigMap", "Pod", "Secret", "Service", "ServiceAccount", "PersistentVolumeClaim"}, "apps/v1": {"StatefulSet", "Deployment"}, "batch/v1": {"Job"},
 		"policy/v1": {"PodDisruptionBudget"}, "networking.k8s.io/v1": {"NetworkPolicy"},
 	} {
 		path := "/api/v1"
@@ -97,6 +97,21 @@ func TestChartUpgrades(t *testing.T) {
 			t.Errorf("%s: %v, want %q", values, err, want)
 		}
 	}
+}
+
+func TestChartRemovesOnlyMarkedPods(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	installed := renderChart(t, "--set=masters=2")
+	for _, name := range []string{"cellserver-3", "cellserver-4", "cellserver-5"} {
+		if _, err := helmTemplate(t, upgradeFrom(t, installed)...); !strings.Contains(fmt.Sprint(err), name+" is not marked") {
+			t.Errorf("before %s is marked: %v", name, err)
+		}
+		pod := chartObject{Kind: "Pod"}
+		pod.Metadata.Name, pod.Metadata.Annotations = name, map[string]string{"cellserver/remove": "true"}
+		installed.objects = append(installed.objects, pod)
+	}
+	renderChart(t, upgradeFrom(t, installed)...)
 }
 
 // The chart generates the passwords once. From then on it only checks the Secret, as it does a user's own.

@@ -96,3 +96,22 @@ With {{ include "cellserver.text" $memory }} of memory, a server can fill its vo
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{/*
+It takes the installed StatefulSet, and fails if someone else owns its number of pods, as after kubectl
+scale. Helm 4's server-side apply would fail too, but only after it has changed the ConfigMap.
+*/}}
+{{- define "cellserver.refuseScaled" -}}
+{{- $isApplied := false }}
+{{- range .metadata.managedFields }}
+  {{- if and (eq .manager "helm") (eq .operation "Apply") }}{{ $isApplied = true }}{{ end }}
+{{- end }}
+{{- range $i, $owner := .metadata.managedFields }}
+  {{- if and $isApplied (ne .manager "helm") (hasKey (dig "fieldsV1" "f:spec" dict $owner) "f:replicas") }}
+    {{- $path := print "/metadata/managedFields/" $i }}
+    {{- $patch := list (dict "op" "test" "path" (print $path "/manager") "value" .manager) (dict "op" "remove" "path" $path) }}
+    {{- $remedy := printf "kubectl --namespace %s patch statefulset %s --type json -p '%s'" $.metadata.namespace $.metadata.name (toJson $patch) }}
+    {{- fail (printf "%s has set the number of pods, so Helm cannot change it. This hands it back, and restarts nothing: %s" .manager $remedy) }}
+  {{- end }}
+{{- end }}
+{{- end }}

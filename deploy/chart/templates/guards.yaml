@@ -70,9 +70,15 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $masters := dig "metadata" "annotations" "cellserver/masters" 1 . | int }}
 {{- $replicas := dig "metadata" "annotations" "cellserver/replicas" 0 . | int }}
-{{- if lt $pods (int .spec.replicas) }}
-{{- fail (printf "These values would remove %d of the %d pods, with their keys. %s" (sub .spec.replicas $pods) (int .spec.replicas) $manual) }}
+{{- $present := int .spec.replicas }}
+{{- /* The consent is on the pods, and goes with them. A value would stay, and cover a later mistake. */}}
+{{- range untilStep $pods $present 1 }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- if lookup "v1" "Pod" $.Release.Namespace $pod | dig "metadata" "annotations" "cellserver/remove" "" | ne "true" }}
+{{- fail (printf "These values would remove %d of the %d pods, with their keys, and %s is not marked for that. %s" (sub $present $pods) $present $pod $manual) }}
 {{- end }}
+{{- end }}
+{{- if ne $pods $present }}{{ include "cellserver.refuseScaled" . }}{{ end }}
 {{- if and (gt (int .spec.replicas) 1) (gt (max $masters $.Values.masters) 1) (ne $replicas (int $.Values.replicas)) }}
 {{- fail (printf "With several masters, replicas must stay %d. %s" $replicas $manual) }}
 {{- end }}
