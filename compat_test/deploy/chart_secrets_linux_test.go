@@ -7,14 +7,18 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -133,7 +137,9 @@ check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
 			r.awaitRoles(1, 2)
 			r.spend()
 			r.renewCertificate()
-			r.recreate(renderChart(t, shippedPolicies, rules, fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
+			// cellgate and the sync must follow both addresses and names, so each case takes one.
+			names := fmt.Sprint("--set=tls.announceHostnames=", mutual)
+			r.recreate(renderChart(t, shippedPolicies, rules, names, fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
 
 			r.renewCertificate()
 			r.updateSecrets()
@@ -173,6 +179,61 @@ check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
 			r.recreate(renderChart(t))
 			r.wantExact()
 		})
+	}
+}
+
+// A stock cluster client expects a certificate for the host that a node announces.
+func TestChartAnnouncesHostnames(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	r := renderChart(t).schedule()
+	r.renewCertificate()
+	call := func() error {
+		client := redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: []string{fmt.Sprint("localhost:", r.pods[1].port)}, TLSConfig: &tls.Config{RootCAs: r.tls.RootCAs},
+			Username: "app", Password: chartPassword("app"), DialTimeout: harness.Patience, ReadTimeout: harness.Patience,
+		})
+		defer client.Close()
+		return client.Do(t.Context(), "CL.THROTTLE", "k", 9, 1, 1).Err()
+	}
+	r.apply(renderChart(t, "--set="+withTLS))
+	r.start(r.pods...)
+	r.awaitRoles(1, 2)
+	if err := call(); !strings.Contains(fmt.Sprint(err), "IP SANs") {
+		t.Errorf("with addresses: %v", err)
+	}
+
+	r.apply(renderChart(t, "--set=tls.announceHostnames=true,"+withTLS))
+	r.rollingRestart()
+	r.awaitRoles(1, 2)
+	r.wantStandalone("app", chartPassword("app"))
+	if err := call(); err != nil {
+		t.Errorf("with names: %v", err)
+	}
+}
+
+func TestChartAnnouncesOnlyCertifiedNames(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const wildcard = "*.cellserver-pods.default.svc"
+	const refusal = "First add the name " + wildcard
+	for _, row := range []struct{ name, announce, want string }{
+		{"cellserver.default.svc", "false", "<nil>"},
+		{"cellserver.default.svc", "true", refusal},
+		{wildcard, "true", "<nil>"},
+		{wildcard + ".cluster.local", "true", refusal},
+		{podName(0), "true", refusal},
+	} {
+		files := harness.MakeCertificatesFor(t, row.name, net.IPv4(127, 0, 0, 1))
+		chain := harness.ReadText(t, files.Certificate) + harness.ReadText(t, files.Authority)
+		encoded := base64.StdEncoding.EncodeToString([]byte(chain))
+		secret := chartObject{Kind: "Secret", Data: map[string]string{"tls.crt": encoded, "tls.key": encoded, "ca.crt": encoded}}
+		secret.Metadata.Name = "certificate"
+		api := upgradeFrom(t, &chart{t, []chartObject{secret}})
+		_, err := helmTemplate(t, append(api, "--set="+withTLS+",tls.announceHostnames="+row.announce)...)
+		if !strings.Contains(fmt.Sprint(err), row.want) {
+			t.Errorf("%q: %v", row, err)
+		}
 	}
 }
 

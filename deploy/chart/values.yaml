@@ -34,6 +34,9 @@ tls:
   caSecret: ""
   caConfigMap: ""
   requireClientCertificate: false
+  # Cluster clients are sent to the pods' names instead of their addresses, which no certificate has.
+  # The certificate must then be for *.NAME-pods.NAMESPACE.svc too, or for each such name.
+  announceHostnames: false
 
 standalone:
   # The Service NAME-standalone, for any Redis client. It exists while there is one master, unless this is false.

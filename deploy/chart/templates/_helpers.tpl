@@ -115,3 +115,14 @@ scale. Helm 4's server-side apply would fail too, but only after it has changed 
   {{- end }}
 {{- end }}
 {{- end }}
+
+{{/*
+Whether a certificate has one of some DNS names. It takes a list of the PEM text and the names. Helm
+cannot parse it, but in DER a name follows its length, which tells it from the start of a longer one.
+*/}}
+{{- define "cellserver.certifies" -}}
+{{- $der := first . | regexFind "BEGIN CERTIFICATE-----[^-]+" | trimPrefix "BEGIN CERTIFICATE-----" | nospace | b64dec }}
+{{- range rest . }}
+  {{- if contains (printf "%02x%x" (len .) .) (printf "%x" $der) }}true{{ end }}
+{{- end }}
+{{- end }}

@@ -49,7 +49,16 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 {{- end }}
 {{- end }}
 {{- end }}
-{{- else if and (kindIs "invalid" $tls.enabled) (or $tls.existingSecret $tls.caSecret $tls.caConfigMap $tls.requireClientCertificate) }}
+{{- $certificate := lookup "v1" "Secret" .Release.Namespace $secret | dig "data" ($tls.serverPublicKey | default "tls.crt") "" | b64dec }}
+{{- if and $certificate $tls.announceHostnames (not .Values.single) }}
+{{- $domain := printf ".%s-pods.%s.svc" $name .Release.Namespace }}
+{{- range until $pods }}
+{{- if not (include "cellserver.certifies" (list $certificate (print "*" $domain) (printf "%s-%d%s" $name . $domain))) }}
+{{- fail (printf "tls.announceHostnames would cut off cluster clients. First add the name *%s to the certificate in the Secret %s." $domain $secret) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- else if and (kindIs "invalid" $tls.enabled) (or $tls.existingSecret $tls.caSecret $tls.caConfigMap $tls.requireClientCertificate $tls.announceHostnames) }}
 {{- fail "The values under tls take effect only with tls.enabled=true." }}
 {{- end }}
 

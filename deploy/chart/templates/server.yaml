@@ -62,6 +62,9 @@ spec:
             - $(POD_IP)
             - --cluster-announce-hostname
             - $(POD_NAME).{{ $name }}-pods.{{ .Release.Namespace }}.svc
+            {{- if and $tls .Values.tls.announceHostnames }}
+            - --cluster-preferred-endpoint-type hostname
+            {{- end }}
             {{- end }}
           env:
             # For cellserver's commands, such as restore.
