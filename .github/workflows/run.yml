@@ -18,7 +18,8 @@ jobs:
     timeout-minutes: 90
     container:
       image: rust:1.95-bookworm # Debian 12, as root
-      options: --init --shm-size 1g # tests wait for orphans to go, and run Chromium
+      # Tests wait for orphans to go, and run Chromium. buildah mounts file systems.
+      options: --init --shm-size 1g ${{ inputs.part == 'kubernetes' && '--privileged' || '' }}
     env:
       PART: ${{ inputs.part }}
     steps:
