@@ -64,7 +64,9 @@ func newFixture(t *testing.T) *fixture {
 		LinkState: func() (bool, bool) { return f.isReplica, f.linkUp },
 		ShowMap:   func() { f.waitForShards("ShowMap") },
 		Flush:     func() { f.waitForShards("Flush") },
-		CatchUp:   func(context.Context, topology.Ending) error { f.waitForShards("CatchUp"); return nil },
+
+		CheckOtherDatabases: func() error { return nil },
+		CatchUp:             func(context.Context, topology.Ending) error { f.waitForShards("CatchUp"); return nil },
 	}
 	return f
 }
