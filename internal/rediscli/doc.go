@@ -4,5 +4,5 @@
 // Its output and exit codes are those of redis-cli 7.0 without a terminal. Checks rely on two of
 // that program's habits: an error reply such as NOAUTH exits with 0 unless -e is given, and the command
 // is sent even after AUTH or SELECT has failed. Unlike that program, it gives up on a silent server,
-// and follows no redirect.
+// follows no redirect, and sends nothing but PING to the wrong database.
 package rediscli

@@ -74,6 +74,9 @@ func send(c *connection, o *options, stderr io.Writer) (reply, error) {
 		}
 		if r.kind == errorReply {
 			fmt.Fprintf(stderr, "%s failed: %s\n", s.name, r.text)
+			if o.db != 0 && !o.commandIs("ping") {
+				return r, errors.New("the command was not sent, because it would run in database 0")
+			}
 			break
 		}
 	}

@@ -49,6 +49,7 @@ func TestBrokenServers(t *testing.T) {
 		{"", "HTTP/1.1 400 Bad Request\r\n", "unexpected reply"},
 		{"", "$99999999999\r\n", "unexpected reply"},
 		{"", strings.Repeat("*1\r\n", maxDepth+1), "unexpected reply"},
+		{"-n 1 del", "-ERR SELECT is not allowed in cluster mode\r\n:1\r\n", "was not sent"},
 		{"-c", "-MOVED 1 127.0.0.1:1\r\n", "follows no redirect"},
 		{"", "\n", "unexpected reply"},
 	} {
@@ -56,7 +57,7 @@ func TestBrokenServers(t *testing.T) {
 			fmt.Fprint(conn, row.reply)
 			_, _ = io.Copy(io.Discard, conn)
 		})
-		wantFailure(t, fmt.Sprint(row.options, " -p ", address.Port, " ping"), row.want)
+		wantFailure(t, fmt.Sprint("-p ", address.Port, " ", row.options, " ping"), row.want)
 	}
 }
 
