@@ -98,12 +98,13 @@ func (f *fakeContainer) holdNewKeys() {
 	f.held = func() int64 { return slab.InUse() - before }
 }
 
-// setLongKeys sets 16 MB of keys.
+// setLongKeys sets 16 MB of keys. Fewer and longer ones would spread unevenly over the partitions of a
+// load. By chance, many of those would then begin a second slab, which holdNewKeys counts as full.
 func setLongKeys(c *client) (keys int) {
-	for ; keys < 16_000; keys += 100 {
+	for ; keys < 73_000; keys += 100 {
 		var commands strings.Builder
 		for i := range 100 {
-			commands.WriteString(encode("CL.THROTTLE", fmt.Sprintf("%01000d", keys+i), "15", "1", "3600"))
+			commands.WriteString(encode("CL.THROTTLE", fmt.Sprintf("%0200d", keys+i), "15", "1", "3600"))
 		}
 		c.send(commands.String())
 		for range 100 {
