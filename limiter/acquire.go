@@ -31,8 +31,8 @@ const (
 //	defer permit.Release()
 //
 // ctx bounds only the decision, not the Permit. The Permit is nil if the call is refused or has no
-// Concurrency limit. Acquire does not wait for a place, and since nobody knows when one will be free,
-// RetryAfter is a second.
+// Concurrency limit. Since nobody knows when a place will be free, RetryAfter is a second. To wait for
+// one, use [Limiter.ReserveWait].
 //
 // The places are asked for first and the tokens second, and each step may take [Config.Timeout], as
 // may the release of the places after a refusal. Under FailLocal, all permits that this Limiter holds

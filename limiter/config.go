@@ -32,7 +32,7 @@ type Config struct {
 
 	// Timeout is how long the store may take before a call's failure mode applies. It should be
 	// several times the network's round trip. The default is 5 ms, or 500 ms for a call with a limit
-	// that is FailClosed.
+	// that is FailClosed. A call that waits has [Limiter.Wait]'s default.
 	//
 	// The time that this process takes to send a command and to read its reply does not count, up to
 	// a second. So a process that is short of CPU keeps using the store.
@@ -83,7 +83,7 @@ type Config struct {
 // Its methods are called concurrently. They must return quickly and must not call the Limiter.
 type Observer interface {
 	// ObserveDecision is called before Allow, Check, Decide, Reserve, Acquire or Wait returns d. For
-	// Wait, elapsed covers only the last attempt, and no sleep.
+	// Wait and ReserveWait, elapsed covers only the last attempt, and no sleep.
 	ObserveDecision(ctx context.Context, d Decision, elapsed time.Duration)
 
 	// ObserveHealth is called with the cause when the Limiter stops using the master at addr, or that

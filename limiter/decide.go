@@ -73,7 +73,8 @@ type mixedCall struct {
 	limiter   *Limiter
 	id        string
 	reserving bool
-	undoFunc  *undo.Func // nil unless the caller may take the call back
+	timeout   time.Duration // the least that each step has
+	undoFunc  *undo.Func    // nil unless the caller may take the call back
 	limits    []Limit
 	policies  []Policy
 	isPolicy  []bool // by position
@@ -93,9 +94,15 @@ func (l *Limiter) newMixedCall(id string, limits []LimitOrPolicy) *mixedCall {
 	return c
 }
 
-func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
+// newRequest makes the request for the whole call.
+func (c *mixedCall) newRequest(start time.Duration) *request {
 	r := c.limiter.newRequest(start, len(c.limits))
-	c.all, r.rules, r.acquiring = r, len(c.limits), c.reserving
+	c.all, r.rules, r.acquiring, r.timeout = r, len(c.limits), c.reserving, max(r.timeout, c.timeout)
+	return r
+}
+
+func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
+	r := c.newRequest(start)
 	if r.Err = c.prepare(ctx); r.Err == nil {
 		for i := range r.Limits {
 			r.refuseIfZero(i)

@@ -17,8 +17,10 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/local"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
+	"github.com/cellserver/cellserver/limiter/internal/placeline"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/turns"
 	"github.com/cellserver/cellserver/limiter/internal/waitline"
 )
 
@@ -50,6 +52,8 @@ type Limiter struct {
 
 	reservations   reservationTable
 	lines          waitline.Lines
+	queues         turns.Queues
+	placeLines     placeline.Lines
 	chargeIDs      outbox.IDs
 	permits        permitTable
 	permitObserver PermitObserver // the Observer, if it is one
@@ -149,8 +153,9 @@ func (l *Limiter) sweep() {
 // up to 64, each with a name or key of its own.
 //
 // It gives the store [Config.Timeout] to answer, and then decides by each limit's failure mode.
-// The store may still charge a call that timed out, once. A call with an invalid limit, or whose
-// context ends before the store has answered, is refused.
+// The store may still charge a call that timed out, once. If it closes the connection, as in a handover,
+// the call is sent once more, and so may count twice if that was a crash. A call with an invalid limit, or
+// whose context ends before the store has answered, is refused.
 //
 // In a cluster, limits with different Keys, and limits with Split, are checked one after the other, each
 // with the whole timeout. The first refusal stops the rest, and the earlier ones are refunded. A

@@ -95,6 +95,7 @@ func (p *Permit) Release() {
 	p.releaseOnce.Do(func() {
 		p.end()
 		for _, place := range p.limiter.permits.remove(p) {
+			defer p.limiter.placeLines.Freed(place.key, p) // once the store has it back
 			if o := p.limiter.permitObserver; o != nil {
 				o.ObservePermits(place.name, -1)
 			}

@@ -85,6 +85,12 @@ func (p *policyCall) limitsPlaces() bool {
 		!slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm != Concurrency })
 }
 
+// placeKey names the caller's places in this process. It has no limit's name, which differs between the
+// plans and the Fallback.
+func (p *policyCall) placeKey() string {
+	return string(appendKey(nil, "{}", &Limit{Name: p.Name, Key: p.Key, Algorithm: Concurrency}, whole))
+}
+
 // takePlacesLocally counts a place in each policy on requests in flight. Such limits of inLocal leave that
 // list, and refuse the call if this process has its share of them. It reports false if the Limiter is closed.
 func (r *request) takePlacesLocally() bool {
@@ -108,9 +114,7 @@ func (r *request) takePlacesLocally() bool {
 				capacity = min(capacity, capacityOf(i))
 			}
 		}
-		// The key has no limit's name, which differs between the plans and the Fallback.
-		key := appendKey(nil, "{}", &Limit{Name: p.Name, Key: p.Key, Algorithm: Concurrency}, whole)
-		held, ok := r.permit.count(r.Limits[first].Name, string(key), capacity)
+		held, ok := r.permit.count(r.Limits[first].Name, p.placeKey(), capacity)
 		r.inLocal = slices.DeleteFunc(r.inLocal, func(i int) bool {
 			if !isPlace(r.Limits[i]) {
 				return false

@@ -111,7 +111,7 @@ func (r *request) prepare(ctx context.Context, limits []Limit) error {
 		r.Limits[i].Limit = limits[i]
 		r.Limits[i].setDefaults()
 		if limits[i].OnFailure == FailClosed && !limits[i].Unlimited {
-			r.timeout = r.closedTimeout
+			r.timeout = max(r.timeout, r.closedTimeout)
 		}
 	}
 	for i := range r.Limits {

@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"weak"
 )
 
@@ -62,23 +64,31 @@ type heldCall struct {
 // program has lost is settled after the garbage collector has found it.
 func (l *Limiter) Reserve(ctx context.Context, id string, limits ...LimitOrPolicy) *Reservation {
 	start := l.now()
-	c := l.newMixedCall(id, limits)
-	if c.reserving = true; l.reservations.begin() {
+	r := l.newMixedCall(id, limits).reserve(ctx, start, func() error { return nil })
+	l.observe(ctx, r.Decision, l.since(start))
+	return r
+}
+
+// reserve decides on the call. It undoes one that is allowed if abandoned then returns an error.
+func (c *mixedCall) reserve(ctx context.Context, start time.Duration, abandoned func() error) *Reservation {
+	l := c.limiter
+	c.reserving = true
+	if l.reservations.begin() {
 		defer l.reservations.deciding.Done()
 	}
 	r := &Reservation{Decision: c.decide(ctx, start)}
-	if r.Allowed {
-		h := &heldCall{limiter: l, owner: weak.Make(r), steps: c.steps, costs: newCostSheet(c), ended: make(chan struct{})}
-		h.renewPlaces()
-		if l.reservations.add(h) {
-			r.held = h
-		} else {
-			h.endRenewal()
-			_ = c.undo() // Close reports what it cannot send
-			r.Allowed, r.Err, r.Source = false, ErrClosed, SourceNone
-		}
+	if !r.Allowed {
+		return r
 	}
-	l.observe(ctx, r.Decision, l.since(start))
+	h := &heldCall{limiter: l, owner: weak.Make(r), steps: c.steps, costs: newCostSheet(c), ended: make(chan struct{})}
+	h.renewPlaces()
+	if err := abandoned(); err == nil && l.reservations.add(h) {
+		r.held = h
+	} else {
+		h.endRenewal()
+		_ = c.undo() // what the store has not got is kept, or reported
+		r.Allowed, r.Err, r.Source = false, cmp.Or(err, ErrClosed), SourceNone
+	}
 	return r
 }
 

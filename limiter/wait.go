@@ -3,29 +3,29 @@ package limiter
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
-	"strconv"
 	"time"
-
-	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
 // Wait is like Allow, but sleeps until the call may go ahead. It returns at once if waiting cannot
 // help: the call costs more than a limit ever holds, a limit is invalid or fails closed, or the wait
 // would outlast the deadline of ctx. In that last case Err is [context.DeadlineExceeded].
 //
-// A call with one GCRA limit books its turn in one round trip, so callers in all processes are served
-// in the order of their calls, or with Split in that order within each part. It does not use a Lease,
-// and its Status has no Remaining or ResetAfter. The queue is as long as the callers' deadlines allow.
-// A turn whose context ends is not given back, because the next caller would then get the same turn
-// as the last one in the queue. So give ctx a deadline if callers may give up.
+// A call with one GCRA limit books its turn in the store, so callers in all processes are served in the
+// order of their calls, or with Split in that order within each part. A process books at most a quarter
+// second of the rate ahead, so processes with longer queues alternate. The turn of a cancelled call goes
+// to the next call in its process. Such a call does not use a Lease, and its Status has no Remaining or
+// ResetAfter. The queue is as long as the callers' deadlines allow.
 //
 // A call with further limits books its turn in the same way, and takes from the others at that turn. If
 // one of them refuses then, the call waits for that limit and books again.
 //
 // On any other limit, this Limiter serves its own callers in order: another algorithm, Headroom or Free,
 // or a store without CL.PSCHEDULE. Such a call takes nothing until it passes.
+//
+// Unless [Config.Timeout] is set, the store gets half of the time until the deadline, from 100 to 500 ms.
+// If ctx ends while the store is being asked, Wait reads the reply for up to 100 ms more, and may allow
+// the call.
 func (l *Limiter) Wait(ctx context.Context, limits ...Limit) Decision {
 	if l.canSchedule(limits) {
 		if d, supported := l.waitInQueue(ctx, limits); supported {
@@ -44,31 +44,31 @@ func (l *Limiter) canSchedule(limits []Limit) bool {
 
 // waitInQueue books a turn and sleeps until then. It does nothing if the store lacks the command.
 func (l *Limiter) waitInQueue(ctx context.Context, limits []Limit) (d Decision, supported bool) {
-	start := l.now()
-	d, turn := l.schedule(ctx, start, limits)
+	d, elapsed, _ := l.takeTurn(ctx, limits[0], func(time.Duration) {}) // d has the error
 	if errors.Is(d.Err, ErrUnsupported) {
 		return d, false
 	}
-	elapsed := l.since(start)
-	_ = l.sleepUntilTurn(ctx, &d, turn) // d has the error
 	l.observe(ctx, d, elapsed)
 	return d, true
 }
 
-// sleepUntilTurn follows schedule. If the turn is too late or the sleep ends early, d is a refusal with
-// the error that it returns.
-func (l *Limiter) sleepUntilTurn(ctx context.Context, d *Decision, turn time.Duration) error {
-	if d.RetryAfter > 0 {
-		d.Err = context.DeadlineExceeded
-		return d.Err
+// waitTimeout is the timeout of a call that is willing to wait.
+func (l *Limiter) waitTimeout(ctx context.Context) time.Duration {
+	return max(l.config.PolicyTimeout, min(l.closedTimeout, longestWait(ctx)/2))
+}
+
+// replyGrace is how long a waiting call whose context has ended still waits for a reply. Under overload
+// the first in line is always about to end, and the tokens in its reply would be lost.
+const replyGrace = 100 * time.Millisecond
+
+// withGrace returns a context for one attempt, which ends replyGrace after ctx, unless that has ended.
+func withGrace(ctx context.Context) (asking context.Context, done func()) {
+	if ctx.Done() == nil || ctx.Err() != nil {
+		return ctx, func() {}
 	}
-	err := l.sleepUntil(ctx, turn)
-	if err != nil {
-		s := &d.Limits[0]
-		s.Exceeded, s.RetryAfter = true, max(time.Millisecond, roundUp(turn-l.now()))
-		d.Allowed, d.RetryAfter, d.Err = false, s.RetryAfter, err
-	}
-	return err
+	asking, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(replyGrace, cancel) })
+	return asking, func() { stop(); cancel() }
 }
 
 // longestWait returns the longest sleep that ends before the deadline of ctx.
@@ -95,75 +95,4 @@ func (l *Limiter) sleepUntil(ctx context.Context, instant time.Duration) error {
 	case <-l.stop:
 		return ErrClosed
 	}
-}
-
-// schedule decides on a call with one GCRA limit. If it is allowed, it may go ahead at turn.
-func (l *Limiter) schedule(ctx context.Context, start time.Duration, limits []Limit) (d Decision, turn time.Duration) {
-	r := l.newRequest(start, len(limits))
-	defer r.release()
-	if r.Err = r.prepare(ctx, limits); r.Err != nil {
-		return r.Decision, 0
-	}
-	r.Decisive = 0
-	if l.remote == nil {
-		r.decideAllLocally()
-	} else {
-		var err error
-		if turn, err = r.scheduleInStore(ctx); err != nil {
-			if err == ctx.Err() || errors.Is(err, ErrUnsupported) {
-				r.Err = err
-				return r.Decision, 0
-			}
-			r.items[0].group = 0
-			r.fail(0, err)
-		}
-	}
-	if len(r.inLocal) > 0 {
-		turn = r.scheduleLocally(ctx)
-	}
-	r.conclude()
-	return r.Decision, turn
-}
-
-func (r *request) scheduleInStore(ctx context.Context) (turn time.Duration, err error) {
-	s, it := &r.Limits[0], &r.items[0]
-	call := r.remote.limitCommand("CL.PSCHEDULE", it.key, it.rule, s.Cost)
-	defer call.Release()
-	call.Args = append(call.Args, strconv.FormatInt(longestWait(ctx).Milliseconds(), 10))
-	call.Optional = true
-	r.startCall(call)
-	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
-	if err != nil {
-		s.debt.Late = outbox.LateReplyTo(call, r.start)
-		return 0, err
-	}
-	wait := time.Duration(min(max(integers[1], 0), 2*maxRefill.Milliseconds())) * time.Millisecond
-	if wait > 0 { // the bucket is empty until then
-		debt := wait + it.rule.TimeFor(it.rule.Capacity()-s.Cost*min(integers[0], 1))
-		r.remember(it.wholeHash, &s.Limit, it.rule, reply{resetAfter: debt}, s.Cost, r.start)
-	}
-	// Counting from the reply makes the call late by the reply's way, and never early.
-	return s.setTurn(SourceStore, integers[0] != 0, r.now(), wait), nil
-}
-
-func (r *request) scheduleLocally(ctx context.Context) (turn time.Duration) {
-	s := &r.Limits[0]
-	r.resume(r.items[0].wholeKey, &s.Limit)
-	limit := s.localRule(r.config.LocalShare).InMilliseconds()
-	g, at, err := r.local.Schedule(r.unixNanos(r.now()), r.items[0].wholeKey, limit, s.Cost, longestWait(ctx).Milliseconds())
-	if err != nil { // as in askLocal
-		r.Err, s.Source = fmt.Errorf("limiter: %w", err), SourceFailClosed
-		return 0
-	}
-	return s.setTurn(SourceLocal, g.Limited, time.Duration(at-r.unixNanos(0)), time.Duration(g.RetryNanos))
-}
-
-// setTurn records the outcome of booking at now, and returns the call's turn, or 0 if it has none.
-func (s *Status) setTurn(source Source, refused bool, now, wait time.Duration) (turn time.Duration) {
-	if s.Source, s.Exceeded = source, refused; refused {
-		s.RetryAfter = roundUp(wait)
-		return 0
-	}
-	s.charged = s.Cost
-	return now + wait
 }

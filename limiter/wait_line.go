@@ -140,7 +140,13 @@ func (w *waiting) ask(ctx context.Context, turns map[int]Status) Decision {
 	r := w.newRequest(start, len(limits))
 	defer r.release()
 	r.uncached = len(limits) > 1 // the deny cache would not tell how the other limits stand
-	r.run(ctx, limits)
+	r.timeout = w.waitTimeout(ctx)
+	asking, done := withGrace(ctx)
+	defer done()
+	r.run(asking, limits)
+	if r.Err == context.Canceled {
+		r.Err = ctx.Err()
+	}
 	w.elapsed = w.since(start)
 
 	d := Decision{Limits: make([]Status, len(w.limits)), Decisive: -1, Err: r.Err}
@@ -185,15 +191,16 @@ func (w *waiting) takeTurns(ctx context.Context, d Decision) (Decision, error) {
 	turns := map[int]Status{}
 	for w.wantsTurn(ctx, &d) {
 		i := d.Decisive
-		booking, turn := w.schedule(ctx, w.now(), w.limits[i:i+1])
+		booking, _, err := w.takeTurn(ctx, w.limits[i], func(wait time.Duration) {
+			// In the line of another limit it keeps its place for a moment, so that it finds those tokens.
+			if line := w.lineIndex(); line == i || line == len(w.limits) || wait > linePause {
+				w.place.Leave(0)
+			}
+		})
 		if errors.Is(booking.Err, ErrUnsupported) {
 			break
 		}
-		// In the line of another limit it keeps its place for a moment, so that it finds those tokens.
-		if line := w.lineIndex(); line == i || line == len(w.limits) || turn > w.now()+linePause {
-			w.place.Leave(0)
-		}
-		if err := w.sleepUntilTurn(ctx, &booking, turn); !booking.Allowed {
+		if !booking.Allowed {
 			d.Limits[i], d.RetryAfter, d.Source, d.Err = booking.Limits[0], booking.RetryAfter, booking.Source, booking.Err
 			return d, err
 		}

@@ -50,7 +50,7 @@ func TestCancelledWaitKeepsTheRate(t *testing.T) {
 		ctx := t.Context()
 		leaving, cancel := context.WithCancel(ctx)
 		time.AfterFunc(2500*time.Microsecond, cancel)
-		wantTimes(t, queueUp(l, paced, ctx, leaving, ctx, ctx)(), 0, -1, 200, 300)
+		wantTimes(t, queueUp(l, paced, ctx, leaving, ctx, ctx)(), 0, -1, 100, 200)
 
 		leaving, cancel = context.WithCancel(ctx)
 		time.AfterFunc(30*time.Millisecond, cancel)

@@ -1,0 +1,10 @@
+// Package placeline has the reservations of one process wait for places in the order of their arrival.
+//
+// The store has no queue for places, and tells nobody when one is free. So the first call in a line asks
+// at once when this process has freed a place, and otherwise polls. A call books nothing while it waits.
+//
+// By that alone a busy process would keep its places for ever. So while the limit is full, a process now
+// and then yields: it leaves a quarter of its places free for an eighth of a job's time. A process without
+// a place polls often enough to find those, and one that has a place polls once in a job's time. Yielding
+// leaves about 2% of the places' time unused.
+package placeline

@@ -1,0 +1,15 @@
+// Package turns has one process book turns in a bucket for its waiting calls, so that a call which is
+// cancelled costs the others as little as possible.
+//
+// The store cannot take a turn back: the next call would get the same turn as the last one. So:
+//
+//   - A process holds turns for at most a quarter second of the bucket's rate, or one turn. Further calls
+//     queue here, and book in order. Processes with long queues therefore alternate.
+//   - The turn of a cancelled call is spare. When it comes, its tokens go to the first calls that they
+//     suffice for, whose own turns are then spare. No call books while spare turns cover all that queue.
+//   - Spare tokens that are left over last until the bucket would have overflowed with them. Every token
+//     is thus used within one refill of when the bucket gained it, so all processes together keep the limit.
+//   - If a spare turn comes and no call waits, the process expects that calls are cancelled as soon as the
+//     last one was, until none has been for a minute. It books no turn that would come after its newest call
+//     has gone, unless the first call has waited twice that long, or the queue has lasted ten times as long.
+package turns

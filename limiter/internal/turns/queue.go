@@ -1,0 +1,272 @@
+package turns
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// bookAhead is how much of a bucket's time a process may hold before it stops booking.
+	bookAhead = 250 * time.Millisecond
+
+	// cautionTime is how long a process expects cancellations after the last, once it has lost a turn.
+	cautionTime = time.Minute
+
+	// resetMargin is more than a reply can be late. If the store offers a turn so much earlier than one
+	// that it has granted, the bucket was reset or refunded.
+	resetMargin = time.Second
+
+	// maxSkipped bounds the search for a call that spare tokens suffice for.
+	maxSkipped = 100
+)
+
+type state uint8
+
+const (
+	probing state = iota // it may not book yet, and asks whether it has to wait at all
+	queued               // it waits for its time to book
+	booking
+	holding // it has a turn
+	served
+	late // or cancelled
+)
+
+type waiter struct {
+	arrival         uint64
+	since, deadline time.Time
+	cost            int64
+	wake            chan struct{}
+
+	state    state
+	ahead    int64         // while it probes, the tokens that earlier calls have yet to book
+	maxWait  time.Duration // of its booking
+	offered  time.Time     // the last turn that the store has named
+	expected time.Time
+	turn     *turn
+}
+
+type turn struct {
+	at     time.Time
+	tokens int64
+	weight int64   // as which it counts in booked and spare: its tokens, or 0 after a reset
+	holder *waiter // nil if it is spare
+}
+
+// A queue is what a process has of one bucket. Its methods in this file need the lock.
+type queue struct {
+	Bucket
+	all   *Queues
+	timer *time.Timer
+
+	holders, unbooked waiters // those that are booking or holding, and the others
+	sending           *waiter // the next booking waits for this one to be sent
+	turns             []*turn // to come, by time
+	leftOver          []*turn // spare turns that have come
+
+	wanted int64 // tokens of the unbooked
+	booked int64 // tokens of turns, and of bookings in flight
+	spare  int64 // tokens of spare turns to come
+
+	busySince      time.Time // when the queue was last empty
+	newest         time.Time // arrival
+	cancelledAfter time.Duration
+	cautiousUntil  time.Time
+}
+
+func (q *queue) isEmpty() bool { return len(q.holders)+len(q.unbooked) == 0 }
+
+func (q *queue) add(w *waiter, now time.Time) {
+	if q.isEmpty() {
+		q.busySince = now
+	}
+	w.state, w.ahead, q.newest = queued, q.wanted, now
+	q.wanted += w.cost
+	q.unbooked.insert(w)
+	q.bookNext(now)
+	if w.state == queued {
+		w.state = probing
+	}
+}
+
+// move changes the state of a waiter that has not ended, and keeps the lists and sums right.
+func (q *queue) move(w *waiter, to state) {
+	switch w.state {
+	case probing, queued:
+		q.wanted -= w.cost
+	case booking:
+		q.booked -= w.cost
+		q.sent(w)
+	case holding:
+		q.spare += w.turn.weight
+		w.turn.holder = nil
+	}
+	switch to {
+	case queued:
+		q.wanted += w.cost
+	case booking:
+		q.booked += w.cost
+	}
+	if from, into := q.listOf(w.state), q.listOf(to); from != into {
+		from.remove(w)
+		if into != nil {
+			into.insert(w)
+		}
+	}
+	w.state = to
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (q *queue) listOf(s state) *waiters {
+	switch s {
+	case probing, queued:
+		return &q.unbooked
+	case booking, holding:
+		return &q.holders
+	}
+	return nil
+}
+
+func (q *queue) sent(w *waiter) {
+	if q.sending == w {
+		q.sending = nil
+	}
+}
+
+// answer takes the outcome of a probe or a booking.
+func (q *queue) answer(w *waiter, outcome Outcome, at time.Time) {
+	if outcome != Decided {
+		q.discountAfter(at.Add(resetMargin))
+	}
+	w.offered, w.expected, w.ahead = at, at.Add(q.timeFor(w.ahead)-q.timeFor(q.spare)), 0
+	switch {
+	case outcome == Booked:
+		q.move(w, holding)
+		w.turn = &turn{at: at, tokens: w.cost, weight: w.cost, holder: w}
+		i := len(q.turns)
+		for i > 0 && q.turns[i-1].at.After(at) {
+			i--
+		}
+		q.turns = slices.Insert(q.turns, i, w.turn)
+		q.booked += w.cost
+	case outcome != TooFar:
+		q.move(w, served)
+	case w.expected.Before(w.deadline):
+		q.move(w, queued)
+	default:
+		q.move(w, late)
+	}
+}
+
+// discountAfter keeps the turns from before a reset from holding up new bookings.
+func (q *queue) discountAfter(at time.Time) {
+	for i := len(q.turns) - 1; i >= 0 && q.turns[i].at.After(at); i-- {
+		q.discount(q.turns[i])
+	}
+}
+
+func (q *queue) discount(t *turn) {
+	if t.holder == nil {
+		q.spare -= t.weight
+	}
+	q.booked -= t.weight
+	t.weight = 0
+}
+
+// advance serves the turns that have come, and lets the next call book. It returns when there is more to
+// do, or the zero time.
+func (q *queue) advance(now time.Time) (next time.Time) {
+	for len(q.turns) > 0 && !q.turns[0].at.After(now) {
+		t := q.turns[0]
+		q.turns = q.turns[1:]
+		q.discount(t)
+		switch {
+		case t.holder != nil:
+			q.move(t.holder, served)
+		case q.isEmpty():
+			q.cautiousUntil = now.Add(cautionTime)
+		default:
+			q.handOn(t, now)
+		}
+	}
+	next = q.bookNext(now)
+	if len(q.turns) > 0 && (next.IsZero() || q.turns[0].at.Before(next)) {
+		return q.turns[0].at
+	}
+	if q.isEmpty() && q.cautiousUntil.After(now) {
+		return q.cautiousUntil
+	}
+	return next
+}
+
+// handOn gives a spare turn that has come, and what is left of earlier ones, to the first calls that fit.
+func (q *queue) handOn(spare *turn, now time.Time) {
+	expired := func(t *turn) bool { return t.tokens == 0 || now.After(t.at.Add(q.timeFor(q.Burst-t.tokens))) }
+	q.leftOver = append(slices.DeleteFunc(q.leftOver, expired), spare)
+	var tokens, used int64
+	for _, t := range q.leftOver {
+		tokens += t.tokens
+	}
+	for _, list := range []*waiters{&q.holders, &q.unbooked} {
+		for i := 0; i < min(len(*list), maxSkipped) && used < tokens; {
+			if w := (*list)[i]; used+w.cost <= tokens && (w.state == holding || w.state == queued) {
+				used += w.cost
+				q.move(w, served)
+			} else {
+				i++
+			}
+		}
+	}
+	for _, t := range q.leftOver {
+		part := min(t.tokens, used)
+		t.tokens, used = t.tokens-part, used-part
+	}
+}
+
+// bookNext lets the first unbooked call book, if it may. If only time keeps it from that, it returns when.
+func (q *queue) bookNext(now time.Time) (retryAt time.Time) {
+	if q.wanted <= q.spare || q.sending != nil || q.timeFor(q.booked) >= bookAhead || q.unbooked[0].state != queued {
+		return time.Time{}
+	}
+	w := q.unbooked[0]
+	latest := w.deadline.Add(q.timeFor(q.spare) - 1) // spare turns will serve it before its own
+	proven := earlier(w.since.Add(2*q.cancelledAfter), q.busySince.Add(10*q.cancelledAfter))
+	if now.Before(q.cautiousUntil) && now.Before(proven) {
+		gone := q.newest.Add(q.cancelledAfter / 10 * 9)
+		if w.offered.After(gone) && w.offered.After(now) {
+			return earlier(w.offered, proven)
+		}
+		latest = earlier(latest, gone)
+	}
+	q.move(w, booking)
+	q.sending, w.maxWait = w, max(latest.Sub(now), 0)
+	return time.Time{}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// waiters are in the order of their arrival.
+type waiters []*waiter
+
+func (ws *waiters) indexOf(w *waiter) int {
+	i, _ := slices.BinarySearchFunc(*ws, w, func(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) })
+	return i
+}
+
+func (ws *waiters) insert(w *waiter) { *ws = slices.Insert(*ws, ws.indexOf(w), w) }
+
+func (ws *waiters) remove(w *waiter) {
+	if i := ws.indexOf(w); i == 0 {
+		*ws = (*ws)[1:]
+	} else {
+		*ws = slices.Delete(*ws, i, i+1)
+	}
+}
