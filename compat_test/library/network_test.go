@@ -1,6 +1,7 @@
 package library_test
 
 import (
+	"bytes"
 	"io"
 	"net"
 	"sync"
@@ -51,6 +52,20 @@ func (n *faultyNetwork) passes(client net.Conn, lostIn string, stalls bool) bool
 	return n.clients[client] && n.state != lostIn
 }
 
+// closesAt reports whether the connection is to be closed in place of passing this data on.
+func (n *faultyNetwork) closesAt(data []byte, isCommand bool) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch isCall := isCommand && bytes.Contains(data, []byte("CL.")); {
+	case isCall && n.state == "closes at the next reply":
+		n.state = "closes at this reply"
+	case isCall && n.state == "closes at the next command", !isCommand && n.state == "closes at this reply":
+		n.state = "up"
+		return true
+	}
+	return false
+}
+
 func (n *faultyNetwork) relay(client net.Conn) {
 	defer client.Close()
 	n.mu.Lock()
@@ -69,6 +84,10 @@ func (n *faultyNetwork) relay(client net.Conn) {
 		for buffer := make([]byte, 64<<10); ; {
 			size, err := from.Read(buffer)
 			if err != nil {
+				return
+			}
+			if n.closesAt(buffer[:size], from == client) {
+				client.Close()
 				return
 			}
 			if n.passes(client, lostIn, from == client) {

@@ -20,7 +20,7 @@ type batch struct {
 func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 	if conn == nil {
 		for _, call := range b.calls {
-			call.err, call.unwritten = errNotConnected, true
+			call.err, call.disconnected, call.unwritten = errNotConnected, true, true
 		}
 		return false
 	}
@@ -42,7 +42,8 @@ func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 			results = results[1:]
 		}
 		call.err = call.readReply(&results[0])
-		call.unwritten, replied = unwritten, replied || results[0].NonRedisError() == nil
+		call.disconnected, call.unwritten = results[0].NonRedisError() != nil, unwritten
+		replied = replied || !call.disconnected
 		results = results[1:]
 	}
 	return replied && !unwritten

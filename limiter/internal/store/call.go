@@ -74,6 +74,8 @@ type Call struct {
 	unanswered bool
 	errorReply bool // the last master that got the command has answered with an error
 	inFlight   bool // Wait has given up, and a sender will still finish the call
+	lost       bool // it was written to a connection that then closed, and has been queued again
+	attempts   int  // that have failed
 	timer      *time.Timer
 	refusal    error // why the call was not queued
 
@@ -83,8 +85,9 @@ type Call struct {
 	limits []PolicyLimit
 	err    error
 
-	sendDelay time.Duration // for which the process kept it queued; guarded by the node's lock
-	unwritten bool          // err is a failure of the connection that came before any write
+	sendDelay    time.Duration // for which the process kept it queued; guarded by the node's lock
+	disconnected bool          // err is a failure of the connection
+	unwritten    bool          // err is a failure of the connection that came before any write
 }
 
 // NewCall returns a Call whose Args begin with words.
@@ -103,7 +106,7 @@ func (c *Call) Release() {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
 		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
-		c.Triples, c.errorReply = 0, false
+		c.Triples, c.errorReply, c.lost, c.attempts = 0, false, false, 0
 		c.client.calls.Put(c)
 	}
 }
@@ -168,6 +171,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 			c.succeed()
 			return c.reply, nil
 		}
+		if c.disconnected && c.resend(ctx) {
+			continue
+		}
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
 		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
@@ -215,10 +221,10 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 }
 
 // Unanswered reports whether the server may execute a command for which Wait has returned an error.
-func (c *Call) Unanswered() bool { return c.unanswered }
+func (c *Call) Unanswered() bool { return c.unanswered || c.lost }
 
 // Written reports whether a command for which Wait has returned an error has left this process.
-func (c *Call) Written() bool { return c.unanswered || c.errorReply }
+func (c *Call) Written() bool { return c.Unanswered() || c.errorReply }
 
 // InFlight reports whether Wait has given up on a command that was written, or will be.
 func (c *Call) InFlight() bool { return c.inFlight }

@@ -1,4 +1,4 @@
-// Package store sends commands to cellserver for package limiter: in batches, at most once, and
+// Package store sends commands to cellserver for package limiter: in batches, and
 // without making a caller wait for the server past its deadline.
 //
 // Each master has one connection, one queue and one circuit breaker, so a master that stalls holds
@@ -6,8 +6,8 @@
 // write it as one pipeline, at once if nothing is in flight. A caller whose deadline passes leaves,
 // and the connection stays. Its command is dropped if it was not written yet.
 //
-// This package never sends a command again that may have been executed, since that could charge twice.
-// Only MOVED, ASK and TRYAGAIN, with which a server says that it did nothing, lead to another attempt.
+// A command is sent again after MOVED, ASK and TRYAGAIN, with which a server says that it did nothing. If
+// the master closes the connection, a decision is repeated once, and a charge never; see reconnect.go.
 //
 // rueidis supplies only the connections. The cluster's slot map is kept here, because
 // rueidis does not tell which master a key belongs to, and queues and breakers must know. Sentinels

@@ -2,7 +2,9 @@ package store
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,11 +13,16 @@ import (
 // ping is what rueidis writes before it closes a connection, even one whose handshake was refused.
 const ping = "*1\r\n$4\r\nPING\r\n"
 
+// idleAfter is the pause after which a write first looks whether its connection is still open.
+const idleAfter = 20 * time.Millisecond
+
 // A socketSet is the connections that rueidis has open to one master. It tells what rueidis does
 // not: whether a command that failed was written, and whether a reply waits for this process.
 type socketSet struct {
 	writes    atomic.Int64 // that were begun after a handshake, and are more than a ping
 	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
+
+	hungUp atomic.Pointer[time.Time] // when the master last closed a connection; nil once it refuses one
 
 	mu   sync.Mutex
 	open map[*socket]struct{}
@@ -23,10 +30,12 @@ type socketSet struct {
 
 type socket struct {
 	net.Conn
-	addr    string // that was dialed
-	set     *socketSet
-	greeted atomic.Bool // the server has answered the handshake, which precedes all commands
-	opened  time.Time
+	addr     string // that was dialed
+	set      *socketSet
+	greeted  atomic.Bool // the server has answered the handshake, which precedes all commands
+	opened   time.Time
+	ended    atomic.Bool  // by either side
+	lastUsed atomic.Int64 // since opened
 }
 
 // add returns conn as a member of the set, until it is closed.
@@ -65,15 +74,27 @@ func (set *socketSet) hasUnread() bool {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	for s := range set.open {
-		conn := s.Conn
-		if secure, ok := conn.(*tls.Conn); ok {
-			conn = secure.NetConn()
-		}
-		if hasUnread(conn) {
+		if s.peek() == unread {
 			return true
 		}
 	}
 	return false
+}
+
+// An input is what the kernel has for a socket.
+type input uint8
+
+const (
+	nothing input = iota
+	unread
+	endOfInput
+)
+
+func (s *socket) peek() input {
+	if secure, ok := s.Conn.(*tls.Conn); ok {
+		return peek(secure.NetConn())
+	}
+	return peek(s.Conn)
 }
 
 func (s *socket) Read(b []byte) (int, error) {
@@ -81,17 +102,37 @@ func (s *socket) Read(b []byte) (int, error) {
 	if n > 0 && !s.greeted.Swap(true) {
 		s.set.noteRoundTrip(time.Since(s.opened))
 	}
-	return n, err
+	return n, s.note(err)
 }
 
 func (s *socket) Write(b []byte) (int, error) {
 	if s.greeted.Load() && string(b) != ping {
+		// A process that was frozen may write before it has read that the connection is closed.
+		age := int64(time.Since(s.opened))
+		if s.ended.Load() || age-s.lastUsed.Swap(age) > int64(idleAfter) && s.peek() == endOfInput {
+			return 0, s.note(io.EOF)
+		}
 		s.set.writes.Add(1)
 	}
-	return s.Conn.Write(b)
+	n, err := s.Conn.Write(b)
+	return n, s.note(err)
+}
+
+// note returns the error of a read or a write, and records if it shows that the master has closed a
+// working connection.
+func (s *socket) note(err error) error {
+	if err != nil && !os.IsTimeout(err) && s.greeted.Load() {
+		s.set.mu.Lock() // the reader and the writer may both fail, and neither may return too early
+		defer s.set.mu.Unlock()
+		if now := time.Now(); !s.ended.Swap(true) {
+			s.set.hungUp.Store(&now)
+		}
+	}
+	return err
 }
 
 func (s *socket) Close() error {
+	s.ended.Store(true)
 	s.set.mu.Lock()
 	delete(s.set.open, s)
 	s.set.mu.Unlock()

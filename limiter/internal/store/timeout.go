@@ -54,11 +54,14 @@ func (c *Call) await(ctx context.Context, deadline, latest time.Time) error {
 
 		now = time.Now()
 		unsent, sendDelay, pending := c.node.progressOf(c)
+		reconnecting := halfwayTo(ctx, deadline, c.node.reconnectingUntil())
 		switch {
 		case !now.Before(latest):
 			return c.timeOut()
 		case now.Before(deadline.Add(sendDelay)):
 			due = deadline.Add(sendDelay)
+		case now.Before(reconnecting):
+			due = reconnecting
 		case unsent || c.node.sockets.hasUnread():
 			due = now.Add(max(recheckInterval, time.Duration(pending)*recheckPerCall))
 		case now.Sub(due) > timerSlack && lateTimers < maxLateTimers:

@@ -4,4 +4,4 @@ package store
 
 import "net"
 
-func hasUnread(net.Conn) bool { return false }
+func peek(net.Conn) input { return nothing }
