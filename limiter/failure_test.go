@@ -191,7 +191,7 @@ func TestCancelledContextIsNoFailure(t *testing.T) {
 	})
 }
 
-func TestLostReplyIsNotSentAgain(t *testing.T) {
+func TestCheckIsRepeatedOnlyOnce(t *testing.T) {
 	for _, masters := range [][]string{nil, {"a:1", "b:1"}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore(masters...)
@@ -200,9 +200,35 @@ func TestLostReplyIsNotSentAgain(t *testing.T) {
 			wantDecision(t, l.Allow(t.Context(), hourly), "allowed by local, 4 left, error")
 			f.answerAll("")
 			time.Sleep(5 * time.Second)
-			wantDecision(t, l.Allow(t.Context(), hourly), "allowed by store, 3 left")
+			wantDecision(t, l.Allow(t.Context(), hourly), "allowed by store, 2 left")
 		})
 	}
+}
+
+// A new master takes longer than the timeout to answer a handshake. One that never does holds calls up
+// for half a second, or for half of their time.
+func TestCallsWaitForTheNextConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, r := f.limiter(t, Config{})
+		hangUp := func() {
+			f.stop(fakeAddr)
+			f.set(f.cutConnections)
+		}
+		hangUp()
+		time.AfterFunc(200*time.Millisecond, f.resume)
+		wantDecision(t, l.Allow(t.Context(), hourly), "allowed by store, 4 left")
+		r.wantHealth(t)
+
+		hangUp()
+		start := time.Now()
+		for _, c := range []struct{ timeoutMs, endsMs int64 }{{105, 55}, {0, 500}, {0, 505}} {
+			d := l.Allow(sharedWait{TimeoutMs: c.timeoutMs}.context(t), failing(hourly, FailOpen))
+			if took := time.Since(start); d.Source != SourceFailOpen || took != inMs(c.endsMs) {
+				t.Errorf("%+v is %s after %v", c, summary(d), took)
+			}
+		}
+	})
 }
 
 func TestStoreThatIsDownAtFirst(t *testing.T) {

@@ -125,14 +125,14 @@ func (c *portCluster) ownCaller(t *testing.T, name string, bound errorBound) *ca
 func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
 	python := []string{"env", "PYTHONPATH=../../clients/python/src", programOf(t, "redis-py")[0], "-B", "python/own.py"}
 	for language, program := range map[string][]string{"Python": python, "Node": harness.NodeProgram(t, "node/own.cjs")} {
-		for way, bound := range map[string]errorBound{"check": onePerClose, "reserve": unbounded} {
+		for way, bound := range map[string]errorBound{"check": noErrors, "reserve": unbounded} {
 			each := c.ownCaller(t, language+" "+way, bound)
 			each.call = startProgram(t, each.via, program, way)
 			callers = append(callers, each)
 		}
 	}
 
-	checks := c.ownCaller(t, "Go check", onePerClose)
+	checks := c.ownCaller(t, "Go check", noErrors)
 	patient := harness.OpenLimiter(t, limiter.Config{URL: "redis://" + checks.via.address})
 	checks.call = func(key string) (int64, error) {
 		if d := patient.Check(t.Context(), key, limiter.Policy{Name: "tokens"}); d.Err != nil || !d.Allowed {
@@ -168,7 +168,7 @@ check:
 
 // startGates starts a cellgate that checks and one that charges.
 func (c *portCluster) startGates(t *testing.T) []*caller {
-	checks, charges := c.ownCaller(t, "cellgate check", onePerClose), c.ownCaller(t, "cellgate charge", onePerClose)
+	checks, charges := c.ownCaller(t, "cellgate check", noErrors), c.ownCaller(t, "cellgate charge", onePerClose)
 	startGate(t, checks, "/check", "header", func(g *harness.Gate, _ int64) int64 {
 		return int64(g.Metric(`cellgate_decisions_total{result="allowed",source="store"`))
 	})

@@ -36,7 +36,7 @@ func onProxiedStores(t *testing.T, test func(t *testing.T, s harness.Store, url 
 }
 
 // TestLimiterCutConnections closes connections after the server has carried out a command and
-// before the reply arrives. A client that sent the command again would charge or refund twice.
+// before the reply arrives. A decision is then repeated once, and a charge or refund never.
 func TestLimiterCutConnections(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -53,14 +53,15 @@ func TestLimiterCutConnections(t *testing.T) {
 				harness.WaitFor(t, "a connection is cut", trap.HasStruck)
 			}
 			l.AwaitStore(t)
-			if len(traffic.wantChargedOnce(t, s)) == 0 {
-				t.Error("no call failed")
+			if _, repeated := traffic.wantChargedAtMost(t, s, 2); repeated == 0 {
+				t.Error("no call was repeated")
 			}
 		})
 	})
 }
 
 func testCutCommands(t *testing.T, s harness.Store, l *harness.WatchedLimiter, trap *harness.ReplyTrap, algorithm limiter.Algorithm) {
+	const repeated = 30
 	// cut gives a limit 10 tokens of debt, and loses the reply to the next command on it.
 	cut := func(what string, want int64, act func(limiter.Limit, limiter.Decision) error) {
 		t.Helper()
@@ -68,7 +69,7 @@ func testCutCommands(t *testing.T, s harness.Store, l *harness.WatchedLimiter, t
 		lim.Cost = 10
 		d := l.MustAllow(t, lim)
 		trap.Arm(harness.StoredKeyOf(lim), harness.CutAtReply)
-		if err := act(lim, d); err == nil || !trap.HasStruck() {
+		if err := act(lim, d); (err == nil) != (want == repeated) || !trap.HasStruck() {
 			t.Fatalf("%s has the error %v; its reply was lost: %t", what, err, trap.HasStruck())
 		}
 		l.AwaitStore(t)
@@ -76,13 +77,13 @@ func testCutCommands(t *testing.T, s harness.Store, l *harness.WatchedLimiter, t
 			t.Errorf("after %s, %d tokens are charged, want %d", what, got, want)
 		}
 	}
-	cut("Allow", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+	cut("Allow", repeated, func(lim limiter.Limit, _ limiter.Decision) error {
 		return l.Allow(t.Context(), lim).Err
 	})
-	cut("Allow with two limits", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+	cut("Allow with two limits", repeated, func(lim limiter.Limit, _ limiter.Decision) error {
 		return l.Allow(t.Context(), lim, harness.LongLimit(algorithm, "second", lim.Key, 100)).Err
 	})
-	cut("Wait", 20, func(lim limiter.Limit, _ limiter.Decision) error {
+	cut("Wait", repeated, func(lim limiter.Limit, _ limiter.Decision) error {
 		return l.Wait(t.Context(), lim).Err
 	})
 	cut("Settle for more", 13, func(lim limiter.Limit, d limiter.Decision) error {

@@ -67,6 +67,13 @@ func (tr *limiterTraffic) flows(t testing.TB) {
 // that it allowed. It returns the calls that failed.
 func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s harness.Store) (failed []limiter.Decision) {
 	t.Helper()
+	failed, _ = tr.wantChargedAtMost(t, s, 1)
+	return failed
+}
+
+// wantChargedAtMost also counts the limits that were charged more than once.
+func (tr *limiterTraffic) wantChargedAtMost(t testing.TB, s harness.Store, times int64) (failed []limiter.Decision, repeated int) {
+	t.Helper()
 	tr.stop()
 	var limits []limiter.Limit
 	for _, d := range tr.decisions {
@@ -77,7 +84,10 @@ func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s harness.Store) (failed
 	charged := s.Charged(t, limits...)
 	for _, d := range tr.decisions {
 		for i, tokens := range charged[:len(d.Limits)] {
-			if tokens > 1 || d.Allowed && tokens != 1 {
+			if tokens > 1 {
+				repeated++
+			}
+			if tokens > times || d.Allowed && tokens == 0 {
 				t.Fatalf("%s is charged %d times by a call with %s", harness.StoredKeyOf(d.Limits[i].Limit), tokens, harness.VerdictOf(d))
 			}
 		}
@@ -90,7 +100,7 @@ func (tr *limiterTraffic) wantChargedOnce(t testing.TB, s harness.Store) (failed
 		}
 	}
 	t.Logf("%d of %d calls failed", len(failed), len(tr.decisions))
-	return failed
+	return failed, repeated
 }
 
 // wantAllChargedOnce is wantChargedOnce for events that callers should not notice.
