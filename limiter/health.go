@@ -29,6 +29,7 @@ func (r *remote) noteFailure(d *Decision) {
 	switch err := d.Err; {
 	case d.Source < SourceLocal, errors.Is(err, ErrUnknownPolicy):
 	case err != context.Canceled && err != context.DeadlineExceeded && err != ErrClosed:
+		r.log.watch.Fault(err)
 		r.failedCalls.Failed(err, r.now())
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/cellserver/cellserver/limiter/internal/testwatch"
 )
 
 const (
@@ -21,6 +23,8 @@ const (
 // A logger writes the few records that a Limiter has. It does so from a goroutine of its own, so
 // that a log which nobody reads holds up no decision.
 type logger struct {
+	watch *testwatch.Watch // gets every fault, however often; nil outside tests
+
 	handler       slog.Handler
 	queue         chan slog.Record
 	stop, stopped chan struct{}
@@ -89,18 +93,21 @@ func (l *logger) health(addr string, cause error) {
 }
 
 func (l *logger) invalid(now time.Duration, err error) {
+	l.watch.Fault(err)
 	if due(&l.nextInvalid, now) {
 		l.log(slog.LevelError, "limiter: refusing calls with an invalid limit", "error", err)
 	}
 }
 
 func (l *logger) rejected(now time.Duration, err error) {
+	l.watch.Fault(err)
 	if due(&l.nextRejected, now) {
 		l.log(slog.LevelError, "limiter: the store rejects a command", "error", err)
 	}
 }
 
 func (l *logger) dropped(now time.Duration, name string, tokens int64, cause error) {
+	l.watch.Fault(cause)
 	if due(&l.nextDropped, now) {
 		l.log(slog.LevelWarn, "limiter: dropping a charge", "limit", name, "tokens", tokens, "error", cause)
 	}

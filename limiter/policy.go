@@ -178,6 +178,7 @@ func (r *request) preparePolicies(ctx context.Context, id string, policies []Pol
 	}
 	for i := 0; i < len(r.policies) && r.remote != nil; i++ {
 		p := &r.policies[i]
+		r.log.watch.Plan(p.Plan)
 		if p.last = r.policyMemory().Recall(p.caller()); p.failsClosed() {
 			r.timeout = max(r.timeout, r.closedTimeout)
 		}

@@ -3,6 +3,7 @@ package library_test
 import (
 	"errors"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -42,6 +43,24 @@ func TestGoStartPage(t *testing.T) {
 			}
 			harness.WaitFor(t, "a refusal", func() bool { return get() && response.StatusCode == http.StatusTooManyRequests })
 		})
+	}
+}
+
+// TestGoStartPageTest runs the test of docs/start/go.md, as it stands and with a mistyped plan.
+func TestGoStartPageTest(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	dir, source := t.TempDir(), harness.CodeBlocks(t, "start/go.md", "Test your policies", 1)[0]
+	policies, err := os.ReadFile("../../deploy/policies.conf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	harness.WriteText(t, filepath.Join(dir, "policies.conf"), string(policies))
+	harness.WriteText(t, filepath.Join(dir, "app_test.go"), `package app; import ("testing"; "`+modulePath+`/limiter"; "`+modulePath+"/limiter/limitertest\")\n"+
+		source+strings.NewReplacer("TestPro", "TestTypo", `"pro"`, `"por"`).Replace(source))
+	output, _ := testenv.Command("go", "test", "-v", filepath.Join(dir, "app_test.go")).CombinedOutput()
+	if !regexp.MustCompile(`(?s)--- PASS: TestPro.*app_test.go:\d+: limitertest: unknown plan "por".*--- FAIL: TestTypo`).Match(output) {
+		t.Errorf("the output is:\n%s", output)
 	}
 }
 

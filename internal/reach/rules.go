@@ -49,7 +49,7 @@ var rules = map[string]rule{
 		},
 	},
 	"compat_test/library": {
-		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit"},
+		starts: []string{cellserver, "limiter/httplimit", "limiter/grpclimit", "limiter/promlimit", "limiter/limitertest"},
 		reads:  []string{"deploy", "clients/testdata", "clients/node", "clients/python"},
 	},
 	"compat_test/deploy": {

@@ -106,6 +106,7 @@ var cellserver = house{
 
 		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn"}},
 
+		"limiter/limitertest":    {row: 10, only: []string{"server", "limiter", "limiter/internal/testwatch"}},
 		"limiter/httplimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/grpclimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
 		"limiter/promlimit":      {row: 6, only: []string{"limiter", "limiter/internal/shadow"}},
