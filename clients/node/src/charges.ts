@@ -44,7 +44,7 @@ export function sendCharge(outbox: Outbox, charge: Charge, agoMs: number, timeou
     else if (error instanceof Rejection) debt.drop(error)
     else keepCharge(outbox, charge)
   }
-  const reply = charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never' })
+  const reply = charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never', atMostOnce: true })
   outbox.await(debt, reply, failed)
   return reply
 }

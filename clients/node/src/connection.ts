@@ -1,7 +1,7 @@
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
-import { isReply, replyError, StoreError, storeError, Unanswered } from './error.js'
-import { type Link, type Login, openLink } from './socket.js'
+import { Interrupted, isReply, replyError, StoreError, storeError, Unanswered } from './error.js'
+import { closedByPeer, type Link, type Login, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
 
 /** A connection that has answered nothing for so long is replaced: its peer may be gone. */
@@ -27,6 +27,10 @@ export interface Request extends Command {
    * "never", it is also kept from a server that has not answered since a timeout.
    */
   probes?: 'always' | 'never'
+  /** It is never repeated once it is written, as a charge without an ID must not be. */
+  atMostOnce?: boolean
+  /** It is not repeated after this has aborted. A reply that is on its way is still read. */
+  signal?: AbortSignal | undefined
 }
 
 interface Call {
@@ -91,12 +95,7 @@ export class Connection {
     return new Promise((resolve, reject) => {
       if (!request.background) this.#waitedFor++
       this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, settled: false })
-      if (this.#flushDue) return
-      this.#flushDue = true
-      setImmediate(() => { // the calls of one turn of the loop share one write
-        this.#flushDue = false
-        this.#flush()
-      })
+      this.#flushSoon()
     })
   }
 
@@ -129,6 +128,22 @@ export class Connection {
     return (patient && this.#ready) || probes === 'always' || (probes !== 'never' && this.#breaker.admits(now))
   }
 
+  /** The calls of one turn of the loop share one write. */
+  #flushSoon(): void {
+    if (this.#flushDue) return
+    this.#flushDue = true
+    const flush = () => {
+      this.#flushDue = false
+      this.#flush()
+    }
+    setImmediate(() => {
+      // The process may have been frozen since it last read the socket. One more turn shows whether
+      // the peer has closed that, which would lose a command that cannot be repeated.
+      if (this.#queue.some(call => call.request.atMostOnce)) setImmediate(flush)
+      else flush()
+    })
+  }
+
   #flush(): void {
     if (this.#ready && !this.#link?.socket.writable) this.#lose() // the server has just closed it
     if (this.#queue.length === 0) return
@@ -137,7 +152,8 @@ export class Connection {
       this.#watch(this.#queue.filter(call => !call.cancelDeadline), this.#linkTimeoutMs)
       return
     }
-    const { socket, redis } = this.#link
+    const link = this.#link
+    const { socket, redis } = link
     const sentAt = performance.now()
     const calls = this.#queue.splice(0)
     socket.cork()
@@ -145,13 +161,13 @@ export class Connection {
       const { command, args, asking } = call.request
       if (call.settled) continue
       if (asking) redis.call('asking').catch(() => undefined) // the next reply tells
-      this.#await(call, redis.call(command, args), sentAt)
+      this.#await(call, link, redis.call(command, args), sentAt)
     }
     socket.uncork()
     this.#watch(calls, 0)
   }
 
-  #await(call: Call, reply: Promise<unknown>, sentAt: number): void {
+  #await(call: Call, link: Link, reply: Promise<unknown>, sentAt: number): void {
     const { timeoutMs } = call.request
     call.reply = reply
     const answered = () => {
@@ -165,7 +181,9 @@ export class Connection {
       if (this.#settle(call)) call.resolve(value)
     }, (error: unknown) => {
       if (!isReply(error)) {
-        this.#fail(call, storeError(this.#address, error))
+        const cause = storeError(this.#address, error)
+        if (!closedByPeer(link)) this.#fail(call, cause)
+        else if (this.#settle(call)) call.reject(new Interrupted(cause, this.#address, reply))
         return
       }
       answered()

@@ -48,7 +48,15 @@ export class Unanswered extends StoreError {
         : new Rejection('DISCONNECTED', 'a reply was lost, so the store may or may not have them')
     })
   }
+
+  /** Returns the error for a failed repetition, after which the first write may still have counted. */
+  withCause(cause: StoreError): Unanswered {
+    return new Unanswered(cause, this.#address, this.#reply)
+  }
 }
+
+/** Says that the peer has closed or reset the connection before the reply, and before the deadline. */
+export class Interrupted extends Unanswered {}
 
 export function isReply(cause: unknown): boolean {
   return (cause as Error).name === 'ReplyError'

@@ -22,6 +22,12 @@ export interface Link {
   redis: Redis
 }
 
+/** Reports whether the other end has closed or reset a link, as opposed to this process. */
+export function closedByPeer({ socket }: Link): boolean {
+  const error: NodeJS.ErrnoException | null = socket.errored
+  return socket.readableEnded || error?.code === 'ECONNRESET' || error?.code === 'EPIPE'
+}
+
 /**
  * Connects and logs in. It calls ready at most once, and failed for every fault and at the socket's
  * end. The socket does not keep the process alive.

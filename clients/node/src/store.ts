@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
 import { waitAtMost } from './deadline.js'
-import { closedError, StoreError } from './error.js'
+import { closedError, Interrupted, rejectedPolicy, StoreError } from './error.js'
 import type { Log } from './log.js'
 import { performance, sleep } from './timers.js'
 import { announced, type Ask, readRole, readTopology, slotOf, type Topology } from './topology.js'
@@ -62,8 +62,9 @@ export class Store {
   }
 
   /**
-   * Sends a command to the master of its key. It is sent again only after a reply which says
-   * that it was not executed. Calls wait for the first attempt to find the store.
+   * Sends a command to the master of its key. It is sent again after a reply which says that it
+   * was not executed, and once if the peer closes the connection. Calls wait for the first attempt
+   * to find the store.
    */
   async send(request: Request): Promise<unknown> {
     if (this.#starting) await this.#starting
@@ -73,6 +74,9 @@ export class Store {
       try {
         return await this.#connection(address).send(request)
       } catch (error) {
+        if (error instanceof Interrupted && !request.atMostOnce && !request.signal?.aborted) {
+          return this.#repeat(request, error)
+        }
         const { code, message } = error as StoreError
         if (error instanceof MasterLost && redirects++ < MAX_REDIRECTS) {
           await this.#awaitMaster(request)
@@ -112,6 +116,19 @@ export class Store {
   abort(): void {
     this.#closed = true
     for (const connection of [...this.#connections.values(), ...this.#closing]) connection.abort()
+  }
+
+  /**
+   * A server that changes its master or drops an idle client has answered all that it has executed.
+   * Only after a crash or a fault of the network can the repetition count a second time.
+   */
+  async #repeat(request: Request, first: Interrupted): Promise<unknown> {
+    try {
+      return await this.send({ ...request, asking: false, atMostOnce: true })
+    } catch (error) {
+      // An unknown policy has failed the first write too, and the call must go on without it.
+      throw rejectedPolicy(error as StoreError) ? error : first.withCause(error as StoreError)
+    }
   }
 
   #masterOf(key: string | Buffer): string {
@@ -221,7 +238,13 @@ export class Store {
   }
 
   #asker(address: string, background: boolean): Ask {
-    return (command, ...args) => this.#connection(address).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
+    return (command, ...args) => {
+      const send = () => this.#connection(address).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
+      return send().catch((error: unknown) => {
+        if (error instanceof Interrupted) return send()
+        throw error
+      })
+    }
   }
 
   #connection(address: string): Connection {

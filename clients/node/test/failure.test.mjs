@@ -52,7 +52,7 @@ describe('a failing store', { concurrency: true }, () => {
     await connected(limiter)
   })
 
-  test('a call whose reply is lost with the connection is charged once', async t => {
+  test('if each reply is lost with the connection, a check is sent twice and a charge once', async t => {
     const server = await startServer(t), proxy = await startProxy(t, server), limiter = newLimiter(t, proxy.url)
     for (const call of [() => limiter.check('a', limit), () => limiter.charge('a', limit, 10)]) {
       await connected(limiter)
@@ -61,7 +61,7 @@ describe('a failing store', { concurrency: true }, () => {
       proxy.onReply = () => true
     }
     await connected(limiter)
-    assert.equal(await used(server, 'a'), 11)
+    assert.equal(await used(server, 'a'), 12)
   })
 
   test('a connection that stays silent is replaced, and its call is charged once', async t => {

@@ -18,14 +18,22 @@ export async function startNetwork(t, serverPort) {
   const listener = net.createServer(client => {
     if (state === 'closing') return void client.on('error', () => {}).destroy()
     const server = net.connect(serverPort, '127.0.0.1')
-    const pair = { client, server, held: [] }
+    const pair = { client, server, held: [], closesAtReply: false }
     pairs.add(pair)
     client.on('error', () => {}).on('data', data => {
+      if (state.startsWith('closes at') && /\r\ncl\./i.test(data)) {
+        pair.closesAtReply = state === 'closes at the next reply'
+        state = 'up'
+        if (!pair.closesAtReply) return void client.destroy()
+      }
       if (state === 'stalled') pair.held.push(data)
       else if (state !== 'commands lost') server.write(data)
     })
     client.on('close', () => state === 'stalled' || server.end())
-    server.on('error', () => {}).on('data', data => state === 'replies lost' || client.write(data))
+    server.on('error', () => {}).on('data', data => {
+      if (pair.closesAtReply) client.destroy()
+      else if (state !== 'replies lost') client.write(data)
+    })
     server.on('close', () => {
       pairs.delete(pair)
       client.destroy()
