@@ -18,7 +18,10 @@ import { parseUrl } from './url.js'
 import { Pacer, RefusedError } from './wait.js'
 
 export interface LimiterOptions {
-  /** How long the store may take. The default is 100, or 500 for a call that fails closed. */
+  /**
+   * How long the store may take. The default is 100, or 500 for a call that fails closed. Each try
+   * of a waiting call then has half of the call's remaining time, within those two.
+   */
   timeoutMs?: number
   /** Certificate authorities, a client certificate and the like. It turns TLS on for any URL. */
   tls?: ConnectionOptions
@@ -135,7 +138,7 @@ export class Limiter {
     this.#accounts = new Accounts(parts, prefix, maxLocalKeys)
     this.#steps = new Steps(parts, this.#accounts)
     this.#reservations = new Reservations(this.#accounts, parts)
-    this.#pacer = new Pacer(parts, this.#accounts.rules, timeoutMs)
+    this.#pacer = new Pacer(parts, this.#accounts.rules, options.timeoutMs)
     this.#timeoutMs = timeoutMs
     this.#closedTimeoutMs = options.timeoutMs ?? 500
     this.#onDecision = onDecision
@@ -182,7 +185,7 @@ export class Limiter {
     check(signal === undefined || typeof signal.throwIfAborted === 'function', 'signal is an AbortSignal')
     const id = readKey(key)
     const items = this.#read(id, limits, cost)
-    const attempt = async (some: Item[]) => this.#report(await this.#check(id, some))
+    const attempt = async (some: Item[], tryMs: number) => this.#report(await this.#check(id, some, tryMs))
     try {
       return this.#observe(await this.#pacer.wait({ id, items, check: attempt, timeoutMs, signal }))
     } catch (error) {
@@ -257,20 +260,20 @@ export class Limiter {
   }
 
   /** Notes the limits of a call, and returns its timeout. */
-  #prepare(items: Item[]): number {
+  #prepare(items: Item[], usualMs = this.#timeoutMs): number {
     let closed = false
     for (const item of items) {
       if (!isPolicy(item)) this.#accounts.rules.noteWindow(item)
       closed ||= isPolicy(item) ? this.#accounts.policies.failsClosed(item) : item.fail === 'closed' && !isUnlimited(item)
     }
-    return closed ? this.#closedTimeoutMs : this.#timeoutMs
+    return closed ? this.#closedTimeoutMs : usualMs
   }
 
-  #check(id: string, items: Item[]): Promise<Decision> {
+  #check(id: string, items: Item[], usualMs?: number): Promise<Decision> {
     const first = items[0]
     if (!first) return Promise.resolve(decide(id, []))
     if (items.some(isZero)) return Promise.resolve(refuseZero(id, items))
-    const timeoutMs = this.#prepare(items)
+    const timeoutMs = this.#prepare(items, usualMs)
     if (!this.#store) return Promise.resolve(this.#accounts.decideLocally(id, items, false))
     const { rejections } = this.#steps
     const isPlain = items.length === 1

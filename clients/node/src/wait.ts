@@ -14,6 +14,9 @@ const MAX_SLEEP_MS = 2 ** 31 - 1
 const RETRY_INTERVAL_MS = 1000
 /** How long CL.PSCHEDULE is not tried if the store lacks it. */
 const RETRY_COMMAND_MS = 10_000
+/** The bounds of the store's time for one try. */
+const MIN_TRY_MS = 100
+const MAX_TRY_MS = 500
 
 /** Says that waiting did not get a call allowed. */
 export class RefusedError extends Error {
@@ -28,7 +31,7 @@ export class RefusedError extends Error {
 export interface WaitCall {
   id: string
   items: Item[]
-  check(items: Item[]): Promise<Decision>
+  check(items: Item[], timeoutMs: number): Promise<Decision>
   timeoutMs: number
   signal: AbortSignal | undefined
 }
@@ -40,10 +43,11 @@ export class Pacer {
   readonly #waiters = new Set<Waiter>()
   readonly #parts: Parts
   readonly #rules: Rules
-  readonly #timeoutMs: number
+  /** Set if the application has chosen one. */
+  readonly #timeoutMs: number | undefined
   #lackedAt = Infinity
 
-  constructor(parts: Parts, rules: Rules, timeoutMs: number) {
+  constructor(parts: Parts, rules: Rules, timeoutMs: number | undefined) {
     this.#parts = parts
     this.#rules = rules
     this.#timeoutMs = timeoutMs
@@ -51,6 +55,11 @@ export class Pacer {
 
   get canBook(): boolean {
     return Math.abs(Date.now() - this.#lackedAt) >= RETRY_COMMAND_MS
+  }
+
+  /** Returns the store's time for one try. A call that is willing to wait can wait for the store too. */
+  tryTimeoutMs(remainingMs: number): number {
+    return this.#timeoutMs ?? Math.max(MIN_TRY_MS, Math.min(Math.floor(remainingMs / 2), MAX_TRY_MS))
   }
 
   /** If the signal aborts during a check that takes the tokens, the call is allowed. */
@@ -73,7 +82,7 @@ export class Pacer {
   async book(item: LimitItem, longestMs: number): Promise<[refused: number, waitMs: number] | undefined> {
     const { store, log } = this.#parts
     try {
-      return store && await this.#rules.schedule(store, item, longestMs, this.#timeoutMs)
+      return store && await this.#rules.schedule(store, item, longestMs, this.tryTimeoutMs(longestMs))
     } catch (error) {
       if (!lacksCommand(error as StoreError)) return undefined
       this.#lackedAt = Date.now()
@@ -187,7 +196,7 @@ class Waiting {
   async #ask(turns: Map<Item, Status>): Promise<Decision> {
     const { id, items } = this.#call
     const rest = items.filter(item => !turns.has(item)).sort((a, b) => Number(b === this.#first) - Number(a === this.#first))
-    const decision = await this.#call.check(rest)
+    const decision = await this.#call.check(rest, this.#pacer.tryTimeoutMs(this.#longestMs))
     const limits = [...decision.limits, ...turns.values()]
     return inOrder(decision.allowed && turns.size > 0 ? decide(id, limits, decision.error) : { ...decision, limits }, items)
   }
