@@ -99,9 +99,12 @@ export class Limiter {
   readonly #timeoutMs: number
   readonly #closedTimeoutMs: number
   readonly #onDecision: LimiterOptions['onDecision']
+  readonly #delegateOptions: LimiterOptions
   #closed: Promise<void> | undefined
   /** @internal */
   readonly log: Log
+  /** @internal Takes all calls during a test of the application, which so leaves no trace here. */
+  delegate: Limiter | undefined
 
   /**
    * Throws a TypeError for a faulty URL or option. A store that is down is no error.
@@ -142,6 +145,7 @@ export class Limiter {
     this.#timeoutMs = timeoutMs
     this.#closedTimeoutMs = options.timeoutMs ?? 500
     this.#onDecision = onDecision
+    this.#delegateOptions = { prefix, logger, onDecision, onChargeDropped }
     if (store) dropped.register(outbox, store)
     else log.warn('no URL', 'there is no URL, so limits are counted in this process alone')
   }
@@ -151,6 +155,7 @@ export class Limiter {
    * If the store fails, the failure modes decide: it rejects only for invalid arguments.
    */
   async check(key: Key, limits: Limits, options?: CheckOptions): Promise<Decision> {
+    if (this.delegate) return this.delegate.check(key, limits, options)
     if (options !== undefined) checkOptions(options, ['cost'])
     const id = readKey(key)
     return this.#observe(this.#report(await this.#check(id, this.#read(id, limits, options?.cost))))
@@ -161,6 +166,7 @@ export class Limiter {
    * the decision, and settle the reservation when the work ends, however it ends.
    */
   async reserve(key: Key, limits: Limits, options: ReserveOptions = {}): Promise<Reservation> {
+    if (this.delegate) return this.delegate.reserve(key, limits, options)
     checkOptions(options, ['cost'])
     const id = readKey(key)
     const items = this.#read(id, limits, options.cost)
@@ -179,6 +185,7 @@ export class Limiter {
    * In a bucket that holds across processes, and a turn that is given up stays unused.
    */
   async wait(key: Key, limits: Limits, options: WaitOptions = {}): Promise<Decision> {
+    if (this.delegate) return this.delegate.wait(key, limits, options)
     checkOptions(options, ['cost', 'timeoutMs', 'signal'])
     const { cost, timeoutMs = Infinity, signal } = options
     check(typeof timeoutMs === 'number' && timeoutMs >= 0, 'timeoutMs is a number from 0')
@@ -200,6 +207,7 @@ export class Limiter {
    * kept until the store is back, unless it may have arrived.
    */
   async charge(key: Key, limits: Limits, tokens: number, options: ChargeOptions = {}): Promise<Decision> {
+    if (this.delegate) return this.delegate.charge(key, limits, tokens, options)
     const id = readKey(key)
     const items = this.#read(id, limits)
     check(Number.isSafeInteger(tokens), 'tokens is a whole number')
@@ -219,6 +227,7 @@ export class Limiter {
    * Limiter has counted and kept. If the store fails, it logs that and resolves to false.
    */
   async reset(key: Key, limits: Limits): Promise<boolean> {
+    if (this.delegate) return this.delegate.reset(key, limits)
     const commands = this.#read(readKey(key), limits).map(item => this.#accounts.reset(item))
     try {
       await Promise.all(commands.map(async command => this.#store?.send({ ...command, timeoutMs: this.#closedTimeoutMs })))
@@ -235,7 +244,13 @@ export class Limiter {
    * what it could not send as dropped. A process can exit without it.
    */
   close(): Promise<void> {
+    if (this.delegate) return this.delegate.close()
     return (this.#closed ??= this.#close())
+  }
+
+  /** @internal Returns the options that hold with any server. */
+  delegateOptions(): LimiterOptions {
+    return this.#delegateOptions
   }
 
   async #close(): Promise<void> {

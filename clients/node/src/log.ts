@@ -14,6 +14,8 @@ const MAX_WARNED = 100
 
 /** Says when limits are not kept by the store, and when they are again, at a bounded rate. */
 export class Log {
+  /** @internal Is told of each call that the store has not decided, however few are logged. */
+  onFailure: ((error: Error) => void) | undefined
   readonly #logger: Logger
   readonly #nextAt = new Map<string, number>()
   readonly #warned = new Set<string>()
@@ -34,6 +36,7 @@ export class Log {
   failed(error: Error & { code?: string }, outcome: string): void {
     this.#failedAt = Date.now()
     this.#failedCalls++
+    this.onFailure?.(error)
     this.warn(`${error.code ?? ''} ${outcome}`, `${outcome}: ${error.message}`)
   }
 

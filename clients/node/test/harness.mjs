@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import http from 'node:http'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -32,6 +32,9 @@ function cellserver() {
   if (!programs) execFileSync('go', ['build', '-o', `${(programs = folder())}/`, './cmd/cellserver'], { cwd: root })
   return join(programs, 'cellserver')
 }
+
+/** Returns a PATH on which cellserver/testing finds the server. */
+export const pathWithServer = () => `${dirname(cellserver())}:${process.env.PATH}`
 
 /** Returns the first truthy result. An exception counts as "not yet". */
 export async function until(condition) {

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import {
   eventually, folder, freePort, inTurn, PATIENT, policies, policyFile, request, root, run, startProcess, startServer, until,
-  usedOf,
+  pathWithServer, usedOf,
 } from './harness.mjs'
 
 const source = join(root, 'clients/node')
@@ -21,7 +21,7 @@ function examples(path, count) {
 }
 
 const PAGE = 'docs/reference/node.md'
-const [first] = examples('docs/start/node.md', 1)
+const [first, policyTest] = examples('docs/start/node.md', 2)
 const [readme] = examples('clients/node/README.md', 1)
 const reference = examples(PAGE, 12)
 const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = reference.slice(3)
@@ -64,6 +64,8 @@ function streaming(example, framework, raw, route) {
 const programs = {
   first, readme, express, fastify, hono,
   bundled: first,
+  limiter: "import { Limiter } from 'cellserver'\nexport const limiter = new Limiter()",
+  'policy-test': policyTest,
   next: `${routeHandler}
     const userOf = async (request: Request) => request.url
     for (let i = 0; i < 3; i++) console.log((await GET(new Request('http://host/'))).status)`,
@@ -144,6 +146,12 @@ test('the packed package', { concurrency: 3 }, async t => {
 
     t.test('runs the route handler for Next.js', async t => {
       assert.equal((await run(process.execPath, [(await prepare(t, 'next')).file], { cwd })).stdout, '200\n200\n429\n')
+    }),
+
+    t.test('runs the test of a policy file', async () => {
+      cpSync(policies[1], join(cwd, 'policies.conf'))
+      const { stdout } = await run(process.execPath, ['--test', 'policy-test.mjs'], { cwd, env: { PATH: pathWithServer() } })
+      assert.match(stdout, / pass 1\n/)
     }),
 
     t.test('loads with require', async () => {

@@ -1,0 +1,116 @@
+// The helper for an application's own tests.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import net from 'node:net'
+import { relative } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { rateLimit } from 'cellserver/express'
+import { startServer as startTestServer, withServer } from 'cellserver/testing'
+import express from 'express'
+import { folder, newLimiter, PATIENT, pathWithServer, policies, policyFile, request, root, run, startServer, times, until, usedOf } from './harness.mjs'
+
+process.env.PATH = pathWithServer()
+const [, file] = policies
+const script = (text, env) => run(process.execPath, ['-e', text, file], { cwd: `${root}/clients/node`, env, timeout: PATIENT })
+
+test("an application's Limiter uses an empty server in each test, and its own afterwards", async t => {
+  const production = await startServer(t, policies)
+  for (const url of [production.url, undefined]) {
+    const seen = []
+    const limiter = newLimiter(t, url, { prefix: 'app:', onDecision: decision => seen.push(decision.allowed) })
+    const app = express().use(rateLimit(limiter, 'tokens', { key: () => 'a' }), (_, res) => res.end()).listen(0, '127.0.0.1')
+    t.after(() => app.close())
+    await once(app, 'listening')
+    for (const path of [relative('.', file), pathToFileURL(file)]) {
+      await withServer(path, { limiter }, async ({ send }) => {
+        assert.match((await request(app.address().port)).headers.ratelimit, /r=999999;/)
+        await send('CL.ASSIGN', 'a', 'BLOCK', 'EX', 600)
+        assert.equal((await request(app.address().port)).status, 429)
+        await limiter.charge('a', { name: 'n', rule: '5/1h' }, 1)
+        assert.deepEqual(await send('KEYS', 'app:*'), ['app:{a}:n:5/1h'])
+        await limiter.close()
+      })
+    }
+    assert.deepEqual(seen, [true, false, true, false])
+    const { allowed, source, error } = await limiter.check('a', { policy: 'tokens', fallback: '1/1h' })
+    assert.deepEqual([allowed, source, error], [true, url ? 'store' : 'local', undefined])
+  }
+  assert.equal(await usedOf(production, 'a', 'tokens'), 1)
+})
+
+test('a mistake fails the test by name, although the application swallows it', async t => {
+  const limiter = newLimiter(t, undefined)
+  for (const [call, culprit] of [
+    [() => limiter.check('a', ['api', { policy: 'apii', fallback: 'open' }]), /unknown policy 'apii'/],
+    [() => void limiter.charge('a', 'tokns', 5), /unknown policy 'tokns'/],
+    [() => limiter.charge('a', 'tokns', 5, { id: 'x' }), /unknown policy 'tokns'/],
+    [() => limiter.reserve('a', 'stream'), /unknown policy 'stream'/],
+    [() => limiter.reset('a', 'logn'), /unknown policy 'logn'/],
+    [() => limiter.wait('a', 'api:gold'), /unknown plan 'gold' in 'api:gold'; the file has pro/],
+    [() => limiter.check('a', 'api pro'), /a policy has a name.*'api pro'/],
+    [() => limiter.check('a', 'streams'), /'streams' limits requests in flight/],
+    [({ send }) => send('CL.CHECK', 'a', 'api:gold', 1), /unknown plan.*: 1/],
+    [({ send }) => send('ACL', 'SETUSER', 'default', 'resetkeys').then(() => limiter.check('a', 'api')), /NOPERM/],
+  ]) {
+    await assert.rejects(withServer(file, { limiter }, server => call(server)?.catch(() => {})), culprit)
+  }
+  await withServer(file, { limiter }, () => limiter.check('a', ['API:Pro', 'login:pro', 'tokens:']))
+})
+
+test("a test's own failure is kept", async t => {
+  const limiter = newLimiter(t, undefined)
+  const failure = new Error('want 200')
+  const failAfter = policy => withServer(file, { limiter }, () => limiter.check('a', policy).then(() => Promise.reject(failure)))
+  await assert.rejects(failAfter('api'), error => error === failure)
+  await assert.rejects(failAfter('apii'), { message: /'apii'.*want 200/s, cause: failure })
+})
+
+test('tests run in parallel and under fake timers, unless they share a Limiter', async t => {
+  t.mock.timers.enable()
+  await times(4, () => withServer(file, async ({ limiter }) => {
+    assert.equal((await limiter.check('a', 'login')).decisive.remaining, 4)
+  }))
+  const limiter = newLimiter(t, undefined)
+  const { send, stop } = await startTestServer(file, { limiter })
+  await assert.rejects(startTestServer(file, { limiter }), /another test still uses this Limiter/)
+  await assert.rejects(send('GET', undefined), /each word of a command/)
+  await times(2, stop)
+  await assert.rejects(send('PING'), /is stopped/)
+})
+
+test('a port that is taken meanwhile is replaced', async t => {
+  const other = await startServer(t)
+  t.mock.method(net.Server.prototype, 'address', () => ({ port: other.port }), { times: 1 })
+  await withServer(file, ({ url }) => assert.notEqual(url, other.url))
+})
+
+test('faulty arguments, a faulty file and a missing program are explained', async t => {
+  for (const args of [[], [''], [file, newLimiter(t, undefined)], [file, { limiter: undefined }], [file, { limitr: 1 }]]) {
+    await assert.rejects(startTestServer(...args), /^TypeError: cellserver: /)
+  }
+  await assert.rejects(withServer(file, {}), /is the test, a function/)
+  await assert.rejects(startTestServer(policyFile(['api minute fast'])[1]), /policies.conf:1: a rule begins with/)
+  await assert.rejects(startTestServer('missing.conf'), /missing.conf.*no such file/i)
+  await assert.rejects(script("require('cellserver/testing').startServer(process.argv[1])", { PATH: folder() }), /not on the PATH.*go install/)
+})
+
+test('a runner that forgets to stop the server, or is killed, leaves nothing behind', async () => {
+  for (const end of ['', "process.kill(process.pid, 'SIGKILL')"]) {
+    const { stdout, killed } = await script(`require('cellserver/testing').startServer(process.argv[1]).then(async ({ send }) => {
+      console.log(JSON.stringify([/process_id:(\\d+)/.exec(await send('INFO'))[1], (await send('CONFIG', 'GET', 'dir'))[1]]))
+      ${end}
+    })`).catch(error => error)
+    assert.ok(!killed, 'the runner has not ended by itself')
+    const [pid, dir] = JSON.parse(stdout)
+    assert.match(dir, /cellserver-test-/)
+    await until(() => !existsSync(dir))
+    assert.throws(() => process.kill(Number(pid), 0), { code: 'ESRCH' })
+  }
+})
+
+test('the library does not load the helper', async () => {
+  const { stdout } = await script("require('cellserver'); console.log(Object.keys(require.cache).join())")
+  assert.doesNotMatch(stdout, /dist\/testing/)
+})
