@@ -182,7 +182,7 @@ export class Limiter {
   /**
    * Sleeps until the call is allowed. It rejects with a RefusedError as soon as waiting cannot help
    * or would outlast timeoutMs, and with the signal's reason if that aborts. Calls are served in order.
-   * In a bucket that holds across processes, and a turn that is given up stays unused.
+   * In a bucket that holds across processes, and a turn that is given up goes to the next call here.
    */
   async wait(key: Key, limits: Limits, options: WaitOptions = {}): Promise<Decision> {
     if (this.delegate) return this.delegate.wait(key, limits, options)

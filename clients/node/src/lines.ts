@@ -3,6 +3,7 @@
 // A limit has a line while calls that it has refused are waiting. A new call with that limit joins the
 // line without asking the store, so cheap calls cannot starve an expensive one. A call stands in one
 // line at a time, and so holds up only those that need the limit which it is waiting for.
+import { insert } from './arrivals.js'
 import type { Status } from './decision.js'
 
 /** A longer pause is told to those who cannot wait for so long. */
@@ -97,9 +98,7 @@ export class Lines {
 }
 
 function join(waiter: Waiter, line: Line, cost: number): void {
-  const { queue } = line
-  const isLast = (queue.at(-1)?.arrival ?? -1) < waiter.arrival
-  queue.splice(isLast ? queue.length : queue.findIndex(other => other.arrival > waiter.arrival), 0, waiter)
+  insert(line.queue, waiter)
   waiter.line = line
   waiter.cost = cost
   waiter.queued = true

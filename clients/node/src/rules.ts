@@ -58,9 +58,11 @@ export class Rules implements Kind<LimitItem> {
   }
 
   /** Books a turn in a bucket, unless that is more than longestMs away. It rejects if the store fails. */
-  async schedule(store: Store, item: LimitItem, longestMs: number, timeoutMs: number): Promise<[refused: number, waitMs: number]> {
+  async schedule(
+    store: Store, item: LimitItem, longestMs: number, timeoutMs: number, signal: AbortSignal | undefined,
+  ): Promise<[refused: number, waitMs: number]> {
     const args = [this.account(item), ...item.rule.inMilliseconds, `${item.cost}`, `${longestMs}`]
-    const [refused, waitMs] = await store.send({ command: 'cl.pschedule', args, timeoutMs }) as [number, number]
+    const [refused, waitMs] = await store.send({ command: 'cl.pschedule', args, timeoutMs, signal }) as [number, number]
     // An outage must find the bucket empty until that turn.
     if (!refused) this.read({ ...item, cost: 0 }, [1, item.rule.burst, 0, waitMs, waitMs + refillMs(item.rule)], false)
     return [refused, waitMs]

@@ -1,15 +1,15 @@
 // Lets a call wait for tokens: by a turn that the store books in a bucket, or else in a line.
 // clients/README.md has the algorithm, which the Go and Python libraries share. It sleeps by the
 // global timers and clock, so that a test's fake timers can move it on.
+import { MAX_SLEEP_MS } from './alarm.js'
 import { decide, type Decision, hasFigures, type Status } from './decision.js'
 import { closedError, lacksCommand, type StoreError } from './error.js'
 import { indexOf, inOrder, isPolicy, type Item, type LimitItem } from './limits.js'
 import { Lines, type Waiter } from './lines.js'
 import type { Parts } from './parts.js'
 import { refillMs, type Rules } from './rules.js'
+import { type Booking, TurnQueue } from './turns.js'
 
-/** The longest delay of a timer. */
-const MAX_SLEEP_MS = 2 ** 31 - 1
 /** How often a long wait is tried again, since a refund, a reset or a new plan can end it early. */
 const RETRY_INTERVAL_MS = 1000
 /** How long CL.PSCHEDULE is not tried if the store lacks it. */
@@ -41,6 +41,7 @@ export class Pacer {
   readonly lines = new Lines()
   closed = false
   readonly #waiters = new Set<Waiter>()
+  readonly #turnQueues = new Map<string, TurnQueue>()
   readonly #parts: Parts
   readonly #rules: Rules
   /** Set if the application has chosen one. */
@@ -78,11 +79,17 @@ export class Pacer {
     }
   }
 
-  /** Returns the store's reply, or undefined after a failure. */
-  async book(item: LimitItem, longestMs: number): Promise<[refused: number, waitMs: number] | undefined> {
+  /** Returns the queue of the bucket whose line has this name. */
+  turnQueue(name: string, { rule }: LimitItem): TurnQueue {
+    const queue = this.#turnQueues.get(name) ?? new TurnQueue(rule, () => this.#turnQueues.delete(name))
+    this.#turnQueues.set(name, queue)
+    return queue
+  }
+
+  async book(item: LimitItem, longestMs: number, timeoutMs: number, signal: AbortSignal | undefined): Promise<Booking> {
     const { store, log } = this.#parts
     try {
-      return store && await this.#rules.schedule(store, item, longestMs, this.tryTimeoutMs(longestMs))
+      return store && await this.#rules.schedule(store, item, longestMs, timeoutMs, signal)
     } catch (error) {
       if (!lacksCommand(error as StoreError)) return undefined
       this.#lackedAt = Date.now()
@@ -96,6 +103,7 @@ export class Pacer {
   close(): void {
     this.closed = true
     for (const waiter of this.#waiters) waiter.wake?.()
+    for (const queue of this.#turnQueues.values()) queue.close()
   }
 }
 
@@ -112,6 +120,7 @@ class Waiting {
   /** Is asked first, since a cluster asks no other limit after a refusal. */
   #first: Item | undefined
   #retryAt = 0
+  readonly #since = Date.now()
 
   constructor(pacer: Pacer, call: WaitCall) {
     const { items } = call
@@ -174,7 +183,7 @@ class Waiting {
 
   /** Sleeps until it is woken, for at most ms. It rejects if the signal aborts or the Limiter is closed. */
   async #sleep(ms: number, refusal: Status): Promise<void> {
-    const { id, signal } = this.#call
+    const { signal } = this.#call
     if (ms > 0 && !this.#pacer.closed && !signal?.aborted) {
       await new Promise<void>(resolve => {
         const end = () => {
@@ -188,6 +197,11 @@ class Waiting {
         this.waiter.wake = end
       })
     }
+    this.#throwIfEnded(refusal)
+  }
+
+  #throwIfEnded(refusal: Status): void {
+    const { id, signal } = this.#call
     signal?.throwIfAborted()
     if (this.#pacer.closed) throw new RefusedError(decide(id, [refusal], closedError()), 'the Limiter is closed')
   }
@@ -205,9 +219,9 @@ class Waiting {
     return Math.floor(Math.max(0, Math.min(this.waiter.deadline - Date.now(), MAX_SLEEP_MS)))
   }
 
-  /** Returns the bucket to book a turn in: it has the longest wait, which is not too long. */
+  /** Returns the bucket to book a turn in: it has the longest wait. A spare turn may shorten that. */
   #bucket({ decisive, retryAfterMs }: Decision): LimitItem | undefined {
-    if (decisive?.source !== 'store' || retryAfterMs === 0 || retryAfterMs > this.#longestMs) return undefined
+    if (decisive?.source !== 'store' || retryAfterMs === 0 || retryAfterMs > MAX_SLEEP_MS) return undefined
     if (!this.#pacer.canBook || this.#pacer.closed || this.#call.signal?.aborted) return undefined
     const item = this.#itemOf(decisive)
     return item && !isPolicy(item) && item.rule.algorithm === 'bucket' && item.cost > 0 ? item : undefined
@@ -221,18 +235,29 @@ class Waiting {
     const turns = new Map<Item, Status>()
     for (let item = this.#bucket(decision); item && decision.decisive; item = this.#bucket(decision)) {
       const status = decision.decisive
-      const [refused, waitMs] = await this.#pacer.book(item, this.#longestMs) ?? [1, 0]
-      if (refused) return { ...decision, retryAfterMs: Math.max(waitMs, decision.retryAfterMs) }
-      // In the line of another limit it keeps its place for a moment, so that it finds those tokens.
-      const { line, queued } = this.waiter
-      if (queued || line?.name === this.#lineOf(status) || line?.name === this.#all || waitMs > RETRY_INTERVAL_MS) {
-        this.#pacer.lines.leave(this.waiter)
-      }
-      await this.#sleep(waitMs, status)
+      const { outcome, waitMs } = await this.#awaitTurn(item, status)
+      if (outcome === 'cancelled') this.#throwIfEnded(status)
+      if (outcome !== 'served') return { ...decision, retryAfterMs: waitMs }
       turns.set(item, { ...status, exceeded: false, remaining: 0, retryAfterMs: 0, resetAfterMs: refillMs(item.rule) })
       decision = await this.#ask(turns)
     }
     return decision
+  }
+
+  #awaitTurn(item: LimitItem, refusal: Status): ReturnType<TurnQueue['wait']> {
+    const { signal } = this.#call
+    const pacer = this.#pacer
+    const name = this.#lineOf(refusal)
+    return pacer.turnQueue(name, item).wait({
+      arrival: this.waiter.arrival, cost: item.cost, signal,
+      waitedMs: Date.now() - this.#since, longestMs: this.#longestMs, offeredMs: refusal.retryAfterMs,
+      book: maxWaitMs => pacer.book(item, maxWaitMs, pacer.tryTimeoutMs(this.#longestMs), signal),
+      expect: waitMs => {
+        // In the line of another limit it keeps its place for a moment, so that it finds those tokens.
+        const { line, queued } = this.waiter
+        if (queued || line?.name === name || line?.name === this.#all || waitMs > RETRY_INTERVAL_MS) pacer.lines.leave(this.waiter)
+      },
+    })
   }
 }
 
