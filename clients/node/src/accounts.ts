@@ -143,7 +143,7 @@ export class Accounts {
 
   #warnOfPlaces(): void {
     this.#parts.log.once('places', 'a policy that limits requests in flight needs reserve, '
-      + 'since check, wait, charge and rateLimit could never free a place')
+      + 'since check, wait, charge and rateLimit could never free a place. To wait for one, give reserve the option waitMs')
   }
 }
 

@@ -23,6 +23,9 @@ export function storeError(address: string, cause: unknown): StoreError {
 /** The codes of replies that concern the command itself, and not the state of the server. */
 const REJECTIONS = ['ERR', 'Cell', 'WRONGTYPE', 'CROSSSLOT', 'NOPERM']
 
+/** Follows the name of a policy with places. */
+export const NEEDS_RESERVE = 'limits requests in flight, so it needs reserve, which waits for a place if it has waitMs'
+
 /** What a server has answered to a call. */
 export class ErrorReply extends StoreError {}
 
@@ -65,6 +68,8 @@ export function isReply(cause: unknown): boolean {
 /** Returns the error for an error reply to a call, as opposed to one in a handshake. */
 export function replyError(address: string, cause: unknown): StoreError {
   const error = storeError(address, cause)
+  // The server's own advice names commands, which the application does not send.
+  error.message = error.message.replace(/ limits requests in flight: .*/, ` ${NEEDS_RESERVE}`)
   return new (REJECTIONS.includes(error.code) && !lacksAgo(error) ? Rejection : ErrorReply)(error.code, error.message)
 }
 
@@ -80,7 +85,7 @@ export function needsReserve(error: StoreError): boolean {
 
 /** Returns such an error, for a command that the server has not rejected itself. */
 export function needsReserveError(policy: string): StoreError {
-  return new Rejection('ERR', `the policy '${policy}' limits requests in flight`)
+  return new Rejection('ERR', `the policy '${policy}' ${NEEDS_RESERVE}`)
 }
 
 /** Returns the name of a policy that the server lacks, or takes only in a reservation. */

@@ -11,11 +11,14 @@ import { isPolicy, type Item, type Limits, readLimits } from './limits.js'
 import { LocalCounts, overZero } from './local.js'
 import { Log, type Logger } from './log.js'
 import { Outbox } from './outbox.js'
+import { Pacer } from './pacer.js'
+import { RefusedError } from './refused.js'
 import { type Reservation, Reservations } from './reservation.js'
+import { reserveWaiting } from './reserve-wait.js'
 import { combine, Steps } from './steps.js'
 import { CONNECT_TIMEOUT_MS, Store } from './store.js'
 import { parseUrl } from './url.js'
-import { Pacer, RefusedError } from './wait.js'
+import { waitForTokens } from './wait.js'
 
 export interface LimiterOptions {
   /**
@@ -60,6 +63,13 @@ export interface CheckOptions {
 export interface ReserveOptions {
   /** The estimate. A number replaces the cost of each limit, and an object those that it names. */
   cost?: Cost
+  /**
+   * How long to wait for places and tokens, in order within this process. After that the reservation
+   * is refused. It is refused earlier if waiting cannot help, or its tokens would come too late.
+   */
+  waitMs?: number
+  /** Cancels the wait: the call rejects with the signal's reason, and holds nothing. */
+  signal?: AbortSignal
 }
 
 export interface WaitOptions {
@@ -167,15 +177,15 @@ export class Limiter {
    */
   async reserve(key: Key, limits: Limits, options: ReserveOptions = {}): Promise<Reservation> {
     if (this.delegate) return this.delegate.reserve(key, limits, options)
-    checkOptions(options, ['cost'])
+    checkOptions(options, ['cost', 'waitMs', 'signal'])
+    const { cost, waitMs, signal } = options
+    check(waitMs === undefined || (typeof waitMs === 'number' && waitMs >= 0), 'waitMs is a number from 0')
+    checkSignal(signal)
+    check(!signal || waitMs !== undefined, 'signal cancels a wait, so it needs waitMs, which may be Infinity')
     const id = readKey(key)
-    const items = this.#read(id, limits, options.cost)
-    const timeoutMs = this.#prepare(items)
-    const deciding = items.some(isZero)
-      ? Promise.resolve({ decision: refuseZero(id, items), steps: [] })
-      : this.#steps.decide(id, items, true, timeoutMs, this.#closed && closedError())
-    const result = await this.#reservations.open(items, deciding)
-    this.#observe(this.#report(result.decision))
+    const items = this.#read(id, limits, cost)
+    const result = await (waitMs === undefined ? this.#reserve(id, items) : this.#reserveWaiting(id, items, waitMs, signal))
+    this.#observe(result.decision)
     return result
   }
 
@@ -189,12 +199,12 @@ export class Limiter {
     checkOptions(options, ['cost', 'timeoutMs', 'signal'])
     const { cost, timeoutMs = Infinity, signal } = options
     check(typeof timeoutMs === 'number' && timeoutMs >= 0, 'timeoutMs is a number from 0')
-    check(signal === undefined || typeof signal.throwIfAborted === 'function', 'signal is an AbortSignal')
+    checkSignal(signal)
     const id = readKey(key)
     const items = this.#read(id, limits, cost)
     const attempt = async (some: Item[], tryMs: number) => this.#report(await this.#check(id, some, tryMs))
     try {
-      return this.#observe(await this.#pacer.wait({ id, items, check: attempt, timeoutMs, signal }))
+      return this.#observe(await waitForTokens(this.#pacer, { id, items, check: attempt, timeoutMs, signal }))
     } catch (error) {
       if (error instanceof RefusedError) this.#observe(error.decision)
       throw error
@@ -284,6 +294,25 @@ export class Limiter {
     return closed ? this.#closedTimeoutMs : usualMs
   }
 
+  async #reserve(id: string, items: Item[], usualMs?: number, signal?: AbortSignal): Promise<Reservation> {
+    const timeoutMs = this.#prepare(items, usualMs)
+    const deciding = items.some(isZero)
+      ? Promise.resolve({ decision: refuseZero(id, items), steps: [] })
+      : this.#steps.decide(id, items, true, timeoutMs, this.#closed && closedError(), signal)
+    const reservation = await this.#reservations.open(items, deciding)
+    if (!signal?.aborted) this.#report(reservation.decision)
+    return reservation
+  }
+
+  #reserveWaiting(id: string, items: Item[], timeoutMs: number, signal: AbortSignal | undefined): Promise<Reservation> {
+    return reserveWaiting(this.#pacer, this.#reservations.placeLines, {
+      id, items, timeoutMs, signal,
+      accounts: items.map(item => this.#accounts.kindOf(item).account(item)),
+      reserve: tryMs => this.#reserve(id, items, tryMs, signal),
+      refuse: decision => this.#reservations.open(items, Promise.resolve({ decision, steps: [] })),
+    })
+  }
+
   #check(id: string, items: Item[], usualMs?: number): Promise<Decision> {
     const first = items[0]
     if (!first) return Promise.resolve(decide(id, []))
@@ -326,6 +355,10 @@ function refuseZero(id: string, items: Item[]): Decision {
 
 function within(n: number, least: number, most: number): boolean {
   return Number.isFinite(n) && n >= least && n <= most
+}
+
+function checkSignal(signal: AbortSignal | undefined): void {
+  check(signal === undefined || typeof signal?.throwIfAborted === 'function', 'signal is an AbortSignal')
 }
 
 function checkOptions(options: object, known: readonly string[]): void {

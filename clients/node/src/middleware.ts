@@ -8,7 +8,7 @@ import { fieldKey, firstValue } from './field.js'
 import type { Key } from './key.js'
 import type { Limiter } from './limiter.js'
 import { type Limits, readLimits } from './limits.js'
-import { CANCEL, type Reservation } from './reservation.js'
+import { cancel, type Reservation } from './reservation.js'
 import { fieldText, type FieldValue } from './response.js'
 
 /** The limits of all requests, or a function for those of one. With an empty array it is exempt. */
@@ -127,7 +127,7 @@ export function decider<Request extends object>(
 /** Gives back the estimates of a request that will not reach its handler. */
 export function cancelReservations(request: object): void {
   for (const reservation of reservations.get(request) ?? []) {
-    void (reservation as unknown as Record<typeof CANCEL, () => Promise<void>>)[CANCEL]()
+    void cancel(reservation)
   }
 }
 

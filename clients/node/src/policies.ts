@@ -3,7 +3,7 @@ import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
-import { lacksAgo, StoreError } from './error.js'
+import { lacksAgo, NEEDS_RESERVE, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
 import type { Kind, OnFailure } from './kind.js'
@@ -100,7 +100,7 @@ export class Policies implements Kind<PolicyItem> {
   needsFallback(items: PolicyItem[], reserving: boolean): StoreError | undefined {
     const item = items.find(each => (each.rule ? !reserving && this.hasPlaces(each) : each.fail === 'closed'))
     return item && new StoreError('MISCONFIGURED', item.rule
-      ? `the policy '${item.name}' limits requests in flight, so it needs reserve`
+      ? `the policy '${item.name}' ${NEEDS_RESERVE}`
       : `a Limiter without a URL needs a fallback for each policy, as in { policy: '${item.name}', fallback: '100/1m' }`)
   }
 

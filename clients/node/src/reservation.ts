@@ -5,10 +5,11 @@ import { assignCost, type Cost } from './costs.js'
 import type { Decision } from './decision.js'
 import { StoreError } from './error.js'
 import { type ExitWatcher, watchExit } from './exit.js'
-import type { Item } from './limits.js'
+import { isPolicy, type Item } from './limits.js'
 import type { Log } from './log.js'
 import type { Outbox } from './outbox.js'
 import type { Parts } from './parts.js'
+import { PlaceLines } from './place-lines.js'
 import type { Outcome } from './steps.js'
 
 /** It is empty for a compiler that does not know Symbol.asyncDispose. */
@@ -45,8 +46,13 @@ export type Reservation = Disposal & {
 
 /** Compilers that translate `await using` look for the second where Node lacks the first. */
 const DISPOSE = (Symbol as { asyncDispose?: symbol }).asyncDispose ?? Symbol.for('Symbol.asyncDispose')
-/** @internal Names the method that settles a request which has not run, for middleware. */
-export const CANCEL = Symbol('cancel')
+/** Names the method that settles a request which has not run. */
+const CANCEL = Symbol('cancel')
+
+/** @internal Gives back all that a reservation has taken. */
+export function cancel(reservation: Reservation): Promise<void> {
+  return (reservation as Reservation & { [CANCEL](): Promise<void> })[CANCEL]()
+}
 
 /** @internal What the application has reported for one reservation. */
 class Ledger {
@@ -104,6 +110,7 @@ class Ledger {
     const steps = this.#outcome.steps.map(step => step.settle(item => costs.get(item) ?? 0))
     this.#sent = Promise.all(steps).then(() => undefined)
     this.#owner.ended(this, this.#sent)
+    this.#owner.freed(this.#items, this.#outcome.decision)
     return this.#sent
   }
 }
@@ -117,6 +124,7 @@ const forgotten = new FinalizationRegistry<Ledger>(ledger => void ledger.settle(
 /** @internal The open reservations of a Limiter. */
 export class Reservations implements ExitWatcher {
   readonly log: Log
+  readonly placeLines = new PlaceLines()
   readonly #accounts: Accounts
   readonly #outbox: Outbox
   readonly #open = new Set<Ledger>()
@@ -164,6 +172,12 @@ export class Reservations implements ExitWatcher {
     this.#open.delete(ledger)
     watchExit(this, this.#open.size > 0)
     void this.track(sent)
+  }
+
+  /** Wakes the calls that wait for these places. Their commands follow the settlement on its connection. */
+  freed(items: Item[], decision: Decision): void {
+    if (!decision.allowed || this.placeLines.isEmpty) return
+    for (const item of items.filter(isPolicy)) this.placeLines.freed(this.#accounts.policies.account(item), decision)
   }
 
   /** Charges tokens that were reported after the settling. */

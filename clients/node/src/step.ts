@@ -32,6 +32,8 @@ export interface Call {
   /** Whether the application will settle it. Otherwise it is a plain check. */
   reserving: boolean
   timeoutMs: number
+  /** Aborts if the caller of a reservation gives up. */
+  signal: AbortSignal | undefined
   /** Notes that the store lacks a command. */
   lacks(command: string, error: StoreError): void
 }
@@ -77,13 +79,13 @@ export class Step {
 
   /** Sends CL.RESERVE. It rejects if the store fails. */
   async reserve(store: Store): Promise<Decision> {
-    const { accounts, id, reserving, timeoutMs } = this.#call
+    const { accounts, id, reserving, timeoutMs, signal } = this.#call
     this.#ticket = reserving ? newTicket() : newTicket(this.#askedAt + CHECK_TTL_MS)
     const triples = accounts.triples(this.#items)
     const args = [this.#ticket.name, `${reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS}`, ...triples]
     let reply: Reply
     try {
-      reply = await store.send({ command: 'cl.reserve', args, key: triples[0], timeoutMs }) as Reply
+      reply = await store.send({ command: 'cl.reserve', args, key: triples[0], timeoutMs, signal }) as Reply
     } catch (error) {
       // A rejected command has taken nothing, and its settlement would be rejected as well.
       const inDoubt = error instanceof Unanswered || (error instanceof ErrorReply && !(error instanceof Rejection))

@@ -46,11 +46,13 @@ export class Steps {
    * Takes from all limits or from none: the first refusal stops the other steps, and the earlier
    * ones are given back. With a failure, the store is not asked.
    */
-  async decide(id: string, all: Item[], reserving: boolean, timeoutMs: number, failure?: StoreError): Promise<Outcome> {
+  async decide(
+    id: string, all: Item[], reserving: boolean, timeoutMs: number, failure?: StoreError, signal?: AbortSignal,
+  ): Promise<Outcome> {
     const { store } = this.#parts
     const items = all.filter(isCounted)
     if (items.length === 0) return { decision: decide(id, []), steps: [] }
-    const call = { parts: this.#parts, accounts: this.#accounts, id, reserving, timeoutMs, lacks: this.#noteLack }
+    const call = { parts: this.#parts, accounts: this.#accounts, id, reserving, timeoutMs, signal, lacks: this.#noteLack }
     if (store && !failure) return this.#ask(store, call, items)
     const step = new Step(call, items)
     const decision = step.decideLocally(failure)
