@@ -38,11 +38,13 @@ export class Accounts {
   }
 
   /** Sends the plain check for limits of one caller and kind. */
-  ask(store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow): Promise<Decision> {
+  ask(
+    store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow, signal?: AbortSignal,
+  ): Promise<Decision> {
     return items.some(isUnlimited)
-      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs)
+      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs, signal)
         .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs))
-      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure)
+      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure, signal)
   }
 
   /** Returns the end of a CL.MCHECK or CL.RESERVE. */
@@ -132,9 +134,11 @@ export class Accounts {
   }
 
   /** CL.MTHROTTLE has no unlimited rules, so they are charged once the call is allowed. */
-  async #askWithUnlimited(store: Store, id: string, items: LimitItem[], timeoutMs: number): Promise<Decision> {
+  async #askWithUnlimited(
+    store: Store, id: string, items: LimitItem[], timeoutMs: number, signal: AbortSignal | undefined,
+  ): Promise<Decision> {
     const limited = items.filter(item => !isUnlimited(item))
-    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs, rethrow) : decide(id, [])
+    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs, rethrow, signal) : decide(id, [])
     if (!decision.allowed) return decision
     const unlimited = items.filter(item => isUnlimited(item) && item.cost > 0)
     const charges = await Promise.all(unlimited.map(item => this.charge(item, item.cost, timeoutMs)))

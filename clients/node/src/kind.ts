@@ -15,7 +15,7 @@ export type OnFailure = (id: string, items: Item[], error: StoreError, timeoutMs
 /** What rules and policies each do in their own way. */
 export interface Kind<I extends Item> {
   /** Sends the plain check for one caller's limits. */
-  ask(store: Store, id: string, items: I[], timeoutMs: number, onFailure: OnFailure): Promise<Decision>
+  ask(store: Store, id: string, items: I[], timeoutMs: number, onFailure: OnFailure, signal?: AbortSignal): Promise<Decision>
   account(item: I): string
   /** The first two words of its triple. */
   words(item: I): [caller: string | Buffer, limit: string]

@@ -202,7 +202,11 @@ export class Limiter {
     checkSignal(signal)
     const id = readKey(key)
     const items = this.#read(id, limits, cost)
-    const attempt = async (some: Item[], tryMs: number) => this.#report(await this.#check(id, some, tryMs))
+    const attempt = async (some: Item[], tryMs: number) => {
+      const decision = await this.#check(id, some, tryMs, signal)
+      if (decision.error) signal?.throwIfAborted() // its command was not repeated, so the store may be healthy
+      return this.#report(decision)
+    }
     try {
       return this.#observe(await waitForTokens(this.#pacer, { id, items, check: attempt, timeoutMs, signal }))
     } catch (error) {
@@ -313,7 +317,7 @@ export class Limiter {
     })
   }
 
-  #check(id: string, items: Item[], usualMs?: number): Promise<Decision> {
+  #check(id: string, items: Item[], usualMs?: number, signal?: AbortSignal): Promise<Decision> {
     const first = items[0]
     if (!first) return Promise.resolve(decide(id, []))
     if (items.some(isZero)) return Promise.resolve(refuseZero(id, items))
@@ -322,11 +326,13 @@ export class Limiter {
     const { rejections } = this.#steps
     const isPlain = items.length === 1
       || items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first) && !rejections.of(item, false))
-    return isPlain ? this.#accounts.ask(this.#store, id, items, timeoutMs, this.#onFailure) : this.#checkInSteps(id, items, timeoutMs)
+    return isPlain
+      ? this.#accounts.ask(this.#store, id, items, timeoutMs, this.#onFailure, signal)
+      : this.#checkInSteps(id, items, timeoutMs, signal)
   }
 
-  #checkInSteps(id: string, items: Item[], timeoutMs: number): Promise<Decision> {
-    const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError())
+  #checkInSteps(id: string, items: Item[], timeoutMs: number, signal?: AbortSignal): Promise<Decision> {
+    const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError(), signal)
     return this.#reservations.track(deciding).then(({ decision }) => decision)
   }
 

@@ -57,11 +57,13 @@ export class Policies implements Kind<PolicyItem> {
     return limitsPlaces(terms?.limits[0]?.rule.text ?? terms?.shadows[0] ?? item.rule?.text ?? '')
   }
 
-  async ask(store: Store, id: string, items: PolicyItem[], timeoutMs: number, onFailure: OnFailure): Promise<Decision> {
+  async ask(
+    store: Store, id: string, items: PolicyItem[], timeoutMs: number, onFailure: OnFailure, signal?: AbortSignal,
+  ): Promise<Decision> {
     const args = [policyIdentity((items[0] as PolicyItem).id)]
     for (const { argument, cost } of items) args.push(argument, `${cost}`)
     try {
-      return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs }) as Reply, false)
+      return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs, signal }) as Reply, false)
     } catch (error) {
       return onFailure(id, items, error as StoreError, timeoutMs)
     }

@@ -32,7 +32,9 @@ export class Rules implements Kind<LimitItem> {
   }
 
   /** The keys have the identity as their hash tag, so one command decides in a cluster too. */
-  async ask(store: Store, id: string, items: LimitItem[], timeoutMs: number, onFailure: OnFailure): Promise<Decision> {
+  async ask(
+    store: Store, id: string, items: LimitItem[], timeoutMs: number, onFailure: OnFailure, signal?: AbortSignal,
+  ): Promise<Decision> {
     const several = items.length > 1
     const keys: string[] = []
     const args: string[] = []
@@ -42,7 +44,7 @@ export class Rules implements Kind<LimitItem> {
       args.push(key, ...(several ? item.rule.inSeconds : item.rule.inMilliseconds), `${item.cost}`)
     }
     try {
-      const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs })
+      const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs, signal })
       const [, decisive, waitMs, limits] = (several ? reply : [0, 0, -1, [reply]]) as MultiReply
       const now = Date.now()
       const statuses = items.map((item, i) => {

@@ -32,7 +32,7 @@ export interface Call {
   /** Whether the application will settle it. Otherwise it is a plain check. */
   reserving: boolean
   timeoutMs: number
-  /** Aborts if the caller of a reservation gives up. */
+  /** Aborts if the caller of a waiting call gives up. */
   signal: AbortSignal | undefined
   /** Notes that the store lacks a command. */
   lacks(command: string, error: StoreError): void
@@ -61,9 +61,9 @@ export class Step {
 
   /** Sends the plain check for one caller and kind. It rejects if the store fails. */
   async check(store: Store): Promise<Decision> {
-    const { accounts, id, timeoutMs } = this.#call
+    const { accounts, id, timeoutMs, signal } = this.#call
     try {
-      return this.#answered('plain', await accounts.ask(store, id, this.#items, timeoutMs))
+      return this.#answered('plain', await accounts.ask(store, id, this.#items, timeoutMs, undefined, signal))
     } catch (error) {
       if (error instanceof Unanswered) this.#state = 'plain'
       throw error
@@ -72,8 +72,8 @@ export class Step {
 
   /** Sends CL.MCHECK, which nothing can take back. It rejects if the store fails. */
   async mcheck(store: Store): Promise<Decision> {
-    const { accounts, id, timeoutMs } = this.#call
-    const reply = await store.send({ command: 'cl.mcheck', args: accounts.triples(this.#items), timeoutMs }) as Reply
+    const { accounts, id, timeoutMs, signal } = this.#call
+    const reply = await store.send({ command: 'cl.mcheck', args: accounts.triples(this.#items), timeoutMs, signal }) as Reply
     return this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
   }
 

@@ -22,6 +22,19 @@ test('all calls on a connection that the peer closes are decided, and nothing is
   }
 })
 
+test('the check of a cancelled wait is not repeated, and does not pass', async t => {
+  const { server, network, limiter } = await start(t)
+  const rule = { name: 'n', rule: '5/1d' }
+  for (const limits of [rule, { policy: 'tokens', fallback: 'open' }, [rule, 'tokens']]) {
+    await network.set('closes at the next command')
+    const controller = new AbortController()
+    const waiting = limiter.wait('gone', limits, { signal: controller.signal })
+    controller.abort()
+    await assert.rejects(waiting, { name: 'AbortError' })
+  }
+  assert.deepEqual([await server.cli('KEYS', '*gone*'), limiter.lines], ['', []])
+})
+
 test('a reservation whose repetition is refused a connection is still given back', async t => {
   const { server, network, limiter } = await start(t)
   await network.set('replies lost')
