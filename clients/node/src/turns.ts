@@ -10,7 +10,7 @@ import type { Rule } from './rule.js'
 
 /** How much of a bucket's time a process may hold before it stops booking. */
 const BOOK_AHEAD_MS = 250
-/** How long a process expects cancellations after it has lost a turn. */
+/** How long a process expects cancellations after the last, once it has lost a turn. */
 const CAUTION_MS = 60_000
 /** If the store offers a turn so much earlier than one that it has granted, the bucket was reset. */
 const RESET_MARGIN_MS = 1000
@@ -78,6 +78,8 @@ export class TurnQueue {
   /** Of the unbooked calls; of all turns to come; and of those that have no reply yet, or no holder. */
   readonly #tokens = { wanted: 0, booked: 0, inFlight: 0, spare: 0 }
   #newestSince = -Infinity
+  /** When the queue was last empty. */
+  #busySince = -Infinity
   #cancelledAfterMs = 0
   #cautiousUntil = -Infinity
 
@@ -107,6 +109,7 @@ export class TurnQueue {
         },
       }
       call.signal?.addEventListener('abort', abort)
+      if (this.#isEmpty) this.#busySince = now
       this.#newestSince = Math.max(this.#newestSince, waiter.since)
       this.#noteOffer(waiter, now + call.offeredMs, this.#tokens.wanted + this.#tokens.inFlight)
       this.#enqueue(waiter)
@@ -165,7 +168,9 @@ export class TurnQueue {
   }
 
   #giveUp(waiter: Waiter, outcome: Outcome): void {
-    this.#cancelledAfterMs = this.#alarm.now() - waiter.since
+    const now = this.#alarm.now()
+    this.#cancelledAfterMs = now - waiter.since
+    if (now < this.#cautiousUntil) this.#cautiousUntil = now + CAUTION_MS
     this.#end(waiter, outcome)
     this.#advance()
   }
@@ -227,7 +232,7 @@ export class TurnQueue {
       // The listeners of a signal that many calls share run one by one, and this call's is to come.
       if (!waiter || waiter.call.signal?.aborted) break
       let latest = waiter.deadline + this.#timeFor(tokens.spare) // spare turns will serve it before its own
-      const provenAt = waiter.since + 2 * this.#cancelledAfterMs
+      const provenAt = Math.min(waiter.since + 2 * this.#cancelledAfterMs, this.#busySince + 10 * this.#cancelledAfterMs)
       if (now < this.#cautiousUntil && now < provenAt) {
         const goneAt = this.#newestSince + 0.9 * this.#cancelledAfterMs
         if (waiter.offeredAt > Math.max(goneAt, now)) return Math.min(waiter.offeredAt, provenAt)
