@@ -39,6 +39,7 @@ type line struct {
 	jobTime time.Duration // a moving average, or 0
 
 	movedAt, askedAt, pollAt time.Time
+	freedByOthers            int // places that calls of this process have freed which did not wait
 
 	yieldedAt, yieldUntil time.Time
 	keep                  int // places that it may have until then
@@ -73,7 +74,7 @@ func (l *line) advance(now time.Time) time.Time {
 		}
 		l.queue, l.askedAt = l.queue[1:], now
 		l.asking++
-		w.takenBefore = taken
+		w.takenBefore, w.freedBefore = taken, l.freedByOthers
 		close(w.called)
 	}
 	return time.Time{}

@@ -27,6 +27,7 @@ type Waiter struct {
 	line        *line // or nil
 	called      chan struct{}
 	takenBefore int // places that the process held or was asking for when this call asked
+	freedBefore int
 }
 
 // A Place is one that a call has got.
@@ -82,12 +83,15 @@ func (w *Waiter) Refused(name string) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	from, to := w.detach(), ls.lineOf(name)
+	to.noteFree(0, time.Now())
 	if from == to { // a place that was freed since it asked is still to be had
 		to.share = max(min(to.share, w.takenBefore), len(to.held))
+		if to.freedByOthers != w.freedBefore {
+			to.pollAt = time.Time{}
+		}
 	} else {
 		ls.advance(from)
 	}
-	to.noteFree(0, time.Now())
 	w.join(to)
 	ls.advance(to)
 }
@@ -121,6 +125,7 @@ func (ls *Lines) Freed(name string, holder any) {
 		l.endJob(time.Since(since), time.Now())
 	} else {
 		l.pollAt = time.Time{}
+		l.freedByOthers++
 	}
 	ls.advance(l)
 }
