@@ -5,9 +5,13 @@ import socketserver
 import threading
 from contextlib import suppress
 
+# Each closes the connection of the next CL.* command, `closes` times in all, and then is up.
+CLOSES_AT_COMMAND = "closes at the next command"
+CLOSES_AT_REPLY = "closes at the next reply"
+
 
 class Network(socketserver.ThreadingTCPServer):
-    """`mode` is up, down, stalled, replies lost or commands lost."""
+    """`mode` is up, down, stalled, replies lost, commands lost, or one of the two above."""
 
     daemon_threads = True
 
@@ -21,13 +25,13 @@ class Network(socketserver.ThreadingTCPServer):
         self.changed = threading.Condition()
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
 
-    def set(self, mode):
+    def set(self, mode, closes=1):
         with self.changed:
             if mode == "down" or self.mode.endswith("lost"):
                 while self.clients:
                     with suppress(OSError):
                         self.clients.pop().shutdown(socket.SHUT_RDWR)
-            self.mode = mode
+            self.mode, self.closes = mode, closes
             self.changed.notify_all()
 
     def __exit__(self, *_):
@@ -37,6 +41,8 @@ class Network(socketserver.ThreadingTCPServer):
 
 
 class _Handler(socketserver.BaseRequestHandler):
+    closing = None  # the mode that ends this connection
+
     def handle(self):
         network = self.server
         with network.changed:
@@ -48,7 +54,7 @@ class _Handler(socketserver.BaseRequestHandler):
             for each in upstream, self.request:
                 each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             threading.Thread(target=self.forward, args=[upstream], daemon=True).start()
-            while data := upstream.recv(65536):
+            while (data := upstream.recv(65536)) and not self.closing:
                 if network.mode != "replies lost":
                     # What was held is delivered also for a client that left.
                     with suppress(OSError):
@@ -62,6 +68,13 @@ class _Handler(socketserver.BaseRequestHandler):
                     network.received += data
                     network.changed.wait_for(lambda: network.mode != "stalled")
                     lost = network.mode == "commands lost" or self.request not in network.clients
+                    if network.mode.startswith("closes") and b"\r\nCL." in data:
+                        self.closing = network.mode
+                        network.closes -= 1
+                        if not network.closes:
+                            network.mode = "up"
+                if self.closing == CLOSES_AT_COMMAND:
+                    break
                 if not lost:
                     upstream.sendall(data)
         with suppress(OSError):

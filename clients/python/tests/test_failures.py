@@ -166,8 +166,8 @@ def test_a_connection_that_was_closed_while_idle_loses_no_call(limiter, server):
         eventually(lambda: len(server.call("CLIENT", "LIST").splitlines()) == 1)
 
 
-@pytest.mark.parametrize("loss", ["closed", "silent"])
-def test_a_lost_reply_charges_once(limiter, server, monkeypatch, check, loss):
+@pytest.mark.parametrize(("loss", "checks"), [("closed", 2), ("silent", 1)])
+def test_a_lost_reply_charges_once(limiter, server, monkeypatch, check, loss, checks):
     class Proxy(socketserver.BaseRequestHandler):
         def handle(self):
             with socket.create_connection(("127.0.0.1", server.port)) as upstream:
@@ -195,4 +195,5 @@ def test_a_lost_reply_charges_once(limiter, server, monkeypatch, check, loss):
                 eventually(lambda calls=calls: len(forwarded) >= calls)
             eventually(lambda: not check(lossy, "other", DAILY).error)
         proxy.shutdown()
-    assert limiter.check("lost", DAILY, cost=0).decisive.remaining == 48
+    assert limiter.check("lost", DAILY, cost=0).decisive.remaining == 49 - checks
+    assert sum(b"CL.PDEBIT" in command for command in forwarded) == 1

@@ -348,7 +348,8 @@ def test_a_store_without_tickets_gets_the_whole_cost_after_a_lost_reply(
         with ThreadPoolExecutor() as pool:
             pool.submit(reservation.take)
             eventually(lambda: b"CL.RESERVE" in network.received)
-            network.set("up")
+            network.set("down")  # so that the repetition fails too
+        network.set("up")
         reservation.settle(70)
     assert (used(limiter), dropped) == (cost, [])
 

@@ -13,14 +13,14 @@ from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress
 from typing import Any, TypeVar
 
-from ._errors import Unanswered
+from ._errors import NotRun, Unanswered
 from ._resp import Words
 
 _Result = TypeVar("_Result")
 
 
 class Call:
-    """One command, which is sent at most once.
+    """One command, which is sent again only if the peer closes its connection, and only once.
 
     `outcome` is what its caller is told: a reply or a StoreError. After a timeout the reply may
     still come, so `result` is apart: it is what became of the command, once that is known.
@@ -29,6 +29,7 @@ class Call:
     keep = False  # send it even if the caller has left
     may_probe = True  # it may be the call that tries a store which is failing
     urgent = False  # it passes an open circuit breaker
+    repeatable = True  # it may be sent again although the store may have run it
     send_by = math.inf  # the Unix time from which it must not be written
 
     done = False  # it has an outcome
@@ -40,6 +41,8 @@ class Call:
 
     # These belong to the transport.
     asking: "Call | None" = None  # the ASKING that goes before it
+    requeued = False  # the peer has closed a connection under it
+    in_doubt = False  # the store may have run it on that connection
     redirects = 0
     redirected_at = 0.0
     deadline = 0.0  # on its node's clock
@@ -53,6 +56,8 @@ class Call:
         self.key = key  # whose hash slot it goes to
 
     def finish(self, result: Any) -> None:
+        if self.in_doubt and isinstance(result, NotRun):
+            result = Unanswered(str(result))
         self.result = result
         self.ended = True
         self.tell(result)

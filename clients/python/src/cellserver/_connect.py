@@ -17,6 +17,9 @@ from ._url import Target
 
 CONNECT_TIMEOUT = 1.0  # seconds that connecting may take, however short the Limiter's timeout
 
+# What a read or a write raises once the peer has closed or reset the connection.
+PEER_CLOSED = (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
+
 _FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the next is asked
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)

@@ -1,4 +1,4 @@
-"""Sends commands to one master as they arrive, at most once, and tells their callers in time.
+"""Sends commands to one master as they arrive, and tells their callers in time.
 
 A thread owns the connection, so that threads and event loops all share its pipeline, and no caller
 is ever held up in DNS, a handshake or a socket. A caller only waits for its Call, and may leave.
@@ -7,16 +7,22 @@ A process that is short of CPU must not give up on a store that answers at once.
 a clock that runs only while the thread waits for the store, and that takes a long pause for a short
 one. For the same reason a burst is written a part at a time, and a call's timeout starts when it
 is written.
+
+A server that hands over to another master closes its connections, and has not run what it has not
+answered. So a connection that the peer closes is no outage: its calls get one more, on which the
+store decides. After a crash, such a call may count twice.
 """
 
 import threading
 import time
 from collections import deque
+from contextlib import suppress
+from itertools import islice
 from typing import Any, Protocol
 
 from ._breaker import Breaker
 from ._call import Call, wake
-from ._connect import CONNECT_TIMEOUT, Connection
+from ._connect import CONNECT_TIMEOUT, PEER_CLOSED, Connection
 from ._dialer import Dialer
 from ._errors import Address, NotRun, Rejected, StoreError, Unanswered, store_error
 from ._poller import Poller
@@ -131,6 +137,9 @@ class Node:
                     self._disconnect(_TIMED_OUT)
                 self._write()
                 self._expire()
+            except PEER_CLOSED as cause:
+                self._requeue(cause)
+                self._disconnect(cause)
             except Exception as cause:
                 self._disconnect(cause)
             wake(self._to_wake)
@@ -156,7 +165,8 @@ class Node:
         return ready
 
     def _has_work(self) -> bool:
-        return bool(self._arrived or self._dialer.result)
+        must_dial = self._unsent and not (self._connection or self._dialer.busy)
+        return bool(self._arrived or self._dialer.result or must_dial)
 
     def _write(self) -> None:
         while self._arrived:
@@ -165,6 +175,10 @@ class Node:
         while self._retired and self._unsent:
             self._to_wake.append(self._unsent[0])
             self._router.resubmit(self._unsent.popleft())
+        for call in islice(self._unsent, _MAX_IN_FLIGHT) if self._takes_calls() else ():
+            if not call.repeatable:  # it would be lost on a connection that is closed already
+                self._read(to_end=True)
+                break
         if self._demoted and not (self._sent or self._overdue):
             self._disconnect("")
         if not self._connection:
@@ -190,7 +204,8 @@ class Node:
         """A store that has fallen silent gets nothing more, since what it gets is in doubt."""
         return bool(self._connection) and not (self._overdue or self._demoted)
 
-    def _read(self) -> None:
+    def _read(self, *, to_end: bool = False) -> None:
+        """With `to_end`, spend one more system call to notice a close behind the last reply."""
         redirected = []
         try:
             # All that has arrived is read before any call expires, however long that takes.
@@ -204,7 +219,7 @@ class Node:
                     call = (self._overdue or self._sent).popleft()
                     if self._answer(call, reply):
                         redirected.append((call, reply))
-                if not (self._overdue or self._sent):
+                if not (self._overdue or self._sent or to_end):
                     break
         finally:
             if redirected:
@@ -264,8 +279,33 @@ class Node:
         self._answered_at = self._clock
         self._poller.watch(result.socket)
 
+    def _requeue(self, cause: Exception) -> None:
+        """Move the calls of a connection that the peer has closed to the next one, or end them."""
+        if not (self._connection and self._sent):
+            return
+        with suppress(Exception):  # a write can fail while replies are still unread
+            self._read()
+        self._router.suspect()
+        unwritten_bytes = len(self._connection.unsent)
+        askings = {call.asking for call in self._sent}
+        failed = False
+        while self._sent:
+            call = self._sent.pop()
+            unwritten_bytes -= len(encode(call.words))
+            if call in askings:  # it is written with its call
+                continue
+            call.in_doubt |= unwritten_bytes < 0
+            failed |= call.requeued
+            if call.requeued or call.done or (call.in_doubt and (call.left or not call.repeatable)):
+                self._finish(call, store_error(self.address, cause))
+            else:
+                call.requeued = True
+                self._unsent.appendleft(call)
+        if failed:
+            self._failure(cause)
+
     def _disconnect(self, cause: object) -> None:
-        """Drop the connection. What was written may have been charged, so it is not sent again."""
+        """Drop the connection. The store may have run the calls that are still on it."""
         if self._overdue or self._sent:
             error = self._failure(cause, Unanswered)
             while self._overdue or self._sent:

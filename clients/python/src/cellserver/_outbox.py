@@ -101,6 +101,7 @@ class Outbox:
         call = Call(debt.words(now), debt.caller)
         call.keep = True
         call.may_probe = False  # a write to a store that is failing would leave it in doubt
+        call.repeatable = isinstance(debt, Settlement)
         call.send_by = debt.send_by
         self._sent[call] = _Sent(debt, now)
         return call
