@@ -23,6 +23,9 @@ from ._settlement import Settlement
 from ._store import Store
 from ._triples import RuleTriple, Triple
 
+DEFAULT_TIMEOUT = 0.1  # seconds
+
+_MAX_WAITING_TIMEOUT = 0.5  # seconds for one try of a call that is willing to wait
 _RETRY_COMMAND = 10.0  # seconds after which a command that the store lacked is tried again
 _EXIT_TIMEOUT = 3.0  # seconds; closing takes at most two
 
@@ -40,7 +43,15 @@ class Open(Protocol):
 class Engine:
     """Without a store, and so without an outbox, all is decided in this process."""
 
-    def __init__(self, store: Store | None, local: Local, reporter: Reporter, size: int) -> None:
+    def __init__(
+        self,
+        store: Store | None,
+        local: Local,
+        reporter: Reporter,
+        size: int,
+        *,
+        default_timeout: bool,
+    ) -> None:
         self.store = store
         self.local = local
         self.reporter = reporter
@@ -51,6 +62,7 @@ class Engine:
         self.lines = Lines()
         self.rejections = Rejections(store)
         self.closed = False
+        self._default_timeout = default_timeout
         self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
     def lacks(self, command: object) -> bool:
@@ -60,9 +72,15 @@ class Engine:
         self._lacking[command] = time.time()
         (self.reporter.unordered if command == "CL.PSCHEDULE" else self.reporter.lacking)(error)
 
-    def ask(self, triples: Sequence[Triple]) -> Call:
+    def grace(self, deadline: float) -> float:
+        """Return the Call.grace for one try of a call that waits until that monotonic time."""
+        timeout = min((deadline - time.monotonic()) / 2, _MAX_WAITING_TIMEOUT)
+        return max(timeout - DEFAULT_TIMEOUT, 0) if self._default_timeout else 0
+
+    def ask(self, triples: Sequence[Triple], grace: float) -> Call:
         """Start the check that every release has, for one caller's rules or policies."""
         call = Call(check_words(triples), triples[0].caller)
+        call.grace = grace
         if self.store:
             self.store.submit(call)
         return call

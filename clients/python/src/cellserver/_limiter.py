@@ -15,7 +15,7 @@ from typing import Any
 from ._call import Steps, run, run_async
 from ._decision import Decision, Limit, Policy, validate_age, validate_cost, validate_id
 from ._decision import Key as Key
-from ._engine import Engine, wait_for_abandoned
+from ._engine import DEFAULT_TIMEOUT, Engine, wait_for_abandoned
 from ._errors import StoreError
 from ._local import Local
 from ._report import Hooks, Reporter
@@ -40,6 +40,7 @@ class Limiter:
             a cluster or Sentinels go in `addr` parameters, and Sentinel needs `master_set`.
             Without a URL it counts in this process, and decides a policy by its fallback.
         timeout: the seconds that the store may take. Connecting may take a second besides.
+            By default it is 0.1, and up to 0.5 for each try of a call that waits.
         tls: certificates and settings. It turns TLS on, whatever the scheme.
         prefix: begins the stored keys of a Limit.
         local_share: the share of each limit that this process grants in an outage.
@@ -53,7 +54,7 @@ class Limiter:
         self,
         url: str | None = None,
         *,
-        timeout: float = 0.1,
+        timeout: float | None = None,
         tls: ssl.SSLContext | None = None,
         prefix: str = "rl:",
         local_share: float = 1.0,
@@ -61,7 +62,7 @@ class Limiter:
         on_decision: Callable[[Decision], object] | None = None,
         on_charge_dropped: Callable[[str, int, StoreError], object] | None = None,
     ) -> None:
-        if not 0.001 <= timeout <= 3600:
+        if timeout is not None and not 0.001 <= timeout <= 3600:
             raise ValueError("timeout must be from 0.001 to 3600 seconds")
         if tls is not None and not isinstance(tls, ssl.SSLContext):
             raise TypeError("tls must be an ssl.SSLContext")
@@ -272,9 +273,15 @@ class Limiter:
             return engine
         for other in set(self._engines) - {pid}:  # a later child may get that ID again
             self._engines.pop(other, None)
-        store = Store(self._target, self._timeout) if self._target else None
+        store = Store(self._target, self._timeout or DEFAULT_TIMEOUT) if self._target else None
         local = Local(self._local_share, self._max_local_keys)
-        engine = Engine(store, local, Reporter(self._hooks), self._max_local_keys)
+        engine = Engine(
+            store,
+            local,
+            Reporter(self._hooks),
+            self._max_local_keys,
+            default_timeout=not self._timeout,
+        )
         if sys.is_finalizing():  # starting a thread would hang
             run(engine.close())
         else:

@@ -100,7 +100,7 @@ class Node:
 
     def submit(self, call: Call) -> None:
         """Queue the call until the next `flush`, or finish it at once."""
-        if refusal := self._breaker.refusal(call):
+        if (refusal := self._breaker.refusal(call)) and not self._may_answer(call):
             return call.finish(refusal)
         if (
             self._clock - self._answered_at >= _STALLED_AFTER
@@ -110,8 +110,13 @@ class Node:
                 store_error(self.address, "no reply, and too many calls are waiting")
             )
         call.flush = self.flush
-        call.max_wait = 2 * self._timeout + CONNECT_TIMEOUT + _DEAD_AFTER
+        call.max_wait = 2 * (self._timeout + call.grace) + CONNECT_TIMEOUT + _DEAD_AFTER
         self._arrived.append(call)
+
+    def _may_answer(self, call: Call) -> bool:
+        """A store that is too slow for other calls may be fast enough for one with a grace."""
+        silence = self._clock - self._answered_at
+        return bool(call.grace and self._connection) and silence < self._timeout + call.grace
 
     def retire(self) -> None:
         """Have a former master's node return its unsent calls to the router. Then close it."""
@@ -191,6 +196,8 @@ class Node:
             if (call.left and not call.keep) or time.time() >= call.send_by:
                 self._finish(call, store_error(self.address, "it was too late to send the call"))
                 continue
+            if call.asking:
+                call.asking.grace = call.grace
             for each in (call.asking, call) if call.asking else (call,):
                 each.deadline = self._clock + self._timeout
                 each.written = True
@@ -249,17 +256,28 @@ class Node:
         return False
 
     def _expire(self) -> None:
-        while self._sent and self._sent[0].deadline <= self._clock:
-            call = self._sent.popleft()
-            call.tell(self._failure(_TIMED_OUT, Unanswered))
-            self._to_wake.append(call)
-            if not self._overdue:
-                self._silent_since = uptime()
-            self._overdue.append(call)
-        if self._takes_calls():  # the unsent ones wait only for their turn
-            return
-        while self._unsent and max(self._unsent[0].deadline, self._connect_by) <= self._clock:
-            self._finish(self._unsent.popleft(), self._failure(_TIMED_OUT))
+        for call in self._expired(self._sent) if self._sent else ():
+            if not call.done:
+                call.tell(self._failure(_TIMED_OUT, Unanswered))
+                self._to_wake.append(call)
+            if call is self._sent[0]:  # any other stays in the order of the replies
+                if not self._overdue:
+                    self._silent_since = uptime()
+                self._overdue.append(self._sent.popleft())
+        # On a working connection, the unsent ones wait only for their turn.
+        if self._unsent and not self._takes_calls() and self._connect_by <= self._clock:
+            for call in self._expired(self._unsent):
+                self._unsent.remove(call)
+                self._finish(call, self._failure(_TIMED_OUT))
+
+    def _expired(self, calls: deque[Call]) -> list[Call]:
+        expired = []
+        for call in calls:
+            if call.deadline > self._clock:
+                break
+            if call.deadline + call.grace <= self._clock:
+                expired.append(call)
+        return expired
 
     def _connect(self) -> None:
         """Start an attempt if calls are waiting, and take its result if it has one."""

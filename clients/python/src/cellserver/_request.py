@@ -47,7 +47,7 @@ class _Step:
     rejection: StoreError | None = None  # the store would answer so, and is not asked
 
 
-def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
+def check(engine: Engine, triples: Sequence[Triple], grace: float = 0) -> Steps[Decision]:
     """Take tokens from all of the limits, or from none."""
     identity, kind = triples[0].identity, type(triples[0])
     for t in triples:
@@ -57,12 +57,12 @@ def check(engine: Engine, triples: Sequence[Triple]) -> Steps[Decision]:
         # A policy that the store rejects must not keep it from deciding on the others.
         several, rejections = kind is PolicyTriple and len(triples) > 1, engine.rejections
         if not (several and rejections and any(rejections.of(t, False) for t in triples)):
-            call = engine.ask(triples)
+            call = engine.ask(triples, grace)
             if engine.store:
                 yield call
             if not (several and rejections.note(call.outcome)):
                 return engine.conclude(call.words[0], triples, call.outcome)
-    return (yield from Request(engine, triples, reserving=False).take())
+    return (yield from Request(engine, triples, reserving=False, grace=grace).take())
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:
@@ -85,10 +85,13 @@ def _split(
 class Request:
     """One call. Its owner takes it once and settles it at most once, and has the lock for that."""
 
-    def __init__(self, engine: Engine, triples: Sequence[Triple], *, reserving: bool) -> None:
+    def __init__(
+        self, engine: Engine, triples: Sequence[Triple], *, reserving: bool, grace: float = 0
+    ) -> None:
         self.engine = engine
         self._triples = triples
         self._reserving = reserving
+        self._grace = grace  # of the commands that decide
         self._steps: list[_Step] = []  # those that were begun
 
     @property
@@ -186,6 +189,7 @@ class Request:
         if engine.lacks(words[0]):
             return _split(step.triples, self._plain_command, "plain")
         call = Call(words, step.triples[0].caller)
+        call.grace = self._grace
         if engine.store:
             engine.store.submit(call)
             step.state = "unconfirmed" if step.ticket else "unsent"
@@ -245,7 +249,7 @@ class Request:
             return None
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
-        call = self.engine.ask(triples)
+        call = self.engine.ask(triples, self._grace)
         if self.engine.store:
             yield call
         if instead := self._without_rejected(step, call.outcome, "plain"):

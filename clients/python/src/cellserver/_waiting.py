@@ -114,7 +114,8 @@ class _Waiting:
         """Decide on the limits in which the call has had no turn."""
         rest = [triple for triple in self._triples if triple not in turns]
         rest.sort(key=lambda triple: triple is not self._first)
-        decision = (yield from check(self._engine, rest)) if rest else Decision(True)
+        grace = self._engine.grace(self._deadline)
+        decision = (yield from check(self._engine, rest, grace)) if rest else Decision(True)
         if rest == self._triples:
             return decision
         whole = joined([decision, Decision(True, tuple(turns.values()))], self._triples)
@@ -154,6 +155,7 @@ class _Waiting:
         longest_ms = int(min(max(self._deadline - time.monotonic(), 0), _NO_DEADLINE) * 1000)
         words = "CL.PSCHEDULE", triple.caller, *triple.rule.arguments(1), triple.cost, longest_ms
         call = Call(words, triple.caller)
+        call.grace = self._engine.grace(self._deadline)
         self._engine.store.submit(call)
         yield call
         if lacks_command(call.outcome):
