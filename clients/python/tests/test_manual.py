@@ -1,6 +1,7 @@
 """Runs and type-checks the manual's Python examples, with the wheel and outside the checkout."""
 
 import http.client
+import os
 import re
 import subprocess
 import sys
@@ -77,7 +78,7 @@ def until_refused(app, *request):
 
 def test_every_example_has_a_test():
     assert len(EXAMPLES) == len(BLOCKS)
-    others = "readme app routes shop views throttles story stream".split()
+    others = "readme app routes shop views throttles story stream test_app".split()
     assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
 
 
@@ -93,7 +94,7 @@ def test_the_wheel(installed, example, tmp_path):
     code = "import sys, cellserver.asgi, cellserver.wsgi; print(cellserver.__file__, *sys.modules)"
     path, *modules = python(tmp_path, "-c", code).split()
     assert path.startswith(str(installed))
-    assert not {"fastapi", "starlette", "django", "flask"} & set(modules)
+    assert not {"fastapi", "starlette", "django", "flask", "pytest"} & set(modules)
 
 
 @pytest.mark.parametrize("name", ["readme.py", "app.py"])
@@ -141,6 +142,13 @@ def test_sigterm_in_the_middle_of_a_stream(example, processes, store, tmp_path):
     app.process.wait()
     words = 1 + cut_off.value.partial.count(b"word")
     assert (store.used("acme", "tokens"), store.used("{acme}alice", "streams")) == (10 * words, 0)
+
+
+def test_an_applications_own_test(example, program, store, tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
+    (tmp_path / "policies.conf").write_text((ROOT / "deploy/policies.conf").read_text())
+    assert "1 passed" in python(tmp_path, "-m", *EXAMPLES["test_app.py"][0].split())
+    assert store.call("DBSIZE") == 0
 
 
 def test_django(example, tmp_path):

@@ -102,7 +102,7 @@ class Engine:
                 outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
         decision = self.local.fail(triples, outcome, now, holder, charges)
         if self.store:
-            self.reporter.failed(outcome, charge=charges is not None)
+            self.reporter.failed(outcome, triples, charge=charges is not None)
         else:
             self.reporter.without_url()
         if needs_reserve(decision.error):
@@ -163,7 +163,7 @@ class Engine:
         yield from calls
         errors = [call.outcome for call in calls if isinstance(call.outcome, StoreError)]
         if errors:
-            self.reporter.warn("the store did not confirm a reset: %r", str(errors[0]))
+            self.reporter.reset_failed(errors[0])
         return not errors
 
     def close(self) -> Steps[None]:

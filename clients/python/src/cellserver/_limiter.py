@@ -8,7 +8,8 @@ import ssl
 import sys
 import weakref
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from datetime import timedelta
 from typing import Any
 
@@ -73,6 +74,7 @@ class Limiter:
         if max_local_keys < 1:
             raise ValueError("max_local_keys must be at least 1")
         self._hooks = Hooks(on_decision, on_charge_dropped)
+        self._new_reporter: Callable[[Hooks], Reporter] = Reporter
         self._target = None if url is None else parse_url(url, tls)
         self._timeout = timeout
         self._prefix = prefix.encode()
@@ -253,11 +255,11 @@ class Limiter:
         id_: Key | None,
     ) -> Steps[Decision]:
         validate_cost(cost, -MAX_TOKENS)
-        [triple] = make_triples(self._prefix, key, [given])
+        engine, [triple] = self._begin(key, [given], None)
         if ago is not None and isinstance(triple, RuleTriple):
             raise ValueError("only a charge to a policy can have ago")
         age = 0 if ago is None else validate_age(ago) / 1000
-        return self._engine().charge(triple, cost, age, None if id_ is None else validate_id(id_))
+        return engine.charge(triple, cost, age, None if id_ is None else validate_id(id_))
 
     def _reset(self, key: Key, given: Sequence[Limit | Policy | str]) -> Steps[bool]:
         return self._engine().reset(make_triples(self._prefix, key, given))
@@ -265,6 +267,24 @@ class Limiter:
     def _close(self) -> Steps[None]:
         if engine := self._engines.pop(os.getpid(), None):
             yield from engine.close()
+
+    @contextmanager
+    def _redirected(
+        self, url: str, timeout: float, new_reporter: Callable[[Hooks], Reporter]
+    ) -> Iterator[None]:
+        """Use a test's server for a while. What the Limiter knew before is set aside until then."""
+        settings = self._target, self._timeout, self._new_reporter
+        self._target = parse_url(url, None)
+        self._timeout, self._new_reporter = timeout, new_reporter
+        former = self._engines.pop(os.getpid(), None)
+        try:
+            yield
+        finally:
+            self.close()
+            self._target, self._timeout, self._new_reporter = settings
+            self.close()  # a thread that the test has left running may have connected again
+            if former:
+                self._engines[os.getpid()] = former
 
     def _engine(self) -> Engine:
         """Return this process's. A forked child must not send its parent's charges."""
@@ -278,7 +298,7 @@ class Limiter:
         engine = Engine(
             store,
             local,
-            Reporter(self._hooks),
+            self._new_reporter(self._hooks),
             self._max_local_keys,
             default_timeout=not self._timeout,
         )

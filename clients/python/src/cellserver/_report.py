@@ -55,7 +55,7 @@ class Reporter:
             self._call(self._hooks.on_decision, decision)
         return decision
 
-    def failed(self, error: StoreError, *, charge: bool) -> None:
+    def failed(self, error: StoreError, triples: Sequence[Triple], *, charge: bool) -> None:
         self._failed_checks += not charge
         self._failed_charges += charge
         message = "the store did not decide, so failure modes did (checks: %d, charges: %d): %r"
@@ -72,6 +72,9 @@ class Reporter:
             self._dropped_charges = 0
         if self._hooks.on_charge_dropped:
             self._call(self._hooks.on_charge_dropped, name, tokens, cause)
+
+    def reset_failed(self, error: StoreError) -> None:
+        self.warn("the store did not confirm a reset: %r", str(error))
 
     def closed(self) -> None:
         if self._dropped_charges:

@@ -1,0 +1,86 @@
+"""Runs the program `cellserver` for an application's tests."""
+
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from ._process import uptime
+
+TIMEOUT = 30.0  # seconds, which a busy machine does not reach
+
+_PORT_TRIES = 5  # a parallel runner can take a free port before the server does
+
+# The watchdog's input ends when this process does, even by SIGKILL.
+_WATCHDOG = 'read _; kill -9 "$1"; command -p rm -rf "$2"'
+
+_NOT_FOUND = (
+    "cellserver is not on the PATH. Run `go install ./cmd/cellserver` in a clone of its repository,"
+    " and add `$(go env GOPATH)/bin` to the PATH. docs/start/install.md there has other ways."
+)
+
+
+class ServerProcess:
+    """A server on a free loopback port, in a temporary folder. It raises if it cannot start."""
+
+    def __init__(self, policy_file: Path | None) -> None:
+        if not (program := shutil.which("cellserver")):
+            raise RuntimeError(_NOT_FOUND)
+        command = [program, "--bind", "127.0.0.1", "--save", "", "--shards", "1"]
+        if policy_file:
+            command += ["--policy-file", str(policy_file)]
+        for _ in range(_PORT_TRIES):
+            with ExitStack() as stack:
+                self._start(command, stack)
+                if self._becomes_ready():
+                    self.stop = stack.pop_all().close
+                    return
+                log = self._log()
+            if "address already in use" not in log.lower():
+                break
+        raise RuntimeError(f"cellserver did not start:\n{log}")
+
+    @property
+    def running(self) -> bool:
+        return self._process.poll() is None
+
+    def _start(self, command: list[str], stack: ExitStack) -> None:
+        # TemporaryDirectory would also be removed at the exit of a child that a test has forked.
+        self.folder = Path(tempfile.mkdtemp(prefix="cellserver-"))
+        stack.callback(shutil.rmtree, self.folder, ignore_errors=True)
+        self.port = _free_port()
+        command = [*command, "--port", str(self.port), "--dir", str(self.folder)]
+        self._process = self._spawn(command, stack)
+        pid = str(self._process.pid)
+        self._spawn(["/bin/sh", "-c", _WATCHDOG, "watchdog", pid, str(self.folder)], stack)
+
+    def _spawn(self, command: list[str], stack: ExitStack) -> "subprocess.Popen[bytes]":
+        """A session of its own keeps Ctrl-C in a debugger from ending the process."""
+        with (self.folder / "log").open("ab") as log:
+            process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True
+            )
+        stack.enter_context(process)
+        stack.callback(process.kill)
+        return process
+
+    def _becomes_ready(self) -> bool:
+        """Go by the log, since whatever answers on the port could be another runner's server."""
+        deadline = uptime() + TIMEOUT
+        while self.running and uptime() < deadline:
+            if "Ready to accept connections" in self._log():
+                return True
+            time.sleep(0.005)
+        return False
+
+    def _log(self) -> str:
+        return (self.folder / "log").read_text(errors="replace")
+
+
+def _free_port() -> int:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])
