@@ -14,6 +14,7 @@ from contextlib import closing, suppress
 from typing import Any, TypeVar
 
 from ._errors import NotRun, Unanswered
+from ._report import log
 from ._resp import Words
 
 _Result = TypeVar("_Result")
@@ -51,6 +52,7 @@ class Call:
     flush: Callable[[], None]  # has its node send what is queued
 
     _waiter: Any = None  # a lock to release or a future to complete
+    _callbacks: list[Callable[[], None]] | None = None  # at most one; whoever pops it runs it
 
     def __init__(self, words: Words, key: bytes = b"") -> None:
         self.words = words
@@ -67,6 +69,22 @@ class Call:
         if not self.done:
             self.outcome = outcome
             self.done = True
+
+    def then(self, callback: Callable[[], None]) -> None:
+        """Run it once the submitted call is done: now, or in the node's thread without blocking."""
+        self._callbacks = [callback]
+        if self.done:
+            self._run_callback()
+
+    def _run_callback(self) -> None:
+        try:
+            callback = (self._callbacks or []).pop()
+        except IndexError:
+            return
+        try:
+            callback()
+        except Exception:  # the node's thread must go on
+            log.exception("the reply to a waiting call could not be used")
 
     def wait(self) -> None:
         lock = threading.Lock()
@@ -98,6 +116,8 @@ def wake(calls: Iterable[Call]) -> None:
     """Wake the callers of the calls that are done, and each event loop only once."""
     futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
     for call in calls:
+        if call._callbacks and call.done:
+            call._run_callback()
         waiter = call._waiter
         if not call.done or call.left or waiter is None:
             continue

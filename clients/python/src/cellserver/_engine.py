@@ -21,7 +21,9 @@ from ._report import Reporter, log
 from ._resp import Words
 from ._settlement import Settlement
 from ._store import Store
+from ._successors import Successors
 from ._triples import RuleTriple, Triple
+from ._turns import Turns
 
 DEFAULT_TIMEOUT = 0.1  # seconds
 
@@ -60,6 +62,8 @@ class Engine:
         # By id(). Each stays until it is settled, also once the garbage collector has found it.
         self.reservations: dict[int, ReferenceType[Open]] = {}
         self.lines = Lines()
+        self.turns = Turns()
+        self.successors = Successors()
         self.rejections = Rejections(store)
         self.closed = False
         self._default_timeout = default_timeout

@@ -158,7 +158,7 @@ class Limiter:
     ) -> Decision:
         """`check`, but sleep until the call is allowed. Calls are served in order.
 
-        In a bucket that holds across processes, and a turn that is given up stays unused.
+        In a bucket that holds across processes, and a cancelled call leaves its turn to the next.
 
         It raises Refused as soon as it is clear that the call cannot pass within `timeout` seconds,
         or at all, when a limit fails closed, and when the limiter is closed.

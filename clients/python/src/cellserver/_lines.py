@@ -5,7 +5,6 @@ line without asking the store, so cheap calls cannot starve an expensive one. A 
 line at a time, and so holds up only those that need the limit which it is waiting for.
 """
 
-import asyncio
 import itertools
 import threading
 import time
@@ -13,10 +12,9 @@ from bisect import insort
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 
-from ._call import Call, wake
+from ._alarm import Sleeper
 from ._decision import Status
 
-_LONGEST_WAIT = 3600.0  # seconds; a lock takes no infinite timeout
 _NOTICE = 0.25  # a pause of more seconds is told to those who cannot wait for so long
 
 
@@ -29,11 +27,11 @@ class Line:
     called: int = 0  # those that have left the queue to ask the store
 
 
-class Waiter(Call):
+class Waiter(Sleeper):
     """One call. Waiting for it ends when it is called, or at its deadline. Times are monotonic."""
 
     def __init__(self, arrival: int, deadline: float) -> None:
-        super().__init__(())
+        super().__init__()
         self.arrival = arrival
         self.deadline = deadline
         self.line: Line | None = None
@@ -43,23 +41,9 @@ class Waiter(Call):
     def must_wait(self) -> bool:
         """Report whether others are ahead, who may pass in time. It can then be waited for."""
         now = time.monotonic()
-        self.done = self.left = False  # first, so that no call is missed
-        self.max_wait = min(self.deadline - now, _LONGEST_WAIT)
+        self.reset()
+        self.until(self.deadline)
         return bool(self.queued and self.line and max(self.line.retry_at, now) < self.deadline)
-
-    def flush(self) -> None:
-        """There is nothing to send."""
-
-    def call(self) -> None:
-        self.tell(None)
-        wake([self])
-
-    async def wait_async(self) -> None:
-        timer = asyncio.get_running_loop().call_later(self.max_wait, self.call)
-        try:
-            await super().wait_async()
-        finally:
-            timer.cancel()
 
 
 class Lines:

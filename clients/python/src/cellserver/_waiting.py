@@ -9,18 +9,17 @@ import time
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 
-from ._call import Call, Steps
-from ._commands import lacks_command
+from ._alarm import LONGEST_SLEEP
+from ._call import Steps
 from ._decision import Decision, Refused, Status
 from ._engine import Engine
 from ._errors import StoreError
 from ._request import check, joined
 from ._triples import RuleTriple, Triple, owner
+from ._turn_queue import TurnWaiter
 
-_LONGEST_SLEEP = 0.25  # seconds, after which a wait looks whether the limiter was closed
 _LINE_PAUSE = 1.0  # the most seconds that a call holds up its line without asking the store
 _MAX_JITTER = 0.05  # seconds, which keep processes that wait for the same token apart
-_NO_DEADLINE = 10**9  # seconds
 
 
 def wait(
@@ -47,7 +46,9 @@ class _Waiting:
         self._names: dict[Triple, Hashable] = {t: (loop, t.words(0)) for t in triples}
         self._all: Hashable = tuple(self._names.values())  # the line of calls with these limits
         self._costs = {name: t.cost for t, name in self._names.items()} | {self._all: 1}
-        self._deadline = time.monotonic() + timeout
+        self._loop = loop
+        self._since = time.monotonic()
+        self._deadline = self._since + timeout
         self._waiter = engine.lines.arrive(self._costs, self._deadline)
         self._first = triples[0]  # is asked first, since a cluster asks no other after a refusal
         self._retry_at = -math.inf
@@ -55,7 +56,7 @@ class _Waiting:
     def run(self) -> Steps[Decision]:
         left = 0
         try:
-            decision = yield from self._decide()
+            decision = yield from self._engine.successors.wait(self._triples, self._decide())
             if decision.allowed and (line := self._waiter.line):
                 own = [s for s in decision.limits if self._line_of(s) == line.name]
                 left = min((status.remaining for status in own), default=0)
@@ -108,9 +109,12 @@ class _Waiting:
 
     def _sleep(self, until: float) -> Steps[None]:
         while not self._engine.closed and (left := until - time.monotonic()) > 0:
-            yield min(left, _LONGEST_SLEEP)
+            yield min(left, LONGEST_SLEEP)
 
     def _ask(self, turns: dict[Triple, Status]) -> Steps[Decision]:
+        return self._engine.successors.check(self._triples, self._check(turns))
+
+    def _check(self, turns: dict[Triple, Status]) -> Steps[Decision]:
         """Decide on the limits in which the call has had no turn."""
         rest = [triple for triple in self._triples if triple not in turns]
         rest.sort(key=lambda triple: triple is not self._first)
@@ -122,9 +126,9 @@ class _Waiting:
         return whole if decision.allowed else replace(decision, limits=whole.limits)
 
     def _bucket(self, decision: Decision) -> RuleTriple | None:
-        """Return the bucket to book a turn in: it has the longest wait, which is not too long."""
+        """Return the bucket to book a turn in: it has the longest wait."""
         status = decision.decisive
-        if not (status and status.source == "store" and self._pause(decision)):
+        if not (status and status.source == "store" and decision.retry_after):
             return None
         triple = owner(status, self._triples)
         if isinstance(triple, RuleTriple) and triple.rule.algorithm == "bucket" and triple.cost:
@@ -138,41 +142,32 @@ class _Waiting:
         """
         turns: dict[Triple, Status] = {}
         while (triple := self._bucket(decision)) and (status := decision.decisive):
-            match (yield from self._book(triple)):
-                case [0, int(wait_ms)]:
-                    turns[triple] = yield from self._await_turn(triple, status, wait_ms / 1000)
-                case [_, int(wait_ms)] if wait_ms > 0:
-                    return replace(decision, retry_after=wait_ms / 1000)
-                case _:
-                    break
+            waiter = yield from self._await_turn(triple, decision.retry_after or 0)
             if self._engine.closed:
                 return _closed(status)
+            if waiter.state == "failed":
+                break
+            if waiter.state == "late":
+                pause = max(waiter.expected, self._deadline) - time.monotonic()
+                return replace(decision, retry_after=max(math.ceil(pause * 1000), 1) / 1000)
+            refill = triple.rule.burst / triple.rule.rate
+            turns[triple] = replace(
+                status, exceeded=False, remaining=0, retry_after=None, reset_after=refill
+            )
             decision = yield from self._ask(turns)
         return decision
 
-    def _book(self, triple: RuleTriple) -> Steps[object]:
-        assert self._engine.store
-        longest_ms = int(min(max(self._deadline - time.monotonic(), 0), _NO_DEADLINE) * 1000)
-        words = "CL.PSCHEDULE", triple.caller, *triple.rule.arguments(1), triple.cost, longest_ms
-        call = Call(words, triple.caller)
-        call.grace = self._engine.grace(self._deadline)
-        self._engine.store.submit(call)
-        yield call
-        if lacks_command(call.outcome):
-            self._engine.note_lack("CL.PSCHEDULE", call.outcome)
-        return call.outcome
+    def _await_turn(self, triple: RuleTriple, pause: float) -> Steps[TurnWaiter]:
+        def expect(wait: float) -> None:
+            # In the line of another limit it keeps its place for a moment, to find those tokens.
+            line = self._waiter.line
+            if line and (line.name in (self._names[triple], self._all) or wait > _LINE_PAUSE):
+                engine.lines.leave(self._waiter)
 
-    def _await_turn(self, triple: RuleTriple, refusal: Status, pause: float) -> Steps[Status]:
-        """Return how the bucket stands at the turn, as far as this call knows."""
-        engine, line = self._engine, self._waiter.line
-        refill = triple.rule.burst / triple.rule.rate
-        debt = replace(refusal, cost=0, remaining=0, retry_after=pause, reset_after=pause + refill)
-        engine.local.remember(triple.identity, [debt], 0, time.time())
-        # In the line of another limit it keeps its place for a moment, to find those tokens.
-        if line and (line.name in (self._names[triple], self._all) or pause > _LINE_PAUSE):
-            engine.lines.leave(self._waiter)
-        yield from self._sleep(time.monotonic() + pause)
-        return replace(refusal, exceeded=False, remaining=0, retry_after=None, reset_after=refill)
+        engine, arrival = self._engine, self._waiter.arrival
+        waiter = TurnWaiter(arrival, self._since, self._deadline, triple.cost, self._loop)
+        yield from engine.turns.wait(engine, triple, waiter, pause, expect)
+        return waiter
 
 
 def _room(decision: Decision) -> float:
