@@ -8,12 +8,13 @@ from weakref import ReferenceType, WeakSet
 
 from ._call import Call, Steps, run
 from ._charge import Charge
-from ._commands import check_words, lacks_command, leases, needs_reserve, read
+from ._commands import check_words, lacks_command, leases, needs_reserve, read, rejected_policy
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
 from ._lines import Lines
 from ._local import Local
 from ._outbox import Debt, Outbox
+from ._place_lines import PlaceLines
 from ._process import start_thread, uptime
 from ._rejections import Rejections
 from ._renewals import Renewals
@@ -63,6 +64,7 @@ class Engine:
         self.reservations: dict[int, ReferenceType[Open]] = {}
         self.lines = Lines()
         self.turns = Turns()
+        self.place_lines = PlaceLines()
         self.successors = Successors()
         self.rejections = Rejections(store)
         self.closed = False
@@ -104,6 +106,8 @@ class Engine:
                 return read(command, triples, outcome, charges is not None, self.local, now)
             except (AttributeError, LookupError, TypeError, ValueError):
                 outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
+        if needs_reserve(outcome):  # the server's words name its commands, and not this package's
+            outcome = concurrent_error(rejected_policy(outcome) or triples[0].name)
         decision = self.local.fail(triples, outcome, now, holder, charges)
         if self.store:
             self.reporter.failed(outcome, triples, charge=charges is not None)

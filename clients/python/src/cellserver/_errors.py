@@ -21,7 +21,10 @@ class Unanswered(StoreError):
 
 def concurrent_error(policy: str) -> StoreError:
     """Return the error for a check or a charge on such a policy, which the server words alike."""
-    return Rejected(f"the policy {policy!r} limits requests in flight, so it needs reserve()")
+    return Rejected(
+        f"the policy {policy!r} limits requests in flight, so it needs reserve();"
+        " reserve(..., wait=SECONDS) waits for a place"
+    )
 
 
 def store_error(

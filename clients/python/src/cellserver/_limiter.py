@@ -140,14 +140,21 @@ class Limiter:
         return await run_async(self._charge(key, limit, cost, ago, id))
 
     def reserve(
-        self, key: Key, *limits: Limit | Policy | str, cost: Cost | None = None
+        self, key: Key, *limits: Limit | Policy | str, cost: Cost | None = None, wait: float = 0
     ) -> Reservation:
         """Return a Reservation for work whose cost is known afterwards. `cost` is the estimate.
 
         Nothing is taken until its `with` block is entered, or its `take` or `atake` is called.
         In a policy on requests in flight, it holds a place until it is settled.
+
+        Taking it waits up to `wait` seconds for its places and tokens, in order within this
+        process, and holds nothing meanwhile. It is refused at once if waiting cannot help.
         """
-        return Reservation(self._engine, make_triples(self._prefix, key, limits, cost), cost)
+        if not isinstance(wait, (int, float)) or isinstance(wait, bool):
+            raise TypeError(f"wait must be seconds, not {type(wait).__name__}")
+        if not wait >= 0:
+            raise ValueError("wait must be seconds from 0, or math.inf")
+        return Reservation(self._engine, make_triples(self._prefix, key, limits, cost), cost, wait)
 
     def wait(
         self,

@@ -1,15 +1,19 @@
 """Takes an estimate before some work, and settles what the work has cost after it."""
 
+import asyncio
 import os
 import threading
 import weakref
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
+from functools import partial
 
 from ._call import Steps, run, run_async, run_without_waiting
 from ._decision import Decision, Refused, validate_cost
 from ._engine import Engine
 from ._errors import StoreError
 from ._request import Request
+from ._reserve_wait import WaitingReservation
 from ._triples import Cost, Triple, by_name, variable
 
 
@@ -28,10 +32,15 @@ class Reservation:
     """
 
     def __init__(
-        self, engine: Callable[[], Engine], triples: Sequence[Triple], estimate: Cost | None = None
+        self,
+        engine: Callable[[], Engine],
+        triples: Sequence[Triple],
+        estimate: Cost | None = None,
+        wait: float = 0,
     ) -> None:
         self._engine = engine
         self._triples = triples
+        self._wait = wait  # seconds
         self._variable = variable(triples, estimate)
         self._lock = threading.RLock()
         self._reported: dict[int, int] = {}  # by the index of the triple
@@ -71,12 +80,12 @@ class Reservation:
 
     def take(self) -> "Reservation":
         """Take the estimate and return the reservation, or raise Refused."""
-        run(self._take())
+        run(self._take(None))
         return self
 
     async def atake(self) -> "Reservation":
         """`take` for asyncio. If it is cancelled, whatever the store takes is refunded."""
-        await run_async(self._take())
+        await run_async(self._take(asyncio.get_running_loop() if self._wait else None))
         return self
 
     def settle(self, cost: Cost | None = None) -> None:
@@ -161,21 +170,23 @@ class Reservation:
                 cause = StoreError("it was reported after the limiter was closed")
                 engine.reporter.dropped(triple.name, tokens, cause)
 
-    def _take(self) -> Steps[None]:
+    def _take(self, loop: object) -> Steps[None]:
         with self._lock:
             first = not self._pid
             self._pid = self._pid or os.getpid()
         if first:
             engine = self._engine()
             engine.reporter.compare(self._triples)
-            self._request = Request(engine, self._triples, reserving=True)
-            engine.reservations[id(self)] = weakref.ref(self)  # closing waits for the decision
             try:
-                self._decision = yield from self._request.take()
+                if self._wait:
+                    waiting = WaitingReservation(engine, self._triples, self._wait, loop)
+                    self._decision = yield from waiting.run(partial(self._try, engine), id(self))
+                else:
+                    self._decision = yield from self._try(engine, 0)
             finally:
                 if not self._decision:
                     self._settled = True
-                    del engine.reservations[id(self)]
+                    engine.reservations.pop(id(self), None)
             if engine.closed:
                 self._close()
             engine.reporter.decided(self._decision)
@@ -183,6 +194,14 @@ class Reservation:
             raise Refused(self._decision)
         if self._decision is None or (self._settled and not self._closed):
             raise RuntimeError("a reservation is used once: call reserve() again")
+
+    def _try(self, engine: Engine, grace: float) -> Steps[Decision]:
+        self._request = Request(engine, self._triples, reserving=True, grace=grace)
+        engine.reservations[id(self)] = weakref.ref(self)  # closing waits for the decision
+        decision = yield from self._request.take()
+        if not decision.allowed:
+            del engine.reservations[id(self)]
+        return decision
 
     def _settle(self, cost: Cost | None) -> Steps[None]:
         costs = {} if cost is None else self._by_triple(cost)
@@ -201,7 +220,14 @@ class Reservation:
 
     def _book(self, costs: dict[Triple, int]) -> Steps[None]:
         assert self._request
+        engine = self._request.engine
         try:
-            yield from self._request.settle(costs)
+            with closing(self._request.settle(costs)) as steps:
+                first = next(steps, None)
+                if engine.place_lines:  # the settlement is queued, so no try can overtake it
+                    engine.place_lines.freed(id(self), self._triples)
+                if first is not None:
+                    yield first
+                    yield from steps
         finally:  # only now, or closing could end before the settlement has reached the outbox
-            self._request.engine.reservations.pop(id(self), None)
+            engine.reservations.pop(id(self), None)

@@ -26,7 +26,7 @@ def wait(
     engine: Engine, triples: Sequence[Triple], timeout: float, loop: object
 ) -> Steps[Decision]:
     """Each event loop has lines of its own, so one that is blocked holds up nobody else."""
-    if any(isinstance(t, RuleTriple) and (t.zero or t.cost > t.rule.burst) for t in triples):
+    if never_passes(triples):
         decision = yield from check(engine, triples)
     else:
         decision = yield from _Waiting(engine, triples, timeout, loop).run()
@@ -35,8 +35,12 @@ def wait(
     return decision
 
 
-class _Waiting:
-    """One call. Times are monotonic."""
+def never_passes(triples: Sequence[Triple]) -> bool:
+    return any(isinstance(t, RuleTriple) and (t.zero or t.cost > t.rule.burst) for t in triples)
+
+
+class InLine:
+    """A call that may stand in its limits' lines, and must leave them. Times are monotonic."""
 
     def __init__(
         self, engine: Engine, triples: Sequence[Triple], timeout: float, loop: object
@@ -50,47 +54,22 @@ class _Waiting:
         self._since = time.monotonic()
         self._deadline = self._since + timeout
         self._waiter = engine.lines.arrive(self._costs, self._deadline)
-        self._first = triples[0]  # is asked first, since a cluster asks no other after a refusal
         self._retry_at = -math.inf
-
-    def run(self) -> Steps[Decision]:
-        left = 0
-        try:
-            decision = yield from self._engine.successors.wait(self._triples, self._decide())
-            if decision.allowed and (line := self._waiter.line):
-                own = [s for s in decision.limits if self._line_of(s) == line.name]
-                left = min((status.remaining for status in own), default=0)
-            return decision
-        finally:
-            self._engine.lines.leave(self._waiter, left)
 
     def _line_of(self, status: Status) -> Hashable:
         return self._names[owner(status, self._triples)]
 
-    def _decide(self) -> Steps[Decision]:
-        engine, waiter = self._engine, self._waiter
-        while True:
-            yield from self._stand_in_line()
-            if engine.closed and waiter.line:
-                return _closed(waiter.line.refusal)
-            late = waiter.queued  # so it asks once, out of order
-            decision = yield from self._ask({})
-            line = None
-            if self._bucket(decision):
-                if engine.lines.book(self._all, _room(decision)):
-                    try:
-                        decision = yield from self._take_turns(decision)
-                    finally:
-                        engine.lines.unbook(self._all)
-                else:
-                    line = self._all
-            if late or not (pause := self._pause(decision)) or not (by := decision.decisive):
-                return decision
-            line, until = line or self._line_of(by), time.monotonic() + pause
-            jitter = random.random() * min(pause / 10, _MAX_JITTER)
-            self._first = owner(by, self._triples)
-            self._retry_at = min(until + jitter, self._deadline)
-            engine.lines.refused(waiter, line, self._costs[line], by, until)
+    def _tokens_left(self, decision: Decision) -> int:
+        """Return what a call that has passed leaves to those behind it."""
+        line = self._waiter.line
+        own = [s for s in decision.limits if line and self._line_of(s) == line.name]
+        return min((status.remaining for status in own), default=0)
+
+    def _join_line(self, line: Hashable, by: Status, pause: float) -> None:
+        until = time.monotonic() + pause
+        jitter = random.random() * min(pause / 10, _MAX_JITTER)
+        self._retry_at = min(until + jitter, self._deadline)
+        self._engine.lines.refused(self._waiter, line, self._costs[line], by, until)
 
     def _pause(self, decision: Decision) -> float | None:
         """Return the seconds after which a refused call can pass, if it can wait for so long."""
@@ -110,6 +89,48 @@ class _Waiting:
     def _sleep(self, until: float) -> Steps[None]:
         while not self._engine.closed and (left := until - time.monotonic()) > 0:
             yield min(left, LONGEST_SLEEP)
+
+
+class _Waiting(InLine):
+    """One call of `wait`."""
+
+    def __init__(
+        self, engine: Engine, triples: Sequence[Triple], timeout: float, loop: object
+    ) -> None:
+        super().__init__(engine, triples, timeout, loop)
+        self._first = triples[0]  # is asked first, since a cluster asks no other after a refusal
+
+    def run(self) -> Steps[Decision]:
+        left = 0
+        try:
+            decision = yield from self._engine.successors.wait(self._triples, self._decide())
+            if decision.allowed:
+                left = self._tokens_left(decision)
+            return decision
+        finally:
+            self._engine.lines.leave(self._waiter, left)
+
+    def _decide(self) -> Steps[Decision]:
+        engine, waiter = self._engine, self._waiter
+        while True:
+            yield from self._stand_in_line()
+            if engine.closed and waiter.line:
+                return closed_refusal(waiter.line.refusal)
+            late = waiter.queued  # so it asks once, out of order
+            decision = yield from self._ask({})
+            line = None
+            if self._bucket(decision):
+                if engine.lines.book(self._all, _room(decision)):
+                    try:
+                        decision = yield from self._take_turns(decision)
+                    finally:
+                        engine.lines.unbook(self._all)
+                else:
+                    line = self._all
+            if late or not (pause := self._pause(decision)) or not (by := decision.decisive):
+                return decision
+            self._first = owner(by, self._triples)
+            self._join_line(line or self._line_of(by), by, pause)
 
     def _ask(self, turns: dict[Triple, Status]) -> Steps[Decision]:
         return self._engine.successors.check(self._triples, self._check(turns))
@@ -144,7 +165,7 @@ class _Waiting:
         while (triple := self._bucket(decision)) and (status := decision.decisive):
             waiter = yield from self._await_turn(triple, decision.retry_after or 0)
             if self._engine.closed:
-                return _closed(status)
+                return closed_refusal(status)
             if waiter.state == "failed":
                 break
             if waiter.state == "late":
@@ -176,6 +197,6 @@ def _room(decision: Decision) -> float:
     return min((status.remaining // status.cost for status in others), default=math.inf)
 
 
-def _closed(status: Status) -> Decision:
+def closed_refusal(status: Status) -> Decision:
     error = StoreError("the limiter was closed")
     return Decision(False, (status,), status, status.retry_after, error=error)
