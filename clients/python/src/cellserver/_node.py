@@ -17,7 +17,6 @@ import threading
 import time
 from collections import deque
 from contextlib import suppress
-from itertools import islice
 from typing import Any, Protocol
 
 from ._breaker import Breaker
@@ -174,16 +173,17 @@ class Node:
         return bool(self._arrived or self._dialer.result or must_dial)
 
     def _write(self) -> None:
+        must_look = bool(self._unsent)  # a call that is not repeatable may be about to go out
         while self._arrived:
-            self._arrived[0].deadline = self._clock + self._timeout
-            self._unsent.append(self._arrived.popleft())
+            call = self._arrived.popleft()
+            call.deadline = self._clock + self._timeout
+            must_look |= not call.repeatable
+            self._unsent.append(call)
         while self._retired and self._unsent:
             self._to_wake.append(self._unsent[0])
             self._router.resubmit(self._unsent.popleft())
-        for call in islice(self._unsent, _MAX_IN_FLIGHT) if self._takes_calls() else ():
-            if not call.repeatable:  # it would be lost on a connection that is closed already
-                self._read(to_end=True)
-                break
+        if must_look:  # or such a call would be lost on a connection that is closed already
+            self._read(to_end=True)
         if self._demoted and not (self._sent or self._overdue):
             self._disconnect("")
         if not self._connection:
@@ -256,7 +256,8 @@ class Node:
         return False
 
     def _expire(self) -> None:
-        for call in self._expired(self._sent) if self._sent else ():
+        any_due = self._sent and self._sent[0].deadline <= self._clock
+        for call in self._expired(self._sent) if any_due else ():
             if not call.done:
                 call.tell(self._failure(_TIMED_OUT, Unanswered))
                 self._to_wake.append(call)
