@@ -86,9 +86,18 @@ CANCELLED_CHECKS = [
         (["100/1s log"], [1, 7, 3], 380),
     ]
 ]
+LITTLE_ROOM = {
+    "about": "a further limit lets only a few calls hold a turn",
+    "limits": ["10/1s burst 1", "12/1s log"],
+    "for_ms": 10000,
+    "round_trip_ms": 10,
+    "min_tokens": 95,
+    "loads": [{"processes": 1, "every_ms": 30, "cancel_after_ms": 1000}],
+}
+OVERLOADS = [*FILE["overloads"], *CANCELLED_CHECKS, LITTLE_ROOM]
 
 
-@pytest.mark.parametrize("overload", FILE["overloads"] + CANCELLED_CHECKS, ids=lambda o: o["about"])
+@pytest.mark.parametrize("overload", OVERLOADS, ids=lambda o: o["about"])
 def test_overload(overload, monkeypatch, caplog):
     async def wait(limiter, cost, timeout):
         decision = await limiter.wait_async("a", *limits, cost=cost, timeout=timeout)

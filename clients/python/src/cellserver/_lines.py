@@ -13,7 +13,7 @@ from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 
 from ._alarm import Sleeper
-from ._decision import Status
+from ._decision import Decision, Status
 
 _NOTICE = 0.25  # a pause of more seconds is told to those who cannot wait for so long
 
@@ -37,13 +37,15 @@ class Waiter(Sleeper):
         self.line: Line | None = None
         self.cost = 0  # in that line's limit
         self.queued = False
+        self.books_for: Decision | None = None  # a bucket's refusal, while it may take a turn
 
     def must_wait(self) -> bool:
         """Report whether others are ahead, who may pass in time. It can then be waited for."""
         now = time.monotonic()
         self.reset()
         self.until(self.deadline)
-        return bool(self.queued and self.line and max(self.line.retry_at, now) < self.deadline)
+        line = self.line
+        return bool(self.queued and line and max(line.retry_at, now) < self.deadline)
 
 
 class Lines:
@@ -99,18 +101,30 @@ class Lines:
         if not line.called:
             self._lines.pop(line.name, None)
 
-    def book(self, name: Hashable, room: float) -> bool:
+    def book(self, waiter: Waiter, name: Hashable, refusal: Decision, room: float) -> bool:
         """Count a call that takes a turn in a bucket, if its other limits have room for it."""
         with self._lock:
+            if waiter.books_for is not None:  # it has replaced a call while it was asking
+                return True
             booked = self._booked.get(name, 0)
             if booked >= max(room, 1):
                 return False
             self._booked[name] = booked + 1
+            waiter.books_for = refusal
         return True
 
-    def unbook(self, name: Hashable) -> None:
+    def unbook(self, waiter: Waiter, name: Hashable, *, cancelled: bool) -> None:
+        """Stop counting it. The next in line replaces a cancelled call, so its turn is used."""
         with self._lock:
-            if booked := self._booked.pop(name) - 1:
+            refusal, waiter.books_for = waiter.books_for, None
+            if refusal is None:
+                return
+            if cancelled and (line := self._lines.get(name)) and line.queue:
+                successor = line.queue[0]
+                successor.books_for = refusal
+                _detach(successor)
+                successor.call()
+            elif booked := self._booked.pop(name) - 1:
                 self._booked[name] = booked
 
 

@@ -100,7 +100,7 @@ class Successors:
                 # A plain sleep cannot be cut short, and tokens that are used late break the pace.
                 if each.decision or isinstance(each.step, float) or min(rest) < 0:
                     continue
-                tokens, each.decision = rest, _with_costs(decision, each.triples)
+                tokens, each.decision = rest, with_costs(decision, each.triples)
                 if isinstance(step := each.step, Sleeper):
                     step.call()
                 if not any(tokens):
@@ -111,7 +111,9 @@ def _name(triples: Sequence[Triple]) -> Hashable:
     return tuple((triple.key, triple.words(0)) for triple in triples)
 
 
-def _with_costs(decision: Decision, triples: Sequence[Triple]) -> Decision:
+def with_costs(decision: Decision, triples: Sequence[Triple]) -> Decision:
+    """Return a decision for another call, which has the same keys and limits."""
+
     def own(status: Status) -> Status:
         return replace(status, cost=owner(status, triples).cost)
 

@@ -89,9 +89,12 @@ class TurnQueue:
         self._cancelled_after = 0.0
         self._cautious_until = -math.inf
 
-    def add(self, waiter: TurnWaiter, offered: float, now: float) -> None:
-        """Take a call that the bucket has just refused until `offered`."""
+    def add(self, waiter: TurnWaiter, pause: float | None, now: float) -> None:
+        """Take a call that the bucket has just refused for so many seconds, or has not seen."""
         self._serve(now)  # an empty queue has had nobody to keep its time
+        offered = now + (pause or 0)
+        if pause is None and self._turns:
+            offered = self._turns[-1].at
         ahead = self._wanted + self._in_flight
         self._newest = max(self._newest, waiter.since)
         self._wanted += waiter.cost

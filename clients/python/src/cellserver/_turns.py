@@ -51,7 +51,7 @@ class Turns:
         host: Host,
         triple: RuleTriple,
         waiter: TurnWaiter,
-        pause: float,
+        pause: float | None,
         expect: Callable[[float], None],
     ) -> Steps[None]:
         """Wait until the state of a call that was refused for `pause` seconds is one of ENDED.
@@ -82,11 +82,10 @@ class _Bucket:
         self._queue = TurnQueue(triple.rule)
 
     def wait(
-        self, waiter: TurnWaiter, pause: float, expect: Callable[[float], None]
+        self, waiter: TurnWaiter, pause: float | None, expect: Callable[[float], None]
     ) -> Steps[None]:
         with self._lock:
-            now = time.monotonic()
-            self._queue.add(waiter, now + pause, now)
+            self._queue.add(waiter, pause, time.monotonic())
         try:
             while until := self._next_sleep(waiter):
                 expect(waiter.expected - time.monotonic())

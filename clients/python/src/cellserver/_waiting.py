@@ -15,6 +15,7 @@ from ._decision import Decision, Refused, Status
 from ._engine import Engine
 from ._errors import StoreError
 from ._request import check, joined
+from ._successors import with_costs
 from ._triples import RuleTriple, Triple, owner
 from ._turn_queue import TurnWaiter
 
@@ -48,7 +49,8 @@ class InLine:
         self._engine = engine
         self._triples = triples
         self._names: dict[Triple, Hashable] = {t: (loop, t.words(0)) for t in triples}
-        self._all: Hashable = tuple(self._names.values())  # the line of calls with these limits
+        # The line of calls with all these limits.
+        self._all: Hashable = tuple((t.key, name) for t, name in self._names.items())
         self._costs = {name: t.cost for t, name in self._names.items()} | {self._all: 1}
         self._loop = loop
         self._since = time.monotonic()
@@ -109,24 +111,25 @@ class _Waiting(InLine):
             return decision
         finally:
             self._engine.lines.leave(self._waiter, left)
+            self._engine.lines.unbook(self._waiter, self._all, cancelled=True)
 
     def _decide(self) -> Steps[Decision]:
         engine, waiter = self._engine, self._waiter
         while True:
             yield from self._stand_in_line()
-            if engine.closed and waiter.line:
-                return closed_refusal(waiter.line.refusal)
+            if engine.closed and (stands_in := waiter.line):
+                return closed_refusal(stands_in.refusal)
             late = waiter.queued  # so it asks once, out of order
-            decision = yield from self._ask({})
             line = None
-            if self._bucket(decision):
-                if engine.lines.book(self._all, _room(decision)):
-                    try:
-                        decision = yield from self._take_turns(decision)
-                    finally:
-                        engine.lines.unbook(self._all)
+            if waiter.books_for is not None:  # it has replaced a cancelled call
+                decision = with_costs(waiter.books_for, self._triples)
+                decision = yield from self._take_turns(decision, None)
+            elif self._bucket(decision := (yield from self._ask({}))):
+                if engine.lines.book(waiter, self._all, decision, _room(decision)):
+                    decision = yield from self._take_turns(decision, decision.retry_after)
                 else:
                     line = self._all
+            engine.lines.unbook(waiter, self._all, cancelled=False)
             if late or not (pause := self._pause(decision)) or not (by := decision.decisive):
                 return decision
             self._first = owner(by, self._triples)
@@ -156,14 +159,15 @@ class _Waiting(InLine):
             return None if self._engine.lacks("CL.PSCHEDULE") else triple
         return None
 
-    def _take_turns(self, decision: Decision) -> Steps[Decision]:
+    def _take_turns(self, decision: Decision, pause: float | None) -> Steps[Decision]:
         """Book a turn in each bucket that refuses, and ask the other limits at that turn.
 
         If one of those refuses, the turns are lost: using them later would break the buckets' pace.
+        `pause` is the refusal's wait, or None if the refusal is an old one of another call.
         """
         turns: dict[Triple, Status] = {}
         while (triple := self._bucket(decision)) and (status := decision.decisive):
-            waiter = yield from self._await_turn(triple, decision.retry_after or 0)
+            waiter = yield from self._await_turn(triple, pause)
             if self._engine.closed:
                 return closed_refusal(status)
             if waiter.state == "failed":
@@ -176,9 +180,10 @@ class _Waiting(InLine):
                 status, exceeded=False, remaining=0, retry_after=None, reset_after=refill
             )
             decision = yield from self._ask(turns)
+            pause = decision.retry_after
         return decision
 
-    def _await_turn(self, triple: RuleTriple, pause: float) -> Steps[TurnWaiter]:
+    def _await_turn(self, triple: RuleTriple, pause: float | None) -> Steps[TurnWaiter]:
         def expect(wait: float) -> None:
             # In the line of another limit it keeps its place for a moment, to find those tokens.
             line = self._waiter.line
