@@ -18,7 +18,7 @@ from ._call import Call
 from ._rule import Rule
 
 _BOOK_AHEAD = 0.25  # how much of a bucket's time a process may hold before it stops booking
-_CAUTION_TIME = 60.0  # for which a process expects cancellations after it has lost a turn
+_CAUTION_TIME = 60.0  # for which it expects cancellations after the last, once it lost a turn
 _RESET_MARGIN = 1.0  # an offer that is so much earlier than a granted turn shows a reset or refund
 _MAX_SKIPPED = 100  # calls, in the search for one that spare tokens suffice for
 
@@ -85,6 +85,7 @@ class TurnQueue:
         self._booked = 0  # of turns to come
         self._spare = 0  # of those turns that have no holder
 
+        self._busy_since = 0.0  # when the queue was last empty
         self._newest = -math.inf  # when the last call began
         self._cancelled_after = 0.0
         self._cautious_until = -math.inf
@@ -92,6 +93,8 @@ class TurnQueue:
     def add(self, waiter: TurnWaiter, pause: float | None, now: float) -> None:
         """Take a call that the bucket has just refused for so many seconds, or has not seen."""
         self._serve(now)  # an empty queue has had nobody to keep its time
+        if not (self._holders or self._queued):
+            self._busy_since = now
         offered = now + (pause or 0)
         if pause is None and self._turns:
             offered = self._turns[-1].at
@@ -129,6 +132,8 @@ class TurnQueue:
 
     def cancel(self, waiter: TurnWaiter, now: float) -> None:
         self._cancelled_after = now - waiter.since
+        if now < self._cautious_until:
+            self._cautious_until = now + _CAUTION_TIME
         if waiter.state == "served":  # but it has not woken up since
             self._hand_on(_Turn(now, waiter.cost), now)
         elif waiter.state not in ENDED:
@@ -224,7 +229,9 @@ class TurnQueue:
             return None, math.inf
         waiter = self._queued[0]
         latest = waiter.deadline + self._time_for(self._spare)  # spare turns will serve it earlier
-        proven = waiter.since + 2 * self._cancelled_after
+        proven = min(
+            waiter.since + 2 * self._cancelled_after, self._busy_since + 10 * self._cancelled_after
+        )
         if now < min(self._cautious_until, proven):
             gone = self._newest + 0.9 * self._cancelled_after
             if waiter.offered > max(gone, now):
