@@ -65,3 +65,19 @@ def test_workload(load, monkeypatch):
     assert min(map(len, jobs)) >= total / len(jobs) / 2
     assert simulation.commands <= load["max_commands"] * total
     assert not simulation.tickets
+
+
+@pytest.mark.parametrize("wait", [0, 60])
+def test_a_place_that_is_freed_during_a_refusal_is_asked_for_at_once(monkeypatch, wait):
+    async def play():
+        async with limiter.reserve("a", "jobs", wait=60):
+            async with limiter.reserve("a", "jobs", wait=wait):
+                start = simulation.now
+                task = asyncio.create_task(limiter.reserve("a", "jobs", wait=60).atake())
+                await asyncio.sleep(0.001)
+            async with await task:
+                return simulation.now - start
+
+    simulation = Simulation(monkeypatch, FILE["now_ms"], round_trip_ms=10, places=2)
+    limiter = simulation.limiter()
+    assert simulation.run(play()) == pytest.approx(2 * simulation.round_trip, abs=0.002)

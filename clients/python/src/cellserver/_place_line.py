@@ -47,6 +47,7 @@ class PlaceWaiter(Sleeper):
         self.line: PlaceLine | None = None
         self.queued = False  # or else it may ask
         self.taken_before = 0  # places that the process held or was asking for when it asked
+        self.freed_before = 0
 
 
 class PlaceLine:
@@ -59,6 +60,7 @@ class PlaceLine:
         self._asking: dict[PlaceWaiter, float] = {}  # since when
         self._held: dict[object, float] = {}  # since when, by holder
         self._share = 0  # places that it holds, or has freed and expects to get back
+        self._freed_by_others = 0  # places of this process's calls that did not wait
         self._job_time = 0.0  # a moving average, or 0
 
         self._used_at = self._moved_at = self._asked_at = now
@@ -81,10 +83,12 @@ class PlaceLine:
 
     def refused(self, waiter: PlaceWaiter, status: Status, now: float) -> None:
         """Queue a call of this line or of none, ahead of later arrivals."""
+        self._note(status, now)
         if waiter.line:  # a place that was freed since it asked is still to be had
             self._share = max(min(self._share, waiter.taken_before), len(self._held))
+            if self._freed_by_others != waiter.freed_before:
+                self._poll_at = -math.inf
             self.leave(waiter, now)
-        self._note(status, now)
         self._join(waiter)
 
     def leave(self, waiter: PlaceWaiter, now: float) -> None:
@@ -105,6 +109,7 @@ class PlaceLine:
             self._end_job(now - self._held.pop(holder), now)
         else:
             self._poll_at = -math.inf
+            self._freed_by_others += 1
         self._used_at = now
         self.alarm.set(-math.inf)
 
@@ -118,6 +123,7 @@ class PlaceLine:
         while (due := self._due()) <= now:
             waiter = self.queue[0]
             waiter.taken_before = len(self._held) + len(self._asking)
+            waiter.freed_before = self._freed_by_others
             self._dequeue(waiter)
             self._asking[waiter] = self._asked_at = now
             waiter.call()
