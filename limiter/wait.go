@@ -44,7 +44,7 @@ func (l *Limiter) canSchedule(limits []Limit) bool {
 
 // waitInQueue books a turn and sleeps until then. It does nothing if the store lacks the command.
 func (l *Limiter) waitInQueue(ctx context.Context, limits []Limit) (d Decision, supported bool) {
-	d, elapsed, _ := l.takeTurn(ctx, limits[0], func(time.Duration) {}) // d has the error
+	d, elapsed, _ := l.takeTurn(ctx, limits[0], time.Now(), func(time.Duration) {}) // d has the error
 	if errors.Is(d.Err, ErrUnsupported) {
 		return d, false
 	}
@@ -61,9 +61,9 @@ func (l *Limiter) waitTimeout(ctx context.Context) time.Duration {
 // the first in line is always about to end, and the tokens in its reply would be lost.
 const replyGrace = 100 * time.Millisecond
 
-// withGrace returns a context for one attempt, which ends replyGrace after ctx, unless that has ended.
+// withGrace returns a context for one attempt, which ends replyGrace after ctx.
 func withGrace(ctx context.Context) (asking context.Context, done func()) {
-	if ctx.Done() == nil || ctx.Err() != nil {
+	if ctx.Done() == nil {
 		return ctx, func() {}
 	}
 	asking, cancel := context.WithCancel(context.WithoutCancel(ctx))

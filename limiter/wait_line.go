@@ -23,6 +23,7 @@ const linePause = time.Second
 // A waiting is one such call. Its limits are known by their index in the call.
 type waiting struct {
 	*Limiter
+	began   time.Time
 	limits  []Limit
 	names   []string // of each limit's line, and then of the line for calls with all these limits
 	costs   []int64  // for each of names
@@ -33,7 +34,7 @@ type waiting struct {
 }
 
 func (l *Limiter) waitInLine(ctx context.Context, limits []Limit) Decision {
-	w := &waiting{Limiter: l, limits: limits}
+	w := &waiting{Limiter: l, limits: limits, began: time.Now()}
 	canPass := len(limits) > 0 && Validate(limits...) == nil
 	for i := 0; i < len(limits) && canPass; i++ {
 		lim := limits[i]
@@ -73,6 +74,9 @@ func (w *waiting) run(ctx context.Context) (d Decision) {
 			if w.lines.Book(w.names[all], roomBesideDecisive(&d)) {
 				d, err = w.takeTurns(ctx, d)
 				w.lines.Unbook(w.names[all])
+				if err == context.Canceled {
+					w.lines.Release(w.names[all])
+				}
 				line = d.Decisive
 			}
 		}
@@ -143,6 +147,9 @@ func (w *waiting) ask(ctx context.Context, turns map[int]Status) Decision {
 	r.timeout = w.waitTimeout(ctx)
 	asking, done := withGrace(ctx)
 	defer done()
+	if ctx.Err() != nil && len(turns) == 0 { // it has nothing to lose, and sends nothing
+		asking = ctx
+	}
 	r.run(asking, limits)
 	if r.Err == context.Canceled {
 		r.Err = ctx.Err()
@@ -191,7 +198,7 @@ func (w *waiting) takeTurns(ctx context.Context, d Decision) (Decision, error) {
 	turns := map[int]Status{}
 	for w.wantsTurn(ctx, &d) {
 		i := d.Decisive
-		booking, _, err := w.takeTurn(ctx, w.limits[i], func(wait time.Duration) {
+		booking, _, err := w.takeTurn(ctx, w.limits[i], w.began, func(wait time.Duration) {
 			// In the line of another limit it keeps its place for a moment, so that it finds those tokens.
 			if line := w.lineIndex(); line == i || line == len(w.limits) || wait > linePause {
 				w.place.Leave(0)

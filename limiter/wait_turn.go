@@ -14,7 +14,7 @@ import (
 
 // takeTurn sleeps until a call with one GCRA limit may go ahead, and tells expect how long that is likely to
 // take. If the turn is too late or the sleep ends early, d is a refusal with the error that it returns.
-func (l *Limiter) takeTurn(ctx context.Context, lim Limit, expect func(time.Duration)) (d Decision, elapsed time.Duration, err error) {
+func (l *Limiter) takeTurn(ctx context.Context, lim Limit, began time.Time, expect func(time.Duration)) (d Decision, elapsed time.Duration, err error) {
 	r := l.newRequest(l.now(), 1)
 	defer r.release()
 	r.Err = r.prepare(ctx, []Limit{lim})
@@ -28,6 +28,7 @@ func (l *Limiter) takeTurn(ctx context.Context, lim Limit, expect func(time.Dura
 	err = l.queues.Wait(ctx, turns.Call{
 		Bucket: turns.Bucket{Key: string(r.items[0].key), Burst: rule.Capacity(), Count: rule.Count, Period: rule.Period()},
 		Cost:   s.Cost,
+		Since:  began,
 		Stop:   l.stop,
 		Book: func(maxWait time.Duration, sent func()) (turns.Outcome, time.Time) {
 			*s, r.Decisive, r.Err, r.inLocal = unasked, 0, nil, r.inLocal[:0]

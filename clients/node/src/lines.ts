@@ -18,6 +18,8 @@ interface Line {
   queue: Waiter[]
   /** How many have left the queue to ask the store. */
   called: number
+  /** Its calls may all take turns. */
+  released?: boolean
 }
 
 export interface Waiter {
@@ -71,7 +73,7 @@ export class Lines {
   /** Counts a call that takes a turn in a bucket, if its other limits have room for it. */
   book(name: string, room: number): boolean {
     const booked = this.#booked.get(name) ?? 0
-    if (booked >= Math.max(room, 1)) return false
+    if (booked >= Math.max(room, 1) && !this.#lines.get(name)?.released) return false
     this.#booked.set(name, booked + 1)
     return true
   }
@@ -80,6 +82,21 @@ export class Lines {
     const booked = (this.#booked.get(name) ?? 0) - 1
     if (booked > 0) this.#booked.set(name, booked)
     else this.#booked.delete(name)
+  }
+
+  /**
+   * Lets all calls in a line take turns, whatever the room. It is for when one that held a turn is
+   * cancelled: that turn would find nobody while they stand here.
+   */
+  release(name: string): void {
+    const line = this.#lines.get(name)
+    if (!line) return
+    line.released = true
+    for (const waiter of line.queue.splice(0)) {
+      line.called++
+      waiter.queued = false
+      waiter.wake?.()
+    }
   }
 
   /** Once none is asking, calls the first, and with it all for whom the tokens suffice. */

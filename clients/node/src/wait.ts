@@ -80,7 +80,10 @@ class Waiting extends WaitingCall<WaitCall> {
     for (let item = this.#bucket(decision); item && decision.decisive; item = this.#bucket(decision)) {
       const status = decision.decisive
       const { outcome, waitMs } = await this.#awaitTurn(item, status)
-      if (outcome === 'cancelled') this.throwIfEnded(status)
+      if (outcome === 'cancelled') {
+        this.pacer.lines.release(this.all)
+        this.throwIfEnded(status)
+      }
       if (outcome !== 'served') return { ...decision, retryAfterMs: waitMs }
       turns.set(item, { ...status, exceeded: false, remaining: 0, retryAfterMs: 0, resetAfterMs: refillMs(item.rule) })
       decision = await this.#ask(turns)

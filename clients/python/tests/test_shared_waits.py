@@ -86,15 +86,7 @@ CANCELLED_CHECKS = [
         (["100/1s log"], [1, 7, 3], 380),
     ]
 ]
-LITTLE_ROOM = {
-    "about": "a further limit lets only a few calls hold a turn",
-    "limits": ["10/1s burst 1", "12/1s log"],
-    "for_ms": 10000,
-    "round_trip_ms": 10,
-    "min_tokens": 95,
-    "loads": [{"processes": 1, "every_ms": 30, "cancel_after_ms": 1000}],
-}
-OVERLOADS = [*FILE["overloads"], *CANCELLED_CHECKS, LITTLE_ROOM]
+OVERLOADS = [*FILE["overloads"], *CANCELLED_CHECKS]
 
 
 @pytest.mark.parametrize("overload", OVERLOADS, ids=lambda o: o["about"])

@@ -80,7 +80,10 @@ func (q *queue) add(w *waiter, now time.Time) {
 	if q.isEmpty() {
 		q.busySince = now
 	}
-	w.state, w.ahead, q.newest = queued, q.wanted, now
+	if w.since.After(q.newest) {
+		q.newest = w.since
+	}
+	w.state, w.ahead = queued, q.wanted
 	q.wanted += w.cost
 	q.unbooked.insert(w)
 	q.bookNext(now)
@@ -257,7 +260,7 @@ func earlier(a, b time.Time) time.Time {
 type waiters []*waiter
 
 func (ws *waiters) indexOf(w *waiter) int {
-	i, _ := slices.BinarySearchFunc(*ws, w, func(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) })
+	i, _ := slices.BinarySearchFunc(*ws, w, func(a, b *waiter) int { return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.arrival, b.arrival)) })
 	return i
 }
 

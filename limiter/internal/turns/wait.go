@@ -41,8 +41,9 @@ const (
 // A Call waits for tokens. Its functions run on the goroutine of Wait.
 type Call struct {
 	Bucket
-	Cost int64
-	Stop <-chan struct{}
+	Cost  int64
+	Since time.Time // when it began to wait, which may have been for another limit
+	Stop  <-chan struct{}
 
 	// Book asks for a turn within maxWait. It calls sent as soon as no later booking can overtake it.
 	Book func(maxWait time.Duration, sent func()) (outcome Outcome, turn time.Time)
@@ -104,7 +105,7 @@ func (qs *Queues) join(ctx context.Context, call *Call) (*queue, *waiter) {
 	}
 	qs.arrivals++
 	now := time.Now()
-	w := &waiter{arrival: qs.arrivals, since: now, deadline: now.Add(forever), cost: call.Cost, wake: make(chan struct{}, 1)}
+	w := &waiter{arrival: qs.arrivals, since: call.Since, deadline: now.Add(forever), cost: call.Cost, wake: make(chan struct{}, 1)}
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(w.deadline) {
 		w.deadline = deadline
 	}

@@ -16,10 +16,11 @@ type Lines struct {
 }
 
 type line struct {
-	name    string
-	queue   []*Waiter     // by arrival
-	called  int           // those that have left the queue to ask the store; at least one
-	retryAt time.Duration // after the latest refusal
+	name     string
+	queue    []*Waiter     // by arrival
+	called   int           // those that have left the queue to ask the store; at least one
+	retryAt  time.Duration // after the latest refusal
+	released bool          // its calls may all take turns
 }
 
 // A Waiter is one call. Its methods are for that call's goroutine.
@@ -178,7 +179,7 @@ func (l *Lines) advance(in *line, tokens int64) {
 func (l *Lines) Book(name string, room int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.booked[name] >= max(room, 1) {
+	if in := l.lines[name]; l.booked[name] >= max(room, 1) && (in == nil || !in.released) {
 		return false
 	}
 	l.booked[name]++
@@ -193,4 +194,20 @@ func (l *Lines) Unbook(name string) {
 	if l.booked[name] == 0 {
 		delete(l.booked, name)
 	}
+}
+
+// Release lets all calls in the line with that name take turns, whatever the room. It is for when one that
+// held a turn is cancelled: that turn would find nobody while they stand here.
+func (l *Lines) Release(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	in := l.lines[name]
+	if in == nil {
+		return
+	}
+	for _, w := range in.queue {
+		w.queued = false
+		w.wake()
+	}
+	in.released, in.called, in.queue = true, in.called+len(in.queue), nil
 }
