@@ -8,6 +8,8 @@ import { performance, setImmediate, setTimeout } from './timers.js'
 const MAX_SILENCE_MS = 3000
 /** How long a connection that was replaced is still read. Its replies tell the fate of plain charges. */
 const LATE_REPLY_MS = 30_000
+/** How many links a server may close during their handshakes before that is an outage. */
+const HANDSHAKES = 3
 
 export interface Command {
   command: string
@@ -263,7 +265,7 @@ export class Connection {
     return true
   }
 
-  #connect(): void {
+  #connect(attempt = 1): void {
     const { timeoutMs, connectTimeoutMs } = this.#settings
     const began = performance.now()
     let link: Link | undefined
@@ -277,8 +279,13 @@ export class Connection {
         return
       }
       this.#detach()
-      this.#linkTimeoutMs = 0
       // A node that stops turns a link away at once, and the same address may lead to another next time.
+      const hasWorked = this.#linkTimeoutMs > 0 && this.#lastReplyAt > -Infinity
+      if (hasWorked && link && closedByPeer(link) && attempt < HANDSHAKES && this.#queue.length > 0) {
+        this.#connect(attempt + 1)
+        return
+      }
+      this.#linkTimeoutMs = 0
       if (error.code !== 'TIMEOUT' && this.#lastReplyAt > -Infinity) this.#breaker.failed(performance.now(), error)
       else this.#breaker.open(performance.now(), error)
       this.#failQueue(error)

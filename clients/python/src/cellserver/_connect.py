@@ -21,6 +21,7 @@ CONNECT_TIMEOUT = 1.0  # seconds that connecting may take, however short the Lim
 PEER_CLOSED = (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 
 _FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the next is asked
+_HANDSHAKES = 3  # that a server may close before that is an outage
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _NO_PASSWORD = "without any password configured"  # in the reply to AUTH
@@ -120,7 +121,20 @@ class Connector:
     def open(
         self, address: Address, timeout: float | None = None, *, sentinel: bool = False
     ) -> Connection:
-        """Return a connection that is logged in."""
+        """Return a connection that is logged in.
+
+        A node that stops closes new connections, and the same address may then lead to another.
+        """
+        for _ in range(_HANDSHAKES - 1):
+            try:
+                return self._open(address, timeout, sentinel)
+            except ConnectionRefusedError:
+                raise
+            except PEER_CLOSED:
+                continue
+        return self._open(address, timeout, sentinel)
+
+    def _open(self, address: Address, timeout: float | None, sentinel: bool) -> Connection:
         connection = self._dial(address, timeout or self._timeout)
         with _closed_on_error(connection):
             for words in self._target.sentinel_login if sentinel else self._target.login:
