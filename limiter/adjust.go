@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 )
 
 // Settle corrects an estimate once the real cost is known. Use [Limiter.Reserve] instead. Settle has to
@@ -78,76 +78,51 @@ func (l *Limiter) settle(s *Status, cost int64, deadline time.Duration) error {
 	if err := s.validate(); err != nil {
 		return err
 	}
-	rule := s.storeRule(s.part)
 	if s.Algorithm == Log {
 		// More would refuse no more calls, and would push out other calls' tokens, which a refund
 		// could not bring back.
 		cost = min(cost, limitstate.MaxLogCount)
 	}
-	c := charge{Name: s.Name, Rule: rule}
-	if l.remote != nil {
-		c.Key = string(appendKey(nil, l.config.Prefix, &s.Limit, s.part))
-		if s.Source == SourceLocal || s.Source == SourceFailOpen {
-			l.owe(s, c, cost)
-		}
+	if s.account.State() == account.Untaken && s.Source != SourceFailOpen { // it is Unlimited, or from Debit
+		s.account.Record(l.counterOf(s), 0, account.Period{})
 	}
-	if s.Source == SourceFailOpen {
-		return nil
-	}
-	// A call that has paid nothing so far belongs to the window of this charge.
-	first, asked := s.charged == 0, l.now()
-	tokens := min(cost-s.charged, rule.MaxDebit())
-	if s.charged += tokens; tokens == 0 {
-		return nil
-	}
+	paid := s.account.Tokens()
+	cost = paid + min(cost-paid, s.storeRule(s.part).MaxDebit())
+	return l.perform(s.account.Correct(s.Cost, cost, l.now()), rulePayee{l, s, deadline})
+}
+
+// counterOf returns who counts a limit that has no lease.
+func (l *Limiter) counterOf(s *Status) account.State {
 	if s.Source == SourceLocal || l.remote == nil {
-		if first {
-			s.windowEnd = l.localWindowEnd(s, asked)
-		}
-		return l.debitLocal(s, tokens)
+		return account.Local
 	}
-	c.Tokens = tokens
-	answer, err := l.correct(c, s.windowEnd, deadline)
-	if answer != (reply{}) {
-		l.remember(l.hash(appendKey(nil, l.config.Prefix, &s.Limit, whole)), &s.Limit, rule, answer, 0, asked)
-		if first {
-			s.windowEnd = answer.windowEnd(rule, asked)
-		}
-	}
-	if err != nil && tokens > 0 && s.OnFailure == FailLocal {
-		return errors.Join(err, l.debitLocal(s, tokens))
-	}
-	return err
+	return account.InStore
 }
 
-// owe has the outbox settle a call that the store has not decided.
-func (l *Limiter) owe(s *Status, c charge, cost int64) {
-	if s.Source == SourceFailOpen && s.debt.Late != nil {
-		s.windowEnd = l.localWindowEnd(s, s.debt.Late.Asked)
-	} else if s.Source == SourceFailOpen && s.debt.Cost == 0 {
-		s.windowEnd = l.localWindowEnd(s, l.now())
+// settlePolicy is Settle for a policy of a call that was allowed, and that has these statuses.
+func (l *Limiter) settlePolicy(statuses []Status, p *policyCall, cost int64, deadline time.Duration) error {
+	if p.exempt || p.limitsPlaces() {
+		return nil
 	}
-	windowEnd := s.windowEnd
-	l.outbox.Owe(&s.debt, s.Cost, cost, func(tokens int64) charge {
-		if c.Tokens = tokens; tokens < 0 && c.Rule.Window {
-			c.SendBy = windowEnd
+	cost = min(cost, maxTokens)
+	err := l.perform(p.account.Correct(p.Cost, cost, l.now()), policyPayee{l, p, deadline})
+	errs := []error{err}
+	for i := range statuses {
+		if s := &statuses[i]; s.Policy == p.Name && s.Key == p.Key {
+			errs = append(errs, l.settleLocally(s, cost, err != nil && p.last.Rules != nil))
 		}
-		return c
-	})
+	}
+	return errors.Join(errs...)
 }
 
-func (l *Limiter) debitLocal(s *Status, tokens int64) error {
-	refundBy := int64(math.MaxInt64)
-	if s.Algorithm != GCRA {
-		refundBy = l.unixNanos(s.windowEnd)
+// settleLocally is for a limit whose cost the store gets by a policy or a ticket. If the store has decided
+// it, this process counts the correction only if the store has failed to take that.
+func (l *Limiter) settleLocally(s *Status, cost int64, storeFailed bool) error {
+	c := s.account.Correct(s.Cost, cost, l.now()).InProcess(storeFailed && s.OnFailure == FailLocal)
+	if c.Local == 0 || s.Algorithm == Concurrency {
+		return nil
 	}
-	key, rule := appendKey(nil, l.prefixOf(s), &s.Limit, whole), s.localRule(l.config.LocalShare)
-	tokens = min(tokens, rule.MaxDebit())
-	l.resume(key, &s.Limit)
-	if _, err := l.local.Debit(l.unixNanos(l.now()), key, rule.InMilliseconds(), tokens, refundBy); err != nil {
-		return fmt.Errorf("limiter: %w", err)
-	}
-	return nil
+	return l.perform(c, rulePayee{l: l, s: s})
 }
 
 // refunded keeps the deny cache and the leases from refusing calls that a refund has made room for.

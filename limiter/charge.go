@@ -77,21 +77,21 @@ func (r *remote) refundBy(c charge, windowEnd, deadline time.Duration) (time.Dur
 }
 
 // refundLate gives back the estimates of a call that has not passed, if the store takes them after all.
-// No work is done for them, and nobody settles such a call. Any cost above 1 may be an estimate.
+// No work is done for them, and nobody settles such a call.
 func (r *request) refundLate() {
 	if r.Allowed {
 		return
 	}
 	for i := range r.policies {
-		if p := &r.policies[i]; p.debt.Late != nil && p.Cost > 1 {
-			refund := p.charge(-p.Cost, p.paidAt, r.now(), true)
-			r.outbox.Owe(&p.debt, p.Cost, 0, func(int64) charge { return refund })
+		p := &r.policies[i]
+		if c := p.account.Abandon(p.Cost); c.Keep.Doubt != nil {
+			_ = r.perform(c, policyPayee{l: r.Limiter, policy: p}) // keeping cannot fail
 		}
 	}
 	for i := range r.Limits {
-		if s := &r.Limits[i]; s.debt.Late != nil && s.Cost > 1 {
-			s.windowEnd = r.localWindowEnd(s, s.debt.Late.Asked)
-			r.owe(s, charge{Name: s.Name, Rule: r.items[i].rule, Key: string(r.items[i].key)}, 0)
+		s := &r.Limits[i]
+		if c := s.account.Abandon(s.Cost); c.Keep.Doubt != nil {
+			_ = r.perform(c, rulePayee{l: r.Limiter, s: s})
 		}
 	}
 }

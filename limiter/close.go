@@ -95,20 +95,12 @@ func (l *Limiter) dropAfterEnd(c charge, cause error) {
 func (l *Limiter) dropCorrection(d Decision, name string, cost int64) {
 	for i := 0; i < len(d.policies) && d.Allowed; i++ {
 		if p := &d.policies[i]; strings.EqualFold(p.Name, name) && !p.exempt {
-			paid := p.debt.Cost
-			if p.inStore {
-				paid = p.paid
-			}
-			l.dropAfterEnd(charge{Name: p.Name, Tokens: cost - paid}, ErrClosed)
+			l.dropAfterEnd(charge{Name: p.Name, Tokens: p.account.Unpaid(cost)}, ErrClosed)
 		}
 	}
 	for i := 0; i < len(d.Limits) && d.Allowed; i++ {
 		if s := &d.Limits[i]; s.Name == name && s.Policy == "" && s.takesTokens() {
-			paid := s.charged
-			if s.Source == SourceLocal || s.Source == SourceFailOpen {
-				paid = s.debt.Cost
-			}
-			l.dropAfterEnd(charge{Name: s.Name, Tokens: cost - paid}, ErrClosed)
+			l.dropAfterEnd(charge{Name: s.Name, Tokens: s.account.Unpaid(cost)}, ErrClosed)
 		}
 	}
 }

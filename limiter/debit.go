@@ -73,7 +73,7 @@ func (r *request) transferInStore(sign int64) {
 			continue
 		}
 		s.Source, s.Exceeded = SourceStore, answer.first != 0
-		s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
+		s.RetryAfter, s.ResetAfter = answer.retryAfter, answer.resetAfter
 		s.setRemaining(answer.remaining)
 		r.remember(it.wholeHash, &s.Limit, it.rule, answer, 0, r.start)
 		r.consider(i)

@@ -157,7 +157,6 @@ func (c *mixedCall) askInSteps(ctx context.Context) {
 		var err error
 		switch mayBeUndone := len(pending) > 0 && !pending[0].last || c.undoFunc != nil; {
 		case next.rejection != nil:
-			s.noteAsked(nil, false)
 			s.state, err = unsent, next.rejection
 		case next.plain || remote == nil:
 			err = s.askPlainly(ctx)

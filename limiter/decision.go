@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/limiter/internal/outbox"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 )
 
 // A Decision is the answer to one call.
@@ -83,11 +83,8 @@ type Status struct {
 	// them up to seconds, except for the RetryAfter of the decisive limit.
 	ResetAfter time.Duration
 
-	part      int           // of a Split limit, the one that was called
-	charged   int64         // tokens that the call has taken, including corrections
-	windowEnd time.Duration // on the Limiter's clock; the charged window lasts at least until then
-
-	debt outbox.Balance // of a call that the store has not decided
+	part    int // of a Split limit, the one that was called
+	account account.Account
 }
 
 // A Source is what made a decision.

@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 )
 
@@ -37,7 +38,7 @@ func (r *request) askLeases(ctx context.Context) {
 		if it.spent, ok = it.lease.Spend(ctx, s.Cost, r.start, now); !ok {
 			continue
 		}
-		s.Source, s.Exceeded, s.windowEnd = SourceLease, it.spent.Refused, it.spent.WindowEnd
+		s.Source, s.Exceeded = SourceLease, it.spent.Refused
 		s.setRemaining(it.spent.Remaining)
 		s.ResetAfter = roundUp(it.spent.ResetAt - r.start)
 		if s.Exceeded {
@@ -45,7 +46,7 @@ func (r *request) askLeases(ctx context.Context) {
 			r.consider(i)
 			return
 		}
-		s.charged = s.Cost
+		s.account.Record(account.Leased, s.Cost, account.Period{At: now, WindowEnd: it.spent.WindowEnd})
 		r.consider(i)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -81,7 +82,7 @@ func (p *policyCall) limitsPlaces() bool {
 	if p.last.Rules != nil {
 		return p.last.Rules.places
 	}
-	return !p.inStore && len(p.Fallback) > 0 &&
+	return p.account.State() != account.InStore && len(p.Fallback) > 0 &&
 		!slices.ContainsFunc(p.Fallback, func(lim Limit) bool { return lim.Algorithm != Concurrency })
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/limiter/internal/outbox"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
 
@@ -64,10 +64,7 @@ type policyCall struct {
 
 	// These are for Settle.
 	exempt  bool
-	inStore bool           // the store has decided
-	paid    int64          // tokens that the store has, or will get from the outbox
-	paidAt  time.Duration  // when the first of them were taken
-	debt    outbox.Balance // takes the place of paid if the store has not decided
+	account account.Account
 }
 
 func (p *policyCall) caller() policymemory.Caller {

@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -95,67 +94,4 @@ func (p *policyCall) charge(tokens int64, at, now time.Duration, late bool) char
 	}
 	c.Rule = c.Rules[0]
 	return c
-}
-
-// settlePolicy is Settle for a policy of a call that was allowed, and that has these statuses.
-func (l *Limiter) settlePolicy(statuses []Status, p *policyCall, cost int64, deadline time.Duration) (err error) {
-	if p.exempt || p.limitsPlaces() {
-		return nil
-	}
-	cost = min(cost, maxTokens)
-	if l.remote != nil {
-		err = l.settleInStore(p, cost, deadline)
-	}
-	errs := []error{err}
-	for i := range statuses {
-		if s := &statuses[i]; s.Policy == p.Name && s.Key == p.Key {
-			errs = append(errs, l.settleLocally(s, cost, err != nil && p.last.Rules != nil))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// settleLocally brings a count in process to cost. A limit that the store has decided is corrected only
-// if the store has failed to take the correction.
-func (l *Limiter) settleLocally(s *Status, cost int64, storeFailed bool) error {
-	first, tokens := s.charged == 0, cost-s.charged
-	s.charged = cost
-	unsent := s.Source == SourceStore && storeFailed && s.OnFailure == FailLocal
-	if tokens == 0 || s.Algorithm == Concurrency || s.Source != SourceLocal && !s.Unlimited && !unsent {
-		return nil
-	}
-	if first {
-		s.windowEnd = l.localWindowEnd(s, l.now())
-	}
-	return l.debitLocal(s, tokens)
-}
-
-func (l *Limiter) settleInStore(p *policyCall, cost int64, deadline time.Duration) error {
-	now := l.now()
-	if p.inStore && p.paid == 0 || !p.inStore && p.debt.Cost == 0 && p.debt.Late == nil {
-		p.paidAt = now
-	}
-	// Further tokens count from now, since they were used after the call. A refund undoes earlier ones.
-	further, refund := p.charge(0, now, now, false), p.charge(0, p.paidAt, now, true)
-	further.Settles = true
-	chargeOf := func(tokens int64) charge {
-		if further.Tokens, refund.Tokens = tokens, tokens; tokens < 0 {
-			return refund
-		}
-		return further
-	}
-	if !p.inStore {
-		l.outbox.Owe(&p.debt, p.Cost, cost, chargeOf)
-		return nil
-	}
-	c := chargeOf(cost - p.paid)
-	if p.paid = cost; c.Tokens == 0 {
-		return nil
-	}
-	// The reply goes to a request of its own, for an outage to go on from.
-	r := l.newRequest(l.now(), 0)
-	defer r.release()
-	r.policies = []policyCall{*p}
-	r.policies[0].last = l.policyMemory().Recall(p.caller())
-	return r.chargeInStore(c, deadline)
 }

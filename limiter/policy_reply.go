@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
@@ -36,21 +37,21 @@ func (r *request) checkInStore(ctx context.Context) error {
 	}
 	r.startCall(call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
-	r.noteAsked(outbox.LateReplyTo(call, r.start), err == nil)
-	if err == nil {
-		r.readPolicyReply(call, integers)
+	if err != nil {
+		r.recordFailure(outbox.DoubtAbout(call, r.start))
+		return policyError(err)
 	}
-	return policyError(err)
+	r.readPolicyReply(call, integers)
+	return nil
 }
 
-// noteAsked records what Settle needs to know of the command that was to decide on the request.
-func (r *request) noteAsked(late *outbox.LateReply, answered bool) {
+// recordFailure is for the command that was to decide on the whole request.
+func (r *request) recordFailure(doubt *account.Doubt) {
 	for i := range r.rules {
-		r.Limits[i].debt.Late = late
+		r.Limits[i].account.RecordFailure(doubt)
 	}
 	for i := range r.policies {
-		p := &r.policies[i]
-		p.paid, p.paidAt, p.debt.Late, p.inStore = p.Cost, r.start, late, answered
+		r.policies[i].account.RecordFailure(doubt)
 	}
 }
 
@@ -167,6 +168,7 @@ func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive
 	var need int64 // tokens for which a limit that refuses has the wait
 	if checking {
 		need = max(p.Cost, 1)
+		p.account.Record(account.InStore, p.Cost, account.Period{At: r.start})
 	}
 	for i, limit := range slices.DeleteFunc(own, func(limit *store.PolicyLimit) bool { return limit.Shadow }) {
 		known, answer := &rules.limits[i], parseReply(limit.Figures[:], time.Millisecond)
@@ -180,7 +182,7 @@ func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive
 		}
 		s.Source, s.Exceeded, s.part = SourceStore, answer.first != 0, whole
 		s.setRemaining(answer.remaining)
-		s.RetryAfter, s.ResetAfter, s.charged = answer.retryAfter, answer.resetAfter, s.Cost
+		s.RetryAfter, s.ResetAfter, s.account = answer.retryAfter, answer.resetAfter, p.account
 		if s.isZero() { // no reset brings it a token
 			s.ResetAfter = 0
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 	"github.com/cellserver/cellserver/limiter/internal/undecided"
@@ -69,6 +70,11 @@ func (r reply) windowEnd(rule rule, asked time.Duration) time.Duration {
 		return asked + rule.Period()
 	}
 	return asked + r.windowLeft(rule) - r.unit
+}
+
+// period is that of the tokens which a call made at asked has taken.
+func (r reply) period(rule rule, asked time.Duration) account.Period {
+	return account.Period{At: asked, WindowEnd: r.windowEnd(rule, asked)}
 }
 
 // windowLeft returns the time until the current window ends, rounded up. It is not above 0 if the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -228,19 +229,13 @@ func (r *request) askLocal() {
 	for j, i := range r.inLocal {
 		s, g := &r.Limits[i], &r.decisions[j]
 		s.setLocal(g)
-		if !r.decisions[decisive].Limited {
-			s.charged = s.Cost
+		taken := s.Cost
+		if r.decisions[decisive].Limited {
+			taken = 0
 		}
-		if s.Algorithm != GCRA {
-			s.windowEnd = r.localWindowEnd(s, now)
-		}
+		s.account.Record(account.Local, taken, account.Period{At: now})
 	}
 	r.consider(r.inLocal[decisive])
-}
-
-// localWindowEnd returns the end of the window that a charge in process at now goes to.
-func (l *Limiter) localWindowEnd(s *Status, now time.Duration) time.Duration {
-	return time.Duration(s.storeRule(whole).WindowEndAt(l.unixNanos(now)) - l.unixNanos(0))
 }
 
 func (s *Status) setLocal(g *gcra.Decision) {
@@ -263,23 +258,23 @@ func (r *request) refund() {
 	var refunds *sync.WaitGroup
 	for i := range r.Limits {
 		s, it := &r.Limits[i], &r.items[i]
-		if s.charged == 0 {
+		if s.account.Tokens() == 0 {
 			continue
 		}
-		s.charged, s.Remaining = 0, min(s.Remaining+s.Cost, s.Burst)
-		if s.Source == SourceLease && it.lease.Undo(it.spent, s.Cost) {
+		c := s.account.Cancel()
+		s.Remaining = min(s.Remaining+s.Cost, s.Burst)
+		if s.account.State() == account.Leased && it.lease.Undo(it.spent, s.Cost) {
 			continue
 		}
-		if s.Source == SourceLocal {
-			_ = r.debitLocal(s, -s.Cost) // it has just taken them under this rule
+		if c.Send == 0 {
+			_ = r.perform(c, rulePayee{l: r.Limiter, s: s}) // it has just taken them under this rule
 			continue
 		}
 		if refunds == nil {
 			refunds = new(sync.WaitGroup)
 		}
-		l, windowEnd := r.Limiter, s.windowEnd
-		c := charge{Name: s.Name, Key: string(it.key), Rule: it.rule, Tokens: -s.Cost}
-		refunds.Go(func() { _, _ = l.correct(c, windowEnd, l.now()+l.longTimeout()) }) // kept if it fails
+		l, status := r.Limiter, *s                                                                // the refund may outlast the call
+		refunds.Go(func() { _ = l.perform(c, rulePayee{l, &status, l.now() + l.longTimeout()}) }) // kept if it fails
 	}
 	if refunds == nil {
 		return

@@ -75,7 +75,6 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 	defer call.Release()
 	s.startCall(call)
 	integers, err := s.remote.wait(ctx, call, s.deadline(), store.PolicyIntegers)
-	s.noteAsked(outbox.LateReplyTo(call, s.start), false)
 	switch {
 	case ttl == 0:
 	case err == nil && integers[0] == statusAllowed:
@@ -88,6 +87,7 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 		s.state = unsent
 	}
 	if err != nil {
+		s.recordFailure(outbox.DoubtAbout(call, s.start))
 		return policyError(err)
 	}
 	if policy := policyWithPlaces(call.Limits()); policy != "" && !s.acquiring {
@@ -99,7 +99,6 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 		s.state = unsent
 		return err
 	}
-	s.noteAsked(nil, true)
 	if s.readPolicyReply(call, integers); s.state == open {
 		s.lease = leaseOf(call.Limits())
 		s.takePlacesLocally() // if the Limiter is closed, Reserve notices that too
@@ -143,7 +142,7 @@ func (s *step) undo() error {
 		s.refund() // which returns tokens to their lease
 	}
 	for i := range s.Limits {
-		if lim := &s.Limits[i]; lim.Source.Counted() && (lim.charged > 0 || lim.Algorithm == Concurrency) {
+		if lim := &s.Limits[i]; lim.Source.Counted() && (lim.account.Tokens() > 0 || lim.Algorithm == Concurrency) {
 			lim.Remaining = min(lim.Remaining+lim.Cost, lim.Burst)
 		}
 	}
@@ -201,9 +200,6 @@ func (s *step) settleByTicket(costs []int64) error {
 		// A rule that only a later version can read has no period, and no count in process.
 		lim := &s.Limits[i]
 		storeFailed := err != nil && lim.shortestPeriod() > 0
-		if storeFailed && lim.Policy != "" && lim.Source == SourceStore {
-			lim.windowEnd = s.localWindowEnd(lim, s.start)
-		}
 		errs = append(errs, s.settleLocally(lim, costAt(costs, lim.position), storeFailed))
 	}
 	return errors.Join(errs...)
@@ -214,8 +210,9 @@ func (s *step) settlementAt(costs []int64) *settlement {
 	for i := range s.rules {
 		lim := &s.Limits[i]
 		t := &triples[s.tripleAt(lim.position)]
-		if t.Tokens = costAt(costs, lim.position); t.Rule.Window {
-			t.SendBy = lim.windowEnd
+		t.Tokens = costAt(costs, lim.position)
+		if t.Rule.Window && lim.Source.Counted() {
+			t.SendBy = s.windowEnd(lim, lim.account.Period())
 		}
 	}
 	for i := range s.policies {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -127,10 +128,10 @@ func (r *request) receive(ctx context.Context, index int) error {
 	}
 	integers, err := r.remote.wait(ctx, g.call, r.deadline(), header+g.size*replyIntegers)
 	if err != nil {
-		late := outbox.LateReplyTo(g.call, r.start)
+		doubt := outbox.DoubtAbout(g.call, r.start)
 		for i := range r.items {
 			if r.items[i].group == index {
-				r.Limits[i].debt.Late = late
+				r.Limits[i].account.RecordFailure(doubt)
 			}
 		}
 		return err
@@ -147,9 +148,9 @@ func (r *request) receive(ctx context.Context, index int) error {
 		s := &r.Limits[i]
 		s.Source, s.Exceeded = SourceStore, answer.first != 0 || refused && n == decisive
 		s.setRemaining(answer.remaining)
-		s.ResetAfter, s.windowEnd = answer.resetAfter, answer.windowEnd(r.items[i].rule, r.start)
+		s.ResetAfter = answer.resetAfter
 		if !refused {
-			s.charged = s.Cost
+			s.account.Record(account.InStore, s.Cost, answer.period(r.items[i].rule, r.start))
 		}
 		if s.Exceeded {
 			if n == decisive && g.size > 1 && integers[2] > 0 {

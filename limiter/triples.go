@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -77,10 +78,10 @@ func (r *request) readRules(limits []store.PolicyLimit, decisive *store.PolicyLi
 		answer, need := parseReply(limit.Figures[:], time.Millisecond), int64(0)
 		s.Source, s.Exceeded = SourceStore, answer.first != 0
 		s.setRemaining(answer.remaining)
-		s.RetryAfter, s.ResetAfter, s.windowEnd = answer.retryAfter, answer.resetAfter, answer.windowEnd(it.rule, r.start)
+		s.RetryAfter, s.ResetAfter = answer.retryAfter, answer.resetAfter
 		if checking {
 			if need = s.Cost; allowed {
-				s.charged = s.Cost
+				s.account.Record(account.InStore, s.Cost, answer.period(it.rule, r.start))
 			} else if s.Exceeded {
 				r.rememberRefusal(i, answer)
 			}

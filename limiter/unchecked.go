@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/limiter/internal/account"
 )
 
 // This file has the limits whose verdict needs no count: those of 0, and unlimited ones.
@@ -42,8 +43,8 @@ func (r *request) countUnlimited() {
 		case s.Policy == "":
 			r.Err = cmp.Or(r.Err, r.settle(s, s.Cost, r.now()+r.config.Timeout))
 		default: // a Fallback
-			s.charged, s.windowEnd = s.Cost, r.localWindowEnd(s, r.now())
-			r.Err = cmp.Or(r.Err, r.debitLocal(s, s.Cost))
+			s.account.Record(account.Local, 0, account.Period{})
+			r.Err = cmp.Or(r.Err, r.settleLocally(s, s.Cost, false))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/turns"
 )
@@ -49,7 +50,8 @@ func (l *Limiter) takeTurn(ctx context.Context, lim Limit, began time.Time, expe
 	case err != nil:
 		s.Exceeded, s.RetryAfter, r.Err = true, max(time.Millisecond, roundUp(time.Until(expected))), err
 	case outcome != turns.Decided:
-		s.Exceeded, s.charged = false, s.Cost
+		s.Exceeded = false
+		s.account.Record(l.counterOf(s), s.Cost, account.Period{At: r.start})
 	case s.Source == SourceNone:
 		return r.Decision, elapsed, nil
 	}
@@ -90,7 +92,7 @@ func (r *request) bookInStore(ctx context.Context, maxWait time.Duration, sent f
 	sent()
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
 	if err != nil {
-		s.debt.Late = outbox.LateReplyTo(call, r.start)
+		s.account.RecordFailure(outbox.DoubtAbout(call, r.start))
 		return false, 0, err
 	}
 	wait = time.Duration(min(max(integers[1], 0), 2*maxRefill.Milliseconds())) * time.Millisecond

@@ -115,7 +115,8 @@ var cellserver = house{
 		"limiter/internal/local": {row: 3, only: []string{"engine", "gcra", "keyspace", "internal/limitstate"}},
 		"limiter/internal/store": {row: 3, only: []string{"internal/slot", "internal/storeconn"}},
 
-		"limiter/internal/outbox":       {row: 4, only: []string{"gcra", "internal/keyrule", "limiter/internal/store"}},
+		"limiter/internal/outbox":       {row: 4, only: []string{"gcra", "internal/keyrule", "limiter/internal/store", "limiter/internal/account"}},
+		"limiter/internal/account":      {row: 0},
 		"limiter/internal/policymemory": {row: 3, only: []string{"limiter/internal/lastanswer"}},
 		"limiter/internal/undecided":    {row: 4, only: []string{"limiter/internal/store"}},
 		"limiter/internal/lastanswer":   {row: 2},

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
@@ -101,7 +102,7 @@ func (s *Settlement) start(o *Outbox, admission store.Admission, read Reader) (a
 		case err == nil:
 			read(call, integers)
 		case errors.Is(err, store.ErrUnsupported) && !s.HasID && !s.inDoubt:
-			s.keepAsCharges(o, notTaken) // such a store has rejected a reservation that it did not confirm
+			s.keepAsCharges(o, account.NotTaken) // such a store has rejected a reservation that it did not confirm
 		case !call.Written() || !store.Permanent(err):
 			if call.Unanswered() && !s.HasID {
 				s.inDoubt, s.SendBy = true, min(s.SendBy, sent+ResendTime)
@@ -141,14 +142,14 @@ func (s *Settlement) leaveOutUnknown(o *Outbox, err error) bool {
 
 // keepAsCharges books the costs without the ticket. unconfirmed says what has become of estimates that
 // the store has not confirmed.
-func (s *Settlement) keepAsCharges(o *Outbox, unconfirmed verdict) {
+func (s *Settlement) keepAsCharges(o *Outbox, unconfirmed account.Verdict) {
 	v := unconfirmed
 	if s.Confirmed {
-		v = taken
+		v = account.Taken
 	}
 	for _, t := range s.Triples {
 		owed, doubtful := t.Charge, t.Charge
-		owed.Tokens, doubtful.Tokens = v.split(t.Estimate, t.Tokens)
+		owed.Tokens, doubtful.Tokens = v.Split(t.Estimate, t.Tokens)
 		if owed.Tokens >= 0 {
 			owed.At, owed.SendBy = s.EndedAt, 0
 		}
@@ -168,7 +169,7 @@ func (s *Settlement) prune(o *Outbox) (report func(), remains bool) {
 	case s.HasID:
 		return func() { s.drop(o, errExpired) }, false
 	}
-	return func() { s.keepAsCharges(o, inDoubt) }, false
+	return func() { s.keepAsCharges(o, account.Unknown) }, false
 }
 
 func (s *Settlement) probe(o *Outbox) *store.Call {
