@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +15,8 @@ import (
 
 // Callers use every feature at once while the cluster stalls, loses connections and moves its
 // masters, and the Limiter is closed under them. No call takes longer than a timeout for each slot
-// and one for its refunds, and none that must fail closed is allowed without the store's tokens.
+// and one for its refunds, counted anew if its connection is closed. None that must fail closed is
+// allowed without the store's tokens.
 func TestCallsAmidFaults(t *testing.T) {
 	const timeout = 5 * time.Millisecond
 	rules := []Limit{
@@ -29,6 +31,7 @@ func TestCallsAmidFaults(t *testing.T) {
 			f.latency = 200 * time.Microsecond
 			l, _ := f.limiter(t, Config{Timeout: timeout, MaxPending: 100})
 			var callers sync.WaitGroup
+			var lastCut atomic.Int64
 			for caller := range uint64(12) {
 				callers.Go(func() {
 					random := rand.New(rand.NewPCG(seed, caller))
@@ -39,7 +42,8 @@ func TestCallsAmidFaults(t *testing.T) {
 						}
 						ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(30_000))*time.Microsecond)
 						start := time.Now()
-						if d = l.Allow(ctx, limits...); time.Since(start) > time.Duration(2*len(limits)-1)*timeout {
+						d = l.Allow(ctx, limits...)
+						if min(time.Since(start), time.Since(time.Unix(0, lastCut.Load()))) > time.Duration(2*len(limits)-1)*timeout {
 							t.Errorf("seed %d: %s took %v", seed, summary(d), time.Since(start))
 						}
 						for _, s := range d.Limits {
@@ -65,6 +69,7 @@ func TestCallsAmidFaults(t *testing.T) {
 				case 0:
 					f.stop(f.masters[master])
 				case 1:
+					lastCut.Store(time.Now().UnixNano())
 					f.set(f.cutConnections)
 				case 2:
 					f.set(func() { f.masters[master] = fmt.Sprint("n", random.IntN(1000), ":1") })

@@ -35,7 +35,8 @@ type Config struct {
 	// that is FailClosed. A call that waits has [Limiter.Wait]'s default.
 	//
 	// The time that this process takes to send a command and to read its reply does not count, up to
-	// a second. So a process that is short of CPU keeps using the store.
+	// a second. So a process that is short of CPU keeps using the store. If the store closes a
+	// connection, calls may wait for the longest of the timeouts, counted from then.
 	Timeout time.Duration
 
 	// PolicyTimeout extends Timeout for a call with a Policy, a reservation and a charge with an ID. A
