@@ -132,7 +132,7 @@ func (w workload) run(t *testing.T, limit LimitOrPolicy) {
 	used := float64(busy.Load()) / float64(inMs(w.ForMs)) / float64(w.Places)
 	share, commands := float64(slices.Min(jobs)*len(jobs))/float64(total.Load()), float64(len(f.received()))/float64(total.Load())
 	if t.Logf("busy %.3f, smallest share %.2f, %.1f commands a job", used, share, commands); used < w.MinBusy || used > 1 || share < 0.5 || commands > w.MaxCommands {
-		t.Fail()
+		t.Errorf("jobs by worker: %v", jobs)
 	}
 }
 

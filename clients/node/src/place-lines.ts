@@ -15,7 +15,7 @@ const MAX_POLL_MS = 5000
 /** Those of a process that has no place. */
 const POLLS_PER_JOB = 12
 /** Makes polls rarer while a line does not move. */
-const POLLS_PER_WAIT = 32
+const POLLS_PER_WAIT = 256
 /** Those of the first in line before its deadline, whatever the pauses. */
 const MIN_TRIES = 4
 /** A yield lasts for a job's time divided by this. */

@@ -14,9 +14,9 @@ const (
 	// The pause between polls has these bounds, and then varies by a quarter.
 	minPoll, maxPoll = 5 * time.Millisecond, 5 * time.Second
 
-	pollsPerJob  = 12 // of a process that has no place
-	pollsPerWait = 32 // so polls get rarer while a line does not move
-	minTries     = 4  // of the first in line before its deadline, whatever the pauses
+	pollsPerJob  = 12  // of a process that has no place
+	pollsPerWait = 256 // so polls get rarer while a line does not move, but not within many yields
+	minTries     = 4   // of the first in line before its deadline, whatever the pauses
 
 	yieldDivisor = 8 // of a job's time
 	maxYield     = maxPoll * 5 / 4

@@ -30,3 +30,14 @@ func TestPlaceFreedDuringARefusalIsAskedForAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// Otherwise, each yield that a process loses to another would lower its chance of the next.
+func TestProcessThatHasLostTenYieldsStillSeesTheNext(t *testing.T) {
+	const job = time.Second
+	now := time.Now()
+	l := line{jobTime: job, movedAt: now.Add(-20 * job)}
+	l.noteFree(0, now)
+	if pause := l.pollAt.Sub(now); pause >= job/yieldDivisor {
+		t.Errorf("it polls after %v", pause)
+	}
+}

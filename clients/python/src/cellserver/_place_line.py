@@ -21,7 +21,7 @@ _MIN_POLL = 0.005
 _MAX_POLL = 5.0
 
 _POLLS_PER_JOB = 12  # of a process that has no place
-_POLLS_PER_WAIT = 32  # so polls get rarer while a line does not move
+_POLLS_PER_WAIT = 256  # so polls get rarer while a line does not move, but not within many yields
 _MIN_TRIES = 4  # of the first in line before its deadline, whatever the pauses
 
 _YIELD_DIVISOR = 8  # of a job's time
