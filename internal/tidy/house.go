@@ -68,7 +68,7 @@ var cellserver = house{
 		"server/internal/sockmem":    {row: 4, only: ofServer},
 		"server/internal/network":    {row: 4, only: ofServer},
 
-		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction", "internal/policykey"}},
+		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction", "internal/policykey", "internal/spinlock"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp", "internal/eviction", "internal/revision"}},
 		"script":      {row: 2, only: []string{"resp"}},
@@ -89,6 +89,7 @@ var cellserver = house{
 		"internal/boottime":   {row: 0, clock: "is the clock of leases"},
 		"internal/keyindex":   {row: 1, only: []string{"internal/prefetch"}, pure: true},
 		"internal/eviction":   {row: 0, pure: true},
+		"internal/spinlock":   {row: 0, clock: "bounds how long a waiter is overtaken"},
 		"internal/revision":   {row: 0, pure: true},
 		"internal/lifecycle":  {row: 0, pure: true},
 		"internal/staging":    {row: 1, only: []string{"internal/slab", "internal/eviction"}, pure: true},
