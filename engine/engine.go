@@ -42,7 +42,7 @@ type Engine struct {
 	watches   *watches // a sink while keys are watched; nil: none is
 	reclaimed func(db int, key []byte)
 	refused   func(db int, key []byte)
-	preload   keyspace.Preload
+	preload   *keyspace.Preload
 	sampler   sampler
 	decisions []gcra.Decision // of the last call of several limits
 	recorder  Effects         // the sink that Record attached
@@ -110,7 +110,7 @@ func (s Stats) Since(earlier Stats) Stats {
 
 // New returns an empty engine. The engines of one server must have the same hasher, since the hash chooses the shard.
 func New(hasher keyspace.Hasher) *Engine {
-	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}, text: []byte{}}
+	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}, text: []byte{}, preload: new(keyspace.Preload)}
 	for db := range e.databases {
 		e.databases[db] = keyspace.New(hasher.Sum)
 	}
@@ -143,6 +143,13 @@ func (e *Engine) Announce(key *Key) {
 	if e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes) { // mayBeString is too large to inline
 		e.besideStrings = append(e.besideStrings, *key)
 	}
+}
+
+// SwapPreload has Announce use other memory, and returns what it has used so far. A caller that shares the
+// engine with other cores brings its own, which is in its cache. No run of Announce may be under way.
+func (e *Engine) SwapPreload(memory *keyspace.Preload) (former *keyspace.Preload) {
+	former, e.preload = e.preload, memory
+	return former
 }
 
 // Preload ends a run of Announce.

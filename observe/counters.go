@@ -11,7 +11,7 @@ type Activity struct {
 	InputBytes, OutputBytes uint64
 	SweepNanos              int64  // spent on sweeps for dead keys
 	SweepsCutShort          uint64 // sweeps that reached their limit with more to do
-	Borrowed, Sent          uint64 // calls on another loop's shard: done here on the borrowed shard, or by that loop
+	Borrowed, Sent          uint64 // calls on another loop's shard: the server does all of them itself, and sends none
 }
 
 func (a *Activity) add(other *Activity) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/process"
 )
 
 // This file takes in the connections that package netio accepts, and passes on to the loops and the log what netio reports.
@@ -64,7 +65,7 @@ func (s *Server) newConn(t netio.Transport) *conn {
 		return nil
 	}
 	chosen := s.loops[0]
-	for _, l := range s.loops[1:] {
+	for _, l := range s.loops[1:process.LoopsForClients(len(s.loops))] {
 		if l.connections.Load() < chosen.connections.Load() {
 			chosen = l
 		}

@@ -47,8 +47,20 @@ type call struct {
 	quantity int64
 	err      error // what was wrong with the arguments: the reply
 
-	reply []byte // the reply, if it could not go straight to the connection's output
+	// A staged reply is these bytes, and then what is unwritten.
+	reply     []byte
+	unwritten unwritten
+	decision  gcra.Decision
 }
+
+// unwritten is the part of a staged reply that is not text yet.
+type unwritten uint8
+
+const (
+	nothingUnwritten unwritten = iota
+	unwrittenDecision
+	unwrittenCheck
+)
 
 // An entry is what a batch records about a connection that has its turn: the input that is left for later.
 type entry struct {
@@ -58,16 +70,16 @@ type entry struct {
 }
 
 // A batch is the unit of a loop's work: the commands of many connections are parsed together, then executed, then answered.
-// While other loops still have some of its calls, the batch is in flight and its connections are left alone.
+// Until then its connections are left alone.
 type batch struct {
 	calls       []call
 	entries     []entry
 	input       []byte
 	used        int // input[:used] is in use
 	words       [][]byte
-	parcels     []*parcel        // by shard; the calls for it
-	staged      bool             // replies are collected in the calls, since they arrive out of order
-	outstanding int              // parcels sent but not yet returned
+	byShard     [][]*call        // while they are executed
+	shards      []int            // that have calls
+	staged      bool             // replies are collected in the calls
 	furtherKeys int              // beyond the first, over all calls
 	requests    []engine.Request // of the calls that have several limits
 	checks      policycmd.Batch  // of the calls on policies
@@ -79,10 +91,10 @@ type batch struct {
 	position    shard.Position   // the log must be safe up to here before the replies leave, and perhaps replicas must have the stream
 	isFollowed  bool             // by another in the same pass, with which it may share a write to the AOF
 	hasDecided  bool             // it has had calls, a script, a transaction or any write
-	hasChanges  bool             // some calls are changes: see changes.go
-	changes     []changeReply    // to those, and to transactions and scripts that have made any
+	changes     []changeReply    // to changes, also by transactions and scripts: see changes.go
 	parkedNs    int64            // when the batch began to wait for replicas
 
+	preload      keyspace.Preload
 	transactions []shortTransaction
 
 	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
@@ -93,7 +105,7 @@ func newBatch(shards int) *batch {
 	b := &batch{
 		calls:   make([]call, 0, batchCalls),
 		input:   make([]byte, inputBytes),
-		parcels: make([]*parcel, shards),
+		byShard: make([][]*call, shards),
 	}
 	for i := range b.shortLimits {
 		b.shortLimits[i].TakesPeriodName = true
@@ -144,7 +156,7 @@ func (b *batch) reset() {
 	b.used, b.furtherKeys, b.spent, b.position = 0, 0, 0, shard.Position{}
 	b.staged, b.looks, b.asking = false, false, nil
 	b.ownWords, b.isFollowed = false, false
-	b.hasDecided, b.hasChanges, b.changes = false, false, nil
+	b.hasDecided, b.changes = false, nil
 	b.transactions = b.transactions[:0]
 }
 
@@ -158,12 +170,19 @@ func (b *batch) callsAtOnce() int {
 	return max(1, keyspace.PreloadKeys*len(b.calls)/(len(b.calls)+b.furtherKeys))
 }
 
-// A parcel carries the calls of one batch to another shard and back.
-type parcel struct {
-	envelope
-	origin   *loop
-	batch    *batch
-	calls    []*call
-	spent    time.Duration  // on executing the calls
-	position shard.Position // after them
+// sortByShard fills byShard, and returns the shards that have calls. With several shards, the calls are
+// executed out of order, so their replies are staged.
+func (b *batch) sortByShard() (shards []int) {
+	b.staged = b.staged || len(b.byShard) > 1
+	for i := range b.calls {
+		c := &b.calls[i]
+		b.byShard[c.shard] = append(b.byShard[c.shard], c)
+	}
+	b.shards = b.shards[:0]
+	for i, calls := range b.byShard {
+		if len(calls) > 0 {
+			b.shards = append(b.shards, i)
+		}
+	}
+	return b.shards
 }

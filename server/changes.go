@@ -71,29 +71,13 @@ type changeReply struct {
 func (h handler) staged() handler {
 	parse := h.parse
 	h.parse = func(s *Server, b *batch, c *call) error {
-		b.staged, b.hasChanges = true, true
+		b.staged = true
 		if parse == nil {
 			return nil
 		}
 		return parse(s, b, c)
 	}
 	return h
-}
-
-// appendReplies gives the connections the staged replies of a batch, and notes those to changes. A
-// change that has got an error has done nothing.
-func (b *batch) appendReplies() {
-	for i := range b.calls {
-		c := &b.calls[i]
-		if c.mute {
-			continue
-		}
-		start := len(c.conn.out)
-		c.conn.out = append(c.conn.out, c.reply...)
-		if c.err == nil && c.command.isChange(false) && c.reply[0] != '-' {
-			b.changes = append(b.changes, changeReply{c.conn, start, len(c.conn.out)})
-		}
-	}
 }
 
 // persistChanges replaces the batch's replies to changes with an error, unless the AOF has everything

@@ -8,7 +8,7 @@
 // # Loops and shards
 //
 // The keyspace is cut into shards by the top bits of a key's hash. Each shard has one [loop], which runs on one thread,
-// owns the shard's engine and some of the connections, and works in passes:
+// looks after that shard, owns some of the connections, and works in passes:
 //
 //	deliver messages -> read every ready connection once -> parse -> execute -> write replies -> sweep -> wait
 //
@@ -22,11 +22,9 @@
 //
 // # One writer
 //
-// Only one goroutine uses a shard at any moment; package shard explains how it changes hands. A call on another loop's shard is
-// executed in place while that loop waits in its poller: one compare-and-swap borrows the shard, one store gives it back, and no
-// thread is woken. If that loop is running, the batch's calls for it travel to its inbox as one parcel, and come back the same way.
-// Until all parcels are back the batch's connections are left alone, so the commands of a connection are executed and answered in
-// order.
+// Only one goroutine uses a shard at any moment; package shard has the rules. A loop decides all calls of its own connections. It
+// sorts a batch by shard, and locks one shard at a time, only to decide. It reads, parses, formats the usual replies and writes
+// without a lock, so loops seldom meet. A connection's calls on one shard are executed in order, and all are answered in order.
 //
 // A command over several shards (DEL of many keys, RENAME, DBSIZE) takes the shards it needs and runs as one step, which is how it
 // stays as atomic as in Redis (loop.exclusively). Sending a part to each shard and adding up the answers would be cheaper, but other

@@ -9,8 +9,7 @@ import (
 	"github.com/cellserver/cellserver/shard"
 )
 
-// This file executes batches. Calls on another loop's shard are executed by that loop, or by this one if the other lends its
-// shard.
+// This file executes batches. A loop decides all its calls itself, and locks each shard only for that.
 
 func (l *loop) takeBatch() *batch {
 	if n := len(l.batches); n > 0 {
@@ -23,8 +22,7 @@ func (l *loop) takeBatch() *batch {
 	return b
 }
 
-// execute runs the calls of a batch. Those for other shards go first, so that they are already on their way while the loop
-// decides its own.
+// execute runs the calls of a batch, and answers them.
 func (l *loop) execute(b *batch) {
 	b.position, l.stepped = l.stepped, shard.Position{}
 	b.hasDecided = b.hasDecided || len(b.calls) > 0 || b.position != shard.Position{}
@@ -38,43 +36,81 @@ func (l *loop) execute(b *batch) {
 			b.calls[i].refuseWrite()
 		}
 	}
-	if len(b.parcels) > 1 {
-		l.dispatch(b)
-	}
-	l.shard.Engine().Advance(l.now)
-	if b.replicatesAtOnce() {
-		l.shard.AtOnce()
-	}
-	for calls := range slices.Chunk(b.calls, b.callsAtOnce()) {
-		l.executeOwn(b, calls)
-	}
-	b.position.Include(l.shard.HandOver(l.now))
+	l.executeOnShards(b)
 	b.spent += l.server.clock.Uptime() - started
-	if b.outstanding == 0 {
-		l.finish(b)
-	} else {
-		b.isFollowed = false // it ends when its calls are back, which may be after the pass
-	}
+	l.finish(b)
 }
 
-// refuseWrite refuses a call that would change keys. The gates have let it pass, but then the server has become a replica. So whoever
-// uses a shard looks once more: the server's part does not change meanwhile.
+// refuseWrite refuses a call that would change keys. The gates have let it pass, but then the server has become a replica. So the loop
+// looks once more: the server's part does not change until it next steps aside.
 func (c *call) refuseWrite() {
 	if c.command != nil && c.command.Has(command.Write) && c.err == nil {
 		c.err = errReadOnly
 	}
 }
 
-// executeOwn executes the calls that are on the loop's own shard.
-func (l *loop) executeOwn(b *batch, calls []call) {
-	e := l.shard.Engine()
-	again := b.mustJudgeAgain(l.server)
-	for i := range calls {
-		if again && calls[i].shard == l.index {
-			b.judgeAgain(l.server, &calls[i])
+// executeOnShards goes round the shards that the batch has calls for, with one lock at a time. It passes
+// over those that are locked, and waits only when all that remain are.
+func (l *loop) executeOnShards(b *batch) {
+	s, left := l.server, b.sortByShard()
+	lacksRoom := s.isNearLimit(s.config())
+	for len(left) > 0 {
+		at := slices.IndexFunc(left, func(i int) bool { return s.shards.At(i).TryLock() })
+		if at < 0 {
+			at = 0
+			l.published.ShardWaits.Add(1)
+			s.shards.At(left[at]).Lock()
 		}
-		switch c := &calls[i]; {
-		case c.shard != l.index:
+		i := left[at]
+		if i != l.index {
+			l.tally.Borrowed += uint64(len(b.byShard[i]))
+			if lacksRoom { // beginBatch has made room in the loop's own
+				s.makeRoom(s.loops[i], l.now)
+			}
+		}
+		l.executeOn(i, b)
+		s.shards.At(i).Unlock()
+		b.byShard[i] = b.byShard[i][:0]
+		left[at], left = left[0], left[1:]
+	}
+}
+
+// executeOn executes a batch's calls on one shard, which the loop has locked.
+func (l *loop) executeOn(index int, b *batch) {
+	on := l.server.shards.At(index)
+	e := on.Engine()
+	e.Advance(l.now)
+	defer e.SwapPreload(e.SwapPreload(&b.preload))
+	if b.replicatesAtOnce() {
+		on.AtOnce()
+	}
+	for all, atOnce := b.byShard[index], b.callsAtOnce(); len(all) > 0; {
+		calls := all[:min(atOnce, len(all))]
+		all = all[len(calls):]
+		l.preload(index, b, calls)
+		for _, c := range calls {
+			switch {
+			case b.staged:
+				l.stage(c, e)
+			case c.mute:
+				l.apply(c, e, c.conn.version, nil)
+			default:
+				c.conn.out = l.apply(c, e, c.conn.version, c.conn.out)
+			}
+		}
+	}
+	b.position.Include(on.HandOver(l.now))
+	l.server.loops[index].publishShard(l.now)
+}
+
+// preload has the memory of some calls on one shard fetched at once.
+func (l *loop) preload(index int, b *batch, calls []*call) {
+	e, again := l.server.shards.At(index).Engine(), b.mustJudgeAgain(l.server)
+	for _, c := range calls {
+		if again {
+			b.judgeAgain(l.server, c)
+		}
+		switch {
 		case c.check != nil:
 			l.server.policies.Announce(c.check)
 		case c.several == nil:
@@ -84,116 +120,47 @@ func (l *loop) executeOwn(b *batch, calls []call) {
 		}
 	}
 	e.Preload()
-	l.server.policies.Preload(l.index)
-	for i := range calls {
-		c := &calls[i]
-		switch {
-		case c.shard != l.index:
-		case b.staged:
-			c.reply = l.apply(c, e, c.conn.version, c.freshReply())
-		case c.mute:
-			l.apply(c, e, c.conn.version, nil)
-		default:
-			c.conn.out = l.apply(c, e, c.conn.version, c.conn.out)
-		}
+	l.server.policies.Preload(index)
+}
+
+// stage executes a call whose reply appendReplies will write. A decision becomes text only there, when the
+// shard is free again.
+func (l *loop) stage(c *call, e *engine.Engine) {
+	c.reply, c.unwritten = c.freshReply(), nothingUnwritten
+	switch {
+	case c.err != nil:
+	case c.command.decide != nil:
+		c.err, c.unwritten = c.command.decide(e, &c.key, &c.limit, c.quantity, &c.decision), unwrittenDecision
+	case c.command == l.server.short[shortCheck] && c.check != nil && l.server.policies.IsPlain(c.check):
+		c.err, c.unwritten = l.server.policies.DecidePlain(c.check), unwrittenCheck
+	}
+	if c.err != nil || c.unwritten == nothingUnwritten {
+		c.reply, c.unwritten = l.apply(c, e, c.conn.version, c.reply), nothingUnwritten
 	}
 }
 
-// dispatch gets the calls for other shards executed: in place if the shard's loop is waiting and lends it, otherwise by sending
-// them to that loop.
-func (l *loop) dispatch(b *batch) {
+// appendReplies gives the connections the staged replies of a batch, and notes those to changes. A
+// change that has got an error has done nothing.
+func (b *batch) appendReplies() {
 	for i := range b.calls {
-		if c := &b.calls[i]; c.shard != l.index {
-			p := l.parcelFor(b, c.shard)
-			p.calls = append(p.calls, c)
-			b.staged = true
-		}
-	}
-	for i, p := range b.parcels {
-		if p == nil || len(p.calls) == 0 {
+		c := &b.calls[i]
+		if c.mute {
 			continue
 		}
-		target := l.server.loops[i]
-		if target.shard.Borrow() {
-			l.executeParcel(p, target)
-			target.shard.GiveBack()
-			b.position.Include(p.position)
-			l.tally.Borrowed += uint64(len(p.calls))
-			p.calls = p.calls[:0]
-		} else {
-			b.outstanding++
-			l.tally.Sent += uint64(len(p.calls))
-			target.post(&p.envelope)
+		out := c.conn.out
+		if len(c.reply) > 0 {
+			out = append(out, c.reply...)
 		}
-	}
-}
-
-// parcelFor returns the batch's parcel for a shard.
-func (l *loop) parcelFor(b *batch, shard int) *parcel {
-	if b.parcels[shard] == nil {
-		p := &parcel{origin: l, batch: b}
-		p.OnShard = true
-		p.Deliver = p.arrive
-		b.parcels[shard] = p
-	}
-	return b.parcels[shard]
-}
-
-// arrive handles the parcel's delivery. At the shard's loop, it executes the calls and sends the parcel back; back home, it
-// finishes the batch if this was the last parcel outstanding.
-func (p *parcel) arrive(l *loop) {
-	if l != p.origin {
-		started := l.readClock()
-		if l.server.refusesWrites() {
-			for _, c := range p.calls {
-				c.refuseWrite()
-			}
+		switch d := &c.decision; {
+		case c.unwritten == unwrittenDecision:
+			out = resp.AppendThrottle(out, d.Limited, d.Limit, d.Remaining, d.RetryAfter, d.ResetAfter)
+		case c.unwritten == unwrittenCheck:
+			out = c.check.AppendPlainReply(out)
+		case c.err == nil && c.command.isChange(false) && c.reply[0] != '-':
+			b.changes = append(b.changes, changeReply{c.conn, len(c.conn.out), len(out)})
 		}
-		l.executeParcel(p, l)
-		p.spent = l.server.clock.Uptime() - started
-		p.origin.post(&p.envelope)
-		return
+		c.conn.out = out
 	}
-	p.calls = p.calls[:0]
-	p.batch.spent += p.spent
-	p.batch.position.Include(p.position)
-	p.batch.outstanding--
-	if p.batch.outstanding == 0 {
-		l.finish(p.batch)
-	}
-}
-
-// executeParcel executes a parcel's calls on the shard of another loop, which this loop holds.
-func (l *loop) executeParcel(p *parcel, of *loop) {
-	l.server.makeRoom(of, l.now)
-	e := of.shard.Engine()
-	e.Advance(l.now)
-	if p.batch.replicatesAtOnce() {
-		of.shard.AtOnce()
-	}
-	again := p.batch.mustJudgeAgain(l.server)
-	for calls := range slices.Chunk(p.calls, p.batch.callsAtOnce()) {
-		for _, c := range calls {
-			if again {
-				p.batch.judgeAgain(l.server, c)
-			}
-			switch {
-			case c.check != nil:
-				l.server.policies.Announce(c.check)
-			case c.several == nil:
-				e.Announce(&c.key)
-			default:
-				announceAll(e, c.several)
-			}
-		}
-		e.Preload()
-		l.server.policies.Preload(of.index)
-		for _, c := range calls {
-			c.reply = l.apply(c, e, c.conn.version, c.freshReply())
-		}
-	}
-	p.position = of.shard.HandOver(l.now)
-	of.publishShard(l.now)
 }
 
 // apply executes one call on its shard's engine and appends the reply to dst in the given version of RESP.
@@ -227,15 +194,9 @@ func (l *loop) finish(b *batch) {
 	if len(b.transactions) > 0 {
 		l.finishTransactions(b)
 	}
-	l.publish(!l.refusing)
-	if b.hasChanges {
+	l.publish()
+	if b.staged {
 		b.appendReplies()
-	} else if b.staged {
-		for i := range b.calls {
-			if c := &b.calls[i]; !c.mute {
-				c.conn.out = append(c.conn.out, c.reply...)
-			}
-		}
 	}
 	l.uncommitted = append(l.uncommitted, b)
 	if !b.isFollowed || b.position.Log == 0 || len(l.uncommitted) == batchesPerWrite {

@@ -51,6 +51,7 @@ func runFaults(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	variant := random.IntN(6)
 	c := newTestCluster(t, []int{3, 3, 5}[seed%3], func(c *Config) {
+		c.Shards = []int{2, 8, 3}[(seed+seed/3)%3]
 		switch variant {
 		case 0:
 			c.AppendFsync = "always"

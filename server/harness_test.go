@@ -29,6 +29,7 @@ var heavy = testenv.Heavy()
 func TestMain(m *testing.M) {
 	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
 	boottime.FollowFakeTime()
+	process.CPUs = 1 << 10 // every loop gets clients, as on a large machine
 	testenv.Main(m)
 }
 

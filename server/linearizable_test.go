@@ -131,7 +131,7 @@ func TestSeveralLimitsAreLinearizable(t *testing.T) {
 	if heavy {
 		rounds = 1_000
 	}
-	for _, shards := range []int{2, 3} {
+	for _, shards := range []int{2, 3, 8} {
 		s := startServer(t, func(c *Config) { c.Shards = shards })
 		conns := make([]*client, clients)
 		began, seed := time.Now(), rand.Uint64()

@@ -15,6 +15,10 @@ const lookaheadBytes = 4 << 10
 func (l *loop) preloadScripts(c *conn, data []byte) {
 	data = data[:min(len(data), lookaheadBytes)]
 	parser, shards, e := resp.Parser{Limits: c.parser.Limits}, l.server.shards, l.shard.Engine()
+	if !l.shard.TryLock() {
+		return
+	}
+	defer l.shard.Unlock()
 	defer e.Preload()
 	// The parser unquotes an inline command in place, and goes on after an empty one. It sees neither.
 	for len(data) > 1 && data[0] == '*' && '1' <= data[1] && data[1] <= '9' {

@@ -13,7 +13,7 @@ import (
 	"github.com/cellserver/cellserver/shard"
 )
 
-// A loop owns one shard of the keyspace and the connections assigned to it, and does all the work on them in passes:
+// A loop looks after one shard of the keyspace, owns the connections assigned to it, and does all their work in passes:
 //
 //	deliver messages -> read every ready connection once -> parse -> execute -> write replies -> sweep -> wait
 type loop struct {
@@ -125,7 +125,7 @@ type routine struct {
 	rests         atomic.Bool // waits for longer than a tick: tendShards tends the shard
 }
 
-// A chore does a piece of work and reports whether there is more. It may use the loop's shard.
+// A chore does a piece of work and reports whether there is more. It may call withOwnShard.
 type chore func() (more bool)
 
 // An envelope carries a message to a loop, which delivers it between two batches.

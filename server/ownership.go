@@ -7,9 +7,9 @@ import (
 	"github.com/cellserver/cellserver/shard"
 )
 
-// This file gets a loop access to shards other than its own, by the rules of package shard.
+// This file gets a loop access to shards, by the rules of package shard.
 
-// How a spinning loop waits: for about the time of a borrowed call it retries at once, then it lets other goroutines run, then
+// How a spinning loop waits: for about the time of a short step it retries at once, then it lets other goroutines run, then
 // it leaves the processor to the thread that it is waiting for. If that thread runs a long script, the loop serves its own
 // connections meanwhile.
 const (
@@ -63,7 +63,7 @@ func (l *loop) takeShards(shards []int, step func()) {
 		l.holds[i] = true
 	}
 	before := l.server.logPosition()
-	set.Exclusively(l.shard, shards, l.pause, func() {
+	l.hold(shards, func() {
 		l.readClock()
 		for _, i := range shards {
 			set.At(i).Engine().Advance(l.now)
@@ -79,4 +79,31 @@ func (l *loop) takeShards(shards []int, step func()) {
 	if after := l.server.logPosition(); after != before {
 		l.stepped.Log = after
 	}
+}
+
+// hold runs a step on the shards of l.holds. One over all shards also stops the other loops, so it may use
+// their connections, change the server's state and take long.
+func (l *loop) hold(shards []int, step func()) {
+	set := l.server.shards
+	if len(shards) == set.Count() {
+		set.Exclusively(l.shard, shards, l.pause, step)
+		return
+	}
+	for i, wanted := range l.holds { // in ascending order
+		if wanted {
+			set.At(i).Lock()
+		}
+	}
+	step()
+	for _, i := range shards {
+		set.At(i).Unlock()
+	}
+}
+
+// withOwnShard does the loop's work on the shard that it looks after. It must not be called within a step.
+func (l *loop) withOwnShard(work func()) {
+	l.shard.Lock()
+	work()
+	l.publishShard(l.now)
+	l.shard.Unlock()
 }

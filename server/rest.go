@@ -62,12 +62,14 @@ func (s *Server) tend(l *loop) (hasKeys bool) {
 		if !l.rests.Load() || !l.shard.Borrow() {
 			return true
 		}
+		l.shard.Lock()
 		now := s.clock.Now()
 		l.shard.CountChanges()
 		more = s.sweepResting(l, now)
 		l.shard.HandOver(now) // with the keys that were reclaimed, for this may be the last turn for a while
 		l.publishShard(now)
 		hasKeys = hasEntries(l.shard.Engine())
+		l.shard.Unlock()
 		l.shard.GiveBack() // after each turn: the loop may be waiting for it
 	}
 	return hasKeys

@@ -61,10 +61,15 @@ func (l *loop) sweep() (more bool) {
 		return false
 	}
 	l.sweepNs = l.now
-	l.shard.HandOver(l.now)
 	l.lookAtDisk()
+	l.withOwnShard(func() { more = l.sweepShard() })
+	l.publish()
+	return more
+}
+
+func (l *loop) sweepShard() (more bool) {
+	l.shard.HandOver(l.now)
 	l.shard.CountChanges()
-	defer l.publish(true) // with the results of the sweep
 	if l.server.keepsDead() {
 		return false
 	}
@@ -80,7 +85,7 @@ func (l *loop) sweep() (more bool) {
 // idle reports whether the loop's connections have been quiet lately.
 func (l *loop) idle() bool { return l.now-l.quietNs > int64(netio.IdleAfter) }
 
-// wait blocks until a connection is ready, a message has arrived or it is time to sweep. Other loops may use the shard
+// wait blocks until a connection is ready, a message has arrived or it is time to sweep. A step over all shards may run
 // meanwhile.
 func (l *loop) wait(more bool) {
 	timeout := min(l.patience(), l.confirmLeft())

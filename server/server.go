@@ -126,7 +126,7 @@ func (s *Server) tell(deliver func(l *loop)) {
 // tellOnShard runs a function on every loop, together with its shard.
 func (s *Server) tellOnShard(deliver func(l *loop)) {
 	for _, l := range s.loops {
-		l.post(&envelope{OnShard: true, Deliver: deliver})
+		l.post(&envelope{OnShard: true, Deliver: func(l *loop) { l.withOwnShard(func() { deliver(l) }) }})
 	}
 }
 
@@ -135,7 +135,7 @@ func (s *Server) tellOnShard(deliver func(l *loop)) {
 func (s *Server) onShard(index int, do func(of *shard.Shard, now int64)) error {
 	done := make(chan struct{})
 	s.loops[index].post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		do(l.shard, l.now)
+		l.withOwnShard(func() { do(l.shard, l.now) })
 		close(done)
 	}})
 	select {

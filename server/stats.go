@@ -5,7 +5,6 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
@@ -72,7 +71,7 @@ func (s *Server) noteEvent(event string, spent time.Duration) {
 // book counts calls of a command and their total time.
 func (l *loop) book(cmd *operation, calls int, spent time.Duration) {
 	if l.tally.Full() {
-		l.publish(false)
+		l.publish()
 	}
 	l.tally.Count(cmd.Index, calls, spent, l.server.config().LatencyTracking)
 }
@@ -163,24 +162,20 @@ func (l *loop) logSlowCalls(b *batch, keys int) {
 	}
 }
 
-// publish makes the loop's counters readable for others and, if the loop has its shard, the shard's figures too. It is called
-// once per batch, before the replies leave, so that INFO is never behind what a client already knows.
-func (l *loop) publish(hasShard bool) {
-	var e *engine.Engine
-	if hasShard {
-		e = l.shard.Engine()
-	}
-	l.published.Settle(&l.tally, e, l.now)
-}
+// publish makes the loop's counters readable for others. It is called once per batch, before the replies leave, so that INFO is
+// never behind what a client already knows.
+func (l *loop) publish() { l.published.Settle(&l.tally, l.now) }
 
-// publishShard makes the figures of the loop's shard readable. A loop that has borrowed the shard calls it before returning the
-// shard.
+// publishShard makes the figures of the loop's shard readable. Whoever has used the shard calls it before letting go.
 func (l *loop) publishShard(now int64) { l.published.UpdateShard(l.shard.Engine(), now) }
 
 // publishUpToHere publishes everything that the loop has done before the current command, which is about to read it. Within
 // EXEC and scripts, that includes the earlier commands of the same step.
 func (l *loop) publishUpToHere() {
-	l.publish(l.holds == nil)
+	l.publish()
+	if l.holds == nil {
+		l.withOwnShard(func() {})
+	}
 	for shard, held := range l.holds {
 		if held {
 			l.server.loops[shard].publishShard(l.now)

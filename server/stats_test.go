@@ -104,7 +104,7 @@ func TestBatchTimeIsDividedByKeys(t *testing.T) {
 	measuring.SlowlogLogSlowerThanMicros, measuring.LatencyMonitorThresholdMillis = 50_000, 100
 	l.server.settings.Store(measuring)
 	l.bookBatch(b)
-	l.publish(false)
+	l.publish()
 	for name, want := range map[string]time.Duration{"mget": 90 * time.Millisecond, "cl.throttle": 10 * time.Millisecond} {
 		if got := time.Duration(l.server.stats.Collect().ByCommand[find(name).Index].Nanos); got != want {
 			t.Errorf("%s: %v, want %v", name, got, want)

@@ -85,7 +85,7 @@ func (l *loop) bookTask(c *conn, t *task) {
 		l.server.logSlow(c, redacted(t.command, t.words), t.spent)
 	}
 	l.noteLatency(t.command.Slow(), t.longest)
-	l.publish(true)
+	l.publish()
 }
 
 // countGathered counts a task's gathered output as unsent. It returns false if that is more than the connection may have, which

@@ -38,7 +38,11 @@ func (l *loop) unwatch(c *conn) {
 		if len(watched.list) > 0 {
 			c.charge(-watched.bytes)
 			l.server.loops[shard].post(&envelope{OnShard: true, Deliver: func(l *loop) {
-				l.do(inPieces(watched.list, pieceLength, func(key watchedKey) { l.shard.Engine().Unwatch(key.watch) }))
+				piece := inPieces(watched.list, pieceLength, func(key watchedKey) { l.shard.Engine().Unwatch(key.watch) })
+				l.do(func() (more bool) {
+					l.withOwnShard(func() { more = piece() })
+					return more
+				})
 			}})
 		}
 	}

@@ -7,17 +7,17 @@
 //
 // # Owners, borrowers, takers
 //
-// Each shard has an owner, an event loop that uses it nearly all the time and without a lock. While the owner waits for input
-// it releases the shard, and others may use it:
+// Each shard has an owner, an event loop that does its periodic work. Every loop decides on the keys of any shard, and takes
+// that shard's Lock for just that time, as the owner does for its own work. While the owner waits for input it releases the
+// shard, which says that the loop stands still:
 //
-//   - A borrower wants to execute a few calls. Borrow gives it the shard or returns false at once, in which case it sends the
-//     calls to the owner instead, through the owner's [Inbox].
-//   - A taker wants several shards at the same instant, for a command that has to be one step over all of them. It is an owner
-//     too, and calls Exclusively, which waits for the shards; their owners step aside between two batches. A goroutine that owns
-//     no shard calls ExclusivelyAll. That is how a replica applies what its master sends.
+//   - A borrower does the periodic work of an idle owner, with the lock too. Borrow returns false at once if the owner runs.
+//   - A taker of all shards has stopped all loops, and so needs no lock. An owner calls Exclusively, and the others step aside
+//     between two batches. A goroutine that owns no shard calls ExclusivelyAll. That is how a replica applies what its master
+//     sends.
 //
-// All of this rests on one word per shard; ownership.go describes the protocol and proves that a shard never has two users and
-// that no goroutine waits for ever.
+// A program in which no owner touches another's shard without borrowing or taking it needs no locks. ownership.go describes the
+// protocol, and proves that a shard never has two writers and that no goroutine waits for ever.
 //
 // # Data on the move
 //

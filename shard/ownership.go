@@ -1,6 +1,10 @@
 package shard
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/internal/spinlock"
+)
 
 // The states of a shard. Its user is the goroutine that put it into its current state.
 const (
@@ -27,10 +31,25 @@ const (
 //   - Goroutines that want to become the taker stand in line.
 //
 // So between two takers' steps on a shard its owner has a batch, and between two batches a waiting taker has its step.
+//
+// The server's loops also decide on each other's shards while the owners run. For that, each shard has a lock, and the server
+// keeps three rules:
+//
+//  1. A shard's data is touched only with its lock, or by the taker of all shards.
+//  2. Only the user of some shard asks for a lock, and it frees all its locks before it ceases to be that.
+//  3. Whoever holds a lock waits only for locks with higher numbers, and never for a shard or a loop.
+//
+// So the data never has two writers. A lock has one holder, and while a taker has all shards, nobody else is a user, and by rule
+// 2 no lock is held. By rule 3, the holder of the highest lock waits for nobody, and package spinlock lets no waiter starve. So
+// each wait for a lock ends, and with it each use, as the argument above needs.
 type ownership struct {
 	state  atomic.Uint32
 	wanted atomic.Bool // by the taker
 	missed atomic.Bool // by the owner
+
+	_    [64]byte // the lock moves between cores, and must take nothing else along
+	lock spinlock.Lock
+	_    [64]byte
 }
 
 // A Wait passes the time until a shard is free. It is called repeatedly, with the number of previous calls that were in vain,
@@ -83,6 +102,15 @@ func (o *ownership) GiveBack() { o.state.Store(waiting) }
 
 // take is Borrow for the taker: only the owner has precedence over it.
 func (o *ownership) take() bool { return !o.missed.Load() && o.state.CompareAndSwap(waiting, lent) }
+
+// Lock gives the caller the shard's data until Unlock. The caller must be the user of this shard or of another.
+func (o *ownership) Lock() { o.lock.Lock() }
+
+// TryLock is Lock if that needs no wait. It reports whether the caller has the data.
+func (o *ownership) TryLock() bool { return o.lock.TryLock() }
+
+// Unlock ends what Lock began.
+func (o *ownership) Unlock() { o.lock.Unlock() }
 
 // A line lets goroutines become the taker in the order in which they arrived.
 type line struct {

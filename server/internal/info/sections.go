@@ -207,6 +207,7 @@ func infoStats(s *Source, t *stats.Totals, b *strings.Builder) {
 	never(b, "dump_payload_sanitizations")
 	line(b, "total_reads_processed", t.Reads)
 	line(b, "total_writes_processed", t.Writes)
+	line(b, "shard_waits", t.ShardWaits)
 	never(b, "io_threaded_reads_processed", "io_threaded_writes_processed")
 	line(b, "client_query_buffer_limit_disconnections", t.QueryLimitCloses)
 	line(b, "client_output_buffer_limit_disconnections", t.OutputLimitCloses)

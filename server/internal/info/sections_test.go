@@ -68,7 +68,8 @@ func TestSectionsByCommandAndDatabase(t *testing.T) {
 	var tally observe.Tally
 	tally.Count(ping, 20, 20*100, true)
 	tally.Count(ping, 5, 5*200, true)
-	f.loop.Settle(&tally, e, now)
+	f.loop.Settle(&tally, now)
+	f.loop.UpdateShard(e, now)
 	f.loop.Use(func(r *observe.Record) {
 		r.Fail(ping, []byte("-WRONGTYPE x\r\n"))
 		r.Fail(ping, []byte("-ERR x\r\n"))

@@ -138,7 +138,7 @@ var shardMetrics = []metricRow{
 	{"cellserver_shard_keys", "Keys by shard.", gauge, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Keys) })},
 	{"cellserver_shard_decisions_total", "Limits decided by shard: where one has much more than the others, a few keys get most calls.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Decisions) })},
 	{"cellserver_loop_commands_total", "Calls by the event loop of the client that sent them.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Commands) })},
-	{"cellserver_foreign_calls_total", "Calls on keys of another event loop's shard, by way: borrowed (done at once, as that loop was waiting) or sent (done by that loop).",
+	{"cellserver_foreign_calls_total", "Calls on keys of another event loop's shard. The way is always borrowed, and sent stays 0.",
 		counter, "way", func(_ *scrape, t *stats.Totals, tell tell) {
 			tell(float64(t.Borrowed), "borrowed")
 			tell(float64(t.Sent), "sent")

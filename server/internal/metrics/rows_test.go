@@ -133,7 +133,8 @@ func TestCommandsAndKeys(t *testing.T) {
 	var tally observe.Tally
 	tally.Count(index("cl.probe"), 10, 10*2*time.Microsecond, true)
 	tally.Count(index("cl.throttle"), 5, time.Millisecond, false)
-	f.loops[1].Settle(&tally, e, now)
+	f.loops[1].Settle(&tally, now)
+	f.loops[1].UpdateShard(e, now)
 	f.loops[0].Use(func(r *observe.Record) {
 		r.ByCommand[index("cl.probe")].Failed = 1
 		r.ByCommand[index("cl.take")].Rejected = 6

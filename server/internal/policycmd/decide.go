@@ -60,7 +60,7 @@ func (s *Service) CheckPrepared(c *Check, out *resp.Writer) (err error) {
 	w, checks, v := &s.workers[c.shard], []*Check{c}, verdict{}
 	e := w.shard.Engine()
 	before := e.ChangeCount()
-	if c.isChosen && c.isPlain && c.chosenAt == w.otherChanges(e) && w.noted == c.file && !w.hasAliases(e) {
+	if s.IsPlain(c) {
 		err = c.decideUsual(&v) // open would find nothing to do
 	} else if v, err = s.open(w, checks); err == nil {
 		err = s.decide(w, checks, &v)

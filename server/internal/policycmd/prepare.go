@@ -56,6 +56,10 @@ type Check struct {
 	first    int            // the index of its first limit among all of the call
 	keyBytes []byte
 
+	// Of DecidePlain:
+	verdict      verdict
+	ownDecisions []gcra.Decision
+
 	// Of a triple:
 	caller     []byte
 	callerHash uint64 // as tickets have it

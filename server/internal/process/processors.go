@@ -30,6 +30,13 @@ func SetProcessors(loops int) {
 	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), loops+1))
 }
 
+// CPUs is how many threads can run at once, whatever the quota. A test may pretend to have more.
+var CPUs = runtime.NumCPU()
+
+// LoopsForClients returns how many of the loops get connections. Each of them decides on all shards, so
+// more than can run at once would only add task switches.
+func LoopsForClients(loops int) int { return min(loops, CPUs) }
+
 // leastBytesForHugePages is the smallest container that can spare the huge page that is kept ready.
 const leastBytesForHugePages = 128 << 20
 

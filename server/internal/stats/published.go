@@ -17,6 +17,9 @@ import (
 
 // Published is the part of a loop that others may read.
 type Published struct {
+	// ShardWaits counts how often a batch has found all shards locked that it still needed.
+	ShardWaits atomic.Uint64
+
 	mu      sync.Mutex // held no longer than it takes to copy a record
 	record  observe.Record
 	shard   shardFigures
@@ -34,15 +37,10 @@ type Published struct {
 // Init prepares for a command table of that length.
 func (p *Published) Init(commands int) { p.record = observe.NewRecord(commands) }
 
-// Settle moves a loop's tally into its record. If the caller has the loop's shard, e is its engine;
-// otherwise e is nil.
-func (p *Published) Settle(tally *observe.Tally, e *engine.Engine, now int64) {
+// Settle moves a loop's tally into its record.
+func (p *Published) Settle(tally *observe.Tally, now int64) {
 	p.mu.Lock()
 	p.record.Settle(tally, now)
-	if e != nil {
-		p.Weigh(e)
-		p.shard.update(e, now)
-	}
 	p.mu.Unlock()
 }
 
@@ -63,7 +61,9 @@ func (p *Published) UpdateShard(e *engine.Engine, now int64) {
 
 // Weigh updates how much memory the shard's entries use. The caller must hold the shard.
 func (p *Published) Weigh(e *engine.Engine) {
-	p.tableBytes.Store(int64(e.UsedBytes()))
+	if used := int64(e.UsedBytes()); used != p.tableBytes.Load() { // all loops read it
+		p.tableBytes.Store(used)
+	}
 	if open, settled := e.TicketBytes(); int64(open) != p.openBytes.Load() || int64(settled) != p.settledBytes.Load() {
 		p.openBytes.Store(int64(open))
 		p.settledBytes.Store(int64(settled))
@@ -151,6 +151,7 @@ func (p *Published) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.record.Reset()
+	p.ShardWaits.Store(0)
 	p.shard.before = p.shard.counted
 	p.shard.before.Changes = 0 // it is never reset: INFO compares it with the last snapshot's
 }

@@ -108,7 +108,7 @@ func TestLatencyHistogramAddsUpTheLoops(t *testing.T) {
 	call := func(loop int, name string, calls int, each time.Duration, timed bool) {
 		var tally observe.Tally
 		tally.Count(s.Commands.Named([]byte(name)).Index, calls, time.Duration(calls)*each, timed)
-		s.Loops[loop].Settle(&tally, nil, 0)
+		s.Loops[loop].Settle(&tally, 0)
 	}
 	call(0, "slowlog|len", 2, time.Microsecond, true)
 	call(1, "slowlog|len", 3, 4*time.Microsecond, true)

@@ -8,6 +8,8 @@ import (
 
 // Totals are INFO's figures on all loops and shards together.
 type Totals struct {
+	ShardWaits uint64
+
 	observe.Counters
 	Clients    observe.Clients
 	Engine     engine.Stats
@@ -52,6 +54,7 @@ func (t *Totals) add(p *Published) {
 	t.InputRate += input
 	t.OutputRate += output
 
+	t.ShardWaits += p.ShardWaits.Load()
 	shard := &p.shard
 	counted := shard.counted.Since(shard.before)
 	t.Engine.Add(counted)

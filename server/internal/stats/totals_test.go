@@ -41,10 +41,11 @@ func TestCollectAddsUpTheLoops(t *testing.T) {
 	throttle(t, engines[1], 3, "c")
 	for i, p := range s.Loops {
 		var tally observe.Tally
-		p.Settle(&tally, nil, start-int64(clock.Tick)) // rates are measured from here
+		p.Settle(&tally, start-int64(clock.Tick)) // rates are measured from here
 		tally.Count(0, 10*(i+1), time.Millisecond, false)
 		tally.InputBytes, tally.OutputBytes = 100, 400
-		p.Settle(&tally, engines[i], start)
+		p.Settle(&tally, start)
+		p.UpdateShard(engines[i], start)
 		p.SetClients(observe.Clients{Waiting: 2 + i, LongestInput: 7 - i})
 		p.Use(func(r *observe.Record) { r.Passes.Record(100, 4) })
 		if got, want := p.TableBytes(), int64(engines[i].UsedBytes()); got != want {
@@ -81,7 +82,8 @@ func TestResetKeepsKeysAndChanges(t *testing.T) {
 	throttle(t, e, 0, "a", "a", "b")
 	var tally observe.Tally
 	tally.Count(0, 3, time.Millisecond, true)
-	s.Loops[1].Settle(&tally, e, start)
+	s.Loops[1].Settle(&tally, start)
+	s.Loops[1].UpdateShard(e, start)
 	s.Reset()
 	throttle(t, e, 0, "c")
 	s.Loops[1].UpdateShard(e, start)

@@ -1,0 +1,31 @@
+package policycmd
+
+import "github.com/cellserver/cellserver/resp"
+
+// This file splits the usual CL.CHECK in two, so that its reply can be written without its shard.
+
+// IsPlain reports whether Preload has chosen limits for a call that still hold, are all the file's own, and
+// need only the engine. The caller has the call's shard.
+func (s *Service) IsPlain(c *Check) bool {
+	w := &s.workers[c.shard]
+	e := w.shard.Engine()
+	return c.isChosen && c.isPlain && c.chosenAt == w.otherChanges(e) && w.noted == c.file && !w.hasAliases(e)
+}
+
+// DecidePlain is CheckPrepared without the reply, for a call that IsPlain.
+func (s *Service) DecidePlain(c *Check) error {
+	before := c.engine.ChangeCount()
+	c.verdict = verdict{}
+	err := c.decideUsual(&c.verdict)
+	s.workers[c.shard].counterChanges += c.engine.ChangeCount() - before
+	c.ownDecisions = append(c.ownDecisions[:0], c.decisions...)
+	c.decisions = c.ownDecisions
+	return err
+}
+
+// AppendPlainReply follows DecidePlain, and uses nothing of the shard.
+func (c *Check) AppendPlainReply(to []byte) []byte {
+	out := resp.Writer{Buf: to}
+	writeReply(&out, &c.verdict, []*Check{c})
+	return out.Buf
+}
