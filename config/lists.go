@@ -250,8 +250,12 @@ func (k shardCount) parse(current string, words []string) (string, error) {
 	return n, err
 }
 
+// maxDefaultShards answer several times the calls that one server is meant for. With more, a batch has few calls for each
+// shard, and a light load wakes a cold loop for each call.
+const maxDefaultShards = 8
+
 // halfOf returns how many event loops to run on this many cores.
-func halfOf(available float64) int { return min(max(1, int(available/2)), maxShards) }
+func halfOf(available float64) int { return min(max(1, int(available/2)), maxDefaultShards) }
 
 // memoryBound is a number of bytes, or a share of the memory that the process may use: "75%".
 type memoryBound struct{}

@@ -205,7 +205,7 @@ var working = []directive{
 		field: func(c *Config) any { return &c.SyncReplicas }},
 	{name: "accept-machine-clock", kind: boolean{}, value: "no", when: atStart, help: "trust this machine's clock where the files' clock is ahead: move all limits back",
 		field: func(c *Config) any { return &c.AcceptMachineClock }},
-	{name: "shards", kind: shardCount{integer{0, maxShards}}, value: "0", when: atStart, help: "event loops, each with a shard of the keyspace, 0 for half of the cores or of the CPU quota",
+	{name: "shards", kind: shardCount{integer{0, maxShards}}, value: "0", when: atStart, help: "event loops, each with a shard of the keyspace, 0 for half of the cores or of the CPU quota, up to 8",
 		field: func(c *Config) any { return &c.Shards }},
 	{name: "io", kind: choice{netio.Epoll, netio.Goroutines}, value: netio.FrontEnds()[0], when: atStart, hidden: true, field: func(c *Config) any { return &c.IO }},
 	{name: "constant-reply", kind: boolean{}, value: "no", when: atStart, hidden: true, field: func(c *Config) any { return &c.ConstantReply }},
