@@ -16,6 +16,7 @@ const (
 	redisCell   = "redis-cell"
 	redisLua    = "redis-lua"
 	redisIncrex = "redis-increx"
+	valkey      = "valkey"
 )
 
 //go:embed gcra.lua
@@ -90,6 +91,7 @@ func (p plan) argv(c contender) []string {
 		redisCell:   {"redis-server", "--loadmodule", p.cellModule},
 		redisLua:    {"redis-server"},
 		redisIncrex: {"redis-server"},
+		valkey:      {"valkey-server"},
 	}[c.kind]
 	add := func(wanted bool, flags ...string) {
 		if wanted {

@@ -4,6 +4,7 @@
 //	go run ./bench/compare               # CPU time of CL.THROTTLE
 //	go run ./bench/compare shapes        # the same in transactions and scripts, and on new connections
 //	go run ./bench/compare deployed      # what a user, TLS, a replica and the AOF add to that
+//	go run ./bench/compare shards        # several shards beside separate servers, and peers with I/O threads
 //	go run ./bench/compare latency       # latency against offered load, for the plot
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
@@ -77,11 +78,23 @@
 //	connect               a new connection for each call, ten at once; accepting and closing it count
 //	handshake             the same, with a round trip each for AUTH and SELECT before the call
 //
+// # Mode shards
+//
+// A server of n shards is compared with n separate servers, which each have a part of the keys. All of
+// them share all cores with n generators, which send prepared pipelines and sleep while they wait. On a
+// large machine, -server-cores and -client-cores keep the two apart. Servers are paused outside their
+// turns, and only the time under load counts. -loads selects from:
+//
+//	throttle   long-lived CL.THROTTLE; for Valkey, INCR without even an expiry
+//	check      CL.CHECK
+//	durable    the same, with the AOF of deploy/durable.conf and no rewrite
+//	hot        short-lived CL.THROTTLE on one key
+//
 // # Modes latency and steady
 //
 // Package loadgen runs an open loop. A figure is the median over the rounds of each round's percentile.
 // Syncs and rewrites share the server's core. Bytes to the disk are write_bytes in /proc/PID/io, which
-// are 0 on tmpfs.
+// are 0 on tmpfs. A generator that has the same cores as the server sleeps between calls.
 //
 // Mode latency measures the rows bare and all above, on cellserver and on Redis. A replica
 // runs on the clients' core in the scheduling class SCHED_IDLE. So that it gets any time, the generator
@@ -144,6 +157,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go
+//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go
 //	                                the other modes
 package main

@@ -201,7 +201,7 @@ func (b *bench) offer(ctx context.Context, s *server, rate int, begin func()) (l
 			asked <- err
 		})
 	}
-	s.calls.Sleeps = s.idleReplica // or else the replica would get no time
+	s.calls.Sleeps = s.idleReplica || b.serverCores == b.clientCores // or else they would get no time
 	r, err := b.generate(s, connected, func() (loadgen.Result, error) { return s.calls.Open(ctx, b.clients, float64(rate), b.length) })
 	switch {
 	case err != nil:

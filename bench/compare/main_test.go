@@ -110,6 +110,7 @@ func TestModesMiniature(t *testing.T) {
 		{"throughput -seconds 0.02 -depths 1,16 -form short-lived -baseline " + binary, 2 * (2 + 4 + 2 + 3)},
 		{"shapes -seconds 0.02", len(shapes) * (2 + 2 + 2 + 1)},
 		{"deployed -seconds 0.02 -rows user,replica,all,check", 2 + 7 + 2 + 4},
+		{"shards -seconds 0.02 -counts 3 -depths 16 -references one", 3*(2+3+2+6) + 2 + 2 + 2 + 2},
 		{"latency -seconds 0.05 -rates 2000", 2 + 4},
 		{"steady -seconds 0.05 -rate 2000 -rows check-bare,check-rewrite,check", 2 + 3 + 2 + 2},
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},

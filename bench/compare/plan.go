@@ -28,6 +28,7 @@ var modes = []mode{
 	{"throughput", (*bench).throughput, defineThroughput, 11, 2_000_000, 50, 500 * time.Millisecond},
 	{"shapes", (*bench).shapes, defineShapes, 11, 2_000_000, 50, 500 * time.Millisecond},
 	{"deployed", (*bench).deployed, defineDeployed, 15, 2_000_000, 50, 500 * time.Millisecond},
+	{"shards", (*bench).severalShards, defineShards, 21, 2_000_000, 24, 400 * time.Millisecond},
 	{"latency", (*bench).latency, defineLatency, 3, 2_000_000, 4, 8 * time.Second},
 	{"steady", (*bench).steady, defineSteady, 5, 2_000_000, 4, 8 * time.Second},
 	{"policies", (*bench).policies, defineBaseline, 7, 2_000_000, 50, 0},
@@ -56,6 +57,7 @@ type plan struct {
 	// Each of these belongs to one or two modes.
 	references, rows  []string
 	depths, rates     []int
+	counts            []int // of shards
 	form, points      string
 	rate, memoryCalls int
 	idle              int
@@ -72,7 +74,9 @@ func parsePlan(args []string) (plan, error) {
 	defineCount(flags, &p.rounds, "rounds", "rounds, in each of which every row has one turn")
 	defineCount(flags, &p.keys, "keys", "keys that calls draw from")
 	defineCount(flags, &p.clients, "clients", "connections, or concurrent callers")
-	defineCount(flags, &p.shards, "shards", "shards of cellserver")
+	if p.name != theShards { // which has -counts
+		defineCount(flags, &p.shards, "shards", "shards of cellserver")
+	}
 	flags.StringVar(&p.cellserver, "cellserver", "", "cellserver binary (default: build ./cmd/cellserver)")
 	flags.StringVar(&p.serverCores, "server-cores", "0", "cores of the servers, as taskset -c takes them")
 	flags.StringVar(&p.clientCores, "client-cores", "1", "cores of the clients")

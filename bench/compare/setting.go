@@ -25,7 +25,11 @@ func (b *bench) writeSetting(arguments []string) {
 	fact("pinned", "servers to core %s, clients to core %s", b.serverCores, b.clientCores)
 	fact("disk", "%s, %s", b.dir, firstLine("findmnt", "-n", "-o", "FSTYPE,SOURCE", "-T", b.dir))
 	fact("sizes", "%d keys, %d clients", b.keys, b.clients)
-	fact(cellserver, "%s, shards %d", binaryVersion(b.cellserver), b.shards)
+	var shards any = b.shards
+	if b.counts != nil {
+		shards = b.counts
+	}
+	fact(cellserver, "%s, shards %d", binaryVersion(b.cellserver), shards)
 	fact("redis-server", "%s", firstLine("redis-server", "--version"))
 	if b.baseline != "" {
 		fact(baseline, "%s", binaryVersion(b.baseline))
