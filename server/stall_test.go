@@ -176,7 +176,13 @@ func TestStandaloneDiskHangs(t *testing.T) {
 func TestEndlessScriptFailsOver(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	parallel(t)
-	nodes := startCluster(t, 1, 2, func(c *Config) { c.BusyReplyThresholdMillis, c.ClusterNodeTimeoutMillis = 100, 3000 })
+	for _, shards := range []int{1, 3} {
+		t.Run(fmt.Sprint("shards=", shards), func(t *testing.T) { failOverEndlessScript(t, shards) })
+	}
+}
+
+func failOverEndlessScript(t *testing.T, shards int) {
+	nodes := startCluster(t, 1, 2, func(c *Config) { c.Shards, c.BusyReplyThresholdMillis, c.ClusterNodeTimeoutMillis = shards, 100, 3000 })
 	caller := dial(t, nodes[0])
 	expectCall(caller, 1)
 	caller.expect("WAIT 2 0", "2")
