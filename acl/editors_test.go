@@ -98,7 +98,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 			}
 		}
 	}
-	for _, content := range []string{"\xff\xfeu\x00s\x00", "#\x00\r\x00u\x00", "# ours\nu\x00s\x00e\x00r\x00"} {
+	for _, content := range []string{"\xff\xfeu\x00s", "#\x00\r\x00u", "# ours\nu\x00s\x00e\x00r\x00"} {
 		if _, _, err := loadText(t, content); err == nil || !strings.Contains(err.Error(), "UTF-16") {
 			t.Errorf("%q: %v", content, err)
 		}

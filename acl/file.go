@@ -24,12 +24,13 @@ func (s *Store) Load(path string) (replaced []*User, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %s", path, reason(err))
 	}
-	if err := textfile.CheckEncoding(string(content)); err != nil {
+	decoded, err := textfile.Decode(string(content))
+	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, reading file '%s': %w", path, err)
 	}
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	profiles, err := s.parseFile(path, string(content))
+	profiles, err := s.parseFile(path, decoded)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +147,10 @@ func (s *Store) Save(path string) error {
 		mode = old.Mode().Perm()
 	}
 	lines := s.List()
-	if old, err := os.ReadFile(path); err == nil && textfile.CheckEncoding(string(old)) == nil {
-		lines = s.amongComments(lines, linesOf(string(old)))
+	if old, err := os.ReadFile(path); err == nil {
+		if decoded, err := textfile.Decode(string(old)); err == nil {
+			lines = s.amongComments(lines, linesOf(decoded))
+		}
 	}
 	return vfs.ReplaceAs(vfs.OS{}, path, []byte(strings.Join(lines, "\n")+"\n"), mode)
 }

@@ -35,6 +35,9 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		"CR after many words":  "bind 127.0.0.1\rrequirepass hunter2\rtimeout 30\r",
 		"CR after ignored one": "lua-replicate-commands yes\rrequirepass hunter2\rtimeout 30\r",
 		"tabs":                 strings.ReplaceAll(strings.ReplaceAll(plainFile, " ", "\t"), "\n", "\t\n\t"),
+		"UTF-16LE":             inUTF16(textfile.BOM+plainFile, false),
+		"UTF-16BE":             inUTF16(textfile.BOM+plainFile, true),
+		"UTF-16 unmarked":      inUTF16(plainFile, false),
 		"Latin-1":              "# caf\xe9\xa0\n" + plainFile,
 	} {
 		everyWayIn(t, content, func(c *Config, err error) {
@@ -59,25 +62,22 @@ func inUTF16(text string, bigEndian bool) string {
 func TestErrorsNameTheCause(t *testing.T) {
 	const secret = "requirepass hunter2\r\n"
 	for content, want := range map[string]string{
-		inUTF16(textfile.BOM+secret, false):    "UTF-16",
-		inUTF16(textfile.BOM+secret, true):     "UTF-16",
-		inUTF16(plainFile, false):              "UTF-16",
-		inUTF16(plainFile, true):               "UTF-16",
-		"port 1\n" + inUTF16(secret, false):    "UTF-16", // PowerShell's >>
-		"requirepass\u00a0hunter2":             "no-break space (U+00A0) in column 12",
-		"requirepass\xa0hunter2":               "no-break space (byte 0xA0) in column 12",
-		" \u00a0requirepass hunter2":           "no-break space (U+00A0) in column 2",
-		"\u00a0# requirepass hunter2":          "no-break space (U+00A0) in column 1",
-		"timeout 30\u200b":                     "invisible character (U+200B) in column 11",
-		"include *.secret\u00a0":               "no-break space (U+00A0) in column 17",
-		"include “*.secret”":                   "typographic quotes",
-		"timeout 30 # s":                       "a comment needs a line of its own",
-		"save 60 1\t#often":                    "a comment needs a line of its own",
-		"requirepass hunter2 # don't tell":     "a comment needs a line of its own",
-		"; requirepass hunter2":                "a comment begins with #",
-		"# ours\rrequirpass hunter2\r":         "at line 2\n>>> 'requirpass (redacted)'",
-		"port 1\rrequirpass hunter2\r":         "carriage return (CR) in column 7",
-		"# ours\r\rport x\rmasterauth hunter2": "at line 3\n>>> 'port x'",
+		inUTF16(plainFile, false) + secret + "\n": "UTF-16",
+		"port 1\n" + inUTF16(secret, false):       "UTF-16", // PowerShell's >>
+		"requirepass\u00a0hunter2":                "no-break space (U+00A0) in column 12",
+		"requirepass\xa0hunter2":                  "no-break space (byte 0xA0) in column 12",
+		" \u00a0requirepass hunter2":              "no-break space (U+00A0) in column 2",
+		"\u00a0# requirepass hunter2":             "no-break space (U+00A0) in column 1",
+		"timeout 30\u200b":                        "invisible character (U+200B) in column 11",
+		"include *.secret\u00a0":                  "no-break space (U+00A0) in column 17",
+		"include “*.secret”":                      "typographic quotes",
+		"timeout 30 # s":                          "a comment needs a line of its own",
+		"save 60 1\t#often":                       "a comment needs a line of its own",
+		"requirepass hunter2 # don't tell":        "a comment needs a line of its own",
+		"; requirepass hunter2":                   "a comment begins with #",
+		"# ours\rrequirpass hunter2\r":            "at line 2\n>>> 'requirpass (redacted)'",
+		"port 1\rrequirpass hunter2\r":            "carriage return (CR) in column 7",
+		"# ours\r\rport x\rmasterauth hunter2":    "at line 3\n>>> 'port x'",
 	} {
 		everyWayIn(t, content, func(_ *Config, err error) {
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(strings.ReplaceAll(err.Error(), "\x00", ""), "hunter2") {
@@ -149,12 +149,23 @@ func TestRewriteKeepsTheForm(t *testing.T) {
 	}
 }
 
+func TestRewriteOfUTF16(t *testing.T) {
+	c, err := load(t, inUTF16(textfile.BOM+plainFile, false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = with(t, c, "timeout", "5").Rewrite(nil)
+	if got, _ := os.ReadFile(c.File); err != nil || string(got) != strings.Replace(plainFile, "timeout 30", "timeout 5", 1) {
+		t.Errorf("%v, %q", err, got)
+	}
+}
+
 func TestRewriteLeavesUnreadableFile(t *testing.T) {
 	c, err := load(t, plainFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	saved := inUTF16(textfile.BOM+plainFile, false)
+	saved := inUTF16(textfile.BOM+plainFile, false) + "#"
 	if err := os.WriteFile(c.File, []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}

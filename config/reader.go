@@ -68,10 +68,11 @@ func (r *reader) read(name string, content []byte) error {
 	if len(content) > maxFileBytes {
 		return fmt.Errorf("the configuration in '%s' is longer than %d bytes", name, maxFileBytes)
 	}
-	if err := textfile.CheckEncoding(string(content)); err != nil {
+	decoded, err := textfile.Decode(string(content))
+	if err != nil {
 		return fmt.Errorf("can't read the configuration in '%s': %w", name, err)
 	}
-	for _, line := range linesOf(string(content)) {
+	for _, line := range linesOf(decoded) {
 		source, text := Source{name, line.Number}, line.Trimmed()
 		words, err := splitLine(text)
 		r.warnOfInvisible(line, source)

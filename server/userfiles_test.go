@@ -61,7 +61,7 @@ func TestACLLoadOfEditedFile(t *testing.T) {
 	c := dial(t, s)
 	dialogue{{"PING", "-NOAUTH Authentication required."}, {"AUTH hunter2", "OK"}}.run(t, c)
 	for _, row := range []struct{ content, reply, warning string }{
-		{"\xff\xfe#\x00", "UTF-16", ""},
+		{"\xff\xfe#", "UTF-16", ""},
 		{"user default\u00a0on >hunter2 +@all\n", "no-break space (U+00A0) in column 13", ""},
 		{"user default on >hunter2 +@all\nuser a >hunter2\u00a0\n", "OK", ":2 has a no-break space"},
 		{"user default on >hunter2 +@all\nuser a >hunter2\t+gte\n", "OK", ":2 has a tab after a password"},

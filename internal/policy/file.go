@@ -29,7 +29,8 @@ func Parse(name, content string) (*Set, error) {
 	if len(content) > MaxFileBytes {
 		return nil, fmt.Errorf("%s: the file is larger than 4 MiB", name)
 	}
-	if err := textfile.CheckEncoding(content); err != nil {
+	content, err := textfile.Decode(content)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	f := file{name: name, numbers: map[*Limit]int{}, set: &Set{policies: map[string]*Policy{}, plans: map[string]bool{}}}

@@ -65,7 +65,7 @@ func TestFaultyFiles(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                                        "f: the file has no policy",
 		"# api minute 1/1m":                       "f: the file has no policy",
-		"\xff\xfea\x00p\x00":                      "f: the text is in UTF-16",
+		"\xff\xfea\x00p":                          "f: the text is in UTF-32, or only partly in UTF-16",
 		"\n\napi 100/1m":                          "f:3: a line needs a policy, a limit's name and a rule",
 		"api 100/1m burst 20":                     "f:1: a line needs",
 		"api 200 per day":                         "f:1: a line needs",

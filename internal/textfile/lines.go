@@ -8,8 +8,8 @@ import (
 // BOM is the byte order mark in UTF-8.
 const BOM = "\ufeff"
 
-// ErrEncoding is the error for a file in UTF-16 or UTF-32.
-var ErrEncoding = errors.New("the text is in UTF-16 or UTF-32: save it as UTF-8")
+// ErrEncoding is the error for a file that Decode cannot read.
+var ErrEncoding = errors.New("the text is in UTF-32, or only partly in UTF-16: save it as UTF-8")
 
 // CheckEncoding returns ErrEncoding if content begins with a byte order mark of UTF-16 or UTF-32,
 // or as ASCII does in these encodings: with a zero byte beside each of the first two characters.
