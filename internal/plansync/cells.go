@@ -72,10 +72,16 @@ func checkRounding(customers iter.Seq[customer]) error {
 		quote(last.id), formatAsText)
 }
 
+// isNull reports whether a cell is what a database exports for no value.
+func isNull(cell string) bool { return strings.EqualFold(cell, "null") || cell == `\N` }
+
 func parsePlan(cell string, plans []string) (string, error) {
 	name, _ := unwrap(cell)
 	if plan := notation.Lower(name); slices.Contains(plans, plan) {
 		return plan, nil
+	}
+	if isNull(cell) {
+		return "", nil
 	}
 	return "", fmt.Errorf("the server has no plan %s: leave the cell empty for no plan, or use one of %s",
 		quote(cell), quote(strings.Join(plans, ", ")))

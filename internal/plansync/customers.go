@@ -165,7 +165,7 @@ func (e entry) customer(kinds, plans []string) (c customer, err error) {
 		case err != nil:
 		case kind == planColumn && e.plan != "":
 			c.values[i], err = parsePlan(e.plan, plans)
-		case kind == cycleColumn && e.cycle != "":
+		case kind == cycleColumn && e.cycle != "" && !isNull(e.cycle):
 			c.values[i], c.dayMayBeLater, err = parseCycle(e.cycle, e.zone)
 		}
 	}

@@ -119,7 +119,9 @@ func TestFaults(t *testing.T) {
 		plain + "b,pro,0\n":             `line 5: the cycle "0" is not a day`,
 		plain + "b,pro,32\n":            "not a day",
 		plain + "b,pro,1.000\n":         "not a day",
-		plain + "b,pro,15.01.2026\n":    "not a day",
+		plain + "b,pro,15.13.2026\n":    "not a day",
+		`[{"id": "a", "plan": "pro"}]`:  "this is JSON",
+		"{\n \"data\": []}":             "this is JSON",
 		plain + "b,pro,15@Berlin\n":     `line 5: the cycle "15@Berlin" has an unknown time zone`,
 
 		"Title\r\n\r\nid,note,plan\r\na,\"two\r\nlines\",pro\r\nb,,gold\r\n": "line 6: the server has no plan",

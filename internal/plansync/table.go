@@ -52,6 +52,9 @@ func (t *table) cell(r row, role string) string {
 
 var separatorLine = regexp.MustCompile(`(?i)^"?sep=([^"\n])`)
 
+// jsonStart matches an object, or an array of objects or arrays, but no title in brackets.
+var jsonStart = regexp.MustCompile(`^\s*((\[\s*)?\{\s*"[^"]*"\s*:|\[\s*\[\s*"|\[\s*\]\s*$)`)
+
 // readTable reads a file to its end. A fault of the encoding comes first, since it explains any other.
 func readTable(file *source, given Columns, g *guard) (*table, error) {
 	text := newDecoder(file)
@@ -82,6 +85,9 @@ func findTable(in *rowLimiter, given Columns) (*table, error) {
 	text, err := readStart(in)
 	if err != nil {
 		return nil, err
+	}
+	if jsonStart.MatchString(text) {
+		return nil, errors.New("this is JSON, and the sync takes CSV: export the file with a header such as id,plan,cycle")
 	}
 	if named := separatorLine.FindStringSubmatch(text); named != nil {
 		in.separators = named[1]
