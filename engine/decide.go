@@ -30,7 +30,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	case quantity <= 0: // it looks, or gives back
 	case decision.Limited:
 		markRefused(entry, decision)
-		e.countRefused(key)
+		e.countRefused(key, limit)
 	default:
 		e.countAllowed(key, quantity)
 	}
@@ -122,7 +122,7 @@ func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64
 		return err
 	}
 	e.noteDecision(key, entry.Entry, decision)
-	e.count(key, quantity, decision)
+	e.count(key, limit, quantity, decision)
 	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
 }
@@ -184,7 +184,7 @@ func (e *Engine) tatInString(key *Key) (storedNanos int64, err error) {
 // carryOut counts a decision whose maker has stored nothing yet, and does to the key what it says. The entry is what find returns
 // for the key.
 func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, quantity int64, decision *gcra.Decision) {
-	e.count(key, quantity, decision)
+	e.count(key, limit, quantity, decision)
 	switch decision.Write {
 	case gcra.Keep:
 	case gcra.Remove:
@@ -198,12 +198,12 @@ func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, qua
 }
 
 // count counts a decision on a call that wanted tokens as allowed or as refused.
-func (e *Engine) count(key *Key, quantity int64, decision *gcra.Decision) {
+func (e *Engine) count(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) {
 	switch {
 	case quantity <= 0:
 	case decision.Write == gcra.Store:
 		e.countAllowed(key, quantity)
 	case decision.Limited:
-		e.countRefused(key)
+		e.countRefused(key, limit)
 	}
 }

@@ -65,7 +65,7 @@ type Engine struct {
 // Stats counts what happened since the engine was made.
 type Stats struct {
 	Allowed uint64 // limits that calls took tokens from
-	Limited uint64 // limits that refused a call which wanted tokens
+	Limited uint64 // limits that refused a call which wanted tokens, and calls of CountRefusal
 	Changes uint64 // effects, except flushes of empty databases
 	Hits    uint64 // lookups that found a live key
 	Misses  uint64 // lookups that did not

@@ -170,6 +170,6 @@ func (e *Engine) carryOutRequest(r *Request, entry keyspace.Entry, decision *gcr
 		e.carryOut(&r.Key, entry, &r.Limit, r.Quantity, decision)
 		return
 	}
-	e.count(&r.Key, r.Quantity, decision)
+	e.count(&r.Key, &r.Limit, r.Quantity, decision)
 	e.writeCounter(&r.Key, e.decideAgain(r, r.Quantity, decision), &r.Limit, r.Quantity, decision)
 }

@@ -55,7 +55,7 @@ func (e *Engine) applyToState(op limitstate.Operation, key *Key, limit *gcra.Lim
 	if op == limitstate.Take {
 		quantity = min(quantity, max(1, decision.Taken))
 	}
-	e.count(key, quantity, decision)
+	e.count(key, limit, quantity, decision)
 	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
 }
@@ -91,7 +91,7 @@ func (e *Engine) Acquire(key *Key, limit, ttlMillis int64, id []byte) (Grant, er
 		return Grant{}, err
 	}
 	decision := gcra.Decision{Limited: grant.Refused, Write: e.change.Write}
-	e.count(key, 1, &decision)
+	e.count(key, &gcra.Limit{Count: limit}, 1, &decision)
 	e.writeState(key, entry, eviction.Unknown)
 	return Grant{Refused: grant.Refused, InFlight: grant.InFlight, RetryAfterMillis: grant.RetryMillis()}, nil
 }

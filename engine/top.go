@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/cellserver/cellserver/internal/topk"
+import (
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/topk"
+)
 
 // This file remembers which keys have been refused, allowed and charged the most lately. Refusals are counted one by one, unless they
 // come in a flood, which is to cost the server no more than it must. Of the calls that are allowed only a sample is counted, so that
@@ -35,14 +38,28 @@ type sampler struct {
 	left int64 // tokens until the next sample, 1 or more between calls
 	dice uint64
 
-	refusedNs    int64                  // the instant of the last refusal,
-	refusals     int                    // how many there were at that time,
-	refusalsLeft int64                  // and how many are left until the next sample
-	ranks        *[rankings]topk.Sketch // 100 kB; nil: nothing was counted yet
+	refusedNs    int64                       // the instant of the last refusal,
+	refusals     int                         // how many there were at that time,
+	refusalsLeft int64                       // and how many are left until the next sample
+	ranks        *[rankings]topk.Sketch      // 100 kB; nil: nothing was counted yet
+	limits       *[topk.Places]refusingLimit // by the place in ByRefusals; nil: nothing was refused yet
 
 	largeNs     int64   // the instant of the last large call,
 	large       int     // how many there were at that time,
 	largeTokens float64 // and the tokens of the first largeToCount
+}
+
+// A refusingLimit is the limit of a key's last counted refusal.
+type refusingLimit struct {
+	limit   gcra.Limit
+	isKnown bool
+}
+
+// RefusingLimit returns the limit that has last refused a key which Top(ByRefusals) has just returned.
+// A limit on permits has only a Count. A name of RankRefusal has no limit.
+func (e *Engine) RefusingLimit(entry topk.Entry) (limit gcra.Limit, ok bool) {
+	last := e.sampler.limits[entry.Place]
+	return last.limit, last.isKnown
 }
 
 // Top returns the keys that a ranking knows, in no particular order, those of all databases.
@@ -54,37 +71,54 @@ func (e *Engine) Top(by Ranking) []topk.Entry {
 }
 
 // rank counts a key in a ranking.
-func (e *Engine) rank(by Ranking, key *Key, points float64) {
+func (e *Engine) rank(by Ranking, key *Key, points float64) (place int) {
 	if e.sampler.ranks == nil {
 		e.sampler.ranks = new([rankings]topk.Sketch)
 	}
-	e.sampler.ranks[by].Add(e.now, key.DB, key.Hash, key.Bytes, points)
+	return e.sampler.ranks[by].Add(e.now, key.DB, key.Hash, key.Bytes, points)
 }
 
 // countRefused counts a limit that refused a call.
-func (e *Engine) countRefused(key *Key) {
+func (e *Engine) countRefused(key *Key, limit *gcra.Limit) {
 	e.stats.Limited++
 	if e.refused != nil {
 		e.refused(key.DB, key.Bytes)
 	}
-	e.RankRefusal(key)
+	e.sampleRefusal(key, limit)
 }
+
+// CountRefusal counts a call that was refused although no limit has decided so, as by a ban.
+func (e *Engine) CountRefusal() { e.stats.Limited++ }
 
 // RankRefusal counts a name in the ranking ByRefusals, and nowhere else. It is for a refusal that no
 // limit has made, and the name need not be a key.
-func (e *Engine) RankRefusal(key *Key) {
+func (e *Engine) RankRefusal(key *Key) { e.sampleRefusal(key, nil) }
+
+func (e *Engine) sampleRefusal(key *Key, limit *gcra.Limit) {
 	s := &e.sampler
 	if e.now != s.refusedNs {
 		s.refusedNs, s.refusals = e.now, 0
 	}
 	if s.refusals++; s.refusals <= refusalsToCount {
-		e.rank(ByRefusals, key, 1)
+		s.keepLimit(e.rank(ByRefusals, key, 1), limit)
 		return
 	}
 	if s.refusalsLeft--; s.refusalsLeft <= 0 {
 		s.refusalsLeft = s.gap(maxRefusalGap)
-		e.rank(ByRefusals, key, meanRefusalGap)
+		s.keepLimit(e.rank(ByRefusals, key, meanRefusalGap), limit)
 	}
+}
+
+// keepLimit also stores the lack of a limit, since the place may have been another key's.
+func (s *sampler) keepLimit(place int, limit *gcra.Limit) {
+	if s.limits == nil {
+		s.limits = new([topk.Places]refusingLimit)
+	}
+	if limit == nil {
+		s.limits[place] = refusingLimit{}
+		return
+	}
+	s.limits[place] = refusingLimit{*limit, true}
 }
 
 // countAllowed counts a limit that gave tokens, one or more.

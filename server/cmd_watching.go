@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/topk"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
@@ -83,12 +84,13 @@ type ranking struct {
 	by         engine.Ranking
 	count      int
 	withScores bool
+	withLimits bool
 }
 
 // defaultTop is how many keys CL.TOP returns unless told otherwise.
 const defaultTop = 10
 
-// parseRanking reads the words after CL.TOP: [count] [DENIED|ALLOWED|COST] [WITHSCORES].
+// parseRanking reads the words after CL.TOP: [count] [DENIED|ALLOWED|COST] [WITHSCORES] [WITHLIMITS].
 func parseRanking(words [][]byte) (r ranking, err error) {
 	r.count = defaultTop
 	if len(words) > 0 {
@@ -110,10 +112,36 @@ func parseRanking(words [][]byte) (r ranking, err error) {
 	if len(words) > 0 && argv.Is(words[0], "WITHSCORES") {
 		r.withScores, words = true, words[1:]
 	}
+	if len(words) > 0 && argv.Is(words[0], "WITHLIMITS") {
+		if r.by != engine.ByRefusals {
+			return r, argv.ReplyError("ERR WITHLIMITS needs the ranking DENIED")
+		}
+		r.withLimits, words = true, words[1:]
+	}
 	if len(words) > 0 {
 		return r, argv.ErrSyntax
 	}
 	return r, nil
+}
+
+// A rankedKey has the rule that has last refused it, if that is wanted and known.
+type rankedKey struct {
+	topk.Entry
+	rule    notation.Rule
+	hasRule bool
+}
+
+func (r ranking) appendKeys(keys []rankedKey, e *engine.Engine) []rankedKey {
+	for _, entry := range e.Top(r.by) {
+		key := rankedKey{Entry: entry}
+		if r.withLimits {
+			if limit, ok := e.RefusingLimit(entry); ok {
+				key.rule, key.hasRule = notation.OfLimit(limit)
+			}
+		}
+		keys = append(keys, key)
+	}
+	return keys
 }
 
 // top answers CL.TOP: keys of the selected database, those that come first with the most, as integers if the client wants them.
@@ -123,20 +151,23 @@ func top(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	var found []topk.Entry
+	var found []rankedKey
 	for _, i := range l.server.shards.All() { // one after the other, for the figures need not be of one moment
-		l.exclusively([]int{i}, func() { found = append(found, l.server.shards.At(i).Engine().Top(r.by)...) })
+		l.exclusively([]int{i}, func() { found = r.appendKeys(found, l.server.shards.At(i).Engine()) })
 	}
-	found = slices.DeleteFunc(found, func(e topk.Entry) bool { return e.DB != s.db })
-	slices.SortFunc(found, func(a, b topk.Entry) int {
+	found = slices.DeleteFunc(found, func(e rankedKey) bool { return e.DB != s.db })
+	slices.SortFunc(found, func(a, b rankedKey) int {
 		return cmp.Or(cmp.Compare(math.Round(b.Score), math.Round(a.Score)), cmp.Compare(a.Key, b.Key))
 	})
 	found = found[:min(len(found), r.count)]
+	perKey := 1
 	if r.withScores {
-		w.Array(2 * len(found))
-	} else {
-		w.Array(len(found))
+		perKey++
 	}
+	if r.withLimits {
+		perKey++
+	}
+	w.Array(perKey * len(found))
 	for _, e := range found {
 		shown := notify.ShownKey(e.Key, l.server.config().TopKeysPrivacy)
 		if e.Bytes > len(e.Key) && shown == e.Key {
@@ -145,6 +176,11 @@ func top(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		w.BulkString(shown)
 		if r.withScores {
 			w.Int(int64(math.Round(e.Score)))
+		}
+		if e.hasRule {
+			w.BulkString(e.rule.String())
+		} else if r.withLimits {
+			w.Null()
 		}
 	}
 }

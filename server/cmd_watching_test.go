@@ -79,3 +79,26 @@ func TestTop(t *testing.T) {
 		}
 	})
 }
+
+// TestTopWithLimits: each way to be refused leaves its limit, and the last one counts.
+func TestTopWithLimits(t *testing.T) {
+	parallel(t)
+	everySetting(t, func(t *testing.T, configure func(*Config)) {
+		c := dial(t, startServer(t, configure))
+		for call, rule := range map[string]string{
+			"CL.THROTTLE k 15 30 60 17":                       `"30/1m burst 16"`,
+			"CL.PTHROTTLE k 0 1 250 2":                        `"1/250ms"`,
+			"CL.THROTTLE k -1 30 60":                          `"0/1m"`,
+			"CL.THROTTLE k WINDOW 5 MONTH:15@Europe/Berlin 6": `"5/month:15@Europe/Berlin"`,
+			"CL.THROTTLE k SLIDING 5 60 6":                    `"5/1m sliding"`,
+			"CL.MTHROTTLE a 5 1 1 1 k LOG 5 900 6":            `"5/15m log"`,
+			"CL.SCHEDULE k 1 3 60 5 1000":                     `"3/1m burst 2"`,
+			"CL.MCHECK k 7/1h 8":                              `"7/1h"`,
+			"CL.ACQUIRE k 0 1000 job":                         `"0 concurrent"`,
+		} {
+			c.run(call)
+			dialogue{{"CL.TOP WITHLIMITS", `["k" ` + rule + `]`}}.run(t, c)
+		}
+		dialogue{{"CL.TOP COST WITHLIMITS", "-ERR WITHLIMITS needs the ranking DENIED"}}.run(t, c)
+	})
+}

@@ -2,6 +2,7 @@ package notation
 
 import (
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -77,6 +78,31 @@ func (r Rule) Limit() gcra.Limit {
 		limit.Count = r.MaxCount()
 	}
 	return limit
+}
+
+// OfLimit returns the rule for the limit of a call, which is on permits if it has no period. Commands
+// take some limits that Parse refuses, such as a window of 500 ms. It fails for a period that is too long
+// for a Rule.
+func OfLimit(limit gcra.Limit) (r Rule, ok bool) {
+	r = Rule{Count: limit.Count, Burst: limit.Count}
+	unit := time.Second
+	if limit.Unit == gcra.Milliseconds {
+		unit = time.Millisecond
+	}
+	switch {
+	case limit.Window:
+		r.Window, r.Kind, r.Calendar = true, limit.Kind, limit.Calendar
+	case limit.Period == 0:
+		r.Concurrent = true
+	case limit.MaxBurst < 0: // it refuses every call, whatever its rate
+		r = r.WithCount(0)
+	default:
+		r.Burst = limit.MaxBurst + 1
+	}
+	if r.Calendar == nil {
+		r.Period = time.Duration(limit.Period) * unit
+	}
+	return r, limit.Period <= math.MaxInt64/int64(unit)
 }
 
 // String returns the canonical text, which is the same for rules that count alike.

@@ -6,6 +6,9 @@ const (
 	sets = 32 // a power of two
 	ways = 8  // places in a set: their hashes are one line of the processor's cache
 
+	// Places is how many keys a Sketch holds.
+	Places = sets * ways
+
 	// MaxKeyBytes is how much of a key is kept. Keys of limiters are hardly ever longer, and 256 whole ones could take 16 MB.
 	MaxKeyBytes = 100
 
@@ -43,20 +46,21 @@ type Entry struct {
 	Key   string  // its first MaxKeyBytes bytes
 	Bytes int     // its whole length
 	Score float64 // at most what it has had lately
+	Place int     // as Add has returned it
 }
 
 // Add gives points to a key of a database, at a time in Unix nanoseconds, which does not go back. The hash is the key's; its lowest bits
-// choose the set.
-func (s *Sketch) Add(now int64, db int, hash uint64, key []byte, points float64) {
+// choose the set. It returns the key's place, which is below Places, so that the caller can keep more about the key.
+func (s *Sketch) Add(now int64, db int, hash uint64, key []byte, points float64) (place int) {
 	if now != s.now {
 		s.advance(now)
 	}
 	set := &s.sets[hash%sets]
-	least := 0
+	first, least := int(hash%sets)*ways, 0
 	for i := range ways {
 		if set.hashes[i] == hash && set.scores[i] > 0 && set.names[i].db == uint8(db) {
 			set.scores[i] += points * s.worth
-			return
+			return first + i
 		}
 		if set.scores[i] < set.scores[least] {
 			least = i
@@ -68,6 +72,7 @@ func (s *Sketch) Add(now int64, db int, hash uint64, key []byte, points float64)
 	name := &set.names[least]
 	name.db, name.length = uint8(db), uint16(len(key))
 	copy(name.bytes[:], key)
+	return first + least
 }
 
 // advance sets the worth of a point.
@@ -98,7 +103,7 @@ func (s *Sketch) All(now int64) (found []Entry) {
 			if score := (set.scores[j] - set.errors[j]) / s.worth; score >= leastScore {
 				name := &set.names[j]
 				key := string(name.bytes[:min(int(name.length), MaxKeyBytes)])
-				found = append(found, Entry{int(name.db), key, int(name.length), score})
+				found = append(found, Entry{int(name.db), key, int(name.length), score, i*ways + j})
 			}
 		}
 	}

@@ -69,7 +69,7 @@ func TestScoresFade(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	add(&s, later, "b", 5)
-	if got := top(&s, later); len(got) != 1 || got[0] != (Entry{0, "b", 1, 5}) {
+	if got := top(&s, later); len(got) != 1 || got[0] != (Entry{0, "b", 1, 5, got[0].Place}) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -83,7 +83,7 @@ func TestNames(t *testing.T) {
 		s.Add(start, 3, 7, key, 1)
 		s.Add(start, 4, 7, key, 2)
 		want := string(key[:min(length, MaxKeyBytes)])
-		if got := top(&s, start); len(got) != 2 || got[0] != (Entry{4, want, length, 2}) || got[1] != (Entry{3, want, length, 1}) {
+		if got := top(&s, start); len(got) != 2 || got[0] != (Entry{4, want, length, 2, 7*ways + 1}) || got[1] != (Entry{3, want, length, 1, 7 * ways}) {
 			t.Errorf("%d: %+v", length, got)
 		}
 	}
