@@ -91,7 +91,10 @@ func TestDashboard(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	masterMetrics, replicaMetrics, nodeMetrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
-	master := harness.Start(t, "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))
+	master := harness.Start(t, append(harness.ShippedPolicyArguments(t), "--shards", "2", "--maxmemory", "1gb", "--metrics-port", fmt.Sprint(masterMetrics))...)
+	for range 3 { // the last call meets a ban
+		harness.GoRedis(t, master, nil).Do(t.Context(), "CL.CHECK", "eve", "login", 5)
+	}
 	host, port, _ := strings.Cut(master.Address, ":")
 	harness.Start(t, "--metrics-port", fmt.Sprint(replicaMetrics), "--replicaof", host, port)
 	harness.Start(t, "--metrics-port", fmt.Sprint(nodeMetrics), "--cluster-enabled", "yes")

@@ -56,8 +56,8 @@ var metricRows = slices.Concat(limitMetrics, commandMetrics, shardMetrics, clien
 	clusterMetrics, standaloneMetrics)
 
 var limitMetrics = []metricRow{
-	{"cellserver_decisions_total", "Limits that calls took tokens from (allowed) or that refused (refused); calls of CL.PROBE and its relatives (probe); " +
-		"calls of CL. commands, except CL.INSPECT and CL.USAGE, that got an error (error).", counter, "outcome", func(_ *scrape, t *stats.Totals, tell tell) {
+	{"cellserver_decisions_total", "Limits that calls took tokens from (allowed); refusals by a limit, ban or block (refused); " +
+		"calls of CL.PROBE and its relatives (probe); calls of CL. commands, except CL.INSPECT and CL.USAGE, that got an error (error).", counter, "outcome", func(_ *scrape, t *stats.Totals, tell tell) {
 		tell(float64(t.Engine.Allowed), "allowed")
 		tell(float64(t.Engine.Limited), "refused")
 		probes, errors := limiterCalls(t)

@@ -174,6 +174,7 @@ func (c *Check) carryOut(i int) {
 
 // countBarred counts a call that blocks or bans have refused.
 func (s *Service) countBarred(w *worker, checks []*Check, v *verdict) {
+	w.shard.Engine().CountRefusal()
 	if v.blocked {
 		w.blocked.Add(1)
 	}
