@@ -33,6 +33,7 @@ func (s *Server) report() *info.Source {
 		Memory:      s.reportMemory,
 		Persistence: s.store.Status,
 		Replication: s.reportReplication,
+		Health:      s.reportHealth,
 		NodeList:    s.listed,
 		Leader:      s.leaderAddress(),
 	}
@@ -47,6 +48,14 @@ func (s *Server) leaderAddress() string {
 		return ""
 	}
 	return net.JoinHostPort(cmp.Or(n.Hostname, n.Host), strconv.Itoa(n.PortFor(false)))
+}
+
+func (s *Server) reportHealth() info.Health {
+	h := info.Health{NotReady: s.obstacles(), BudgetsAtRisk: s.durability.AtRisk()}
+	if s.member != nil {
+		h.Self, h.Leader = s.view.Load().Self, s.member.Leader()
+	}
+	return h
 }
 
 func (s *Server) reportConnections() info.Connections {

@@ -48,7 +48,11 @@ func (i *infoSection) wantedIn(words [][]byte) bool {
 func (s *Source) Info(args [][]byte, w *resp.Writer) {
 	t := s.Stats.Collect()
 	var b strings.Builder
-	for _, section := range infoSections {
+	sections := infoSections
+	if slices.ContainsFunc(args[1:], func(word []byte) bool { return argv.Is(word, healthSection.title) }) {
+		sections = append(slices.Clip(sections), healthSection)
+	}
+	for _, section := range sections {
 		if !section.wantedIn(args[1:]) || section.title == "Policies" && !s.HasPolicies() && s.DifferingNodes() == 0 {
 			continue
 		}

@@ -31,6 +31,7 @@ type Source struct {
 	Memory      func() Memory
 	Persistence func() storage.Status
 	Replication func() Replication
+	Health      func() Health
 }
 
 // Connections counts those of a server.

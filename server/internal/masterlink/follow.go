@@ -50,9 +50,11 @@ func (f *Follower) Follow(k *Link) {
 		}
 		if wasUp {
 			f.Log.Warning("Connection with master lost: %v", err)
+			k.failure.Store("")
 			retry, failures = backoff{}, repeatFilter{}
 			continue
 		}
+		k.failure.Store(err.Error())
 		if errors.Is(err, errResyncFailed) || failures.isNews(err.Error(), f.Clock.Uptime()) {
 			f.Log.Warning("Error condition on socket for SYNC: %v", err)
 		}

@@ -10,6 +10,7 @@ type Status struct {
 	IsUp      bool
 	SilentFor time.Duration // since the master last sent something
 	DownFor   time.Duration // since the link was lost; negative: it has never been up, or the keys were dropped since
+	Failure   string        // why the last attempt to connect has failed; stale while IsUp
 
 	IsCopying        bool  // a full resync is being loaded
 	Copied, CopySize int64 // its bytes; the size is -1 if unknown
@@ -28,9 +29,10 @@ func (f *Follower) Status(k *Link) *Status {
 	if down >= 0 {
 		down = uptime - down
 	}
+	failure, _ := k.failure.Load().(string)
 	return &Status{
 		Host: k.Host, Port: k.Port,
-		IsUp: state == linkUp, SilentFor: uptime - heard, DownFor: down,
+		IsUp: state == linkUp, SilentFor: uptime - heard, DownFor: down, Failure: failure,
 		IsCopying: state == linkCopies, Copied: k.copied.Load(), CopySize: k.copySize.Load(),
 		HasHistory: !k.lacksCopy.Load() && f.isComplete(), KeysDropped: f.keysDropped.Load(),
 		HasSkew: f.hasSkew.Load(), Skew: time.Duration(f.skewNs.Load()),

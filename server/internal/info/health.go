@@ -1,0 +1,55 @@
+package info
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/server/internal/stats"
+)
+
+// healthSection has what cellserver status needs beyond Redis's sections. It has free text, which an
+// exporter may not expect, so even INFO everything leaves it out.
+var healthSection = infoSection{"Health", true, infoHealth}
+
+// Health is what a server knows of its own problems.
+type Health struct {
+	NotReady      []string // the reasons of /readyz
+	BudgetsAtRisk bool
+	Self, Leader  *cluster.Node // nil outside a cluster, or if unknown
+}
+
+func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
+	text := func(name, value string) {
+		value, _, _ = strings.Cut(value, ", with args") // a Redis without AUTH quotes masterauth
+		line(b, name, strings.Join(strings.Fields(value), " "))
+	}
+	h := s.Health()
+	flagLine(b, "ready", len(h.NotReady) == 0)
+	for i, reason := range h.NotReady {
+		text(fmt.Sprint("not_ready", i), reason)
+	}
+	if err := s.Persistence().AOF.Err; err != nil {
+		text("aof_error", err.Error())
+	}
+	if master := s.Replication().Master; master != nil && !master.IsUp && master.Failure != "" {
+		text("master_link_error", master.Failure)
+	}
+	flagLine(b, "snapshots_enabled", len(s.Config().Save) > 0)
+	flagLine(b, "budgets_at_risk", h.BudgetsAtRisk)
+	line(b, "top_keys_privacy", s.Config().TopKeysPrivacy)
+	if h.Self != nil { // these lead a client of standalone-port to the cluster
+		host := cmp.Or(h.Self.Hostname, h.Self.Host)
+		line(b, "node_address", net.JoinHostPort(host, strconv.Itoa(h.Self.PortFor(false))))
+		line(b, "node_tls_address", net.JoinHostPort(host, strconv.Itoa(h.Self.PortFor(true))))
+	}
+	if listed := s.Config().ClusterNodes; listed != "" {
+		text("listed_nodes", listed)
+	}
+	if h.Leader != nil {
+		line(b, "leader_id", h.Leader.ID)
+	}
+}
