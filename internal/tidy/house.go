@@ -100,6 +100,7 @@ var cellserver = house{
 		"internal/notation":   {row: 2, only: []string{"gcra", "internal/calendar", "internal/limitstate"}},
 
 		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/cgroup", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
+		"internal/describe":  {row: 4, only: []string{"gcra", "internal/keyrule", "internal/notation", "internal/policy", "internal/policykey", "internal/topk"}},
 		"internal/restore":   {row: 4, only: []string{"engine", "persistence", "internal/cgroup"}},
 		"internal/container": {row: 4, only: []string{"config"}},
 		"internal/rediscli":  {row: 4, only: []string{"resp"}},

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 // This file serves the console: one page on the metrics port, for support and for operators. The page
@@ -78,18 +80,18 @@ func (p *Port) answerNodes(w http.ResponseWriter, r *http.Request) {
 type consoleRequest struct {
 	sessionOptions
 	Words  []string
-	Quoted bool   // keys are written as quoteKey does, in Words and in the answer's Keys
+	Quoted bool   // keys are written as describe.Name does, in Words and in the answer's Keys
 	Follow bool   // in a cluster, run the command at the node that has its key
-	Limit  string // for CL.INSPECT, in place of the words after the key: see inspectArguments
+	Limit  string // for CL.INSPECT, in place of the words after the key: see describe.InspectArguments
 }
 
 // A consoleAnswer has the reply or the error.
 type consoleAnswer struct {
-	Reply any          `json:"reply"`
-	Error string       `json:"error,omitempty"`
-	Keys  []consoleKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
-	Usage object       `json:"usage,omitempty"` // in place of the reply of CL.USAGE, if the request has Quoted
-	Limit string       `json:"limit,omitempty"` // the request's, as it was understood
+	Reply any                  `json:"reply"`
+	Error string               `json:"error,omitempty"`
+	Keys  []describe.RankedKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
+	Usage object               `json:"usage,omitempty"` // in place of the reply of CL.USAGE, if the request has Quoted
+	Limit string               `json:"limit,omitempty"` // the request's, as it was understood
 }
 
 // check refuses a command that the console does not run.
@@ -138,7 +140,7 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 			return p.rank(s, words)
 		}
 		for i := range words {
-			if words[i], err = unquoteKey(words[i]); err != nil {
+			if words[i], err = describe.ParseName(words[i]); err != nil {
 				return answer, err
 			}
 		}
@@ -148,7 +150,7 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 	}
 	if words[0] == "CL.INSPECT" && request.Limit != "" {
 		var arguments []string
-		if arguments, answer.Limit, err = inspectArguments(request.Limit); err != nil {
+		if arguments, answer.Limit, err = describe.InspectArguments(request.Limit); err != nil {
 			return answer, err
 		}
 		words = append(words, arguments...)

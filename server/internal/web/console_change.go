@@ -10,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
@@ -23,7 +24,7 @@ const maxChangeCommands = 2
 // A changeRequest has the commands of a dialog, without the identity.
 type changeRequest struct {
 	sessionOptions
-	ID       string // as quoteKey writes it
+	ID       string // as describe.Name writes it
 	Version  string // of the assignments that the page has seen
 	Policy   string // any one, or none: it keeps the reply of CL.USAGE short
 	Commands [][]string
@@ -53,7 +54,7 @@ func versionOf(assignments []object) string {
 }
 
 func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, err error) {
-	id, err := unquoteKey(r.ID)
+	id, err := describe.ParseName(r.ID)
 	if err != nil {
 		return answer, err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 // This file lets the console look into every database that is in use, since whoever looks for a key
@@ -65,8 +66,8 @@ type rankingRequest struct {
 }
 
 type rankingAnswer struct {
-	Keys    []consoleKey `json:"keys,omitempty"`    // the highest score first
-	Skipped []int        `json:"skipped,omitempty"` // databases that the user may not select
+	Keys    []describe.RankedKey `json:"keys,omitempty"`    // the highest score first
+	Skipped []int                `json:"skipped,omitempty"` // databases that the user may not select
 }
 
 // rankAll merges the rankings of all databases.
@@ -84,7 +85,7 @@ func (p *Port) rankAll(s *consoleSession, r rankingRequest) (answer rankingAnswe
 }
 
 // highest sorts keys, which must have scores, and returns at most n.
-func highest(keys []consoleKey, n int) []consoleKey {
-	slices.SortStableFunc(keys, func(a, b consoleKey) int { return cmp.Compare(*b.Score, *a.Score) })
+func highest(keys []describe.RankedKey, n int) []describe.RankedKey {
+	slices.SortStableFunc(keys, func(a, b describe.RankedKey) int { return cmp.Compare(*b.Score, *a.Score) })
 	return keys[:min(n, len(keys))]
 }

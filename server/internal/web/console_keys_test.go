@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 func FuzzQuoteKey(f *testing.F) {
@@ -11,8 +13,8 @@ func FuzzQuoteKey(f *testing.F) {
 		f.Add(key)
 	}
 	f.Fuzz(func(t *testing.T, key string) {
-		name := quoteKey(key)
-		back, err := unquoteKey(name)
+		name := describe.Name(key)
+		back, err := describe.ParseName(name)
 		if err != nil || back != key || !utf8.ValidString(name) || strings.ContainsAny(name, "\r\n\x00") {
 			t.Errorf("%q is written %q and read as %q: %v", key, name, back, err)
 		}

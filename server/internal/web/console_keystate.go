@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 // This file finds out what a key holds without knowing its limit. It tries CL.INSPECT with each
@@ -13,25 +14,13 @@ import (
 // read values, which may be an application's secrets. No command here changes a key or delays its
 // eviction.
 
-// A keyKind is what a key holds.
-type keyKind string
-
-const (
-	kindNone      keyKind = "none"
-	kindTimestamp keyKind = "timestamp" // a bucket and a fixed window cannot be told apart
-	kindSliding   keyKind = "sliding"
-	kindLog       keyKind = "log"
-	kindPermits   keyKind = "permits"
-	kindString    keyKind = "string"
-)
-
 // maxIntegerBytes is the length of the longest int64 in decimal.
 const maxIntegerBytes = 20
 
 // A keyState describes a name in one database.
 type keyState struct {
-	DB   int     `json:"db"`
-	Kind keyKind `json:"kind"`
+	DB   int           `json:"db"`
+	Kind describe.Kind `json:"kind"`
 	// EndsInMillis is when the key is gone at the latest, unless it is used again. It is -1 for
 	// never, and 0 if it is not known.
 	EndsInMillis int64    `json:"ends_in_ms,omitempty"`
@@ -39,21 +28,30 @@ type keyState struct {
 	Number       string   `json:"number,omitempty"`   // the value of a string, only if it is an integer
 	Refusals     int64    `json:"refusals,omitempty"` // its score in the ranking
 	Needs        []string `json:"needs,omitempty"`    // permissions with which more would be known
+
+	RefusedBy *rankedLimit `json:"refused_by,omitempty"`
+}
+
+// A rankedLimit is the limit that has last refused a key.
+type rankedLimit struct {
+	Arguments []string `json:"arguments"` // of CL.INSPECT
+	Text      string   `json:"text"`
 }
 
 // readKey describes a key of the session's database.
 func (p *Port) readKey(s *consoleSession, key string) (state keyState, err error) {
-	kind, standing, err := findKind(func(limit ...string) (any, error) {
-		return p.doAtOwner(s, append([]string{"CL.INSPECT", key}, limit...))
+	kind, standing, err := describe.FindKind(func(limit ...string) (object, error) {
+		reply, err := p.doAtOwner(s, append([]string{"CL.INSPECT", key}, limit...))
+		return toObject(reply), err
 	})
 	state.Kind = kind
-	if err != nil || kind == kindNone {
+	if err != nil || kind == describe.KindNone {
 		return state, err
 	}
-	if kind == kindPermits {
+	if kind == describe.KindPermits {
 		state.Held = intOf(standing, "owed") // under a limit of 0
 	}
-	if kind == kindTimestamp || kind == kindPermits {
+	if kind == describe.KindTimestamp || kind == describe.KindPermits {
 		wait, _ := time.ParseDuration(textOf(standing, "full_in")) // 0 if there is none
 		state.EndsInMillis = max(1, wait.Milliseconds())
 		return state, nil
@@ -66,7 +64,7 @@ func (p *Port) readKey(s *consoleSession, key string) (state keyState, err error
 		}
 		return p.doAtOwner(s, words)
 	}
-	if kind == kindString {
+	if kind == describe.KindString {
 		start, err := readIfAllowed("GETRANGE", key, "0", strconv.Itoa(maxIntegerBytes))
 		if err != nil {
 			return state, err
@@ -78,37 +76,10 @@ func (p *Port) readKey(s *consoleSession, key string) (state keyState, err error
 	}
 	ttl, err := readIfAllowed("PTTL", key)
 	if ttl == int64(-2) { // it has just expired
-		return keyState{Kind: kindNone}, nil
+		return keyState{Kind: describe.KindNone}, nil
 	}
 	state.EndsInMillis, _ = ttl.(int64)
 	return state, err
-}
-
-// findKind returns the kind of a key, and the reply of inspect for that kind. A missing key and a
-// timestamp cause no error reply.
-func findKind(inspect func(limit ...string) (any, error)) (keyKind, object, error) {
-	for _, probe := range []struct {
-		kind  keyKind
-		limit string
-	}{
-		{kindTimestamp, "0 1 1"},
-		{kindPermits, "PERMITS 0"},
-		{kindTimestamp, "0 1 1"}, // a busy bucket may have come back since the first try
-		{kindLog, "LOG 1 1000000000"},
-		{kindSliding, "SLIDING 1 1"},
-	} {
-		reply, err := inspect(strings.Fields(probe.limit)...)
-		switch standing := toObject(reply); {
-		case err != nil && strings.HasPrefix(err.Error(), "WRONGTYPE"):
-		case err != nil:
-			return kindNone, nil, err
-		case standing["full_in"] != nil, probe.kind == kindSliding: // which counts nothing under another period
-			return probe.kind, standing, nil
-		case probe.kind != kindTimestamp: // a string with a time in the past reads as a full bucket too
-			return kindNone, nil, nil
-		}
-	}
-	return kindString, nil, nil
 }
 
 // doAtOwner runs a command at the master of its first argument.

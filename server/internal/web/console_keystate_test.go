@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 // TestFindKindOfAChangingKey: a key that comes or goes between two tries is not taken for another
@@ -13,17 +15,17 @@ func TestFindKindOfAChangingKey(t *testing.T) {
 	other, hung := result{err: errorReply("WRONGTYPE")}, result{err: os.ErrDeadlineExceeded}
 	for name, row := range map[string]struct {
 		results []result
-		want    keyKind
+		want    describe.Kind
 		err     error
 	}{
-		"a bucket appears": {[]result{free, other, used}, kindTimestamp, nil},
-		"a string expires": {[]result{other, other, free, free}, kindNone, nil},
-		"the server hangs": {[]result{other, hung}, kindNone, hung.err},
+		"a bucket appears": {[]result{free, other, used}, describe.KindTimestamp, nil},
+		"a string expires": {[]result{other, other, free, free}, describe.KindNone, nil},
+		"the server hangs": {[]result{other, hung}, describe.KindNone, hung.err},
 	} {
-		kind, _, err := findKind(func(...string) (any, error) {
+		kind, _, err := describe.FindKind(func(...string) (object, error) {
 			next := row.results[0]
 			row.results = row.results[1:]
-			return next.reply, next.err
+			return toObject(next.reply), next.err
 		})
 		if kind != row.want || !errors.Is(err, row.err) {
 			t.Errorf("%s: %s, %v", name, kind, err)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
@@ -16,7 +17,7 @@ import (
 // A previewRequest has the commands that the page would send, without the identity.
 type previewRequest struct {
 	sessionOptions
-	ID       string // as quoteKey writes it
+	ID       string // as describe.Name writes it
 	CallPlan string // the plan that the application names in its calls, if any
 	Commands [][]string
 }
@@ -55,7 +56,7 @@ type topUpChange struct {
 }
 
 func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswer, err error) {
-	id, err := unquoteKey(r.ID)
+	id, err := describe.ParseName(r.ID)
 	if err != nil {
 		return answer, err
 	}
@@ -86,7 +87,7 @@ func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswe
 // inspectCounter returns the usage in a counter that CL.USAGE does not show, such as that of a former plan.
 // It is 0 if the server will not tell.
 func (p *Port) inspectCounter(s *consoleSession, id string, l *policy.Limit) (used int64, err error) {
-	arguments, _, err := inspectArguments(l.Rule.Stored())
+	arguments, _, err := describe.InspectArguments(l.Rule.Stored())
 	if err != nil { // a limit of 0 refuses whatever is used
 		return 0, nil
 	}
@@ -116,12 +117,12 @@ func previewChange(before customer, r previewRequest) (answer previewAnswer, err
 			was, _ := policy.Named(old, []byte(l.Name))
 			keepsCounter := was != nil && policy.SameCounter(was, l)
 			if was != nil && !keepsCounter && !after.isReset {
-				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, ruleInWords(was.Rule), ruleInWords(l.Rule)})
+				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, describe.Rule(was.Rule), describe.Rule(l.Rule)})
 			}
 			// A limit that goes on refusing is no news, unless the wait is now for another counter.
 			isKnown := func() bool { return was != nil && (keepsCounter || capacity(was) == 0) && before.isRefusedBy(was) }
 			if after.isRefusedBy(l) && !isKnown() {
-				answer.Refused = append(answer.Refused, newRefusal{p.Name + " " + l.Name, ruleInWords(l.Rule), l.Extra, capacity(l) == 0})
+				answer.Refused = append(answer.Refused, newRefusal{p.Name + " " + l.Name, describe.Rule(l.Rule), l.Extra, capacity(l) == 0})
 			}
 		}
 		for _, was := range old {
@@ -143,7 +144,7 @@ func followTopUp(was *policy.Limit, before, after customer, limits []*policy.Lim
 	}
 	change = topUpChange{Name: was.Policy + " " + was.Name, Amount: amountOf(*old), IsSuspended: true, OldEnd: old.EndMillis, NewEnd: moved.EndMillis}
 	if l, _ := policy.Named(limits, []byte(was.Name)); l != nil {
-		change.Rule, change.IsSuspended = ruleInWords(l.Rule), after.IsSuspended(moved, after.assignments)
+		change.Rule, change.IsSuspended = describe.Rule(l.Rule), after.IsSuspended(moved, after.assignments)
 	}
 	if !change.IsSuspended && after.suspendsLater(moved) && !before.suspendsLater(old) {
 		change.IsSuspended, change.IsLater = true, true

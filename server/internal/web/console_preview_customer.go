@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policy"
 )
@@ -182,7 +183,7 @@ func (c customer) assign(subject, value string, end []string, answer *previewAns
 		if err != nil {
 			return nil, err
 		}
-		answer.Rule = ruleInWords(rule)
+		answer.Rule = describe.Rule(rule)
 	case subject != policy.PlanSubject:
 		return nil, errPreview
 	}

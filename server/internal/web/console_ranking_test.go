@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
@@ -11,7 +12,7 @@ import (
 func TestRankedKeysNameTheirCustomer(t *testing.T) {
 	prefix := func(id string) string { return string(policy.AppendPrefix(nil, []byte(id))) }
 	long, hash := strings.Repeat("x", 94), prefix(strings.Repeat("x", 300))
-	for key, want := range map[string]consoleKey{
+	for key, want := range map[string]describe.RankedKey{
 		"cl:{a}:blocked":                       {Customer: "a", Reason: "block"},
 		"cl:{a}:login:ban":                     {Customer: "a", Reason: "ban", Limit: "login"},
 		"cl:{a}:search:minute:shadow":          {Customer: "a", Reason: "shadow", Limit: "search minute"},
@@ -25,7 +26,7 @@ func TestRankedKeysNameTheirCustomer(t *testing.T) {
 		"cl:{a}:of-the-application":            {},
 		"cl:{abc}(not a hash):api:month:w/day": {Reason: "limit", Limit: "api month"},
 	} {
-		got := consoleKeys([]any{key}, false)[0]
+		got := describe.Ranking([]any{key}, false)[0]
 		if want.Name = got.Name; got != want {
 			t.Errorf("%s: %+v, want %+v", key, got, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/topk"
 )
@@ -14,20 +15,20 @@ import (
 
 type refusalsRequest struct {
 	sessionOptions
-	ID string // as quoteKey writes it
+	ID string // as describe.Name writes it
 }
 
 type refusalsAnswer struct {
-	Refusals []consoleKey `json:"refusals"`          // the most frequent first
-	Unknown  string       `json:"unknown,omitempty"` // why the ranking cannot tell
+	Refusals []describe.RankedKey `json:"refusals"`          // the most frequent first
+	Unknown  string               `json:"unknown,omitempty"` // why the ranking cannot tell
 }
 
 func (p *Port) findRefusals(s *consoleSession, r refusalsRequest) (answer refusalsAnswer, err error) {
-	id, err := unquoteKey(r.ID)
+	id, err := describe.ParseName(r.ID)
 	if err != nil {
 		return answer, err
 	}
-	answer.Refusals = []consoleKey{}
+	answer.Refusals = []describe.RankedKey{}
 	prefix := string(policy.AppendPrefix(nil, []byte(id)))
 	switch {
 	case p.Config().TopKeysPrivacy != "no":
@@ -42,8 +43,8 @@ func (p *Port) findRefusals(s *consoleSession, r refusalsRequest) (answer refusa
 			return answer, explainAt(owner, ranked.err)
 		}
 		list, _ := ranked.reply.([]any)
-		name := quoteKey(id)
-		answer.Refusals = append(answer.Refusals, slices.DeleteFunc(consoleKeys(list, false), func(key consoleKey) bool {
+		name := describe.Name(id)
+		answer.Refusals = append(answer.Refusals, slices.DeleteFunc(describe.Ranking(list, false), func(key describe.RankedKey) bool {
 			return key.Customer != name && key.Hashed != prefix || key.Reason == "shadow"
 		})...)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
@@ -16,7 +17,7 @@ const (
 	maxRowLimits = 10_000
 )
 
-// A rowsRequest has identities as quoteKey writes them.
+// A rowsRequest has identities as describe.Name writes them.
 type rowsRequest struct {
 	sessionOptions
 	IDs []string
@@ -55,7 +56,7 @@ type rowLimit struct {
 func (p *Port) describeRows(s *consoleSession, r rowsRequest) (answer rowsAnswer, err error) {
 	ids := r.IDs[:min(len(r.IDs), maxRows)]
 	for i := range ids {
-		if ids[i], err = unquoteKey(ids[i]); err != nil {
+		if ids[i], err = describe.ParseName(ids[i]); err != nil {
 			return answer, err
 		}
 	}

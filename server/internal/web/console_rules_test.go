@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
@@ -24,7 +25,7 @@ func TestRulesInWordsAndDoubled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if words, got := ruleInWords(rule), doubled(rule); words != row.words || got != row.doubled {
+		if words, got := describe.Rule(rule), doubled(rule); words != row.words || got != row.doubled {
 			t.Errorf("%s is %q, and doubled %q", row.rule, words, got)
 		}
 	}
@@ -52,7 +53,7 @@ func TestInspectArguments(t *testing.T) {
 		"0/month":                  "only a policy has rules of 0 and unlimited: find the customer instead",
 		"3/1m burst":               "burst needs a number",
 	} {
-		arguments, understood, err := inspectArguments(limit)
+		arguments, understood, err := describe.InspectArguments(limit)
 		got := fmt.Sprint(arguments, " ", understood)
 		if err != nil {
 			got = err.Error()

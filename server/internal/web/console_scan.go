@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -72,8 +73,8 @@ func (r scanRequest) check() error {
 // A scanAnswer may repeat identities. Cursor is "0" at the end.
 type scanAnswer struct {
 	Cursor string   `json:"cursor"`
-	IDs    []string `json:"ids"`    // as quoteKey writes them
-	Hashed []string `json:"hashed"` // see hashedID
+	IDs    []string `json:"ids"`    // as describe.Name writes them
+	Hashed []string `json:"hashed"` // see describe.HashedID
 }
 
 func (p *Port) scan(s *consoleSession, r scanRequest) (scanAnswer, error) {
@@ -92,10 +93,10 @@ func (p *Port) scan(s *consoleSession, r scanRequest) (scanAnswer, error) {
 		}
 		answer.Cursor, _ = reply[0].(string)
 		for _, id := range toStrings(reply[1]) {
-			if hashedID.MatchString(id) {
+			if describe.HashedID.MatchString(id) {
 				answer.Hashed = append(answer.Hashed, id)
 			} else {
-				answer.IDs = append(answer.IDs, quoteKey(id))
+				answer.IDs = append(answer.IDs, describe.Name(id))
 			}
 		}
 		if answer.Cursor == "0" || len(answer.IDs)+len(answer.Hashed) >= maxScanIDs {

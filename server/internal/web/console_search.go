@@ -3,10 +3,10 @@ package web
 import (
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/topk"
@@ -20,10 +20,10 @@ const maxSimilarKeys = 10
 
 type keyRequest struct {
 	sessionOptions
-	Name string // as quoteKey writes it
+	Name string // as describe.Name writes it
 }
 
-// A keyAnswer has all names as quoteKey writes them.
+// A keyAnswer has all names as describe.Name writes them.
 type keyAnswer struct {
 	Name    string     `json:"name"`
 	Trimmed string     `json:"trimmed,omitempty"` // the name without the spaces around it, if it has any
@@ -31,9 +31,9 @@ type keyAnswer struct {
 	Skipped []int      `json:"skipped,omitempty"` // databases that the user may not select
 	// Similar has keys that contain the name and were refused lately. It leads from alice to the
 	// key that an application or a library has built from that.
-	Similar  []consoleKey `json:"similar,omitempty"`
-	Unranked string       `json:"unranked,omitempty"`  // why the ranking cannot tell of refusals
-	NoDelete string       `json:"no_delete,omitempty"` // why the user may not delete the key
+	Similar  []describe.RankedKey `json:"similar,omitempty"`
+	Unranked string               `json:"unranked,omitempty"`  // why the ranking cannot tell of refusals
+	NoDelete string               `json:"no_delete,omitempty"` // why the user may not delete the key
 	// OfPolicies marks a key in which policies keep a customer's state. Deleting it would change
 	// the customer without a line in the server log.
 	OfPolicies bool   `json:"of_policies,omitempty"`
@@ -41,7 +41,7 @@ type keyAnswer struct {
 }
 
 func (p *Port) findKey(s *consoleSession, r keyRequest) (answer keyAnswer, err error) {
-	key, err := unquoteKey(r.Name)
+	key, err := describe.ParseName(r.Name)
 	if err != nil {
 		return answer, err
 	}
@@ -56,23 +56,26 @@ func (p *Port) findKey(s *consoleSession, r keyRequest) (answer keyAnswer, err e
 			ranked.DB = db
 			if ranked.Name == answer.Name {
 				state.Refusals = *ranked.Score
+				if arguments, text, err := describe.InspectRankedRule(ranked.Rule); err == nil {
+					state.RefusedBy = &rankedLimit{arguments, text}
+				}
 			} else if strings.Contains(strings.ToLower(ranked.Name), strings.ToLower(answer.Name)) &&
 				ranked.Customer == "" && ranked.Hashed == "" {
 				answer.Similar = append(answer.Similar, ranked)
 			}
 		}
-		if state.Kind != kindNone || state.Refusals > 0 {
+		if state.Kind != describe.KindNone || state.Refusals > 0 {
 			answer.Found = append(answer.Found, state)
 		}
 		return nil
 	})
 	answer.Similar = highest(answer.Similar, maxSimilarKeys)
 	// Without a policy file such a key is an application's own, unless it may hold assignments.
-	hasString := slices.ContainsFunc(answer.Found, func(state keyState) bool { return state.Kind == kindString })
+	hasString := slices.ContainsFunc(answer.Found, func(state keyState) bool { return state.Kind == describe.KindString })
 	if prefix := policykey.Prefix([]byte(key)); prefix != nil && (p.Config().PolicyFile != "" || hasString) {
 		answer.OfPolicies = true
 		if id, ok := policy.IdentityOf(prefix); ok {
-			answer.Customer = quoteKey(string(id))
+			answer.Customer = describe.Name(string(id))
 		}
 	}
 	return answer, err
@@ -80,9 +83,9 @@ func (p *Port) findKey(s *consoleSession, r keyRequest) (answer keyAnswer, err e
 
 // describeName returns the part of an answer that needs no command.
 func (p *Port) describeName(s *consoleSession, key string) keyAnswer {
-	answer := keyAnswer{Name: quoteKey(key)}
+	answer := keyAnswer{Name: describe.Name(key)}
 	if trimmed := strings.TrimSpace(key); trimmed != key && trimmed != "" {
-		answer.Trimmed = quoteKey(trimmed)
+		answer.Trimmed = describe.Name(trimmed)
 	}
 	switch denial := p.denial(s, []string{"DEL", key}, acl.Key{Name: []byte(key), Access: acl.Write}); {
 	case denial == nil:
@@ -104,14 +107,16 @@ func (p *Port) describeName(s *consoleSession, key string) keyAnswer {
 
 // refusedKeys returns the whole names in the ranking of refusals of a key's master. A key can be
 // shown without them, so a failure only sets answer.Unranked.
-func (p *Port) refusedKeys(s *consoleSession, key string, answer *keyAnswer) []consoleKey {
+func (p *Port) refusedKeys(s *consoleSession, key string, answer *keyAnswer) []describe.RankedKey {
 	if answer.Unranked != "" {
 		return nil
 	}
-	ranked := p.doAt(s, ownerOf(p.View(), key), []string{"CL.TOP", strconv.Itoa(math.MaxInt32), "DENIED", "WITHSCORES"})[0]
-	if ranked.err != nil {
+	keys, err := describe.Refusals(func(words ...string) (any, error) {
+		only := p.doAt(s, ownerOf(p.View(), key), words)[0]
+		return only.reply, only.err
+	}, math.MaxInt32, false)
+	if err != nil {
 		answer.Unranked = "the ranking cannot be read"
 	}
-	list, _ := ranked.reply.([]any)
-	return slices.DeleteFunc(consoleKeys(list, false), func(k consoleKey) bool { return k.Inexact != "" })
+	return slices.DeleteFunc(keys, func(k describe.RankedKey) bool { return k.Inexact != "" })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
@@ -23,7 +24,7 @@ var (
 func spreadsheetText(text string) string {
 	isFormula := formula.MatchString(text) && !signedNumber.MatchString(text)
 	looksDamaged := textfile.LooksReformatted(text) || strings.ContainsRune(text, utf8.RuneError)
-	if quoteKey(text) == text && !isFormula && !looksDamaged {
+	if describe.Name(text) == text && !isFormula && !looksDamaged {
 		return text
 	}
 	return strings.ReplaceAll(strconv.Quote(text), ";", `\x3b`)

@@ -3,6 +3,8 @@ package web
 import (
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/describe"
 )
 
 func TestSpreadsheetText(t *testing.T) {
@@ -20,7 +22,7 @@ func TestSpreadsheetText(t *testing.T) {
 		"#N/A", "1.23E+15", "1,000", "NULL", "a\ufffd", "a\nb", "a\x00", "id:\xff", "a ",
 	} {
 		got := spreadsheetText(awkward)
-		if back, err := unquoteKey(got); !strings.HasPrefix(got, `"`) || strings.ContainsAny(got, ";\t\r\n\x00") || err != nil || back != awkward {
+		if back, err := describe.ParseName(got); !strings.HasPrefix(got, `"`) || strings.ContainsAny(got, ";\t\r\n\x00") || err != nil || back != awkward {
 			t.Errorf("%q became %s", awkward, got)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/notation"
 )
 
@@ -15,10 +16,10 @@ type object = map[string]any
 // its changes for the id in here, so they are for the customer that it shows.
 func describeUsage(id string, reply any, now time.Time) object {
 	usage := toObject(reply)
-	usage["id"] = quoteKey(id)
+	usage["id"] = describe.Name(id)
 	usage["now"] = now.UnixMilli() // the browser's clock may be wrong
 	if trimmed := strings.TrimSpace(id); trimmed != id && trimmed != "" {
-		usage["trimmed"] = quoteKey(trimmed)
+		usage["trimmed"] = describe.Name(trimmed)
 	}
 	assignments := toObjects(usage, "assignments")
 	usage["version"] = versionOf(assignments)
@@ -43,7 +44,7 @@ func describeRule(o object, field string, now time.Time) {
 		o["text"] = text
 		return
 	}
-	o["text"], o["doubled"] = ruleInWords(rule), doubled(rule)
+	o["text"], o["doubled"] = describe.Rule(rule), doubled(rule)
 	o["resets"] = isFixedWindow(rule)
 	_, knowsExtras := o["extra"] // a node of an earlier version does not
 	o["takes_extra"] = rule.Window && knowsExtras

@@ -9,7 +9,7 @@ import { server } from "./server.js";
 let search, key; // what is on show
 
 // readKey returns the answer of /key, with the `state` in the database to show. If a limit has been entered for
-// this search, `check` has how the key stands under it.
+// this search, or the ranking has one, `check` has how the key stands under it.
 export async function readKey({ id, db: preferred, keyDB, limit }) {
   const answer = { found: [], similar: [], ...(await post("key", { Name: id, DB: keyDB ?? preferred }, "CL.INSPECT")) };
   const { found } = answer, db = keyDB ?? (found.find(({ kind }) => kind !== "none") ?? found[0])?.db;
@@ -17,6 +17,10 @@ export async function readKey({ id, db: preferred, keyDB, limit }) {
   if (limit) {
     answer.check = await ask(["CL.INSPECT", id], { DB: db, Limit: limit })
       .then((inspected) => ({ limit, understood: inspected.limit, standing: fields(inspected.reply) }), (error) => ({ limit, error }));
+  } else if (answer.state.refused_by && !answer.of_policies) {
+    const { arguments: words, text } = answer.state.refused_by;
+    answer.check = await ask(["CL.INSPECT", id, ...words], { DB: db })
+      .then(({ reply }) => ({ understood: text, standing: fields(reply) }), () => undefined); // the form then asks for the limit
   }
   return answer;
 }
@@ -26,6 +30,7 @@ export function showKey(ofSearch, answer) {
   [search, key] = [ofSearch, answer];
   // The form stays when the key expires, since a busy key comes and goes while someone types.
   if (key && key.state.kind !== "none") search.limitHelp = !key.of_policies && kinds[key.state.kind].limitHelp;
+  else if (key?.check?.standing) search.limitHelp ??= kinds.timestamp.limitHelp;
   $("key").hidden = !key;
   $("key-limit").hidden = !search?.limitHelp;
   show($("limit-help"), search?.limitHelp && search.limitHelp());
@@ -39,11 +44,14 @@ const roughly = (time) => time?.replace(/\.\d+/, "").replace(/([hm])(?=\d)/g, "$
 function showCheck() {
   // A late answer must not appear beside another limit.
   const { understood, standing, error } = key?.check && key.check.limit === search.limit ? key.check : {};
+  const isRanked = standing && search.limit === undefined;
+  show($("limit-label"), isRanked ? "If your application now sends another limit, enter it."
+    : "A key does not store its limit, so enter the limit that your application sends.");
   const passes = standing?.remaining > 0;
   show($("key-note"),
     error && el("p", { class: "bad" }, error.code === "WRONGTYPE" ? "This limit is of another algorithm than the key." : error.message),
     standing && el("div", { class: passes ? "banner good" : "banner bad" }, el("b", {}, passes ? "The next call passes" : "The next call is refused"),
-      el("p", {}, `This assumes a cost of 1 and the limit that you entered: ${understood}.`)));
+      el("p", {}, `This assumes a cost of 1 and the limit that ${isRanked ? "last refused this key" : "you entered"}: ${understood}.`)));
   showFacts($("standing"), !standing ? [] : [
     ["Used", `${exact(standing.limit - standing.remaining + standing.owed)} of ${exact(standing.limit)}`],
     ["One more is free in", roughly(standing.next_token_in)],
@@ -73,7 +81,8 @@ onSubmit($("inspect"), () => {
   search.limit = $("limit").value;
   search.refresh();
 });
+// While someone types, the limit is null, which no answer has.
 $("limit").addEventListener("input", () => {
-  if (search) search.limit = undefined;
+  if (search) search.limit = $("limit").value ? null : undefined;
   showCheck();
 });

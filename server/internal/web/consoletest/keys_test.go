@@ -111,8 +111,8 @@ func TestConsoleKeyNames(t *testing.T) {
 	}
 }
 
-// checkNeedsLimit checks that there is a verdict only for the key and limit that are in the form.
-// The key k must be exhausted.
+// checkNeedsLimit checks that there is a verdict only for the key and limit that are in the form, or
+// with an empty form for the limit in the ranking. The key k must be exhausted.
 func checkNeedsLimit(p consolePage, c *client) {
 	t := p.t
 	noVerdict := func(when string) {
@@ -123,7 +123,7 @@ func checkNeedsLimit(p consolePage, c *client) {
 	}
 	p.press("top", "k")
 	p.shows("key-name", "k")
-	noVerdict("with the limit of the key before")
+	p.shows("key-note", "The next call is refused", "the limit that last refused this key")
 	for limit, understood := range map[string]string{"0 1 3600": "0 1 3600", "0 1 1h": "0 1 3600", "1/1h": "1 per hour"} {
 		p.enter("limit", limit)
 		noVerdict("after the limit has changed")
@@ -137,6 +137,6 @@ func checkNeedsLimit(p consolePage, c *client) {
 	p.press("key", "Reset key")
 	p.confirm()
 	p.shows("done", "The key k is reset.")
-	noVerdict("after a reset without a limit")
+	p.shows("key-note", "The next call passes", "the limit that last refused this key")
 	c.expect("EXISTS k", "0")
 }

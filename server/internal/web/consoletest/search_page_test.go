@@ -8,7 +8,7 @@ import (
 )
 
 // TestConsoleWithOnlyKeys: without a policy file the page has no word about customers. It gives a
-// verdict only for a limit that was entered, and offers only what works.
+// verdict only for a limit that was entered or has refused, and offers only what works.
 func TestConsoleWithOnlyKeys(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -50,7 +50,8 @@ func TestConsoleWithOnlyKeys(t *testing.T) {
 	p.find("user123")
 	p.shows("key-kind", "in database 5")
 	p.shows("key-verdict", "refused about 1 time", "free again in about 60 minutes")
-	p.lacks("customer", "Block", "call passes", "call is refused")
+	p.lacks("customer", "Block", "call passes", "enter the limit")
+	p.shows("key-note", "The next call is refused", "the limit that last refused this key: 1 per hour.")
 	p.checkLimit("0 1 3600")
 	p.shows("key-note", "The next call is refused")
 	p.press("key", "Reset key")

@@ -43,7 +43,7 @@ func TestConsoleReadsEveryKindOfKey(t *testing.T) {
 	rows := []struct{ command, asSupport, asReader string }{
 		{"CL.THROTTLE bucket 15 30 60 16", `"timestamp","ends_in_ms":32000`, ""},
 		{"CL.THROTTLE window WINDOW 5 60", `"timestamp","ends_in_ms":60000`, ""},
-		{"CL.THROTTLE oversized 15 30 60 17", `"none","refusals":1`, ""},
+		{"CL.THROTTLE oversized 15 30 60 17", `"none","refusals":1,"refused_by":{"arguments":["15","30","60"],"text":"30 per minute (16 at once)"}`, ""},
 		{"CL.ACQUIRE permits 5 30000 holder", `"permits","ends_in_ms":30000,"held":1`, ""},
 		{"CL.THROTTLE sliding SLIDING 5 60", `"sliding","needs":["+pttl"]`, `"sliding","ends_in_ms":120000`},
 		{"CL.THROTTLE log LOG 5 60", `"log","needs":["+pttl"]`, `"log","ends_in_ms":60000`},
@@ -97,7 +97,9 @@ func TestConsoleSearchesAllDatabases(t *testing.T) {
 		}
 	}
 	const bucket, library = `"kind":"timestamp","ends_in_ms":3600000`, `{"name":"rl:{Alice}:api:1/1h","score":1,"db":5}`
-	expectKey(t, s, "alice", `"found":[{"db":2,`+bucket+`,"refusals":1},{"db":8,`+bucket+`,"refusals":3}],"similar":[`+library+`]`)
+	const limit = `"refused_by":{"arguments":["0","1","3600"],"text":"1 per hour"}`
+	expectKey(t, s, "alice", `"found":[{"db":2,`+bucket+`,"refusals":1,`+limit+`},{"db":8,`+bucket+`,"refusals":3,`+limit+`}],`+
+		`"similar":[{"name":"rl:{Alice}:api:1/1h","score":1,"rule":"1/1h","db":5}]`)
 	c.expect("SELECT 8", "OK")
 	c.expect("DEL alice", "1") // an empty database keeps its refusals
 	expectRanking(`{"keys":[{"name":"alice","score":3,"db":8},{"name":"alice","score":1,"db":2},` + library + `]}`)
