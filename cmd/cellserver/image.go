@@ -1,10 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/container"
@@ -40,18 +38,4 @@ func runInImage(name string, args []string) error {
 		}
 		return s, nil
 	})
-}
-
-// pingInImage pings the container's server. The password at hand may not be the one in force, as
-// after CONFIG SET, which says nothing about the server's health.
-func pingInImage() error {
-	settings, err := container.RunningConfig()
-	if err != nil {
-		return err
-	}
-	err = server.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass))
-	if err != nil && (strings.HasPrefix(err.Error(), "AUTH: WRONGPASS ") || strings.HasPrefix(err.Error(), "AUTH: ERR ")) {
-		return server.Ping(&settings, "")
-	}
-	return err
 }

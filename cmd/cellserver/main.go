@@ -13,10 +13,10 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/container"
 	"github.com/cellserver/cellserver/server"
@@ -28,6 +28,9 @@ func main() {
 		err = runInImage(filepath.Base(os.Args[0]), os.Args[1:])
 	} else {
 		err = run(os.Args[1:], newServer)
+	}
+	if errors.Is(err, cli.ErrReported) {
+		os.Exit(1)
 	}
 	if err != nil {
 		text := "cellserver: " + strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -42,12 +45,8 @@ func main() {
 
 // run runs the command that the arguments name, or else the server that create makes of them.
 func run(args []string, create func(args []string) (*server.Server, error)) error {
-	if len(args) > 0 {
-		for _, command := range commands() {
-			if slices.Contains(command.names, args[0]) {
-				return command.runOrExplain(args[1:])
-			}
-		}
+	if len(args) > 0 && commands.Find(args[0]) != nil && !namesConfigFile(args) {
+		return commands.Run(args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	}
 	// Go ends a process that writes to a standard output whose reader has gone, such as a log collector.
 	signal.Ignore(syscall.SIGPIPE)

@@ -35,7 +35,7 @@ func TestCheckAgainst(t *testing.T) {
 		{"@zero --against @old", 1, "from 5/month to 0/month, so it refuses every call", "locks callers out"},
 		{"--against @old @renamed", 1, gone, "compared with @old"},
 		{"--against=@old @renamed", 1, gone, "compared with @old"},
-		{"@old --against", 1, "", "--against needs the old policy file"},
+		{"@old --against", 1, "", "--against needs a value"},
 		{"--against @old", 1, "", "compares two policy files"},
 		{"@old @raised --against @old", 1, "", "compares two policy files"},
 		{"@old --against @absent", 1, "", "cannot compare with the old file: open @absent"},

@@ -18,7 +18,7 @@ import (
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	_, help, _ := harness.ExitCode(t, "--help")
-	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "help", "redis-cli -p 7379 CL.THROTTLE", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "--help", "--version"} {
+	for _, listed := range []string{"check", "sync", "restore", "ping", "completion", "help", "redis-cli -p 7379 CL.THROTTLE", "--port", "--bind", "--shards", "--maxclients", "--unixsocket", "help, --help", "version, --version"} {
 		if !regexp.MustCompile(`(?m)^  ` + listed + `\b`).MatchString(help) {
 			t.Errorf("%s is missing from:\n%s", listed, help)
 		}

@@ -41,12 +41,20 @@ var ofServer = []string{
 	"keyspace", "netio", "observe", "persistence", "replication", "resp", "script", "shard", "topology",
 }
 
+// ofCommands are the packages that the program cellserver is made of.
+var ofCommands = append([]string{"server", "cmd/cellserver/internal/*"}, ofServer...)
+
 // cellserver is the policy of this repository.
 var cellserver = house{
 	module: "github.com/cellserver/cellserver",
 	places: map[string]place{
-		"cmd/cellserver": {row: 10, only: append([]string{"server"}, ofServer...)},
-		"server":         {row: 9, only: ofServer},
+		"cmd/cellserver":                 {row: 12, only: ofCommands},
+		"cmd/cellserver/internal/*":      {row: 11, only: ofCommands},
+		"cmd/cellserver/internal/remote": {row: 10, only: ofCommands},
+		"cmd/cellserver/internal/cli":    {row: 0},
+		"cmd/cellserver/internal/term":   {row: 0},
+
+		"server": {row: 9, only: ofServer},
 
 		"server/internal/metrics":    {row: 8, only: ofServer},
 		"server/internal/info":       {row: 7, only: ofServer},

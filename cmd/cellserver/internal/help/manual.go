@@ -1,15 +1,16 @@
-package main
+package help
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server"
 )
 
 // manual prints the text of --help as a manual page, in the macros of man(7).
-func manual([]string) error {
+func (t *Table) manual(call *cli.Call) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH CELLSERVER 1 \"\" \"cellserver %s\"\n", server.Version)
 	fmt.Fprintf(&b, ".SH NAME\ncellserver \\- rate limiter that speaks Redis's protocol\n")
@@ -23,10 +24,13 @@ func manual([]string) error {
 		}
 	}
 	b.WriteString(".SH COMMANDS\n")
-	for _, c := range commands() {
-		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR %s\n%s\n", roff(strings.Join(c.names, ", ")), roff(c.arguments), roff(c.help))
-		for line := range strings.Lines(details[c.names[0]]) {
-			fmt.Fprintf(&b, ".br\n%s\n", roff(strings.TrimSpace(line)))
+	for _, c := range t.commands {
+		fmt.Fprintf(&b, ".TP\n\\fB%s\\fR\n%s\n.IP\n%s\n", roff(strings.Join(c.Names(), ", ")), roff(c.Summary), roff(c.Synopsis()))
+		for line := range strings.Lines(c.Details) {
+			fmt.Fprintf(&b, ".IP\n%s\n", roff(plain(strings.TrimSpace(line))))
+		}
+		for _, o := range c.AllOptions() {
+			fmt.Fprintf(&b, ".RS\n.TP\n\\fB%s\\fR\n%s\n.RE\n", roff(o.String()), roff(plain(o.Help)))
 		}
 	}
 	b.WriteString(".SH DIRECTIVES\n")
@@ -34,7 +38,7 @@ func manual([]string) error {
 		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", roff(o.Name), roff(o.Help))
 	}
 	b.WriteString(".SH SIGNALS\nSIGTERM and SIGINT end the server after a last snapshot, SIGHUP makes it read its certificates and its policy file again.\n")
-	fmt.Print(b.String())
+	fmt.Fprint(call.Out, b.String())
 	return nil
 }
 

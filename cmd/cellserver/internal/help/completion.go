@@ -1,39 +1,43 @@
-package main
+package help
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/config"
 )
 
 // completion prints a script for a shell, to be read at its start:
 //
 //	source <(cellserver completion bash)
-func completion(args []string) error {
-	shell := strings.Join(args, " ")
+func (t *Table) completion(call *cli.Call) error {
+	shell := strings.Join(call.Args, " ")
 	switch shell {
 	case "zsh":
-		fmt.Print("autoload -U +X bashcompinit && bashcompinit\n" + bashCompletion())
+		fmt.Fprint(call.Out, "autoload -U +X bashcompinit && bashcompinit\n"+t.bashCompletion())
 	case "bash":
-		fmt.Print(bashCompletion())
+		fmt.Fprint(call.Out, t.bashCompletion())
 	case "fish":
-		fmt.Print(fishCompletion())
+		fmt.Fprint(call.Out, t.fishCompletion())
 	default:
-		return errors.New("usage: cellserver completion bash|zsh|fish")
+		return call.UsageError()
 	}
 	return nil
 }
 
 // bashCompletion offers commands and files as the first word, directives after --, and the values of those that have few. zsh reads it
 // too.
-func bashCompletion() string {
+func (t *Table) bashCompletion() string {
 	var first, own, names, values strings.Builder
-	for _, c := range commands() {
-		first.WriteString(" " + c.names[0])
-		if options := c.options(); len(options) > 0 {
-			fmt.Fprintf(&own, "      if [[ $current == --* && ${COMP_WORDS[1]} == %s ]]; then words='%s'; fi\n", c.names[0], strings.Join(options, " "))
+	for _, c := range t.commands {
+		first.WriteString(" " + strings.Join(c.Names(), " "))
+		var options []string
+		for _, o := range c.AllOptions() {
+			options = append(options, "--"+o.Name)
+		}
+		if len(options) > 0 {
+			fmt.Fprintf(&own, "      if [[ $current == --* && ${COMP_WORDS[1]} == %s ]]; then words='%s'; fi\n", c.Name, strings.Join(options, " "))
 		}
 	}
 	for _, o := range config.Options() {
@@ -55,15 +59,13 @@ complete -o default -F _cellserver cellserver
 `, values.String(), names.String()[1:], own.String(), first.String())
 }
 
-func fishCompletion() string {
+func (t *Table) fishCompletion() string {
 	var b strings.Builder
 	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
-	for _, c := range commands() {
-		if !strings.HasPrefix(c.names[0], "-") {
-			fmt.Fprintf(&b, "complete -c cellserver -n __fish_use_subcommand -a %s -d '%s'\n", c.names[0], quote.Replace(c.help))
-		}
-		for _, option := range c.options() {
-			fmt.Fprintf(&b, "complete -c cellserver -n '__fish_seen_subcommand_from %[1]s' -l %s -d 'an option of %[1]s'\n", c.names[0], option[2:])
+	for _, c := range t.commands {
+		fmt.Fprintf(&b, "complete -c cellserver -n __fish_use_subcommand -a %s -d '%s'\n", c.Name, quote.Replace(c.Summary))
+		for _, o := range c.AllOptions() {
+			fmt.Fprintf(&b, "complete -c cellserver -n '__fish_seen_subcommand_from %s' -l %s -d '%s'\n", c.Name, o.Name, quote.Replace(plain(o.Help)))
 		}
 	}
 	for _, o := range config.Options() {

@@ -1,20 +1,21 @@
-package main
+package check
 
 import (
 	"errors"
 	"fmt"
-	"os"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/server"
 )
 
 // checkConfig validates the arguments of a server, without starting one.
-func checkConfig(args []string) error {
+func checkConfig(call *cli.Call) error {
+	args := call.Args
 	if len(args) == 0 {
 		return errors.New("--config needs a server's arguments, such as its configuration file")
 	}
 	settings := server.DefaultConfig()
-	if err := settings.Load(args, os.Stdin); err != nil {
+	if err := settings.Load(args, call.In); err != nil {
 		return err
 	}
 	if err := server.CheckConfig(settings); err != nil {
@@ -25,19 +26,19 @@ func checkConfig(args []string) error {
 		return err
 	}
 	for _, warning := range settings.Warnings {
-		fmt.Println("warning:", warning)
+		fmt.Fprintln(call.Out, "warning:", warning)
 	}
-	fmt.Println("not checked: the data files, whether dir and logfile can be written, and whether the addresses can be bound")
+	fmt.Fprintln(call.Out, "not checked: the data files, whether dir and logfile can be written, and whether the addresses can be bound")
 	if settings.ClusterNodes != "" { // the nodes often share a file, and get their own names as options
-		fmt.Println("not checked: whether cluster-nodes names this node")
+		fmt.Fprintln(call.Out, "not checked: whether cluster-nodes names this node")
 	}
 	for _, err := range unread {
-		fmt.Println("not checked:", err)
+		fmt.Fprintln(call.Out, "not checked:", err)
 	}
 	if len(unread) > 0 {
-		fmt.Println("the directives are valid, but a start fails unless it can read those files")
+		fmt.Fprintln(call.Out, "the directives are valid, but a start fails unless it can read those files")
 	} else {
-		fmt.Println("the configuration is valid")
+		fmt.Fprintln(call.Out, "the configuration is valid")
 	}
 	return nil
 }

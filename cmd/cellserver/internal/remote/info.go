@@ -1,0 +1,98 @@
+package remote
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
+)
+
+// Info has the fields of a reply to INFO.
+type Info map[string]string
+
+// Info reads a node's usual sections and its health.
+func (s *Session) Info(address string) (Info, error) {
+	text, err := s.text(address, "INFO", "default", "health")
+	if err != nil {
+		return nil, err
+	}
+	info := Info{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			info[name] = term.Safe(value)
+		}
+	}
+	if info["redis_mode"] == "sentinel" {
+		return nil, &ReplyError{"ERR", "it is a Sentinel, so add ?master_set=NAME to the URL"}
+	} else if info["role"] == "" {
+		return nil, &ReplyError{"ERR", "its reply to INFO has no role"}
+	}
+	return info, nil
+}
+
+func (s *Session) text(address string, words ...string) (string, error) {
+	reply, err := s.Do(address, words...)
+	text, _ := reply.(string)
+	return strings.TrimPrefix(text, "txt:"), err // RESP3 names the format
+}
+
+// Int returns a field's number, or 0 if there is no such field.
+func (in Info) Int(name string) int64 {
+	n, _ := strconv.ParseInt(in[name], 10, 64)
+	return n
+}
+
+// List returns the fields whose names are a prefix and 0, 1, 2 and so on.
+func (in Info) List(prefix string) (values []string) {
+	for i := 0; in[prefix+strconv.Itoa(i)] != ""; i++ {
+		values = append(values, in[prefix+strconv.Itoa(i)])
+	}
+	return values
+}
+
+// InCluster reports whether this is the ordinary port of a cluster's node.
+func (in Info) InCluster() bool { return in["cluster_enabled"] == "1" }
+
+// MasksNames reports whether the node says that its ranking has no real names.
+func (in Info) MasksNames() bool { return cmp.Or(in["top_keys_privacy"], "no") != "no" }
+
+// Master returns the address of a replica's master, or "".
+func (in Info) Master() string {
+	if in["role"] != "slave" {
+		return ""
+	}
+	return net.JoinHostPort(in["master_host"], in["master_port"])
+}
+
+var replicaAddress = regexp.MustCompile(`^ip=([^,]+),port=([1-9]\d*)`) // a backup by redis-cli has the port 0
+
+// Replicas returns the addresses of the replicas that are connected.
+func (in Info) Replicas() (addresses []string) {
+	for _, replica := range in.List("slave") {
+		if parts := replicaAddress.FindStringSubmatch(replica); parts != nil {
+			addresses = append(addresses, net.JoinHostPort(parts[1], parts[2]))
+		}
+	}
+	return addresses
+}
+
+// DatabaseNotes has a sentence if other databases than the selected one have keys.
+func (in Info) DatabaseNotes(selected int) []string {
+	var others []int
+	for name := range in {
+		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil && db != selected {
+			others = append(others, db)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	slices.Sort(others)
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(others), "[]"), " ", ", ")
+	return []string{fmt.Sprintf("This is database %d. Others have keys (%s), and a URL that ends in /%d selects one.", selected, list, others[0])}
+}
