@@ -10,12 +10,18 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/help"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/ping"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/restore"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/status"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/sync"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/top"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/usage"
 	"github.com/cellserver/cellserver/server"
 )
 
 // commands has what the program does instead of serving, in the order of the help.
 var commands = help.NewTable(
+	status.Command,
+	top.Command,
+	usage.Command,
 	check.Command,
 	sync.Command,
 	restore.Command,

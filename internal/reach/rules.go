@@ -26,8 +26,9 @@ var rules = map[string]rule{
 	"server":             {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
 
 	"server/internal/web/consoletest": {
+		starts:  []string{cellserver},
 		reads:   []string{"deploy"},
-		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info"},
+		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info", "internal/describe", "cmd/cellserver/internal/usage"},
 	},
 
 	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},

@@ -1,0 +1,187 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/slot"
+)
+
+// problems returns those of the whole group first, since they explain many of the others.
+func (g group) problems() []problem {
+	found := []problem{}
+	majority := g.checkMajority()
+	for _, p := range []*problem{majority, g.checkSlots(), g.checkList(), g.checkPolicies()} {
+		if p != nil {
+			found = append(found, *p)
+		}
+	}
+	for _, n := range g {
+		for _, p := range g.problemsOf(n, majority != nil) {
+			p.Node, p.Text = cmp.Or(n.member.Address, n.address), n.name+" "+p.Text
+			found = append(found, *p)
+		}
+	}
+	return found
+}
+
+// problemsOf leaves out what merely follows from a wrong password or a lost majority.
+func (g group) problemsOf(n *node, lacksMajority bool) (found []*problem) {
+	if !n.answers() {
+		return []*problem{g.whySilent(n)}
+	}
+	for _, check := range append(slices.Clip(nodeChecks), g.checkLag) {
+		if p := check(n); p != nil {
+			found = append(found, p)
+		}
+	}
+	var effects []string
+	if lacksMajority {
+		effects = []string{"not_ready"}
+	}
+	if i := slices.IndexFunc(found, func(p *problem) bool { return p.Kind == "masterauth" }); i >= 0 {
+		cause := found[i]
+		effects = []string{"not_ready", "cut_off", "link_down"}
+		found = slices.DeleteFunc(found, func(p *problem) bool { return p.Kind == cause.Kind && p != cause })
+	}
+	return slices.DeleteFunc(found, func(p *problem) bool { return slices.Contains(effects, p.Kind) })
+}
+
+func (g group) whySilent(n *node) *problem {
+	if remote.Code(n.err) != "" {
+		return unreadable("cannot be read", n.err)
+	}
+	p := &problem{Kind: "down", Text: fmt.Sprintf("does not answer: %v.", n.err)}
+	switch {
+	case !g.has((*node).answers):
+		p.Remedy = "Check --url, and that the server runs. In a cluster, ask another node at its ordinary port, since standalone-port waits for a master."
+	case !n.isFlagged():
+		p.Kind, p.Remedy = "unreachable", "Either it has just failed, or only this machine cannot reach it. Ask again, from a node's machine or pod."
+		if !n.isMember() {
+			p.Remedy = "Check that it runs, and that this machine can reach that address."
+		}
+	case n.member.Is("fail?"):
+		p.Remedy = "Restart or reconnect it. Its ID is " + n.member.ID + "."
+	default:
+		p.Remedy, p.Page = "Restart it, or replace it if its dir is lost. Its ID is "+n.member.ID+".", "docs/operate/runbooks.md#a-lost-node"
+		if n.member.Slots == 0 {
+			break
+		}
+		p.Text += " No replica has taken over, so calls on its " + describe.Plural(int64(n.member.Slots), "slot") + " fail."
+		if !g.has(func(other *node) bool { return other.member.MasterID == n.member.ID && !other.isFlagged() }) {
+			p.Page = "docs/operate/runbooks.md#a-lost-master-without-a-replica"
+		}
+	}
+	return p
+}
+
+func (g group) checkLag(n *node) *problem {
+	if lag, _ := g.lag(n); lag > 0 {
+		return &problem{Kind: "lag", Text: "is over a second behind its master, and a failover would lose those changes.",
+			Remedy: "If that lasts, check its CPU, its disk and the network.", Page: "docs/operate/what-is-lost.md"}
+	}
+	return nil
+}
+
+// checkMajority goes by the flag "fail?" for nodes that do not name their leader.
+func (g group) checkMajority() *problem {
+	hasSuspects := g.has(func(n *node) bool { return n.member.Is("fail?") })
+	allTell := g.has((*node).answers) && !g.has(func(n *node) bool { return n.answers() && !n.tellsHealth() })
+	if len(g.where((*node).isMember)) < 2 || g.leader() != nil || !hasSuspects && !allTell {
+		return nil
+	}
+	return &problem{Kind: "no_leader",
+		Text:   fmt.Sprintf("The nodes that answer (%d of %d) have no leader, so their calls fail.", len(g.where((*node).answers)), len(g)),
+		Remedy: "An election takes a few seconds. If this lasts, start or reconnect the missing nodes, or recover without them.",
+		Page:   "docs/operate/runbooks.md#recovering-a-lost-majority"}
+}
+
+func (g group) checkSlots() *problem {
+	missing := slot.Count
+	for _, n := range g {
+		missing -= n.member.Slots
+	}
+	switch {
+	case missing <= 0 || !g.has((*node).isMember):
+		return nil
+	case missing == slot.Count:
+		return &problem{Kind: "slots", Text: "No master has slots: the cluster has not formed, or this node has not joined it.",
+			Remedy: "Start all nodes, and ask each of them.", Page: "docs/operate/cluster.md#creating-a-cluster"}
+	}
+	return &problem{Kind: "slots", Text: "No master has " + describe.Number(int64(missing)) + " of the slots, so calls on their keys fail.",
+		Remedy: "Give them to a node.", Page: "docs/operate/runbooks.md#a-lost-master-without-a-replica"}
+}
+
+// checkList finds that a node has never joined. It goes by the number of nodes, since cluster-nodes may
+// have names where the cluster has IP addresses, and by the shortest list, since others may be outdated.
+func (g group) checkList() *problem {
+	var listed []string
+	for _, n := range g.where((*node).isMember) {
+		if own := strings.Fields(n.info["listed_nodes"]); len(own) > 0 && (listed == nil || len(own) < len(listed)) {
+			listed = own
+		}
+	}
+	if len(listed) <= len(g) || !g.has(func(n *node) bool { return n.member.Slots > 0 }) {
+		return nil
+	}
+	text := fmt.Sprintf("The cluster has only %d of the %d nodes in cluster-nodes.", len(g), len(listed))
+	listed = slices.DeleteFunc(listed, func(address string) bool { return g.has(func(n *node) bool { return n.member.Address == address }) })
+	return &problem{Kind: "not_joined", Text: text, Page: "docs/operate/cluster.md#the-list-of-nodes",
+		Remedy: "Ask the missing node why, with --url for " + strings.Join(listed, " or ") + ". If it is gone for good, correct the list and restart a node."}
+}
+
+func (g group) checkPolicies() *problem {
+	names := map[string][]string{}
+	for _, n := range g.where((*node).isCellserver) {
+		digest := n.info["policy_digest"]
+		names[digest] = append(names[digest], n.name)
+	}
+	if len(names) < 2 {
+		return nil
+	}
+	var parts []string
+	for _, digest := range slices.Sorted(maps.Keys(names)) {
+		parts = append(parts, shortDigest(digest)+" on "+strings.Join(names[digest], ", "))
+	}
+	return &problem{Kind: "policies_differ", Text: "The nodes have different policy files: " + strings.Join(parts, "; ") + ".",
+		Remedy: "Give all nodes the same file. For its digest, run: cellserver check FILE", Page: "docs/reference/policies.md#changing-the-file"}
+}
+
+// notes returns what is worth knowing, but may be meant so or be over.
+func (g group) notes() []string {
+	notes := []string{}
+	for _, n := range g.where((*node).answers) {
+		add := func(when bool, text string) {
+			if when {
+				notes = append(notes, n.name+" "+text)
+			}
+		}
+		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
+		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
+		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
+		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")
+		codes := recentErrors(n)
+		add(len(codes) > 0, "has just answered clients with errors: "+strings.Join(codes, ", ")+".")
+	}
+	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsHealth() }) {
+		notes = append(notes, "Nodes before 0.8.0 tell neither their leader nor why they are not ready.")
+	}
+	return notes
+}
+
+// recentErrors returns the codes of the errors between the readings, but for those that clients expect.
+func recentErrors(n *node) (codes []string) {
+	for field, count := range n.info {
+		code, isError := strings.CutPrefix(field, "errorstat_")
+		if isError && count != n.before[field] && !slices.Contains([]string{"MOVED", "ASK", "NOSCRIPT"}, code) {
+			codes = append(codes, code)
+		}
+	}
+	slices.Sort(codes)
+	return codes
+}

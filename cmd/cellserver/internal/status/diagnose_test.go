@@ -1,0 +1,86 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+)
+
+// threeNodes returns the master a and its replicas b and c. Nodes that are flagged do not answer.
+func threeNodes(t *testing.T, flags [3]string) (g group) {
+	view := func(flags [3]string) []remote.Member {
+		members, err := remote.ParseMembers(fmt.Sprintf("a :1,a.pods.svc master,%s - 0 0 0 - 0-16383\n"+
+			"b :1,b.pods.svc slave,%s a 0 0 0 -\nc :1,c.pods.svc slave,%s a 0 0 0 -", flags[0], flags[1], flags[2]), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return members
+	}
+	for i, m := range view(flags) {
+		var own [3]string
+		own[i] = "myself"
+		n := &node{name: m.Address, member: m, view: view(own), readAt: time.Unix(2, 0), beforeAt: time.Unix(0, 0), info: remote.Info{
+			"cellserver_version": "9", "ready": "1", "role": "master", "leader_id": "b", "master_repl_offset": "50", "maxmemory": "1000",
+		}}
+		if i > 0 {
+			maps.Copy(n.info, remote.Info{"role": "slave", "master_link_status": "up", "slave_repl_offset": "60"})
+		}
+		n.before = maps.Clone(n.info)
+		if n.isFlagged() {
+			n.err, n.info, n.before = errors.New("connection refused"), nil, nil
+		}
+		g = append(g, n)
+	}
+	shortenNames(g)
+	return g
+}
+
+func TestProblems(t *testing.T) {
+	for _, row := range []struct {
+		flags       [3]string
+		ofB         remote.Info
+		kinds, text string
+	}{
+		{text: "Cluster of 3 nodes, leader b\n"},
+		{ofB: remote.Info{"throttle_limited": "5000"}, text: "0 allowed, 2,500 refused"},
+		{ofB: remote.Info{"errorstat_NOPERM": "count=1", "errorstat_MOVED": "count=1"}, text: "errors: NOPERM."},
+		{flags: [3]string{2: "fail"}, kinds: "down", text: "#a-lost-node"},
+		{flags: [3]string{"fail"}, kinds: "down", text: "16,384 slots"},
+		{flags: [3]string{"fail?", "", "fail?"}, ofB: remote.Info{"leader_id": "", "not_ready0": "x"}, kinds: "no_leader down down", text: "(1 of 3)"},
+		{ofB: remote.Info{"aof_last_write_status": "err", "aof_error": "no space"}, kinds: "disk", text: "b cannot write its AOF: no space."},
+		{ofB: remote.Info{"rdb_last_bgsave_status": "err"}, kinds: "disk", text: "snapshot"},
+		{ofB: remote.Info{"master_link_status": "down", "master_link_error": "WRONGPASS", "not_ready0": "WRONGPASS"}, kinds: "masterauth"},
+		{ofB: remote.Info{"master_link_status": "down", "ready": ""}, kinds: "link_down", text: "before 0.8.0"},
+		{ofB: remote.Info{"slave_repl_offset": "8"}, kinds: "lag", text: "42B"},
+		{ofB: remote.Info{"policy_digest": "12"}, kinds: "policies_differ", text: "none on a, c; 12 on b."},
+		{ofB: remote.Info{"policy_last_load_status": "err"}, kinds: "policy_file"},
+		{ofB: remote.Info{"listed_nodes": "x:1 y:1 z:1"}},
+		{ofB: remote.Info{"listed_nodes": "a.pods.svc:1 b.pods.svc:1 c.pods.svc:1 d:1"}, kinds: "not_joined", text: "for d:1."},
+		{ofB: remote.Info{"evicted_keys": "3"}, kinds: "eviction"},
+		{ofB: remote.Info{"used_memory": "900"}},
+		{ofB: remote.Info{"used_memory": "901"}, kinds: "memory"},
+		{ofB: remote.Info{"not_ready0": "calls get OOM"}, kinds: "memory", text: "OOM"},
+		{ofB: remote.Info{"not_ready0": "stalled"}, kinds: "not_ready", text: "stalled"},
+		{ofB: remote.Info{"clock_offset_ms": "-5001"}, kinds: "clock"},
+		{ofB: remote.Info{"connected_clients": "10", "maxclients": "10"}, kinds: "clients"},
+		{ofB: remote.Info{"cellserver_version": ""}, kinds: "not_cellserver"},
+	} {
+		g := threeNodes(t, row.flags)
+		maps.Copy(g[1].info, row.ofB)
+		r := newReport(g)
+		var kinds []string
+		for _, p := range r.Problems {
+			kinds = append(kinds, p.Kind)
+		}
+		var out strings.Builder
+		r.WriteText(&out)
+		if strings.Join(kinds, " ") != row.kinds || r.Well != (row.kinds == "") || !strings.Contains(out.String(), row.text) {
+			t.Errorf("%+v: %s\n%s", row, kinds, &out)
+		}
+	}
+}

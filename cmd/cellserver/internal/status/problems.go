@@ -1,0 +1,169 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+	"github.com/cellserver/cellserver/internal/describe"
+)
+
+// A problem is something that an operator has to act on.
+type problem struct {
+	Kind   string `json:"kind"`
+	Node   string `json:"node,omitempty"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
+	Page   string `json:"page,omitempty"` // of the manual
+}
+
+// The thresholds are those of the alerts.
+const (
+	nearlyFull           = 0.9
+	maxClockOffsetMillis = 5000
+)
+
+// nodeChecks are run on each node that answers. Each returns a problem whose text follows the node's
+// name, or nil.
+var nodeChecks = []func(*node) *problem{
+	checkProduct, checkView, checkDisk, checkLink, checkReady, checkMemory, checkClients, checkPolicyFile, checkClock,
+}
+
+func checkProduct(n *node) *problem {
+	if n.isCellserver() {
+		return nil
+	}
+	return &problem{Kind: "not_cellserver", Text: "is not a cellserver.",
+		Remedy: "Correct the URL, or finish the migration.", Page: "docs/how-to/migrating.md"}
+}
+
+func checkView(n *node) *problem {
+	switch id := n.self().ID; {
+	case n.viewErr != nil:
+		return unreadable("does not list its cluster", n.viewErr)
+	case n.isMember() && id != n.member.ID:
+		return &problem{Kind: "replaced", Text: "is not the node " + n.member.ID + ", which the cluster expects there.",
+			Remedy: "Start it with its old dir, or replace the lost node.", Page: "docs/operate/runbooks.md#a-lost-node"}
+	case n.isFlagged():
+		return &problem{Kind: "cut_off", Text: "runs, but the cluster does not hear from it.",
+			Remedy: "Check its masterauth, its disk and the network between the nodes."}
+	}
+	return nil
+}
+
+func unreadable(what string, err error) *problem {
+	p := &problem{Kind: "unreadable", Text: fmt.Sprintf("%s: %v.", what, err),
+		Remedy: "Remove that cause, and ask again.", Page: "docs/operate/troubleshooting.md#error-replies"}
+	switch remote.Code(err) {
+	case "NOAUTH", "WRONGPASS", "NOPERM":
+		p.Remedy, p.Page = "Connect as a user that all nodes have, such as support.", "docs/operate/security.md#permissions"
+	case "MASTERDOWN":
+		p.Remedy, p.Page = "Give --url the ordinary port of a node, which answers without a master.", ""
+	}
+	return p
+}
+
+func checkDisk(n *node) *problem {
+	if n.failingFile() == "" {
+		return nil
+	}
+	return &problem{Kind: "disk", Text: withCause("cannot write its "+n.failingFile(), n.info["aof_error"]),
+		Remedy: "Make room on its disk or repair it, and it recovers within a minute. Do not kill the server, because its files lack changes.",
+		Page:   "docs/operate/persistence.md#recovering-from-a-full-disk"}
+}
+
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text + ", and its log says why."
+	}
+	return text + ": " + strings.TrimSuffix(cause, ".") + "."
+}
+
+func checkLink(n *node) *problem {
+	if n.info["master_link_status"] != "down" {
+		return nil
+	}
+	if n.info["master_sync_in_progress"] == "1" {
+		return &problem{Kind: "resync", Text: "is still copying its master's keys.", Remedy: "Wait, and stop no other node meanwhile."}
+	}
+	cause := n.info["master_link_error"]
+	p := &problem{Kind: "link_down", Text: withCause("does not follow its master "+n.info.Master(), cause),
+		Remedy: "Check that the master runs, and that this node can reach it and has the right masterauth."}
+	if isOfLogin(cause) {
+		p.Kind, p.Remedy = "masterauth", correctLogin
+	}
+	return p
+}
+
+const correctLogin = "Correct its masterauth and masteruser, in its file and with CONFIG SET."
+
+func isOfLogin(cause string) bool {
+	return strings.Contains(cause, "WRONGPASS") || strings.Contains(cause, "NOAUTH") || strings.Contains(cause, "refuses the password")
+}
+
+func isOfMemory(reason string) bool { return strings.Contains(reason, "OOM") }
+
+func checkReady(n *node) *problem {
+	reasons := strings.Join(slices.DeleteFunc(n.info.List("not_ready"), isOfMemory), "; ")
+	switch state := n.info["cluster_node_state"]; {
+	case n.info["loading"] == "1":
+		return &problem{Kind: "loading", Text: "is still loading its data.", Remedy: "Wait until it is done.", Page: "docs/operate/persistence.md#startup"}
+	case isOfLogin(reasons):
+		return &problem{Kind: "masterauth", Text: withCause("is not ready", reasons), Remedy: correctLogin}
+	case reasons != "", !n.tellsHealth() && state != "" && state != "up":
+		return &problem{Kind: "not_ready", Text: withCause("is not ready", reasons), Remedy: "If that lasts, read its log.", Page: "docs/operate/troubleshooting.md"}
+	}
+	return nil
+}
+
+func checkMemory(n *node) *problem {
+	used, most := n.info.Int("used_memory"), n.info.Int("maxmemory")
+	isFull := most > 0 && float64(used) > nearlyFull*float64(most)
+	p := &problem{Kind: "memory", Remedy: "Give it more memory, and raise maxmemory.", Page: "docs/operate/memory.md#maxmemory-and-eviction"}
+	switch {
+	case slices.ContainsFunc(n.info.List("not_ready"), isOfMemory):
+		p.Text = "has reached its maxmemory of " + size(most) + " and cannot evict enough, so calls get OOM."
+	case n.growth("evicted_keys") > 0, isFull && n.info.Int("evicted_keys") > 0:
+		p.Kind, p.Text = "eviction", fmt.Sprintf("has reached its maxmemory of %s and evicted %s, so callers can get more than their limit.", size(most), evicted(n))
+	case isFull:
+		p.Text = fmt.Sprintf("uses %s of its maxmemory of %s.", size(used), size(most))
+	default:
+		return nil
+	}
+	return p
+}
+
+func evicted(n *node) string {
+	text := describe.Plural(n.info.Int("evicted_keys"), "key")
+	if budgets := n.info.Int("evicted_budgets"); budgets > 0 {
+		text += " (" + describe.Number(budgets) + " with a ban or a spent limit)"
+	}
+	return text
+}
+
+func checkClients(n *node) *problem {
+	open, most := n.info.Int("connected_clients"), n.info.Int("maxclients")
+	if most == 0 || float64(open) <= nearlyFull*float64(most) {
+		return nil
+	}
+	return &problem{Kind: "clients", Text: fmt.Sprintf("has %d of at most %d clients.", open, most),
+		Remedy: "Look for a leak with CLIENT LIST, or raise maxclients."}
+}
+
+func checkPolicyFile(n *node) *problem {
+	if n.info["policy_last_load_status"] != "err" {
+		return nil
+	}
+	return &problem{Kind: "policy_file", Text: "cannot load its policy file. It keeps the old policies, but a restart would fail.",
+		Remedy: "Find the faulty line with: cellserver check FILE", Page: "docs/reference/policies.md#changing-the-file"}
+}
+
+func checkClock(n *node) *problem {
+	offset := n.info.Int("clock_offset_ms")
+	if offset = max(offset, -offset); offset <= maxClockOffsetMillis {
+		return nil
+	}
+	return &problem{Kind: "clock", Text: "decides by a time that differs from its machine's clock by " + describe.Wait(offset) + ".",
+		Remedy: "Find out which of the two is right.", Page: "docs/operate/persistence.md#clock-faults"}
+}

@@ -1,0 +1,162 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
+	"github.com/cellserver/cellserver/internal/describe"
+)
+
+type report struct {
+	Well     bool      `json:"well"`
+	Leader   string    `json:"leader,omitempty"`
+	Nodes    []row     `json:"nodes"`
+	Problems []problem `json:"problems"`
+	Notes    []string  `json:"notes"`
+
+	title string
+}
+
+type row struct {
+	Address  string `json:"address"`
+	ID       string `json:"id,omitempty"`
+	Role     string `json:"role"` // master, replica or unknown
+	Slots    int    `json:"slots,omitempty"`
+	Error    string `json:"error,omitempty"`
+	*figures        // nil with an Error
+
+	name string
+}
+
+type figures struct {
+	Version        string `json:"version"`
+	Master         string `json:"master,omitempty"`
+	LagBytes       *int64 `json:"lag_bytes,omitempty"`
+	MemoryBytes    int64  `json:"memory_bytes"`
+	MaxMemoryBytes int64  `json:"maxmemory_bytes"`
+	Persistence    string `json:"persistence"`
+	PolicyDigest   string `json:"policy_digest,omitempty"`
+	Allowed        int64  `json:"allowed_per_second"`
+	Refused        int64  `json:"refused_per_second"`
+}
+
+func newReport(nodes group) report {
+	r := report{Problems: nodes.problems(), Notes: nodes.notes(), title: describe.Plural(int64(len(nodes)), "server")}
+	r.Well = len(r.Problems) == 0
+	if nodes.has((*node).isMember) {
+		r.title = "Cluster of " + describe.Plural(int64(len(nodes)), "node")
+	}
+	if leader := nodes.leader(); leader != nil {
+		r.Leader = leader.member.Address
+		r.title += ", leader " + leader.name
+	}
+	for _, n := range nodes {
+		r.Nodes = append(r.Nodes, nodes.rowOf(n))
+	}
+	return r
+}
+
+func (g group) rowOf(n *node) row {
+	r := row{Address: cmp.Or(n.member.Address, n.address), ID: n.member.ID, Role: "unknown", Slots: n.member.Slots, name: n.name}
+	if n.isReplica() {
+		r.Role = "replica"
+	} else if n.answers() || n.isMember() {
+		r.Role = "master"
+	}
+	if !n.answers() {
+		r.Error = n.err.Error()
+		return r
+	}
+	r.figures = &figures{
+		Version: cmp.Or(n.info["cellserver_version"], "Redis"), Master: n.info.Master(),
+		MemoryBytes: n.info.Int("used_memory"), MaxMemoryBytes: n.info.Int("maxmemory"),
+		Persistence: persistence(n), PolicyDigest: n.info["policy_digest"],
+		Allowed: n.rate("throttle_allowed"), Refused: n.rate("throttle_limited"),
+	}
+	if lag, ok := g.lag(n); ok {
+		r.LagBytes = &lag
+	}
+	return r
+}
+
+func persistence(n *node) string {
+	switch {
+	case n.failingFile() != "":
+		return "fails"
+	case n.info["aof_enabled"] == "1":
+		return "aof"
+	case n.info["snapshots_enabled"] == "1":
+		return "rdb"
+	case n.tellsHealth():
+		return "off"
+	}
+	return "no aof"
+}
+
+// WriteText prints the report for people.
+func (r report) WriteText(out io.Writer) {
+	if slices.ContainsFunc(r.Nodes, func(n row) bool { return n.figures != nil }) {
+		r.writeNodes(out)
+	}
+	if r.Well {
+		fmt.Fprintln(out, "All is well.")
+	} else {
+		fmt.Fprintln(out, describe.Plural(int64(len(r.Problems)), "problem")+":")
+	}
+	for _, p := range r.Problems {
+		fmt.Fprintln(out)
+		term.Paragraph(out, "- ", p.Text)
+		term.Paragraph(out, "  ", p.Remedy)
+		if p.Page != "" {
+			term.Paragraph(out, "  ", "See "+p.Page)
+		}
+	}
+	term.Notes(out, r.Notes)
+}
+
+func (r report) writeNodes(out io.Writer) {
+	var rows [][]string
+	var allowed, refused int64
+	for _, n := range r.Nodes {
+		if n.figures == nil {
+			rows = append(rows, []string{n.name, n.Role, "?", "?", "?", "?", "?", "?"})
+			continue
+		}
+		lag, memory := "-", size(n.MemoryBytes)
+		if n.LagBytes != nil {
+			lag = size(*n.LagBytes)
+		} else if n.Master != "" {
+			lag = "?"
+		}
+		if n.MaxMemoryBytes > 0 {
+			memory += "/" + size(n.MaxMemoryBytes)
+		}
+		allowed, refused = allowed+n.Allowed, refused+n.Refused
+		rate := scaled(n.Allowed+n.Refused, 1000, "", "k", "M") + "/s"
+		rows = append(rows, []string{n.name, n.Role, n.Version, lag, memory, n.Persistence, shortDigest(n.PolicyDigest), rate})
+	}
+	term.Paragraph(out, "", r.title)
+	fmt.Fprintf(out, "Decisions per second: %s allowed, %s refused\n\n", describe.Number(allowed), describe.Number(refused))
+	term.Table(out, []string{"NODE", "ROLE", "VERSION", ">LAG", ">MEMORY", "DISK", "POLICIES", ">RATE"}, rows)
+	fmt.Fprintln(out)
+}
+
+func shortDigest(digest string) string { return cmp.Or(digest[:min(8, len(digest))], "none") }
+
+// size writes bytes in the units of INFO.
+func size(n int64) string { return scaled(n, 1024, "B", "K", "M", "G", "T") }
+
+func scaled(n int64, step float64, units ...string) string {
+	value, unit := float64(n), 0
+	for value >= step && unit+1 < len(units) {
+		value, unit = value/step, unit+1
+	}
+	if value < 10 {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + units[unit]
+	}
+	return fmt.Sprintf("%.0f", value) + units[unit]
+}

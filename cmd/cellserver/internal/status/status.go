@@ -1,0 +1,54 @@
+package status
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+)
+
+// Command is cellserver status.
+var Command = cli.Command{
+	Name: "status", Arguments: "[OPTION]...",
+	Summary: "show all nodes, and name each problem with its remedy",
+	Details: "It exits with 0 only if it can read every node and finds no problem, so run it where it reaches their ordinary ports. " +
+		"Without a cluster or Sentinel, it misses a disconnected replica, unless the URL has `?addr=HOST:PORT` for it.\n" +
+		"LAG is what a replica lacks of its master's changes of a second ago, and RATE the decisions in that second.",
+	Shared: remote.ReportOptions,
+	Run:    run,
+}
+
+// sampleTime is the time between the two readings from which rates follow.
+const sampleTime = time.Second
+
+func run(call *cli.Call) error {
+	if len(call.Args) > 0 {
+		return errors.New("status takes only options; give an address as in --url redis://HOST:PORT")
+	}
+	session, err := remote.NewSession(call)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	session.DB = 0 // the report covers all databases, and an ordinary port has only this one
+	seeds, err := session.Seeds()
+	if err != nil {
+		return err
+	}
+	nodes := discover(session, seeds)
+	if answering := nodes.where((*node).answers); len(answering) > 0 {
+		time.Sleep(sampleTime)
+		var all sync.WaitGroup
+		for _, n := range answering {
+			all.Go(func() { n.read(session) })
+		}
+		all.Wait()
+	}
+	r := newReport(nodes)
+	if err := call.Print(r); err != nil || r.Well {
+		return err
+	}
+	return cli.ErrReported
+}

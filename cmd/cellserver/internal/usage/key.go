@@ -1,0 +1,126 @@
+package usage
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/notation"
+)
+
+// A key is one of CL.THROTTLE and its relatives.
+type key struct {
+	verdict
+	Kind     describe.Kind `json:"kind"`
+	Refusals int64         `json:"refusals"`
+	Standing *standing     `json:"standing,omitempty"` // nil unless its limit is known
+}
+
+// A standing is how a key stands under a limit.
+type standing struct {
+	Rule             string `json:"rule"`
+	Limit            int64  `json:"limit"`
+	Used             int64  `json:"used"`
+	Remaining        int64  `json:"remaining"`
+	RetryAfterMillis int64  `json:"retry_after_ms"` // -1 if a call passes, or never will
+	ResetAfterMillis int64  `json:"reset_after_ms"`
+}
+
+type keyLimit struct {
+	arguments    []string // of CL.INSPECT
+	text, origin string
+}
+
+func (k *key) isKnown() bool { return k.Kind != describe.KindNone || k.Refusals > 0 }
+
+func (l *lookup) inspect(limit ...string) (map[string]any, error) {
+	reply, err := l.do("CL.INSPECT", limit...)
+	fields, _ := reply.(map[string]any)
+	return fields, err
+}
+
+func (l *lookup) readKey() (*key, error) {
+	kind, _, err := describe.FindKind(l.inspect)
+	if err != nil {
+		return nil, err
+	}
+	return &key{Kind: kind}, nil
+}
+
+// judgeKey goes by the given limit, or if that is nil, by the one that has last refused the key.
+func (l *lookup) judgeKey(k *key, given *keyLimit) error {
+	limit, rule := given, ""
+	for _, ranked := range l.refused {
+		if ranked.Name == describe.Name(l.name) && ranked.Inexact == "" {
+			k.Refusals, rule = *ranked.Score, ranked.Rule
+		}
+	}
+	if arguments, text, err := describe.InspectRankedRule(rule); err == nil && given == nil {
+		limit = &keyLimit{arguments, text, "that last refused this key"}
+	}
+	k.verdict = verdictWithoutLimit(k.Kind)
+	if parsed, err := notation.ParseInPolicy(rule); err == nil && parsed.Count == 0 {
+		k.verdict = verdict{refused, "The next call is refused, if its limit is still 0", nil}
+	}
+	if limit != nil {
+		fields, err := l.inspect(limit.arguments...)
+		switch {
+		case err == nil:
+			k.judge(fields, limit, l.now)
+		case remote.Code(err) != "WRONGTYPE":
+			return err
+		case given != nil:
+			return errors.New("--limit is of another algorithm than the key")
+		}
+	}
+	if k.Refusals > 0 {
+		k.Reasons = append(k.Reasons, "It was refused about "+describe.Plural(k.Refusals, "time")+" in the last few minutes.")
+	}
+	if k.Standing == nil && rule != "" {
+		k.Reasons = append(k.Reasons, "The limit was then "+rule+".")
+	}
+	return nil
+}
+
+func verdictWithoutLimit(kind describe.Kind) verdict {
+	switch kind {
+	case describe.KindNone:
+		return verdict{unknown, "No key of this name was found", []string{
+			"A key exists only while some of its limit is used. Either all of it is free, or the name is another: prefixes, capitals and spaces count.",
+		}}
+	case describe.KindString:
+		return verdict{unknown, "It holds a plain string", []string{"If your application counts with it, as with INCR, only the application knows the limit."}}
+	}
+	example := map[describe.Kind]string{
+		describe.KindTimestamp: "15 30 60", describe.KindSliding: "100/1m sliding", describe.KindLog: "5/15m log", describe.KindPermits: "permits 5",
+	}[kind]
+	return verdict{unknown, "This key is in use", []string{
+		fmt.Sprintf("A key does not store its limit. To see whether its next call passes, give the limit that your application sends, as in --limit %q.", example),
+	}}
+}
+
+// judge reads a reply of CL.INSPECT.
+func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
+	number := func(name string) int64 {
+		n, _ := fields[name].(int64)
+		return n
+	}
+	millis := func(name string) int64 {
+		text, _ := fields[name].(string)
+		wait, err := time.ParseDuration(text)
+		if err != nil {
+			return -1
+		}
+		return max(1, wait.Milliseconds())
+	}
+	s := &standing{Rule: limit.text, Limit: number("limit"), Remaining: number("remaining"), RetryAfterMillis: -1, ResetAfterMillis: max(0, millis("full_in"))}
+	s.Used = s.Limit - s.Remaining + number("owed")
+	k.Standing, k.verdict = s, verdict{passes, "The next call passes", nil}
+	if s.Remaining <= 0 {
+		s.RetryAfterMillis = millis("next_token_in")
+		k.verdict = verdict{refused, "The next call is refused", []string{passAgain(now, s.RetryAfterMillis)}}
+	}
+	k.Reasons = append(k.Reasons, "This assumes a cost of 1 and the limit "+limit.origin+".")
+}

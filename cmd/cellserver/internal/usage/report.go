@@ -1,0 +1,142 @@
+package usage
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
+	"github.com/cellserver/cellserver/internal/describe"
+)
+
+// maxIdlePolicies is up to how many policies the table also has those that the caller does not use.
+const maxIdlePolicies = 10
+
+type report struct {
+	Name    string   `json:"name"` // as describe.Name writes it
+	Caller  *caller  `json:"caller,omitempty"`
+	Key     *key     `json:"key,omitempty"`
+	Similar []string `json:"similar_keys,omitempty"`
+	Notes   []string `json:"notes"`
+
+	now time.Time
+}
+
+// dropUnknown keeps both the caller and the key only if both exist.
+func (r *report) dropUnknown() {
+	switch {
+	case r.Caller == nil || r.Key == nil:
+	case !r.Caller.isKnown() && (r.Key.isKnown() || len(r.Caller.Policies) == 0):
+		r.Caller = nil
+	case !r.Key.isKnown():
+		r.Key = nil
+	}
+}
+
+// WriteText prints the report for people.
+func (r *report) WriteText(out io.Writer) {
+	if c := r.Caller; c != nil {
+		c.verdict.write(out, "Caller "+r.Name)
+		c.writeLimits(out)
+		for i, a := range c.Assignments {
+			if i == 0 {
+				fmt.Fprintln(out, "\nAssigned:")
+			}
+			term.Paragraph(out, "- ", a.inWords(r.now))
+		}
+	}
+	if k := r.Key; k != nil {
+		if r.Caller != nil {
+			fmt.Fprintln(out)
+		}
+		k.verdict.write(out, "Key "+r.Name)
+		if s := k.Standing; s != nil {
+			fmt.Fprintln(out)
+			term.Table(out, []string{"RULE", ">USED", ">LEFT", "FULL IN"}, [][]string{
+				{s.Rule, describe.Number(s.Used), describe.Number(s.Remaining), fullIn(s.ResetAfterMillis)},
+			})
+		}
+	}
+	if len(r.Similar) > 0 {
+		fmt.Fprintf(out, "\nRecently refused keys that contain this name:\n  %s\n", strings.Join(r.Similar, "\n  "))
+	}
+	term.Notes(out, r.Notes)
+}
+
+func (v verdict) write(out io.Writer, subject string) {
+	term.Paragraph(out, "", subject+": "+v.Title+".")
+	for _, reason := range v.Reasons {
+		term.Paragraph(out, "  ", reason)
+	}
+}
+
+func (c *caller) writeLimits(out io.Writer) {
+	var rows [][]string
+	var idle int64
+	for _, p := range c.Policies {
+		if len(c.Policies) > maxIdlePolicies && !p.isInUse() {
+			idle++
+			continue
+		}
+		for _, l := range p.Limits {
+			left := describe.Number(l.Remaining)
+			if l.Limit < 0 {
+				left = "-"
+			}
+			rows = append(rows, []string{p.Name + " " + l.Name, l.Rule, describe.Number(l.Used), left, fullIn(l.ResetAfterMillis), p.stateOf(l)})
+		}
+	}
+	if len(rows) > 0 {
+		fmt.Fprintln(out)
+		term.Table(out, []string{"LIMIT", "RULE", ">USED", ">LEFT", "FULL IN", "STATE"}, rows)
+	}
+	if idle > 0 {
+		fmt.Fprintf(out, "\nThis leaves out %s. --policy NAME shows one.\n", describe.Plural(idle, "unused policy"))
+	}
+}
+
+func (p policy) stateOf(l limit) string {
+	switch {
+	case p.RefusedBy == "block":
+		return "blocked"
+	case p.RefusedBy == "ban":
+		return "banned"
+	case l.Shadow != 0:
+		return "shadow"
+	case p.RefusedBy != "" && l.Remaining == 0:
+		return "refuses"
+	}
+	return "ok"
+}
+
+func fullIn(millis int64) string {
+	if millis <= 0 {
+		return "-"
+	}
+	return describe.Wait(millis)
+}
+
+func (a assignment) inWords(now time.Time) string {
+	text := cmp.Or(map[string]string{
+		"plan":   "Plan " + a.Value,
+		"cycle":  "Billing day " + a.Value,
+		"limit":  a.Policy + " " + a.Limit + ": " + a.Value,
+		"extra":  a.Policy + " " + a.Limit + ": top-up of " + a.Value,
+		"block":  "Blocked",
+		"exempt": "Exempt from all limits",
+	}[a.Kind], "Unknown")
+	if a.EndsInMillis > 0 {
+		text += ", " + describe.Until(now, a.EndsInMillis)
+	}
+	text += map[string]string{
+		"covered":   "; a temporary assignment applies instead",
+		"unknown":   "; it has no effect, since the policy file lacks it",
+		"suspended": "; suspended",
+	}[a.State]
+	if a.Warning != "" {
+		text += "; " + a.Warning
+	}
+	return text
+}
