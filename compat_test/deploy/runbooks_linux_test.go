@@ -17,6 +17,12 @@ func runbook(t *testing.T, heading string, steps int) []string {
 	return harness.CodeBlocks(t, "operate/runbooks.md", heading, steps)
 }
 
+// statusStep returns the runbooks' cellserver status, for a script that goes on after a problem.
+func statusStep(t *testing.T, options string) string {
+	t.Helper()
+	return strings.TrimSpace(runbook(t, "Before you start", 2)[1]) + " " + options + " || true\n"
+}
+
 // addReplica makes an empty node the replica of a master.
 func (f *fleet) addReplica(empty, master *managedNode) {
 	f.t.Helper()
@@ -134,7 +140,7 @@ func TestRunbookReplaceRunningNode(t *testing.T) {
 		}
 		const promotion = 2
 		want := []string{nodeAdded, "", "OK", nodeDeleted}
-		f.wantOutput(old.id(), runbook(t, "Before you start", 2)[1], variables...)
+		f.wantOutput(old.id(), statusStep(t, "--json"), variables...)
 		for i, step := range append(runbook(t, "Adding a replica", 2), runbook(t, "A running node", 2)...) {
 			if f.spend(); i != promotion || old == master {
 				f.wantOutput(want[i], step, variables...)

@@ -113,8 +113,9 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 func TestRunbookLostMajority(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := runbook(t, "Recovering a lost majority", 5)
-	listNodes, takeOver, listUnserved, awaitService, forget := steps[0], steps[1], steps[2], steps[3], steps[4]
+	steps := runbook(t, "Recovering a lost majority", 4)
+	listNodes, takeOver, listUnserved, awaitService, forget := steps[0], steps[1], statusStep(t, "--json"), steps[2], steps[3]
+	const unserved = "No replica has taken over"
 
 	t.Run("all masters are replaced", func(t *testing.T) {
 		t.Parallel()
@@ -124,7 +125,7 @@ func TestRunbookLostMajority(t *testing.T) {
 		ids := f.loseMajority(masters...)
 		node := "NODE=" + f.nodes[0].Address
 		harness.WaitFor(t, "the missing nodes are flagged", func() bool { return strings.Contains(f.run(listNodes, node), "fail?") })
-		if out := f.run(takeOver+listUnserved+awaitService, node); out != "OK\n" {
+		if out := f.run(takeOver+listUnserved+awaitService, node); !strings.HasPrefix(out, "OK\n") || strings.Contains(out, unserved) {
 			t.Fatalf("the recovery printed %q", out)
 		}
 		for _, id := range ids {
@@ -164,8 +165,8 @@ func TestRunbookLostMajority(t *testing.T) {
 		ids := f.loseMajority(masters[:2]...)
 		node := "NODE=" + masters[2].Address
 		f.run(takeOver, node)
-		for _, id := range ids {
-			f.wantOutput(id, listUnserved, node)
+		if out := f.run(listUnserved, node); strings.Count(out, unserved) != len(ids) || !strings.Contains(out, "#a-lost-master-without") {
+			t.Fatalf("status printed %s", out)
 		}
 		f.replaceMasters(ids...)
 		f.run(awaitService, node)
