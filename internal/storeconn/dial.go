@@ -1,6 +1,7 @@
 package storeconn
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -45,6 +46,22 @@ func (t *Target) Dial(ctx context.Context, dialer *net.Dialer, addr string, give
 		return nil, fmt.Errorf("%w; %w", err, errByAddress)
 	}
 	return conn, nil
+}
+
+// dialNode is Dial that accepts a certificate for the URL's host at an announced name too. CLUSTER NODES
+// lists names also where clients are sent to IP addresses, so the certificate may lack them.
+func (t *Target) dialNode(ctx context.Context, dialer *net.Dialer, addr string, given *tls.Config) (net.Conn, error) {
+	conn, err := t.Dial(ctx, dialer, addr, given)
+	if _, wrongName := errors.AsType[x509.HostnameError](err); !wrongName || slices.Contains(t.Addrs, addr) {
+		return conn, err
+	}
+	config := cmp.Or(given, &tls.Config{}).Clone()
+	first, _, _ := net.SplitHostPort(t.Addrs[0])
+	config.ServerName = cmp.Or(config.ServerName, first)
+	if conn, errByURL := t.Dial(ctx, dialer, addr, config); errByURL == nil {
+		return conn, nil
+	}
+	return nil, err
 }
 
 // serverName returns the name to expect of the certificate at addr. Clusters and Sentinels mostly

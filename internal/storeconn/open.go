@@ -56,6 +56,9 @@ func (t Target) OpenNode(addr string, secure *tls.Config, timeout time.Duration)
 	option.InitAddress, option.Sentinel = []string{addr}, rueidis.SentinelOption{}
 	option.ForceSingleClient, option.DisableRetry = true, true
 	option.ConnWriteTimeout = timeout
+	option.DialCtxFn = func(ctx context.Context, addr string, dialer *net.Dialer, _ *tls.Config) (net.Conn, error) {
+		return t.dialNode(ctx, dialer, addr, secure)
+	}
 	return rueidis.NewClient(option)
 }
 
