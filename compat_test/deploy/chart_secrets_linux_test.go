@@ -124,6 +124,20 @@ func (r *release) environment(kind, name string) (environment []string) {
 	return environment
 }
 
+// wantAnswersInPod runs status, top and usage with the environment of a pod.
+func (r *release) wantAnswersInPod(options ...string) {
+	r.t.Helper()
+	for words, want := range map[string]string{"status": "All is well.", "top": "refused", "usage acme": "api minute"} {
+		harness.WaitFor(r.t, words+" works in a pod", func() bool {
+			command := testenv.Command(harness.Binary(r.t, false), append(strings.Fields(words), options...)...)
+			command.Env = r.environment("StatefulSet", "cellserver")
+			out, err := command.CombinedOutput()
+			r.t.Logf("%s: %s", words, out)
+			return err == nil && strings.Contains(string(out), want)
+		})
+	}
+}
+
 // TestChartTLS turns TLS on as the manual says, renews the certificate, and turns TLS off again.
 func TestChartTLS(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -164,10 +178,16 @@ check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
 				harness.AskGate("GET", "http://"+gate.HTTP+"/check", "")
 				return masters[0].says("gate:", "KEYS", "gate:*")
 			})
-			sync := testenv.Command(harness.Binary(t, false), "sync", "-")
+			var options []string
 			if mutual {
-				sync.Args = append(sync.Args, "--cert", r.secretDir+"/etc/tls/tls.crt", "--key", r.secretDir+"/etc/tls/tls.key")
+				options = []string{"--cert", r.secretDir + "/etc/tls/tls.crt", "--key", r.secretDir + "/etc/tls/tls.key"}
 			}
+			r.wantAnswersInPod(options...)
+			aliases := r.chart.find("StatefulSet", "cellserver").at("spec template spec hostAliases")
+			if aliases != `[{"hostnames":["`+strings.TrimSuffix(clusterService, ":6379")+`"],"ip":"127.0.0.1"}]` {
+				t.Errorf("commands in a pod need a ready pod: the aliases are %s", aliases)
+			}
+			sync := testenv.Command(harness.Binary(t, false), append([]string{"sync", "-"}, options...)...)
 			sync.Env, sync.Stdin = r.environment("StatefulSet", "cellserver"), bytes.NewBufferString(harness.ManyCustomers(1, "pro"))
 			if out, err := sync.CombinedOutput(); err != nil {
 				t.Errorf("the sync in a pod: %v: %s", err, out)

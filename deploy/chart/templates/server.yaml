@@ -30,6 +30,10 @@ spec:
       serviceAccountName: {{ quote . }}
       {{- end }}
       enableServiceLinks: false # they would add variables that start with CELLGATE_ or REDIS_
+      {{- if $tls }}
+      # Commands in a pod need a name that the certificate has, and must work while no pod is ready.
+      hostAliases: [{ip: 127.0.0.1, hostnames: ["{{ $name }}.{{ .Release.Namespace }}.svc"]}]
+      {{- end }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default (.Values.single | ternary 60 600) | int }}
       {{- $affinity := .Values.affinity | default dict | deepCopy }}
       {{- if .Values.onePodPerMachine }}
