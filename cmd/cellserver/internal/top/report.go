@@ -62,7 +62,7 @@ func (r report) WriteText(out io.Writer) {
 		term.Table(out, []string{">REFUSED", "CALLER OR KEY", "BY"}, rows)
 		fmt.Fprintln(out, "\nThe counts halve every minute. For details, run: cellserver usage NAME")
 	case r.Complete:
-		fmt.Fprintln(out, "No call was refused lately.")
+		fmt.Fprintln(out, "No call was refused lately. A restart or a failover clears the counts.")
 	default:
 		fmt.Fprintln(out, "It is unknown who is refused.")
 	}
