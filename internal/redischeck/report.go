@@ -3,9 +3,9 @@ package redischeck
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/term"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -55,14 +55,14 @@ func (r *Report) Replaceable() bool { return !r.has(otherUse) && !r.has(obstacle
 func (r *Report) String() string {
 	var b strings.Builder
 	if r.summary != "" {
-		fmt.Fprintln(&b, printable(r.summary))
+		fmt.Fprintln(&b, term.Safe(r.summary))
 	}
 	for k, findings := range r.findings {
 		if kind(k) >= advice && !r.Replaceable() {
 			break
 		}
 		for _, text := range findings {
-			fmt.Fprintf(&b, "%s: %s.\n", labels[k], printable(text))
+			fmt.Fprintf(&b, "%s: %s.\n", labels[k], term.Safe(text))
 		}
 	}
 	return b.String() + r.answer() + "\n"
@@ -81,19 +81,6 @@ func (r *Report) answer() string {
 		return "No: cellserver cannot replace this " + r.product + " as it is set up."
 	}
 	return "Unknown: the check has not seen enough to say yes."
-}
-
-// printable escapes control characters, which any text from a server may have.
-func printable(text string) string {
-	var b strings.Builder
-	for _, c := range text {
-		if strconv.IsPrint(c) {
-			b.WriteRune(c)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(c), "'"))
-		}
-	}
-	return b.String()
 }
 
 func list(names []string) string {

@@ -52,7 +52,7 @@ var cellserver = house{
 		"cmd/cellserver/internal/*":      {row: 11, only: ofCommands},
 		"cmd/cellserver/internal/remote": {row: 10, only: ofCommands},
 		"cmd/cellserver/internal/cli":    {row: 0},
-		"cmd/cellserver/internal/term":   {row: 0},
+		"internal/term":                  {row: 0},
 
 		"server": {row: 9, only: ofServer},
 
@@ -114,7 +114,7 @@ var cellserver = house{
 		"internal/rediscli":  {row: 4, only: []string{"resp"}},
 		"internal/storeconn": {row: 2},
 
-		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn"}},
+		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn", "internal/term"}},
 
 		"limiter/limitertest":    {row: 10, only: []string{"server", "limiter", "limiter/internal/testwatch"}},
 		"limiter/httplimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
