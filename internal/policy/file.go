@@ -232,7 +232,7 @@ func (f *file) complete(p *Policy) error {
 		if l.Ban > 0 {
 			p.BanSuffix = ":" + p.Name + ":ban"
 		}
-		f.warn(f.numbers[l], l.doubt(replaced))
+		f.warn(f.numbers[l], l.doubt(replaced), l.shadowWarning(replaced))
 		l.LowestCount = p.lowestCount(l)
 		l.complete()
 		f.set.Lines = append(f.set.Lines, l.String())
@@ -287,4 +287,13 @@ func (l *Limit) doubt(replaced *Limit) string {
 		return fmt.Sprintf("the plan %s has no ban, unlike the limit that it replaces", l.Plan)
 	}
 	return ""
+}
+
+// shadowWarning is apart from doubt so that no other warning hides it: a plan does not inherit shadow,
+// and so a trial would refuse just the paying callers.
+func (l *Limit) shadowWarning(replaced *Limit) string {
+	if replaced == nil || !replaced.Shadow || l.Shadow || l.Rule.Unlimited {
+		return ""
+	}
+	return fmt.Sprintf("the plan %s enforces the limit %s, which is otherwise in shadow: for a trial, add shadow to this line too", l.Plan, l.Name)
 }
