@@ -2,13 +2,10 @@ package plansync
 
 import (
 	"bufio"
-	"encoding/binary"
 	"errors"
 	"io"
 	"strings"
 	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/cellserver/cellserver/internal/textfile"
 )
@@ -54,11 +51,7 @@ func newDecoder(file *source) *decoder {
 	case start == "PK\x03\x04" || start == "\xd0\xcf\x11\xe0":
 		d.fault = errors.New("this is a workbook or an archive: " + saveAsUTF8)
 	case textfile.CheckEncoding(start) != nil:
-		var order binary.ByteOrder = binary.LittleEndian
-		if start[0] == 0xfe || start[0] == 0 {
-			order = binary.BigEndian
-		}
-		d.in, d.unitBytes = bufio.NewReader(utf16Reader{d.in, order}), 2
+		d.in, d.unitBytes = textfile.FromUTF16(d.in), 2
 	}
 	d.skip(textfile.BOM)
 	return d
@@ -107,30 +100,6 @@ func (d *decoder) finish() error {
 		return errors.New("the file ends in the middle of a UTF-16 character: export it again")
 	}
 	return d.fault
-}
-
-// A utf16Reader converts to UTF-8, with U+FFFD for half a surrogate pair. Read needs room for a character.
-type utf16Reader struct {
-	in    *bufio.Reader
-	order binary.ByteOrder
-}
-
-func (u utf16Reader) Read(p []byte) (n int, err error) {
-	for n+utf8.UTFMax <= len(p) {
-		units, err := u.in.Peek(4)
-		if len(units) < 2 {
-			return n, err
-		}
-		r, size := rune(u.order.Uint16(units)), 2
-		if len(units) == 4 {
-			if pair := utf16.DecodeRune(r, rune(u.order.Uint16(units[2:]))); pair != utf8.RuneError {
-				r, size = pair, 4
-			}
-		}
-		u.in.Discard(size)
-		n += utf8.EncodeRune(p[n:], r)
-	}
-	return n, nil
 }
 
 // trim removes the padding of a cell, also where it cannot be seen.
