@@ -54,6 +54,8 @@ var cellserver = house{
 		"cmd/cellserver/internal/cli":    {row: 0},
 		"internal/term":                  {row: 0},
 
+		"cmd/cellserver/internal/accesslog": {row: 10, only: ofCommands},
+
 		"server": {row: 9, only: ofServer},
 
 		"server/internal/metrics":    {row: 8, only: ofServer},

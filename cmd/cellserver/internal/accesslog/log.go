@@ -1,0 +1,185 @@
+package accesslog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/cellserver/cellserver/internal/describe"
+)
+
+const (
+	// SortWindow is how many later calls may come before a call that is still sorted into its place.
+	SortWindow = 250_000
+	// batchCalls is how many calls are taken from a file at once. Files are merged by the earliest time in
+	// a batch, so a single wrong stamp holds none of them back.
+	batchCalls = 64
+	// Faults in more lines than both of these mean that the result would mislead.
+	maxFaultPercent, toleratedFaults = 10, 10
+)
+
+// Options name fields and select requests. The zero value counts each request as 1 for its address.
+type Options struct {
+	By, Time, Cost string
+	Methods, Paths []string // a request needs one of the methods, and one of the paths as a prefix
+}
+
+// An Input is one file, which may be compressed.
+type Input struct {
+	Name    string
+	Content io.Reader
+}
+
+// A Call is one request.
+type Call struct {
+	Nanos  int64 // Unix time
+	Cost   int64 // below 0 only for a refund by CL.THROTTLE
+	Caller int   // an index in Log.Callers
+}
+
+// A Skip counts the lines that were left out for one reason.
+type Skip struct {
+	Reason string `json:"reason"`
+	Lines  int64  `json:"lines"`
+	File   string `json:"first_file"`
+	Line   int64  `json:"first_line"`
+}
+
+func (s Skip) String() string {
+	return fmt.Sprintf("%s %s, first at line %d of %s", describe.Plural(s.Lines, "line"), s.Reason, s.Line, describe.Name(s.File))
+}
+
+// A fault is why a line is skipped. It continues "3 lines".
+type fault string
+
+func (f fault) Error() string { return string(f) }
+
+const (
+	errFormat   fault = "cut off or in another format"
+	errLong     fault = "longer than 64 KiB"
+	errTime     fault = "without a readable date and time"
+	errCost     fault = "without a whole number from 0 to 10^12 as the cost"
+	errLate     fault = "out of order by more than 250,000 calls"
+	errNoCaller fault = "without a caller" // usual for anonymous requests, so any number is tolerated
+)
+
+var (
+	errNoData     = errors.New("the line is empty or a header")
+	errUnselected = errors.New("the line is not selected")
+)
+
+// A Log reads inputs once, and keeps what it has found out about them.
+type Log struct {
+	Options Options
+
+	Callers    []string // has a call's caller by the time that it is visited
+	Calls      int64
+	Unselected int64 // lines with another method, path or command
+	Skips      []Skip
+	Formats    []string
+	By         []string // the fields that have named callers
+	LacksZone  bool     // some times had no zone, and were taken as UTC
+
+	indexes      *callerIndex // in Callers
+	faults       int64
+	pending      []Call
+	visitedNanos int64
+	sample       sample
+}
+
+// Read visits all calls in the order of time, in slices that are valid only during the visit. Calls of
+// one file with the same time keep their order.
+func (l *Log) Read(inputs []Input, visit func([]Call) error) error {
+	l.indexes, l.sample = newCallerIndex(), sample{}
+	var sources []*source
+	for _, input := range inputs {
+		s, err := openSource(l, input)
+		if err != nil {
+			return fmt.Errorf("%s: %w", input.Name, err)
+		}
+		if len(s.batch) > 0 {
+			sources = append(sources, s)
+		}
+	}
+	for len(sources) > 0 {
+		s := slices.MinFunc(sources, func(a, b *source) int { return cmp.Compare(a.earliestNanos, b.earliestNanos) })
+		l.take(s)
+		if err := s.fill(); err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		if len(s.batch) == 0 {
+			sources = slices.DeleteFunc(sources, func(other *source) bool { return other == s })
+		}
+		if len(l.pending) >= 2*SortWindow {
+			if err := l.release(len(l.pending)-SortWindow, visit); err != nil {
+				return err
+			}
+		}
+	}
+	if err := l.check(); err != nil {
+		return err
+	}
+	return l.release(len(l.pending), visit)
+}
+
+func (l *Log) take(s *source) {
+	l.indexes.preload(s.batch)
+	for i := range s.batch {
+		e := &s.batch[i]
+		if e.nanos < l.visitedNanos {
+			l.skip(errLate, s.name, e.line, 1)
+			continue
+		}
+		index := l.indexes.findOrAdd(e, len(l.Callers))
+		if index == len(l.Callers) {
+			l.Callers = append(l.Callers, string(e.caller))
+		}
+		l.Calls++
+		l.pending = append(l.pending, Call{e.nanos, e.cost, index})
+	}
+}
+
+// release visits the n earliest calls.
+func (l *Log) release(n int, visit func([]Call) error) error {
+	slices.SortStableFunc(l.pending, func(a, b Call) int { return cmp.Compare(a.Nanos, b.Nanos) })
+	l.visitedNanos = l.pending[n-1].Nanos
+	err := visit(l.pending[:n])
+	l.pending = slices.Delete(l.pending, 0, n)
+	return err
+}
+
+func (l *Log) skip(reason fault, file string, line, lines int64) {
+	if reason != errNoCaller {
+		l.faults += lines
+	}
+	if i := slices.IndexFunc(l.Skips, func(s Skip) bool { return s.Reason == string(reason) }); i >= 0 {
+		l.Skips[i].Lines += lines
+	} else {
+		l.Skips = append(l.Skips, Skip{string(reason), lines, file, line})
+	}
+}
+
+// check fails if too little was read for a report.
+func (l *Log) check() error {
+	var details string
+	for _, s := range l.Skips {
+		details += "\n  " + s.String()
+		switch fault(s.Reason) {
+		case errLate:
+			details += "\n  sort the log by time, or name its files instead of joining them"
+		case errTime:
+			details += "\n  --time takes a field with a Unix time, or one like 2026-03-04T12:00:00Z"
+		}
+	}
+	switch read := l.Calls + l.Unselected; {
+	case l.faults > read, l.faults > toleratedFaults && l.faults*100 > (read+l.faults)*maxFaultPercent:
+		return fmt.Errorf("over %d%% of the lines cannot be used:%s", maxFaultPercent, details)
+	case l.Calls == 0 && l.Unselected > 0:
+		return fmt.Errorf("found no calls, but %s with another method, path or command%s", describe.Plural(l.Unselected, "line"), details)
+	case l.Calls == 0:
+		return fmt.Errorf("found no calls%s", details)
+	}
+	return nil
+}
