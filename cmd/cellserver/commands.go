@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/check"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/help"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/ping"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/replay"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/restore"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/status"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/sync"
@@ -22,6 +23,7 @@ var commands = help.NewTable(
 	status.Command,
 	top.Command,
 	usage.Command,
+	replay.Command,
 	check.Command,
 	sync.Command,
 	restore.Command,
