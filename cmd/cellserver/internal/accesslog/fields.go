@@ -145,9 +145,12 @@ func cutQuoted(text []byte) (inside, rest []byte, ok bool) {
 	}
 }
 
+// cutWord is bytes.Cut at a space, but faster for words as short as a log's.
 func cutWord(text []byte) (word, rest []byte) {
-	if i := bytes.IndexByte(text, ' '); i >= 0 {
-		return text[:i], text[i+1:]
+	for i, c := range text {
+		if c == ' ' {
+			return text[:i], text[i+1:]
+		}
 	}
 	return text, nil
 }

@@ -143,7 +143,7 @@ func (l *Log) take(s *source) {
 
 // release visits the n earliest calls.
 func (l *Log) release(n int, visit func([]Call) error) error {
-	slices.SortStableFunc(l.pending, func(a, b Call) int { return cmp.Compare(a.Nanos, b.Nanos) })
+	sortCalls(l.pending)
 	l.visitedNanos = l.pending[n-1].Nanos
 	err := visit(l.pending[:n])
 	l.pending = slices.Delete(l.pending, 0, n)

@@ -1,7 +1,6 @@
 package accesslog
 
 import (
-	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"fmt"
@@ -106,8 +105,6 @@ func TestLongLines(t *testing.T) {
 		t.Error(l.Calls, l.Skips, err)
 	}
 }
-
-func byTime(a, b Call) int { return cmp.Compare(a.Nanos, b.Nanos) }
 
 // A stamp from the future holds no file back, and one from before the window is late.
 func TestMerging(t *testing.T) {
