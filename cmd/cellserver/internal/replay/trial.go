@@ -31,7 +31,11 @@ type refusals struct{ calls, firstNanos int64 }
 
 func (t *trial) add(calls []accesslog.Call, callers int) error {
 	t.refusals = extend(t.refusals, callers)
-	for _, c := range calls {
+	rule, isRule := t.judge.(*ruleJudge)
+	for i, c := range calls {
+		if isRule && i%keyspace.PreloadKeys == 0 {
+			rule.preload(calls[i:min(len(calls), i+keyspace.PreloadKeys)])
+		}
 		isRefused, err := t.judge.refuses(c)
 		if err != nil {
 			return err
@@ -68,11 +72,27 @@ type ruleJudge struct {
 	limit    gcra.Limit
 	store    store
 	key      engine.Key
+	next     [keyspace.PreloadKeys]engine.Key
 	decision gcra.Decision // on the last call
 }
 
 func newRuleJudge(rule notation.Rule) *ruleJudge {
 	return &ruleJudge{rule: rule, limit: rule.Limit(), store: newStore()}
+}
+
+// cachedBytes is how large a store may be and still stay in the processor's cache.
+const cachedBytes = 2 << 20
+
+// preload fetches the counters of the next calls side by side. It changes no decision.
+func (j *ruleJudge) preload(calls []accesslog.Call) {
+	if j.store.Bytes() <= cachedBytes {
+		return
+	}
+	for i, c := range calls {
+		j.store.setKey(&j.next[i], c.Caller, "")
+		j.store.Announce(&j.next[i])
+	}
+	j.store.Preload()
 }
 
 func (j *ruleJudge) refuses(c accesslog.Call) (bool, error) {
