@@ -15,6 +15,7 @@
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
 //	go run ./bench/compare cellgate      # cellgate beside envoyproxy/ratelimit
+//	go run ./bench/compare replay        # cellserver replay beside awk, sort and uniq
 //
 // Each mode takes some minutes, and lists its flags with -h. The command needs Linux, two cores, taskset,
 // chrt and redis-server, of which it takes the first in PATH. Each server has its own folder below -dir,
@@ -157,6 +158,6 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go
+//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go replay.go
 //	                                the other modes
 package main

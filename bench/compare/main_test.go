@@ -121,6 +121,7 @@ func TestModesMiniature(t *testing.T) {
 		{"relay -seconds 0.02 -idle 500 -depths 1 -references ,", 2 + 1 + 2 + 2 + 2 + 1 + 2 + 1 + 2 + 1},
 		{"library -seconds 0.05", 2 + 2 + 2 + 1},
 		{"cellgate -seconds 0.05", 2 + 1},
+		{"replay", 2 + 5 + 2 + 3*3},
 	} {
 		t.Run(strings.Fields(test.arguments)[0], func(t *testing.T) {
 			t.Parallel()

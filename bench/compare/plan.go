@@ -39,6 +39,7 @@ var modes = []mode{
 	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
 	{"library", (*bench).library, nil, 5, 1_000_000, 64, time.Second},
 	{"cellgate", (*bench).cellgate, defineCellgate, 7, 10_000, 64, 2500 * time.Millisecond},
+	{"replay", (*bench).replay, nil, 3, 1_000_000, 1, 0},
 }
 
 // A plan is what the command line and the environment ask for.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"runtime"
 	"strconv"
@@ -36,4 +37,9 @@ func (p *process) setPaused(paused bool) {
 		signal = syscall.SIGSTOP
 	}
 	_ = p.command.Process.Signal(signal)
+}
+
+// peakBytes returns the largest resident size of an ended process, or of one of its children.
+func peakBytes(state *os.ProcessState) int64 {
+	return int64(state.SysUsage().(*syscall.Rusage).Maxrss) << 10
 }

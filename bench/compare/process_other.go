@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"os"
 	"time"
 )
 
@@ -12,3 +13,4 @@ var errNotLinux = errors.New("this command measures on Linux only")
 func pinThread(string) error              { return errNotLinux }
 func cpuClock(int) (time.Duration, error) { return 0, errNotLinux }
 func (*process) setPaused(bool)           {}
+func peakBytes(*os.ProcessState) int64    { return 0 }
