@@ -21,12 +21,12 @@ func TestGoStartPage(t *testing.T) {
 	t.Parallel()
 	withLimit := harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0]
 	withPolicy := regexp.MustCompile(`Limits: .*\n`).ReplaceAllLiteralString(
-		strings.Replace(withLimit, "\t\"time\"\n", "", 1), harness.CodeBlocks(t, "start/go.md", "Use a policy", 1)[0])
+		withLimit, harness.CodeBlocks(t, "start/go.md", "Use a policy", 1)[0])
 	for name, source := range map[string]string{"api": withLimit, "api/minute": withPolicy} {
 		t.Run(name, func(t *testing.T) {
 			server, address := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
-			// A busy machine can miss the default timeout. 60e9 is a minute, without package time.
-			source = strings.NewReplacer(`127.0.0.1:6379"`, server.Address+`", Timeout: 60e9`, "127.0.0.1:8080", address).Replace(source)
+			// A busy machine can miss the default timeout.
+			source = strings.NewReplacer(`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address).Replace(source)
 			startGoProgram(t, source)
 
 			var response *http.Response
