@@ -93,7 +93,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't save snapshots"
-          why: Without the AOF, changes to customers are refused, and a crash loses all usage and assignments since the last good snapshot.
+          why: Without the AOF, changes to callers are refused, and a crash loses all usage and assignments since the last good snapshot.
           todo: The log says why; mostly the disk is full or the folder belongs to somebody else. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
       - alert: CellserverLogFails
@@ -102,7 +102,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't write its AOF"
-          why: What happens now is forgotten in a crash, and changes to customers are refused.
+          why: What happens now is forgotten in a crash, and changes to callers are refused.
           todo: The log says why. The server keeps trying, so it is enough to remove the cause. For a master in a cluster, send CLUSTER FAILOVER to a replica whose disk works.
 
       - alert: CellserverBudgetsAtRisk
@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has plans or budgets, and neither an AOF nor a replica"
-          why: A crash loses all changes to customers and all usage since the last snapshot.
+          why: A crash loses all changes to callers and all usage since the last snapshot.
           todo: Send CONFIG SET appendonly yes, and add deploy/durable.conf to its configuration.
 
       - alert: CellserverEvictsKeys
@@ -273,7 +273,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses other policies than its master, a replica or a node of its cluster"
-          why: A customer's limits depend on which server answers, and change with a failover.
+          why: A caller's limits depend on which server answers, and change with a failover.
           todo: Give all servers the same policy file. The log and CL.POLICY LIST name those that differ.
 
       - alert: CellserverUnknownPlans
@@ -282,7 +282,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gets calls for plans or overrides that its policy file lacks"
-          why: Those customers get the policy's own limits instead of the ones that they were sold.
+          why: Those callers get the policy's own limits instead of the ones that they were sold.
           todo: Check that all nodes have the same digest in cellserver_policy_info, and that callers spell their plans as the file does.
 
   - name: cellgate
