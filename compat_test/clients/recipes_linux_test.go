@@ -99,12 +99,12 @@ func (l *replyLoser) serve(client net.Conn) {
 	}
 }
 
-// TestClusterRecipes: the code in docs/start/redis-clients.md sends each call straight to the key's node.
+// TestClusterRecipes: the code in docs/how-to/client-failover.md sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := harness.CodeBlocks(t, "start/redis-clients.md", "Sentinel and Cluster", len(templates))
+	blocks := harness.CodeBlocks(t, "how-to/client-failover.md", "Sentinel and Cluster", len(templates))
 	nodes := harness.CreateCluster(t, 3, 0)
 	for _, p := range nodes {
 		client := harness.GoRedis(t, p, nil)

@@ -21,7 +21,7 @@ func TestStandalonePort(t *testing.T) {
 	c := startPortCluster(t)
 	callers := slices.Concat(c.startLibraries(t), c.startGates(t))
 	var stock []*stockClient
-	rows := tableRows(t, "start/redis-clients.md", "On the standalone port", 10)
+	rows := tableRows(t, "how-to/client-failover.md", "On the standalone port", 10)
 	for _, row := range rows {
 		bound := onePerClose
 		if row[1] == resendsCall {
