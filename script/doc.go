@@ -73,4 +73,10 @@
 //	reply.go redislib.go                         redis.call and its relatives
 //	libraries.go                                 all of them in a new state
 //	result.go run.go                             a run, and its result as a reply
+//
+// # Small differences from Redis
+//
+// The version constants say 7.0.15. Valkey's own constants are only in the table server, and the
+// internal error handlers are missing. string.dump is refused, and os.clock counts elapsed time
+// instead of CPU time. Powers may differ in their last digits.
 package script

@@ -19,4 +19,7 @@
 //
 // The relay also connects to the master without a client, again and again, so that a node that cannot
 // relay is not ready.
+//
+// To know whether it is ready, a replica connects to its master three times in each cluster-node-
+// timeout.
 package relay

@@ -6,4 +6,18 @@
 // headers of package httplimit.
 //
 // /charge takes the same headers once the response is complete, and charges its cost.
+//
+// # The readings of each part
+//
+// A path is always read as sent, percent-decoded, and cleaned of "//", "." and "..". Unless exact
+// is set, it is also read in either case, with or without a final "/", without ";" parameters, with
+// a backslash as "/", and without a leading "//host".
+//
+// A method is read as sent and in upper case. Unless exact is set, HEAD is also read as GET.
+//
+// A host is read as sent, in lower case without a final dot, and from an absolute URL in the
+// request line.
+//
+// Of a header, the first and the last line are read. Unless exact is set, case does not matter, nor
+// does the spacing after the scheme in Authorization.
 package check

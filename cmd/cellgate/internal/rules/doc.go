@@ -15,4 +15,8 @@
 //
 // An item of limits inherits the first limit's zone only in the long form. With a rule that names no
 // zone, it uses UTC.
+//
+// In a stored key, separators and bytes other than printable ASCII are percent-encoded. An entry
+// whose value equals its key, such as checkout=checkout, is stored as checkout. A value of over 128
+// bytes is shortened and followed by its hash.
 package rules
