@@ -21,7 +21,12 @@ func TestStandalonePort(t *testing.T) {
 	c := startPortCluster(t)
 	callers := slices.Concat(c.startLibraries(t), c.startGates(t))
 	var stock []*stockClient
-	rows := tableRows(t, "how-to/client-failover.md", "On the standalone port", 10)
+	var rows [][]string // one for each client, although clients that behave alike share a row of the table
+	for _, row := range tableRows(t, "how-to/client-failover.md", "On the standalone port", 5) {
+		for client := range strings.SplitSeq(row[0], ", ") {
+			rows = append(rows, append([]string{client}, row[1:]...))
+		}
+	}
 	for _, row := range rows {
 		bound := onePerClose
 		if row[1] == resendsCall {

@@ -36,7 +36,4 @@
 // To learn whether a node can save, the sync needs the node's answer to a write. If it has no change
 // for that node, it sends one caller's assignment again, unchanged. That command writes nothing and
 // logs nothing.
-//
-// In a container, a sync counts the memory that other processes use, and what a server among them
-// needs for the new plans.
 package plansync

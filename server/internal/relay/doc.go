@@ -17,9 +17,6 @@
 // The route follows the cluster's map. A node that cannot trust its map, as when its disk hangs, asks
 // all other nodes instead, so its clients still reach the master.
 //
-// The relay also connects to the master without a client, again and again, so that a node that cannot
-// relay is not ready.
-//
-// To know whether it is ready, a replica connects to its master three times in each cluster-node-
-// timeout.
+// The relay also connects to the master without a client, three times in each cluster-node-timeout,
+// so that a node that cannot relay is not ready.
 package relay
