@@ -92,8 +92,8 @@ func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lines := indentedCommands(harness.ReadText(t, "../../README.md"))
-	if len(lines) != 11 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
-		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests and three commands on a policy: %q", lines)
+	if len(lines) != 17 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
+		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests, a replay with its report and three commands on a policy: %q", lines)
 	}
 	reply := ""
 	for _, line := range lines[2:7] {
@@ -104,9 +104,15 @@ func TestReadmeCommands(t *testing.T) {
 	s.prints(strings.TrimPrefix(lines[1], "$ "), "^"+reply+"$")
 	s.prints("redis-cli SHUTDOWN", `^$`)
 	<-ended
-	s.serve(lines[8], s.store)
-	s.prints(lines[9], `^OK\n$`)
-	s.prints(lines[10], `(?s)^0\n.*burst 200`)
+	log := strings.Repeat(`198.51.107.19 - - [04/Mar/2026:01:47:00 +0000] "GET / HTTP/1.1" 200 2`+"\n", 25)
+	if err := os.WriteFile(filepath.Join(s.clone, "access.log"), []byte(log), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.prints(strings.TrimPrefix(lines[8], "$ "),
+		`would refuse 5 calls .*\n`+strings.Join(strings.Fields(lines[11]), " +")+`\n198.51.107.19 +25 +5 +2026-03-04 01:47:00\n`)
+	s.serve(lines[14], s.store)
+	s.prints(lines[15], `^OK\n$`)
+	s.prints(lines[16], `(?s)^0\n.*burst 200`)
 }
 
 func TestPolicyTourCommands(t *testing.T) {
