@@ -38,7 +38,9 @@ type faultLedger struct {
 	excused  time.Time // until when calls did not have to be answered
 	longest  time.Duration
 	failures int
-	floor    int // the least usage from which any files may go on
+	floor    int    // the least usage from which any files may go on
+	leader   string // its ID
+	elected  time.Time
 }
 
 type ledgerAnswer struct {

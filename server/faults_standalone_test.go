@@ -54,11 +54,15 @@ func (l *faultLedger) recordPort(n *testNode, reply string) {
 // checkPorts checks that the port of every healthy node answers if a healthy master must, and that a
 // node that is ready answers while the master does, whatever its faults.
 func (l *faultLedger) checkPorts(masters []*testNode) {
+	l.noteLeader(masters)
 	for n, c := range l.copies {
 		if len(masters) != 1 || time.Since(l.last().at) > time.Second || !n.isReady() || c.readyAnswered.IsZero() {
 			c.readyAnswered = time.Now()
 		}
-		if silent := time.Since(c.readyAnswered); silent > 2*testTimeout+time.Second {
+		// A replica that loses its master and then the leader cannot tell that from a failover with an
+		// election, during which it must stay ready. So a new leader starts the count again, once.
+		const maxSilence = 2*testTimeout + time.Second
+		if silent := time.Since(c.readyAnswered); min(silent, time.Since(l.elected)) > maxSilence || silent > maxSilence+2*testTimeout {
 			l.fail("%s is ready, but its standalone port has answered no call for %v", n, silent)
 		}
 		if !l.isHealthy(n) || len(masters) == 1 && !l.isHealthy(masters[0]) || c.portAnswered.IsZero() {
@@ -66,6 +70,19 @@ func (l *faultLedger) checkPorts(masters []*testNode) {
 		}
 		if min(time.Since(l.excused), time.Since(c.portAnswered)) > maxPortOutage {
 			l.fail("the standalone port of %s has answered no call for %v", n, maxPortOutage)
+		}
+	}
+}
+
+// noteLeader notes when a master first knows of another leader.
+func (l *faultLedger) noteLeader(masters []*testNode) {
+	for _, n := range masters {
+		s := n.server()
+		if s == nil {
+			continue
+		}
+		if leader := s.member.Leader(); leader != nil && leader.ID != l.leader {
+			l.leader, l.elected = leader.ID, time.Now()
 		}
 	}
 }

@@ -18,7 +18,8 @@ var faultSeeds = flag.Int("fault-seeds", testenv.Size(3, 1000), "how many seeds 
 
 // hardSeeds always run. A master's disk hangs in the first, it restarts under appendfsync always in the
 // second, and it dies while a replica is down in the third. In the fourth, a replica misses its restart.
-var hardSeeds = []int{32, 76, 82, 89}
+// In the fifth, a replica is cut off from it just before an election.
+var hardSeeds = []int{32, 76, 82, 89, 181}
 
 // TestOverlappingFaults takes clusters of real servers through random faults, under the checks of a
 // faultLedger. A seed fixes the faults but not the order of goroutines, so a failure may need repeating:
