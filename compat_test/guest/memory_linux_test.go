@@ -63,8 +63,9 @@ func unreadReplies(t *testing.T, s setup, mib int) {
 func unreadThroughRelay(t *testing.T, s setup, mib int) {
 	var pods []*container
 	for number := range 3 {
-		// With the chart's timeout, the slow guest would fail over.
-		pods = append(pods, startContainer(t, s, number, mib, "--cluster-node-timeout", "30000"))
+		// The emulator can take a minute to give each client one turn, which a real core does in 0.1 s.
+		// With the chart's timeouts, the nodes would give up on each other meanwhile.
+		pods = append(pods, startContainer(t, s, number, mib, "--cluster-node-timeout", "300000", "--repl-timeout", "300"))
 	}
 	for _, pod := range pods {
 		pod.ready()
