@@ -11,7 +11,7 @@ import (
 )
 
 // Last is the commit of the last release.
-const Last = "5b619c79"
+const Last = "4c0dd91f"
 
 // Source returns a folder with the files of a commit. All tests of a package share it.
 func Source(t *testing.T, commit string) string {

@@ -146,6 +146,7 @@ var clientReleases = []struct {
 	{"0.5.0", "6c4dbd8", callsSinceReservations, []clientCall{{"check off 1 api", "over"}}},
 	{"0.6.0", "8be4364", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 	{"0.7.0", "5b619c79", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
+	{"0.8.0", "4c0dd91f", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 }
 
 // TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.

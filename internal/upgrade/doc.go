@@ -9,6 +9,8 @@
 //	passwords       a password-dir
 //	node0 to 2      a cluster of two masters and a replica
 //	stopped0 to 2   a master and two replicas that were stopped together
+//	revised0 to 2   the same with revisions and two databases, and one replica that is behind
+//	levels          keys of each eviction level
 //	policies        a policy file with assignments, bans and counters
 //	billing         billing days and top-ups
 //	tickets         open and settled tickets, places, and top-ups with a period

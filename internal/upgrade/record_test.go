@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/oldrelease"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 var releaseFlag = flag.String("release", "", "commit of the release, which names its folder in testdata")
@@ -36,6 +37,9 @@ func hasTickets() bool { return hasBilling() && *releaseFlag != "6c4dbd8" }
 // hasResets reports whether the binary has stored resets, snapshots that name their AOF, password
 // files, and the seals that a cluster leaves at a clean stop.
 func hasResets() bool { return hasTickets() && *releaseFlag != "8be4364" }
+
+// hasRevisions reports whether the binary has eviction levels, revisions and databases in a cluster.
+func hasRevisions() bool { return hasResets() && *releaseFlag != "5b619c79" }
 
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
@@ -81,6 +85,27 @@ func TestRecord(t *testing.T) {
 		t.Run("passwords", recordPasswords)
 		t.Run("stopped", recordStoppedCluster)
 	}
+	if hasRevisions() {
+		t.Run("levels", recordLevels)
+		t.Run("revised", recordRevisedCluster)
+	}
+}
+
+// recordLevels stores each eviction level in a snapshot, in an AOF's base and in its increment.
+func recordLevels(t *testing.T) {
+	c := startRelease(t, "levels", "--appendonly yes --appendfsync always")
+	spend := func(part string) {
+		for spent := range levelBySpent {
+			for kind, limit := range map[string]string{"window": "WINDOW 100 " + year2200, "sliding": "SLIDING 100 " + eightyYears} {
+				c.script(fmt.Sprintf("CL.THROTTLE %s-%s:%s %s %[3]s", kind, part, spent, limit))
+			}
+		}
+	}
+	spend("base")
+	c.rewriteAOF()
+	spend("increment")
+	c.do("SAVE")
+	write(t, "levels", "want.txt", c.keys(0)...)
 }
 
 func recordPolicies(t *testing.T) {
@@ -206,15 +231,7 @@ func recordStoppedCluster(t *testing.T) {
 		nodes = append(nodes, startRelease(t, fmt.Sprint("stopped", i), failoverArgs))
 	}
 	master := nodes[0]
-	master.script("CLUSTER ADDSLOTSRANGE 0 16383")
-	for _, replica := range nodes[1:] {
-		replica.script("CLUSTER MEET 127.0.0.1 "+master.port, "CLUSTER REPLICATE "+master.do("CLUSTER", "MYID").Text)
-		replica.await("master_link_status:up", "INFO")
-	}
-	for _, c := range nodes {
-		c.await("cluster_state:ok", "CLUSTER", "INFO")
-	}
-	time.Sleep(5 * time.Second) // for the replicas to become voters, which no command shows
+	formGroup(nodes)
 	master.script("CL.THROTTLE gcra 0 1 " + longPeriod)
 	master.fillStrings("")
 	master.script("WAIT 2 0")
@@ -224,6 +241,51 @@ func recordStoppedCluster(t *testing.T) {
 	for _, c := range slices.Backward(nodes) {
 		c.interrupt()
 	}
+}
+
+// recordRevisedCluster writes to two databases, and stops one replica before the last changes.
+func recordRevisedCluster(t *testing.T) {
+	var nodes []*client
+	ports := []int{testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)}
+	for i, port := range ports {
+		nodes = append(nodes, startRelease(t, fmt.Sprint("revised", i), fmt.Sprint(failoverArgs, " --standalone-port ", port)))
+	}
+	formGroup(nodes)
+	c := connect(t, ports[0])
+	fill := func(suffix string) {
+		for db := range 2 {
+			c.script(fmt.Sprint("SELECT ", db), fmt.Sprintf("CL.THROTTLE gcra%s:%d 0 1 %s", suffix, db, longPeriod))
+			c.fillStrings(suffix)
+		}
+	}
+	fill(":early")
+	c.script("WAIT 2 0")
+	for _, node := range nodes {
+		node.rewriteAOF()
+	}
+	nodes[2].interrupt()
+	nodes[0].await("connected_slaves:1", "INFO")
+	fill(":late")
+	c.script("WAIT 1 0")
+	for i := range nodes {
+		write(t, fmt.Sprint("revised", i), "want.txt", c.databases()...)
+	}
+	nodes[1].interrupt()
+	nodes[0].await("connected_slaves:0", "INFO") // or the master would hand over
+}
+
+// formGroup makes the first node the master of all slots, and the others its replicas.
+func formGroup(nodes []*client) {
+	master := nodes[0]
+	master.script("CLUSTER ADDSLOTSRANGE 0 16383")
+	for _, replica := range nodes[1:] {
+		replica.script("CLUSTER MEET 127.0.0.1 "+master.port, "CLUSTER REPLICATE "+master.do("CLUSTER", "MYID").Text)
+		replica.await("master_link_status:up", "INFO")
+	}
+	for _, c := range nodes {
+		c.await("cluster_state:ok", "CLUSTER", "INFO")
+	}
+	time.Sleep(5 * time.Second) // for the replicas to become voters, which no command shows
 }
 
 // longPeriod is 180 years in seconds.
