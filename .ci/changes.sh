@@ -59,13 +59,13 @@ changed_files() {
 }
 
 # reach [FLAG] prints FOLDER FILE for each package that a changed file reaches. The folder * means all.
-reach() { changed_files | go run ./internal/reach "$@"; }
+reach() { changed_files | go run ./internal/tools/reach "$@"; }
 
 # in_slice [./FOLDER] reports whether it is this stage's turn, for that package or as a whole.
 in_slice() { [[ $(slice_of "$@") == "$slice" ]]; }
 
 # select_reached SCOPE ./FOLDER... sets the array selected to the packages that this stage must run, and
-# says why. It fails if there are none. internal/reach explains the scopes. A stage that was asked for
+# says why. It fails if there are none. internal/tools/reach explains the scopes. A stage that was asked for
 # runs them all.
 select_reached() {
   local reached folder cause skipped=()

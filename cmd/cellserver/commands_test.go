@@ -8,8 +8,8 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/help"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/gendoc"
-	"github.com/cellserver/cellserver/internal/term"
 )
 
 func TestGeneratedDocs(t *testing.T) {

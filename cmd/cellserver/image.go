@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/rediscli"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/container"
-	"github.com/cellserver/cellserver/internal/rediscli"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/server"
 )

@@ -17,8 +17,8 @@ import (
 	"syscall"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/container"
 	"github.com/cellserver/cellserver/server"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/redischeck"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/redischeck"
 )
 
 // serverArgument also matches an address that lacks its scheme. Taken for a file's name, it would

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/cellserver/cellserver/internal/term"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 )
 
 // Seeds returns the URL's addresses. For Sentinels, it returns their master, and then its replicas.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/internal/term"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 )
 
 // A ReplyError is an error that a server has answered.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/term"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 )
 
 // Info has the fields of a reply to INFO.

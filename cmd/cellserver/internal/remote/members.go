@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/term"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 )
 
 // A Member is a line of CLUSTER NODES.

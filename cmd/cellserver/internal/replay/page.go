@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/term"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 )
 
 //go:embed head.html

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/term"
 )
 
 // A section is a sentence and its tables, for the terminal and for the page.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/term"
 )
 
 type report struct {

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/term"
 )
 
 type report struct {

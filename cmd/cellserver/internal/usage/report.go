@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/term"
 )
 
 // maxIdlePolicies is up to how many policies the table also has those that the caller does not use.

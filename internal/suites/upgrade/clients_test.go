@@ -240,7 +240,7 @@ func oldPython(t *testing.T, commit string) []string {
 }
 
 func oldNode(t *testing.T, commit string) []string {
-	node, modules := realredis.Tool(t, "node"), installed(t, "../../clients/node/node_modules", "clients/node/check")
+	node, modules := realredis.Tool(t, "node"), installed(t, "../../../clients/node/node_modules", "clients/node/check")
 	source := filepath.Join(oldrelease.Source(t, commit), "clients/node")
 	testenv.Build(t, commit+"-node", func(string) error {
 		if err := os.Symlink(modules, filepath.Join(source, "node_modules")); err != nil {

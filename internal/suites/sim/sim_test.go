@@ -7,8 +7,8 @@
 //
 // A seed that breaks a rule names itself. To see what has happened, and to simulate more than go test ./... does:
 //
-//	go test -v ./internal/sim -seed N
-//	go test -v -timeout 0 ./internal/sim -first 1000 -seeds 10000
+//	go test -v ./internal/suites/sim -seed N
+//	go test -v -timeout 0 ./internal/suites/sim -first 1000 -seeds 10000
 package sim
 
 import (
@@ -318,7 +318,7 @@ func TestCluster(t *testing.T) {
 				seed := *firstSeed + count - 1
 				counts, failure := simulate(seed, nil)
 				if failure != "" {
-					t.Errorf("seed %d: %s\nto see what has happened: go test -v ./internal/sim -seed %d", seed, failure, seed)
+					t.Errorf("seed %d: %s\nto see what has happened: go test -v ./internal/suites/sim -seed %d", seed, failure, seed)
 				}
 				mu.Lock()
 				for what, count := range counts {

@@ -26,7 +26,7 @@
 // Never edit or regenerate a fixture: if one no longer opens, the server needs a migration. To add
 // a release, extend record_test.go by whatever new things it can store, and run
 //
-//	go test -tags record ./internal/upgrade -run TestRecord -release COMMIT
+//	go test -tags record ./internal/suites/upgrade -run TestRecord -release COMMIT
 //
 // The tests find the new folder by themselves.
 package upgrade

@@ -13,8 +13,8 @@ import (
 // smallRepository commits this command and three packages, of which b imports a. That commit has
 // passed a landing. All of stage race is in slice 6.
 const smallRepository = `
-mkdir -p a b c internal/reach
-cp "$0"/internal/reach/{main,graph,pages,rules}.go internal/reach
+mkdir -p a b c internal/tools/reach
+cp "$0"/internal/tools/reach/{main,graph,pages,rules}.go internal/tools/reach
 grep -E '^(module|go) ' "$0/go.mod" >go.mod
 for name in a b c; do echo "package $name" >$name/doc.go; done
 echo 'import _ "` + module + `a"' >>b/doc.go

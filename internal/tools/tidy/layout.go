@@ -9,7 +9,7 @@ func checkLayout(t *tree, report report) {
 		own, placed := t.place(file.folder)
 		if !placed {
 			if !unplaced[file.folder] {
-				report(file.folder, "this package has no row: place it in internal/tidy/house.go")
+				report(file.folder, "this package has no row: place it in internal/tools/tidy/house.go")
 			}
 			unplaced[file.folder] = true
 			continue

@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 )
 
-const root = "../.."
+const root = "../../.."
 
 var loadOnce = sync.OnceValues(func() (graph, error) { return load(root) })
 
@@ -35,11 +35,11 @@ func TestReachedBy(t *testing.T) {
 	}{
 		"imports":         {"gcra/gcra.go", subject, "gcra engine server limiter/httplimit", "resp"},
 		"test imports":    {"internal/respclient/doc.go", subject, "server compat_test/protocol", "cmd/cellserver clients/node"},
-		"the server":      {"server/run.go", subject, "compat_test/protocol internal/faulttest", "engine topology clients/node compat_test/deploy"},
+		"the server":      {"server/run.go", subject, "compat_test/protocol internal/suites/faulttest", "engine topology clients/node compat_test/deploy"},
 		"a subject":       {"server/internal/policycmd/reply.go", subject, "clients/node clients/python", "compat_test/clients"},
 		"the relay":       {"server/internal/relay/doc.go", subject, "server compat_test/clients", "clients/node"},
-		"the AOF":         {"persistence/log.go", subject, "compat_test/replication compat_test/process internal/upgrade", "compat_test/clients"},
-		"the chart":       {"deploy/chart/values.yaml", subject, "compat_test/deploy", "internal/faulttest"},
+		"the AOF":         {"persistence/log.go", subject, "compat_test/replication compat_test/process internal/suites/upgrade", "compat_test/clients"},
+		"the chart":       {"deploy/chart/values.yaml", subject, "compat_test/deploy", "internal/suites/faulttest"},
 		"test support":    {"compat_test/internal/harness/doc.go", subject, "compat_test/deploy compat_test/clients", "server"},
 		"a named page":    {"docs/start/go.md", subject, "compat_test/deploy compat_test/library", ""},
 		"Node's page":     {"docs/reference/node.md", subject, "clients/node", "clients/python"},
@@ -52,7 +52,7 @@ func TestReachedBy(t *testing.T) {
 		"embedded":        {"server/internal/web/console/api.js", subject, "server/internal/web server", "engine"},
 		"assembly":        {"internal/prefetch/prefetch_arm64.s", subject, "keyspace", "resp"},
 		"deleted file":    {"engine/gone.go", subject, "engine server", "gcra"},
-		"a page":          {"docs/operate/runbooks.md", subject, "compat_test/deploy", "compat_test/replication internal/faulttest"},
+		"a page":          {"docs/operate/runbooks.md", subject, "compat_test/deploy", "compat_test/replication internal/suites/faulttest"},
 		"another module":  {"compat_test/clients/go/main.go", subject, "compat_test/clients", "server"},
 		"Python":          {"clients/python/pyproject.toml", subject, "clients/python", "clients/node server"},
 		"a test":          {"server/harness_test.go", subject, "server", ""},
@@ -121,7 +121,7 @@ func TestRulesAreComplete(t *testing.T) {
 	}
 	for folder := range g {
 		source := testsIn(t, tree, folder)
-		if folder == "internal/reach" || !strings.Contains(source, "testenv.SkipUnlessAll(") {
+		if folder == "internal/tools/reach" || !strings.Contains(source, "testenv.SkipUnlessAll(") {
 			continue
 		}
 		var used []string
@@ -145,7 +145,7 @@ func TestRulesAreComplete(t *testing.T) {
 				continue
 			}
 			if got := g.reachedBy(file, subject); !slices.Contains(got, folder) && !slices.Contains(got, everything) {
-				t.Errorf("the tests of %s use %s: say so in internal/reach/rules.go", folder, file)
+				t.Errorf("the tests of %s use %s: say so in internal/tools/reach/rules.go", folder, file)
 			}
 		}
 	}

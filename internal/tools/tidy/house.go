@@ -52,9 +52,12 @@ var cellserver = house{
 		"cmd/cellserver/internal/*":      {row: 11, only: ofCommands},
 		"cmd/cellserver/internal/remote": {row: 10, only: ofCommands},
 		"cmd/cellserver/internal/cli":    {row: 0},
-		"internal/term":                  {row: 0},
+		"cmd/cellserver/internal/term":   {row: 0},
 
-		"cmd/cellserver/internal/accesslog": {row: 10, only: ofCommands},
+		"cmd/cellserver/internal/accesslog":  {row: 10, only: ofCommands},
+		"cmd/cellserver/internal/container":  {row: 4, only: []string{"config"}},
+		"cmd/cellserver/internal/rediscli":   {row: 4, only: []string{"resp"}},
+		"cmd/cellserver/internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn", "cmd/cellserver/internal/term"}},
 
 		"server": {row: 9, only: ofServer},
 
@@ -112,11 +115,7 @@ var cellserver = house{
 		"internal/plansync":  {row: 4, only: []string{"gcra", "internal/calendar", "internal/cgroup", "internal/limitstate", "internal/notation", "internal/policy", "internal/slot", "internal/textfile"}},
 		"internal/describe":  {row: 4, only: []string{"gcra", "internal/keyrule", "internal/notation", "internal/policy", "internal/policykey", "internal/topk"}},
 		"internal/restore":   {row: 4, only: []string{"engine", "persistence", "internal/cgroup"}},
-		"internal/container": {row: 4, only: []string{"config"}},
-		"internal/rediscli":  {row: 4, only: []string{"resp"}},
 		"internal/storeconn": {row: 2},
-
-		"internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn", "internal/term"}},
 
 		"limiter/limitertest":    {row: 10, only: []string{"server", "limiter", "limiter/internal/testwatch"}},
 		"limiter/httplimit":      {row: 7, only: []string{"limiter", "limiter/internal/middleware"}},
@@ -162,7 +161,8 @@ var cellserver = house{
 
 		"bench/internal/loadgen": {row: outside},
 
-		"internal/reach": {row: outside},
+		"internal/tools/*":  {row: outside},
+		"internal/suites/*": {row: outside},
 
 		"compat_test":                  {row: outside},
 		"compat_test/*":                {row: outside},
@@ -170,15 +170,14 @@ var cellserver = house{
 
 		"compat_test/clients/go":          {row: outside}, // a module of its own
 		"compat_test/clients/go/limiters": {row: outside},
-		"internal/faulttest":              {row: outside},
 	},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
 		"docs/console.png":   "the picture in docs/operate/console.md, by make screenshot",
 
-		"internal/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
-		"internal/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",
-		"internal/upgrade/testdata/*/*/*.raft/log.db":   "raft logs written by releases",
+		"internal/suites/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
+		"internal/suites/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",
+		"internal/suites/upgrade/testdata/*/*/*.raft/log.db":   "raft logs written by releases",
 	},
 }
 

@@ -34,7 +34,7 @@
 //
 // # Running
 //
-//	CELLSERVER_ALL=1 CELLSERVER_FAULT_SEEDS=1-100 go test ./internal/faulttest -run TestFaults -parallel 4 -timeout 30m
+//	CELLSERVER_ALL=1 CELLSERVER_FAULT_SEEDS=1-100 go test ./internal/suites/faulttest -run TestFaults -parallel 4 -timeout 30m
 //
 // CELLSERVER_FAULT_SEEDS lists seeds and ranges, such as 3,10-12. A seed fixes the settings and the
 // schedule, but not the timing of the processes. CELLSERVER_FAULT_BINARY is the absolute path of a

@@ -7,7 +7,7 @@ import (
 
 // TestRepository holds the repository to the rules.
 func TestRepository(t *testing.T) {
-	findings, err := Check(os.DirFS("../.."))
+	findings, err := Check(os.DirFS("../../.."))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,10 @@ var ofLibraries = []string{"server/internal/policycmd", "internal/policy", "inte
 
 // rules has the folders with tests beyond the default level, which always runs whole.
 var rules = map[string]rule{
-	"bench/compare":      {starts: []string{cellserver, cellgate}, reads: []string{"bench/README.md"}, subject: []string{cellserver}},
-	"internal/faulttest": {starts: []string{cellserver}},
-	"internal/upgrade":   {reads: []string{"clients/node", "compat_test/clients"}},
-	"server":             {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
+	"bench/compare":             {starts: []string{cellserver, cellgate}, reads: []string{"bench/README.md"}, subject: []string{cellserver}},
+	"internal/suites/faulttest": {starts: []string{cellserver}},
+	"internal/suites/upgrade":   {reads: []string{"clients/node", "compat_test/clients"}},
+	"server":                    {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
 
 	"server/internal/web/consoletest": {
 		starts:  []string{cellserver},
@@ -61,7 +61,7 @@ var rules = map[string]rule{
 		},
 		subject: []string{
 			cellserver, "acl", "config", "cluster", "topology", "server/health.go", "server/maxmemory.go", "server/memorylimit.go",
-			"internal/cgroup", "internal/container", "internal/lifecycle", "internal/rediscli", "internal/restore", "internal/version",
+			"internal/cgroup", "internal/lifecycle", "internal/restore", "internal/version",
 			"server/internal/metrics", "server/internal/nodelist", "server/internal/passwords", "server/internal/peer", "server/internal/process",
 			"server/internal/preflight",
 		},
