@@ -56,13 +56,13 @@ var (
 
 // parseArgument reads one argument in the notation.
 func parseArgument(text string) (a Argument) {
+	repeatsAll := false
 	if inner, isOptional := strings.CutPrefix(text, "["); isOptional {
-		inner, a.MultipleToken = strings.CutSuffix(inner, "...")
-		if a.MultipleToken = a.MultipleToken && strings.HasSuffix(inner, "]"); !a.MultipleToken {
-			inner = text[1:]
+		text, repeatsAll = strings.CutSuffix(inner, "]...")
+		if !repeatsAll {
+			text = strings.TrimSuffix(inner, "]")
 		}
-		a.Optional, a.Multiple = true, a.MultipleToken
-		text = strings.TrimSuffix(inner, "]")
+		a.Optional, a.Multiple = true, repeatsAll
 	}
 	if named := namedArgument.FindStringSubmatch(text); named != nil {
 		a.Name, text = named[1], named[2]
@@ -76,6 +76,7 @@ func parseArgument(text string) (a Argument) {
 	}
 	if found := keyword.FindStringSubmatch(text); found != nil {
 		a.Token, text = found[1], found[2]
+		a.MultipleToken = repeatsAll // without a token, this flag crashes redis-cli
 	}
 	switch {
 	case text == "":

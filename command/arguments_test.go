@@ -7,6 +7,7 @@ func TestUsage(t *testing.T) {
 	for notation, want := range map[string]string{
 		"key":                             "<key>",
 		"[arg...]":                        "[<arg> [<arg> ...]]",
+		"[arg]...":                        "[<arg> [<arg> ...]]",
 		"[REPLACE]":                       "[REPLACE]",
 		"[MATCH pattern]":                 "[MATCH <pattern>]",
 		"[PREFIX prefix]...":              "[PREFIX <prefix> [PREFIX <prefix> ...]]",
@@ -22,5 +23,22 @@ func TestUsage(t *testing.T) {
 		if got := argument.Usage(); got != want {
 			t.Errorf("%s: %s, want %s", notation, got, want)
 		}
+	}
+}
+
+// TestOnlyTokensAreRepeated: redis-cli reads all of COMMAND DOCS before its first prompt, and current
+// versions crash on the flag multiple_token without a token.
+func TestOnlyTokensAreRepeated(t *testing.T) {
+	var check func(command string, all []Argument)
+	check = func(command string, all []Argument) {
+		for _, a := range all {
+			if a.Token == "" && (a.MultipleToken || a.Type == TypeKeyword) {
+				t.Errorf("%s: %s has no token", command, a.Name)
+			}
+			check(command, a.Parts)
+		}
+	}
+	for _, c := range All() {
+		check(c.FullName(), c.Arguments)
 	}
 }
