@@ -62,6 +62,7 @@ func opensTwice(words []string) bool {
 
 // TestRedisAgreesOnRandomRules: the same rules make the same users, described alike, and get the same errors.
 func TestRedisAgreesOnRandomRules(t *testing.T) {
+	realredis.NeedReference(t)
 	theirs := startRedis(t)
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -98,6 +99,7 @@ func TestRedisAgreesOnRandomRules(t *testing.T) {
 
 // TestRedisAgreesOnChecks: users made by random rules may do the same.
 func TestRedisAgreesOnChecks(t *testing.T) {
+	realredis.NeedReference(t)
 	theirs := startRedis(t)
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -97,6 +97,7 @@ func TestCommandLine(t *testing.T) {
 
 // TestRedisAgreesOnCommandLines starts a Redis with each of them.
 func TestRedisAgreesOnCommandLines(t *testing.T) {
+	realredis.NeedReference(t)
 	server, client := realredis.Tool(t, "redis-server"), realredis.Tool(t, "redis-cli")
 	for _, row := range commandLines {
 		args := strings.Split(row.args, "|")

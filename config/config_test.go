@@ -328,10 +328,14 @@ func TestWhatIsKeptAndNoted(t *testing.T) {
 
 // TestStockFile reads the redis.conf that Debian ships.
 func TestStockFile(t *testing.T) {
+	realredis.NeedReference(t)
 	const stock = "/etc/redis/redis.conf"
 	content, err := os.ReadFile(stock)
 	if err != nil {
 		realredis.Missing(t, err)
+	}
+	if changed, err := testenv.Command("dpkg", "--verify", "redis-server").Output(); err != nil || strings.Contains(string(changed), stock) {
+		realredis.Missing(t, stock, " is not as Debian ships it")
 	}
 	// The data folder exists only where the whole package is installed.
 	data := t.TempDir()
@@ -349,6 +353,7 @@ func TestStockFile(t *testing.T) {
 
 // TestRedisHasTheSameDirectives: the table has all that CONFIG GET * of a real Redis shows, with its values, and no other.
 func TestRedisHasTheSameDirectives(t *testing.T) {
+	realredis.NeedReference(t)
 	_, port, err := net.SplitHostPort(realredis.Start(t).Address)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // failing is a listener whose first connections fail.
@@ -66,7 +68,7 @@ func TestStopAccepting(t *testing.T) {
 
 // TestListenUnix: the path of a dead server is taken over, a living one's and a file are not.
 func TestListenUnix(t *testing.T) {
-	path := t.TempDir() + "/s"
+	path := testenv.SocketPath(t)
 	for _, state := range []string{"free", "of a dead server"} {
 		listener, err := ListenUnix(path)
 		if err != nil {

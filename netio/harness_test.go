@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // patience is how long a test waits for what must come.
@@ -36,7 +38,7 @@ func newLoop(t *testing.T, frontEnd string) *loop {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &loop{t: t, poller: p, path: t.TempDir() + "/s", taken: make(chan Transport, 64), rested: make(chan error, 64)}
+	l := &loop{t: t, poller: p, path: testenv.SocketPath(t), taken: make(chan Transport, 64), rested: make(chan error, 64)}
 	onUnix, err := ListenUnix(l.path)
 	if err != nil {
 		t.Fatal(err)

@@ -6,12 +6,13 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"golang.org/x/sys/unix"
 )
 
 // TestLivingSocketIsKept: a socket whose server is too busy to accept is not taken for a dead one's.
 func TestLivingSocketIsKept(t *testing.T) {
-	path := t.TempDir() + "/busy"
+	path := testenv.SocketPath(t)
 	busy, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)

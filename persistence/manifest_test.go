@@ -74,6 +74,7 @@ func TestManifestWithNULIsDamage(t *testing.T) {
 
 // TestManifestGrammarIsRedis has redis-check-aof read the same.
 func TestManifestGrammarIsRedis(t *testing.T) {
+	realredis.NeedReference(t)
 	checker := realredis.Tool(t, "redis-check-aof")
 	for _, c := range manifests {
 		if !strings.HasPrefix(strings.ToLower(c.content), "file") {

@@ -124,15 +124,18 @@ func TestRedisLoadsOurRDB(t *testing.T) {
 	}
 	client, _ := startRedis(t, folder)
 	expectInRedis(t, client, sample())
-	for _, e := range sample() {
-		if e.db != 0 {
-			continue
+	t.Run("DUMP", func(t *testing.T) {
+		realredis.NeedReference(t) // a payload names its version of the format
+		for _, e := range sample() {
+			if e.db != 0 {
+				continue
+			}
+			dumped, err := client.Dump(context.Background(), e.key).Result()
+			if err != nil || dumped != string(AppendPayload(nil, e.tat)) {
+				t.Errorf("DUMP %q is %q, %v", e.key, dumped, err)
+			}
 		}
-		dumped, err := client.Dump(context.Background(), e.key).Result()
-		if err != nil || dumped != string(AppendPayload(nil, e.tat)) {
-			t.Errorf("DUMP %q is %q, %v", e.key, dumped, err)
-		}
-	}
+	})
 }
 
 // variety is values of all types that Redis 7.0 knows, small and large.

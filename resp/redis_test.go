@@ -81,6 +81,7 @@ func compare(t *testing.T, address string, limits Limits, input string) {
 }
 
 func TestRedisAgreesOnStreams(t *testing.T) {
+	realredis.NeedReference(t)
 	open, locked := startRedis(t), startRedis(t, "--requirepass", "secret")
 	redisLimits := DefaultLimits()
 	redisLimits.MaxArgs = 1<<31 - 1
@@ -101,6 +102,7 @@ func TestRedisAgreesOnStreams(t *testing.T) {
 }
 
 func TestRedisAgreesOnRandomStreams(t *testing.T) {
+	realredis.NeedReference(t)
 	fragments := []string{"*1\r\n", "*2\r\n", "*11\r\n", "*0\r\n", "*-1\r\n", "*\r\n", "*1", "$4\r\n", "$4", "$0\r\n", "$-1\r\n",
 		"$16385\r\n", "$536870913\r\n", "PING\r\n", "PING\n", "PING", "\r\n", "\n", "\r", " ", "x", "\"", "'", "+\r\n", "1", "\\"}
 	random := rand.New(rand.NewPCG(11, 0))
@@ -121,6 +123,7 @@ func TestRedisAgreesOnRandomStreams(t *testing.T) {
 
 // Redis returns the words of a line as the arguments of a script.
 func TestRedisAgreesOnWords(t *testing.T) {
+	realredis.NeedReference(t)
 	address := startRedis(t)
 	random := rand.New(rand.NewPCG(13, 0))
 	const alphabet = "  \t\r\v\fab1x\"\"''\\\\n"
@@ -148,6 +151,7 @@ func TestRedisAgreesOnWords(t *testing.T) {
 }
 
 func TestRedisErrorTexts(t *testing.T) {
+	realredis.NeedReference(t)
 	address := startRedis(t, "--enable-debug-command", "yes")
 	check := func(text string, args ...string) {
 		t.Helper()

@@ -135,6 +135,7 @@ func TestLanguage(t *testing.T) {
 
 // TestRedisAgreesOnLanguage shows that the values which TestLanguage expects are Redis's.
 func TestRedisAgreesOnLanguage(t *testing.T) {
+	realredis.NeedReference(t)
 	redis := connect(t, realredis.Start(t), 2)
 	for _, cases := range languageCases {
 		for _, c := range cases {

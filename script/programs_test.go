@@ -16,6 +16,7 @@ var (
 
 // TestRedisAgreesOnPrograms runs random programs on Redis and here, and compares their traces.
 func TestRedisAgreesOnPrograms(t *testing.T) {
+	realredis.NeedReference(t)
 	t.Setenv("LC_ALL", "C") // Redis compares strings by its locale
 	c := connect(t, realredis.Start(t, "--save", ""), 2)
 	r := New(Options{})

@@ -130,6 +130,7 @@ func differs(body string) bool {
 
 // TestRedisAgreesOnScripts runs each script of testdata/scripts.txt on Redis and here. \N stands for a new line.
 func TestRedisAgreesOnScripts(t *testing.T) {
+	realredis.NeedReference(t)
 	server := realredis.Start(t, "--save", "") // or each FLUSHALL writes a file
 	host := proxyHost{connect(t, server, 2), connect(t, server, 3)}
 	content, err := os.ReadFile("testdata/scripts.txt")
@@ -166,6 +167,7 @@ func eval(r *Runtime, body string, version int, host Host) []byte {
 // TestRedisAgreesOnSorting sorts random tables by random orders, most of which contradict themselves. The trace of the comparisons is
 // compared as well as the outcome.
 func TestRedisAgreesOnSorting(t *testing.T) {
+	realredis.NeedReference(t)
 	const body = `
 local seed, n, kinds, kind = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3]), ARGV[4]
 local function draw(m) seed = (seed*16807) % 2147483647 return seed % m end

@@ -156,6 +156,7 @@ ACL LIST
 `
 
 func TestACLAgreesWithRedis(t *testing.T) {
+	realredis.NeedReference(t)
 	parallel(t)
 	theirs := dialTo(t, "tcp", realredis.Start(t).Address)
 	ours := dial(t, startServer(t, nil))

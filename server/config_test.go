@@ -238,12 +238,7 @@ func TestFilesOfTheProcess(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has neither socket files nor permissions")
 	}
-	folder, err := os.MkdirTemp("", "cell") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(folder)
-	pidFile, socket := filepath.Join(folder, "pid"), filepath.Join(folder, "s")
+	pidFile, socket := filepath.Join(t.TempDir(), "pid"), testenv.SocketPath(t)
 	t.Run("while it runs", func(t *testing.T) {
 		nextMessage := unittest.Systemd(t)
 		startServer(t, func(c *Config) {

@@ -227,6 +227,7 @@ func TestStaleData(t *testing.T) {
 
 // TestReplicaAnswersLikeRedis compares a replica with a Redis that follows the same master, and then has lost it.
 func TestReplicaAnswersLikeRedis(t *testing.T) {
+	realredis.NeedReference(t)
 	parallel(t)
 	master := realredis.Start(t, "--repl-diskless-sync-delay", "0")
 	host, port, _ := net.SplitHostPort(master.Address)

@@ -29,6 +29,7 @@ func keyCommands(s *Server) (commands [][]string) {
 // TestRedisAgreesOnKeys: of all commands with keys, those of scripts among them, with random words, Redis names the same keys
 // (COMMAND GETKEYS and GETKEYSANDFLAGS) and allows the same to users with random patterns (ACL DRYRUN).
 func TestRedisAgreesOnKeys(t *testing.T) {
+	realredis.NeedReference(t)
 	parallel(t)
 	theirs := dialTo(t, "tcp", realredis.Start(t).Address)
 	s := startServer(t, nil)

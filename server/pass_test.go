@@ -61,6 +61,7 @@ func newScriptedLoop(t testing.TB, connections, depth, keys int) (*loop, []*conn
 func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key int) []string) (*loop, []*conn) {
 	config := DefaultConfig()
 	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, testenv.FreePort(t), 1, netio.Goroutines
+	config.Dir = t.TempDir()
 	s, err := New(config)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // policyFileWith makes a server read its policies from a new file with that content.
@@ -205,6 +207,7 @@ func TestPolicyFileReloads(t *testing.T) {
 	expectMetrics("last_load_ok 1", "unknown_plans_total 2", `decisions_total{limit="hour",policy="api",result="allowed"} 4`)
 
 	// Kubernetes replaces a ConfigMap by turning a link.
+	testenv.NeedSymlinks(t)
 	replaceFile(t, path+".2", "shop hour 1/1h")
 	if err := os.Symlink(path+".2", path+".link"); err != nil {
 		t.Fatal(err)

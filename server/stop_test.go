@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -54,12 +52,7 @@ func everyTransport(t *testing.T, test func(t *testing.T, s *Server, c *client))
 					configure(c)
 					c.TLSPort, c.TLS = testenv.FreePort(t), a.options("server", "no")
 					if kind == "unix" {
-						dir, err := os.MkdirTemp("", "stop") // the path of a socket must be short
-						if err != nil {
-							t.Fatal(err)
-						}
-						t.Cleanup(func() { os.RemoveAll(dir) })
-						c.UnixSocket = filepath.Join(dir, "s")
+						c.UnixSocket = testenv.SocketPath(t)
 					}
 				})
 				var c *client

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -27,7 +26,7 @@ func flood(nc net.Conn, request string) {
 
 // startForStrangers starts a server with a password and a Unix socket, whose buffers in the kernel are soon full.
 func startForStrangers(t *testing.T, configure func(*Config)) (s *Server, socket string) {
-	socket = filepath.Join(t.TempDir(), "socket")
+	socket = testenv.SocketPath(t)
 	return startServer(t, func(c *Config) {
 		configure(c)
 		c.RequirePass, c.UnixSocket = "secret", socket

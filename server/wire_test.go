@@ -381,7 +381,7 @@ func TestQuit(t *testing.T) {
 func TestUnixSocket(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		path := t.TempDir() + "/s"
+		path := testenv.SocketPath(t)
 		startServer(t, func(c *Config) {
 			configure(c)
 			c.Port, c.UnixSocket = 0, path

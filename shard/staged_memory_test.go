@@ -24,6 +24,12 @@ func TestLoadTakesMemoryOnlyForLiveKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := direct.UsedBytes()
+	// Outside Linux, slabs come from the heap. Those of this load serve the ones that are measured.
+	first := set.NewLoad()
+	if err := readStream(rdbOf(live), first, nil); err != nil {
+		t.Fatal(err)
+	}
+	first.Discard()
 	claim := func(n uint64) []byte {
 		length := binary.BigEndian.AppendUint64([]byte{0x81}, n)
 		return bytes.Join([][]byte{{0xfe, 0, 0xfb}, length, length, {0xf4, 0}, length, length}, nil)

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"syscall"
 )
@@ -73,6 +74,9 @@ func (b *bench) close() {
 
 // checkTools reports the first tool that is missing, before anything is built or started.
 func checkTools() error {
+	if runtime.GOOS != "linux" {
+		return errors.New("this command measures on Linux only")
+	}
 	for _, tool := range []string{"taskset", "chrt", "redis-server"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 // requireTools ends a test that needs Redis's programs where they are missing.
 func requireTools(t testing.TB) {
 	t.Helper()
+	realredis.Tool(t, "redis-server")
 	if err := checkTools(); err != nil {
 		realredis.Missing(t, err)
 	}

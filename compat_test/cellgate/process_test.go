@@ -197,6 +197,7 @@ func TestCellgateHealthNames(t *testing.T) {
 // TestCellgateFollowsConfigMap updates a folder as the kubelet does: each file is a link through
 // ..data, which is replaced by a link to a new folder.
 func TestCellgateFollowsConfigMap(t *testing.T) {
+	testenv.NeedSymlinks(t)
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	root := t.TempDir()

@@ -17,7 +17,7 @@ import (
 func TestSystemd(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	path := harness.SocketPath(t)
+	path := testenv.SocketPath(t)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

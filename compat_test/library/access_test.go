@@ -59,7 +59,7 @@ func TestLimiterLeastACL(t *testing.T) {
 func TestLimiterDatabases(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	socket := harness.SocketPath(t)
+	socket := testenv.SocketPath(t)
 	n := harness.StartSingleStore(t, append(harness.PasswordArguments(), "--unixsocket", socket)...)[0]
 	overTCP := harness.Store{n}.AddUser(t, limiterDatabaseRules)
 	overSocket := harness.StoreURL("unix", "", harness.StorePassword, "") + filepath.ToSlash(socket)

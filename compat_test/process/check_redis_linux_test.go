@@ -170,7 +170,7 @@ func TestCheckRedisOnlyReads(t *testing.T) {
 func TestCheckRedisReplicas(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	socket := harness.SocketPath(t)
+	socket := testenv.SocketPath(t)
 	master := startCheckedRedis(t, "--unixsocket", socket)
 	replica := startCheckedRedis(t, "--replicaof", master.host, master.port)
 	harness.WaitFor(t, "the replica is in sync", func() bool { return strings.Contains(replica.info(), "master_link_status:up") })

@@ -121,7 +121,7 @@ func TestUnixSocketAlone(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	path := harness.SocketPath(t)
+	path := testenv.SocketPath(t)
 	p := harness.StartAs(t, false, 0, "--unixsocket", path)
 	client := harness.GoRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })
 	if reply := harness.Throttle(t, client, "k", 15, 30, 60); fmt.Sprint(reply) != "[0 16 15 -1 2]" {
@@ -142,7 +142,7 @@ func TestKillAndRestart(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	port, path := testenv.FreePort(t), harness.SocketPath(t)
+	port, path := testenv.FreePort(t), testenv.SocketPath(t)
 	p := harness.StartAs(t, false, port, "--unixsocket", path)
 	client := harness.GoRedis(t, p, nil)
 	local := harness.GoRedis(t, p, func(o *redis.Options) { o.Network, o.Addr = "unix", path })

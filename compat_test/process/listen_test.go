@@ -87,6 +87,7 @@ func TestBind(t *testing.T) {
 // TestRedisAgreesOnBind holds the same table against redis-server.
 func TestRedisAgreesOnBind(t *testing.T) {
 	testenv.SkipUnlessAll(t)
+	realredis.NeedReference(t)
 	t.Parallel()
 	needIPv6(t)
 	testBind(t, "TCP", []string{realredis.Tool(t, "redis-server"), "--save", ""})

@@ -14,7 +14,7 @@ import (
 // TestPing: cellserver ping ends with 0 only if the server that the same arguments start serves, over each of its ways in.
 func TestPing(t *testing.T) {
 	files := harness.MakeCertificates(t)
-	port, secured, socket := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t)), harness.SocketPath(t)
+	port, secured, socket := fmt.Sprint(testenv.FreePort(t)), fmt.Sprint(testenv.FreePort(t)), testenv.SocketPath(t)
 	conf := filepath.Join(t.TempDir(), "cell.conf")
 	content := "bind *\nrequirepass x\nport " + port + "\ntls-port " + secured + "\ntls-auth-clients no\ntls-cert-file " + files.Certificate + "\ntls-key-file " + files.Key
 	if err := os.WriteFile(conf, []byte(content), 0o600); err != nil {

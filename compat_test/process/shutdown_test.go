@@ -134,7 +134,7 @@ func TestFailedStartRemovesNothing(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	socket, file := harness.SocketPath(t), harness.SocketPath(t)
+	socket, file := testenv.SocketPath(t), testenv.SocketPath(t)
 	if err := os.WriteFile(file, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +184,7 @@ func TestSocketOfSuccessorIsKept(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows keeps no socket files")
 	}
-	socket := harness.SocketPath(t)
+	socket := testenv.SocketPath(t)
 	first := harness.Start(t, "--unixsocket", socket)
 	if err := os.Remove(socket); err != nil {
 		t.Fatal(err)

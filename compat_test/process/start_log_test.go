@@ -41,7 +41,7 @@ var failurePattern = regexp.MustCompile(`(?i)already\s+in\s+use|not\s+listen|err
 // TestReadyLines: tools that wait for Redis's lines find them, and nothing before that they take for a failure.
 func TestReadyLines(t *testing.T) {
 	t.Parallel()
-	path := harness.SocketPath(t)
+	path := testenv.SocketPath(t)
 	for _, row := range []struct {
 		patterns map[string]string
 		port     int
@@ -71,7 +71,7 @@ func TestStartIsTold(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	files := harness.MakeCertificates(t)
-	folder, socket := t.TempDir(), harness.SocketPath(t)
+	folder, socket := t.TempDir(), testenv.SocketPath(t)
 	port, tlsPort := testenv.FreePort(t), testenv.FreePort(t)
 	conf := filepath.Join(folder, "cell.conf")
 	content := fmt.Sprintf("dir %s\ntls-port %d\ntls-cert-file %s\ntls-key-file %s\ntls-auth-clients no\nunixsocket %s\nshards 1\n",

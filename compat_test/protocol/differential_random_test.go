@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -23,6 +24,7 @@ const shrinkRuns = 300
 // TestDifferentialRandom sends random commands over several connections to each server. CELLSERVER_SEED repeats a run.
 func TestDifferentialRandom(t *testing.T) {
 	testenv.SkipUnlessAll(t)
+	realredis.NeedReference(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	if text, given := os.LookupEnv("CELLSERVER_SEED"); given {

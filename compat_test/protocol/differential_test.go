@@ -303,6 +303,7 @@ func (q *queue) rule(words []string, redis outcome) func(redis, cell harness.Rep
 // both front ends.
 func TestDifferential(t *testing.T) {
 	testenv.SkipUnlessAll(t)
+	realredis.NeedReference(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/differential/*.txt")
 	if err != nil || len(files) == 0 {

@@ -21,12 +21,15 @@ func Missing(t testing.TB, reason ...any) {
 	t.Skip(reason...)
 }
 
-// Tool returns the path of a program that the test needs.
+// Tool returns the path of a program that the test needs. One of Redis's must have a known version.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
 		Missing(t, err)
+	}
+	if strings.HasPrefix(name, "redis-") {
+		needKnownVersion(t, name, path)
 	}
 	return path
 }
@@ -37,7 +40,7 @@ func CLI(t testing.TB, arguments ...string) *exec.Cmd {
 	return testenv.Command(Tool(t, "redis-cli"), arguments...)
 }
 
-// A Server is a redis-server installed on the machine. The tests are known to agree with Redis 7.0.15.
+// A Server is a redis-server installed on the machine. See NeedReference for its version.
 type Server struct {
 	Address string          // on loopback
 	PID     int             // of its process

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -179,17 +178,6 @@ func ExitCode(t testing.TB, arguments ...string) (code int, stdout, stderr strin
 		t.Fatal(err)
 	}
 	return command.ProcessState.ExitCode(), out.String(), errOut.String()
-}
-
-// SocketPath returns a path for a Unix socket. The system's limit is about 100 bytes, so t.TempDir's can be too long.
-func SocketPath(t testing.TB) string {
-	t.Helper()
-	folder, err := os.MkdirTemp("", "cell")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	return filepath.Join(folder, "socket")
 }
 
 // GoRedis returns a go-redis client of the server.

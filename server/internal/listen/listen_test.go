@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
@@ -22,12 +21,7 @@ func everywhere(t *testing.T) *config.Config {
 	t.Helper()
 	c := unittest.Config(t, "bind 127.0.0.1", "metrics-bind 127.0.0.1")
 	c.Port, c.TLSPort, c.MetricsPort = testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t)
-	folder, err := os.MkdirTemp("", "cell") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	c.UnixSocket = filepath.Join(folder, "socket")
+	c.UnixSocket = testenv.SocketPath(t)
 	return c
 }
 

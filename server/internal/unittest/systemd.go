@@ -2,11 +2,11 @@ package unittest
 
 import (
 	"net"
-	"os"
-	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // Systemd has the process's messages to systemd arrive at a socket of the test's. The result waits for
@@ -16,12 +16,7 @@ func Systemd(t *testing.T) (nextMessage func() string) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows has no such sockets")
 	}
-	folder, err := os.MkdirTemp("", "cell") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(folder) })
-	path := filepath.Join(folder, "notify")
+	path := testenv.SocketPath(t)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)
