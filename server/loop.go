@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/watchdog"
 	"github.com/cellserver/cellserver/shard"
@@ -69,9 +69,9 @@ type feeding struct {
 	monitored    bool // there are monitors, on any loop
 	monitors     connSet
 	monitorCount atomic.Int64
-	feed         []byte         // the lines for monitors since the last batch
-	undelivered  atomic.Int64   // bytes of messages that are on their way to the loop
-	events       engine.Effects // hooks for events on the shard; whoever has the shard may change them: see package notify
+	feed         []byte             // the lines for monitors since the last batch
+	undelivered  atomic.Int64       // bytes of messages that are on their way to the loop
+	events       notify.ShardEvents // hooks for events on the shard; whoever has the shard may change them: see package notify
 }
 
 // leading is a loop's state for replicas that follow the server: see feed.go, confirm.go and parting.go.

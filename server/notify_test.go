@@ -34,6 +34,7 @@ func eventsOf(t *testing.T, commands, subscriber *client, lines []string) (all [
 
 // TestEventsAsRedis: commands on keys cause the events that they cause in Redis, in its order.
 func TestEventsAsRedis(t *testing.T) {
+	realredis.NeedReference(t)
 	parallel(t)
 	now := time.Now()
 	tat := fmt.Sprint(now.Add(100 * time.Second).UnixNano())
@@ -103,7 +104,7 @@ func TestEventsOfLimits(t *testing.T) {
 // TestDeniedAreTold: subscribers hear of refused calls: how many there were, whose the last was, and no more than they can bear.
 func TestDeniedAreTold(t *testing.T) {
 	parallel(t)
-	s := startRealTimeServer(t, func(c *Config) { c.NotifyDenied = "sample" })
+	s := startRealTimeServer(t, func(c *Config) { c.NotifyDenied, c.Shards = "sample", 4 })
 	c, subscriber := dial(t, s), dial(t, s)
 	subscriber.run("SUBSCRIBE __cell@0__:denied")
 	c.run("CL.THROTTLE k 0 1 3600")
@@ -119,20 +120,46 @@ func TestDeniedAreTold(t *testing.T) {
 			c.reply()
 		}
 	}
-	time.Sleep(20 * time.Millisecond) // one more may be told then
 	c.run("CL.THROTTLE last 0 1 3600 2")
 	told, messages := 0, 0
-	for key := ""; key != "last"; messages++ {
-		count := 0
+	for hasLast := false; !hasLast || told <= flood; messages++ { // shards publish in any order
+		count, key := 0, ""
 		text := strings.TrimSuffix(strings.TrimPrefix(subscriber.reply(), `["message" "__cell@0__:denied" "`), `"]`)
 		if _, err := fmt.Sscan(text, &count, &key); err != nil {
 			t.Fatal(text, err)
 		}
 		told += count
+		hasLast = hasLast || key == "last"
 	}
 	if told != flood+1 || messages > flood/10 {
 		t.Errorf("%d messages told of %d", messages, told)
 	}
+}
+
+// TestLastDeniedAreTold: each shard publishes the end of a burst, also one whose loop rests.
+func TestLastDeniedAreTold(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		s := startRealTimeServer(t, func(c *Config) { c.NotifyDenied, c.Shards = "sample", 4 })
+		c, subscriber := dial(t, s), dial(t, s)
+		subscriber.run("SUBSCRIBE __cell@1__:denied")
+		c.run("SELECT 1")
+		time.Sleep(3 * restAfter)
+		const calls = 1000
+		for i := range calls {
+			c.do("CL.THROTTLE", fmt.Sprint(i), "0", "1", "3600", "2")
+		}
+		told, since := 0, time.Now()
+		for told < calls {
+			count := 0
+			if _, err := fmt.Sscan(subscriber.read().Elements[2].Text, &count); err != nil {
+				t.Fatal(err)
+			}
+			told += count
+		}
+		if told != calls || time.Since(since) > time.Second {
+			t.Errorf("%d of %d refusals were published after %v", told, calls, time.Since(since))
+		}
+	})
 }
 
 // TestEventsAreLost: while many messages are on their way, events are counted and not sent, and the limiter goes on.

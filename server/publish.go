@@ -155,4 +155,4 @@ func (s *Server) offer(channel, payload string) {
 }
 
 // hookEvents puts the hooks for events on a loop's shard. The caller has the shard.
-func (s *Server) hookEvents(of *loop) { of.events = s.events.HookEvents(of.shard, of.events) }
+func (s *Server) hookEvents(of *loop) { s.events.HookEvents(of.shard, &of.events) }

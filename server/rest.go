@@ -65,6 +65,7 @@ func (s *Server) tend(l *loop) (hasKeys bool) {
 		l.shard.Lock()
 		now := s.clock.Now()
 		l.shard.CountChanges()
+		l.events.PublishRefusals(now)
 		more = s.sweepResting(l, now)
 		l.shard.HandOver(now) // with the keys that were reclaimed, for this may be the last turn for a while
 		l.publishShard(now)

@@ -70,6 +70,7 @@ func (l *loop) sweep() (more bool) {
 func (l *loop) sweepShard() (more bool) {
 	l.shard.HandOver(l.now)
 	l.shard.CountChanges()
+	l.events.PublishRefusals(l.now)
 	if l.server.keepsDead() {
 		return false
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -47,23 +46,22 @@ func (n *Notifier) Notify(class byte, event string, db int, key []byte) {
 	}
 }
 
-// shardEvents are the hooks on the engine of one shard. Whoever uses the shard runs them.
-type shardEvents struct {
+// ShardEvents are the hooks on the engine of one shard. Whoever uses the shard runs them. The zero
+// value has none.
+type ShardEvents struct {
 	notifier *Notifier
 	engine   *engine.Engine
-	evicted  uint64 // by the engine's count, up to the last change
-	denied   int    // refused calls since the last one that was told
-	tat      int64  // of the limit on telling them
+	evicted  uint64     // by the engine's count, up to the last change
+	pending  []refusals // the oldest first, so that no database starves another
+	tat      int64      // of the limit on telling them
 }
 
 // HookEvents puts the hooks on a shard that the configuration asks for, in place of others. The caller has the shard, and
-// passes the result to the next call as old.
-func (n *Notifier) HookEvents(of *shard.Shard, old engine.Effects) engine.Effects {
+// passes the same h for it each time.
+func (n *Notifier) HookEvents(of *shard.Shard, h *ShardEvents) {
 	e, c := of.Engine(), n.Config()
-	if old != nil {
-		e.Detach(old)
-	}
-	h := &shardEvents{notifier: n, engine: e, evicted: e.Stats().Evicted}
+	e.Detach(h)
+	h.notifier, h.engine, h.evicted = n, e, e.Stats().Evicted
 	if wants(c, EventNew) || wants(c, EventEvicted) {
 		e.Attach(h)
 	}
@@ -74,22 +72,23 @@ func (n *Notifier) HookEvents(of *shard.Shard, old engine.Effects) engine.Effect
 	e.TellRefused(nil)
 	if c.NotifyDenied != "no" {
 		e.TellRefused(h.refused)
+	} else {
+		h.pending = nil
 	}
-	return h
 }
 
 // Set tells of a key that was not there before.
-func (h *shardEvents) Set(db int, _ uint64, key []byte, _ int64) {
+func (h *ShardEvents) Set(db int, _ uint64, key []byte, _ int64) {
 	if h.engine.HasAdded() {
 		h.notifier.Notify(EventNew, "new", db, key)
 	}
 }
 
 // SetString is Set for any other value.
-func (h *shardEvents) SetString(db int, hash uint64, key, _ []byte, _ int64) { h.Set(db, hash, key, 0) }
+func (h *ShardEvents) SetString(db int, hash uint64, key, _ []byte, _ int64) { h.Set(db, hash, key, 0) }
 
 // Delete tells of a key that was evicted.
-func (h *shardEvents) Delete(db int, _ uint64, key []byte) {
+func (h *ShardEvents) Delete(db int, _ uint64, key []byte) {
 	if evicted := h.engine.Stats().Evicted; evicted != h.evicted {
 		h.evicted = evicted
 		h.notifier.Notify(EventEvicted, "evicted", db, key)
@@ -97,25 +96,5 @@ func (h *shardEvents) Delete(db int, _ uint64, key []byte) {
 }
 
 // Flush and Swap have no events, as in Redis.
-func (h *shardEvents) Flush(int)     {}
-func (h *shardEvents) Swap(int, int) {}
-
-// deniedLimit is how many refused calls each shard tells: enough to see who they are, and no load, whatever the attack.
-var deniedLimit = gcra.Limit{MaxBurst: 99, Count: 100, Period: 1}
-
-// refused tells of a refused call on the channel __cell@DB__:denied, as "COUNT KEY": the call is the last of so many that were refused on
-// its shard since the message before.
-func (h *shardEvents) refused(db int, key []byte) {
-	h.denied++
-	var decision gcra.Decision
-	if err := gcra.Decide(h.tat, h.engine.Now(), &deniedLimit, 1, &decision); err != nil {
-		panic("server: the limit on messages is none: " + err.Error())
-	}
-	if decision.Limited {
-		return
-	}
-	h.tat = decision.TAT
-	shown := ShownKey(string(key), h.notifier.Config().TopKeysPrivacy)
-	h.notifier.Offer("__cell@"+strconv.Itoa(db)+"__:denied", strconv.Itoa(h.denied)+" "+shown)
-	h.denied = 0
-}
+func (h *ShardEvents) Flush(int)     {}
+func (h *ShardEvents) Swap(int, int) {}

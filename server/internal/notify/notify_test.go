@@ -20,7 +20,7 @@ type fixture struct {
 	t        *testing.T
 	shards   *shard.Set
 	engine   *engine.Engine
-	hooks    engine.Effects
+	hooks    ShardEvents
 	messages []string
 }
 
@@ -36,7 +36,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 func (f *fixture) configure(lines ...string) {
 	c := unittest.Config(f.t, lines...)
 	f.Config = func() *config.Config { return c }
-	f.hooks = f.HookEvents(f.shards.At(0), f.hooks)
+	f.HookEvents(f.shards.At(0), &f.hooks)
 }
 
 func (f *fixture) key(name string) engine.Key { return f.shards.Key(2, []byte(name)) }
@@ -164,6 +164,36 @@ func TestRefusalsAreSampled(t *testing.T) {
 	f.expect("after 20 ms", "__cell@2__:denied 2 next")
 
 	f.configure("notify-denied sample", "top-keys-privacy cut")
+	f.engine.Advance(now + 30e6)
 	f.refuse("user:123", 1)
 	f.expect("with top-keys-privacy", "__cell@2__:denied 1 user...")
+}
+
+// TestLastRefusalsArePublished: they need no further refusal, and stay in their database.
+func TestLastRefusalsArePublished(t *testing.T) {
+	f := newFixture(t, "notify-denied sample")
+	f.refuse("k", 103)
+	f.messages = nil
+	key := []byte("other")
+	f.hooks.refused(5, key)
+	clear(key)
+	f.refuse("last", 1)
+	f.configure("notify-denied sample", "notify-keyspace-events Ex")
+	f.hooks.PublishRefusals(now + 10e6 - 1)
+	f.expect("just before 10 ms")
+	f.hooks.PublishRefusals(now + 10e6)
+	f.expect("after 10 ms", "__cell@2__:denied 4 last")
+	f.engine.Advance(now + 20e6)
+	f.refuse("flood", 7)
+	f.expect("during a flood in database 2", "__cell@5__:denied 1 other")
+
+	f.hooks.PublishRefusals(now - 3600e9)
+	f.hooks.PublishRefusals(now - 3598e9)
+	f.expect("after the clock was set back", "__cell@2__:denied 7 flood")
+
+	f.refuse("k", 200)
+	f.messages = nil
+	f.configure()
+	f.hooks.PublishRefusals(now + 10e9)
+	f.expect("after notify-denied no")
 }
