@@ -1,6 +1,10 @@
 package server
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/cellserver/cellserver/netio"
+)
 
 // obstacles returns why a load balancer should send no clients now, or nothing if CL.THROTTLE is answered as configured. They follow
 // from the same state as the gates (gates.go), except that this also holds for a server that has no data yet and one that is about to
@@ -57,7 +61,8 @@ func (s *Server) relaysThroughElection() bool {
 // memory.
 func (s *Server) isOutOfMemory() bool {
 	c := s.config()
-	return c.MaxMemoryBytes > 0 && !s.isReplica() && s.unevictableMemory(c)+idleConnBytes > c.MaxMemoryBytes
+	callerBytes := int64(idleConnBytes + netio.NewConnBytes(c.IO, c.TLSPort != 0))
+	return c.MaxMemoryBytes > 0 && !s.isReplica() && s.unevictableMemory(c)+callerBytes > c.MaxMemoryBytes
 }
 
 // isToFollow reports whether the cluster has made this node a replica, which it may learn only after a start. The loops hear it a moment later.

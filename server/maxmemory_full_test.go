@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/netio"
 )
 
 // pipeline sends the command with each step-th number from first to before end in place of #, and
@@ -116,8 +117,30 @@ func TestUnevictableKeysStayWithinMaxMemory(t *testing.T) {
 // TestReadinessCountsTheCaller: the server is not ready if the connection of a call is what takes
 // it over maxmemory.
 func TestReadinessCountsTheCaller(t *testing.T) {
-	s := startServer(t, withMetrics(t))
-	c := dial(t, s)
+	for _, frontEnd := range netio.FrontEnds() {
+		configure := func(c *Config) { withMetrics(t)(c); c.IO = frontEnd }
+		t.Run(frontEnd, func(t *testing.T) {
+			s := startServer(t, configure)
+			testReadinessCountsTheCaller(t, s, func() *client { return dial(t, s) })
+		})
+		t.Run(frontEnd+" with TLS", func(t *testing.T) {
+			a := newAuthority(t)
+			a.sign("server", a.cert)
+			a.sign("client", a.cert)
+			s := startTLS(t, configure, a.options("server", "yes"))
+			testReadinessCountsTheCaller(t, s, func() *client {
+				c, _, err := a.dialTLS(s, "client", 0)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return c
+			})
+		})
+	}
+}
+
+func testReadinessCountsTheCaller(t *testing.T, s *Server, connect func() *client) {
+	c := connect()
 	leaveRoom(t, s, c)
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-idleConnBytes/2), "OK")
 	expectOutOfMemory(t, s, c)
@@ -126,7 +149,7 @@ func TestReadinessCountsTheCaller(t *testing.T) {
 	if len(s.obstacles()) == 0 {
 		t.Error("the server is ready")
 	}
-	dial(t, s).expect("CL.THROTTLE k 5 1 1", errOOMReply)
+	connect().expect("CL.THROTTLE k 5 1 1", errOOMReply)
 }
 
 // TestEvictionSparesPermits: no flood admits a second holder.
