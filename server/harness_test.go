@@ -30,6 +30,8 @@ func TestMain(m *testing.M) {
 	testenv.SetParallel(testenv.Size(10, 3)) // short tests mostly wait, long ones compute
 	boottime.FollowFakeTime()
 	process.CPUs = 1 << 10 // every loop gets clients, as on a large machine
+	// One test's maxmemory would have the collector run without a pause for all of them.
+	process.SetHeapLimit = func(int64) int64 { return 0 }
 	testenv.Main(m)
 }
 

@@ -40,7 +40,7 @@ func (f *fakeContainer) HeldBytes() int64 {
 	return f.held()
 }
 
-// newServerInContainer sets the runtime's memory limit, so its test must not run in parallel.
+// newServerInContainer makes a server that looks at the whole process's memory, so its test must not run in parallel.
 func newServerInContainer(t *testing.T, limit int64, configure func(*Config)) (*Server, *fakeContainer) {
 	t.Helper()
 	config := DefaultConfig()

@@ -66,3 +66,6 @@ func discard(memory unsafe.Pointer) { _ = advise(memory, Bytes, unix.MADV_DONTNE
 func advise(memory unsafe.Pointer, bytes, advice int) error {
 	return unix.Madvise(unsafe.Slice((*byte)(memory), bytes), advice)
 }
+
+// HeapBytes returns how much of Go's heap the slabs have taken, which is none on Linux.
+func HeapBytes() int64 { return 0 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/script"
 )
 
@@ -79,6 +80,9 @@ const heapShare = 7
 // givenHeapLimit is the runtime's limit before any server has changed it, which GOMEMLIMIT sets.
 var givenHeapLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 
+// SetHeapLimit sets the runtime's limit. Tests that run many servers in one process replace it.
+var SetHeapLimit = debug.SetMemoryLimit
+
 // allowedMemory returns how much memory the process may use: the limit, unless GOMEMLIMIT lowers it;
 // 0 if neither is known.
 func allowedMemory(limit cgroup.MemoryLimit) int64 {
@@ -93,12 +97,16 @@ func allowedMemory(limit cgroup.MemoryLimit) int64 {
 // difference is not worth telling. Indexes are on the heap, and come on top of those least amounts.
 func (m *MemoryWatch) FitHeap(allowed, tableBytes, clientBytes, indexBytes int64) {
 	if allowed == 0 {
-		return // unknown
+		if m.heapLimit.Swap(0) != 0 { // maxmemory was the only known limit, and is gone
+			SetHeapLimit(givenHeapLimit())
+		}
+		return
 	}
 	limit := max(allowed/8*heapShare-tableBytes, indexBytes+max(allowed/4, clientBytes+allowed/8))
+	limit += slab.HeapBytes() // outside Linux, the runtime does count the tables
 	last := m.heapLimit.Load()
 	if difference := limit - last; max(difference, -difference) > allowed/64 && m.heapLimit.CompareAndSwap(last, limit) {
-		debug.SetMemoryLimit(limit)
+		SetHeapLimit(limit)
 	}
 }
 

@@ -1,9 +1,11 @@
 package process
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/script"
 )
 
@@ -22,26 +24,34 @@ func TestBounds(t *testing.T) {
 
 // TestHeapLeavesRoomForTables: the runtime, which does not count the tables, is told how much they leave it.
 func TestHeapLeavesRoomForTables(t *testing.T) {
-	before := debug.SetMemoryLimit(-1)
+	before := givenHeapLimit()
 	defer debug.SetMemoryLimit(before)
+	defer slab.Take().Free()
+	if onHeap := slab.HeapBytes() >= slab.Bytes; onHeap == (runtime.GOOS == "linux") {
+		t.Errorf("slabs have %d bytes of the heap", slab.HeapBytes())
+	}
 	var watch MemoryWatch
 	const allowed = 64 << 20
 	for _, row := range []struct{ tables, clients, want int64 }{
 		{0, 0, 56 << 20}, {1 << 20, 0, 56 << 20}, {20 << 20, 16 << 20, 36 << 20}, {60 << 20, 0, 16 << 20}, {48 << 20, 16 << 20, 24 << 20}, {0, 0, 56 << 20},
 	} {
 		watch.FitHeap(allowed, row.tables, row.clients, 0)
-		if got := debug.SetMemoryLimit(-1); got != row.want {
+		if got := debug.SetMemoryLimit(-1) - slab.HeapBytes(); got != row.want {
 			t.Errorf("with tables of %d MB, the heap may have %d MB, want %d", row.tables>>20, got>>20, row.want>>20)
 		}
 	}
 	watch.FitHeap(allowed, 50<<20, 0, 10<<20)
-	if got := debug.SetMemoryLimit(-1); got != 26<<20 {
+	if got := debug.SetMemoryLimit(-1) - slab.HeapBytes(); got != 26<<20 {
 		t.Errorf("with indexes of 10 MB, the heap may have %d MB", got>>20)
 	}
 	watch.FitHeap(allowed, 0, 0, 0)
-	watch.FitHeap(0, 60<<20, 0, 0) // nobody knows the memory
-	if got := debug.SetMemoryLimit(-1); got != 56<<20 {
+	new(MemoryWatch).FitHeap(0, 60<<20, 0, 0) // nobody knows the memory
+	if got := debug.SetMemoryLimit(-1) - slab.HeapBytes(); got != 56<<20 {
 		t.Errorf("without a limit, the heap has one of %d MB", got>>20)
+	}
+	watch.FitHeap(0, 60<<20, 0, 0)
+	if got := debug.SetMemoryLimit(-1); got != before {
+		t.Errorf("after CONFIG SET maxmemory 0, the heap keeps a limit of %d MB", got>>20)
 	}
 }
 
