@@ -15,6 +15,7 @@ import (
 // Serve accepts connections, runs the loops and loads the data on disk. It returns when the loops have ended and the last
 // snapshot is taken: ErrServerClosed after Shutdown, or another error if the data can't be loaded.
 func (s *Server) Serve() error {
+	s.shards.RequireLocks(true)
 	defer close(s.ended)
 	defer s.sockets.Close()
 	defer s.tellEnd()
@@ -53,7 +54,8 @@ func (s *Server) Serve() error {
 	s.follower.Close()
 	s.leaveCluster()
 	s.keepers.Wait()
-	s.closePollers() // keepers may have written to loops until now
+	s.shards.RequireLocks(false) // no other goroutine is left
+	s.closePollers()             // keepers may have written to loops until now
 	err := errors.Join(failed, s.acceptFailed, s.store.CloseLog())
 	if !s.store.IsLoading() {
 		err = errors.Join(err, s.store.Snapshots.AtEnd())

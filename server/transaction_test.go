@@ -134,7 +134,7 @@ func TestUnwatchedKeysAreForgotten(t *testing.T) {
 			watched := 0
 			for _, l := range s.loops {
 				counted := make(chan int)
-				l.post(&envelope{Deliver: func(l *loop) { counted <- l.shard.Engine().Watched() }})
+				l.post(&envelope{Deliver: func(l *loop) { l.withOwnShard(func() { counted <- l.shard.Engine().Watched() }) }})
 				watched += <-counted
 			}
 			return watched == 2

@@ -41,7 +41,7 @@ func (s *Shard) TakeOver(l *Load) { s.engine = l.shards[s.index].engine }
 // call Discard later, which gives back the memory of the old keys.
 func (s *Set) Adopt(l *Load) {
 	for i, shard := range slices.Backward(s.shards) { // the first shard comes last: see persistence.ShardLog
-		shard.engine.Adopt(l.shards[i].engine)
+		shard.Engine().Adopt(l.shards[i].engine)
 	}
 }
 
@@ -127,7 +127,7 @@ func (l *Load) Discard() {
 // Advance tells all shards the time, in Unix nanoseconds.
 func (s *Set) Advance(nowNanos int64) {
 	for _, shard := range s.shards {
-		shard.engine.Advance(nowNanos)
+		shard.Engine().Advance(nowNanos)
 	}
 }
 
@@ -140,10 +140,10 @@ func (s *Sink) find(db int, bytes []byte) (*engine.Engine, engine.Key) {
 func (s *Sink) Preload(db int, keys [][]byte) {
 	for _, bytes := range keys {
 		key := engine.Key{DB: db, Hash: s.Hash(bytes), Bytes: bytes}
-		s.shards[s.OfHash(key.Hash)].engine.Announce(&key)
+		s.shards[s.OfHash(key.Hash)].Engine().Announce(&key)
 	}
 	for _, shard := range s.shards {
-		shard.engine.Preload()
+		shard.Engine().Preload()
 	}
 }
 

@@ -11,7 +11,7 @@ func (s *Set) SetMinTTL(minTTL time.Duration) {
 			shard.writeSkipped()
 		}
 		if shard.minTTL = minTTL; shard.journal != nil {
-			shard.engine.SkipShortLived(shard.journal, int64(minTTL))
+			shard.Engine().SkipShortLived(shard.journal, int64(minTTL))
 		}
 	}
 }

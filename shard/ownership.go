@@ -139,7 +139,7 @@ func (l *line) leave() { l.served.Add(1) }
 // it waits, its own shard is released, so others may change that shard before and after the step.
 func (s *Set) Exclusively(own *Shard, shards []int, wait Wait, step func()) {
 	if len(shards) == 0 || len(shards) == 1 && shards[0] == own.index {
-		step() // the caller already has every shard that it needs
+		s.runStep(shards, step) // the caller already has every shard that it needs
 		return
 	}
 	own.Release()
@@ -160,7 +160,7 @@ func (s *Set) take(shards []int, wait Wait, step func()) {
 			wait(spins)
 		}
 	}
-	step()
+	s.runStep(shards, step)
 	for _, i := range shards {
 		shard := s.shards[i]
 		shard.GiveBack()

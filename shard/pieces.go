@@ -53,7 +53,7 @@ func (s *Set) writeAll(w PieceWriter, use func(shard int, encode func()) error, 
 }
 
 // Swaps returns how often databases were swapped. The caller must have the first shard.
-func (s *Set) Swaps() uint64 { return s.shards[0].engine.Swaps() }
+func (s *Set) Swaps() uint64 { return s.shards[0].Engine().Swaps() }
 
 // WritePiecesSince is WritePieces for a copy that began when Swaps returned that number. Whoever loads such a copy repeats all later
 // changes, so there must be no swap among them that the copy has already.
@@ -68,8 +68,8 @@ func (s *Set) writeSince(swaps uint64, w PieceWriter, use func(shard int, encode
 			for cursor, done := uint64(0), false; !done; done = cursor == 0 {
 				var swapped bool
 				err := use(i, func() {
-					swapped = shard.engine.Swaps() != swaps
-					cursor, piece = encode(shard.engine, db, cursor, piece[:0])
+					swapped = shard.Engine().Swaps() != swaps
+					cursor, piece = encode(shard.Engine(), db, cursor, piece[:0])
 				})
 				switch {
 				case err != nil:

@@ -32,6 +32,6 @@ func (s *Sink) isWindow(key []byte, tatNanos int64) bool {
 // Rewind is Advance to an earlier time. The shards must have no key that was written by the later one.
 func (s *Set) Rewind(nowNanos int64) {
 	for _, shard := range s.shards {
-		shard.engine.Rewind(nowNanos)
+		shard.Engine().Rewind(nowNanos)
 	}
 }

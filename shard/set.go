@@ -17,6 +17,7 @@ type Set struct {
 	all     []int
 	takers  line
 	changes atomic.Uint64
+	asserts assertions
 }
 
 // New returns an empty keyspace with that many shards, each in use by its owner.
@@ -76,19 +77,19 @@ func (s *Set) Key(db int, key []byte) engine.Key {
 }
 
 // EngineOf returns the engine that holds a key. The caller must have the key's shard.
-func (s *Set) EngineOf(key engine.Key) *engine.Engine { return s.shards[s.OfHash(key.Hash)].engine }
+func (s *Set) EngineOf(key engine.Key) *engine.Engine { return s.shards[s.OfHash(key.Hash)].Engine() }
 
 // Flush empties a database. The caller must have all shards.
 func (s *Set) Flush(db int) {
 	for _, shard := range slices.Backward(s.shards) { // the first shard comes last: see persistence.ShardLog
-		shard.engine.Flush(db)
+		shard.Engine().Flush(db)
 	}
 }
 
 // Swap swaps two databases. The caller must have all shards.
 func (s *Set) Swap(a, b int) {
 	for _, shard := range slices.Backward(s.shards) { // the first shard comes last: see persistence.ShardLog
-		shard.engine.Swap(a, b)
+		shard.Engine().Swap(a, b)
 	}
 }
 
@@ -96,7 +97,7 @@ func (s *Set) Swap(a, b int) {
 // shards.
 func (s *Set) Len(db int) (entries int) {
 	for _, shard := range s.shards {
-		entries += shard.engine.Len(db)
+		entries += shard.Engine().Len(db)
 	}
 	return entries
 }
@@ -107,7 +108,7 @@ func (s *Set) Changes() uint64 { return s.changes.Load() }
 // ExactChanges returns the current number of changes to the keyspace. The caller must have all shards.
 func (s *Set) ExactChanges() (changes uint64) {
 	for _, shard := range s.shards {
-		changes += shard.engine.Stats().Changes
+		changes += shard.Engine().Stats().Changes
 	}
 	return changes
 }
@@ -126,7 +127,7 @@ func (s *Set) AtOnce(shards []int, step func()) (offset int64) {
 	return replication.Step(feeds, func() {
 		step()
 		// As in HandOver, the log gets changes before the stream does.
-		s.LogTogether(shards, s.shards[shards[0]].engine.Now())
+		s.LogTogether(shards, s.shards[shards[0]].Engine().Now())
 	})
 }
 

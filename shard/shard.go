@@ -4,12 +4,14 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/invariants"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 )
 
-// A Shard is a part of the keyspace. One goroutine may use it at a time: the owner between Acquire and Release, a borrower
-// between Borrow and GiveBack, or the taker within Set.Exclusively. All methods except these are for the current user.
+// A Shard is a part of the keyspace. One goroutine at a time may touch its data. In the server, that is the
+// holder of its Lock or the taker of all shards: owning or borrowing it is not enough (see ownership.go).
+// All methods but those of that file are for that goroutine.
 type Shard struct {
 	ownership
 	engine         *engine.Engine
@@ -26,20 +28,25 @@ type Shard struct {
 }
 
 // Engine returns the state machine that holds the shard's keys.
-func (s *Shard) Engine() *engine.Engine { return s.engine }
+func (s *Shard) Engine() *engine.Engine {
+	if invariants.Enabled {
+		s.assertHeld()
+	}
+	return s.engine
+}
 
 // KeepIn sends the shard's changes to this log from now on, and to no other; nil: to none.
 func (s *Shard) KeepIn(log *persistence.Log) {
 	if s.journal != nil {
-		s.engine.Detach(s.journal)
-		s.engine.SkipShortLived(nil, 0)
+		s.Engine().Detach(s.journal)
+		s.Engine().SkipShortLived(nil, 0)
 		s.journal = nil
 	}
 	if log != nil {
 		s.journal = log.Shard(s.index == 0)
-		s.engine.Attach(s.journal)
-		s.engine.SkipShortLived(s.journal, int64(s.minTTL))
-		s.engine.SetSlack(s.slackPercent)
+		s.Engine().Attach(s.journal)
+		s.Engine().SkipShortLived(s.journal, int64(s.minTTL))
+		s.Engine().SetSlack(s.slackPercent)
 	}
 }
 
@@ -48,12 +55,12 @@ func (s *Shard) KeepIn(log *persistence.Log) {
 func (s *Shard) TellReplicas(stream *replication.Stream) {
 	if s.feed != nil {
 		s.feed.HandOver()
-		s.engine.Detach(s.feed)
+		s.Engine().Detach(s.feed)
 		s.feed = nil
 	}
 	if stream != nil {
 		s.feed = stream.Feed(s.index == 0)
-		s.engine.Attach(s.feed)
+		s.Engine().Attach(s.feed)
 	}
 	s.tellReclaimed(stream != nil && stream.TellsReclaimed())
 }
@@ -69,11 +76,11 @@ func (s *Shard) tellReclaimed(feed bool) {
 	s.feedsReclaimed = feed
 	switch {
 	case !feed:
-		s.engine.TellReclaimed(s.expired)
+		s.Engine().TellReclaimed(s.expired)
 	case s.expired == nil:
-		s.engine.TellReclaimed(s.feed.Reclaimed)
+		s.Engine().TellReclaimed(s.feed.Reclaimed)
 	default:
-		s.engine.TellReclaimed(func(db int, key []byte) {
+		s.Engine().TellReclaimed(func(db int, key []byte) {
 			s.feed.Reclaimed(db, key)
 			s.expired(db, key)
 		})
@@ -83,6 +90,9 @@ func (s *Shard) tellReclaimed(feed bool) {
 // AtOnce has replicas make all changes to the shard until the next HandOver at once. It is for users of the shard that execute calls
 // with several keys.
 func (s *Shard) AtOnce() {
+	if invariants.Enabled {
+		s.assertHeld()
+	}
 	if s.feed != nil {
 		s.feed.AtOnce()
 	}
@@ -90,6 +100,9 @@ func (s *Shard) AtOnce() {
 
 // Tell puts a command that changes no key into the stream for replicas, if there is one, after the shard's changes up to now.
 func (s *Shard) Tell(words [][]byte) {
+	if invariants.Enabled {
+		s.assertHeld()
+	}
 	if s.feed != nil {
 		s.feed.Tell(words)
 	}
@@ -109,6 +122,9 @@ func (p *Position) Include(other Position) {
 // HandOver gives the shard's changes to the replicas, and to the log if its policy wants them now. Each user of the shard calls it
 // when it is done, before any client learns of the changes. It returns the position after them.
 func (s *Shard) HandOver(nowNanos int64) (position Position) {
+	if invariants.Enabled {
+		s.assertHeld()
+	}
 	if s.journal != nil {
 		position.Log = s.journal.Collect(nowNanos)
 	}
@@ -120,7 +136,7 @@ func (s *Shard) HandOver(nowNanos int64) (position Position) {
 
 // CountChanges brings Set.Changes up to date with the shard.
 func (s *Shard) CountChanges() {
-	if changes := s.engine.Stats().Changes; changes != s.counted {
+	if changes := s.Engine().Stats().Changes; changes != s.counted {
 		s.set.changes.Add(changes - s.counted)
 		s.counted = changes
 	}

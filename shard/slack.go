@@ -7,24 +7,24 @@ import "slices"
 // caller must have all shards.
 func (s *Set) SetSlack(percent float64) {
 	for _, shard := range s.shards {
-		if percent < shard.slackPercent && shard.engine.HasSlack() {
+		if percent < shard.slackPercent && shard.Engine().HasSlack() {
 			shard.writeSkipped()
 		}
 		if shard.slackPercent = percent; shard.journal != nil {
-			shard.engine.SetSlack(percent)
+			shard.Engine().SetSlack(percent)
 		}
 	}
 }
 
 // HasSlack reports whether the log may lack calls because of SetSlack. The caller must have all shards.
 func (s *Set) HasSlack() bool {
-	return slices.ContainsFunc(s.shards, func(shard *Shard) bool { return shard.engine.HasSlack() })
+	return slices.ContainsFunc(s.shards, func(shard *Shard) bool { return shard.Engine().HasSlack() })
 }
 
 // ForgetSlack says that the log has a new base, and that no key has changed since that was begun. The
 // caller must have all shards.
 func (s *Set) ForgetSlack() {
 	for _, shard := range s.shards {
-		shard.engine.ForgetSlack()
+		shard.Engine().ForgetSlack()
 	}
 }

@@ -14,7 +14,7 @@ import (
 // EachValueInSlot calls visit for the live keys of a slot until that returns false. The bytes of key
 // and value are good until visit returns. The caller must have the slot's shard.
 func (s *Set) EachValueInSlot(number int, visit func(key []byte, v engine.Value) bool) {
-	e := s.shards[s.OfSlot(number)].engine
+	e := s.shards[s.OfSlot(number)].Engine()
 	cursor, end := keyspace.CursorsOfSlot(number)
 	for goesOn := true; goesOn; goesOn = goesOn && cursor != 0 && cursor < end {
 		cursor = e.ScanSegmentValues(0, cursor, func(key []byte, v engine.Value) {
@@ -74,7 +74,7 @@ func (s *Set) ValuesInSlots(slots []int, use func(shard int, look func()) error)
 				piece = piece[:0]
 				err := use(r.shard, func() {
 					for n, copied := 0, 0; n < segmentsAtOnce && copied < copiedAtOnce && cursor < r.to; n++ {
-						cursor = s.shards[r.shard].engine.ScanSegmentValues(0, cursor, func(key []byte, v engine.Value) {
+						cursor = s.shards[r.shard].Engine().ScanSegmentValues(0, cursor, func(key []byte, v engine.Value) {
 							if regionOf[slot.Of(key)] == number {
 								piece = append(piece, KeyValue{s.Key(0, bytes.Clone(key)), v.Clone()})
 								copied += len(v.Bytes)

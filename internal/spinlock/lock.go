@@ -34,6 +34,9 @@ func (l *Lock) TryLock() bool {
 	return !l.held.Load() && !l.reserved.Load() && l.held.CompareAndSwap(false, true)
 }
 
+// IsHeld reports whether anybody has the lock. It is for assertions.
+func (l *Lock) IsHeld() bool { return l.held.Load() }
+
 // Lock waits for the lock.
 func (l *Lock) Lock() {
 	for range spins {

@@ -81,7 +81,7 @@ var cellserver = house{
 		"server/internal/sockmem":    {row: 4, only: ofServer},
 		"server/internal/network":    {row: 4, only: ofServer},
 
-		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction", "internal/policykey", "internal/spinlock"}},
+		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction", "internal/policykey", "internal/spinlock", "internal/invariants"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp", "internal/eviction", "internal/revision"}},
 		"script":      {row: 2, only: []string{"resp"}},
