@@ -16,7 +16,7 @@ import (
 
 var faultSeeds = flag.Int("fault-seeds", testenv.Size(3, 1000), "how many seeds TestOverlappingFaults runs")
 
-// hardSeeds always run. A master's disk hangs in the first, it restarts under appendfsync always in the
+// hardSeeds run at level all. A master's disk hangs in the first, it restarts under appendfsync always in the
 // second, and it dies while a replica is down in the third. In the fourth, a replica misses its restart.
 // In the fifth, a replica is cut off from it just before an election.
 var hardSeeds = []int{32, 76, 82, 89, 181}
@@ -32,6 +32,9 @@ func TestOverlappingFaults(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			if seed >= *faultSeeds {
+				testenv.SkipUnlessAll(t)
+			}
 			inFakeTime(t, func(t *testing.T) { runFaults(t, uint64(seed)) })
 		})
 	}

@@ -176,7 +176,7 @@ func TestFloodPaysForItself(t *testing.T) {
 	for i, shape := range floodShapes {
 		for j, shards := range []int{1, 4} {
 			t.Run(fmt.Sprint(shape.name, "/shards=", shards), func(t *testing.T) {
-				if i%4 != j {
+				if i%8 != j {
 					testenv.SkipUnlessAll(t)
 				}
 				r := startFloodRun(t, floodConfig(t, shards))
@@ -235,6 +235,9 @@ func TestFloodsAroundAHandover(t *testing.T) {
 	for name, handover := range handovers {
 		for seed := range testenv.Size[uint64](1, 4) {
 			t.Run(fmt.Sprint(name, "/seed=", seed), func(t *testing.T) {
+				if name != "stream" {
+					testenv.SkipUnlessAll(t)
+				}
 				random := rand.New(rand.NewPCG(seed, uint64(len(name))))
 				draw := func(from []floodShape) floodShape { return from[random.IntN(len(from))] }
 				r := startFloodRun(t, floodConfig(t, 1+3*random.IntN(2)))
