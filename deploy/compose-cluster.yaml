@@ -5,7 +5,6 @@
 #
 # Any Redis client in this file's network can use cellserver:6380. That name leads to all nodes that run.
 x-node: &node
-  build: ..
   image: cellserver:0.9.0
   environment: {REDISCLI_AUTH: "${PASSWORD:?the nodes need a password}"}
   # The password goes into a file in memory, since ps would show an option. Compose cannot make a
@@ -27,14 +26,17 @@ x-node: &node
 services:
   node1:
     <<: *node
+    build: .. # for all nodes, since several builds of one name can collide
     command: ["--cluster-announce-hostname", "node1"]
     volumes: ["data1:/data"]
   node2:
     <<: *node
+    pull_policy: never
     command: ["--cluster-announce-hostname", "node2"]
     volumes: ["data2:/data"]
   node3:
     <<: *node
+    pull_policy: never
     command: ["--cluster-announce-hostname", "node3"]
     volumes: ["data3:/data"]
   cli:

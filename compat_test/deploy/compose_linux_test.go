@@ -68,3 +68,26 @@ func TestComposeHidesThePassword(t *testing.T) {
 		})
 	}
 }
+
+// TestComposeBuildsEachImageOnce: Compose builds services at once, and Docker can refuse a second image of
+// one name. The other services must not look for that name in a registry.
+func TestComposeBuildsEachImageOnce(t *testing.T) {
+	for _, file := range []string{"compose.yaml", "compose-cellgate.yaml", "compose-cluster.yaml"} {
+		var project struct{ Services map[string]map[string]any }
+		if err := yaml.Unmarshal([]byte(deployed(t, file)), &project); err != nil {
+			t.Fatal(err)
+		}
+		builds := map[any]int{}
+		for _, service := range project.Services {
+			if service["build"] != nil {
+				builds[service["image"]]++
+			}
+		}
+		for name, service := range project.Services {
+			image := fmt.Sprint(service["image"])
+			if strings.HasPrefix(image, "cell") && (builds[image] != 1 || service["build"] == nil && service["pull_policy"] != "never") {
+				t.Errorf("%s: %s is built %d times, and %s has pull_policy %v", file, image, builds[image], name, service["pull_policy"])
+			}
+		}
+	}
+}
