@@ -104,12 +104,7 @@ func TestReadmeCommands(t *testing.T) {
 	s.prints(strings.TrimPrefix(lines[1], "$ "), "^"+reply+"$")
 	s.prints("redis-cli SHUTDOWN", `^$`)
 	<-ended
-	log := strings.Repeat(`198.51.107.19 - - [04/Mar/2026:01:47:00 +0000] "GET / HTTP/1.1" 200 2`+"\n", 25)
-	if err := os.WriteFile(filepath.Join(s.clone, "access.log"), []byte(log), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.prints(strings.TrimPrefix(lines[8], "$ "),
-		`would refuse 5 calls .*\n`+strings.Join(strings.Fields(lines[11]), " +")+`\n198.51.107.19 +25 +5 +2026-03-04 01:47:00\n`)
+	s.prints(strings.TrimPrefix(lines[8], "$ "), regexp.QuoteMeta(strings.Join(lines[10:14], "\n")))
 	s.serve(lines[14], s.store)
 	s.prints(lines[15], `^OK\n$`)
 	s.prints(lines[16], `(?s)^0\n.*burst 200`)
