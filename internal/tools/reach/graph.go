@@ -77,7 +77,7 @@ func (g graph) reachedBy(file string, s scope) (folders []string) {
 		case imports:
 			reached = linked
 		case subject:
-			started := compiled && g.links(r.starts, owner)
+			started := compiled && g.links(r.starts, owner) && (!isIn(separateCommands, owner) || g.links(r.runs, owner))
 			unrelated := r.subject != nil && g.links([]string{cellserver}, owner) && !isIn(r.subject, file)
 			reached = reads || (linked || started) && !unrelated
 		}

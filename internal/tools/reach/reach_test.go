@@ -48,6 +48,9 @@ func TestReachedBy(t *testing.T) {
 		"an unread page":  {"docs/dev/extending.md", subject, "", ""},
 		"only its own":    {"engine/doc.go", own, "engine", ""},
 		"an inner part":   {"server/internal/relay/doc.go", own, "server server/internal/relay", ""},
+		"replay":          {replay + "/peaks.go", subject, replay + " cmd/cellserver server bench/compare compat_test/process compat_test/deploy", ""},
+		"its logs":        {accesslog + "/doc.go", subject, "server bench/compare", "compat_test/replication compat_test/cellgate compat_test/library"},
+		"status":          {status + "/doc.go", subject, "compat_test/process compat_test/deploy", "server compat_test/replication"},
 		"cellgate":        {"cmd/cellgate/internal/gate/doc.go", subject, "compat_test/cellgate compat_test/deploy", "server compat_test/protocol"},
 		"embedded":        {"server/internal/web/console/api.js", subject, "server/internal/web server", "engine"},
 		"assembly":        {"internal/prefetch/prefetch_arm64.s", subject, "keyspace", "resp"},
@@ -119,6 +122,9 @@ func TestRulesAreComplete(t *testing.T) {
 		"deploy/policies.conf":   regexp.MustCompile(`harness\.ShippedPolicy`),
 		"deploy/chart/users.acl": regexp.MustCompile(`harness\.ShippedUsers`),
 	}
+	for _, command := range separateCommands {
+		helpers[command+"/doc.go"] = regexp.MustCompile(`(Command|ExitCode|timeProgram)\(.*, "` + path.Base(command) + `"`)
+	}
 	for folder := range g {
 		source := testsIn(t, tree, folder)
 		if folder == "internal/tools/reach" || !strings.Contains(source, "testenv.SkipUnlessAll(") {
@@ -150,7 +156,7 @@ func TestRulesAreComplete(t *testing.T) {
 		}
 	}
 	for folder, r := range rules {
-		for _, name := range slices.Concat(r.starts, r.reads, r.subject) {
+		for _, name := range slices.Concat(r.starts, r.runs, r.reads, r.subject) {
 			if _, err := fs.Stat(tree, name); err != nil {
 				t.Errorf("the rule of %s: %v", folder, err)
 			}

@@ -5,6 +5,9 @@ type rule struct {
 	starts []string // packages that they build into programs
 	reads  []string // files and folders that belong to no package; pages in docs are found by their names
 
+	// runs has those of the separateCommands that the tests run.
+	runs []string
+
 	// subject, if set, has the only parts of the cellserver program whose changes select these tests.
 	// It is for slow tests of something else, which other changes leave to a slice.
 	subject []string
@@ -15,20 +18,33 @@ const (
 	cellgate   = "cmd/cellgate"
 )
 
+// separateCommands are parts of the cellserver program that a server never calls. Starting the program
+// does not make a test depend on them.
+var separateCommands = []string{replay, accesslog, status, top, usage}
+
+const (
+	replay    = cellserver + "/internal/replay"
+	accesslog = cellserver + "/internal/accesslog"
+	status    = cellserver + "/internal/status"
+	top       = cellserver + "/internal/top"
+	usage     = cellserver + "/internal/usage"
+)
+
 // ofLibraries has what shapes the replies and keys that our libraries rely on.
 var ofLibraries = []string{"server/internal/policycmd", "internal/policy", "internal/policykey", "internal/notation", "internal/version"}
 
 // rules has the folders with tests beyond the default level, which always runs whole.
 var rules = map[string]rule{
-	"bench/compare":             {starts: []string{cellserver, cellgate}, reads: []string{"bench/README.md"}, subject: []string{cellserver}},
+	"bench/compare":             {starts: []string{cellserver, cellgate}, runs: []string{replay}, reads: []string{"bench/README.md"}, subject: []string{cellserver}},
 	"internal/suites/faulttest": {starts: []string{cellserver}},
 	"internal/suites/upgrade":   {reads: []string{"clients/node", "compat_test/clients"}},
-	"server":                    {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
+	"server":                    {starts: []string{cellserver}, runs: []string{replay}, reads: []string{"deploy", "cellserver.conf", "clients/testdata"}},
 
 	"server/internal/web/consoletest": {
 		starts:  []string{cellserver},
+		runs:    []string{usage},
 		reads:   []string{"deploy"},
-		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info", "internal/describe", "cmd/cellserver/internal/usage"},
+		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info", "internal/describe", usage},
 	},
 
 	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
@@ -37,7 +53,7 @@ var rules = map[string]rule{
 	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "compat_test/clients"}},
 	"compat_test/guest":       {starts: []string{cellserver}, reads: []string{"deploy", "cellserver.conf"}},
 	"compat_test/kubernetes":  {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "Dockerfile", ".dockerignore", "cellserver.conf"}},
-	"compat_test/process":     {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "cellserver.conf"}},
+	"compat_test/process":     {starts: []string{cellserver, cellgate}, runs: separateCommands, reads: []string{"deploy", "cellserver.conf"}},
 	"compat_test/protocol":    {starts: []string{cellserver}, reads: []string{"compat_test/CLAIMS.md"}},
 	"compat_test/replication": {starts: []string{cellserver}, reads: []string{"compat_test/clients"}},
 	"compat_test/clients": {
@@ -55,8 +71,9 @@ var rules = map[string]rule{
 	},
 	"compat_test/deploy": {
 		starts: []string{cellserver, cellgate, "limiter/httplimit"},
+		runs:   separateCommands,
 		reads: []string{
-			"deploy", "clients/node", "clients/python", "README.md", "LICENSE", "Makefile",
+			"deploy", "clients/node", "clients/python", "README.md", "docs/sample.log", "LICENSE", "Makefile",
 			"Dockerfile", "cellserver.conf", ".ci/dist", ".gitignore", ".dockerignore",
 		},
 		subject: []string{
@@ -72,5 +89,5 @@ var rules = map[string]rule{
 // that tests name.
 var checkedAlways = []string{
 	"docs", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md",
-	"staticcheck.conf", "bench/clients", ".github", ".ci/apidiff", ".ci/publish", ".ci/release", ".ci/stress",
+	"staticcheck.conf", "bench/clients", ".github", ".ci/apidiff", ".ci/laptop", ".ci/publish", ".ci/release", ".ci/stress",
 }
