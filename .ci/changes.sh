@@ -15,7 +15,7 @@ slice_of() {
     clients:* | bench:*) echo 4 ;;
     peers:*) echo 5 ;;
     race:*) echo 6 ;;
-    fuzz:*) echo 7 ;;
+    fuzz:* | laptop:*) echo 7 ;;
     *) echo 8 ;;
   esac
 }
@@ -135,5 +135,8 @@ some_tests() {
   for file in "$1"/*_test.go; do
     if (($(cksum <<<"$file" | cut -d ' ' -f 1) % 4 == slice % 4)); then echo "$file"; fi
     for other in $changed; do [[ $file != "${other%.go}"* ]] || echo "$file"; done
-  done | sort -u | xargs -r sed -nE 's/^func ((Test|Fuzz|Example)\w*).*/\1/p'
+  done | sort -u | while read -r file; do tests_in "$file"; done
 }
+
+# tests_in FILE... lists their tests, and fails if a file is missing.
+tests_in() { sed -nE 's/^func ((Test|Fuzz|Example)\w*).*/\1/p' "$@"; }

@@ -16,13 +16,24 @@ packages_with() { git grep --untracked -lE "$1" -- '*_test.go' | xargs dirname |
 # as_folders turns import paths, one a line, into ./FOLDER.
 as_folders() { sed "s|^$(go list -m)/|./|"; }
 
+# as_in_container COMMAND... leaves root only the capabilities that it has on GitHub: Docker's defaults, and
+# those that the workflow adds. So a test that needs another one fails on every machine.
+as_in_container() {
+  if ((EUID)) || [[ $stage == kubernetes ]]; then "$@"; return; fi
+  local added defaults=(audit_write chown dac_override fowner fsetid kill mknod net_bind_service net_raw setfcap setgid setpcap setuid sys_chroot)
+  mapfile -t added < <(grep -oP -- '--cap-add=\K\w+' .github/workflows/run.yml)
+  setpriv --inh-caps=-all --bounding-set="-all$(printf ',+%s' "${defaults[@]}" "${added[@],,}")" "$@"
+}
+
+go_test=(go test) # stage laptop has its own
+
 # run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
 # tests that failed. It fails too if a test is skipped for any reason but the level. Vet has
 # its own stage, and would otherwise run again for each set of build flags.
 run_tests() {
   local status=0 skipped output=$work/last.json
   build_programs
-  go test -json -vet=off -count=1 "$@" </dev/null | tee "$output" | jq -j --unbuffered '
+  as_in_container "${go_test[@]}" -json -vet=off -count=1 "$@" </dev/null | tee "$output" | jq -j --unbuffered '
       select(.Action == "build-output" or (.Action == "output" and .Test == null)).Output
       | select(test("^(PASS|FAIL|[?].*)\n$") | not)' || status=$?
   cat "$output" >>"$work/events/$stage.json"
@@ -34,6 +45,7 @@ run_tests() {
     summarize_failures "$output"
     return $status
   fi
+  [[ $stage != laptop ]] || return 0 # it lacks root and tools on purpose
   skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
   [[ $stage == guest ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only that stage has a kernel
   [[ $stage == kubernetes ]] || skipped=$(sed '\|/compat_test/kubernetes |d' <<<"$skipped")

@@ -18,8 +18,12 @@ jobs:
     timeout-minutes: 90
     container:
       image: rust:1.95-bookworm # Debian 12, as root
-      # Tests wait for orphans to go, and run Chromium. buildah mounts file systems.
-      options: --init --shm-size 1g ${{ inputs.part == 'kubernetes' && '--privileged' || '' }}
+      # Tests wait for orphans to go, run Chromium, listen on ::1, and make mounts and namespaces, which
+      # Docker's AppArmor profile forbids. .ci/tests.sh reads the capabilities here. buildah needs all.
+      options: >-
+        --init --shm-size 1g --sysctl net.ipv6.conf.all.disable_ipv6=0
+        --cap-add=SYS_ADMIN --cap-add=NET_ADMIN --security-opt apparmor=unconfined
+        ${{ inputs.part == 'kubernetes' && '--privileged' || '' }}
     env:
       PART: ${{ inputs.part }}
     steps:
