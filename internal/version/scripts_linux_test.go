@@ -14,8 +14,9 @@ import (
 // for gh, docker and .ci/dist print their arguments.
 const copyOfRepository = `
 here=$PWD
-(cd "$0" && cp -r --parents -t "$here" .ci *.md docs deploy internal/{version,oldrelease} \
+(cd "$0" && cp -r --no-preserve=mode --parents -t "$here" .ci *.md docs deploy internal/{version,oldrelease} \
 	clients/node/package*.json clients/python/src/cellserver/__init__.py)
+chmod +x .ci/*
 sed -i -E '/^\| [0-9.]+ \|/d' CONTRIBUTING.md
 sed -i 's|^Not released yet\.|& See [this](docs/a.md#b), [that](#c) and [more](https://example.com/d).|' CHANGELOG.md
 echo 'mkdir "$1" && touch "$1/archive.tar.gz"' >.ci/dist
