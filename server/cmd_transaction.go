@@ -123,9 +123,8 @@ func withShard(shards []int, shard int) []int {
 // watchedChanged reports whether any key that the connection watches has changed or expired since WATCH.
 func (l *loop) watchedChanged(c *conn) bool {
 	for shard, watched := range c.watched {
-		e := l.server.shards.At(shard).Engine()
 		for _, key := range watched.list {
-			if e.HasChanged(key.watch, key.seen) {
+			if l.server.shards.At(shard).Engine().HasChanged(key.watch, key.seen) {
 				return true
 			}
 		}

@@ -95,6 +95,8 @@ func (h *ShardEvents) Delete(db int, _ uint64, key []byte) {
 	}
 }
 
-// Flush and Swap have no events, as in Redis.
-func (h *ShardEvents) Flush(int)     {}
+// Flush has no event, as in Redis.
+func (h *ShardEvents) Flush(int) {}
+
+// Swap has none either.
 func (h *ShardEvents) Swap(int, int) {}
