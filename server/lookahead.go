@@ -14,11 +14,12 @@ const lookaheadBytes = 4 << 10
 // keys nor input, and a command that is taken for a script by mistake does no harm.
 func (l *loop) preloadScripts(c *conn, data []byte) {
 	data = data[:min(len(data), lookaheadBytes)]
-	parser, shards, e := resp.Parser{Limits: c.parser.Limits}, l.server.shards, l.shard.Engine()
+	parser, shards := resp.Parser{Limits: c.parser.Limits}, l.server.shards
 	if !l.shard.TryLock() {
 		return
 	}
 	defer l.shard.Unlock()
+	e := l.shard.Engine()
 	defer e.Preload()
 	// The parser unquotes an inline command in place, and goes on after an empty one. It sees neither.
 	for len(data) > 1 && data[0] == '*' && '1' <= data[1] && data[1] <= '9' {
