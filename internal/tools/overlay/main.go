@@ -5,7 +5,7 @@
 //
 // The build then has the files that SYSTEM gets, with its runtime.GOOS and with CORES as
 // runtime.NumCPU. Unless SYSTEM is linux, it finds no /proc and no control groups. The standard
-// library and the kernel remain those of Linux.
+// library and the kernel remain those of Linux, so NAME_linux.go stands in for a NAME_SYSTEM.go.
 package main
 
 import (
@@ -53,7 +53,7 @@ func writeOverlay(m machine, checkout, folder string) error {
 			return err
 		}
 		if !isBuiltFor(m.system, path) {
-			if isBuiltFor("linux", path) {
+			if isBuiltFor("linux", path) && !m.hasTwinOf(path) {
 				replace[path] = ""
 			}
 			return nil
@@ -61,9 +61,6 @@ func writeOverlay(m machine, checkout, folder string) error {
 		text := m.rewrite(string(source))
 		if !isBuiltFor("linux", path) {
 			text = constraint.ReplaceAllString(text, "")
-			if strings.Contains(filepath.Base(path), "_"+m.system) {
-				path = filepath.Join(filepath.Dir(path), strings.Replace(filepath.Base(path), "_"+m.system, m.system, 1))
-			}
 		} else if text == string(source) {
 			return nil
 		}
@@ -87,6 +84,12 @@ func isBuiltFor(system, path string) bool {
 	context.GOOS = system
 	matches, _ := context.MatchFile(filepath.Split(path)) // the compiler reports a broken file
 	return matches
+}
+
+// hasTwinOf reports whether a file for Linux has a counterpart that calls the machine's kernel.
+func (m machine) hasTwinOf(path string) bool {
+	_, err := os.Stat(strings.TrimSuffix(path, "_linux.go") + "_" + m.system + ".go")
+	return err == nil
 }
 
 // rewrite keeps the numbers of the lines, and the import of runtime in use.

@@ -25,7 +25,7 @@ func TestProgramSeesTheMachine(t *testing.T) {
 	for m, want := range map[machine]string{
 		{"linux", 7}:   "a_linux linux 7 true\n",
 		{"darwin", 8}:  "a_other darwin 8 false\n",
-		{"windows", 1}: "a_windows windows 1 false\n",
+		{"windows", 1}: "a_linux windows 1 false\n",
 	} {
 		folder := t.TempDir()
 		if err := writeOverlay(m, checkout, folder); err != nil {
