@@ -22,9 +22,8 @@ var levelBySpent = map[string]eviction.Level{"5": 1, "30": 2, "80": 3}
 func TestEvictionLevels(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "levels", func(t *testing.T, release string) {
-		for _, appendOnly := range []string{"no", "yes"} {
+		for appendOnly, unused := range map[string]string{"no": "appendonlydir", "yes": "dump.rdb"} {
 			dir, want := fixture(t, release, "levels")
-			unused := map[string]string{"no": "appendonlydir", "yes": "dump.rdb"}[appendOnly]
 			check(t, os.RemoveAll(filepath.Join(dir, unused)))
 			c := start(t, dir, testenv.FreePort(t), "--appendonly", appendOnly, "--strict-load", "yes", "--shards", "3")
 			compare(t, c.keys(0), want)
