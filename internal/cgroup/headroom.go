@@ -39,7 +39,8 @@ func (h Headroom) SpareBytes() int64 {
 func ReadHeadroom(root fs.FS) (tightest Headroom) {
 	reader := func(limitFile, usageFile string, caches ...string) limit {
 		return func(root fs.FS, folder string) float64 {
-			allowed := bytesOf(read(root, folder+"/"+limitFile))
+			own := bytesOf(read(root, folder+"/"+limitFile))
+			allowed := min(own, bytesOf(statField(read(root, folder+"/memory.stat"), inheritedLimit)))
 			if math.IsInf(allowed, 1) {
 				return allowed
 			}
@@ -47,7 +48,7 @@ func ReadHeadroom(root fs.FS) (tightest Headroom) {
 			h := Headroom{
 				LimitBytes: int64(allowed),
 				FreeBytes:  int64(allowed) - max(used-sumOfStats(root, folder, caches), 0),
-				IsShared:   len(strings.Fields(read(root, folder+"/cgroup.procs"))) != 1,
+				IsShared:   allowed < own || len(strings.Fields(read(root, folder+"/cgroup.procs"))) != 1,
 			}
 			if tightest.LimitBytes == 0 || h.FreeBytes < tightest.FreeBytes {
 				tightest = h

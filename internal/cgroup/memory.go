@@ -1,6 +1,7 @@
 package cgroup
 
 import (
+	"cmp"
 	"io/fs"
 	"math"
 	"os"
@@ -36,14 +37,23 @@ func memoryLimitReader(root fs.FS) func() MemoryLimit {
 			return 0
 		}
 	}
-	least(root, "memory", note("memory.limit_in_bytes"), note("memory.max"))
+	ownStat := "" // of the process's own group in version 1, which knows the limits of parents that are not shown
+	least(root, "memory", func(root fs.FS, folder string) float64 {
+		ownStat = cmp.Or(ownStat, folder+"/memory.stat")
+		limits[ownStat] = math.Inf(1)
+		return note("memory.limit_in_bytes")(root, folder)
+	}, note("memory.max"))
 	machine := machineMemory(root)
 	return func() MemoryLimit {
 		mu.Lock()
 		defer mu.Unlock()
 		lowest := machine
 		for file := range limits {
-			if text := read(root, file); text != "" {
+			text := read(root, file)
+			if file == ownStat {
+				text = statField(text, inheritedLimit)
+			}
+			if text != "" {
 				limits[file] = bytesOf(text)
 			}
 			lowest = min(lowest, limits[file])
@@ -53,6 +63,17 @@ func memoryLimitReader(root fs.FS) func() MemoryLimit {
 		}
 		return MemoryLimit{Bytes: int64(lowest), OfGroup: lowest < machine}
 	}
+}
+
+// inheritedLimit is the field of memory.stat with the lowest limit of a group and all its parents, such as
+// that of an ECS task. Only version 1 has it.
+const inheritedLimit = "hierarchical_memory_limit"
+
+// statField returns a figure in the text of a memory.stat, or "".
+func statField(stat, name string) string {
+	_, rest, _ := strings.Cut("\n"+stat, "\n"+name+" ")
+	figure, _, _ := strings.Cut(rest, "\n")
+	return figure
 }
 
 // SwapBytes returns how much swap space this process may use beyond MemoryBytes.
@@ -66,7 +87,8 @@ func swapBytes(root fs.FS) int64 {
 	}
 	kilobytes, _ := strconv.ParseFloat(words[i+1], 64)
 	version1 := func(root fs.FS, folder string) float64 { // which limits memory and swap together
-		return bytesOf(read(root, folder+"/memory.memsw.limit_in_bytes")) - float64(memoryBytes(root))
+		inherited := statField(read(root, folder+"/memory.stat"), "hierarchical_memsw_limit")
+		return min(bytesOf(inherited), bytesOf(read(root, folder+"/memory.memsw.limit_in_bytes"))) - float64(memoryBytes(root))
 	}
 	version2 := func(root fs.FS, folder string) float64 {
 		if text := read(root, folder+"/memory.swap.max"); text != "0" {

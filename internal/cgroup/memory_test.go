@@ -29,6 +29,9 @@ func TestMemoryBytes(t *testing.T) {
 		{"version 1", machine, "4:memory:/a\n", memory1, map[string]string{"sys/fs/cgroup/memory/a/memory.limit_in_bytes": "1048576\n"}, 1 << 20},
 		{"version 1 without a limit", "", "4:memory:/a\n", memory1, map[string]string{
 			"sys/fs/cgroup/memory/a/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
+		{"version 1 below a hidden parent", machine, "4:memory:/\n", memory1, map[string]string{
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+			"sys/fs/cgroup/memory/memory.stat":           "cache 5\nhierarchical_memory_limit 1048576\nhierarchical_memsw_limit 2097152\n"}, 1 << 20},
 		{"the group of another controller", machine, "4:cpu:/a\n", mount1 + memory1, map[string]string{
 			"sys/fs/cgroup/memory/a/memory.limit_in_bytes": "1048576\n"}, 16 << 20},
 	}
@@ -82,5 +85,19 @@ func TestSwapBytes(t *testing.T) {
 		if got != want {
 			t.Errorf("memory.swap.max %q: %d, not %d", text, got, want)
 		}
+	}
+}
+
+func TestHiddenParentBoundsSwapAndHeadroom(t *testing.T) {
+	root := fstest.MapFS{
+		"proc/meminfo":            {Data: []byte("MemTotal: 16 kB\nSwapTotal: 16 kB\n")},
+		"proc/self/cgroup":        {Data: []byte("4:memory:/task/a\n")},
+		"proc/self/mountinfo":     {Data: []byte("36 25 0:32 /task/a /m rw - cgroup cgroup rw,memory\n")},
+		"m/memory.stat":           {Data: []byte("hierarchical_memory_limit 1000\nhierarchical_memsw_limit 1200\n")},
+		"m/memory.usage_in_bytes": {Data: []byte("300\n")},
+		"m/cgroup.procs":          {Data: []byte("1\n")},
+	}
+	if swap, room := swapBytes(root), ReadHeadroom(root); swap != 200 || room != (Headroom{1000, 700, true}) {
+		t.Errorf("%d bytes of swap, and %+v", swap, room)
 	}
 }

@@ -35,8 +35,13 @@ func (OS) Limit() cgroup.MemoryLimit { return limitReader()() }
 func (OS) SwapBytes() int64 { return cgroup.SwapBytes() }
 
 // HeldBytes adds up the anonymous pages and the page tables.
-func (OS) HeldBytes() (held int64) {
-	fields := fieldsOf("/proc/self/status")
+func (OS) HeldBytes() int64 { return heldBytes(fieldsOf("/proc/self/status")) }
+
+// heldBytes goes by the process's own count where the kernel does not tell anonymous pages apart, as in gVisor.
+func heldBytes(fields [][]byte) (held int64) {
+	if !slices.ContainsFunc(fields, func(field []byte) bool { return string(field) == "RssAnon:" }) {
+		return int64(ReadMemory().Mapped)
+	}
 	for _, name := range []string{"RssAnon:", "VmSwap:", "VmPTE:"} {
 		i := slices.IndexFunc(fields, func(field []byte) bool { return bytes.Equal(field, []byte(name)) })
 		if i >= 0 && i+1 < len(fields) {

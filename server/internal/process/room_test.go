@@ -1,6 +1,9 @@
 package process
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+)
 
 type fakeGauge struct {
 	OS
@@ -29,5 +32,14 @@ func TestCheckRoom(t *testing.T) {
 		if err := m.CheckRoom(step.gauge, limit, sockets); (err == nil) != step.fits {
 			t.Errorf("%+v: %v", step.gauge, err)
 		}
+	}
+}
+
+func TestHeldBytes(t *testing.T) {
+	if got := heldBytes(bytes.Fields([]byte("VmRSS: 9 kB RssAnon: 4 kB VmPTE: 1 kB VmSwap: 2 kB"))); got != 7<<10 {
+		t.Errorf("%d bytes on Linux", got)
+	}
+	if got := heldBytes(bytes.Fields([]byte("VmRSS: 9 kB"))); got < 1<<20 {
+		t.Errorf("%d bytes without RssAnon", got)
 	}
 }
