@@ -39,6 +39,13 @@ func (s *Server) clientsExceedLimit() bool {
 	return limit > 0 && s.clientMemory() > limit
 }
 
+// clientsHaveRoom reports whether a client may get a pooled buffer that is larger than it needs. Beyond an
+// eighth of their limit, such waste would cost keys, and then connections.
+func (s *Server) clientsHaveRoom() bool {
+	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
+	return limit == 0 || s.clientMemory() < limit/8
+}
+
 // evictClients closes the clients that use the most memory, until the others are within the limit. The loop calls it between
 // two passes, and also while a script keeps it from its shard: a script may run for ever.
 func (l *loop) evictClients() {

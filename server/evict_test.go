@@ -123,3 +123,19 @@ func TestPassEndsAtTheClientsLimit(t *testing.T) {
 		t.Errorf("clients use %d bytes", bytes)
 	}
 }
+
+// TestWaitingPipelinesTakeLittle: what is left of a pipeline after its turn does not get a client evicted.
+func TestWaitingPipelinesTakeLittle(t *testing.T) {
+	s := newStage(t)
+	bounded := s.server.config().Clone()
+	bounded.MaxMemoryClients = config.Share{Bytes: 8 << 20}
+	s.server.settings.Store(bounded)
+	for range 220 {
+		c, _ := s.join()
+		s.say(c, strings.Repeat(encode("ECHO", "customer"), turnCommands+200))
+	}
+	s.turn()
+	if bytes := s.server.clientMemory(); bytes < 1<<20 || bytes > 4<<20 {
+		t.Errorf("the clients take %d bytes", bytes)
+	}
+}

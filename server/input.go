@@ -125,7 +125,7 @@ func (l *loop) inputBuffer(n int) []byte {
 	switch {
 	case n <= keptInputBytes:
 		return make([]byte, 0, n)
-	case n <= l.inputs.size:
+	case n <= l.inputs.size && l.server.clientsHaveRoom():
 		return l.inputs.take()
 	}
 	return make([]byte, 0, n)
