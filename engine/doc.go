@@ -68,6 +68,7 @@
 //	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
 //	strings.go value.go                   the second table; both tables as one
 //	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all
-//	level.go census.go evict.go           what a key has spent; what all take; evicting by both
+//	level.go classify.go                  what a key has spent; to which group it belongs
+//	census.go evict.go                    what the groups take; evicting by that
 //	index.go tickets.go evicttickets.go   finding the counters of a caller, and its tickets; evicting tickets
 package engine

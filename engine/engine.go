@@ -51,6 +51,9 @@ type Engine struct {
 	tickets  tickets
 	census   census
 	choice   choice
+	history  *eviction.History
+
+	lastEvicted struct{ budget, other []byte } // keys
 
 	packedTable int // where Pack continues: twice the database, and 1 more for its strings
 
@@ -74,7 +77,7 @@ type Stats struct {
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 
 	EvictedTickets uint64 // the tickets, open or settled, among Evicted
-	EvictedBudgets uint64 // the bans among Evicted, and the limits that were at least half spent
+	EvictedBudgets uint64 // among Evicted: bans, keys with over an hour left, and half-spent limits except a flood's own
 }
 
 // Add adds the counters of another engine.
@@ -111,6 +114,7 @@ func (s Stats) Since(earlier Stats) Stats {
 // New returns an empty engine. The engines of one server must have the same hasher, since the hash chooses the shard.
 func New(hasher keyspace.Hasher) *Engine {
 	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}, text: []byte{}, preload: new(keyspace.Preload)}
+	e.history = new(eviction.History)
 	for db := range e.databases {
 		e.databases[db] = keyspace.New(hasher.Sum)
 	}

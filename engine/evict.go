@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/eviction"
+	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
@@ -12,7 +13,7 @@ import (
 
 // This file evicts the keys that package eviction chooses, and counts all evictions.
 
-// A choice is the result of eviction.Choose, its arguments, and how far it has been carried out.
+// A choice is the result of eviction.History.Choose, its arguments, and how far it has been carried out.
 type choice struct {
 	eviction.Choice
 	censuses       []*eviction.Census
@@ -20,6 +21,8 @@ type choice struct {
 
 	at      tableCursor
 	evicted uint64 // Stats.Evicted when the round began
+
+	isOfFlood bool // all keys of the step under way are of groups that have been adding keys
 }
 
 // EvictChosen is a step of Evict with keyspace.StaleOnly for one of several shards. all has the Census of
@@ -31,7 +34,7 @@ func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64) (work
 		return false
 	}
 	if !slices.Equal(all, c.censuses) || uncountedBytes != c.uncountedBytes {
-		c.Choice = eviction.Choose(own, all, uncountedBytes)
+		c.Choice = e.history.Choose(own, all, uncountedBytes)
 		c.censuses, c.uncountedBytes = append(c.censuses[:0], all...), uncountedBytes
 	}
 	if c.IsEmpty() || !e.hasEvictable(e.census.expiringOnly) {
@@ -65,11 +68,51 @@ func (e *Engine) evictInSegment(at tableCursor) (next uint64, looked bool) {
 		among[use] = e.choice.HasLevel(levelIn(keyspace.Use(use)))
 	}
 	before := e.UsedBytes()
+	e.choice.isOfFlood = true
 	next = candidates.Evict(at.cursor, clock, among, func(hash uint64, c *keyspace.Candidate) bool {
-		return e.choice.Has(e.kindOf(at.table, c)) && !e.recent.Spares(hash)
+		isChosen, isBlamed := e.choice.Has(e.classify(at.table, c), c.Key)
+		if !isChosen || e.recent.Spares(hash) {
+			return false
+		}
+		e.choice.isOfFlood = e.choice.isOfFlood && isBlamed
+		e.sampleEvicted(at.table, c)
+		return true
 	}, e.evictedFrom(at.table/2, at.table%2 == 1))
+	e.choice.isOfFlood = false
 	e.census.evictedBytes += max(0, before-e.UsedBytes())
 	return next, true
+}
+
+func (e *Engine) sampleEvicted(table int, c *keyspace.Candidate) {
+	if bytes := c.SampledBytes(e.census.stride); bytes > 0 && !slot.IsTicket(c.Key) {
+		e.census.sample.Evicted(*e.classify(table, c), c.Hash, c.Key, bytes)
+	}
+}
+
+// FollowEvictions says whether the keys of DeleteCopy are likely those that a master has evicted.
+func (e *Engine) FollowEvictions(isLikely bool) { e.census.followsEvictions = isLikely }
+
+// DeleteCopy is Delete for a key that a master or a file says is gone. It frees the memory about as soon
+// as an eviction has, and lets a replica know of a flood when it is promoted.
+func (e *Engine) DeleteCopy(key Key) {
+	entry, v, live := e.findValue(&key)
+	if !live {
+		return
+	}
+	table := 2 * key.DB
+	if !v.IsTAT() {
+		table++
+	}
+	if e.census.followsEvictions && !limitstate.IsPermits(v.Bytes) && !limitstate.IsAssignments(v.Bytes) {
+		e.sampleEvicted(table, &keyspace.Candidate{Key: key.Bytes, Data: v.Bytes, Deadline: *entry.Value(), Use: entry.Use(), Hash: key.Hash})
+		e.census.evictedBytes += keyspace.EntryBytes(len(key.Bytes)) + len(v.Bytes)
+	}
+	e.Delete(key)
+	if v.IsTAT() {
+		e.databases[key.DB].PackAt(key.Hash)
+	} else {
+		e.strings[key.DB].PackAt(key.Hash)
+	}
 }
 
 // evictAlone is a step of Evict with keyspace.StaleOnly.
@@ -91,20 +134,37 @@ func (e *Engine) evictedFrom(db int, isStrings bool) keyspace.Evicted {
 	}
 }
 
-// budgetMillis is how long a key of unknown level must have left to count as a budget.
-const budgetMillis = 3600 * 1000
-
 func (e *Engine) evicted(key *Key, v Value) {
-	switch level := e.VisitedLevel(key.DB, v); {
+	switch {
 	case slot.IsTicket(key.Bytes):
 		e.stats.EvictedTickets++
 		e.sampleSettled(key, v.TATNanos, 0)
-	case level == eviction.Half,
-		level == eviction.Unknown && (v.ExpiryMillis-e.now/nanosPerMilli > budgetMillis || isBan(key.Bytes)):
+	case e.isBudget(key, v):
 		e.stats.EvictedBudgets++
+		e.lastEvicted.budget = append(e.lastEvicted.budget[:0], key.Bytes...)
+	default:
+		e.lastEvicted.other = append(e.lastEvicted.other[:0], key.Bytes...)
 	}
 	e.stats.Evicted++
 	e.deleted(key)
+}
+
+// isBudget reports whether the key that is being evicted counts in Stats.EvictedBudgets.
+func (e *Engine) isBudget(key *Key, v Value) bool {
+	level, left := e.VisitedLevel(key.DB, v), v.ExpiryMillis-1-e.now/nanosPerMilli
+	if !v.IsTAT() && level != eviction.Unknown {
+		left /= 2 // a sliding counter lives for two periods
+	}
+	return lifeOf(left) > eviction.UpToAnHour || level == eviction.Half && !e.choice.isOfFlood || isBan(key.Bytes)
+}
+
+// DescribeEvicted names the limit or the kind of the last evicted key that was a budget, or that was
+// neither that nor a ticket. It does not name the caller.
+func (e *Engine) DescribeEvicted(isBudget bool) string {
+	if isBudget {
+		return e.describeGroup(e.lastEvicted.budget)
+	}
+	return e.describeGroup(e.lastEvicted.other)
 }
 
 func isBan(key []byte) bool {

@@ -83,7 +83,7 @@ const evictedSegments = 64
 // left. To free more, call it again, as often as a pass has time for. Each removal is an effect, like one by Delete.
 //
 // keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
-// removes keys that have spent little of their limits and were not used lately; some of its steps only
+// removes keys of the limit that is growing, which have spent little and were not used lately; some steps only
 // look, and free nothing. keyspace.Shuffled removes any keys.
 //
 // Keys that hold permits are never removed, and do not count as left.

@@ -1,7 +1,5 @@
 package keyspace
 
-import "unsafe"
-
 // Candidates are the entries of a table that may be evicted, for a caller who chooses among them itself.
 // Its methods work on one segment, and return the cursor of the next, or 0 after the last. The functions
 // that they call must not use the table.
@@ -16,6 +14,24 @@ type Candidate struct {
 	Key, Data []byte // Data is nil in a Table
 	Deadline  int64
 	Use       Use
+	Hash      uint64
+}
+
+// sampleBits are the low bits of a hash, which say whether its entry is in a sample. The highest of them
+// choose the home group, so a sample lies in the first groups of each segment.
+const sampleBits = 23
+
+// SampledBytes returns how many bytes the entry stands for in a Sample with that stride, or 0 if it is
+// not in it.
+func (c *Candidate) SampledBytes(stride int) int64 {
+	bytes := EntryBytes(len(c.Key))
+	if c.Data != nil {
+		bytes += dataHeaderBytes + len(c.Data)
+	}
+	if c.Hash%(1<<sampleBits)*uint64(stride) >= uint64(bytes)<<sampleBits {
+		return 0
+	}
+	return int64(max(bytes, stride))
 }
 
 // Candidates returns all entries.
@@ -34,40 +50,35 @@ func (c Candidates) load(s *segment, e *entry) *Candidate {
 	}
 	loaded := &t.candidate
 	loaded.Key, loaded.Data = s.arena.key(e.record, &t.keyScratch), t.dataOf(s, e.record)
-	loaded.Deadline, loaded.Use = e.value, e.use
+	loaded.Deadline, loaded.Use, loaded.Hash = e.value, e.use, e.hash
 	return loaded
 }
 
-// Sample visits some entries, alive or dead: about one for every stride bytes, and at least a few. Each
-// stands for a part of UsedBytes. It also returns how many entries it has read.
-//
-// It reads on until the entries are about as long as the segment's are on average. Otherwise it would
-// miss a few long keys that take most of the memory.
+// Sample visits some entries, alive or dead: about one for every stride bytes, and the same ones each
+// time. It also returns how many entries it has read.
 func (c Candidates) Sample(cursor uint64, stride int, visit func(c *Candidate, bytes int64)) (next uint64, read int) {
 	t, s := c.table, c.table.segmentAt(cursor)
-	usedBytes := len(s.groups)*int(unsafe.Sizeof(groupBlock{})) + len(s.arena.blocks)*arenaBlockBytes
-	meanBytes := slotBytes + s.arena.live()/max(1, int(s.live))
-	entries, bytes, groups := t.entryScratch[:0], 0, uint64(len(s.groups)*groupsPerBlock)
-	t.dice = scatter(t.dice)
-	for i := range groups {
-		at := (t.dice>>1 + i) % groups
+	groups := len(s.groups) * groupsPerBlock
+	lastHome := groups * (slotBytes + s.longestRecord()) / max(1, stride)
+	for at, isPassed := 0, false; at < groups && (at <= lastHome || isPassed); at++ {
 		g := &s.groups[at/groupsPerBlock][at%groupsPerBlock]
+		// Probes go on from either group of a pair, and may enter the next pair at its second.
+		isPassed = g.passed() || at%2 == 0 && isPassed
 		for m := g.full(); m != 0; m = m.rest() {
 			slot := m.first()
-			entries = append(entries, entry{value: g.values[slot], record: g.record(slot), use: g.use(slot)})
-			bytes += slotBytes + s.recordBytes(g.record(slot))
-		}
-		if usual := len(entries) * meanBytes; len(entries) > usedBytes/stride && max(bytes-usual, usual-bytes) <= usual/8 {
-			break
+			if at > lastHome && !g.displaced(slot) {
+				continue
+			}
+			read++
+			if candidate := c.load(s, &entry{value: g.values[slot], record: g.record(slot), use: g.use(slot)}); candidate != nil {
+				candidate.Hash = t.hash(candidate.Key)
+				if bytes := candidate.SampledBytes(stride); bytes > 0 {
+					visit(candidate, bytes)
+				}
+			}
 		}
 	}
-	t.entryScratch = entries
-	for i := range entries {
-		if candidate := c.load(s, &entries[i]); candidate != nil {
-			visit(candidate, int64(slotBytes+s.recordBytes(entries[i].record))*int64(usedBytes)/int64(bytes))
-		}
-	}
-	return s.end() & (1<<positionBits - 1), len(entries)
+	return s.end() & (1<<positionBits - 1), read
 }
 
 // evictedShare is the most that Candidates.Evict removes of a segment: one entry in so many.

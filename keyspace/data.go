@@ -107,9 +107,12 @@ func (a *arena) writeUint16(at uint32, n int) {
 // keeps its room, so a rebuild never needs more memory than the live records had.
 func (t *Table) copyRecord(s *segment, from *arena, record uint32) uint32 {
 	if !s.hasData {
-		return s.arena.append(from.key(record, &t.keyScratch), &t.arenaPool)
+		key := from.key(record, &t.keyScratch)
+		s.noteRecord(recordBytes(len(key)))
+		return s.arena.append(key, &t.arenaPool)
 	}
 	n := from.dataRecordBytes(record)
+	s.noteRecord(n)
 	copied := s.arena.begin()
 	s.arena.extend(n, &t.arenaPool)
 	for at := copied; n > 0; {

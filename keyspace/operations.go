@@ -80,6 +80,7 @@ func (t *Table) vacancyFor(s *segment, hash uint64, keyBytes, n int, now int64) 
 		s = t.splitOverfull(hash, n)
 		to, _ = s.vacancyFor(hash, keyBytes, n, now)
 	}
+	s.noteRecord(n)
 	return s, to
 }
 

@@ -4,6 +4,8 @@ const (
 	// packedShare is the least waste that Pack rebuilds a segment for: one byte in so many of its
 	// records. So it moves at most that many bytes for each one that was removed.
 	packedShare = 64
+	// eagerShare is the same for PackAt.
+	eagerShare = 20
 	// packLooks is the most segments that a step of Pack looks at: a few microseconds.
 	packLooks = 64
 )
@@ -35,6 +37,20 @@ func (t *Table) Pack() {
 		}
 	}
 }
+
+// PackAt frees the space that removals have left around a hash, once that is a twentieth, and gives it
+// back to the system. A caller who calls it after each Delete needs neither Pack nor Sweep for them.
+func (t *Table) PackAt(hash uint64) {
+	if s := t.segmentOf(hash); s.arena.dead > s.arena.used/eagerShare && s.loose() {
+		t.rebuildSmaller(s)
+		t.compact(s)
+		t.GiveBack()
+		t.checkAfter(s)
+	}
+}
+
+// PackAt is Table.PackAt.
+func (s *Strings) PackAt(hash uint64) { s.table.PackAt(hash) }
 
 // loose reports whether the segment has waste that is worth a rebuild, which would free a block.
 func (s *segment) loose() bool {

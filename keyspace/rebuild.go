@@ -85,7 +85,7 @@ func (t *Table) detachArena(s *segment) arena {
 	t.blockScratch = append(t.blockScratch[:0], old.blocks...)
 	old.blocks = t.blockScratch
 	clear(s.arena.blocks)
-	s.arena = arena{blocks: s.arena.blocks[:0]}
+	s.arena, s.longest = arena{blocks: s.arena.blocks[:0]}, 0
 	return old
 }
 

@@ -4,7 +4,7 @@ import "github.com/cellserver/cellserver/internal/slab"
 
 // Reserve makes room for new keys with these hashes, which it reorders. The segments get the shape
 // that inserting the keys one by one would leave, without the rebuilds on the way. So the table then
-// takes as much memory, and its next rebuilds are as far apart. Segments of long records still split
+// takes no more memory, and its next rebuilds are spread out. Segments of long records still split
 // while they are filled.
 //
 // It takes time in proportion to the hashes, so it is for a table that serves no client yet.
@@ -34,6 +34,7 @@ func (t *Table) InsertReservedMarked(hash uint64, key []byte, value int64, use U
 	if g, _ := s.find(s.at(s.home(hash)), hash, key); g != nil {
 		return false
 	}
+	s.noteRecord(recordBytes(len(key)))
 	s.put(entry{hash, value, s.arena.append(key, &t.arenaPool), use, false})
 	t.entries++
 	t.checkAfter(s)
@@ -84,6 +85,7 @@ func (t *Table) resize(s *segment, n int) {
 	for blocks*entriesPerBlock < n {
 		blocks = blocksWith(blocks*entriesPerBlock+1, false)
 	}
+	blocks = min(blocks, blocksFor(n)) // as eviction leaves it, so that what a full server saves fits it again
 	if blocks == len(s.groups) {
 		return
 	}

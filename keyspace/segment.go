@@ -17,7 +17,8 @@ type segment struct {
 	live   int32  // slots with an entry
 	depth  uint8  // the range is 1/2^depth of all positions
 
-	hasData bool // its records have data: see data.go
+	hasData bool   // its records have data: see data.go
+	longest uint16 // see longestRecord
 
 	groupList [maxBlocks]*groupBlock
 	arenaList [listedArenaBlocks]*arenaBlock // for arena.blocks, until there are more
@@ -31,6 +32,12 @@ func newSegment(start uint64, depth uint8, hasData bool) *segment {
 	s.groups, s.arena.blocks = s.groupList[:0], s.arenaList[:0]
 	return s
 }
+
+// noteRecord must get the length of each record that is added to the arena.
+func (s *segment) noteRecord(bytes int) { s.longest = max(s.longest, uint16(bytes/2)) }
+
+// longestRecord returns a length that no record exceeds.
+func (s *segment) longestRecord() int { return 2*int(s.longest) + 1 }
 
 // end returns the first position behind the range.
 func (s *segment) end() uint64 { return s.start + 1<<(positionBits-s.depth) }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/meter"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/keyspace"
@@ -43,12 +44,15 @@ type maxMemory struct {
 	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 
-	budgets, tickets evictionWarning
+	history eviction.History
+
+	keys, budgets, tickets evictionWarning
 }
 
 // applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory.
 func (s *Server) applyMaxMemory(next *Config) error {
 	if used := s.usedMemory(); 0 < next.MaxMemoryBytes && next.MaxMemoryBytes < used {
+		s.maxmemory.history.EndWait()
 		s.log.Warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
 			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
 	}
@@ -100,7 +104,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	c := s.config()
 	if !s.isNearLimit(c) {
 		s.maxmemory.exceeded.Set(now, false)
-		return false, false
+		return false, of.prepareForLimit(c, now)
 	}
 	s.maxmemory.exceeded.Set(now, s.isOverLimit(c))
 	began := s.clock.Uptime()
@@ -151,6 +155,7 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	before := s.usedMemory() // a few short words can make a long value
 	for _, each := range s.loops {
 		each.weighShard()
+		each.prepareForLimit(c, l.now)
 	}
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, min(before, s.usedMemory()-int64(l.unweighedBytes)))
 	for s.usedMemory() > goal {

@@ -2,8 +2,6 @@ package server
 
 import (
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
@@ -16,7 +14,7 @@ import (
 // evict does a step towards removing keys from the loop's shard, and returns false if that shard has
 // nothing to do now. The caller must hold the shard.
 func (l *loop) evict(c *Config) bool {
-	s, e := l.server, l.shard.Engine()
+	s, e := l.server, l.evictingEngine()
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
@@ -30,7 +28,7 @@ func (l *loop) evict(c *Config) bool {
 		return hasCounted
 	}
 	l.weighShard()
-	s.warnOfEvictions(e.Stats().Since(before))
+	s.warnOfEvictions(e, e.Stats().Since(before))
 	return true
 }
 
@@ -47,7 +45,7 @@ func (l *loop) evictSome(c *Config) bool {
 		}
 		e.EvictTickets()
 	case evictionOrder(c) == keyspace.StaleOnly:
-		return e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
+		return !s.awaitsGrowth(c) && e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):
@@ -120,26 +118,4 @@ func evictionOrder(c *Config) keyspace.Order {
 		return keyspace.Shuffled
 	}
 	return keyspace.StaleOnly
-}
-
-// An evictionWarning is logged at most once a minute.
-type evictionWarning struct {
-	next atomic.Int64 // the uptime from which it is due again
-}
-
-func (w *evictionWarning) isDue(uptime time.Duration) bool {
-	next := w.next.Load()
-	return int64(uptime) >= next && w.next.CompareAndSwap(next, int64(uptime+time.Minute))
-}
-
-// warnOfEvictions logs the evictions that cost money.
-func (s *Server) warnOfEvictions(step engine.Stats) {
-	if step.EvictedBudgets > 0 && s.maxmemory.budgets.isDue(s.clock.Uptime()) {
-		s.log.Warning("Memory is full, so bans or spent budgets are being evicted, and their callers start anew. " +
-			"evicted_budgets in INFO stats counts them. Raise maxmemory.")
-	}
-	if step.EvictedTickets > 0 && s.maxmemory.tickets.isDue(s.clock.Uptime()) {
-		s.log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +
-			"Look for an application that reserves and does not settle, or raise maxmemory.")
-	}
 }

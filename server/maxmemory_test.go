@@ -127,13 +127,15 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 			c := dial(t, s)
 			leaveRoom(t, s, c)
 			repeatCalls(t, c, 0, 70_000, "CL.THROTTLE earlier-flood:# 9 1 86400") // uses count only while memory is full
-			repeatCalls(t, c, 0, 10, "CL.THROTTLE TTL# 9 1 80000", "CL.THROTTLE untouched# 9 1 80000")
-			repeatCalls(t, c, 0, 1, "CL.THROTTLE GET 9 1 80000", "CL.THROTTLE TOUCH 9 1 80000")
+			// These are in the flood's own group, since nothing after an id counts.
+			repeatCalls(t, c, 0, 10, "CL.THROTTLE flood:1TTL# 9 1 80000", "CL.THROTTLE flood:1untouched# 9 1 80000")
+			repeatCalls(t, c, 0, 1, "CL.THROTTLE flood:1GET 9 1 80000", "CL.THROTTLE flood:1TOUCH 9 1 80000")
 			const rounds, calls = 150, 1000
 			allowed := 0
 			for i := range rounds {
 				c = dial(t, s) // whose deadline is a new one
-				repeatCalls(t, c, 0, 10, "GET GET", "TOUCH TOUCH", "TTL TTL#", "CLIENT NO-TOUCH ON", "GET untouched#", "CLIENT NO-TOUCH OFF")
+				repeatCalls(t, c, 0, 10, "GET flood:1GET", "TOUCH flood:1TOUCH", "TTL flood:1TTL#",
+					"CLIENT NO-TOUCH ON", "GET flood:1untouched#", "CLIENT NO-TOUCH OFF")
 				for caller := range 10 {
 					if strings.HasPrefix(c.run(fmt.Sprintf("CL.THROTTLE caller:%d 4 5 3600", caller)), "[0 ") {
 						allowed++
@@ -153,9 +155,9 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 				t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
 			}
 			c = dial(t, s)
-			c.expect("EXISTS GET TOUCH", "2")
+			c.expect("EXISTS flood:1GET flood:1TOUCH", "2")
 			for _, group := range []string{"TTL", "untouched"} { // chance spares a few
-				if left := strings.Count(c.run("KEYS "+group+"*"), group); left > 7 {
+				if left := strings.Count(c.run("KEYS flood:1"+group+"*"), group); left > 7 {
 					t.Errorf("%d keys of %s are left", left, group)
 				}
 			}

@@ -82,6 +82,7 @@ func (s *Server) reportMemory() info.Memory {
 		Scripts: s.scripts.Count(), ScriptBytes: s.scripts.CacheBytes(),
 	}
 	m.Exceeded, m.Exceeding = s.maxmemory.exceeded.Read(s.clock.Now())
+	m.LastEvicted, m.LastEvictedBudget = s.maxmemory.keys.name(), s.maxmemory.budgets.name()
 	return m
 }
 

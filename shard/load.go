@@ -205,7 +205,7 @@ func (s *Sink) LookupString(db int, bytes []byte) (value []byte, expiryMillis in
 // Delete removes a key.
 func (s *Sink) Delete(db int, bytes []byte) {
 	e, key := s.find(db, bytes)
-	e.Delete(key)
+	e.DeleteCopy(key)
 }
 
 // Throttle applies a call that a Redis with redis-cell has logged, as of the time when the call was made.

@@ -31,6 +31,7 @@ func TestNeverKilled(t *testing.T) {
 		{"closed", unreadAfterQuit, []setup{image}, []int{64}},
 		{"sync", syncBesideServer, []setup{single}, []int{128}},
 		{"restart", restartWithHalf, []setup{image, single}, []int{64, 256}},
+		{"flood", floodAndRestartEach, []setup{cluster}, []int{256}},
 		{"resync", resyncIntoHalf, []setup{image}, []int{64}},
 		{"resize", resizeWhileRunning, []setup{image, single}, []int{256}},
 	} {

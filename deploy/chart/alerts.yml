@@ -127,9 +127,9 @@ groups:
         expr: increase(cellserver_evicted_budgets_total[15m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} forgets bans or spent limits"
+          summary: "{{ $labels.instance }} forgets bans or budgets"
           why: Their callers start with a full limit, and get no error.
-          todo: Raise maxmemory.
+          todo: Run cellserver status, which names the limit. Stop a flood of new names on it, or raise maxmemory.
 
       - alert: CellserverEvictsTickets
         expr: increase(cellserver_evicted_tickets_total[15m]) > 0
@@ -138,6 +138,14 @@ groups:
           summary: "{{ $labels.instance }} forgets reservations"
           why: Their settlements charge the whole cost on top of the estimate, or of an earlier settlement.
           todo: Raise maxmemory, or find the application that reserves and does not settle.
+
+      - alert: CellserverEvictsClients
+        expr: sum without (reason) (increase(cellserver_connections_closed_total{reason="maxmemory-clients"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} closes clients for lack of memory"
+          why: The calls that they had sent get no decision.
+          todo: Look for clients that do not read their replies, or give the server more memory.
 
       - alert: CellserverMemoryIsNearlyFull
         expr: cellserver_memory_used_bytes / (cellserver_memory_max_bytes > 0) > 0.9

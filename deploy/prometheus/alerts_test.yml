@@ -18,6 +18,7 @@ tests:
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_evicted_keys_total{instance="bad"}', values: '0+1x60'}
       - {series: 'cellserver_evicted_tickets_total{instance="bad"}', values: '0+1x60'}
+      - {series: 'cellserver_connections_closed_total{instance="bad", reason="maxmemory-clients"}', values: '0+1x60'}
       - {series: 'cellserver_evicted_budgets_total{instance="bad"}', values: '0+1x60'}
       - {series: 'cellserver_memory_used_bytes{instance="bad"}', values: '95x60'}
       - {series: 'cellserver_memory_max_bytes{instance="bad"}', values: '100x60'}
@@ -54,6 +55,7 @@ tests:
       - {series: 'cellserver_log_failed{instance="good"}', values: '0x60'}
       - {series: 'cellserver_evicted_keys_total{instance="good"}', values: '5x60'}
       - {series: 'cellserver_evicted_tickets_total{instance="good"}', values: '5x60'}
+      - {series: 'cellserver_connections_closed_total{instance="good", reason="maxmemory-clients"}', values: '5x60'}
       - {series: 'cellserver_evicted_budgets_total{instance="good"}', values: '5x60'}
       - {series: 'cellserver_memory_used_bytes{instance="good"}', values: '89x60'}
       - {series: 'cellserver_memory_max_bytes{instance="good"}', values: '100x60'}
@@ -93,6 +95,7 @@ tests:
           - {labels: '{alertname="CellserverLogFails", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverEvictsKeys", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverEvictsTickets", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverEvictsClients", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverEvictsBudgets", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverMemoryIsNearlyFull", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverConnectionsNearLimit", instance="bad"}', value: 1}

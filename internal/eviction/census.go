@@ -1,70 +1,212 @@
 package eviction
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
-// A Kind is a set of keys whose spending can be compared.
-type Kind struct {
-	Name  uint16 // a hash
-	Table uint8  // below 64
-	Level Level
+// A Group is a set of keys whose spending can be compared.
+type Group struct {
+	Limit uint32 // a hash of a policy's limit; in a Key, 0 has the key's name decide
+	Table uint16 // below 64
+	Class uint16 // what else the keys have in common; a key may change it
 }
 
-// A Census estimates what one shard's evictable keys take, by kind. It never changes, so any goroutine
-// may read it.
-type Census struct{ kinds []counted }
+// A Key is what eviction needs to know of one.
+type Key struct {
+	Group
+	Level Level
+	Life  Life
+	Spent int64 // in a unit of its group
+
+	name  name
+	hash  uint32
+	bytes int64 // that it stands for in a sample
+}
+
+// A Life says roughly how long a key has left.
+type Life uint8
+
+// The lives.
+const (
+	UpToAnHour Life = iota
+	UpToADay
+	Longer
+)
+
+// A Census estimates what one shard's evictable keys take. It never changes, so any goroutine may read it.
+type Census struct {
+	groups     map[Group]*counted
+	beginnings beginnings
+	bytes      int64
+	deadBytes  int64
+	deadTables uint64 // a bit for each
+}
 
 type counted struct {
-	kind   Kind
-	bytes  int64
-	median int64 // of what the keys have spent
+	byRank  [Levels]spending
+	life    Life // the longest
+	hasHalf bool // not only keys of level Unknown have that rank
 }
 
-// A Sample collects keys for a Census. The zero Sample is empty.
+// A spending is some keys, of which those that have spent least come first.
+type spending []struct{ spent, bytes int64 }
+
+func (s spending) sort() {
+	slices.SortFunc(s, func(a, b struct{ spent, bytes int64 }) int { return cmp.Compare(a.spent, b.spent) })
+}
+
+// bytesUpTo returns what the keys take that have spent no more than that.
+func (s spending) bytesUpTo(spent int64) (bytes int64) {
+	for _, keys := range s {
+		if keys.spent <= spent {
+			bytes += keys.bytes
+		}
+	}
+	return bytes
+}
+
+// spentAt is the reverse of bytesUpTo.
+func (s spending) spentAt(bytes int64) (spent int64) {
+	for i := 0; i < len(s) && bytes >= 0; i++ {
+		spent, bytes = s[i].spent, bytes-s[i].bytes
+	}
+	return spent
+}
+
+// thinned merges neighbours, so that a choice has little to sort however many shards there are.
+func (s spending) thinned() (fewer spending) {
+	for chunk := range slices.Chunk(s, 1+len(s)/32) {
+		merged := chunk[len(chunk)/2]
+		merged.bytes = chunk.bytesUpTo(chunk[len(chunk)-1].spent)
+		fewer = append(fewer, merged)
+	}
+	return fewer
+}
+
+func (c *Census) groupOf(k *Key) Group {
+	g := k.Group
+	if g.Limit == 0 {
+		g.Limit, _ = c.beginnings.common(&k.name)
+	}
+	return g
+}
+
+// A Sample collects a shard's keys for one Census after another. It must get the same keys each time, as
+// far as they still exist, so that a group that stands still shows no growth. The zero Sample is ready.
 type Sample struct {
-	kinds map[Kind]*sampled
-	dice  uint64
+	next          *Census
+	keys, last    []Key
+	hasLast       bool
+	lost, back    []Key         // evicted since the last census, and made again after that
+	evictedHashes *[4096]uint32 // of some keys, by their other bits
 }
 
-type sampled struct {
-	keys  uint64
-	bytes int64
-	spent []int64 // of up to keptSpendings keys, chosen at random
+// Begin begins a census, and gives up one that is under way.
+func (s *Sample) Begin() {
+	s.next, s.keys = &Census{groups: map[Group]*counted{}}, s.keys[:0]
+	if s.evictedHashes == nil {
+		s.evictedHashes = new([4096]uint32)
+	}
 }
 
-// keptSpendings puts the median between the quartiles in all but one census of 50,000.
-const keptSpendings = 63
+// Add adds a live key that stands for so many bytes.
+func (s *Sample) Add(k Key, hash uint64, text []byte, bytes int64) {
+	s.keys = append(s.keys, s.complete(k, hash, text, bytes))
+}
 
-// Add adds a key that stands for so many bytes.
-func (s *Sample) Add(kind Kind, spent, bytes int64) {
-	k := s.kinds[kind]
-	if k == nil {
-		if s.kinds == nil {
-			s.kinds = map[Kind]*sampled{}
+// AddDead adds an entry that has expired.
+func (s *Sample) AddDead(table int, bytes int64) {
+	s.next.deadBytes += bytes
+	s.next.deadTables |= 1 << table
+}
+
+// Evicted is told of each evicted key that Add would get.
+func (s *Sample) Evicted(k Key, hash uint64, text []byte, bytes int64) {
+	if s.hasLast && len(s.lost) < len(s.evictedHashes) {
+		s.lost = append(s.lost, s.complete(k, hash, text, bytes))
+		s.evictedHashes[hash>>24%4096] = uint32(hash)
+	}
+}
+
+// complete also notes a key that is back after its eviction. That is no growth: otherwise callers who
+// keep calling would look like a flood from their first loss on.
+func (s *Sample) complete(k Key, hash uint64, text []byte, bytes int64) Key {
+	k.hash, k.bytes = uint32(hash), bytes
+	if k.Limit == 0 {
+		k.name.read(text, nameWords)
+	}
+	if known := &s.evictedHashes[hash>>24%4096]; *known == uint32(hash) {
+		*known, s.back = 0, append(s.back, k)
+	}
+	return k
+}
+
+// Finish returns the census, and tells the history what has changed since the last.
+func (s *Sample) Finish(h *History) *Census {
+	c := s.next
+	c.beginnings.count(s.keys)
+	for i := range s.keys {
+		k := &s.keys[i]
+		g := entryOf(c.groups, c.groupOf(k))
+		g.byRank[k.Level.Rank()] = append(g.byRank[k.Level.Rank()], spending{{k.Spent, k.bytes}}...)
+		g.life, g.hasHalf = max(g.life, k.Life), g.hasHalf || k.Level == Half
+		c.bytes += k.bytes
+	}
+	for _, g := range c.groups {
+		for rank, keys := range g.byRank {
+			keys.sort()
+			g.byRank[rank] = keys.thinned()
 		}
-		k = new(sampled)
-		s.kinds[kind] = k
 	}
-	k.keys++
-	k.bytes += bytes
-	s.dice = s.dice*6364136223846793005 + 1442695040888963407 // Knuth's linear congruential generator
-	if len(k.spent) < keptSpendings {
-		k.spent = append(k.spent, spent)
-	} else if i := (s.dice >> 32) * k.keys >> 32; i < keptSpendings {
-		k.spent[i] = spent
-	}
-}
-
-// Census returns the result, and empties the sample.
-func (s *Sample) Census() *Census {
-	c := &Census{kinds: make([]counted, 0, len(s.kinds))}
-	for kind, k := range s.kinds {
-		if k.keys == 0 {
-			delete(s.kinds, kind)
-			continue
-		}
-		slices.Sort(k.spent)
-		c.kinds = append(c.kinds, counted{kind, k.bytes, k.spent[(len(k.spent)-1)/2]})
-		*k = sampled{spent: k.spent[:0]}
-	}
+	h.note(s, c.bytes, s.changes())
+	s.keys, s.last, s.hasLast, s.lost, s.back = s.last, s.keys, true, s.lost[:0], s.back[:0]
 	return c
+}
+
+// A change is what has happened to a group between two censuses, in bytes.
+type change struct {
+	growth, ofHalf int64 // as if none had been evicted: of all keys, and of those of level Half
+	lost           int64
+	added          []*Key
+}
+
+func (s *Sample) changes() map[Group]*change {
+	changes := map[Group]*change{}
+	add := func(keys []Key, sign int64) {
+		for i := 0; s.hasLast && i < len(keys); i++ {
+			c := entryOf(changes, s.next.groupOf(&keys[i]))
+			c.growth += sign * keys[i].bytes
+			if keys[i].Level == Half {
+				c.ofHalf += sign * keys[i].bytes
+			}
+		}
+	}
+	add(s.keys, +1)
+	add(s.lost, +1)
+	add(s.last, -1)
+	add(s.back, -1)
+	for i := range s.lost {
+		changes[s.next.groupOf(&s.lost[i])].lost += s.lost[i].bytes
+	}
+	var wasThere [1 << 14]bool // by the hash; to miss a few new keys does no harm
+	for i := range s.last {
+		wasThere[s.last[i].hash*0x9e3779b1>>18] = true
+	}
+	for i := 0; s.hasLast && i < len(s.keys); i++ {
+		if k := &s.keys[i]; !wasThere[k.hash*0x9e3779b1>>18] {
+			c := changes[s.next.groupOf(k)]
+			c.added = append(c.added, k)
+		}
+	}
+	return changes
+}
+
+func entryOf[V any](m map[Group]*V, g Group) *V {
+	v := m[g]
+	if v == nil {
+		v = new(V)
+		m[g] = v
+	}
+	return v
 }

@@ -1,27 +1,27 @@
 // Package eviction chooses which keys a full server loses, so that a flood of new names evicts its own.
 //
-// Calls are free for an outsider, and so is a late expiry. Spending a limit is not. So the choice goes
-// by what would be lost, in three steps:
+// The worth of keys of different limits cannot be compared, but it can be seen who is adding keys. So the
+// choice has three steps:
 //
-//  1. The lowest Level that has more than its share of memory. The shares leave a new caller room in
+//  1. The Groups that the History blames most, until they take a seventh of the memory. A group that has
+//     added keys to a full server has a debt, and goes first. Next are those that have grown most lately.
+//  2. Within a group, the lowest Level that has more than its share. The shares leave a new caller room in
 //     which to reach its limit.
-//  2. Within that, the largest Kinds. A kind is one limit of a policy, its bans, or other keys that
-//     look alike.
-//  3. Within those, the half that has spent less, except for the keys that are Recent.
+//  3. Within that, the keys that have spent least, except those that are Recent.
+//
+// A group is one limit of a policy, its bans, or other keys whose names begin alike and that have about as
+// long left. Groups are separate in each database.
 //
 // No part of a table can stand for the whole: a flood can be in another database, table or shard, and
 // with a hash tag in a few segments. So each shard takes a Census, which samples all its segments, and
-// Choose goes by those of all shards. A server that has room takes none.
+// Choose goes by those of all shards. Growth is the difference between two censuses. So it costs a call
+// nothing, and keys that only come and go do not count. A server that is under three quarters full takes no
+// census, and has no history.
 //
-// # Shares
-//
-// Keys that have spent under a tenth of their limit, or one token of three or more, have 1/12 of
-// the keys' memory, apart from tickets and what is never evicted. Those under half spent have 1/4.
-// Bans and all other keys are protected, and have the rest. Kinds are separate in each database.
-// Outside policies, keys are of one kind by their type, and by whether they have an hour, a day or
-// more left. The shares come from samples, and the manual's bounds leave room for that.
+// The history is not stored. A replica keeps its own, and a server that starts full waits for the next new
+// keys. It takes a group with four fifths of the memory for what a flood has left, unless its keys have
+// spent a tenth, or outlive the new ones.
 //
 // The server does not know how much a key has spent if it came from SET, from Redis or from a
-// slot's move, until its next charge. It protects such a key, and counts it as a budget if it had
-// over an hour left.
+// slot's move, until its next charge. Within its group, such a key is kept like one that is half spent.
 package eviction

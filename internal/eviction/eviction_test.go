@@ -2,7 +2,12 @@ package eviction
 
 import (
 	"math"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 func TestLevelOf(t *testing.T) {
@@ -20,40 +25,144 @@ func TestLevelOf(t *testing.T) {
 	}
 }
 
-type sizes map[Kind]int64
-
-func (s sizes) census() *Census {
-	var sample Sample
-	for kind, bytes := range s {
-		for spent := range int64(5) {
-			sample.Add(kind, spent, bytes)
-		}
-	}
-	return sample.Census()
+// A shard has keys of 100 bytes, all of which are in its sample.
+type shard struct {
+	Sample
+	history *History
+	keys    []named
+	census  *Census
+	made    int
 }
 
-func TestChoose(t *testing.T) {
-	little, some, bans, budgets, loaded := Kind{1, 0, Little}, Kind{1, 0, Some}, Kind{2, 0, Half}, Kind{3, 1, Half}, Kind{3, 1, Unknown}
-	for name, test := range map[string]struct {
-		own, other sizes
-		uncounted  int64
-		want       Kind // the zero Kind: none
-	}{
-		"little goes first":            {own: sizes{little: 9, some: 41, budgets: 50}, want: little},
-		"but keeps a twelfth":          {own: sizes{little: 8, some: 26, budgets: 66}, want: some},
-		"and some a quarter":           {own: sizes{little: 8, some: 25, bans: 30, budgets: 37}, want: budgets},
-		"unknown is like half":         {own: sizes{loaded: 60, bans: 40}, want: loaded},
-		"flood on another shard":       {own: sizes{little: 1, budgets: 80}, other: sizes{little: 19}},
-		"largest kind of all shards":   {own: sizes{bans: 30, budgets: 25}, other: sizes{budgets: 25}, want: budgets},
-		"a shard without a census":     {own: sizes{budgets: 90}, uncounted: 50},
-		"little needs no other census": {own: sizes{little: 90}, uncounted: 50, want: little},
+type named struct {
+	Key
+	text []byte
+}
+
+func (n named) hashed() uint64 { return xxhash.Sum64(n.text) }
+
+// add adds keys, in whose name # is a new number, with a census after every 30.
+func (s *shard) add(n int, text string, k Key) {
+	for ; n > 0; n-- {
+		s.made++
+		s.keys = append(s.keys, named{k, []byte(strings.ReplaceAll(text, "#", strconv.Itoa(s.made)))})
+		if len(s.keys) >= 750 && (n%30 == 1) {
+			s.makeRoom()
+		}
+	}
+}
+
+// makeRoom leaves 1,000 keys.
+func (s *shard) makeRoom() {
+	s.Begin()
+	for _, k := range s.keys {
+		s.Add(k.Key, k.hashed(), k.text, 100)
+	}
+	s.census = s.Finish(s.history)
+	excess := len(s.keys) - 1000
+	if excess <= 0 {
+		return
+	}
+	choice := s.history.Choose(s.census, []*Census{s.census}, 0)
+	s.keys = slices.DeleteFunc(s.keys, func(k named) bool {
+		if isChosen, _ := choice.Has(&k.Key, k.text); !isChosen || excess == 0 {
+			return false
+		}
+		s.Evicted(k.Key, k.hashed(), k.text, 100)
+		excess--
+		return true
+	})
+}
+
+func (s *shard) count(prefix string) (n int) {
+	for _, k := range s.keys {
+		if strings.HasPrefix(string(k.text), prefix) {
+			n++
+		}
+	}
+	return n
+}
+
+var little, half = Key{Level: Little, Spent: 1}, Key{Level: Half, Spent: 90}
+
+func TestWhoPays(t *testing.T) {
+	type crowd struct {
+		n    int
+		text string
+		Key
+	}
+	onLimit := func(k Key) Key { k.Limit = 7; return k }
+	for name, crowds := range map[string][]crowd{
+		"the flood, though it has spent more": {{750, "safe:#", little}, {2000, "otp:#", half}},
+		"beside a few":                        {{2, "safe:#", little}, {2000, "#", little}},
+		"what a flood has left":               {{1500, "old:#", half}, {750, "safe:#", little}, {2000, "new:#", half}},
+		"who has spent least":                 {{750, "safe:#", onLimit(Key{Level: Little, Spent: 2})}, {2000, "f:#", onLimit(little)}},
+		"a debt ends with its keys":           {{500, "safe:#", onLimit(half)}, {2000, "f:#", onLimit(little)}, {2000, "otp:#", half}},
+		"not the spent for the unspent":       {{500, "idle:#", little}, {450, "safe:#", half}, {2000, "f:#", little}},
 	} {
-		own := test.own.census()
-		choice := Choose(own, []*Census{own, test.other.census()}, test.uncounted)
-		for kind := range test.own {
-			if choice.Has(kind, 2) != (kind == test.want) || choice.Has(kind, 3) || choice.IsEmpty() != (test.want == Kind{}) {
-				t.Errorf("%s: wrong about %v: %+v", name, kind, choice)
+		s, safe := &shard{history: new(History)}, 0
+		for _, c := range crowds {
+			s.add(c.n, c.text, c.Key)
+			if c.text == "safe:#" {
+				safe = c.n
 			}
+		}
+		if s.count("safe") != safe || len(s.keys) != 1000 {
+			t.Errorf("%s: %d of %d are left, among %d keys", name, s.count("safe"), safe, len(s.keys))
+		}
+	}
+}
+
+// TestCallersWhoComeBackAreNoFlood: they lose the room that any group may have, and no more.
+func TestCallersWhoComeBackAreNoFlood(t *testing.T) {
+	s := &shard{history: new(History)}
+	s.add(950, "user:#", little)
+	users := slices.Clone(s.keys)
+	for range 100 {
+		s.add(10, "f:#", little)
+		s.keys = slices.Concat(users, slices.DeleteFunc(s.keys, func(k named) bool { return k.text[0] == 'u' }))
+	}
+	if n := s.count("f:"); n > 250 {
+		t.Errorf("the flood has %d keys", n)
+	}
+}
+
+func TestKeysThatAgeAreNoFlood(t *testing.T) {
+	s := &shard{history: new(History)}
+	s.add(700, "user:#", little)
+	s.add(290, "f:#", little)
+	for i := range 700 {
+		s.keys[i].Class++
+	}
+	s.add(100, "f:#", little)
+	if n := s.count("user"); n != 700 {
+		t.Errorf("%d are left", n)
+	}
+}
+
+func TestShardsChooseTogether(t *testing.T) {
+	h := new(History)
+	quiet, flooded := &shard{history: h}, &shard{history: h}
+	quiet.add(900, "user:#", little)
+	flooded.makeRoom()
+	flooded.add(300, "f:#", half)
+	flooded.makeRoom()
+	all := []*Census{quiet.census, flooded.census}
+	ofQuiet, ofFlooded, alone := h.Choose(all[0], all, 0), h.Choose(all[1], all, 0), h.Choose(all[0], all[:1], 30_000)
+	if !ofQuiet.IsEmpty() || ofFlooded.IsEmpty() || !alone.IsEmpty() {
+		t.Errorf("%+v, %+v, %+v", ofQuiet, ofFlooded, alone)
+	}
+}
+
+func TestPattern(t *testing.T) {
+	for text, want := range map[string]string{
+		"nonce:#": `"nonce:*"`, "user#": `"user*"`, "v1:api:#": `"v1:api:*"`, "a\r\nb:#": `"a\r\nb:*"`, "#": "", "ab3f9e#-77": "",
+		"rack::attack:29871234:req/ip:10.0.#": `"rack::attack:*:req/ip:*"`, "key:sk4Secret789:#": `"key:sk*"`,
+	} {
+		s := &shard{history: new(History)}
+		s.add(750, text, little)
+		if got := s.census.Pattern(s.keys[500].text); got != want || s.census.Pattern([]byte("alice:login")) != "" {
+			t.Errorf("%q: %s, want %s", text, got, want)
 		}
 	}
 }

@@ -45,7 +45,10 @@ func (r *Recent) Spares(hash uint64) bool {
 	t := &r.tally
 	t.asked, t.young, t.spared = t.asked+1, t.young+int(both&1), t.spared+int(min(both, 1))
 	if t.asked == askedKeys {
-		if t.young > askedKeys/4 || t.spared > askedKeys*3/4 {
+		switch {
+		case t.young > askedKeys*3/4:
+			clear(r.words)
+		case t.young > askedKeys/4 || t.spared > askedKeys*3/4:
 			r.Age()
 		}
 		*t = tally{}

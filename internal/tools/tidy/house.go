@@ -101,7 +101,7 @@ var cellserver = house{
 
 		"internal/boottime":   {row: 0, clock: "is the clock of leases"},
 		"internal/keyindex":   {row: 1, only: []string{"internal/prefetch"}, pure: true},
-		"internal/eviction":   {row: 0, pure: true},
+		"internal/eviction":   {row: 0},
 		"internal/spinlock":   {row: 0, clock: "bounds how long a waiter is overtaken"},
 		"internal/revision":   {row: 0, pure: true},
 		"internal/lifecycle":  {row: 0, pure: true},

@@ -189,6 +189,8 @@ func infoStats(s *Source, t *stats.Totals, b *strings.Builder) {
 	line(b, "evicted_keys", t.Engine.Evicted)
 	line(b, "evicted_tickets", t.Engine.EvictedTickets)
 	line(b, "evicted_budgets", t.Engine.EvictedBudgets)
+	line(b, "last_evicted_budget", memory.LastEvictedBudget)
+	line(b, "last_evicted_other", memory.LastEvicted)
 	line(b, "open_tickets", t.OpenTickets)
 	line(b, "evicted_clients", t.EvictedClients)
 	line(b, "total_eviction_exceeded_time", memory.Exceeded.Milliseconds())

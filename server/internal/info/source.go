@@ -59,6 +59,8 @@ type Memory struct {
 	Scripts, ScriptBytes int // loaded
 
 	Exceeded, Exceeding time.Duration // over maxmemory: in all, and since it last began
+
+	LastEvicted, LastEvictedBudget string // the limit, or the kind of key
 }
 
 // Replication is a server's place among masters and replicas.

@@ -162,6 +162,8 @@ func (g group) notes() []string {
 			}
 		}
 		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
+		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil,
+			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
 		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
 		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
 		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")

@@ -62,6 +62,7 @@ func TestProblems(t *testing.T) {
 		{ofB: remote.Info{"listed_nodes": "x:1 y:1 z:1"}},
 		{ofB: remote.Info{"listed_nodes": "a.pods.svc:1 b.pods.svc:1 c.pods.svc:1 d:1"}, kinds: "not_joined", text: "for d:1."},
 		{ofB: remote.Info{"evicted_keys": "3"}, kinds: "eviction"},
+		{ofB: remote.Info{"evicted_clients": "3"}, kinds: "evicted_clients"},
 		{ofB: remote.Info{"used_memory": "900"}},
 		{ofB: remote.Info{"used_memory": "901"}, kinds: "memory"},
 		{ofB: remote.Info{"not_ready0": "calls get OOM"}, kinds: "memory", text: "OOM"},
@@ -82,5 +83,14 @@ func TestProblems(t *testing.T) {
 		if strings.Join(kinds, " ") != row.kinds || r.Well != (row.kinds == "") || !strings.Contains(out.String(), row.text) {
 			t.Errorf("%+v: %s\n%s", row, kinds, &out)
 		}
+	}
+}
+
+func TestEvictedKeysAreNamed(t *testing.T) {
+	got := evicted(&node{info: remote.Info{"evicted_keys": "10", "evicted_budgets": "2", "evicted_tickets": "3",
+		"last_evicted_budget": `bans of policy "login"`, "last_evicted_other": `keys named "otp:*"`}})
+	const want = `10 keys (2 with a ban or a budget, lately bans of policy "login"; 5 short-lived, lately keys named "otp:*"; 3 with a ticket)`
+	if got != want {
+		t.Error(got)
 	}
 }

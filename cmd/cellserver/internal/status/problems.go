@@ -27,7 +27,7 @@ const (
 // nodeChecks are run on each node that answers. Each returns a problem whose text follows the node's
 // name, or nil.
 var nodeChecks = []func(*node) *problem{
-	checkProduct, checkView, checkDisk, checkLink, checkReady, checkMemory, checkClients, checkPolicyFile, checkClock,
+	checkProduct, checkView, checkDisk, checkLink, checkReady, checkMemory, checkClients, checkEvictedClients, checkPolicyFile, checkClock,
 }
 
 func checkProduct(n *node) *problem {
@@ -135,11 +135,33 @@ func checkMemory(n *node) *problem {
 }
 
 func evicted(n *node) string {
-	text := describe.Plural(n.info.Int("evicted_keys"), "key")
-	if budgets := n.info.Int("evicted_budgets"); budgets > 0 {
-		text += " (" + describe.Number(budgets) + " with a ban or a spent limit)"
+	keys, budgets := n.info.Int("evicted_keys"), n.info.Int("evicted_budgets")
+	var parts []string
+	add := func(count int64, what, last string) {
+		if last != "" {
+			what += ", lately " + last
+		}
+		if count > 0 {
+			parts = append(parts, describe.Number(count)+" "+what)
+		}
 	}
-	return text
+	add(budgets, "with a ban or a budget", n.info["last_evicted_budget"])
+	if last := n.info["last_evicted_other"]; last != "" {
+		add(keys-budgets-n.info.Int("evicted_tickets"), "short-lived", last)
+	}
+	add(n.info.Int("evicted_tickets"), "with a ticket", "")
+	if len(parts) == 0 {
+		return describe.Plural(keys, "key")
+	}
+	return describe.Plural(keys, "key") + " (" + strings.Join(parts, "; ") + ")"
+}
+
+func checkEvictedClients(n *node) *problem {
+	if n.growth("evicted_clients") == 0 {
+		return nil
+	}
+	return &problem{Kind: "evicted_clients", Text: "is closing clients for lack of memory, so their calls get no decision.",
+		Remedy: "Look for clients that do not read their replies, or give it more memory.", Page: "docs/operate/memory.md#clients-and-scripts"}
 }
 
 func checkClients(n *node) *problem {

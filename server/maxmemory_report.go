@@ -1,0 +1,55 @@
+package server
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/cellserver/cellserver/engine"
+)
+
+// This file tells the log and INFO what is being evicted.
+
+// An evictionWarning is about one sort of loss.
+type evictionWarning struct {
+	logging, naming interval
+	last            atomic.Value // the string that names what was evicted
+}
+
+// An interval holds the uptime from which something is due again.
+type interval struct{ next atomic.Int64 }
+
+func (i *interval) isDue(uptime, every time.Duration) bool {
+	next := i.next.Load()
+	return int64(uptime) >= next && i.next.CompareAndSwap(next, int64(uptime+every))
+}
+
+// note records what the engine has just evicted, and reports whether to log that.
+func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Duration) bool {
+	if !w.naming.isDue(uptime, 10*time.Millisecond) {
+		return false
+	}
+	w.last.Store(e.DescribeEvicted(isBudget))
+	return w.logging.isDue(uptime, time.Minute)
+}
+
+func (w *evictionWarning) name() string {
+	name, _ := w.last.Load().(string)
+	return name
+}
+
+// warnOfEvictions logs each sort of loss at most once a minute.
+func (s *Server) warnOfEvictions(e *engine.Engine, step engine.Stats) {
+	m, uptime := &s.maxmemory, s.clock.Uptime()
+	if step.EvictedBudgets > 0 && m.budgets.note(e, true, uptime) {
+		s.log.Warning("Memory is full, so bans or budgets are being evicted, and their callers start anew: %s. "+
+			"evicted_budgets in INFO stats counts them. Stop the flood of new names, or raise maxmemory.", m.budgets.name())
+	}
+	if step.Evicted > step.EvictedBudgets+step.EvictedTickets && m.keys.note(e, false, uptime) {
+		s.log.Warning("Memory is full, so short-lived keys are being evicted: %s. "+
+			"Stop the flood of new names, or raise maxmemory.", m.keys.name())
+	}
+	if step.EvictedTickets > 0 && m.tickets.logging.isDue(uptime, time.Minute) {
+		s.log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +
+			"Look for an application that reserves and does not settle, or raise maxmemory.")
+	}
+}
