@@ -18,10 +18,14 @@ func (l *loop) evict(c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
+	last := l.published.Census()
 	// Every shard takes part, even one that loses nothing, since the others go by its census.
 	hasCounted := evictionOrder(c) == keyspace.StaleOnly && e.TakeCensus(evictsExpiringOnly(c))
 	if hasCounted {
 		l.weighShard()
+		if l.published.Census() != last {
+			return true // the last step of a census is the longest
+		}
 	}
 	before := e.Stats()
 	if !s.isOverLimit(c) || !l.evictSome(c) {

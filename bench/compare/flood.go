@@ -13,6 +13,7 @@ const floodPolicies = growthPolicies + "anon day 100/day\napi hour 600/1h slidin
 // floodCases are the calls of a flood, in which # stands for a new name, and what the server has before.
 var floodCases = []struct{ name, call, before string }{
 	{"CL.THROTTLE", "CL.THROTTLE # 99 100 86400", ""},
+	{"CL.THROTTLE with a prefix", "CL.THROTTLE rl:api:# 99 100 86400", ""},
 	{"CL.CHECK", "CL.CHECK # anon 1", ""},
 	{"CL.CHECK on two limits", "CL.CHECK # api 1", ""},
 	{"CL.CHECK that spends all", "CL.CHECK # anon 100", ""},

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -115,10 +116,24 @@ type crowd struct {
 	month      time.Month
 }
 
-// crowd tries the calls on an empty server, to learn which keys they make and what those take.
+// crowd returns a new one, without callers.
 func (s *fullServer) crowd(calls string) *crowd {
 	s.crowds++
-	c := &crowd{server: startFullServer(s.t, s.program, 0), calls: calls, first: s.crowds * 1_000_000, month: time.Now().UTC().Month()}
+	tried, isKnown := triedCrowds.Load(calls)
+	if !isKnown {
+		tried = s.tryCrowd(calls)
+		triedCrowds.Store(calls, tried)
+	}
+	c := *tried.(*crowd)
+	c.server, c.first, c.month = s, s.crowds*1_000_000, time.Now().UTC().Month()
+	return &c
+}
+
+var triedCrowds sync.Map // by their calls
+
+// tryCrowd makes the calls on an empty server, to learn which keys they make and what those take.
+func (s *fullServer) tryCrowd(calls string) *crowd {
+	c := &crowd{server: startFullServer(s.t, s.program, 0), calls: calls, first: 1_000_000}
 	defer c.server.process.Kill()
 	c.grow(1)
 	for key := range strings.FieldsSeq(c.server.do("KEYS *")[0].Lines()) {
@@ -128,7 +143,7 @@ func (s *fullServer) crowd(calls string) *crowd {
 		}
 	}
 	c.growTo(25)
-	c.server, c.perPercent, c.size = s, c.size/25, 0
+	c.perPercent, c.size = c.size/25, 0
 	return c
 }
 

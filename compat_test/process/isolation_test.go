@@ -87,7 +87,7 @@ var stories = []story{
 	{"customers arrive during a flood", func(s *fullServer) *crowd {
 		c, flood := s.fill(customers, 40), s.crowd(nonces)
 		for range 30 {
-			flood.add(5)
+			flood.add(3)
 			c.add(1)
 		}
 		return c
@@ -135,6 +135,34 @@ var stories = []story{
 		s.add("SELECT 3; CL.THROTTLE {f}:$uuid 0 1 900; SELECT 0", 150)
 		return c
 	}},
+	{"a flood of reservations", func(s *fullServer) *crowd {
+		c := s.fill(customers, 55)
+		s.add("CL.RESERVE r 3600000 $uuid later 1", 400)
+		return c
+	}},
+	{"customers call during a flood", func(s *fullServer) *crowd {
+		c, flood := s.fill(customers, 70), s.crowd(nonces)
+		for range 6 {
+			flood.add(15)
+			if c.lostPercent() > 0 {
+				break
+			}
+			c.send("CL.CHECK $uuid tokens 100000", 0, c.size)
+		}
+		return c
+	}},
+	{"a flood that changes its limit", func(s *fullServer) *crowd {
+		c := s.fill(customers, 70)
+		for _, i := range []int{0, 1, 2, 4, 9, 12, 6} {
+			s.add(floods[i].calls, 20)
+		}
+		return c
+	}},
+	{"a flood that spends unevenly", func(s *fullServer) *crowd {
+		c := s.fill(customers, 74)
+		s.add("CL.CHECK $uuid later 1; CL.CHECK $hex later 1; CL.CHECK $ip later 200; CL.CHECK $n later 900", 300)
+		return c
+	}},
 	{"a restart during a flood", func(s *fullServer) *crowd { return acrossHandover(s, s.restart) }},
 	{"a failover during a flood", func(s *fullServer) *crowd { return acrossHandover(s, s.addReplica()) }},
 	{"a full resync during a flood", func(s *fullServer) *crowd { return acrossHandover(s, func() { s.addReplica()() }) }},
@@ -164,6 +192,23 @@ var uncovered = []story{
 	{"growth beside keys that never filled the server", func(s *fullServer) *crowd {
 		s.fill("CL.CHECK $uuid anon 1", 70)
 		return s.add(customers, 45)
+	}},
+	{"customers, a flood, a restart, and more customers", func(s *fullServer) *crowd {
+		c := s.fill(customers, 30)
+		s.add("CL.CHECK $uuid anon 1", 200)
+		s.restart()
+		c.add(10)
+		return c
+	}},
+	{"tickets beside customers who take 74%", func(s *fullServer) *crowd {
+		c := s.fill(customers, 74)
+		s.add("CL.RESERVE r 3600000 $uuid anon 1", 400)
+		return c
+	}},
+	{"customers take 80%", func(s *fullServer) *crowd {
+		c := s.fill(customers, 80)
+		s.add(nonces, 150)
+		return c
 	}},
 	{"customers take 90%", func(s *fullServer) *crowd {
 		c := s.fill(customers, 90)

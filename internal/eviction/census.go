@@ -49,7 +49,7 @@ type counted struct {
 	hasHalf bool // not only keys of level Unknown have that rank
 }
 
-// A spending is some keys, of which those that have spent least come first.
+// A spending is what some keys have spent and take.
 type spending []struct{ spent, bytes int64 }
 
 func (s spending) sort() {
@@ -66,7 +66,7 @@ func (s spending) bytesUpTo(spent int64) (bytes int64) {
 	return bytes
 }
 
-// spentAt is the reverse of bytesUpTo.
+// spentAt is the reverse of bytesUpTo. Like thinned, it needs sort first.
 func (s spending) spentAt(bytes int64) (spent int64) {
 	for i := 0; i < len(s) && bytes >= 0; i++ {
 		spent, bytes = s[i].spent, bytes-s[i].bytes
@@ -146,13 +146,11 @@ func (s *Sample) complete(k Key, hash uint64, text []byte, bytes int64) Key {
 func (s *Sample) Finish(h *History) *Census {
 	c := s.next
 	c.beginnings.count(s.keys)
-	for i := range s.keys {
-		k := &s.keys[i]
-		g := entryOf(c.groups, c.groupOf(k))
+	eachInGroup(c, s.keys, c.groups, func(k *Key, g *counted) {
 		g.byRank[k.Level.Rank()] = append(g.byRank[k.Level.Rank()], spending{{k.Spent, k.bytes}}...)
 		g.life, g.hasHalf = max(g.life, k.Life), g.hasHalf || k.Level == Half
 		c.bytes += k.bytes
-	}
+	})
 	for _, g := range c.groups {
 		for rank, keys := range g.byRank {
 			keys.sort()
@@ -171,35 +169,47 @@ type change struct {
 	added          []*Key
 }
 
+func (c *change) add(k *Key, sign int64) {
+	c.growth += sign * k.bytes
+	if k.Level == Half {
+		c.ofHalf += sign * k.bytes
+	}
+}
+
 func (s *Sample) changes() map[Group]*change {
+	if !s.hasLast {
+		return nil
+	}
 	changes := map[Group]*change{}
-	add := func(keys []Key, sign int64) {
-		for i := 0; s.hasLast && i < len(keys); i++ {
-			c := entryOf(changes, s.next.groupOf(&keys[i]))
-			c.growth += sign * keys[i].bytes
-			if keys[i].Level == Half {
-				c.ofHalf += sign * keys[i].bytes
-			}
-		}
-	}
-	add(s.keys, +1)
-	add(s.lost, +1)
-	add(s.last, -1)
-	add(s.back, -1)
-	for i := range s.lost {
-		changes[s.next.groupOf(&s.lost[i])].lost += s.lost[i].bytes
-	}
 	var wasThere [1 << 14]bool // by the hash; to miss a few new keys does no harm
-	for i := range s.last {
-		wasThere[s.last[i].hash*0x9e3779b1>>18] = true
-	}
-	for i := 0; s.hasLast && i < len(s.keys); i++ {
-		if k := &s.keys[i]; !wasThere[k.hash*0x9e3779b1>>18] {
-			c := changes[s.next.groupOf(k)]
+	eachInGroup(s.next, s.last, changes, func(k *Key, c *change) {
+		c.add(k, -1)
+		wasThere[k.hash*0x9e3779b1>>18] = true
+	})
+	eachInGroup(s.next, s.keys, changes, func(k *Key, c *change) {
+		c.add(k, +1)
+		if !wasThere[k.hash*0x9e3779b1>>18] {
 			c.added = append(c.added, k)
 		}
-	}
+	})
+	eachInGroup(s.next, s.lost, changes, func(k *Key, c *change) {
+		c.add(k, +1)
+		c.lost += k.bytes
+	})
+	eachInGroup(s.next, s.back, changes, func(k *Key, c *change) { c.add(k, -1) })
 	return changes
+}
+
+// eachInGroup visits keys with their group's entry in a map. Most have the same as the key before.
+func eachInGroup[V any](c *Census, keys []Key, m map[Group]*V, visit func(*Key, *V)) {
+	var last Group
+	var v *V
+	for i := range keys {
+		if g := c.groupOf(&keys[i]); v == nil || g != last {
+			last, v = g, entryOf(m, g)
+		}
+		visit(&keys[i], v)
+	}
 }
 
 func entryOf[V any](m map[Group]*V, g Group) *V {

@@ -16,6 +16,13 @@ const (
 	ignoredShare = 32
 )
 
+const (
+	// protectedShare is the half in which spent keys outlast any that have spent less, and room for a sample's error.
+	protectedShare = 9.0 / 16
+	// foundShare is more than the three quarters that are safe from a flood, by the same room.
+	foundShare = 13.0 / 16
+)
+
 // A Choice says which keys one shard evicts. The zero Choice has none.
 type Choice struct {
 	census  *Census
@@ -149,17 +156,19 @@ func (h *History) blame(offers []*offer, total int64) {
 	}
 	for _, o := range offers {
 		a, share := h.accounts[o.Group], float64(o.bytes)/float64(total)
-		a.wasFound = a.wasFound || !h.isOver && h.grown < growthSpan && share > 0.8
+		a.wasFound = a.wasFound || !h.hasEvicted && h.grown < growthSpan && share > foundShare
 		switch {
 		case a.debt > 0 && o.rank <= a.debtor.Level.Rank() && o.owingBytes(&a.debtor) > min(o.bytes/2, total/littleShare):
 			o.blame += debtFactor * min(a.debt, float64(o.owingBytes(&a.debtor))/float64(total))
-		case o.rank == Half && o.hasHalf && protected < total*9/16 && a.latestOfHalf < a.growth/32:
+		case o.rank == Half && o.hasHalf && float64(protected) < protectedShare*float64(total) && !a.addsSpentKeys():
 			o.blame = 0 // those who are adding keys now have spent less
+		case a.debt > 0 && !a.addsSpentKeys():
+			o.blame /= 8 // it would lose keys that have spent more than its flood, so a slower flood goes first
 		case a.wasFound && o.rank == Little && o.life <= fastest.life:
 			o.blame += share
 		}
 	}
-	h.isOver = true
+	h.hasEvicted = true
 }
 
 // IsEmpty reports whether the shard is to evict nothing.

@@ -166,3 +166,16 @@ func TestPattern(t *testing.T) {
 		}
 	}
 }
+
+// TestFewSpentNamesShieldNoFlood: they come to be most of its keys, since the others go first.
+func TestFewSpentNamesShieldNoFlood(t *testing.T) {
+	s := &shard{history: new(History)}
+	s.add(740, "user:#", little)
+	for range 60 {
+		s.add(90, "f:#", little)
+		s.add(10, "f:#", half)
+	}
+	if n := s.count("user"); n != 740 {
+		t.Errorf("%d are left", n)
+	}
+}

@@ -60,7 +60,7 @@ var charTypes = func() (types [256]uint8) {
 	return types
 }()
 
-// readWord returns the length of the first word, and how many of its bytes may be constant.
+// readWord returns the length of the first word, unless that is an id, and how many of its bytes may be constant.
 func readWord(text []byte) (length, kept int, isID bool) {
 	var head, tail uint8 // the types of the letters at its start, and of the rest
 	for ; kept < len(text) && charTypes[text[kept]] > digit; kept++ {
@@ -70,16 +70,17 @@ func readWord(text []byte) (length, kept int, isID bool) {
 	for length = kept; length < len(text) && charTypes[text[length]] != 0; length++ {
 		tail |= charTypes[text[length]]
 		digits += int(charTypes[text[length]] & digit)
+		if digits > 2 && tail != digit {
+			break // it is an id, however it goes on
+		}
 	}
 	switch isLast, isHex := length == len(text), (head|tail)&otherLetter == 0; {
 	case head|tail <= digit:
 		return length, 0, false
-	case !isLast && digits <= 2 && (!isHex || length < 4):
+	case !isLast && (digits == 0 || digits <= 2 && (!isHex || length < 4)):
 		return length, length, false
 	case tail == digit && (isLast || !isHex):
 		return length, kept, true
-	case !isLast && digits == 0:
-		return length, length, false
 	case head&otherLetter == 0:
 		return length, 0, true
 	}
