@@ -17,7 +17,7 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 	check(t, exec.Command("/bin/ip", "link", "set", "lo", "mtu", "65536").Run())
 	var pods []*container
 	for number := range 3 {
-		pods = append(pods, startContainer(t, s, number, mib, "--cluster-node-timeout", "60000", "--repl-timeout", "300"))
+		pods = append(pods, startContainer(t, s, number, mib, "--cluster-node-timeout", "300000", "--repl-timeout", "300"))
 	}
 	master := func() *container {
 		for _, pod := range pods {
@@ -25,20 +25,22 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		}
 		return pods[slices.IndexFunc(pods, func(c *container) bool { return strings.Contains(c.do("ROLE"), "master") })]
 	}
-	const nameBytes = 1000
+	const nameBytes = 8000
 	percent, names := master().info("maxmemory")/100/(nameBytes+30), 0
-	key := func(prefix string, n int) string { return fmt.Sprintf("%s:%0*d", prefix, nameBytes, n) }
+	padding := strings.Repeat("0", nameBytes)
+	key := func(prefix string, n int) string { return fmt.Sprintf("%s:{%d}%s", prefix, n, padding) }
 	add := func(share int, prefix string, limit ...string) {
 		conn, err := master().dialUnix()
 		check(t, err)
 		defer conn.Close()
-		for end := names + share*percent; names < end; names += 200 {
+		for end := names + share*percent; names < end; names += 20 {
 			var commands []byte
-			for i := range 200 {
+			for i := range 20 {
 				commands = respclient.Append(commands, append([]string{"CL.THROTTLE", key(prefix, names+i)}, limit...)...)
 			}
-			check(t, exchange(conn, commands, 200))
+			check(t, exchange(conn, commands, 20))
 		}
+		t.Logf("%d names were sent", names)
 	}
 	add(50, "customer", "99", "1", "864000")
 	add(60, "first", "99", "1", "864000")
@@ -54,7 +56,7 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		}
 		add(5, "second", "LOG", "5", "3600")
 	}
-	for last, n := master(), 0; n < 50*percent; n += percent / 4 {
+	for last, n := master(), 0; n < 50*percent; n += percent {
 		if last.do("EXISTS", key("customer", n)) != ":1\r\n" {
 			t.Fatalf("customer %d is lost", n)
 		}

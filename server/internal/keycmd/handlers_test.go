@@ -103,7 +103,7 @@ func TestNoTouch(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.noTouch = row.noTouch
-		key := f.Shards.Key(0, []byte("k"))
+		key := f.Shards.Key(0, []byte("{k}")) // it begins like the others
 		e := f.Shards.EngineOf(key)
 		for i := range 30_000 {
 			if i == 6000 { // uses count only while keys are being evicted
@@ -111,7 +111,7 @@ func TestNoTouch(t *testing.T) {
 			}
 			e.Store(f.Shards.Key(0, fmt.Append(nil, "{k}", i)), now+90e9+int64(i))
 			for e.Len(0) > 5000 {
-				f.reply(unittest.Words(row.command))
+				f.reply(unittest.Words(strings.Replace(row.command, " k", " {k}", 1)))
 				e.Evict(keyspace.StaleOnly)
 			}
 		}
