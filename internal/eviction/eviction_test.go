@@ -167,13 +167,13 @@ func TestPattern(t *testing.T) {
 	}
 }
 
-// TestFewSpentNamesShieldNoFlood: they come to be most of its keys, since the others go first.
-func TestFewSpentNamesShieldNoFlood(t *testing.T) {
+// TestSpentNamesShieldNoFlood: they make room for its own names that spend less.
+func TestSpentNamesShieldNoFlood(t *testing.T) {
 	s := &shard{history: new(History)}
 	s.add(740, "user:#", little)
-	for range 60 {
-		s.add(90, "f:#", little)
-		s.add(10, "f:#", half)
+	s.add(400, "f:#", half)
+	for range 30 {
+		s.add(10, "f:#", little)
 	}
 	if n := s.count("user"); n != 740 {
 		t.Errorf("%d are left", n)
