@@ -91,6 +91,7 @@ func (t *Table) evictFirst(s *segment, entries []entry, victims int, evicted Evi
 		evicted(e.hash, old.key(e.record, &t.keyScratch), e.value)
 	}
 	t.releaseArena(old)
+	t.giveBackSurplus()
 	t.checkAfter(s)
 }
 

@@ -10,6 +10,27 @@ func (t *Table) compact(s *segment) {
 	}
 }
 
+const (
+	// surplusSlabs is how many a table may have beyond its need before giveBackSurplus works: a megabyte.
+	surplusSlabs = 16
+	// compactedSegments are looked at in one step. So a round is over before the table has shrunk by 2%.
+	compactedSegments = 8
+)
+
+// giveBackSurplus must follow each rebuild that has freed memory for other keys. Those may be in another
+// table, and a flood adds far more of them than a container has room for before Sweep comes round.
+func (t *Table) giveBackSurplus() {
+	if max(len(t.groupPool.slabs)-t.groupPool.needed(), len(t.arenaPool.slabs)-t.arenaPool.needed()) < surplusSlabs {
+		return
+	}
+	for range compactedSegments {
+		s := t.segmentAt(t.packing.compacted)
+		t.packing.compacted = s.end()
+		t.compact(s)
+	}
+	t.GiveBack()
+}
+
 // GiveBack returns a few unused slabs to the system, which takes some tens of microseconds, and reports whether there are more.
 // Sweep and Clear leave such slabs.
 func (t *Table) GiveBack() (more bool) {

@@ -12,7 +12,8 @@ const (
 
 // packing is the progress of Pack.
 type packing struct {
-	cursor uint64
+	cursor    uint64
+	compacted uint64 // the cursor of giveBackSurplus
 	// owed is how many segments are still to be looked at. Each byte of a removed record adds one, so
 	// a search that finds nothing costs in proportion to the removals, and nothing without any.
 	owed int64
@@ -32,6 +33,7 @@ func (t *Table) Pack() {
 		p.cursor, p.owed = s.end(), p.owed-1
 		if s.loose() {
 			t.rebuildSmaller(s)
+			t.giveBackSurplus()
 			t.checkAfter(s)
 			return
 		}
@@ -43,8 +45,7 @@ func (t *Table) Pack() {
 func (t *Table) PackAt(hash uint64) {
 	if s := t.segmentOf(hash); s.arena.dead > s.arena.used/eagerShare && s.loose() {
 		t.rebuildSmaller(s)
-		t.compact(s)
-		t.GiveBack()
+		t.giveBackSurplus()
 		t.checkAfter(s)
 	}
 }

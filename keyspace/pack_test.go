@@ -1,6 +1,9 @@
 package keyspace
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // packAll packs until there is nothing to look for, and checks the bounds of each step.
 func packAll(t *testing.T, table *Table) (steps int) {
@@ -49,5 +52,29 @@ func TestPackDoesNotThrash(t *testing.T) {
 	}
 	if moved = table.moves.entries - moved; moved > removals*packedShare*3/2 || steps > 2*removals {
 		t.Errorf("%d removals took %d steps, which moved %d entries", removals, steps, moved)
+	}
+}
+
+// TestFreedMemoryLeavesWithoutASweep: on a master that evicts, and on a replica that deletes.
+func TestFreedMemoryLeavesWithoutASweep(t *testing.T) {
+	const keys = 2000
+	hasher := NewHasher()
+	key := func(i int) []byte { return fmt.Appendf(nil, "%010000d", i) }
+	for _, isMaster := range []bool{true, false} {
+		table, cursor := New(hasher.Sum), uint64(0)
+		for i := range keys {
+			table.Insert(hasher.Sum(key(i)), key(i), 10, 0)
+		}
+		for i := 0; table.Len() > keys/2; i++ {
+			if isMaster {
+				cursor, _ = table.Evict(cursor, 0, Shuffled, func(uint64, []byte) {})
+			} else {
+				table.Delete(hasher.Sum(key(i)), key(i))
+				table.PackAt(hasher.Sum(key(i)))
+			}
+		}
+		if table.Bytes() > 14<<20 {
+			t.Errorf("master %t: 10 MB of keys hold %d bytes", isMaster, table.Bytes())
+		}
 	}
 }
