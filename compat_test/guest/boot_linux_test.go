@@ -93,10 +93,14 @@ func runInGuest(t *testing.T, kernel string) {
 	check(t, testenv.RunIn(filepath.Join(folder, "root"), "sh", "-c", "find . | busybox cpio -o -H newc >../initrd"))
 	check(t, testenv.RunIn(folder, realredis.Tool(t, "mke2fs"), "-q", "-t", "ext4", "-d", "disk", "disk.img", "6G"))
 
+	cores := "1"
+	if strings.Contains(t.Name(), "/flood-") { // three full nodes would not finish on one
+		cores = "2"
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
 	defer cancel()
 	qemu := testenv.CommandContext(ctx, realredis.Tool(t, "qemu-system-x86_64"),
-		"-accel", "tcg", "-cpu", "qemu64", "-smp", "1", "-m", "4G", "-nic", "none", "-no-reboot",
+		"-accel", "tcg", "-cpu", "qemu64", "-smp", cores, "-m", "4G", "-nic", "none", "-no-reboot",
 		"-display", "none", "-vga", "none", "-serial", "stdio", "-kernel", kernel, "-initrd", folder+"/initrd",
 		"-append", "console=ttyS0 quiet panic=-1 mitigations=off",
 		"-drive", "file="+folder+"/disk.img,format=raw,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1")

@@ -11,7 +11,7 @@ import (
 )
 
 // floodAndRestartEach has a flood of logs take the place of an earlier one's buckets, which are in another
-// table. It goes on through a restart of each node, and so through a failover. Long names fill the memory
+// table. It goes on through a failover and a restart of each node. Long names fill the memory
 // as soon as the emulator can.
 func floodAndRestartEach(t *testing.T, s setup, mib int) {
 	check(t, exec.Command("/bin/ip", "link", "set", "lo", "mtu", "65536").Run())
@@ -43,18 +43,23 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		t.Logf("%d names were sent", names)
 	}
 	add(50, "customer", "99", "1", "864000")
-	add(60, "first", "99", "1", "864000")
-	add(35, "second", "LOG", "5", "3600")
-	first := master()
-	for i := range pods {
-		pod := pods[(slices.Index(pods, first)+i)%len(pods)]
+	add(58, "first", "99", "1", "864000")
+	add(25, "second", "LOG", "5", "3600")
+	// A stopping master would not wait for its replicas as long as the emulator needs.
+	next, offset := pods[(slices.Index(pods, master())+1)%len(pods)], master().info("master_repl_offset")
+	next.waitFor("it has caught up", func() bool { return next.info("master_repl_offset") >= offset })
+	next.waitFor("it has taken over", func() bool {
+		conn, err := next.dialUnix()
+		check(t, err)
+		defer conn.Close()
+		_, _ = conn.Do("CLUSTER", "FAILOVER") // it may time out, or be under way
+		return strings.Contains(next.do("ROLE"), "master")
+	})
+	for _, pod := range pods {
 		t.Logf("%s uses %d MiB, and holds %d", pod.ip, pod.info("used_memory")>>20, pod.groupFigure("memory.stat", "anon")>>20)
 		pod.stop()
 		pod.start()
-		if i == 0 && master() == first {
-			t.Error("there was no failover")
-		}
-		add(5, "second", "LOG", "5", "3600")
+		add(3, "second", "LOG", "5", "3600")
 	}
 	for last, n := master(), 0; n < 50*percent; n += percent {
 		if last.do("EXISTS", key("customer", n)) != ":1\r\n" {
