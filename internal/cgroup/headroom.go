@@ -3,7 +3,6 @@ package cgroup
 import (
 	"io/fs"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -39,15 +38,15 @@ func (h Headroom) SpareBytes() int64 {
 func ReadHeadroom(root fs.FS) (tightest Headroom) {
 	reader := func(limitFile, usageFile string, caches ...string) limit {
 		return func(root fs.FS, folder string) float64 {
-			own := bytesOf(read(root, folder+"/"+limitFile))
-			allowed := min(own, bytesOf(statField(read(root, folder+"/memory.stat"), inheritedLimit)))
+			own, stat := bytesOf(read(root, folder+"/"+limitFile)), read(root, folder+"/memory.stat")
+			allowed := min(own, bytesOf(statField(stat, inheritedLimit)))
 			if math.IsInf(allowed, 1) {
 				return allowed
 			}
 			used, _ := strconv.ParseInt(read(root, folder+"/"+usageFile), 10, 64)
 			h := Headroom{
 				LimitBytes: int64(allowed),
-				FreeBytes:  int64(allowed) - max(used-sumOfStats(root, folder, caches), 0),
+				FreeBytes:  int64(allowed) - max(used-sumOfStats(stat, caches), 0),
 				IsShared:   allowed < own || len(strings.Fields(read(root, folder+"/cgroup.procs"))) != 1,
 			}
 			if tightest.LimitBytes == 0 || h.FreeBytes < tightest.FreeBytes {
@@ -64,12 +63,10 @@ func ReadHeadroom(root fs.FS) (tightest Headroom) {
 }
 
 // sumOfStats adds up the named figures of a group's memory.stat.
-func sumOfStats(root fs.FS, folder string, names []string) (sum int64) {
-	for line := range lines(root, folder+"/memory.stat") {
-		if name, figure, _ := strings.Cut(line, " "); slices.Contains(names, name) {
-			bytes, _ := strconv.ParseInt(figure, 10, 64)
-			sum += bytes
-		}
+func sumOfStats(stat string, names []string) (sum int64) {
+	for _, name := range names {
+		bytes, _ := strconv.ParseInt(statField(stat, name), 10, 64)
+		sum += bytes
 	}
 	return sum
 }
