@@ -239,6 +239,9 @@ func isolationCells() (cells []story) {
 func TestLimitsAreIsolated(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
+	if os.Getenv("CELLSERVER_BESIDE") != "" {
+		printBesideReleases(t)
+	}
 	for i, cell := range append(stories, isolationCells()...) {
 		if i >= len(stories) && i%7 != 0 && !harness.Heavy {
 			continue
@@ -253,14 +256,11 @@ func TestLimitsAreIsolated(t *testing.T) {
 	}
 }
 
-// TestIsolationBesideReleases prints the table, in percent of the victims lost.
-func TestIsolationBesideReleases(t *testing.T) {
+// printBesideReleases prints the table, in percent of the victims lost.
+func printBesideReleases(t *testing.T) {
 	programs := []string{harness.Binary(t, false)}
 	for commit := range strings.FieldsSeq(os.Getenv("CELLSERVER_BESIDE")) {
 		programs = append(programs, oldrelease.Server(t, commit))
-	}
-	if len(programs) == 1 {
-		t.Skip("CELLSERVER_BESIDE names no commits to compare with")
 	}
 	for i, cell := range append(append(stories, isolationCells()...), uncovered...) {
 		t.Run(cell.name, func(t *testing.T) {
