@@ -156,6 +156,7 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	for _, each := range s.loops {
 		each.weighShard()
 		each.prepareForLimit(c, l.now)
+		each.weighShard() // eviction goes by the published census, and that may just have been replaced
 	}
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, min(before, s.usedMemory()-int64(l.unweighedBytes)))
 	for s.usedMemory() > goal {
