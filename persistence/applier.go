@@ -1,5 +1,7 @@
 package persistence
 
+import "github.com/cellserver/cellserver/internal/scriptlog"
+
 // An Applier executes the commands with which a log, or the stream of a master, describes changes. It passes the changes to a
 // [Sink] and reports the outcome of each command. It does not know where the commands come from: its callers split bytes into
 // words, know the times, and decide what is an error.
@@ -22,6 +24,8 @@ type Applier struct {
 	Lookup func(db int, key []byte) (tatNanos int64, found bool)
 	// Shadow is empty at first. It may be replaced by the one that the history has had so far.
 	Shadow *Shadow
+	// ChangeScripts, if set, gets the changes to the stored scripts, of which tell hears nothing.
+	ChangeScripts func(scriptlog.Change)
 
 	databases   int // number of databases
 	tell        func(Event) error
@@ -29,6 +33,7 @@ type Applier struct {
 	lacksKeys   bool
 	transaction *transaction // nil outside a transaction
 	strings     waitingStrings
+	scripts     scriptlog.Decoder
 	name        []byte // buffer for a name
 
 	keeper  StringSink // Sink, if it is one

@@ -1,5 +1,7 @@
 package persistence
 
+import "github.com/cellserver/cellserver/internal/scriptlog"
+
 // maxNameBytes is the longest name of a command that rename-command allows.
 const maxNameBytes = 128
 
@@ -51,6 +53,10 @@ func (a *Applier) exec(at Times) error {
 
 // apply executes a command and reports its outcome.
 func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
+	if a.ChangeScripts != nil && scriptlog.IsRecord(words) {
+		a.ChangeScripts(a.scripts.Decode(words[2]))
+		return nil
+	}
 	a.keeper, _ = a.Sink.(StringSink)
 	command := appliedCommands[string(name)]
 	if command == nil && a.keeper != nil {

@@ -1,9 +1,11 @@
 package persistence
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/scriptlog"
 )
 
 // Found counts what a load found.
@@ -21,6 +23,7 @@ type Found struct {
 	OtherDatabases int64 // left out: limits in databases that do not exist; see RDBOptions
 
 	Revision revision.Revision // of the keys, if a node of a cluster wrote them
+	Scripts  *scriptlog.Set    // nil: the writer stored none, as Redis does
 
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown
@@ -62,6 +65,7 @@ func (f *Found) add(other *Found) {
 	f.Functions += other.Functions
 	f.ClockNanos = max(f.ClockNanos, other.ClockNanos)
 	f.Revision = f.Revision.Then(other.Revision)
+	f.Scripts = cmp.Or(other.Scripts, f.Scripts)
 	f.created, f.keptPlain, f.ours = other.created, other.keptPlain, other.ours
 	if other.Stream.ID != "" {
 		f.Stream = other.Stream

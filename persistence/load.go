@@ -179,7 +179,7 @@ func (l *Loaded) part(path string, file vfs.File, size int64, h *history, sink S
 	}
 	r := newAOFReader(path, file, start, size)
 	r.loaded, r.history, r.options, r.applier = l, h, h.options, h.applier
-	r.applier.Sink, r.applier.Source = sink, l
+	r.applier.Sink, r.applier.Source, r.applier.ChangeScripts = sink, l, l.changeScripts
 	keeper, _ := sink.(StringSink)
 	l.keptPlain = keeps(keeper, nil)
 	r.applier.Restart(0)

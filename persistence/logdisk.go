@@ -98,6 +98,10 @@ func (d *disk) append(items []item, end trailer, settings Settings, clockNanos i
 func (d *disk) write(items []item, end trailer) (records uint64, err error) {
 	e := &d.encoder
 	for _, i := range items {
+		if i.script != nil {
+			e.script(i.script)
+			continue
+		}
 		if i.batch == nil {
 			if i.swapped {
 				e.swap(i.db, i.with)

@@ -1,11 +1,13 @@
 package persistence
 
-// item is a batch of effects, the emptying of a database, or a swap of two databases.
+// item is a batch of effects, the emptying of a database, a swap of two databases, or a record of a script.
 type item struct {
 	batch   *Batch // nil: db was emptied or
 	db      int
 	with    int // swapped with this,
 	swapped bool
+
+	script [][]byte // if set, the item is only this record
 
 	continues bool // the batch is of one step with the batch before it
 }
@@ -15,6 +17,9 @@ func bytesOf(items []item) (bytes int) {
 	for _, i := range items {
 		if i.batch != nil {
 			bytes += i.batch.bytes()
+		}
+		for _, word := range i.script {
+			bytes += len(word)
 		}
 	}
 	return bytes
@@ -37,6 +42,8 @@ func merge(items []item) []item {
 		switch {
 		case i.batch != nil:
 			merged.absorb(i.batch)
+		case i.script != nil:
+			out = append(out, i)
 		case i.swapped:
 			finish()
 			out = append(out, i)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/scriptlog"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -46,6 +47,7 @@ type rdbReader struct {
 	valkey  bool
 	strings bool // the file has auxStrings
 	mark    AOFMark
+	scripts scriptlog.Decoder
 
 	db           uint64
 	beyond       bool  // the file has a database that does not exist here
@@ -234,6 +236,11 @@ func (r *rdbReader) aux() error {
 		value, _, err := r.in.string(revision.MaxBytes)
 		r.found.Revision = revision.Parse(string(value))
 		return err
+	case auxScripts:
+		r.found.Scripts = &scriptlog.Set{}
+		return r.in.skipStrings(1)
+	case auxScript:
+		return r.auxScript()
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:

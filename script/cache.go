@@ -21,7 +21,8 @@ type Program struct {
 	code      *lua.FunctionProto // nil: not at hand
 	codeBytes int
 	use       *list.Element // in cache.used; nil as code is
-	request   *list.Element // in cache.requests
+	request   *list.Element // in queue
+	queue     *list.List    // cache.requests or cache.pinned
 }
 
 // SHA is the script's name: the SHA1 of its body in 40 lower case digits.
@@ -33,10 +34,13 @@ type cache struct {
 	mu        sync.Mutex
 	byName    map[[sha1.Size]byte]*Program
 	byBody    map[string]*Program // spares the hashing
-	requests  *list.List          // all programs, the most recently requested first
+	requests  *list.List          // the programs that are not pinned, the most recently requested first
 	bodyBytes int
 	used      *list.List // of the programs with code, the one used last in front
 	codeBytes int
+
+	pinned      *list.List // the others, in the same order
+	pinnedBytes int
 
 	maxCacheBytes int          // of all programs, without their code
 	maxBodyBytes  atomic.Int64 // of one
@@ -65,12 +69,17 @@ func (c *cache) Load(body []byte) (*Program, error) {
 	if other := c.byBody[p.body]; other != nil {
 		return other, nil // loaded by another goroutine meanwhile
 	}
-	c.byName[p.name], c.byBody[p.body] = p, p
-	p.request = c.requests.PushFront(p)
-	c.bodyBytes += len(body)
+	c.add(p)
 	c.keep(p, code)
 	c.trim()
 	return p, nil
+}
+
+// add takes in a new program. The caller has the lock.
+func (c *cache) add(p *Program) {
+	c.byName[p.name], c.byBody[p.body] = p, p
+	c.move(p, c.requests)
+	c.bodyBytes += len(p.body)
 }
 
 // resize sets the limits, and forgets the scripts that no longer fit.
@@ -96,7 +105,7 @@ func (c *cache) bytesWithoutCode() int { return len(c.byName)*programBytes + c.b
 func (c *cache) forget(p *Program) {
 	delete(c.byName, p.name)
 	delete(c.byBody, p.body)
-	c.requests.Remove(p.request)
+	c.move(p, nil)
 	c.bodyBytes -= len(p.body)
 	if p.code != nil {
 		c.dropCode(p)
@@ -113,7 +122,7 @@ func (c *cache) dropCode(p *Program) {
 // asked records a request for a program, if there is one. The caller has the lock.
 func (c *cache) asked(p *Program) *Program {
 	if p != nil {
-		c.requests.MoveToFront(p.request)
+		p.queue.MoveToFront(p.request)
 	}
 	return p
 }
@@ -154,7 +163,8 @@ func (c *cache) Flush() {
 	defer c.mu.Unlock()
 	c.byName, c.byBody = make(map[[sha1.Size]byte]*Program), make(map[string]*Program)
 	c.used, c.requests = list.New(), list.New() // a running script may still be in the old list
-	c.bodyBytes, c.codeBytes = 0, 0
+	c.pinned = list.New()
+	c.bodyBytes, c.codeBytes, c.pinnedBytes = 0, 0, 0
 }
 
 // Count is the number of scripts: INFO's number_of_cached_scripts.

@@ -151,6 +151,7 @@ func (l *loop) evalSHA(c *conn, args [][]byte, readOnly bool, w *resp.Writer) {
 		if p := scripts.Lookup(args[1]); p != nil {
 			return p, nil
 		}
+		l.server.store.Scripts.NoteMiss(args[1], l.server.clock.Uptime())
 		return nil, argv.ReplyError(errNoScript)
 	})
 }
@@ -233,15 +234,6 @@ func splitKeys(words [][]byte) (keys, args [][]byte, err error) {
 	return words[1 : 1+n], words[1+n:], nil
 }
 
-func scriptLoad(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	program, err := l.server.scripts.Load(args[2])
-	if err != nil {
-		w.Error(err.Error())
-		return
-	}
-	w.BulkString(program.SHA())
-}
-
 func scriptExists(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	w.Array(len(args) - 2)
 	for _, sha := range args[2:] {
@@ -251,17 +243,6 @@ func scriptExists(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 		}
 		w.Int(found)
 	}
-}
-
-// scriptFlush answers SCRIPT FLUSH [ASYNC|SYNC], which are the same here, since neither takes time.
-func scriptFlush(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
-	if len(args) > 3 || len(args) == 3 && !argv.Is(args[2], "ASYNC") && !argv.Is(args[2], "SYNC") {
-		w.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-		return
-	}
-	l.server.memory.LetGo(l.server.scripts.CacheBytes())
-	l.server.scripts.Flush()
-	w.OK()
 }
 
 func scriptKill(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {

@@ -174,6 +174,7 @@ func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 		Revision:   t.server.stream.Revision(),
 	})
 	if !t.replica.wantsNoKeys {
+		w.WriteScripts(t.server.store.Scripts.Texts())
 		if err := t.server.shards.WritePiecesSince(t.swaps, w, use); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/metrics"
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/nodelist"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 	"github.com/cellserver/cellserver/server/internal/storage"
 	"github.com/cellserver/cellserver/server/internal/web"
 )
@@ -28,6 +29,8 @@ func (s *Server) makeStore() *storage.Store {
 		Clock:  &s.clock,
 		Shards: s.shards,
 		Stream: s.stream,
+
+		Scripts: &scriptstore.Store{Cache: s.scripts, Record: s.recordScript, Warn: s.log.Warning},
 
 		BetweenPasses: s.betweenPasses,
 		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
@@ -58,6 +61,8 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Shards: s.shards,
 		Stream: s.stream,
 		Drift:  &s.policies.Drift,
+
+		Scripts: s.store.Scripts,
 
 		Dial:        s.dialWatchedMaster,
 		LookUp:      s.machine.network.LookUp,

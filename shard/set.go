@@ -17,6 +17,7 @@ type Set struct {
 	all     []int
 	takers  line
 	changes atomic.Uint64
+	others  atomic.Uint64 // see CountOtherChange
 	asserts assertions
 }
 
@@ -110,7 +111,13 @@ func (s *Set) ExactChanges() (changes uint64) {
 	for _, shard := range s.shards {
 		changes += shard.Engine().Stats().Changes
 	}
-	return changes
+	return changes + s.others.Load()
+}
+
+// CountOtherChange counts a change to what a snapshot has besides the keys.
+func (s *Set) CountOtherChange() {
+	s.others.Add(1)
+	s.changes.Add(1)
 }
 
 // AtOnce runs a step over the numbered shards, which the caller has, so that replicas make its changes all at once too. It returns

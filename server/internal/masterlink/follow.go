@@ -251,7 +251,9 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	}
 	f.Clock.HearMaster(max(found.ClockNanos-data.PutBackNanos, heard.nanos+int64(f.Clock.Uptime()-heard.at)))
 	warning := (&persistence.Loaded{Found: found}).Warning()
+	replaceScripts := f.Scripts.Prepare(found.Scripts)
 	if !f.inStepAt(k, heard, func(int64) {
+		replaceScripts()
 		f.seal.Store(nil)
 		f.replaceKeys(data, found.Revision)
 		f.Stream.Restart(history)

@@ -15,6 +15,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -26,6 +27,8 @@ type Options struct {
 	Shards *shard.Set
 	Stream *replication.Stream // set to be relayed before Follow is called
 	Drift  *drift.Tracker
+
+	Scripts *scriptstore.Store
 
 	// Dial connects to the master.
 	Dial func(ctx context.Context, address string) (net.Conn, error)

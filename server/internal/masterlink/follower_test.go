@@ -18,8 +18,10 @@ import (
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/network"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -54,6 +56,8 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 		Config: func() *config.Config { return c }, Log: log, Clock: unittest.Clock(), Shards: shard.New(2),
 		Stream: replication.NewStream(replication.History{ID: ownID, Offset: 100}, 1<<10),
 		Drift:  &drift.Tracker{Options: drift.Options{Digest: func() string { return "" }}},
+
+		Scripts: &scriptstore.Store{Cache: script.New(script.Options{})},
 
 		LookUp: network.OS{}.LookUp,
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {

@@ -50,6 +50,7 @@ func newReplayer(f *Follower, k *Link, stream *replication.Link) *replayer {
 	r := &replayer{follower: f, link: k, stream: stream, leftOut: f.Stream.LeftOut()}
 	r.sink = &shard.Sink{Set: f.Shards, LimitsOnly: f.Config().LimitsOnly, PutBackNanos: f.putBackNanos.Load()}
 	r.applier = persistence.NewApplier(f.Config().Databases, r.sink, r.heed)
+	r.applier.ChangeScripts = f.Scripts.Apply
 	r.applier.Shadow = f.Stream.Shadow()
 	r.applier.Renamed = cmdinfo.Renamed(f.Config().Renames)
 	r.applier.Restart(f.Stream.Place().DB)

@@ -97,6 +97,7 @@ func (l *load) run() (*persistence.Log, error) {
 		}
 	}
 	l.warnOfOtherDatabases()
+	l.store.Scripts.Prepare(found.Scripts)()
 	l.finish(found)
 	if l.config.ClusterEnabled {
 		l.store.Stream.SetRevision(found.Revision)
@@ -104,7 +105,7 @@ func (l *load) run() (*persistence.Log, error) {
 	l.warnOfOtherNames(found.ClockNanos)
 	if !fromLog {
 		l.passOverAOF()
-		l.resume(found.Stream)
+		l.resume(&found.Found)
 	}
 	if s := l.store; l.config.ReplicaOf == "" && !s.Config().ClusterEnabled { // see rollback.go in package server
 		s.Stream.Restart(replication.History{ID: identity.NewID(), Offset: found.Stream.Offset})
@@ -224,13 +225,15 @@ func (l *load) keys() (n int) {
 
 // resume continues the stream of a replica where its snapshot ends, so that the master need not send all keys again. A log does not say
 // where its changes end in the stream, so after loading one a replica needs them. So does one that has begun to keep strings.
-func (l *load) resume(place persistence.StreamPlace) {
-	switch {
+func (l *load) resume(found *persistence.Found) {
+	switch place := found.Stream; {
 	case place.ID == "" || !l.followsMaster():
 	case l.config.ClusterEnabled && (l.config.AcceptMachineClock || l.store.Clock.Now() > l.store.Clock.Machine()+int64(clockStep)):
 		// Only a full resync can give the keys an earlier time.
 	case place.SkipsStrings && !l.config.LimitsOnly:
 		l.store.Log.Notice("The snapshot was written by a server that skipped strings, so this replica asks for a full resync")
+	case found.ByCellserver() && found.Scripts == nil:
+		l.store.Log.Notice("The snapshot was written by a release that stored no scripts, so this replica asks for a full resync")
 	default:
 		l.store.Stream.Restart(replication.History{ID: place.ID, Offset: place.Offset})
 		l.store.Stream.SetRelayed(true)

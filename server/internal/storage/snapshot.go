@@ -174,6 +174,7 @@ func (p *Snapshots) write(use UsePiece) error {
 	if err != nil {
 		return err
 	}
+	file.WriteScripts(p.store.Scripts.Texts())
 	if err := p.store.Shards.WritePiecesSince(swaps, p.store.paced(file), use); err != nil {
 		file.Abort()
 		return err
@@ -281,6 +282,7 @@ func (p *Snapshots) wait() {
 func (p *Snapshots) loaded(found persistence.Found, changes uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	found.Scripts = nil // the cache has them
 	p.found, p.savedChanges = found, changes
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/logging"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -22,6 +23,8 @@ type Options struct {
 	Clock  *clock.Clock
 	Shards *shard.Set
 	Stream *replication.Stream
+
+	Scripts *scriptstore.Store
 
 	// BetweenPasses runs encode while nothing else uses a shard. It fails once the loops have ended.
 	BetweenPasses func(shard int, encode func()) error

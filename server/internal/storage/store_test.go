@@ -12,6 +12,8 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/script"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -40,6 +42,8 @@ func newFixture(t *testing.T, disk *vfs.Disk, lines ...string) *fixture {
 	f.Store = New(Options{
 		Disk: disk, Config: func() *config.Config { return c }, Log: log, Clock: unittest.Clock(),
 		Shards: shard.New(2), Stream: replication.NewStream(replication.History{ID: "initial"}, 1<<10),
+
+		Scripts: &scriptstore.Store{Cache: script.New(script.Options{})},
 
 		BetweenPasses: directly,
 		AttachAOF: func(aof *persistence.Log) {

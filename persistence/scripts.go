@@ -1,0 +1,59 @@
+package persistence
+
+import (
+	"strconv"
+
+	"github.com/cellserver/cellserver/internal/scriptlog"
+)
+
+// Package scriptlog has the records of stored scripts. An RDB file has their number in the field auxScripts,
+// and then the last word of each record in a field auxScript. Redis and earlier releases ignore both.
+const (
+	auxScripts = "cellserver-scripts"
+	auxScript  = "cellserver-script"
+)
+
+// WriteScripts writes the stored scripts. It must come before all entries. Close returns any error.
+func (w *RDBWriter) WriteScripts(texts []string) {
+	w.aux(auxScripts, strconv.Itoa(len(texts)))
+	for _, text := range texts {
+		for _, words := range (scriptlog.Change{Verb: scriptlog.Load, Text: text}).Records() {
+			w.aux(auxScript, string(words[2]))
+			if len(w.buf) >= writerBytes {
+				w.flush()
+			}
+		}
+	}
+}
+
+// WriteScripts is [RDBWriter.WriteScripts].
+func (s *Snapshot) WriteScripts(texts []string) { s.writer.WriteScripts(texts) }
+
+// WriteScripts is [RDBWriter.WriteScripts], for scripts that were read after the rewrite had begun.
+func (r *Rewrite) WriteScripts(texts []string) { r.base.writer.WriteScripts(texts) }
+
+// AppendScriptRecord queues a record of package scriptlog, and keeps its words.
+func (l *Log) AppendScriptRecord(words [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.enqueue(item{script: words})
+}
+
+// script encodes such a record.
+func (e *encoder) script(words [][]byte) {
+	e.commands.Bytes = AppendCommand(e.commands.Bytes, words)
+	e.endFull()
+}
+
+func (r *rdbReader) auxScript() error {
+	word, _, err := r.in.string(MaxKeyBytes)
+	r.found.changeScripts(r.scripts.Decode(word))
+	return err
+}
+
+func (f *Found) changeScripts(c scriptlog.Change) {
+	if f.Scripts == nil {
+		f.Scripts = &scriptlog.Set{}
+	}
+	f.Scripts.Apply(c)
+}

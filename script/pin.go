@@ -1,0 +1,79 @@
+package script
+
+import (
+	"container/list"
+
+	"github.com/cellserver/cellserver/internal/scriptlog"
+)
+
+// This file keeps pinned scripts in the cache, however many others come. They take at most half of it.
+
+// Pin pins a script that Load has returned. If it was not pinned before, Pin also returns the SHA1s of the least
+// recently requested scripts that it has unpinned to make room.
+func (c *cache) Pin(p *Program) (isNew bool, unpinned []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byName[p.name] == nil { // it was forgotten since Load, and somebody may be running it
+		c.add(&Program{Flags: p.Flags, name: p.name, body: p.body})
+	}
+	p = c.byName[p.name]
+	if p.queue == c.pinned {
+		return false, nil
+	}
+	c.move(p, c.pinned)
+	for c.pinnedBytes > min(c.maxCacheBytes/2, scriptlog.MaxTotalBytes) && c.pinned.Len() > 1 {
+		oldest := c.pinned.Back().Value.(*Program)
+		c.move(oldest, c.requests)
+		unpinned = append(unpinned, oldest.SHA())
+	}
+	c.trim()
+	return true, unpinned
+}
+
+// Unpin lets the cache forget a script, by its SHA1, when it needs room.
+func (c *cache) Unpin(sha string) {
+	p := c.Lookup([]byte(sha))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p != nil && p.queue == c.pinned {
+		c.move(p, c.requests)
+	}
+}
+
+// Pinned returns the bodies of the pinned scripts, the least recently requested first.
+func (c *cache) Pinned() (bodies []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.pinned.Back(); e != nil; e = e.Prev() {
+		bodies = append(bodies, e.Value.(*Program).body)
+	}
+	return bodies
+}
+
+// FlushIf forgets the scripts for which goes returns true. It must not use the cache.
+func (c *cache) FlushIf(goes func(body string, isPinned bool) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.byName {
+		if goes(p.body, p.queue == c.pinned) {
+			c.forget(p)
+		}
+	}
+}
+
+// move puts a program at the front of c.requests or c.pinned, or with nil into neither. The caller has the lock.
+func (c *cache) move(p *Program, to *list.List) {
+	if p.queue == c.pinned {
+		c.pinnedBytes -= programBytes + len(p.body)
+	}
+	if to == c.pinned {
+		c.pinnedBytes += programBytes + len(p.body)
+	}
+	if p.queue != nil {
+		p.queue.Remove(p.request)
+	}
+	p.queue = to
+	if to != nil {
+		p.request = to.PushFront(p)
+	}
+}
