@@ -55,6 +55,8 @@ func TestImageCLIAgreesWithRedis(t *testing.T) {
 		"-p OPEN --raw incrby ping 0", "-p LOCKED incrby ping 0", "-p OPEN set k v", "-p OPEN get k", "-p OPEN get none", "-p OPEN -e incr k",
 		"-p OPEN info cluster", "-p OPEN --no-raw info cluster", "-p LOCKED info cluster", "-p OPEN cluster info", "-p OPEN keys none",
 		"-p OPEN eval return{1,{'a',{},false},{err='E'}} 0", "-p OPEN --no-raw eval return{1,{'a',{},false},{err='E'},4,5,6,7,8,9,10} 0",
+		"-p OPEN --csv eval return{1,{'a',{},false},{err='E'},{ok='S'}} 0", "-p OPEN --csv info cluster", "-p LOCKED --csv ping",
+		"-p OPEN --csv ping \"é\\\n\v", "-p OPEN --csv --no-raw ping \"é\\\n\v",
 		"-p OPEN -n 3 ping", "-p OPEN -e -n 99 ping", "-p OPEN -e -a x ping", "-p OPEN -a  ping", "-p OPEN --user app ping",
 		"-p LOCKED ping", "-p LOCKED -e ping", "-p LOCKED --no-raw ping", "-p LOCKED -n 1 ping", "-p LOCKED -a x ping",
 		"-p LOCKED --no-auth-warning --pass x ping", "-p LOCKED -a -wrong -n 1 ping", "-p LOCKED -e -a wrong ping",

@@ -34,7 +34,7 @@ func (r reply) formatted() string {
 	case integerReply:
 		return "(integer) " + r.text
 	case bulkReply:
-		return strconv.Quote(r.text)
+		return quote(r.text)
 	case nullReply:
 		return "(nil)"
 	}
@@ -47,4 +47,39 @@ func (r reply) formatted() string {
 		lines = append(lines, label+strings.ReplaceAll(element.formatted(), "\n", "\n"+strings.Repeat(" ", len(label))))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// csv returns the reply as redis-cli prints it with --csv, without the newline.
+func (r reply) csv() string {
+	switch r.kind {
+	case statusReply, bulkReply:
+		return quote(r.text)
+	case errorReply:
+		return "ERROR," + quote(r.text)
+	case integerReply:
+		return r.text
+	case nullReply:
+		return "NULL"
+	}
+	var fields []string
+	for _, element := range r.elements {
+		fields = append(fields, element.csv())
+	}
+	return strings.Join(fields, ",")
+}
+
+// quote escapes byte by byte, as redis-cli does.
+func quote(text string) string {
+	out := []byte{'"'}
+	for _, b := range []byte(text) {
+		switch i := strings.IndexByte("\\\"\n\r\t\a\b", b); {
+		case i >= 0:
+			out = append(out, '\\', `\"nrtab`[i])
+		case b < ' ' || b > '~':
+			out = fmt.Appendf(out, `\x%02x`, b)
+		default:
+			out = append(out, b)
+		}
+	}
+	return string(out) + `"`
 }

@@ -19,7 +19,7 @@ const usage = `This redis-cli sends one command, for health checks. In a Compose
     test: ["CMD", "redis-cli", "ping"]
 
 These options may come first: -h HOST, -p PORT, -s SOCKET, -u URL, -a PASSWORD, --pass PASSWORD,
---user NAME, -n DB, -t SECONDS, -e, -c, --raw, --no-raw, --no-auth-warning, --tls, --cacert FILE,
+--user NAME, -n DB, -t SECONDS, -e, -c, --raw, --no-raw, --csv, --no-auth-warning, --tls, --cacert FILE,
 --cacertdir FOLDER, --cert FILE, --key FILE, --sni NAME and --insecure. REDISCLI_AUTH may hold the
 password. For anything else, run redis-cli from Redis's image.`
 
@@ -34,14 +34,16 @@ type options struct {
 	timeout            time.Duration // 0: none
 	tls                tlsOptions
 
-	failOnError, formatted, warnOfPassword, expectsRedirects bool
+	format func(reply) string
+
+	failOnError, warnOfPassword, expectsRedirects bool
 
 	command []string
 }
 
 // parse reads a command line. Later options override earlier ones, also the parts of a URL.
 func parse(args []string) (*options, error) {
-	o := &options{timeout: defaultTimeout}
+	o := &options{timeout: defaultTimeout, format: reply.raw}
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&o.host, "h", "127.0.0.1", "")
@@ -57,8 +59,9 @@ func parse(args []string) (*options, error) {
 	flags.Func("t", "", o.setTimeout)
 	flags.BoolVar(&o.failOnError, "e", false, "")
 	flags.BoolVar(&o.expectsRedirects, "c", false, "")
-	flags.BoolVar(&o.formatted, "no-raw", false, "")
-	flags.BoolFunc("raw", "", func(string) error { o.formatted = false; return nil })
+	for name, format := range map[string]func(reply) string{"raw": reply.raw, "no-raw": reply.formatted, "csv": reply.csv} {
+		flags.BoolFunc(name, "", func(string) error { o.format = format; return nil })
+	}
 	quiet := flags.Bool("no-auth-warning", false, "")
 	o.tls.addFlags(flags)
 	if err := flags.Parse(args); err != nil || urlErr != nil {

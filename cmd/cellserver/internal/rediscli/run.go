@@ -43,10 +43,8 @@ func Run(args []string, stdout, stderr io.Writer) int {
 		return 1
 	case o.commandIs(reportCommands...):
 		fmt.Fprint(stdout, r.raw())
-	case o.formatted:
-		fmt.Fprintln(stdout, r.formatted())
 	default:
-		fmt.Fprintln(stdout, r.raw())
+		fmt.Fprintln(stdout, o.format(r))
 	}
 	return 0
 }

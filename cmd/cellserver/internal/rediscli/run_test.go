@@ -64,6 +64,7 @@ func TestBrokenServers(t *testing.T) {
 func TestOtherCommands(t *testing.T) {
 	for _, row := range []struct{ line, reply, want string }{
 		{"--raw incr ping", ":1\r\n", "1\n"},
+		{"--csv SENTINEL get-master-addr-by-name mymaster", "*2\r\n$8\r\n10.0.0.1\r\n$4\r\n6379\r\n", "\"10.0.0.1\",\"6379\"\n"},
 		{"--no-raw CLUSTER INFO", "$6\r\na:ok\r\n\r\n", "a:ok\r\n"},
 		{"role", strings.Repeat("*1\r\n", maxDepth) + "+master\r\n", "master\n"},
 		{"shutdown nosave", "", ""},
