@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -205,6 +206,14 @@ func TestPortLosesNoReply(t *testing.T) {
 			}
 		}
 		send(1500) // more replies than the sockets hold
+		for i := range clients {
+			// A client whose replies have all left may be closed while this test is sending for another.
+			counter := dial(t, nodes[0])
+			eventually(t, "replies wait for the client", func() bool {
+				calls, _ := strconv.Atoi(strings.Trim(counter.run(fmt.Sprint("GET n", i)), `"`))
+				return calls >= 1000
+			})
+		}
 		dial(t, nodes[1]).expect("CLUSTER FAILOVER", "OK")
 		eventually(t, "the handover", func() bool { return nodes[1].isOnlyMaster() && nodes[0].isReplica() })
 		send(1000)
