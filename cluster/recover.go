@@ -21,7 +21,7 @@ func (t *Topology) Recover(survivors []Report, preferred string, index uint64) *
 		return cmp.Or(first(a.Node == preferred, b.Node == preferred), compareReplicas(&a, &b))
 	})
 	for _, r := range ranked {
-		isFit := r.Node == preferred || r.Priority != 0 && (r.IsCopy || r.Offset > 0)
+		isFit := r.Node == preferred || r.Priority != 0 && (r.IsCopy || r.Offset > 0 || !r.Revision.IsZero())
 		if n := next.Node(r.Node); n != nil && !n.IsMaster() && isLost(n.Master) && isFit {
 			_ = next.promote(&Change{By: n.ID, AsOf: index}) // fails only for an unknown node or an old AsOf
 		}

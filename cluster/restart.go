@@ -24,6 +24,11 @@ const (
 // hasLostChanges reports whether a node has loaded less than it once saved.
 func (r *Report) hasLostChanges() bool { return !r.IsLoading && !r.Revision.Includes(r.SavedRevision) }
 
+// hasRunAlone reports whether a node has taken all that it had saved out of the cluster, and changed it.
+func (r *Report) hasRunAlone() bool {
+	return r.Revision.Alone > 0 && r.Revision.Term > 0 && !r.hasLostChanges()
+}
+
 // judgeRestart returns the standing of a master that has had no lease since its start, and with givesWay
 // its successor.
 func (w *Watch) judgeRestart(t *Topology, master *Node, now, lease time.Duration) (standing, *Node) {
@@ -35,12 +40,17 @@ func (w *Watch) judgeRestart(t *Topology, master *Node, now, lease time.Duration
 		return undecided, nil
 	}
 	byFiles, latest := w.compareCopies(t, master, now, lease)
-	running := w.successor(t, master, now, lease)
+	running := w.fittest(t, master, now, lease)
+	if seen.hasRunAlone() { // no replica has that run, whatever else it has
+		byFiles, latest, running = keepsSlots, nil, nil
+	}
 	switch {
+	case running != nil && seen.IsLoading && !w.nodes[running.ID].HasSynced:
+		return undecided, nil // all have been stopped, and the master may have run alone since
 	case byFiles == givesWay && seen.hasLostChanges():
 		return givesWay, latest
 	case running != nil && mayLack && (forgot || seen.hasLostChanges() || w.nodes[running.ID].DoubtsMaster):
-		return givesWay, running
+		return givesWay, w.successor(t, master, now, lease)
 	case byFiles == keepsSlots && w.expectsClocks(t, seen, now, lease):
 		return undecided, nil
 	}
@@ -82,7 +92,7 @@ func (w *Watch) compareCopies(t *Topology, master *Node, now, lease time.Duratio
 	switch {
 	case isAnyDue, !isVouchedFor && w.expectsReplicas(t, master, seen.booted, now, lease):
 		return undecided, nil
-	case mayBeMore && !best.Revision.Includes(seen.SavedRevision):
+	case mayBeMore && seen.hasLostChanges() && !best.Revision.Includes(seen.SavedRevision):
 		return awaitsReplica, nil
 	case best.Node != master.ID:
 		return givesWay, t.Node(best.Node)
@@ -100,11 +110,10 @@ func orderOfCopies(master *Report) (order func(a, b *Report) int, isComparable b
 		if hasNothing && a.IsEmpty && b.IsEmpty && lineage == 0 { // as in a cluster that is being formed
 			return 0
 		}
-		return cmp.Or(revisionOf(a).Compare(revisionOf(b)), first(hasNothing && a.IsEmpty, hasNothing && b.IsEmpty))
+		return cmp.Or(revisionOf(a).Weigh(revisionOf(b)), first(hasNothing && a.IsEmpty, hasNothing && b.IsEmpty))
 	}, lineage != 0 || hasNothing
 }
 
-// lossRemedy ends the line about a master with the standing awaitsReplica.
+// lossRemedy is part of the line about a master with the standing awaitsReplica.
 const lossRemedy = "has restarted with less than it had saved, and the rest may be on a replica that is down, loading or not " +
-	"allowed to take over. Start all its replicas. To go on with a loss, send CLUSTER FAILOVER FORCE to the best replica, " +
-	"or CLUSTER FORGET for those that are gone"
+	"allowed to take over. Start all its replicas. "

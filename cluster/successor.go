@@ -12,8 +12,26 @@ import (
 
 // This file chooses the replica that takes over, and says why none does.
 
-// successor returns the replica that is to take over from a master, or nil.
+// successor returns the replica that is to take over from a master, or nil. One that could not take over
+// by itself, such as after a restart, does so if it has more than the one that could.
 func (w *Watch) successor(t *Topology, master *Node, now, lease time.Duration) *Node {
+	best := w.fittest(t, master, now, lease)
+	if best == nil {
+		return nil
+	}
+	priority := w.nodes[best.ID].Priority
+	for _, n := range t.Replicas(master.ID) {
+		seen := w.nodes[n.ID]
+		if w.IsHeard(n.ID, now, lease) && seen.Priority != 0 && seen.Priority <= priority && seen.Index >= n.Since &&
+			seen.hasMore(&w.nodes[best.ID].Report) {
+			best = n
+		}
+	}
+	return best
+}
+
+// fittest returns the best of the replicas that may take over by themselves, or nil.
+func (w *Watch) fittest(t *Topology, master *Node, now, lease time.Duration) *Node {
 	fit := slices.DeleteFunc(t.Replicas(master.ID), func(n *Node) bool { return w.objection(t, n, now, lease) != "" })
 	if len(fit) == 0 {
 		return nil
@@ -46,7 +64,7 @@ func (w *Watch) objection(t *Topology, replica *Node, now, lease time.Duration) 
 // compareReplicas puts the replica first that should take over.
 func compareReplicas(a, b *Report) int {
 	// Offsets begin anew when a master restarts, and a replica may have missed that.
-	later := b.Revision.In(a.Revision.Lineage).Compare(a.Revision.In(b.Revision.Lineage))
+	later := b.Revision.In(a.Revision.Lineage).Weigh(a.Revision.In(b.Revision.Lineage))
 	return cmp.Or(cmp.Compare(a.Priority, b.Priority), first(a.IsComplete, b.IsComplete), later, cmp.Compare(b.Offset, a.Offset),
 		cmp.Compare(diskRank(a), diskRank(b)), first(!a.IsStopping, !b.IsStopping), cmp.Compare(a.Node, b.Node))
 }
@@ -102,7 +120,8 @@ func (w *Watch) outages(t *Topology, now, lease time.Duration) (lines []string) 
 	for i := range t.nodes {
 		master := &t.nodes[i]
 		if master.IsMaster() && w.IsHeard(master.ID, now, lease) && w.nodes[master.ID].standing == awaitsReplica {
-			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s %s", len(SlotsOf(t.Slots(master.ID))), master.name(), lossRemedy))
+			remedy := lossRemedy + w.copies(t, master, now, lease).Advice("FORCE")
+			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s %s", len(SlotsOf(t.Slots(master.ID))), master.name(), remedy))
 			continue
 		}
 		if !master.Failed || !master.IsMaster() || w.successor(t, master, now, lease) != nil {
@@ -125,5 +144,5 @@ func (w *Watch) remedy(t *Topology, master *Node, now, lease time.Duration) stri
 		return " and has no replica. Start it again, or give up its keys with CLUSTER FORGET " + master.ID + " and redis-cli --cluster fix"
 	}
 	return " and no replica may take over: " + strings.Join(objections, "; ") +
-		". Start the master again, or send CLUSTER FAILOVER FORCE to a replica, which loses the calls that the replica lacks"
+		". Start the nodes that are down, if you can. " + w.copies(t, master, now, lease).Advice("FORCE")
 }

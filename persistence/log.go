@@ -185,7 +185,7 @@ func (l *Log) writeQueue(maySync bool) {
 	}
 	end := trailer{offset: offset}
 	if len(items) > 0 && !l.outdated {
-		end.revision = l.revisions.current()
+		end.revision = l.revisions.forWrite()
 	}
 	l.writing = items
 	l.mu.Unlock()
@@ -234,7 +234,7 @@ func (l *Log) StartOver() {
 func (l *Log) settle() {
 	if l.outdated {
 		l.outdated, l.writtenOffset = false, 0
-		l.revisions = revisions{source: l.revisions.source}
+		l.revisions = revisions{source: l.revisions.source, ofWrite: l.revisions.ofWrite}
 		l.stats.WaitingForBase = true
 		l.mu.Unlock()
 		l.disk.outdate()

@@ -11,15 +11,18 @@ import (
 //
 //	DEL cellserver:rev cellserver:rev:5f3a9c01:12:34567
 //
-// which is harmless to Redis and earlier releases, for the reasons given at offsetKey.
+// which is harmless to Redis and earlier releases, for the reasons given at offsetKey. Release 0.8.0
+// cannot parse a revision from outside the cluster, so an RDB file has that in a second field, auxAlone.
 const (
 	auxRevision = "cellserver-revision"
+	auxAlone    = "cellserver-alone"
 	revisionKey = "cellserver:rev"
 )
 
 // revisions are those of a log's files. Each is zero until this process has written one.
 type revisions struct {
 	source          func() revision.Revision // nil: there is none
+	ofWrite         func() revision.Revision // set outside a cluster
 	written, synced revision.Revision
 }
 
@@ -27,7 +30,27 @@ func (r *revisions) current() revision.Revision {
 	if r.source == nil {
 		return revision.Revision{}
 	}
+	if r.ofWrite != nil {
+		return r.source().Then(r.written)
+	}
 	return r.source()
+}
+
+// forWrite returns the revision that ends a write of changes, or the zero value if it needs none.
+func (r *revisions) forWrite() revision.Revision {
+	if r.ofWrite == nil {
+		return r.current()
+	}
+	if next := r.ofWrite(); !r.written.Includes(next) {
+		return next
+	}
+	return revision.Revision{}
+}
+
+// RecordRevisionsAlone is RecordRevisions outside a cluster, where current may lag behind the changes. A
+// write of changes records what ofWrite returns, if that is new.
+func (l *Log) RecordRevisionsAlone(current, ofWrite func() revision.Revision) {
+	l.revisions.source, l.revisions.ofWrite = current, ofWrite
 }
 
 // RecordRevisions makes the log record what current returns. All changes up to that revision must have

@@ -232,7 +232,7 @@ func (r *rdbReader) aux() error {
 		return r.in.skipStrings(1)
 	case auxAOF:
 		return r.auxAOFMark()
-	case auxRevision:
+	case auxRevision, auxAlone:
 		value, _, err := r.in.string(revision.MaxBytes)
 		r.found.Revision = revision.Parse(string(value))
 		return err

@@ -30,6 +30,13 @@ func (s *Stream) SetRevision(r revision.Revision) {
 	s.revision = r
 }
 
+// Term returns the last that BeginTerm has begun.
+func (s *Stream) Term() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.term
+}
+
 // BeginTerm gives a master's changes a term, which is positive. It returns false if they have it already.
 // The random number names a new lineage, if one is needed.
 func (s *Stream) BeginTerm(term uint64, random uint32) (isNew bool) {
@@ -41,7 +48,7 @@ func (s *Stream) BeginTerm(term uint64, random uint32) (isNew bool) {
 	if s.revision.IsZero() || s.revision.Term >= term { // the keys are not from this cluster
 		s.revision.Lineage = max(1, random)
 	}
-	s.term, s.revision.Term, s.revision.Offset = term, term, s.history.Offset
+	s.term, s.revision = term, revision.Revision{Lineage: s.revision.Lineage, Term: term, Offset: s.history.Offset}
 	return true
 }
 

@@ -187,7 +187,11 @@ func (s *Server) beginTerm(view *cluster.View) {
 		return
 	}
 	s.clock.BeginDeciding()
-	if s.stream.BeginTerm(view.Self.Since+1, rand.Uint32()) && s.replicas.isOn.Load() {
+	term := view.Self.Since + 1
+	if s.stream.Term() != term {
+		s.member.NoteTerm(s.stream.Revision(), term)
+	}
+	if s.stream.BeginTerm(term, rand.Uint32()) && s.replicas.isOn.Load() {
 		s.stream.AnnounceRevision()
 		s.wakeFeeders()
 	}

@@ -88,7 +88,7 @@ func (l *faultLedger) noteSpoiled(n *testNode) {
 	defer l.mu.Unlock()
 	own := l.copies[n]
 	recorded := own.saved - unrecordedCalls
-	own.saved, own.isSpoiled = 0, true
+	own.saved, own.isSpoiled, own.isLeftBehind = 0, true, false
 	best := slices.MaxFunc(slices.Collect(maps.Values(l.copies)), func(a, b *ledgerCopy) int { return a.saved - b.saved })
 	if own.server == l.last().by {
 		l.floor = max(l.floor, min(recorded, best.saved))
@@ -102,6 +102,7 @@ func (l *faultLedger) checkFiles(master *testNode, by *Server, kept int) {
 	}
 	started := time.Now().Add(-by.clock.Uptime())
 	for n, c := range l.copies {
+		c.isLeftBehind = c.isLeftBehind || c.saved > kept
 		if l.isHealthy(n) && c.healthySince.Before(started.Add(time.Second)) && c.saved > kept {
 			l.fail("%s goes on from %d, although the files of the healthy %s had %d", master, kept, n, c.saved)
 		}

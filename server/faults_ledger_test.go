@@ -61,6 +61,7 @@ type ledgerCopy struct {
 	readyAnswered time.Time // the same, if only a node that is ready has to
 	cutUntil      time.Time // the end of the last cut of a route to or from it
 	isSpoiled     bool      // its files were, and it has not had the keys since
+	isLeftBehind  bool      // its files had more than those from which a master went on
 }
 
 func newFaultLedger(c *testCluster) *faultLedger {
@@ -128,6 +129,9 @@ func (l *faultLedger) record(n *testNode, a ledgerAnswer) {
 	}
 	if a.epoch < last.epoch {
 		l.fail("%s has answered after its successor", n)
+	}
+	if a.by.scripts.Lookup([]byte(shaOf(ledgerScript))) == nil {
+		l.fail("%s lacks the script", n)
 	}
 	if a.usage <= last.usage {
 		l.checkLoss(n, a.by, a.usage-1)

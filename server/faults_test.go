@@ -49,6 +49,8 @@ type faultRun struct {
 	// Only one node of a run has bad files or a wrong clock, so that the others can make up for it.
 	unlucky *testNode
 	backup  map[string][]byte // of its files
+
+	ranAlone *testNode
 }
 
 func runFaults(t *testing.T, seed uint64) {
@@ -71,8 +73,10 @@ func runFaults(t *testing.T, seed uint64) {
 	r := &faultRun{testCluster: c, ledger: newFaultLedger(c)}
 	command := encode(budgetCall...)
 	if random.IntN(4) == 0 {
-		command = encode(slices.Concat([]string{"EVAL", "return redis.call(unpack(ARGV))", "1", "budget"}, budgetCall)...)
+		command = encode(slices.Concat([]string{"EVALSHA", shaOf(ledgerScript), "1", "budget"}, budgetCall)...)
 	}
+	c.nodes[0].dial().loadScript(ledgerScript)
+	c.expectScripts("[1]", ledgerScript)
 	ctx, endCalls := context.WithCancel(t.Context())
 	defer endCalls()
 	for _, n := range c.nodes {
@@ -91,12 +95,20 @@ func runFaults(t *testing.T, seed uint64) {
 	}
 	ofNode := rand.New(rand.NewPCG(seed, 1))
 	var faults sync.WaitGroup
-	for range 6 {
+	recoveryAt := -1
+	if seed%2 == 0 && !slices.Contains(hardSeeds, int(seed)) {
+		recoveryAt = ofNode.IntN(6)
+		go r.keepFollowingAdvice(ctx)
+	}
+	for i := range 6 {
 		time.Sleep(upTo(1, 5, 10, 30))
 		order, kind, lasts := random.Perm(len(c.nodes)), random.IntN(16), upTo(2, 10, 30, 90)
 		n, other := c.nodes[order[0]], c.nodes[order[1]]
 		if masters := c.masters(); random.IntN(3) == 0 && len(masters) > 0 && masters[0] != other {
 			n = masters[0]
+		}
+		if i == recoveryAt {
+			faults.Go(r.planRecovery(ofNode, n, lasts))
 		}
 		if seed%2 == 1 && ofNode.IntN(3) > 0 {
 			faults.Go(r.planNodeFault(ofNode, n, other, lasts))
@@ -118,6 +130,8 @@ func runFaults(t *testing.T, seed uint64) {
 	c.within(time.Minute, "all nodes have the same keys", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return digest(n.server()) != digest(c.nodes[0].server()) })
 	})
+	c.expectScripts("[1]", ledgerScript)
+	r.checkSetAside()
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
 	t.Logf("longest outage: %.1f s", r.ledger.longest.Seconds())

@@ -54,6 +54,7 @@ func (s *Server) reportHealth() info.Health {
 	h := info.Health{NotReady: s.obstacles(), BudgetsAtRisk: s.durability.AtRisk()}
 	if s.member != nil {
 		h.Self, h.Leader = s.view.Load().Self, s.member.Leader()
+		h.Revision, h.Outages, h.DivergedFile = s.stream.Revision(), s.member.Outages(), s.store.DivergedFile()
 	}
 	return h
 }

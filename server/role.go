@@ -95,6 +95,7 @@ func (s *Server) stopStream() (stopped bool) {
 	if n, _ := s.replicas.count(s.clock.Uptime()); n > 0 || s.isReplica() || !s.replicas.isOn.Load() {
 		return false
 	}
+	s.stream.AnnounceRevision() // so that no replica seems to have the changes from now on
 	s.connectStream(false)
 	s.stream.TellReclaimed(false)
 	s.restartStream()

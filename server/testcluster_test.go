@@ -50,6 +50,8 @@ type testProcess struct {
 	host   *fakenet.Host
 	killed atomic.Bool
 	exited chan struct{}
+
+	inCluster bool
 }
 
 type diskTrouble string
@@ -188,9 +190,9 @@ func (n *testNode) log() string {
 	return string(text)
 }
 
-// server returns nil unless the node runs.
+// server returns nil unless the node runs in the cluster.
 func (n *testNode) server() *Server {
-	if p := n.process.Load(); p != nil && !p.killed.Load() {
+	if p := n.process.Load(); p != nil && !p.killed.Load() && p.inCluster {
 		return p.server.Load()
 	}
 	return nil
@@ -201,9 +203,11 @@ func (n *testNode) hasExited() bool { return n.process.Load() == nil }
 func (n *testNode) dial() *client { return dialTo(n.cluster.t, "tcp", n.ip+":6379") }
 
 // start does what main does, in the background.
-func (n *testNode) start() {
+func (n *testNode) start() { n.startWith(n.config.Clone()) }
+
+func (n *testNode) startWith(c *Config) {
 	n.cluster.note("%s starts", n)
-	p := &testProcess{host: n.cluster.network.NewHost(n.ip), exited: make(chan struct{})}
+	p := &testProcess{host: n.cluster.network.NewHost(n.ip), exited: make(chan struct{}), inCluster: c.ClusterEnabled}
 	n.process.Store(p)
 	gate := func(kind vfs.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
@@ -215,7 +219,7 @@ func (n *testNode) start() {
 		defer close(p.exited)
 		defer n.process.Store(nil)
 		defer p.host.Kill()
-		s, err := newOn(m, *n.config.Clone())
+		s, err := newOn(m, *c)
 		if err == nil {
 			p.server.Store(s)
 			go func() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
@@ -50,6 +51,9 @@ func (s *Server) makeStore() *storage.Store {
 		SnapshotPlace:      s.snapshotPlace,
 		GuardsReplicas:     s.guardsReplicas,
 		WatchRollback:      s.replicas.guard.watch,
+		RevisionOfFiles: func(loaded revision.Revision, hasKeys bool) revision.Revision {
+			return s.member.RevisionOfFiles(loaded, hasKeys)
+		},
 	})
 }
 
@@ -88,6 +92,8 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		AOF:      s.store.AOF,
 		WriteAOF: s.writeReplicatedAOF,
 
+		BeforeResync: s.beforeResync,
+		KeysReplaced: s.store.KeysReplaced,
 		SetClockBack: s.setClockBack,
 	})
 }

@@ -22,9 +22,11 @@ type briefings struct {
 	masterUntil  time.Duration    // by bootTime, until when the node's master may have decided
 	masterLeased time.Duration    // it has got a lease at that time or later
 
+	outages []string // only keepLease changes it
+
 	// Only keepLease uses these.
-	outages, logged []string
-	outagesSince    time.Duration
+	logged       []string
+	outagesSince time.Duration
 }
 
 // takeBriefing takes the answer to a report, which was sent at asked.
@@ -91,10 +93,19 @@ func (m *Member) MasterStays(ctx context.Context) bool {
 	return err == nil && (a.Health == nil || !a.Health.IsStopping)
 }
 
+// Outages returns what a leader has last said of slots without a master.
+func (m *Member) Outages() []string {
+	m.briefings.mu.Lock()
+	defer m.briefings.mu.Unlock()
+	return m.briefings.outages
+}
+
 func (m *Member) logOutages(outages []string) {
 	b := &m.briefings
 	if !slices.Equal(outages, b.outages) {
+		b.mu.Lock()
 		b.outages, b.outagesSince = outages, bootTime()
+		b.mu.Unlock()
 	}
 	if bootTime()-b.outagesSince < logOutageAfter || slices.Equal(outages, b.logged) {
 		return

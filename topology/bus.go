@@ -101,6 +101,7 @@ type answer struct {
 	Digest   string         `json:",omitempty"` // to Digest
 
 	Health   *cluster.Report   `json:",omitempty"` // to Health
+	Forks    cluster.Forks     `json:",omitempty"` // the same
 	Briefing *cluster.Briefing `json:",omitempty"` // to Report, from the leader
 
 	NoStrings bool `json:",omitempty"` // to Cargo: it was refused with ErrStringsRefused

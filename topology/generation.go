@@ -76,7 +76,7 @@ func (m *Member) replaceGroup(old *group, r *recovery) error {
 		return err
 	}
 	known := m.current.Load()
-	next := &record{ID: known.ID, Joined: true, Map: r.Map, Cluster: known.Cluster, Recovery: r, ResetsLog: true}
+	next := &record{ID: known.ID, Joined: true, Map: r.Map, Cluster: known.Cluster, Recovery: r, ResetsLog: true, Forks: known.Forks}
 	if err := m.learn(next); err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ const (
 	lostLease  = "no leader confirms any more that this node may decide"
 	backLease  = "a leader confirms again that this node may decide"
 	noMajority = "this node reaches no majority of the voters. If no node does, no slot has a master. Start or reconnect the " +
-		"other nodes. If they are lost for good, make sure that they are stopped, and send CLUSTER FAILOVER TAKEOVER"
+		"other nodes. If they are lost for good, make sure that they are stopped. "
 )
 
 // keepLease asks for leases until the group ends.
@@ -106,7 +106,7 @@ func (m *Member) keepLease(g *group) {
 			m.options.Log(lostLease)
 		} else if explained != confirmed && asked-inTouch > length+2*slowestElection && g.leader() == "" {
 			explained = confirmed
-			m.options.Log(noMajority)
+			g.duties.Go(func() { m.logNoMajority(g.ctx) })
 		}
 		select {
 		case <-time.After(wait):
@@ -182,6 +182,7 @@ func (m *Member) report(lease time.Duration) *cluster.Report {
 	r.Node, r.SavedRevision = self, m.current.Load().Saved
 	if me := current.Node(self); me != nil && !me.IsMaster() {
 		r.DoubtsMaster = m.briefings.doubts(current.Node(me.Master))
+		m.notePromotion(&r)
 	}
 	m.lease.use(func(rules *cluster.Lease) { r.IsNew, r.Lease = rules.IsNew(), max(lease, m.lease.length) })
 	return &r
@@ -239,7 +240,13 @@ func (m *Member) TakeOver(force bool, catchUp func(ctx context.Context, end Endi
 		return errors.New("ERR You should send CLUSTER FAILOVER to a replica")
 	}
 	promote := &cluster.Change{Action: cluster.Promote, By: self}
-	if !force {
+	if force {
+		if err := m.checkForced(ctx, "FORCE"); err != nil {
+			return err
+		}
+		m.forced.Add(1)
+		defer m.forced.Add(-1)
+	} else {
 		if m.options.Report().Refuses {
 			return errWouldRefuse
 		}

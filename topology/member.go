@@ -79,6 +79,8 @@ type Member struct {
 	versions  sync.Map // the bus version in each node's last greeting, by ID
 	briefings briefings
 	pauses    atomic.Uint64 // grows with each pause for a replica; see resumeLater
+	promotion atomic.Int32  // see forks.go
+	forced    atomic.Int32  // how many forced failovers are under way
 
 	// otherGenerations counts the handshakes with nodes that were in another generation.
 	otherGenerations atomic.Uint64

@@ -59,6 +59,9 @@ func (m *Member) Recover(ready func()) error {
 	ctx, cancel := context.WithTimeout(m.ctx, 2*patience)
 	defer cancel()
 	before := m.current.Load()
+	if err := m.checkForced(ctx, "TAKEOVER"); err != nil {
+		return err
+	}
 	if err := m.restoreMajority(ctx, before.ID); err != nil {
 		return err
 	}

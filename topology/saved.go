@@ -20,6 +20,7 @@ func (m *Member) noteSaved(isDue bool) (changed bool) {
 		return false
 	}
 	saved, known := m.options.Saved()
+	saved = saved.InCluster()
 	before := m.current.Load().Saved
 	if !known || saved == before || !isDue && saved.Term == before.Term {
 		return false

@@ -115,7 +115,8 @@ func (m *Member) answer(q *request) *answer {
 		return m.yield(ctx)
 	case q.Health:
 		current, _ := m.Map()
-		return &answer{Health: m.report(m.options.NodeTimeout()), Index: current.Index, Nodes: current.Nodes()}
+		health := m.report(m.options.NodeTimeout()) // first, so that the forks have its term
+		return &answer{Health: health, Index: current.Index, Nodes: current.Nodes(), Forks: m.current.Load().Forks}
 	case q.Succeed:
 		return answerOf(0, m.options.Succeed())
 	case q.Resume != 0:

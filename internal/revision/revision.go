@@ -2,12 +2,13 @@ package revision
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 )
 
 // MaxBytes is the longest text of a revision.
-const MaxBytes = 64
+const MaxBytes = 80
 
 // A Revision names the last change that a copy includes. The zero value means that this is not known.
 type Revision struct {
@@ -18,6 +19,8 @@ type Revision struct {
 	Term uint64
 	// Offset is that of the replication stream, after the change.
 	Offset int64
+	// Alone is about how many changes were made after that outside the cluster.
+	Alone uint64 `json:",omitempty"`
 }
 
 // IsZero reports whether the revision is unknown.
@@ -33,7 +36,35 @@ func (r Revision) In(lineage uint32) Revision {
 
 // Compare orders revisions of one lineage. The zero value comes first.
 func (r Revision) Compare(other Revision) int {
-	return cmp.Or(cmp.Compare(r.Term, other.Term), cmp.Compare(r.Offset, other.Offset))
+	return cmp.Or(cmp.Compare(r.Term, other.Term), cmp.Compare(r.Offset, other.Offset), cmp.Compare(r.Alone, other.Alone))
+}
+
+// changeBytes is about what a change takes in the stream.
+const changeBytes = 100
+
+// Weigh is Compare for choosing a copy. Of two that have diverged within a term, since one has run outside
+// the cluster, that with more changes is the greater.
+func (r Revision) Weigh(other Revision) int {
+	weight := func(r Revision) uint64 { return uint64(r.Offset) + changeBytes*r.Alone }
+	return cmp.Or(cmp.Compare(r.Term, other.Term), cmp.Compare(weight(r), weight(other)))
+}
+
+// InCluster returns the revision before any changes outside the cluster.
+func (r Revision) InCluster() Revision {
+	r.Alone = 0
+	return r
+}
+
+// Describe says in words what a copy has.
+func (r Revision) Describe() string {
+	text := fmt.Sprintf("the keys of term %d at offset %d", r.Term, r.Offset)
+	switch {
+	case r.Term == 0:
+		return "keys of unknown age"
+	case r.Alone > 0:
+		return text + " and of a run outside the cluster"
+	}
+	return text
 }
 
 // Includes reports whether r is other, or a later revision of its lineage.
@@ -47,26 +78,33 @@ func (r Revision) Then(next Revision) Revision {
 	return next
 }
 
-// Append appends the text that Parse reads, such as 5f3a9c01:12:34567. Files store it.
+// Append appends the text that Parse reads, such as 5f3a9c01:12:34567, or with Alone 5f3a9c01:12:34567+8.
+// Files store it.
 func (r Revision) Append(text []byte) []byte {
 	text = strconv.AppendUint(text, uint64(r.Lineage), 16)
 	text = strconv.AppendUint(append(text, ':'), r.Term, 10)
-	return strconv.AppendInt(append(text, ':'), r.Offset, 10)
+	text = strconv.AppendInt(append(text, ':'), r.Offset, 10)
+	if r.Alone > 0 {
+		text = strconv.AppendUint(append(text, '+'), r.Alone, 10)
+	}
+	return text
 }
 
 func (r Revision) String() string { return string(r.Append(nil)) }
 
 // Parse returns the zero value for a text that is no revision.
 func Parse(text string) Revision {
+	text, after, _ := strings.Cut(text, "+")
+	alone, badAlone := strconv.ParseUint(cmp.Or(after, "0"), 10, 56)
 	first, rest, _ := strings.Cut(text, ":")
 	second, third, _ := strings.Cut(rest, ":")
 	lineage, badLineage := strconv.ParseUint(first, 16, 32)
 	term, badTerm := strconv.ParseUint(second, 10, 64)
 	offset, badOffset := strconv.ParseUint(third, 10, 63)
-	if cmp.Or(badLineage, badTerm, badOffset) != nil {
+	if cmp.Or(badLineage, badTerm, badOffset, badAlone) != nil {
 		return Revision{}
 	}
-	return Revision{uint32(lineage), term, int64(offset)}
+	return Revision{uint32(lineage), term, int64(offset), alone}
 }
 
 // ChangedAt returns the revision after a change that ends at an offset. An unknown one stays unknown.

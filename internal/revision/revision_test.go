@@ -7,8 +7,9 @@ import (
 
 func TestText(t *testing.T) {
 	for text, want := range map[string]Revision{
-		"5f3a9c01:12:34567": {0x5f3a9c01, 12, 34567},
-		"ffffffff:18446744073709551615:9223372036854775807": {math.MaxUint32, math.MaxUint64, math.MaxInt64},
+		"5f3a9c01:12:34567": {0x5f3a9c01, 12, 34567, 0},
+		"1:2:3+8":           {1, 2, 3, 8}, "1:2:3+x": {},
+		"ffffffff:18446744073709551615:9223372036854775807": {math.MaxUint32, math.MaxUint64, math.MaxInt64, 0},
 		"": {}, "1:2": {}, "1:2:3:4": {}, "1:2:-3": {}, "100000000:1:1": {},
 	} {
 		if got := Parse(text); got != want || !want.IsZero() && (got.String() != text || len(text) > MaxBytes) {

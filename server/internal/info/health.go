@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
@@ -20,6 +21,10 @@ type Health struct {
 	NotReady      []string // the reasons of /readyz
 	BudgetsAtRisk bool
 	Self, Leader  *cluster.Node // nil outside a cluster, or if unknown
+
+	Revision     revision.Revision
+	Outages      []string // by the leader
+	DivergedFile string
 }
 
 func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
@@ -51,5 +56,14 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	}
 	if h.Leader != nil {
 		line(b, "leader_id", h.Leader.ID)
+		for i, outage := range h.Outages {
+			text(fmt.Sprint("outage", i), outage)
+		}
+	}
+	if !h.Revision.IsZero() {
+		line(b, "revision", h.Revision.String())
+	}
+	if h.DivergedFile != "" {
+		text("diverged_file", h.DivergedFile)
 	}
 }

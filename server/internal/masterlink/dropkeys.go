@@ -17,6 +17,9 @@ func (f *Follower) replaceKeys(loaded *shard.Load, at revision.Revision) {
 		defer aof.StartOver()
 	}
 	f.Shards.Adopt(loaded)
+	if f.KeysReplaced != nil {
+		f.KeysReplaced()
+	}
 	f.putBackNanos.Store(loaded.PutBackNanos)
 	if f.Config().ClusterEnabled {
 		f.Stream.SetRevision(at)

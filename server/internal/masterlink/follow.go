@@ -126,6 +126,11 @@ func (f *Follower) converse(k *Link) error {
 		return err
 	}
 	f.Log.Notice("MASTER <-> REPLICA sync started")
+	if f.BeforeResync != nil {
+		if err := f.BeforeResync(k.ctx, answer.Full); err != nil {
+			return fmt.Errorf("%w: %w", errResyncFailed, err)
+		}
+	}
 	if answer.Full {
 		if err := f.copyKeys(k, link, answer, asked); err != nil {
 			return fmt.Errorf("%w: %w", errResyncFailed, err)

@@ -46,6 +46,10 @@ type Options struct {
 	Relayed func(k *Link, bytes int)
 	// Publish delivers a message of PUBLISH, or of SPUBLISH if sharded is set.
 	Publish func(channel, payload []byte, sharded bool)
+	// BeforeResync, if set, is called when the master has agreed to a resync. An error ends the attempt.
+	BeforeResync func(ctx context.Context, isFull bool) error
+	// KeysReplaced, if set, is called in the step that replaces or drops all keys.
+	KeysReplaced func()
 	// MakeRoom is called whenever another piece of a full resync has been loaded. It may call DropKeys.
 	MakeRoom func(k *Link, loaded *shard.Load) error
 	// AOF returns the append-only file, or nil if there is none.

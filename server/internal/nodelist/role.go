@@ -46,7 +46,7 @@ func replace(t *cluster.Topology, lost *cluster.Node) (*cluster.Change, error) {
 		return nil, fmt.Errorf("node %s has this node's address, and has not failed yet", lost.ID)
 	case len(t.Replicas(lost.ID)) > 0:
 		return nil, fmt.Errorf("the lost master %s had this node's address: if no replica takes over, "+
-			"send one CLUSTER FAILOVER FORCE", lost.ID)
+			"send CLUSTER FAILOVER FORCE to the one that cellserver status names", lost.ID)
 	case len(t.Slots(lost.ID)) > 0:
 		return nil, fmt.Errorf("the lost master %s had this node's address, and has no replica: "+
 			"CLUSTER FORGET gives up its keys", lost.ID)

@@ -62,6 +62,8 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 	aof.WriteThroughWhen(func() bool { return WritesThrough(s.Config()) })
 	if c.ClusterEnabled {
 		aof.RecordRevisions(s.Stream.Revision)
+	} else if s.alone.Load() != nil {
+		aof.RecordRevisionsAlone(s.revision, s.revisionOfWrite)
 	}
 	if s.GuardsReplicas() {
 		aof.RecordOffset(s.Stream.Offset())

@@ -100,7 +100,9 @@ func (l *load) run() (*persistence.Log, error) {
 	l.store.Scripts.Prepare(found.Scripts)()
 	l.finish(found)
 	if l.config.ClusterEnabled {
-		l.store.Stream.SetRevision(found.Revision)
+		l.store.Stream.SetRevision(l.store.RevisionOfFiles(found.Revision, l.keys() > 0))
+	} else if !found.Revision.IsZero() {
+		l.store.alone.Store(&aloneRun{found.Revision, l.data.ExactChanges()})
 	}
 	l.warnOfOtherNames(found.ClockNanos)
 	if !fromLog {

@@ -103,9 +103,9 @@ func (p *Snapshots) Background(changes uint64) error {
 	log := p.store.Log
 	log.Notice("Background saving started by pid %d", os.Getpid()) // Redis names its child process here
 	go func() {
-		err := p.write(p.store.BetweenPasses)
+		err := p.write(changes, p.store.BetweenPasses)
 		for errors.Is(err, persistence.ErrSwapped) {
-			err = p.write(p.store.BetweenPasses)
+			err = p.write(changes, p.store.BetweenPasses)
 		}
 		if err != nil {
 			p.failed.Store(true)
@@ -125,7 +125,7 @@ func (p *Snapshots) AtOnce() error {
 		return err
 	}
 	changes := p.store.Shards.ExactChanges()
-	err := p.write(p.store.askingForTime(directly))
+	err := p.write(changes, p.store.askingForTime(directly))
 	p.end(changes, err)
 	return err
 }
@@ -155,7 +155,7 @@ func directly(_ int, encode func()) error {
 }
 
 // write takes a snapshot. It accesses the shards through use.
-func (p *Snapshots) write(use UsePiece) error {
+func (p *Snapshots) write(changes uint64, use UsePiece) error {
 	config := p.store.Config()
 	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion, AOF: p.store.markOfAOF(config)}
 	var swaps, edits uint64
@@ -165,7 +165,7 @@ func (p *Snapshots) write(use UsePiece) error {
 		shadow = p.store.Stream.Shadow()
 		edits = shadow.Edits()
 		header.Stream = p.store.SnapshotPlace() // read before the keys are, which may then include later changes
-		header.Revision = p.store.Stream.Revision()
+		header.Revision = p.store.revisionAt(changes)
 		header.Stream.SkipsStrings = p.store.Config().LimitsOnly
 	}); err != nil {
 		return err

@@ -201,7 +201,7 @@ func TestSnapshotDuringIncrements(t *testing.T) {
 			f.place = persistence.StreamPlace{ID: strings.Repeat("1", 40), Offset: 100}
 			master := persistence.NewApplier(1, &shard.Sink{Set: f.Shards}, func(persistence.Event) error { return nil })
 			master.Shadow = f.Stream.Shadow()
-			f.must(f.Snapshots.write(func(_ int, encode func()) error {
+			f.must(f.Snapshots.write(0, func(_ int, encode func()) error {
 				encode()
 				return master.Apply(bytes.Fields([]byte(command)), persistence.Times{})
 			}))

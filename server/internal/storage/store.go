@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
@@ -46,6 +47,8 @@ type Options struct {
 	FollowsInCluster func() bool
 	// HasCopiesInCluster reports whether it then had a master or a replica.
 	HasCopiesInCluster func() bool
+	// RevisionOfFiles returns the revision of a cluster's node that has loaded files with another.
+	RevisionOfFiles func(loaded revision.Revision, hasKeys bool) revision.Revision
 	// SnapshotPlace returns what a snapshot that begins now records of the replication stream.
 	SnapshotPlace func() persistence.StreamPlace
 	// GuardsReplicas reports whether the AOF has to record the replication offset.
@@ -65,6 +68,9 @@ type Store struct {
 	rewrites  sync.WaitGroup
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
+
+	alone    atomic.Pointer[aloneRun] // nil in a cluster, and if the keys are from none
+	diverged divergedFile
 
 	includedAOF atomic.Value // a folder, since CONFIG SET can change dir: see includesAOF
 

@@ -14,7 +14,7 @@ import (
 
 // problems returns those of the whole group first, since they explain many of the others.
 func (g group) problems() []problem {
-	found := []problem{}
+	found := g.outages()
 	majority := g.checkMajority()
 	for _, p := range []*problem{majority, g.checkSlots(), g.checkList(), g.checkPolicies()} {
 		if p != nil {
@@ -95,10 +95,12 @@ func (g group) checkMajority() *problem {
 	if len(g.where((*node).isMember)) < 2 || g.leader() != nil || !hasSuspects && !allTell {
 		return nil
 	}
-	return &problem{Kind: "no_leader",
+	p := &problem{Kind: "no_leader",
 		Text:   fmt.Sprintf("The nodes that answer (%d of %d) have no leader, so their calls fail.", len(g.where((*node).answers)), len(g)),
 		Remedy: "An election takes a few seconds. If this lasts, start or reconnect the missing nodes, or recover without them.",
 		Page:   "docs/operate/runbooks.md#recovering-a-lost-majority"}
+	g.adviseTakeover(p)
+	return p
 }
 
 func (g group) checkSlots() *problem {
@@ -164,6 +166,8 @@ func (g group) notes() []string {
 		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
 		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil,
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
+		add(n.info["diverged_file"] != "", "had changes that its master lacks, and has set them aside in "+n.info["diverged_file"]+
+			". See docs/operate/runbooks.md#keys-that-were-set-aside")
 		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
 		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
 		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")

@@ -16,6 +16,8 @@ type problem struct {
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
 	Page   string `json:"page,omitempty"` // of the manual
+
+	Command string `json:"command,omitempty"` // for a shell; the remedy says when to run it
 }
 
 // The thresholds are those of the alerts.

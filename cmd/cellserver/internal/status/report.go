@@ -35,6 +35,7 @@ type row struct {
 type figures struct {
 	Version        string `json:"version"`
 	Master         string `json:"master,omitempty"`
+	Revision       string `json:"revision,omitempty"`
 	LagBytes       *int64 `json:"lag_bytes,omitempty"`
 	MemoryBytes    int64  `json:"memory_bytes"`
 	MaxMemoryBytes int64  `json:"maxmemory_bytes"`
@@ -72,7 +73,7 @@ func (g group) rowOf(n *node) row {
 		return r
 	}
 	r.figures = &figures{
-		Version: cmp.Or(n.info["cellserver_version"], "Redis"), Master: n.info.Master(),
+		Version: cmp.Or(n.info["cellserver_version"], "Redis"), Master: n.info.Master(), Revision: n.info["revision"],
 		MemoryBytes: n.info.Int("used_memory"), MaxMemoryBytes: n.info.Int("maxmemory"),
 		Persistence: persistence(n), PolicyDigest: n.info["policy_digest"],
 		Allowed: n.rate("throttle_allowed"), Refused: n.rate("throttle_limited"),
@@ -111,6 +112,9 @@ func (r report) WriteText(out io.Writer) {
 		fmt.Fprintln(out)
 		term.Paragraph(out, "- ", p.Text)
 		term.Paragraph(out, "  ", p.Remedy)
+		if p.Command != "" { // on one line, for copying
+			fmt.Fprintln(out, "    "+term.Safe(p.Command))
+		}
 		if p.Page != "" {
 			term.Paragraph(out, "  ", "See "+p.Page)
 		}

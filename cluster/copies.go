@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file tells an operator which node has the best copy of a master's keys, and keeps a forced
+// failover from choosing another.
+
+// hasMore reports whether a node is known to have a better copy than another of its shard.
+func (r *Report) hasMore(other *Report) bool {
+	switch {
+	case r.IsLoading || other.IsLoading:
+		return false
+	case other.Revision.IsZero():
+		return other.IsEmpty && !r.IsEmpty
+	}
+	return r.Revision.In(other.Revision.Lineage).Weigh(other.Revision) > 0
+}
+
+// Copies are the reports of a master and its replicas, as far as those run.
+type Copies struct {
+	nodes   []*Node // the master first
+	reports map[string]*Report
+}
+
+// CopiesOf returns those of a node's shard. reportOf returns nil for a node that is down.
+func (t *Topology) CopiesOf(id string, reportOf func(id string) *Report) Copies {
+	c := Copies{nodes: t.Shard(id), reports: make(map[string]*Report)}
+	for _, n := range c.nodes {
+		c.reports[n.ID] = reportOf(n.ID)
+	}
+	return c
+}
+
+// Shard returns the master that a node is or has, and then its replicas.
+func (t *Topology) Shard(id string) []*Node {
+	n := t.Node(id)
+	if n == nil {
+		return nil
+	}
+	master := t.Node(cmp.Or(n.Master, id))
+	return append([]*Node{master}, t.Replicas(master.ID)...)
+}
+
+func (w *Watch) copies(t *Topology, master *Node, now, lease time.Duration) Copies {
+	return t.CopiesOf(master.ID, func(id string) *Report {
+		if !w.IsHeard(id, now, lease) {
+			return nil
+		}
+		return &w.nodes[id].Report
+	})
+}
+
+func (c Copies) running() []*Node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *Node) bool { return c.reports[n.ID] == nil })
+}
+
+// best returns the running node that has the most, or nil. Among equals it prefers a replica, which a
+// failover can promote, and then the usual successor.
+func (c Copies) best() (best *Node) {
+	running := c.running()
+	slices.SortFunc(running, func(a, b *Node) int {
+		x, y := c.reports[a.ID], c.reports[b.ID]
+		return cmp.Or(first(!a.IsMaster(), !b.IsMaster()), first(x.Priority != 0, y.Priority != 0), compareReplicas(x, y))
+	})
+	for _, n := range running {
+		if best == nil || c.reports[n.ID].hasMore(c.reports[best.ID]) {
+			best = n
+		}
+	}
+	return best
+}
+
+// loading returns a node that cannot tell yet what it has, or nil.
+func (c Copies) loading() *Node {
+	for _, n := range c.running() {
+		if c.reports[n.ID].IsLoading {
+			return n
+		}
+	}
+	return nil
+}
+
+// String says what each node has. It stays the same for as long as nothing is decided.
+func (c Copies) String() string {
+	var parts []string
+	for _, n := range c.nodes {
+		parts = append(parts, n.name()+" "+describeCopy(c.reports[n.ID]))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func describeCopy(r *Report) string {
+	switch {
+	case r == nil:
+		return "is down"
+	case r.IsLoading:
+		return "is loading its files"
+	case r.Revision.IsZero() && r.IsEmpty:
+		return "has no keys"
+	}
+	return "has " + r.Revision.Describe()
+}
+
+// Advice says what each node has, and ends with the command that goes on from the best copy. The option is
+// FORCE, or TAKEOVER if there is no majority.
+func (c Copies) Advice(option string) string {
+	const goOn = ". To go on from the best copy that runs, without what only the others have, run: "
+	switch best := c.best(); {
+	case best == nil:
+		return c.String()
+	case c.loading() != nil:
+		return c.String() + ". Wait until all have loaded"
+	case best.IsMaster() && option == "FORCE":
+		var commands []string
+		for _, n := range c.nodes {
+			if c.reports[n.ID] == nil {
+				commands = append(commands, best.CommandLine("CLUSTER FORGET "+n.ID))
+			}
+		}
+		if commands == nil {
+			return c.String()
+		}
+		return c.String() + goOn + strings.Join(commands, "; ")
+	default:
+		return c.String() + goOn + best.CommandLine("CLUSTER FAILOVER "+option)
+	}
+}
+
+// CommandLine returns the line for a shell that sends the node a command.
+func (n *Node) CommandLine(command string) string {
+	if n.Port == 0 {
+		command = "--tls " + command
+	}
+	host := cmp.Or(n.Hostname, n.Host)
+	if strings.Trim(strings.ToLower(host), "abcdefghijklmnopqrstuvwxyz0123456789.:-_") != "" {
+		host = "'" + strings.ReplaceAll(host, "'", `'\''`) + "'"
+	}
+	return fmt.Sprintf("redis-cli -h %s -p %d %s", host, n.PortFor(false), command)
+}
+
+// CheckForced returns the reply to CLUSTER FAILOVER with an option, if promoting that replica would
+// overwrite a running node that has more, or may have.
+func (c Copies) CheckForced(id, option string) error {
+	if c.reports[id] == nil { // it has just been forgotten
+		return nil
+	}
+	if n := c.loading(); n != nil {
+		return refusal("Node %s is loading its files, and may have more than this node: try again", n.name())
+	}
+	own, best, master := c.reports[id], c.best(), c.reports[c.nodes[0].ID]
+	const orStop = "To go on with less, stop the nodes that have more, and repeat the command"
+	switch {
+	case master != nil && master.hasMore(own) && !c.reports[best.ID].hasMore(master) && !master.IsNew && option == "FORCE":
+		return refusal("The master runs and has more than this node: %v. Wait until this node has caught up. %s", c, orStop)
+	case c.reports[best.ID].hasMore(own):
+		return refusal("Another node has more than this one. %s. %s", orStop, c.Advice(option))
+	}
+	return nil
+}

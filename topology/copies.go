@@ -1,0 +1,60 @@
+package topology
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/cellserver/cellserver/cluster"
+)
+
+// This file compares a node's keys with those of the others in its shard, without a leader.
+
+// catchUpTimeout is how long a forced failover waits for changes that are on their way.
+const catchUpTimeout = 2 * time.Second
+
+// askShard returns a function that compares this node, as it is then, with what the others say now.
+func (m *Member) askShard(ctx context.Context) func() cluster.Copies {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	current, self := m.Map()
+	reports := make(map[string]*cluster.Report)
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, n := range current.Shard(self) {
+		if n.ID == self {
+			continue
+		}
+		asked.Go(func() {
+			if a, err := m.ask(ctx, n, &request{Health: true}); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				reports[n.ID] = a.Health
+			}
+		})
+	}
+	asked.Wait()
+	return func() cluster.Copies {
+		reports[self] = m.report(0)
+		return current.CopiesOf(self, func(id string) *cluster.Report { return reports[id] })
+	}
+}
+
+// checkForced returns why this replica must not obey CLUSTER FAILOVER with that option.
+func (m *Member) checkForced(ctx context.Context, option string) error {
+	r := m.current.Load()
+	if !r.isReplica() {
+		return nil
+	}
+	copies := m.askShard(ctx)
+	for began := bootTime(); ; time.Sleep(askAgain) {
+		if err := copies().CheckForced(r.ID, option); err == nil || ctx.Err() != nil || bootTime()-began >= catchUpTimeout {
+			return err
+		}
+	}
+}
+
+// logNoMajority says how to recover from the best copy of this node's keys.
+func (m *Member) logNoMajority(ctx context.Context) {
+	m.options.Log(noMajority + m.askShard(ctx)().Advice("TAKEOVER"))
+}
