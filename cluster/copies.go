@@ -17,7 +17,7 @@ func (r *Report) hasMore(other *Report) bool {
 	case r.IsLoading || other.IsLoading:
 		return false
 	case other.Revision.IsZero():
-		return other.IsEmpty && !r.IsEmpty
+		return other.IsEmpty && !other.IsCopy && !r.IsEmpty
 	}
 	return r.Revision.In(other.Revision.Lineage).Weigh(other.Revision) > 0
 }
@@ -147,18 +147,21 @@ func (n *Node) CommandLine(command string) string {
 // CheckForced returns the reply to CLUSTER FAILOVER with an option, if promoting that replica would
 // overwrite a running node that has more, or may have.
 func (c Copies) CheckForced(id, option string) error {
-	if c.reports[id] == nil { // it has just been forgotten
+	own := c.reports[id]
+	if own == nil { // it has just been forgotten
 		return nil
 	}
-	if n := c.loading(); n != nil {
-		return refusal("Node %s is loading its files, and may have more than this node: try again", n.name())
-	}
-	own, best, master := c.reports[id], c.best(), c.reports[c.nodes[0].ID]
 	const orStop = "To go on with less, stop the nodes that have more, and repeat the command"
+	master := c.reports[c.nodes[0].ID]
+	masterHasAll := master != nil && !master.IsNew // a leader has accepted its keys
 	switch {
-	case master != nil && master.hasMore(own) && !c.reports[best.ID].hasMore(master) && !master.IsNew && option == "FORCE":
+	case masterHasAll && !master.hasMore(own):
+		return nil
+	case masterHasAll && option == "FORCE":
 		return refusal("The master runs and has more than this node: %v. Wait until this node has caught up. %s", c, orStop)
-	case c.reports[best.ID].hasMore(own):
+	case c.loading() != nil:
+		return refusal("Node %s is loading its files, and may have more than this node: try again", c.loading().name())
+	case slices.ContainsFunc(c.running(), func(n *Node) bool { return c.reports[n.ID].hasMore(own) }):
 		return refusal("Another node has more than this one. %s. %s", orStop, c.Advice(option))
 	}
 	return nil

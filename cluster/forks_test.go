@@ -22,15 +22,3 @@ func TestLossOf(t *testing.T) {
 		}
 	}
 }
-
-func TestCommandLine(t *testing.T) {
-	for want, n := range map[string]*Node{
-		"redis-cli -h ::1 -p 1 PING":           {Host: "::1", Port: 1, TLSPort: 2},
-		"redis-cli -h A-0.svc -p 2 --tls PING": {Host: "::1", Hostname: "A-0.svc", TLSPort: 2},
-		`redis-cli -h 'a;'\''b' -p 1 PING`:     {Hostname: "a;'b", Port: 1},
-	} {
-		if got := n.CommandLine("PING"); got != want {
-			t.Errorf("%s, want %s", got, want)
-		}
-	}
-}

@@ -45,9 +45,9 @@ func TestAgeOfCopy(t *testing.T) {
 			stale := c.nodes[2]
 			c.isolate(stale, c.network.Cut)
 			time.Sleep(2 * time.Minute)
+			c.nodes[1].kill() // first, or it would have the better copy
 			expectCall(c.nodes[0].dial(), 1)
 			c.nodes[0].kill()
-			c.nodes[1].kill()
 			c.isolate(stale, c.network.Heal)
 			c.nodes[1].start()
 			c.expectNoMaster(stale, "cluster-replica-validity-factor")

@@ -43,7 +43,7 @@ func (m *Member) askShard(ctx context.Context) func() cluster.Copies {
 // checkForced returns why this replica must not obey CLUSTER FAILOVER with that option.
 func (m *Member) checkForced(ctx context.Context, option string) error {
 	r := m.current.Load()
-	if !r.isReplica() {
+	if !r.isReplica() || m.group.Load() == nil {
 		return nil
 	}
 	copies := m.askShard(ctx)

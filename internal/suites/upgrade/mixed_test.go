@@ -118,3 +118,18 @@ func TestSyncWithOldServer(t *testing.T) {
 	check(t, sync.Run([]byte(file)))
 	old.wantCheck("acme", "api 0", "allowed, 200 of 200/month")
 }
+
+// withoutScripts is 0.8.0, the last release that stores no scripts.
+const withoutScripts = "4c0dd91f"
+
+// The snapshot of an old replica would allow a partial resync, but lacks its master's scripts.
+func TestUpgradedReplicaGetsScripts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	master, dir := start(t, t.TempDir(), testenv.FreePort(t)), t.TempDir()
+	sha, follow := master.do("SCRIPT", "LOAD", "return 'kept'").Text, "--replicaof 127.0.0.1 "+master.port
+	old := startBinary(t, oldrelease.Server(t, withoutScripts), dir, follow)
+	old.await("master_link_status:up", "INFO")
+	old.script("SAVE", "REPLICAOF NO ONE")
+	start(t, dir, testenv.FreePort(t), strings.Fields(follow)...).await("kept", "EVALSHA", sha, "0")
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
@@ -61,8 +62,9 @@ func newFixture(t *testing.T, disk *vfs.Disk, lines ...string) *fixture {
 		},
 		Closing:   func() error { return nil },
 		IsReplica: no, FollowsInCluster: no, GuardsReplicas: no,
-		SnapshotPlace: func() persistence.StreamPlace { return f.place },
-		WatchRollback: func(offset int64) { f.watched = append(f.watched, offset) },
+		RevisionOfFiles: func(loaded revision.Revision, _ bool) revision.Revision { return loaded },
+		SnapshotPlace:   func() persistence.StreamPlace { return f.place },
+		WatchRollback:   func(offset int64) { f.watched = append(f.watched, offset) },
 	})
 	f.BeginLoading()
 	return f
