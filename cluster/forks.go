@@ -33,15 +33,6 @@ func (forks Forks) With(f Fork) Forks {
 	return append(next, f)
 }
 
-// Settle returns the revision of loaded files, without a run outside the cluster that a term has since
-// gone on from.
-func (forks Forks) Settle(loaded revision.Revision) revision.Revision {
-	if loaded.Term > 0 && slices.ContainsFunc(forks, func(f Fork) bool { return f.From == loaded }) {
-		return loaded.InCluster()
-	}
-	return loaded
-}
-
 // A Loss is what a full resync costs a replica.
 type Loss int
 

@@ -188,17 +188,25 @@ func TestRunOutsideCluster(t *testing.T) {
 			c.expectSetAside(map[string]string{`"alone"`: "[[] [pro] [pro]]", `"pro"`: "[[] [] []]"}[want])
 		})
 	}
-	onTestCluster(t, "it wins only once", 3, withSnapshots, func(t *testing.T, c *testCluster) {
-		c.stopInOrder()
-		c.nodes[0].outsideCluster(func(alone *client) { expectCall(alone, 1); alone.run("SAVE") })
-		c.startAll()
-		time.Sleep(2 * time.Second)
-		c.makeCalls(2, 3)
-		c.nodes[0].kill()
-		c.startAll()
-		c.makeCalls(4, 4)
-		c.expectSetAside("[[] [] []]")
-	})
+	// Until the next snapshot, each start finds the run again.
+	for i, outcome := range []string{"won", "lost"} {
+		onTestCluster(t, "a crash after it has "+outcome, 3, withSnapshots, func(t *testing.T, c *testCluster) {
+			n := c.nodes[i]
+			c.stop(c.nodes[1])
+			if outcome == "won" {
+				c.stopInOrder()
+			}
+			n.outsideCluster(func(alone *client) { alone.run("SET plan pro"); alone.run("SAVE") })
+			c.startAll()
+			n.dial().run("CLUSTER FAILOVER")
+			time.Sleep(2 * time.Second)
+			c.makeCalls(1, 3)
+			n.kill()
+			c.startAll()
+			c.makeCalls(4, 4)
+			c.expectSetAside([]string{"[[] [] []]", "[[] [pro] []]"}[i])
+		})
+	}
 }
 
 func TestDivergedKeysAreSetAside(t *testing.T) {

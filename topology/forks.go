@@ -44,16 +44,6 @@ func (m *Member) NoteTerm(from revision.Revision, term uint64) {
 	})
 }
 
-// RevisionOfFiles returns the revision that this node has after loading files with another.
-func (m *Member) RevisionOfFiles(loaded revision.Revision, hasKeys bool) revision.Revision {
-	r := m.current.Load()
-	if loaded.IsZero() && hasKeys && !r.Saved.IsZero() {
-		// The keys are from outside the cluster. Any copy of the cluster's is better, but none includes them.
-		return revision.Revision{Lineage: r.Saved.Lineage, Alone: 1}
-	}
-	return r.Forks.Settle(loaded)
-}
-
 // CompareWithMaster returns what this replica would lose in a full resync, and copies its master's forks.
 func (m *Member) CompareWithMaster(ctx context.Context) (cluster.Loss, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -78,9 +78,10 @@ type Member struct {
 
 	versions  sync.Map // the bus version in each node's last greeting, by ID
 	briefings briefings
-	pauses    atomic.Uint64 // grows with each pause for a replica; see resumeLater
-	promotion atomic.Int32  // see forks.go
-	forced    atomic.Int32  // how many forced failovers are under way
+	pauses    atomic.Uint64                     // grows with each pause for a replica; see resumeLater
+	promotion atomic.Int32                      // see forks.go
+	forced    atomic.Int32                      // how many forced failovers are under way
+	loaded    atomic.Pointer[revision.Revision] // in the files at the start; nil until they are read
 
 	// otherGenerations counts the handshakes with nodes that were in another generation.
 	otherGenerations atomic.Uint64

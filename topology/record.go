@@ -24,8 +24,9 @@ type record struct {
 	Recovery  *recovery `json:",omitempty"` // the latest, if there was any
 	ResetsLog bool      `json:",omitempty"` // the Raft directory is still that of before Recovery
 
-	Saved revision.Revision `json:",omitzero"`  // see saved.go
-	Forks cluster.Forks     `json:",omitempty"` // see forks.go
+	Saved    revision.Revision `json:",omitzero"`  // see saved.go
+	EndedRun revision.Revision `json:",omitzero"`  // the same
+	Forks    cluster.Forks     `json:",omitempty"` // see forks.go
 }
 
 func (r *record) generation() uint64 {
