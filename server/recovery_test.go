@@ -254,6 +254,15 @@ func TestDivergedKeysAreSetAside(t *testing.T) {
 		c.awaitAllUp()
 		c.expectSetAside("[[] [] [pro]]")
 	})
+	onTestCluster(t, "a forced failover", 3, func(c *Config) { c.ReplicaPriority = 0 }, func(t *testing.T, c *testCluster) {
+		c.isolate(c.nodes[0], c.network.Cut)
+		c.nodes[0].dial().expect("SET plan pro", "OK")
+		time.Sleep(maxOutage)
+		c.nodes[1].dial().expect("CLUSTER FAILOVER FORCE", "OK")
+		c.isolate(c.nodes[0], c.network.Heal)
+		c.awaitAllUp()
+		c.expectSetAside("[[pro] [] []]")
+	})
 	onTestCluster(t, "a routine failover only logs", 3, nil, func(t *testing.T, c *testCluster) {
 		master := c.nodes[0]
 		c.isolate(master, c.network.Cut)

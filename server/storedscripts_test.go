@@ -58,6 +58,9 @@ func TestScriptsOutliveFaults(t *testing.T) {
 			c.stop(c.nodes[1:]...)
 			c.nodes[0].dial().expect("SAVE", "OK")
 			change()
+			if strings.Contains(c.nodes[0].dial().run("INFO persistence"), "rdb_changes_since_last_save:0") {
+				c.t.Error("no save point would be reached")
+			}
 			c.stop(c.nodes[0])
 		}},
 		"rewrite": {nil, func(c *testCluster, change func()) {
