@@ -98,7 +98,7 @@ func (c Copies) String() string {
 func describeCopy(r *Report) string {
 	switch {
 	case r == nil:
-		return "is down"
+		return "does not answer"
 	case r.IsLoading:
 		return "is loading its files"
 	case r.Revision.IsZero() && r.IsEmpty:

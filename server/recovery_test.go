@@ -259,6 +259,7 @@ func TestDivergedKeysAreSetAside(t *testing.T) {
 		c.nodes[0].dial().expect("SET plan pro", "OK")
 		time.Sleep(maxOutage)
 		c.nodes[1].dial().expect("CLUSTER FAILOVER FORCE", "OK")
+		time.Sleep(testTimeout) // until the third node has left the old master
 		c.isolate(c.nodes[0], c.network.Heal)
 		c.awaitAllUp()
 		c.expectSetAside("[[pro] [] []]")

@@ -58,9 +58,6 @@ func TestScriptsOutliveFaults(t *testing.T) {
 			c.stop(c.nodes[1:]...)
 			c.nodes[0].dial().expect("SAVE", "OK")
 			change()
-			if strings.Contains(c.nodes[0].dial().run("INFO persistence"), "rdb_changes_since_last_save:0") {
-				c.t.Error("no save point would be reached")
-			}
 			c.stop(c.nodes[0])
 		}},
 		"rewrite": {nil, func(c *testCluster, change func()) {
@@ -147,6 +144,12 @@ func TestStoredScripts(t *testing.T) {
 		dialogue{{"SELECT 3", "OK"}, {"MULTI", "OK"}, {"SCRIPT FLUSH", "QUEUED"}, {"SCRIPT LOAD return", "QUEUED"}, {"INCR n", "QUEUED"}, {"EXEC", "[OK * 1]"}}.
 			run(t, c.nodes[1].dialPort())
 		c.expectScripts("[1]", "return")
+	})
+	onTestCluster(t, "a load counts for the save points", 3, withSnapshots, func(t *testing.T, c *testCluster) {
+		dialogue{
+			{"SCRIPT LOAD return", "*"}, {"INFO persistence", "*rdb_changes_since_last_save:1*"},
+			{"SAVE", "OK"}, {"INFO persistence", "*rdb_changes_since_last_save:0*"},
+		}.run(t, c.nodes[0].dial())
 	})
 	onTestCluster(t, "a replica's own", 3, nil, func(t *testing.T, c *testCluster) {
 		replica, both := c.nodes[1].dial(), "SCRIPT EXISTS "+shaOf(once)+" "+shaOf("return 2")

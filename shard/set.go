@@ -114,6 +114,9 @@ func (s *Set) ExactChanges() (changes uint64) {
 	return changes + s.others.Load()
 }
 
+// OtherChanges returns how many of the changes are from CountOtherChange, and so in no engine's count.
+func (s *Set) OtherChanges() uint64 { return s.others.Load() }
+
 // CountOtherChange counts a change to what a snapshot has besides the keys.
 func (s *Set) CountOtherChange() {
 	s.others.Add(1)

@@ -35,7 +35,7 @@ func infoSnapshots(p *storage.SnapshotStatus, b *strings.Builder, changes uint64
 	if p.Running {
 		current = int64(time.Since(p.Began).Seconds())
 	}
-	line(b, "rdb_changes_since_last_save", changes-p.SavedChanges)
+	line(b, "rdb_changes_since_last_save", changes+p.ScriptChanges-p.SavedChanges)
 	flagLine(b, "rdb_bgsave_in_progress", p.Running)
 	line(b, "rdb_last_save_time", p.Saved.Unix())
 	line(b, "rdb_last_bgsave_status", status)

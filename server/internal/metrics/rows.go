@@ -202,8 +202,8 @@ var storageMetrics = []metricRow{
 	}),
 	one(gauge, "cellserver_snapshot_failed", "1 if the last snapshot failed.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.Snapshots.Failed) }),
 	one(gauge, "cellserver_unsaved_changes", "Changes since the last good snapshot.", func(s *scrape, t *stats.Totals) float64 {
-		changes := s.persistence.Snapshots.SavedChanges
-		return float64(max(0, int64(t.Engine.Changes)-int64(changes)))
+		p := &s.persistence.Snapshots
+		return float64(max(0, int64(t.Engine.Changes+p.ScriptChanges)-int64(p.SavedChanges)))
 	}),
 	one(gauge, "cellserver_log_enabled", "1 if the AOF is on.", func(s *scrape, _ *stats.Totals) float64 { return flag(s.persistence.AOF.Enabled) }),
 	one(gauge, "cellserver_log_failed", "1 while the AOF can't be written.", func(s *scrape, _ *stats.Totals) float64 {

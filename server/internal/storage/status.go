@@ -22,14 +22,15 @@ type LoadingStatus struct {
 
 // A SnapshotStatus describes the current snapshot and the earlier ones.
 type SnapshotStatus struct {
-	Running      bool
-	Failed       bool              // the last one in the background
-	Began        time.Time         // the current one, or else the last
-	Took         time.Duration     // the last one; negative: there was none
-	Saved        time.Time         // when the last good one began, or else the server
-	SavedChanges uint64            // number of changes to the keyspace at that time
-	Count        uint64            // of good ones
-	Found        persistence.Found // by the load
+	Running       bool
+	Failed        bool              // the last one in the background
+	Began         time.Time         // the current one, or else the last
+	Took          time.Duration     // the last one; negative: there was none
+	Saved         time.Time         // when the last good one began, or else the server
+	SavedChanges  uint64            // number of changes to the keyspace and the scripts at that time
+	ScriptChanges uint64            // until now
+	Count         uint64            // of good ones
+	Found         persistence.Found // by the load
 }
 
 // An AOFStatus describes the AOF. Only the times of rewrites have a meaning unless Enabled is set.
@@ -66,6 +67,7 @@ func (p *Snapshots) Status() SnapshotStatus {
 	return SnapshotStatus{
 		Running: p.running, Failed: p.failed.Load(), Began: p.began, Took: p.took,
 		Saved: p.saved, SavedChanges: p.savedChanges, Count: p.count, Found: p.found,
+		ScriptChanges: p.store.Shards.OtherChanges(),
 	}
 }
 
