@@ -103,7 +103,8 @@ func (l *faultLedger) checkFiles(master *testNode, by *Server, kept int) {
 	started := time.Now().Add(-by.clock.Uptime())
 	for n, c := range l.copies {
 		c.isLeftBehind = c.isLeftBehind || c.saved > kept
-		if l.isHealthy(n) && c.healthySince.Before(started.Add(time.Second)) && c.saved > kept {
+		wasCutOff := c.server == l.last().by && c.cutUntil.After(l.last().at) // as in checkLoss
+		if l.isHealthy(n) && !wasCutOff && c.healthySince.Before(started.Add(time.Second)) && c.saved > kept {
 			l.fail("%s goes on from %d, although the files of the healthy %s had %d", master, kept, n, c.saved)
 		}
 	}
