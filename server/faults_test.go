@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -125,6 +126,11 @@ func runFaults(t *testing.T, seed uint64) {
 	endCalls()
 	c.within(time.Minute, "failed rewrites are repeated", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.server().diskTrouble() != nil })
+	})
+	c.within(time.Minute, "setting keys aside is repeated", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
+			return strings.Contains(r.askAt(n.ip+":6379", "INFO health"), "cannot set them aside")
+		})
 	})
 	c.awaitAllUp()
 	c.within(time.Minute, "all nodes have the same keys", func() bool {
