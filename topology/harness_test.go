@@ -40,6 +40,7 @@ func inFakeTime(t *testing.T, test func(t *testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(testPatience) }) // raft's goroutines end after their last timeouts
 		test(t)
+		synctest.Wait() // a leader that stops in the middle of a commit would leave a goroutine waiting for it
 	})
 }
 
