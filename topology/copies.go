@@ -2,7 +2,7 @@ package topology
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
@@ -15,25 +15,12 @@ const catchUpTimeout = 2 * time.Second
 
 // askShard returns a function that compares this node, as it is then, with what the others say now.
 func (m *Member) askShard(ctx context.Context) func() cluster.Copies {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
 	current, self := m.Map()
+	others := slices.DeleteFunc(m.others(), func(n cluster.Node) bool { return !current.SameShard(n.ID, self) })
 	reports := make(map[string]*cluster.Report)
-	var mu sync.Mutex
-	var asked sync.WaitGroup
-	for _, n := range current.Shard(self) {
-		if n.ID == self {
-			continue
-		}
-		asked.Go(func() {
-			if a, err := m.ask(ctx, n, &request{Health: true}); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				reports[n.ID] = a.Health
-			}
-		})
+	for id, a := range m.askEach(ctx, others, healthTimeout, &request{Health: true}) {
+		reports[id] = a.Health
 	}
-	asked.Wait()
 	return func() cluster.Copies {
 		reports[self] = m.report(0)
 		return current.CopiesOf(self, func(id string) *cluster.Report { return reports[id] })

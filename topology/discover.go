@@ -53,12 +53,17 @@ func (m *Member) keepLooking(g *group, greeted func()) {
 
 // askAll asks all other nodes at once, and returns the answers that come in time, by node ID.
 func (m *Member) askAll(ctx context.Context, timeout time.Duration, q *request) map[string]*answer {
+	return m.askEach(ctx, m.others(), timeout, q)
+}
+
+// askEach is askAll for some nodes.
+func (m *Member) askEach(ctx context.Context, nodes []cluster.Node, timeout time.Duration, q *request) map[string]*answer {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers := make(map[string]*answer)
 	var mu sync.Mutex
 	var asked sync.WaitGroup
-	for _, n := range m.others() {
+	for _, n := range nodes {
 		asked.Go(func() {
 			if a, err := m.ask(ctx, &n, q); err == nil {
 				mu.Lock()
