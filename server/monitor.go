@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/quoted"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
@@ -27,7 +28,7 @@ func (l *loop) feedLine(db int, source string, words [][]byte) {
 	l.feed = fmt.Appendf(l.feed, "+%d.%06d [%d %s]", l.now/clock.NanosPerSecond, l.now%clock.NanosPerSecond/1000, db, source)
 	for _, word := range words {
 		l.feed = append(l.feed, ' ')
-		l.feed = appendQuoted(l.feed, word)
+		l.feed = quoted.Append(l.feed, word)
 	}
 	l.feed = append(l.feed, '\r', '\n')
 }
@@ -41,27 +42,6 @@ func (l *loop) feedScripted(db int, cmd *operation, words [][]byte) {
 	if l.monitored && !cmd.Has(command.Admin) && !cmd.Has(command.SkipMonitor) && len(l.feed) <= maxFeedBytes {
 		l.feedLine(db, "lua", words)
 	}
-}
-
-// appendQuoted appends a word in quotes, as Redis writes it: everything but printable ASCII is escaped.
-func appendQuoted(dst, word []byte) []byte {
-	const escaped, letters = "\\\"\n\r\t\a\b", `\"nrtab`
-	dst = append(dst, '"')
-next:
-	for _, b := range word {
-		for i := range len(escaped) {
-			if b == escaped[i] {
-				dst = append(dst, '\\', letters[i])
-				continue next
-			}
-		}
-		if b < ' ' || b > '~' {
-			dst = fmt.Appendf(dst, `\x%02x`, b)
-			continue
-		}
-		dst = append(dst, b)
-	}
-	return append(dst, '"')
 }
 
 // shareFeed sends the lines collected since the last time to the loops that have monitors. If a loop has fallen too far behind,

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/quoted"
 )
 
 // reportCommands answer with lines of text, which are printed as they are, even with --no-raw.
@@ -68,18 +70,4 @@ func (r reply) csv() string {
 	return strings.Join(fields, ",")
 }
 
-// quote escapes byte by byte, as redis-cli does.
-func quote(text string) string {
-	out := []byte{'"'}
-	for _, b := range []byte(text) {
-		switch i := strings.IndexByte("\\\"\n\r\t\a\b", b); {
-		case i >= 0:
-			out = append(out, '\\', `\"nrtab`[i])
-		case b < ' ' || b > '~':
-			out = fmt.Appendf(out, `\x%02x`, b)
-		default:
-			out = append(out, b)
-		}
-	}
-	return string(out) + `"`
-}
+func quote(text string) string { return string(quoted.Append(nil, []byte(text))) }
