@@ -155,3 +155,19 @@ func withoutPasswords(err error, words []string) error {
 	}
 	return fmt.Errorf("%w%s", shown, hint)
 }
+
+// HidePasswords returns an error of SetUser, with these words, without anything that may be a password.
+func (s *Store) HidePasswords(err error, words []string) error {
+	if unmatched, is := errors.AsType[*UnmatchedError](err); is {
+		return &UnmatchedError{shownRule(unmatched.Start)}
+	}
+	wrong, is := errors.AsType[*RuleError](err)
+	if !is || s.isMisspelledRule(wrong.Rule) || shownRule(wrong.Rule) == wrong.Rule {
+		return err
+	}
+	shown := shownRule(wrong.Rule)
+	if i := slices.Index(words, wrong.Rule); i >= 0 && shown == redacted {
+		shown = fmt.Sprintf("(word %d after the name)", i+1)
+	}
+	return &RuleError{shown, wrong.Reason}
+}

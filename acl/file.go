@@ -29,7 +29,7 @@ func (s *Store) Load(path string) (replaced []*User, err error) {
 		return nil, fmt.Errorf("Error loading ACLs, reading file '%s': %w", path, err)
 	}
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	profiles, err := s.parseFile(path, decoded)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ type Store struct {
 	users atomic.Pointer[map[string]*User] // the map never changes
 
 	changing          sync.Mutex // held while making a new map or profile
+	changes           atomic.Uint64
 	channelsByDefault bool
 	configured        map[string]bool // those defined by lines of redis.conf
 
@@ -55,13 +56,21 @@ func (s *Store) Clone() *Store {
 	return clone
 }
 
+// Changes returns a number that grows after each attempt to change users.
+func (s *Store) Changes() uint64 { return s.changes.Load() }
+
+func (s *Store) endChange() {
+	s.changes.Add(1)
+	s.changing.Unlock()
+}
+
 // Catalogue returns the commands that rules can name.
 func (s *Store) Catalogue() *Catalogue { return s.catalogue }
 
 // SetChannelsByDefault sets whether a new user may use all channels (the directive acl-pubsub-default) or none.
 func (s *Store) SetChannelsByDefault(all bool) {
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	s.channelsByDefault = all
 }
 
@@ -95,7 +104,7 @@ func (s *Store) SetUser(name string, words []string) error {
 		return err
 	}
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	user := s.User(name)
 	changed := newProfile(s.catalogue, s.channelsByDefault)
 	if user != nil {
@@ -116,7 +125,7 @@ func (s *Store) Define(name string, words []string) error {
 		return withoutPasswords(err, words)
 	}
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	if s.configured[name] {
 		return errDuplicate
 	}
@@ -173,7 +182,7 @@ func (s *Store) Delete(names []string) ([]*User, error) {
 		return nil, ErrDefaultUser
 	}
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	users := maps.Clone(*s.users.Load())
 	var deleted []*User
 	for _, name := range names {
@@ -198,7 +207,7 @@ func (s *Store) disarm(users []*User) {
 // empty, none at all.
 func (s *Store) SetDefaultPassword(password string) {
 	s.changing.Lock()
-	defer s.changing.Unlock()
+	defer s.endChange()
 	changed := s.Default().current.Load().clone()
 	changed.passwords, changed.noPassword = nil, true
 	if password != "" {

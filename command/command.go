@@ -72,6 +72,7 @@ const (
 	AllArguments                 // AUTH, ACL SETUSER: everything after the name
 	Credentials                  // HELLO: the user's name and the password after AUTH
 	SettingValues                // CONFIG SET: the values of those directives that are secret
+	TargetLogin                  // MIGRATE: the login after AUTH or AUTH2
 )
 
 // SecretWords reports, by index, which words of a command are secrets; nil if none is. isSecretDirective reports whether a
@@ -90,12 +91,9 @@ func (c *Command) SecretWords(words [][]byte, isSecretDirective func(name []byte
 	case AllArguments:
 		hide(c.nameWords(), len(words))
 	case Credentials:
-		for i := 2; i < len(words); i++ {
-			if isWord(words[i], "AUTH") {
-				hide(i+1, i+3)
-				i += 2
-			}
-		}
+		hideInOptions(words, 2, helloOptions, hide)
+	case TargetLogin:
+		hideInOptions(words, 6, migrateOptions, hide)
 	case SettingValues:
 		for i := c.nameWords(); i < len(words); i += 2 {
 			if isSecretDirective(words[i]) {
@@ -104,6 +102,33 @@ func (c *Command) SecretWords(words [][]byte, isSecretDirective func(name []byte
 		}
 	}
 	return secret
+}
+
+// A loginOption is one of a command with a login. It has a number of values, or takes all that follows.
+type loginOption struct {
+	name     string
+	values   int
+	isSecret bool
+}
+
+var (
+	helloOptions   = []loginOption{{"AUTH", 2, true}, {"SETNAME", 1, false}}
+	migrateOptions = []loginOption{{"AUTH", 1, true}, {"AUTH2", 2, true}, {"COPY", 0, false}, {"REPLACE", 0, false}, {"KEYS", 1 << 30, false}}
+)
+
+// hideInOptions also hides all from an unknown option on, which may be a misspelt AUTH.
+func hideInOptions(words [][]byte, first int, options []loginOption, hide func(from, to int)) {
+	for i := first; i < len(words); i++ {
+		known := slices.IndexFunc(options, func(o loginOption) bool { return isWord(words[i], o.name) })
+		if known < 0 {
+			hide(i, len(words))
+			return
+		}
+		if options[known].isSecret {
+			hide(i+1, i+1+options[known].values)
+		}
+		i += options[known].values
+	}
 }
 
 // nameWords returns how many words the command's name takes.

@@ -71,7 +71,7 @@ var clusterRows = []*Command{
 		{Name: "help", Arity: 2, Flags: Loading | Stale | InCluster,
 			Since: "5.0.0", Summary: "Lists the subcommands."},
 	}},
-	{Name: "migrate", Arity: -6, Flags: Write | MovableKeys, Categories: inKeyspace | inDangerous,
+	{Name: "migrate", Arity: -6, Flags: Write | MovableKeys, Categories: inKeyspace | inDangerous, Secrets: TargetLogin,
 		Keys:  Keys{First: 3, Last: 3, Step: 1, Keyword: "KEYS", Access: RW | Reads | Deletes},
 		Group: "generic", Since: "2.6.0", Summary: "Moves keys to another server.",
 		Arguments: arguments("host", "port", "key_or_empty_string=key", "destination-db", "timeout", "[COPY]", "[REPLACE]",

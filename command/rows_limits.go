@@ -55,5 +55,5 @@ var throttleRows = []*Command{
 		Arguments: arguments("key", "under=rate={burst=max_burst|WINDOW|SLIDING|LOG count span=period"+calendarPeriods+"}|PERMITS limit")},
 	{Name: "cl.top", Arity: -1, Flags: Admin | Stale | Module, Needs: AllShards,
 		Group: "module", Since: "0.2.0", Summary: "Returns the keys that were refused, allowed or charged the most lately.",
-		Arguments: arguments("[count]", "[by=DENIED|ALLOWED|COST]", "[WITHSCORES]", "[WITHLIMITS]")},
+		Arguments: arguments("[count]", "[by=DENIED|ALLOWED|COST]", "[WITHSCORES]", "[WITHLIMITS]", "[WITHWAITS]")},
 }

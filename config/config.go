@@ -81,9 +81,10 @@ type Observation struct {
 	LatencyMonitorThresholdMillis  int64 // 0: off
 	LatencyTracking                bool
 	LatencyTrackingInfoPercentiles []float64
-	TopKeysPrivacy                 string   // no, cut or hash
-	NotifyKeyspaceEvents           string   // letters; "": none
-	NotifyDenied                   string   // no or sample
+	TopKeysPrivacy                 string // no, cut or hash
+	NotifyKeyspaceEvents           string // letters; "": none
+	NotifyDenied                   string // no or sample
+	LogRefusals                    bool
 	MetricsPort                    int      // for HTTP: metrics and health; 0: none
 	MetricsBind                    []string // its addresses, as Bind
 }

@@ -14,6 +14,9 @@ func IsSecret(name []byte) bool {
 	return d != nil && d.secret
 }
 
+// IsDirective reports whether a name is that of a directive with a value.
+func IsDirective(name []byte) bool { return find(string(name)) != nil }
+
 // withoutSecrets returns text of the configuration as it may be shown in an error. It has several lines where an argument has.
 func withoutSecrets(text string) string {
 	lines := strings.Split(text, "\n")

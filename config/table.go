@@ -86,6 +86,7 @@ var working = []directive{
 	{name: "latency-tracking-info-percentiles", kind: percentiles{}, value: "50 99 99.9", field: func(c *Config) any { return &c.LatencyTrackingInfoPercentiles }},
 	{name: "notify-keyspace-events", kind: events{}, field: func(c *Config) any { return &c.NotifyKeyspaceEvents }},
 	{name: "notify-denied", kind: choice{"no", "sample"}, value: "no", field: func(c *Config) any { return &c.NotifyDenied }},
+	{name: "log-refusals", kind: boolean{}, value: "no", field: func(c *Config) any { return &c.LogRefusals }},
 	{name: "top-keys-privacy", kind: choice{"no", "cut", "hash"}, value: "no", field: func(c *Config) any { return &c.TopKeysPrivacy }},
 	{name: "metrics-port", kind: port, value: "0", when: atStart, help: "port for HTTP: a console, /metrics, /healthz and /readyz; 0 for none",
 		field: func(c *Config) any { return &c.MetricsPort }},

@@ -30,8 +30,10 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	case quantity <= 0: // it looks, or gives back
 	case decision.Limited:
 		markRefused(entry, decision)
+		e.stats.RefusedCalls++
 		e.countRefused(key, limit)
 	default:
+		e.stats.AllowedCalls++
 		e.countAllowed(key, quantity)
 	}
 	switch decision.Write {
@@ -56,6 +58,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 func (e *Engine) throttleBesideStrings(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
 	entry, err := e.decideOnTAT(key, limit, quantity, decision)
 	if err == nil {
+		e.countCall(quantity, decision)
 		e.carryOut(key, entry, limit, quantity, decision)
 	}
 	return err
@@ -84,6 +87,7 @@ func (e *Engine) Take(key *Key, limit *gcra.Limit, quantity int64, decision *gcr
 		return err
 	}
 	e.noteDecision(key, entry, decision)
+	e.countCall(quantity, decision)
 	e.carryOut(key, entry, limit, min(quantity, max(1, decision.Taken)), decision)
 	return nil
 }
@@ -140,7 +144,10 @@ func (e *Engine) Schedule(key *Key, limit *gcra.Limit, quantity, maxWaitMillis i
 		return err
 	}
 	e.noteDecision(key, entry, decision)
+	e.countCall(quantity, decision)
+	e.sampler.maxWaitMillis = maxWaitMillis
 	e.carryOut(key, entry, limit, quantity, decision)
+	e.sampler.maxWaitMillis = 0
 	return nil
 }
 
@@ -205,5 +212,22 @@ func (e *Engine) count(key *Key, limit *gcra.Limit, quantity int64, decision *gc
 		e.countAllowed(key, quantity)
 	case decision.Limited:
 		e.countRefused(key, limit)
+	}
+}
+
+// countCall counts a call on one limit, unless it only looks or gives back.
+func (e *Engine) countCall(quantity int64, decision *gcra.Decision) {
+	if quantity > 0 {
+		e.CountCall(decision.Limited && decision.Write != gcra.Store)
+	}
+}
+
+// CountCall counts a call that its caller has decided with CarryOut or Acquire, which may each be only a
+// part of one. Throttle, Take, Schedule and ThrottleAll count their own.
+func (e *Engine) CountCall(isRefused bool) {
+	if isRefused {
+		e.stats.RefusedCalls++
+	} else {
+		e.stats.AllowedCalls++
 	}
 }

@@ -78,6 +78,9 @@ type Stats struct {
 
 	EvictedTickets uint64 // the tickets, open or settled, among Evicted
 	EvictedBudgets uint64 // among Evicted: bans, keys with over an hour left, and half-spent limits except a flood's own
+
+	// A call counts once in these, however many limits it has, and a charge does not count.
+	AllowedCalls, RefusedCalls uint64
 }
 
 // Add adds the counters of another engine.
@@ -92,6 +95,8 @@ func (s *Stats) Add(other Stats) {
 	s.Skipped += other.Skipped
 	s.EvictedTickets += other.EvictedTickets
 	s.EvictedBudgets += other.EvictedBudgets
+	s.AllowedCalls += other.AllowedCalls
+	s.RefusedCalls += other.RefusedCalls
 }
 
 // Since returns what was counted after the counters were at an earlier state.
@@ -108,6 +113,8 @@ func (s Stats) Since(earlier Stats) Stats {
 
 		EvictedTickets: s.EvictedTickets - earlier.EvictedTickets,
 		EvictedBudgets: s.EvictedBudgets - earlier.EvictedBudgets,
+		AllowedCalls:   s.AllowedCalls - earlier.AllowedCalls,
+		RefusedCalls:   s.RefusedCalls - earlier.RefusedCalls,
 	}
 }
 

@@ -57,7 +57,7 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 		return nil, err
 	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
-	missing := false
+	missing, allowed, limited := false, e.stats.Allowed, e.stats.Limited
 	for i := range requests {
 		switch r, d := &requests[i], &decisions[i]; {
 		case !r.entry.Exists():
@@ -77,6 +77,9 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 		if r := &requests[i]; !r.entry.Exists() {
 			e.carryOutRequest(r, r.entry, &decisions[i])
 		}
+	}
+	if e.stats.Allowed != allowed || e.stats.Limited != limited {
+		e.CountCall(e.stats.Limited != limited)
 	}
 	return decisions, nil
 }

@@ -55,6 +55,9 @@ func (e *Engine) applyToState(op limitstate.Operation, key *Key, limit *gcra.Lim
 	if op == limitstate.Take {
 		quantity = min(quantity, max(1, decision.Taken))
 	}
+	if op != limitstate.Debit {
+		e.countCall(quantity, decision)
+	}
 	e.count(key, limit, quantity, decision)
 	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil

@@ -47,12 +47,17 @@ type sampler struct {
 	largeNs     int64   // the instant of the last large call,
 	large       int     // how many there were at that time,
 	largeTokens float64 // and the tokens of the first largeToCount
+
+	maxWaitMillis int64                  // of the CL.SCHEDULE that is being decided
+	tellEach      func(refusal *Refusal) // see TellEachRefusal
+	told          Refusal                // a copy, or the keys and limits of all calls would escape to the heap
 }
 
 // A refusingLimit is the limit of a key's last counted refusal.
 type refusingLimit struct {
-	limit   gcra.Limit
-	isKnown bool
+	limit         gcra.Limit
+	isKnown       bool
+	maxWaitMillis int64
 }
 
 // RefusingLimit returns the limit that has last refused a key which Top(ByRefusals) has just returned.
@@ -61,6 +66,23 @@ func (e *Engine) RefusingLimit(entry topk.Entry) (limit gcra.Limit, ok bool) {
 	last := e.sampler.limits[entry.Place]
 	return last.limit, last.isKnown
 }
+
+// RefusedWaitMillis returns how long the call of RefusingLimit would have waited, which is 0 unless it
+// was one of Schedule.
+func (e *Engine) RefusedWaitMillis(entry topk.Entry) int64 {
+	return e.sampler.limits[entry.Place].maxWaitMillis
+}
+
+// A Refusal is one limit's refusal of a call, or a name of RankRefusal, which has no limit.
+type Refusal struct {
+	Key      Key
+	Limit    gcra.Limit
+	HasLimit bool
+}
+
+// TellEachRefusal sets a function, or nil, that gets all that the ranking ByRefusals may only sample. It
+// must not keep its argument.
+func (e *Engine) TellEachRefusal(tell func(refusal *Refusal)) { e.sampler.tellEach = tell }
 
 // Top returns the keys that a ranking knows, in no particular order, those of all databases.
 func (e *Engine) Top(by Ranking) []topk.Entry {
@@ -96,6 +118,14 @@ func (e *Engine) RankRefusal(key *Key) { e.sampleRefusal(key, nil) }
 
 func (e *Engine) sampleRefusal(key *Key, limit *gcra.Limit) {
 	s := &e.sampler
+	if s.tellEach != nil {
+		s.told.Key, s.told.HasLimit = *key, limit != nil
+		if limit != nil {
+			s.told.Limit = *limit
+		}
+		s.tellEach(&s.told)
+		s.told.Key.Bytes = nil // it points into a connection's input
+	}
 	if e.now != s.refusedNs {
 		s.refusedNs, s.refusals = e.now, 0
 	}
@@ -118,7 +148,7 @@ func (s *sampler) keepLimit(place int, limit *gcra.Limit) {
 		s.limits[place] = refusingLimit{}
 		return
 	}
-	s.limits[place] = refusingLimit{*limit, true}
+	s.limits[place] = refusingLimit{*limit, true, s.maxWaitMillis}
 }
 
 // countAllowed counts a limit that gave tokens, one or more.

@@ -21,6 +21,8 @@ type Handshakes struct {
 	// MaxBytes bounds the memory of all handshakes together; 0: nothing does. At the bound, further
 	// connections wait in the listener's backlog, and a handshake fails if it needs more than usual.
 	MaxBytes int64
+	// Failed, unless nil, is told of each handshake that has failed.
+	Failed func(peer net.Addr, err error)
 
 	mu       sync.Mutex // guards MaxBytes
 	underWay atomic.Int64
@@ -101,6 +103,9 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, take func(nc net.Conn)) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	if err := tc.HandshakeContext(ctx); err != nil {
+		if h.Failed != nil {
+			h.Failed(tc.RemoteAddr(), err)
+		}
 		tc.NetConn().Close()
 		return
 	}

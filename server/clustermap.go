@@ -50,6 +50,8 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Release:     s.release,
 		TakeIn:      s.takeIn,
 		HearDigest:  s.hearNodeDigest,
+		HearProfile: func(from *cluster.Node, profile string) { s.health.Hear(nodeName(from), profile) },
+		Profile:     s.health.Profile,
 		Writing:     s.beginRaftWrite,
 		CheckMove:   s.checkSlotMove,
 		Saved:       s.store.SavedRevision,

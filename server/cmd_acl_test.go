@@ -180,6 +180,10 @@ func TestACLAgreesWithRedis(t *testing.T) {
 			if len(command) > 1 && (command[1] == "LIST" || command[1] == "GETUSER") {
 				got, want = inOrder(got), inOrder(want)
 			}
+			if start, rest, isHidden := strings.Cut(got, "(word "); isHidden { // Redis shows what may be a password
+				_, reason, _ := strings.Cut(rest, ")")
+				got = start + command[2+int(rest[0]-'0')] + reason
+			}
 			if got != want {
 				t.Errorf("%s (RESP %s)\n got %s\nwant %s", strings.TrimSpace(line), version, got, want)
 			}

@@ -157,7 +157,9 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR " + err.Error())
 		return
 	}
-	if slices.ContainsFunc(pairs, func(p config.Pair) bool { return strings.HasPrefix(strings.ToLower(p.Name), "notify-") }) {
+	if slices.ContainsFunc(pairs, func(p config.Pair) bool {
+		return strings.HasPrefix(strings.ToLower(p.Name), "notify-") || strings.EqualFold(p.Name, "log-refusals")
+	}) {
 		l.exclusively(l.server.shards.All(), func() {
 			for _, each := range l.server.loops {
 				l.server.hookEvents(each)

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
@@ -100,6 +102,9 @@ func decideInTurn(s *Server, c *call) ([]gcra.Decision, error) {
 		if c.command.Has(command.Write) {
 			e.CarryOut(r, &decisions[i])
 		}
+	}
+	if c.command.Has(command.Write) && slices.ContainsFunc(requests, func(r engine.Request) bool { return r.Quantity > 0 }) {
+		s.shards.EngineOf(c.key).CountCall(refused)
 	}
 	return decisions, nil
 }

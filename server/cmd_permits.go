@@ -20,6 +20,7 @@ func acquire(s *Server, c *call, w *resp.Writer) {
 		w.Error(c.command.errorText(err))
 		return
 	}
+	s.shards.EngineOf(c.key).CountCall(grant.Refused)
 	writeIntegers(w, int64(count(grant.Refused)), limit, grant.InFlight, grant.RetryAfterMillis)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/masterlink"
 )
 
 // This file has the commands by which replicas follow this server.
@@ -38,6 +39,9 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		}
 		if digest, ok := bytes.CutPrefix(value, []byte(replication.DigestPrefix)); ok && argv.Is(option, "CAPA") {
 			reply = replication.DigestPrefix + l.server.hearReplicaDigest(c.replica, string(digest))
+		}
+		if profile, ok := bytes.CutPrefix(value, []byte(masterlink.ProfilePrefix)); ok && argv.Is(option, "CAPA") {
+			reply = masterlink.ProfilePrefix + l.server.hearReplicaProfile(c.replica, string(profile))
 		}
 	}
 	w.Simple(reply)

@@ -85,12 +85,13 @@ type ranking struct {
 	count      int
 	withScores bool
 	withLimits bool
+	withWaits  bool
 }
 
 // defaultTop is how many keys CL.TOP returns unless told otherwise.
 const defaultTop = 10
 
-// parseRanking reads the words after CL.TOP: [count] [DENIED|ALLOWED|COST] [WITHSCORES] [WITHLIMITS].
+// parseRanking reads the words after CL.TOP: [count] [DENIED|ALLOWED|COST] [WITHSCORES] [WITHLIMITS [WITHWAITS]].
 func parseRanking(words [][]byte) (r ranking, err error) {
 	r.count = defaultTop
 	if len(words) > 0 {
@@ -117,6 +118,9 @@ func parseRanking(words [][]byte) (r ranking, err error) {
 			return r, argv.ReplyError("ERR WITHLIMITS needs the ranking DENIED")
 		}
 		r.withLimits, words = true, words[1:]
+		if len(words) > 0 && argv.Is(words[0], "WITHWAITS") {
+			r.withWaits, words = true, words[1:]
+		}
 	}
 	if len(words) > 0 {
 		return r, argv.ErrSyntax
@@ -127,8 +131,9 @@ func parseRanking(words [][]byte) (r ranking, err error) {
 // A rankedKey has the rule that has last refused it, if that is wanted and known.
 type rankedKey struct {
 	topk.Entry
-	rule    notation.Rule
-	hasRule bool
+	rule          notation.Rule
+	hasRule       bool
+	maxWaitMillis int64
 }
 
 func (r ranking) appendKeys(keys []rankedKey, e *engine.Engine) []rankedKey {
@@ -137,6 +142,7 @@ func (r ranking) appendKeys(keys []rankedKey, e *engine.Engine) []rankedKey {
 		if r.withLimits {
 			if limit, ok := e.RefusingLimit(entry); ok {
 				key.rule, key.hasRule = notation.OfLimit(limit)
+				key.maxWaitMillis = e.RefusedWaitMillis(entry)
 			}
 		}
 		keys = append(keys, key)
@@ -160,13 +166,7 @@ func top(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		return cmp.Or(cmp.Compare(math.Round(b.Score), math.Round(a.Score)), cmp.Compare(a.Key, b.Key))
 	})
 	found = found[:min(len(found), r.count)]
-	perKey := 1
-	if r.withScores {
-		perKey++
-	}
-	if r.withLimits {
-		perKey++
-	}
+	perKey := 1 + count(r.withScores) + count(r.withLimits) + count(r.withWaits)
 	w.Array(perKey * len(found))
 	for _, e := range found {
 		shown := notify.ShownKey(e.Key, l.server.config().TopKeysPrivacy)
@@ -181,6 +181,9 @@ func top(l *loop, s *session, args [][]byte, w *resp.Writer) {
 			w.BulkString(e.rule.String())
 		} else if r.withLimits {
 			w.Null()
+		}
+		if r.withWaits {
+			w.Int(e.maxWaitMillis)
 		}
 	}
 }

@@ -72,9 +72,9 @@ func TestTop(t *testing.T) {
 		if got := strings.Count(c.run("CL.TOP"), "user"); got != defaultTop {
 			t.Errorf("%d keys without a count", got)
 		}
-		long := strings.Repeat("x", 300)
+		long := strings.Repeat("x", 900)
 		c.do("CL.THROTTLE", long, "0", "1", "1", "2")
-		if got := c.run("CL.TOP 100"); !strings.Contains(got, `"`+long[:100]+`..."`) {
+		if got := c.run("CL.TOP 100"); !strings.Contains(got, `"`+long[:768]+`..."`) {
 			t.Error(got)
 		}
 	})

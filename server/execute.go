@@ -182,6 +182,9 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	}
 	if w.Buf[len(dst)] == '-' {
 		l.countError(c.command, w.Buf[len(dst):])
+		if c.command != nil { // admit has noted the others
+			c.conn.noteError(c.command, nil, string(w.Buf[len(dst):]))
+		}
 	}
 	dst, w.Buf = w.Buf, nil
 	return dst

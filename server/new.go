@@ -8,6 +8,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/drift"
+	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/linger"
@@ -18,6 +19,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/refusallog"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
@@ -60,6 +62,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.resting.Log = log
 	s.standalone = standalonePort{relay: s.makeRelay(), direct: make(map[*conn]func())}
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
+	s.refusalLog = refusallog.New(config.Shards, s.config, log)
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events, CheckDatabase: s.checkDatabase}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
 	s.durability.State, s.durability.Warn = s.durabilityState, log.Warning
@@ -68,6 +71,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.tellStart(&config)
 	s.store.AdoptAOF(&config)
 	s.acl = newACL(s.commands)
+	s.health.Options = health.Options{Config: s.config, Users: s.acl, Uptime: s.clock.Uptime, State: s.healthState, Exchange: s.exchangeProfiles}
 	passwordDir, err := passwords.Load(&config, s.acl, log, s.users().LoadUsers)
 	if err != nil {
 		return nil, err

@@ -120,6 +120,9 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		}
 	}
 	c.asking = false
+	if err != nil {
+		c.noteError(cmd, words, err.Error())
+	}
 	if err != nil && cmd != nil && cmd.Name == "exec" {
 		err = l.abort(c, err)
 	}
@@ -195,7 +198,7 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 	if cmd == nil || !bytes.Equal(words[0], l.lastName) || cmd.Subcommands != nil || cmd.Container != "" {
 		cmd = l.server.commands.find(words)
 		if cmd == nil {
-			return nil, argv.ReplyError(keycmd.WithAdvice(resp.UnknownCommand(words), words[0]))
+			return nil, argv.ReplyError(keycmd.WithAdvice(resp.UnknownCommand(withoutPasswords(words)), words[0]))
 		}
 		l.lastCommand, l.lastName = cmd, append(l.lastName[:0], words[0]...)
 	}

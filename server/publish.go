@@ -155,4 +155,11 @@ func (s *Server) offer(channel, payload string) {
 }
 
 // hookEvents puts the hooks for events on a loop's shard. The caller has the shard.
-func (s *Server) hookEvents(of *loop) { s.events.HookEvents(of.shard, &of.events) }
+func (s *Server) hookEvents(of *loop) {
+	s.events.HookEvents(of.shard, &of.events)
+	s.refusalLog.Hook(of.index, of.shard.Engine())
+}
+
+func (s *Server) keepLoggingRefusals() {
+	s.refusalLog.Run(s.stopped, func(take func(shard int)) error { return s.onEachShard(func(l *loop) { take(l.index) }) })
+}

@@ -24,7 +24,11 @@ func (c *conn) noteRefusal(reason refusals.Reason, name, user string, explain fu
 	if c.console { // which shows its errors
 		return
 	}
-	if s.refusals.Count(refusals.Refusal{Reason: reason, Command: name, User: user}, s.clock.Uptime()) {
+	refusal := refusals.Refusal{Reason: reason, Command: name, User: user}
+	if !refusals.IsOptional(name) {
+		c.noteRefusedClient(refusal, explain)
+	}
+	if s.refusals.Count(refusal, s.clock.Uptime()) {
 		peer, _, _ := c.addresses()
 		s.log.Warning("Refused the client addr=%s name=%.64q lib-name=%.64q user=%.64q: %s.", peer, c.name, c.libName, user, explain())
 	}

@@ -1,10 +1,6 @@
 package server
 
 import (
-	"cmp"
-	"net"
-	"strconv"
-
 	"github.com/cellserver/cellserver/server/internal/info"
 	"github.com/cellserver/cellserver/server/internal/metrics"
 )
@@ -47,11 +43,11 @@ func (s *Server) leaderAddress() string {
 	if n == nil {
 		return ""
 	}
-	return net.JoinHostPort(cmp.Or(n.Hostname, n.Host), strconv.Itoa(n.PortFor(false)))
+	return nodeName(n)
 }
 
 func (s *Server) reportHealth() info.Health {
-	h := info.Health{NotReady: s.obstacles(), BudgetsAtRisk: s.durability.AtRisk()}
+	h := info.Health{NotReady: s.obstacles(), BudgetsAtRisk: s.durability.AtRisk(), Report: s.health.Report()}
 	if s.member != nil {
 		h.Self, h.Leader = s.view.Load().Self, s.member.Leader()
 		h.Revision, h.Outages, h.DivergedFile = s.stream.Revision(), s.member.Outages(), s.store.DivergedFile()
@@ -121,6 +117,7 @@ func (s *Server) reportState() metrics.State {
 		BudgetsAtRisk:  s.durability.AtRisk(),
 		EventsLost:     s.pubsub.lost.Load(),
 		Refusals:       s.refusals.Counts(),
+		Problems:       s.health.Report().Kinds,
 		View:           s.view.Load(),
 
 		StandaloneServed: s.standalone.served.Load(),

@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"sync"
 
 	"github.com/cellserver/cellserver/internal/lifecycle"
+	"github.com/cellserver/cellserver/internal/urlsecret"
 	"github.com/cellserver/cellserver/server/internal/listen"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -35,6 +37,7 @@ func (s *Server) Serve() error {
 		s.keepers.Go(s.watchPolicies)
 	}
 	s.keepers.Go(s.watchProgress)
+	s.keepers.Go(func() { s.health.Run(s.standBy) })
 	s.keepers.Go(s.followMemoryLimit)
 	s.keepers.Go(s.tendSockets)
 	var failed error
@@ -63,6 +66,7 @@ func (s *Server) Serve() error {
 			s.saveSeal()
 		}
 	}
+	s.refusalLog.Close() // after the keys are saved, which a slow log must not delay
 	if err != nil {
 		fatal(s.log, err)
 		return err
@@ -112,5 +116,5 @@ func fatal(log *logging.Logger, err error) {
 		log.Warning("%s", listening.Summary)
 		return
 	}
-	log.Warning("Fatal error: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	log.Warning("Fatal error: %s", strings.ReplaceAll(urlsecret.Hide(err.Error(), os.Args), "\n", "; "))
 }

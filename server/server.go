@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/durability"
+	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/listen"
@@ -22,6 +23,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/passwords"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
+	"github.com/cellserver/cellserver/server/internal/refusallog"
 	"github.com/cellserver/cellserver/server/internal/refusals"
 	"github.com/cellserver/cellserver/server/internal/sockmem"
 	"github.com/cellserver/cellserver/server/internal/stats"
@@ -62,6 +64,7 @@ type Server struct {
 
 	pubsub       *pubsub
 	events       notify.Notifier
+	refusalLog   *refusallog.Log
 	monitors     atomic.Int64                // connections that monitor
 	unsentMemory atomic.Int64                // bytes of output that clients have not read: see unsent.go
 	pause        atomic.Pointer[clientPause] // what CLIENT PAUSE has set; nil: nothing
@@ -74,6 +77,7 @@ type Server struct {
 
 	durability durability.Watch
 	progress   progress
+	health     health.Watch
 }
 
 // An entrance is where clients connect.

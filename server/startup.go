@@ -49,6 +49,7 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(s.watchClock)
 	s.keepers.Go(s.keepComparingDigests)
 	s.keepers.Go(s.keepCheckingDurability)
+	s.keepers.Go(s.keepLoggingRefusals)
 	if s.member != nil {
 		s.keepers.Go(s.keepMap)
 	}

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/command"
-	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
@@ -197,21 +196,6 @@ func (c *call) words() [][]byte {
 		return words
 	}
 	return appendLimit(words, &c.limit, c.quantity)
-}
-
-// redacted returns a command's words as others may see them: "(redacted)" replaces each word that may be a secret.
-func redacted(cmd *operation, words [][]byte) [][]byte {
-	secret := cmd.SecretWords(words, config.IsSecret)
-	if secret == nil {
-		return words
-	}
-	shown := make([][]byte, len(words))
-	for i, word := range words {
-		if shown[i] = word; secret[i] {
-			shown[i] = []byte("(redacted)")
-		}
-	}
-	return shown
 }
 
 // resetStatistics zeroes what CONFIG RESETSTAT zeroes in Redis: the counters, but not the current state, and neither SLOWLOG

@@ -163,6 +163,7 @@ func (s *Server) openWeb() *web.Port {
 		Stats:      &s.stats,
 		UsedMemory: s.usedMemory,
 		Obstacles:  s.obstacles,
+		Problems:   s.health.Summaries,
 		Nodes: func() (text string, inCluster bool) {
 			if s.member == nil {
 				return "", false

@@ -51,7 +51,8 @@ type request struct {
 	Addresses bool      `json:",omitempty"` // with Hello: where are the other nodes?
 	Index     uint64    `json:",omitempty"` // with Yield: first learn the map with this index
 
-	Digest string `json:",omitempty"` // this is mine: what is yours?
+	Digest  string `json:",omitempty"` // this is mine: what is yours?
+	Profile string `json:",omitempty"` // the same
 
 	Relayed bool
 }
@@ -99,6 +100,7 @@ type answer struct {
 	Nodes    []cluster.Node `json:",omitempty"` // to Addresses and Health
 	Survivor *survivor      `json:",omitempty"` // to Survey
 	Digest   string         `json:",omitempty"` // to Digest
+	Profile  string         `json:",omitempty"` // to Profile
 
 	Health   *cluster.Report   `json:",omitempty"` // to Health
 	Forks    cluster.Forks     `json:",omitempty"` // the same

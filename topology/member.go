@@ -47,6 +47,10 @@ type Options struct {
 	TakeIn func(cargo *Cargo) error
 	// HearDigest, if set, takes another node's digest and returns this server's: see ExchangeDigests.
 	HearDigest func(from *cluster.Node, digest string) (own string)
+	// HearProfile and Profile, if both are set, take another node's profile and return this one's: see
+	// ExchangeProfiles.
+	HearProfile func(from *cluster.Node, profile string)
+	Profile     func() string
 	// Writing, if set, is called before each write to the Raft log, and its result after that.
 	Writing func() (done func())
 	// CheckMove, if set, returns why this node takes no part in moving slots, or nil.

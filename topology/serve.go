@@ -65,6 +65,10 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 			a = m.answerHello(conn, peer, q)
 		case q.Digest != "" && m.accepts(peer):
 			a.Digest = m.hearDigest(peer.Node.ID, q.Digest)
+		case q.Profile != "" && m.accepts(peer):
+			if m.hearProfile(peer.Node.ID, q.Profile) {
+				a.Profile = m.options.Profile()
+			}
 		case q.Recovery != nil && m.isPeer(peer):
 			m.supersede(q.Recovery)
 		case q.Join != nil && peer.Generation != m.current.Load().generation() && peer.Version == 1:

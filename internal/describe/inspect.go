@@ -32,7 +32,7 @@ func InspectArguments(limit string) (arguments []string, understood string, err 
 	if err == nil && rule.RoundingWarning() == "" { // a key that has such a rate must still be readable
 		err = RefuseWarning(limit)
 	}
-	if len(words) == 3 && strings.Trim(words[1], "0123456789") == "" && !strings.Contains(limit, "/") {
+	if len(words) == 3 && strings.Trim(words[1], "0123456789") == "" && !strings.Contains(words[0], "/") {
 		if period, err := notation.ParseDuration(words[2]); err == nil && period%time.Second == 0 {
 			words[2] = fmt.Sprint(int64(period / time.Second))
 		}

@@ -28,6 +28,8 @@ type RankedKey struct {
 	Reason   string `json:"reason,omitempty"` // as in policy.Rank
 	Rule     string `json:"rule,omitempty"`   // that has last refused the key, if the server knows it
 	DB       int    `json:"db,omitempty"`     // in an answer that covers all databases
+
+	MaxWaitMillis int64 `json:"max_wait_ms,omitempty"` // of the last refused call, if that was CL.SCHEDULE
 }
 
 // Ranking describes the keys in a reply of CL.TOP. masked says that top-keys-privacy applied.
@@ -35,21 +37,35 @@ func Ranking(reply []any, masked bool) (keys []RankedKey) {
 	for _, element := range reply {
 		switch element := element.(type) {
 		case string:
-			key := RankedKey{Name: Name(element)}
 			if masked {
-				key.Inexact = "masked"
-			} else if len(element) > topk.MaxKeyBytes { // notify.CutMark proves nothing: a name may end so
-				key = RankedKey{Name: Name(element[:topk.MaxKeyBytes]), Inexact: "cut"}
-				key.describe([]byte(element[:topk.MaxKeyBytes]))
+				keys = append(keys, RankedKey{Name: Name(element), Inexact: "masked"})
+			} else if start, isMarked := strings.CutSuffix(element, "..."); isMarked && len(start) == formerKeyBytes {
+				keys = append(keys, keyOf(start, "cut"))
 			} else {
-				key.describe([]byte(element))
+				keys = append(keys, Key(element))
 			}
-			keys = append(keys, key)
 		case int64:
 			keys[len(keys)-1].Score = &element
 		}
 	}
 	return keys
+}
+
+// formerKeyBytes is where servers up to 0.8.0 cut a key.
+const formerKeyBytes = 100
+
+// Key describes a key, and cuts it as the ranking does.
+func Key(name string) RankedKey {
+	if len(name) > topk.MaxKeyBytes { // notify.CutMark proves nothing: a name may end so
+		return keyOf(name[:topk.MaxKeyBytes], "cut")
+	}
+	return keyOf(name, "")
+}
+
+func keyOf(name, inexact string) RankedKey {
+	key := RankedKey{Name: Name(name), Inexact: inexact}
+	key.describe([]byte(name))
+	return key
 }
 
 // describe says whose key it is, if it is a policy's. Of a key that is cut it can tell only that.
@@ -77,11 +93,11 @@ func (k *RankedKey) describe(key []byte) {
 // Refusals reads up to count keys of a server's ranking of refusals, with their scores and rules. do
 // sends a command to that server.
 func Refusals(do func(words ...string) (any, error), count int, masked bool) ([]RankedKey, error) {
-	words := []string{"CL.TOP", strconv.Itoa(count), "DENIED", "WITHSCORES"}
-	perKey := 3
-	reply, err := do(append(words, "WITHLIMITS")...)
-	if err != nil && strings.HasSuffix(err.Error(), "syntax error") { // up to 0.7.0
-		perKey = 2
+	words := []string{"CL.TOP", strconv.Itoa(count), "DENIED", "WITHSCORES", "WITHLIMITS", "WITHWAITS"}
+	perKey := 4
+	reply, err := do(words...)
+	for perKey > 2 && err != nil && strings.HasSuffix(err.Error(), "syntax error") { // 0.8.0 lacks one option, and 0.7.0 two
+		words, perKey = words[:len(words)-1], perKey-1
 		reply, err = do(words...)
 	}
 	if err != nil {
@@ -97,7 +113,9 @@ func Refusals(do func(words ...string) (any, error), count int, masked bool) ([]
 		if key.Score == nil {
 			return nil, errRanking
 		}
-		key.Rule, _ = entry[perKey-1].(string)
+		entry = append(entry, nil, nil)
+		key.Rule, _ = entry[2].(string)
+		key.MaxWaitMillis, _ = entry[3].(int64)
 		keys = append(keys, key)
 	}
 	return keys, nil

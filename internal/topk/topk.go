@@ -9,8 +9,11 @@ const (
 	// Places is how many keys a Sketch holds.
 	Places = sets * ways
 
-	// MaxKeyBytes is how much of a key is kept. Keys of limiters are hardly ever longer, and 256 whole ones could take 16 MB.
-	MaxKeyBytes = 100
+	// MaxKeyBytes is how much of a key is kept: enough for a policy's key with a caller of 256 bytes in
+	// hexadecimal. 256 whole keys could take 16 MB.
+	MaxKeyBytes = 768
+	// usualKeyBytes is how much of it is kept without an allocation.
+	usualKeyBytes = 100
 
 	// HalfLife is the time in which a score halves, in nanoseconds.
 	HalfLife = 60_000_000_000
@@ -37,7 +40,8 @@ type set struct {
 type name struct {
 	db     uint8
 	length uint16
-	bytes  [MaxKeyBytes]byte
+	bytes  [usualKeyBytes]byte
+	rest   *[MaxKeyBytes - usualKeyBytes]byte // nil until the place has had a longer key
 }
 
 // An Entry is a key with a high score.
@@ -71,7 +75,12 @@ func (s *Sketch) Add(now int64, db int, hash uint64, key []byte, points float64)
 	set.scores[least] += points * s.worth
 	name := &set.names[least]
 	name.db, name.length = uint8(db), uint16(len(key))
-	copy(name.bytes[:], key)
+	if copy(name.bytes[:], key) < len(key) {
+		if name.rest == nil {
+			name.rest = new([MaxKeyBytes - usualKeyBytes]byte)
+		}
+		copy(name.rest[:], key[usualKeyBytes:])
+	}
 	return first + least
 }
 
@@ -102,7 +111,10 @@ func (s *Sketch) All(now int64) (found []Entry) {
 		for j := range ways {
 			if score := (set.scores[j] - set.errors[j]) / s.worth; score >= leastScore {
 				name := &set.names[j]
-				key := string(name.bytes[:min(int(name.length), MaxKeyBytes)])
+				key := string(name.bytes[:min(int(name.length), usualKeyBytes)])
+				if name.length > usualKeyBytes {
+					key += string(name.rest[:min(name.length, MaxKeyBytes)-usualKeyBytes])
+				}
 				found = append(found, Entry{int(name.db), key, int(name.length), score, i*ways + j})
 			}
 		}

@@ -67,6 +67,7 @@ var cellserver = house{
 		"server/internal/*":           {row: 6, only: ofServer},
 		"server/internal/cmdinfo":     {row: 5, only: ofServer},
 		"server/internal/drift":       {row: 5, only: ofServer},
+		"server/internal/health":      {row: 5, only: ofServer},
 		"server/internal/linger":      {row: 5, only: ofServer},
 		"server/internal/listen":      {row: 5, only: ofServer},
 		"server/internal/notify":      {row: 5, only: ofServer},

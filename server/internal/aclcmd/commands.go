@@ -50,7 +50,7 @@ func aclSetUser(c Call, args [][]byte, w *resp.Writer) {
 	}
 	name := string(args[2])
 	if err := c.change(func(users *acl.Store) error { return users.SetUser(name, rules) }); err != nil {
-		w.Error("ERR " + err.Error())
+		w.Error("ERR " + c.Users.Store.HidePasswords(err, rules).Error())
 		return
 	}
 	c.Caller.EndSubscriptions(c.Users.Store.User(name))

@@ -70,7 +70,7 @@ func write(t *testing.T, path, text string) {
 func TestOnlySuccessfulChangesCloseConnections(t *testing.T) {
 	f := newFixture(t, unittest.Config(t))
 	f.expect(t, "SETUSER alice on >p ~a* &c +get (~b* +del)", "OK", "unsubscribe alice")
-	f.expect(t, "SETUSER alice off bogus", "-ERR Error in ACL SETUSER modifier 'bogus': Syntax error")
+	f.expect(t, "SETUSER alice off bogus", "-ERR Error in ACL SETUSER modifier '(word 2 after the name)': Syntax error")
 	f.expect(t, "GETUSER alice", fmt.Sprintf(`["flags" ["on"] "passwords" ["%x"] "commands" "-@all +get" "keys" "~a*" "channels" "&c" `+
 		`"selectors" [["commands" "-@all +del" "keys" "~b*" "channels" ""]]]`, sha256.Sum256([]byte("p"))))
 	f.expect(t, "DELUSER alice default", "-ERR The 'default' user cannot be removed")

@@ -2,6 +2,7 @@ package info
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
 
@@ -25,6 +27,8 @@ type Health struct {
 	Revision     revision.Revision
 	Outages      []string // by the leader
 	DivergedFile string
+
+	health.Report
 }
 
 func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
@@ -37,6 +41,15 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	for i, reason := range h.NotReady {
 		text(fmt.Sprint("not_ready", i), reason)
 	}
+	line(b, "problem_kinds", strings.Join(h.Kinds, ","))
+	for i, p := range h.Problems {
+		encoded, _ := json.Marshal(p) // it has only strings
+		line(b, fmt.Sprint("problem", i), string(encoded))
+	}
+	for i, note := range h.Notes {
+		text(fmt.Sprint("note", i), note)
+	}
+	flagLine(b, "calls_name_plans", s.Policies != nil && s.Policies.PlanInCall.Load())
 	if err := s.Persistence().AOF.Err; err != nil {
 		text("aof_error", err.Error())
 	}

@@ -215,6 +215,8 @@ func infoStats(s *Source, t *stats.Totals, b *strings.Builder) {
 	line(b, "client_output_buffer_limit_disconnections", t.OutputLimitCloses)
 	line(b, "throttle_allowed", t.Engine.Allowed)
 	line(b, "throttle_limited", t.Engine.Limited)
+	line(b, "allowed_calls", t.Engine.AllowedCalls)
+	line(b, "refused_calls", t.Engine.RefusedCalls)
 }
 
 func infoCPU(_ *Source, _ *stats.Totals, b *strings.Builder) {

@@ -43,6 +43,9 @@ type Logger struct {
 	queue      *logqueue.Writer
 	timeout    time.Duration // for which a line waits until it is written
 	stalled    bool          // the disk or the reader of standard output has not caught up
+
+	noWaitUntil atomic.Int64 // Unix ns before which no line waits, since a Bulk keeps the output busy
+	bulkSystem  systemLog    // a second connection, so that a Bulk needs no lock
 }
 
 // A systemLog writes a line to the system's log.
@@ -144,6 +147,9 @@ const (
 func (l *Logger) writeLine(line []byte) {
 	l.stalled = l.stalled && !l.queue.Idle()
 	_, _ = l.queue.Write(line)
+	if time.Now().UnixNano() < l.noWaitUntil.Load() {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), l.timeout)
 	defer cancel()
 	l.stalled = l.stalled || !l.queue.Flush(ctx)

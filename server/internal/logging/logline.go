@@ -18,26 +18,27 @@ var logNames = [...]string{logDebug: "debug", logVerbose: "verbose", logNotice: 
 
 // logLine returns a line of the log in the format of log-format. The structured ones are log/slog's, but levels have the names that
 // loglevel gives them.
-func logLine(format string, isReplica bool, now time.Time, level logLevel, text string) []byte {
+func logLine(format string, isReplica bool, now time.Time, level logLevel, text string, fields ...slog.Attr) []byte {
 	var line bytes.Buffer
 	switch format {
 	case config.LogJSON:
-		writeRecord(slog.NewJSONHandler(&line, slogOptions), now, level, text)
+		writeRecord(slog.NewJSONHandler(&line, slogOptions), now, level, text, fields)
 	case config.LogLogfmt:
-		writeRecord(slog.NewTextHandler(&line, slogOptions), now, level, text)
+		writeRecord(slog.NewTextHandler(&line, slogOptions), now, level, text, fields)
 	default:
 		role := 'M'
 		if isReplica {
 			role = 'S'
 		}
-		fmt.Fprintf(&line, "%d:%c %s %c %s\n", os.Getpid(), role, now.Format("02 Jan 2006 15:04:05.000"), logMarks[level], text)
+		fmt.Fprintf(&line, "%d:%c %s %c %s\n", os.Getpid(), role, now.Format("02 Jan 2006 15:04:05.000"), logMarks[level], withFields(text, fields))
 	}
 	return line.Bytes()
 }
 
-func writeRecord(handler slog.Handler, now time.Time, level logLevel, text string) {
+func writeRecord(handler slog.Handler, now time.Time, level logLevel, text string, fields []slog.Attr) {
 	record := slog.NewRecord(now, slog.Level(level), text, 0)
 	record.AddAttrs(slog.Int("pid", os.Getpid()))
+	record.AddAttrs(fields...)
 	_ = handler.Handle(context.Background(), record) // writing to a buffer does not fail
 }
 

@@ -3,7 +3,9 @@ package masterlink
 import (
 	"bufio"
 	"context"
+	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,19 +22,45 @@ func (f *Follower) ExchangeDigests(k *Link) {
 	if !k.IsUp() || !k.comparesDigests.Load() {
 		return
 	}
-	address := net.JoinHostPort(k.Host, strconv.Itoa(k.Port))
-	digest, err := f.askDigest(k, address)
+	digest, err := f.ask(k, replication.DigestPrefix, f.Drift.Own())
 	if err != nil {
 		f.Log.Verbose("Could not compare the policies with the master's: %v", err)
 		return
 	}
-	f.Drift.Hear(address, digest)
+	f.Drift.Hear(k.Address(), digest)
 }
 
-func (f *Follower) askDigest(k *Link, address string) (string, error) {
+// ProfilePrefix begins the capability, and the reply to it, that carry the profiles of package health.
+const ProfilePrefix = "cellserver-profile="
+
+// ExchangeProfiles is ExchangeDigests for a profile. It returns the master's, or "".
+func (f *Follower) ExchangeProfiles(k *Link, own string) string {
+	if !k.IsUp() || !k.takesProfiles.Load() {
+		return ""
+	}
+	profile, err := f.ask(k, ProfilePrefix, own)
+	answer, _ := errors.AsType[peer.AnsweredError](err)
+	k.refusesLogin.Store(slices.ContainsFunc([]string{"WRONGPASS", "NOAUTH", "NOPERM", "ERR AUTH"},
+		func(start string) bool { return strings.HasPrefix(string(answer), start) }))
+	if profile == "+OK" { // up to 0.8.0
+		k.takesProfiles.Store(false)
+	}
+	if err != nil || profile == "+OK" {
+		return ""
+	}
+	return profile
+}
+
+// Address returns the master's host and port.
+func (k *Link) Address() string { return net.JoinHostPort(k.Host, strconv.Itoa(k.Port)) }
+
+// RefusesLogin reports whether the link is up, although the master would refuse a new connection.
+func (k *Link) RefusesLogin() bool { return k.IsUp() && k.refusesLogin.Load() }
+
+func (f *Follower) ask(k *Link, prefix, own string) (string, error) {
 	ctx, cancel := context.WithTimeout(k.ctx, drift.Interval)
 	defer cancel()
-	conn, err := f.Dial(ctx, address)
+	conn, err := f.Dial(ctx, k.Address())
 	if err != nil {
 		return "", err
 	}
@@ -46,6 +74,6 @@ func (f *Follower) askDigest(k *Link, address string) (string, error) {
 	if self.Address != "" {
 		words = append(words, "ip-address", self.Address)
 	}
-	reply, err := peer.Exchange(conn, in, append(words, "capa", replication.DigestPrefix+self.Digest)...)
-	return strings.TrimPrefix(reply, "+"+replication.DigestPrefix), err
+	reply, err := peer.Exchange(conn, in, append(words, "capa", prefix+own)...)
+	return strings.TrimPrefix(reply, "+"+prefix), err
 }

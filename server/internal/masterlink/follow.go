@@ -105,6 +105,8 @@ func (f *Follower) converse(k *Link) error {
 		return err
 	}
 	told := link.MasterDigest()
+	k.takesProfiles.Store(told != "")
+	k.refusesLogin.Store(false)
 	k.comparesDigests.Store(told != "" && (told != drift.None || self.Digest != drift.None))
 	for _, answer := range refused {
 		f.Log.Notice("(Non critical) Master does not understand %s", answer)

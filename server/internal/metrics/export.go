@@ -33,6 +33,7 @@ type State struct {
 	Stalls         int64
 	EventsLost     int64
 	Refusals       refusals.Counts
+	Problems       []string // their kinds
 
 	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning
 	MayDecide   bool

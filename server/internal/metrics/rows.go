@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/problem"
 	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/clock"
@@ -63,6 +64,15 @@ var limitMetrics = []metricRow{
 		probes, errors := limiterCalls(t)
 		tell(float64(probes), "probe")
 		tell(float64(errors), "error")
+	}},
+	{"cellserver_calls_total", "Calls that were allowed or refused. Each counts once, however many limits it has. Charges do not count.", counter, "outcome", func(_ *scrape, t *stats.Totals, tell tell) {
+		tell(float64(t.Engine.AllowedCalls), "allowed")
+		tell(float64(t.Engine.RefusedCalls), "refused")
+	}},
+	{"cellserver_problems", "1 for each kind of problem that this server has, as cellserver status reports it.", gauge, "kind", func(s *scrape, _ *stats.Totals, tell tell) {
+		for kind := range problem.Summaries {
+			tell(flag(slices.Contains(s.state.Problems, kind)), kind)
+		}
 	}},
 	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db",
 		byDatabase(func(t *stats.Totals, db int) int { return t.Keys[db] })},

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/acl"
@@ -37,6 +38,7 @@ type Dir struct {
 	files      map[string]string        // as last read, by name
 	added      map[credential]time.Time // zero for those that were there at the start
 	masterAuth string                   // as last set
+	retired    atomic.Pointer[[]string]
 }
 
 // Load reads password-dir at the start. It sets requirepass and masterauth in c, calls defineUsers,
@@ -96,6 +98,7 @@ func (d *Dir) reload(now time.Time, setMasterAuth func(string) error) error {
 			d.withdraw(name, before[name], now)
 		}
 	}
+	d.noteRetired()
 	next := d.preferredLogin()
 	if since, added := d.added[credential{d.masterUser, next}]; added && next != d.masterAuth && now.Sub(since) >= loginDelay {
 		if err := setMasterAuth(next); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -194,5 +195,16 @@ func TestHalfWrittenPasswordAsTyped(t *testing.T) {
 		if err := f.reload(time.Unix(1e9, 0), nil); err != nil || f.accepted("default") != step.accepted {
 			t.Fatalf("step %d: accepts %q: %v", i, f.accepted("default"), err)
 		}
+	}
+}
+
+func TestRetiredPasswords(t *testing.T) {
+	f, err := load(t, files{"default": "a", "default-previous": "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.write(files{"default": "c", "default-previous": "a"})
+	if err := f.reload(time.Now(), nil); err != nil || !slices.Equal(f.Retired(), []string{"default " + hashOf("b")}) {
+		t.Error(f.Retired(), err)
 	}
 }

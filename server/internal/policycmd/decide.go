@@ -79,6 +79,7 @@ func (s *Service) decide(w *worker, checks []*Check, v *verdict) error {
 	if err := w.probe(checks, v); err != nil {
 		return err
 	}
+	w.shard.Engine().CountCall(v.status != statusAllowed)
 	if v.status == statusBarred {
 		s.countBarred(w, checks, v)
 		return nil

@@ -46,6 +46,7 @@ type Check struct {
 	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit or unknown plan
 	hasAssigned    bool  // an assignment has changed a limit
 	hasUnknown     bool  // as in policy.Choice, for any part
+	namesPlan      bool  // a part does
 
 	// These have an element for each limit of all parts.
 	limits    []chosen
@@ -135,7 +136,7 @@ func (s *Service) begin(c *Check, file *loaded, db int, id []byte) {
 	c.key = engine.Key{} // see setKey
 	c.key.DB, c.key.Hash, c.key.Bytes = db, s.shards.Hash(c.keyBytes), c.keyBytes
 	c.file, c.parts, c.shard, c.isChosen = file, c.parts[:0], s.shards.OfHash(c.key.Hash), false
-	c.whole, c.rule, c.first = nil, nil, 0
+	c.whole, c.rule, c.first, c.namesPlan = nil, nil, 0, false
 }
 
 // Key returns the key of the identity's assignments in a prepared call.
@@ -146,6 +147,7 @@ func (s *Service) addPart(c *Check, word []byte, quantity int64) error {
 	name, plan := word, []byte(nil)
 	if i := bytes.IndexByte(word, ':'); i >= 0 {
 		name, plan = word[:i], word[i+1:]
+		c.namesPlan = true
 	}
 	p := c.file.Policy(name)
 	if p == nil {
@@ -237,6 +239,9 @@ func (s *Service) resolve(w *worker, c *Check) error {
 	as, err := w.decode(stored, e)
 	if err == nil {
 		err = s.choose(c, &w.resolver, as)
+	}
+	if c.namesPlan && !s.PlanInCall.Load() {
+		s.PlanInCall.Store(true)
 	}
 	c.isChosen, c.chosenFor = err == nil, append(c.chosenFor[:0], stored...)
 	return err

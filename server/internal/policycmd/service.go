@@ -21,6 +21,8 @@ type Service struct {
 	// CalendarInCall is set for good when a call has brought its own limit that follows the calendar.
 	// On the fast path, the caches of parsed limits set it at a miss, so it costs a call nothing.
 	CalendarInCall atomic.Bool
+	// PlanInCall is set for good when a call has named a plan, which cellserver usage has to allow for.
+	PlanInCall atomic.Bool
 	// Changed, unless nil, is called when a reload has brought other policies.
 	Changed func()
 

@@ -88,7 +88,7 @@ func TestResetKeepsKeysAndChanges(t *testing.T) {
 	throttle(t, e, 0, "c")
 	s.Loops[1].UpdateShard(e, start)
 	got := s.Collect()
-	if got.Engine != (engine.Stats{Allowed: 1, Misses: 1, Changes: 3}) || got.ByLoop[1] != (LoopTotals{Keys: 3, Decisions: 1}) {
+	if got.Engine != (engine.Stats{Allowed: 1, AllowedCalls: 1, Misses: 1, Changes: 3}) || got.ByLoop[1] != (LoopTotals{Keys: 3, Decisions: 1}) {
 		t.Errorf("after the reset: %+v, %+v", got.Engine, got.ByLoop[1])
 	}
 }

@@ -53,6 +53,7 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 		page.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /cluster", p.answerNodes)
+	mux.HandleFunc("GET /problems", p.answerProblems)
 	mux.Handle("GET /history", &p.history)
 	mux.Handle("POST /command", posted(p, p.run))
 	mux.Handle("POST /masters", posted(p, p.listMasters))

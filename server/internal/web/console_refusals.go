@@ -7,7 +7,6 @@ import (
 
 	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/policy"
-	"github.com/cellserver/cellserver/internal/topk"
 )
 
 // This file finds a customer's recent refusals in the ranking of CL.TOP. CL.USAGE cannot show them: it
@@ -33,8 +32,6 @@ func (p *Port) findRefusals(s *consoleSession, r refusalsRequest) (answer refusa
 	switch {
 	case p.Config().TopKeysPrivacy != "no":
 		answer.Unknown = "top-keys-privacy masks the names in the ranking"
-	case len(prefix) >= topk.MaxKeyBytes:
-		answer.Unknown = "this ID is too long for the ranking"
 	default:
 		// The whole ranking has a few hundred keys for each shard.
 		owner := ownerOf(p.View(), id)

@@ -66,7 +66,7 @@ func TestConsoleConnectsWithTheBrowsersAddress(t *testing.T) {
 }
 
 func TestConsoleCommands(t *testing.T) {
-	long := strings.Repeat("k", 100)
+	long := strings.Repeat("k", 768)
 	for _, row := range []struct {
 		name, host, privacy, request string
 		replies                      []string

@@ -15,7 +15,7 @@
 // a request, it replaces the oldest of those instead.
 //
 // /history has the figures of the console's charts as JSON, and /cluster has a cluster node's CLUSTER
-// NODES.
+// NODES. /problems has those of all nodes, without the names of clients or users.
 //
 // # The console
 //

@@ -38,6 +38,8 @@ type reading struct {
 	calls            []uint64 // how many took at most each of durationSteps
 	keys             int
 	memoryBytes      int64
+
+	allowedCalls, refusedCalls uint64
 }
 
 // A point describes the time between two readings. A nil figure is a gap in its chart.
@@ -48,6 +50,10 @@ type point struct {
 	CallSeconds *float64 `json:"call"` // the 99th percentile
 	Keys        int      `json:"keys"`
 	MemoryBytes int64    `json:"memory"`
+
+	// Allowed and Refused count limits, and these count calls.
+	AllowedCalls *float64 `json:"allowed_calls"`
+	RefusedCalls *float64 `json:"refused_calls"`
 }
 
 // A history has the last historyPoints points, oldest first.
@@ -64,6 +70,7 @@ func (h *history) add(now *reading) {
 	if last := h.last; last != nil && now.at.After(last.at) {
 		passed := now.at.Sub(last.at)
 		p.Allowed, p.Refused = rate(last.allowed, now.allowed, passed), rate(last.refused, now.refused, passed)
+		p.AllowedCalls, p.RefusedCalls = rate(last.allowedCalls, now.allowedCalls, passed), rate(last.refusedCalls, now.refusedCalls, passed)
 		p.CallSeconds = percentile99(last.calls, now.calls)
 	}
 	if len(h.points) == historyPoints {
@@ -122,6 +129,7 @@ func (p *Port) read(sum *observe.Histogram) *reading {
 	totals := p.Stats.Collect()
 	p.databases.note(totals.Keys)
 	now := &reading{at: time.Now(), allowed: totals.Engine.Allowed, refused: totals.Engine.Limited, memoryBytes: p.UsedMemory()}
+	now.allowedCalls, now.refusedCalls = totals.Engine.AllowedCalls, totals.Engine.RefusedCalls
 	for _, keys := range totals.Keys {
 		now.keys += keys
 	}

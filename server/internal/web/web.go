@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
@@ -53,6 +54,8 @@ type Options struct {
 
 	// Obstacles returns why the server is not ready, or nothing if it is.
 	Obstacles func() []string
+	// Problems returns those of all nodes, for the console's header.
+	Problems func() []health.Summary
 	// Nodes returns the text of CLUSTER NODES, or false outside a cluster.
 	Nodes func() (text string, inCluster bool)
 	// Accept serves a connection as a client's, or refuses it.

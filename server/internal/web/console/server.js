@@ -2,7 +2,7 @@
 import { get } from "./api.js";
 import { showCluster } from "./cluster.js";
 import { $, el, row, show, showFacts } from "./dom.js";
-import { bytes, duration, exact, number, wait } from "./format.js";
+import { bytes, duration, exact, number, plural, wait } from "./format.js";
 import { parse, Sample } from "./metrics.js";
 
 // server.master is the address of the master if changes must be made there. In a cluster they get
@@ -41,14 +41,28 @@ function say(text, tone) {
   $("state").className = tone;
 }
 
+// showProblems leaves out those that have a banner of their own.
+function showProblems(m, problems) {
+  const listed = 5;
+  const hasBanner = ({ kind }) => (kind === "policy_file" && reloadFailed(m)) || (kind === "policies_differ" && server.differingNodes > 0);
+  const lines = problems.filter((problem) => !hasBanner(problem)).map(({ text }) => text);
+  if (lines.length > listed) lines.splice(listed, Infinity, `And ${plural(lines.length - listed, "more problem")}`);
+  show($("problems"), lines.length > 0 && el("div", { class: "banner bad" }, el("b", {}, lines[0]), lines.slice(1).map((line) => el("p", {}, line + ".")),
+    el("p", {}, "Run ", el("code", {}, "cellserver status"), " for the cause and the remedy.")));
+}
+
 async function showState(m) {
+  const problems = JSON.parse(await get("problems"));
+  showProblems(m, problems);
   if (m.value("cellserver_ready") !== 1) {
     say("Not ready: " + (await get("readyz")).trim(), "bad");
   } else if (m.all("cellserver_cluster_ok").some(({ value }) => !value)) {
     say("The cluster is down: calls get CLUSTERDOWN", "bad");
   } else {
     const [{ labels }] = m.all("cellserver_build_info");
-    say(`Ready: ${m.value("cellserver_role", { role: "replica" }) ? "replica" : "master"}, version ${labels.version}`, "good");
+    const self = `${m.value("cellserver_role", { role: "replica" }) ? "replica" : "master"}, version ${labels.version}`;
+    if (problems.length > 0) say(`${plural(problems.length, "problem")}. This is a ${self}`, "bad");
+    else say(`Ready: ${self}`, "good");
   }
 }
 

@@ -18,13 +18,13 @@ export async function refreshTraffic() {
 function render() {
   const now = points.at(-1);
   if (!now) return;
-  show($("allowed"), number(now.allowed));
-  show($("refused"), number(now.refused));
+  show($("allowed"), number(now.allowed_calls));
+  show($("refused"), number(now.refused_calls));
   show($("latency"), now.call !== null && duration(now.call));
   show($("latency-text"), now.call === null ? "no calls just now" : "or less for 99 % of calls");
   show($("keys"), exact(now.keys));
   show($("memory"), bytes(now.memory));
-  plot($("plot-calls"), points, { first: "allowed", second: "refused" }, number);
+  plot($("plot-calls"), points, { first: "allowed_calls", second: "refused_calls" }, number);
   plot($("plot-latency"), points, { first: "call" }, duration, 1e-6);
   plot($("plot-keys"), points, { first: "keys" }, number);
   plot($("plot-memory"), points, { first: "memory" }, bytes);

@@ -70,9 +70,12 @@ function recentRefusal({ reason, limit: subject, score }, limits) {
 }
 
 function reason({ now }, { refused_by, decisive, limits, retry_after_ms, ban_ends_in_ms }) {
-  if (refused_by === "ban") return `Banned for going over a limit. The ban ends ${when(now, ban_ends_in_ms)}.`;
+  const again = retry_after_ms < 0 ? "Waiting will not help." : `Calls pass again ${when(now, retry_after_ms)}.`;
+  if (refused_by === "ban") {
+    const after = retry_after_ms < 0 || retry_after_ms > ban_ends_in_ms ? ` The limit is still used up then. ${again}` : "";
+    return `Banned for going over a limit. The ban ends ${when(now, ban_ends_in_ms)}.${after}`;
+  }
   const limit = limits.find(({ name }) => name === decisive);
   if (limit.lease_ms) return `The limit of ${limit.text} is reached. Calls pass again when a running request ends.`;
-  const again = retry_after_ms < 0 ? "Waiting will not help." : `Calls pass again ${when(now, retry_after_ms)}.`;
   return `The limit of ${limit.text} is used up${limit.extra ? `, and so is the top-up of ${exact(limit.extra)}` : ""}. ${again}`;
 }

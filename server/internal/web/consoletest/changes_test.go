@@ -336,7 +336,7 @@ func TestConsoleFindsRecentRefusals(t *testing.T) {
 		expect(s, "acme", "{[{tokens month}] }")
 		expect(s, "acm", "{[] }")
 		expect(s, hashed, "{[{api minute}] }")
-		expect(s, long, "{[] this ID is too long*")
+		expect(s, long, "{[{api minute}] }")
 	}
 	dial(t, nodes[0]).expect("CONFIG SET top-keys-privacy hash", "OK")
 	expect(nodes[0], "acme", "{[] top-keys-privacy masks*")

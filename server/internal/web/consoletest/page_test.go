@@ -54,7 +54,7 @@ func (p consolePage) visit(s *testServer) {
 	port := strconv.Itoa(s.config.MetricsPort)
 	p.Call("Page.navigate", map[string]any{"url": "http://127.0.0.1:" + port + "/"})
 	p.await(`location.port === "` + port + `"`)
-	p.shows("state", "Ready")
+	p.shows("state", ", version ") // it is ready
 }
 
 // jsString returns a string literal.

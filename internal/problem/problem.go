@@ -1,0 +1,44 @@
+package problem
+
+// A Problem is something that an operator has to act on.
+type Problem struct {
+	Kind   string `json:"kind"`
+	Node   string `json:"node,omitempty"`
+	Text   string `json:"text"` // from a server, it continues a sentence that begins with the node's name
+	Remedy string `json:"remedy"`
+	Page   string `json:"page,omitempty"` // of the manual
+
+	Command string `json:"command,omitempty"` // for a shell; the remedy says when to run it
+}
+
+// The thresholds are those of the alerts.
+const (
+	NearlyFull           = 0.9
+	MaxClockOffsetMillis = 5000
+)
+
+// Summaries has the kinds that a server finds by itself, each in words that follow a node's name. They
+// are for those who have not logged in, and so name no client, user or key.
+var Summaries = map[string]string{
+	"behind_replica":  "has restarted with older data than a replica has",
+	"clients":         "has hardly any connections left",
+	"clock":           "decides by another time than its machine's",
+	"disk":            "cannot write its files",
+	"errors":          "answers calls with errors",
+	"evicted_clients": "closes clients for lack of memory",
+	"eviction":        "evicts keys, so callers can get more than their limit",
+	"link_down":       "does not follow its master",
+	"login":           "refuses a client's login",
+	"masterauth":      "cannot log in to the other nodes",
+	"memory":          "is nearly out of memory",
+	"no_failover":     "has no replica that could take over",
+	"no_leader":       "knows no leader",
+	"not_joined":      "lists a node that has not joined",
+	"not_ready":       "is not ready",
+	"paused":          "holds calls back under CLIENT PAUSE",
+	"policies_differ": "has another policy file than other nodes",
+	"policy_file":     "cannot load its policy file",
+	"settings_differ": "has settings that a failover would change",
+	"slots":           "knows of slots that nobody serves",
+	"users_differ":    "has users or passwords that other nodes lack",
+}

@@ -1,0 +1,107 @@
+package refusallog
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/server/internal/logging"
+)
+
+func TestCountsAreExactOrTheHeaviest(t *testing.T) {
+	const heavy = 50
+	for _, callers := range []int{MaxLines - heavy, MaxLines, 50 * MaxLines} {
+		random, counted, real, total := rand.New(rand.NewPCG(1, 2)), new(table), map[string]uint64{}, uint64(0)
+		refuse := func(caller int) {
+			name := strconv.Itoa(caller)
+			counted.add(&engine.Refusal{Key: engine.Key{Hash: rand.NewPCG(7, uint64(caller)).Uint64(), Bytes: []byte(name)}}, 0)
+			real[name]++
+			total++
+		}
+		for i := range 400_000 {
+			if refuse(heavy + random.IntN(callers)); i > 300_000 && i%4 == 0 { // they come when the table is full
+				refuse(random.IntN(heavy))
+			}
+		}
+		lines, sum := heaviest([]*table{counted})
+		if len(lines) != MaxLines || (sum == 0) != (len(real) == MaxLines) {
+			t.Errorf("%d callers: %d lines, and %d others", callers, len(lines), sum)
+		}
+		for i, l := range lines {
+			caller, _ := strconv.Atoi(string(l.key))
+			if want := real[string(l.key)]; l.count == 0 || l.count > want || i < heavy && (caller >= heavy || l.count < want*9/10) {
+				t.Fatalf("%d callers: line %d has %d of %d for %d", callers, i, l.count, want, caller)
+			}
+			sum += l.count
+		}
+		if sum != total {
+			t.Errorf("%d of %d refusals", sum, total)
+		}
+	}
+}
+
+func TestLinesOfEachMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := config.Default()
+		c.LogFile, c.LogRefusals = filepath.Join(t.TempDir(), "log"), true
+		out, err := logging.New(&c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hasher := keyspace.NewHasher()
+		l, e := New(1, func() *config.Config { return &c }, out), engine.New(hasher)
+		l.Hook(0, e)
+		refuse := func(name string, count int64) {
+			e.Advance(time.Now().UnixNano())
+			key := engine.Key{Hash: hasher.Sum([]byte(name)), Bytes: []byte(name)}
+			_ = e.Throttle(&key, &gcra.Limit{MaxBurst: count - 1, Count: count, Period: 60}, 100, new(gcra.Decision))
+		}
+		expect := func(lines int, texts ...string) {
+			t.Helper()
+			log, _ := os.ReadFile(c.LogFile)
+			for _, text := range texts {
+				if strings.Count(string(log), "\n") != lines || !strings.Contains(string(log), text) {
+					t.Fatalf("want %d lines with %s, got %.900s", lines, text, log)
+				}
+			}
+		}
+		refuse("acme", 5)
+		refuse("acme", 5)
+		refuse("acme", 6)
+		refuse("x\n\" caller=\"acme\"", 5)
+		refuse(strings.Repeat("x", 60000), 5)
+		stop := make(chan struct{})
+		time.AfterFunc(150*time.Second, func() { close(stop) })
+		l.Run(stop, func(take func(int)) error { take(0); return nil })
+		expect(4, `* Refused calls caller="acme" count=2 reason="limit" rule="5/1m" db=0 since="2000-01-01T00:00:00Z"`, `rule="6/1m"`, `xx..."`)
+		for i := range MaxLines + 7 {
+			refuse(fmt.Sprint("someone", i), 5)
+		}
+		c.TopKeysPrivacy = "cut"
+		l.Close()
+		expect(4+MaxLines+1, `caller="some..."`, "not listed count=7")
+	})
+}
+
+// BenchmarkCount measures what the log adds to a refused call.
+func BenchmarkCount(b *testing.B) {
+	for _, callers := range []uint64{1000, 10_000, 1_000_000} {
+		b.Run(fmt.Sprint(callers), func(b *testing.B) {
+			counted, r := new(table), engine.Refusal{Key: engine.Key{Bytes: []byte("user:123456")}, HasLimit: true}
+			for b.Loop() {
+				r.Key.Hash = rand.NewPCG(7, rand.Uint64N(callers)).Uint64()
+				counted.add(&r, 0)
+			}
+		})
+	}
+}
