@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -22,6 +23,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/internal/urlsecret"
 	"github.com/cellserver/cellserver/internal/version"
 )
 
@@ -49,7 +51,7 @@ func main() {
 		if serviceLog.inUse {
 			out = serviceLog
 		}
-		for line := range strings.SplitSeq(err.Error(), "\n") {
+		for line := range strings.SplitSeq(urlsecret.Hide(err.Error(), os.Args[1:]), "\n") {
 			fmt.Fprintln(out, "cellgate:", line)
 		}
 	}
@@ -79,6 +81,9 @@ func run(args, environ []string, out io.Writer) (err error) {
 		err = serve(args, environ)
 	}
 	if errors.Is(err, flag.ErrHelp) {
+		if i := slices.Index(args, "-h"); i >= 0 && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
+			return errors.New("-h takes no host; cellgate --help lists the flags") // a health check would take the help for success
+		}
 		_, err = io.WriteString(out, usage)
 	}
 	return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/sync"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/top"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/usage"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -46,4 +48,19 @@ func namesConfigFile(args []string) bool {
 		fmt.Fprintf(os.Stderr, "cellserver: running the command; for the configuration file, write ./%s\n", args[0])
 	}
 	return err == nil
+}
+
+// checkFirstWord refuses a word that is neither a command nor a file. Package config explains one that
+// looks like a path, an option or a directive.
+func checkFirstWord(args []string) error {
+	if len(args) == 0 || args[0] == "" || args[0][0] == '-' || strings.ContainsAny(args[0], `/\.: `) || config.IsDirective([]byte(args[0])) {
+		return nil
+	}
+	if _, err := os.Lstat(args[0]); !errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if meant := commands.Suggest(args[0]); meant != "" {
+		return fmt.Errorf("unknown command %q; did you mean cellserver %s?", args[0], meant)
+	}
+	return fmt.Errorf("%q is neither a command nor a configuration file: see cellserver --help", args[0])
 }

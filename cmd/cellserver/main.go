@@ -19,6 +19,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/urlsecret"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -38,7 +39,7 @@ func main() {
 		if errors.As(err, &line) { // which shows the line, as redis-server does
 			text = err.Error()
 		}
-		fmt.Fprintln(os.Stderr, text)
+		fmt.Fprintln(os.Stderr, urlsecret.Hide(text, os.Args[1:]))
 		os.Exit(1)
 	}
 }
@@ -47,6 +48,9 @@ func main() {
 func run(args []string, create func(args []string) (*server.Server, error)) error {
 	if len(args) > 0 && commands.Find(args[0]) != nil && !namesConfigFile(args) {
 		return commands.Run(args, cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	}
+	if err := checkFirstWord(args); err != nil {
+		return err
 	}
 	// Go ends a process that writes to a standard output whose reader has gone, such as a log collector.
 	signal.Ignore(syscall.SIGPIPE)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 )
 
 // Streams are a program's standard input, output and error.
@@ -44,6 +45,9 @@ func (c *Call) UsageError() error { return errors.New("usage: " + c.command.Syno
 func (c *Call) Open(path string) (*os.File, error) {
 	if path == "-" {
 		return c.In, nil
+	}
+	if strings.Contains(path, "://") && !isFile(path) {
+		return nil, errors.New("a URL is no file; usage: " + c.command.Synopsis())
 	}
 	return os.Open(path)
 }

@@ -20,6 +20,8 @@ func (c *Command) Parse(args []string, streams Streams) (*Call, error) {
 		typed, value, hasValue := strings.Cut(arg, "=")
 		option, isKnown := c.option(strings.TrimPrefix(strings.TrimPrefix(typed, "-"), "-"))
 		switch {
+		case arg == "-h" && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-"): // a script would take the help for success
+			return nil, c.errClientOption(arg)
 		case arg == "--help" || arg == "-h":
 			return nil, ErrHelp
 		case c.Unparsed:
@@ -31,6 +33,8 @@ func (c *Command) Parse(args []string, streams Streams) (*Call, error) {
 			}
 		case arg == "-" || !strings.HasPrefix(arg, "-") || !isKnown && isFile(arg):
 			call.Args = append(call.Args, arg)
+		case !isKnown && strings.Contains("hpau", arg[1:2]) && (len(arg) == 2 || arg[1] == 'a') && c.takesURL():
+			return nil, c.errClientOption(arg[:2])
 		case !isKnown:
 			name, _, _ := strings.Cut(typed, ":") // a URL may follow without a space
 			return nil, fmt.Errorf("unknown option %s; cellserver help %s lists the options", name, c.Name)
@@ -59,6 +63,19 @@ func (c *Command) Parse(args []string, streams Streams) (*Call, error) {
 		}
 	}
 	return call, nil
+}
+
+func (c *Command) takesURL() bool {
+	_, takes := c.option("url")
+	return takes
+}
+
+// errClientOption is for an option of redis-cli.
+func (c *Command) errClientOption(typed string) error {
+	if c.takesURL() {
+		return fmt.Errorf("unknown option %s; give the address as in --url redis://HOST:PORT, and the password in REDISCLI_AUTH", typed)
+	}
+	return fmt.Errorf("%s takes no value; usage: %s", typed, c.Synopsis())
 }
 
 func (c *Command) option(name string) (Option, bool) {

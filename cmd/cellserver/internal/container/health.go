@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"time"
 
 	"github.com/cellserver/cellserver/config"
 )
@@ -27,6 +28,7 @@ func RecordEndpoint(c *config.Config) error {
 	if err != nil {
 		return err
 	}
+	_ = os.Remove(refusalFile) // there usually is none
 	return os.WriteFile(endpointFile, content, 0o600)
 }
 
@@ -52,4 +54,19 @@ func RunningConfig() (config.Config, error) {
 	}
 	c.Dir, c.UnixSocket, c.Bind, c.Port, c.TLSPort, c.TLS = e.Dir, e.UnixSocket, e.Bind, e.Port, e.TLSPort, e.TLS
 	return c, nil
+}
+
+// refusalFile is as old as the server's last refusal of the health check's password.
+const refusalFile = "/dev/shm/cellserver.refused"
+
+// RecordRefusal notes that the server has refused the health check's password.
+func RecordRefusal() {
+	_ = os.WriteFile(refusalFile, []byte("\n"), 0o600) // otherwise the next check tries the password again
+}
+
+// WasRefusedLately reports whether the health check should do without its password. The server would take
+// a refused login every few seconds for an application that gets no decisions.
+func WasRefusedLately() bool {
+	file, err := os.Stat(refusalFile)
+	return err == nil && time.Since(file.ModTime()).Abs() < 10*time.Minute
 }

@@ -38,6 +38,9 @@ func (t *Table) Find(name string) *cli.Command {
 // Run runs or explains the command that the first argument names, which must exist.
 func (t *Table) Run(args []string, streams cli.Streams) error {
 	c := t.Find(args[0])
+	if args[0] == "-h" && len(args) > 2 && !strings.HasPrefix(args[1], "-") {
+		return errors.New("-h takes no host; name the command first, as in cellserver status --url redis://HOST:PORT")
+	}
 	if strings.HasPrefix(args[0], "-") { // as in Redis, nothing counts after --help or --version
 		args = args[:1]
 	}

@@ -2,6 +2,7 @@ package ping
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -28,6 +29,9 @@ func ping(call *cli.Call) error {
 	if len(args) == 0 && container.Inside() {
 		return reportPing(call, pingInImage())
 	}
+	if len(args) > 0 && (strings.Contains(args[0], "://") || args[0] == "--url") {
+		return errors.New("ping takes the server's own arguments; for a URL, run cellserver status --url URL")
+	}
 	settings := server.DefaultConfig()
 	if err := settings.Load(args, call.In); err != nil {
 		return err
@@ -50,8 +54,12 @@ func pingInImage() error {
 	if err != nil {
 		return err
 	}
+	if container.WasRefusedLately() {
+		return server.Ping(&settings, "")
+	}
 	err = server.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass))
 	if err != nil && (strings.HasPrefix(err.Error(), "AUTH: WRONGPASS ") || strings.HasPrefix(err.Error(), "AUTH: ERR ")) {
+		container.RecordRefusal()
 		return server.Ping(&settings, "")
 	}
 	return err

@@ -27,6 +27,9 @@ func (g group) problems() []problem {
 			found = append(found, *p)
 		}
 	}
+	if slices.ContainsFunc(found, func(p problem) bool { return p.Kind == "masterauth" }) { // that node is the refused client
+		return slices.DeleteFunc(found, func(p problem) bool { return p.Kind == "login" })
+	}
 	return found
 }
 
@@ -35,21 +38,24 @@ func (g group) problemsOf(n *node, lacksMajority bool) (found []*problem) {
 	if !n.answers() {
 		return []*problem{g.whySilent(n)}
 	}
+	found = ownProblems(n)
 	for _, check := range append(slices.Clip(nodeChecks), g.checkLag) {
-		if p := check(n); p != nil {
+		if p := check(n); p != nil && !hasKind(found, p.Kind) {
 			found = append(found, p)
 		}
 	}
 	var effects []string
-	if lacksMajority {
+	if lacksMajority || hasKind(found, "behind_replica") {
 		effects = []string{"not_ready"}
 	}
-	if i := slices.IndexFunc(found, func(p *problem) bool { return p.Kind == "masterauth" }); i >= 0 {
-		cause := found[i]
+	if hasKind(found, "masterauth") {
 		effects = []string{"not_ready", "cut_off", "link_down"}
-		found = slices.DeleteFunc(found, func(p *problem) bool { return p.Kind == cause.Kind && p != cause })
 	}
 	return slices.DeleteFunc(found, func(p *problem) bool { return slices.Contains(effects, p.Kind) })
+}
+
+func hasKind(problems []*problem, kind string) bool {
+	return slices.ContainsFunc(problems, func(p *problem) bool { return p.Kind == kind })
 }
 
 func (g group) whySilent(n *node) *problem {
@@ -164,18 +170,27 @@ func (g group) notes() []string {
 			}
 		}
 		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
-		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil,
+		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil && !hasKind(ownProblems(n), "evicted_clients"),
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
 		add(n.info["diverged_file"] != "", "had changes that its master lacks, and has set them aside in "+n.info["diverged_file"]+
 			". See docs/operate/runbooks.md#keys-that-were-set-aside")
 		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
-		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
 		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")
+		for _, note := range n.info.List("note") {
+			add(true, note)
+		}
+		if n.tellsProblems() {
+			continue
+		}
+		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
 		codes := recentErrors(n)
 		add(len(codes) > 0, "has just answered clients with errors: "+strings.Join(codes, ", ")+".")
 	}
 	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsHealth() }) {
 		notes = append(notes, "Nodes before 0.8.0 tell neither their leader nor why they are not ready.")
+	}
+	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsProblems() }) {
+		notes = append(notes, "Nodes before 0.9.0 do not keep the last minute's errors, and their users and settings are not compared.")
 	}
 	return notes
 }

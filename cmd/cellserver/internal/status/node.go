@@ -44,6 +44,12 @@ func (n *node) isFlagged() bool { return n.member.Is("fail") || n.member.Is("fai
 // tellsHealth reports whether the node has INFO health.
 func (n *node) tellsHealth() bool { return n.info["ready"] != "" }
 
+// tellsProblems reports whether the node judges its errors and its peers by itself.
+func (n *node) tellsProblems() bool {
+	_, tells := n.info["problem_kinds"]
+	return tells
+}
+
 // self returns the node's line in its own view.
 func (n *node) self() remote.Member {
 	for _, m := range n.view {

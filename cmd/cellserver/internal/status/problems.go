@@ -1,35 +1,34 @@
 package status
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
+	shared "github.com/cellserver/cellserver/internal/problem"
 )
 
-// A problem is something that an operator has to act on.
-type problem struct {
-	Kind   string `json:"kind"`
-	Node   string `json:"node,omitempty"`
-	Text   string `json:"text"`
-	Remedy string `json:"remedy"`
-	Page   string `json:"page,omitempty"` // of the manual
-
-	Command string `json:"command,omitempty"` // for a shell; the remedy says when to run it
-}
-
-// The thresholds are those of the alerts.
-const (
-	nearlyFull           = 0.9
-	maxClockOffsetMillis = 5000
-)
+type problem = shared.Problem
 
 // nodeChecks are run on each node that answers. Each returns a problem whose text follows the node's
 // name, or nil.
 var nodeChecks = []func(*node) *problem{
 	checkProduct, checkView, checkDisk, checkLink, checkReady, checkMemory, checkClients, checkEvictedClients, checkPolicyFile, checkClock,
+}
+
+// ownProblems returns those that the node has found by itself.
+func ownProblems(n *node) (found []*problem) {
+	for _, encoded := range n.info.List("problem") {
+		p := new(problem)
+		if json.Unmarshal([]byte(encoded), p) != nil {
+			p = &problem{Kind: "unreadable", Text: "reports a problem in an unknown form.", Remedy: "Read its INFO health."}
+		}
+		found = append(found, p)
+	}
+	return found
 }
 
 func checkProduct(n *node) *problem {
@@ -91,9 +90,14 @@ func checkLink(n *node) *problem {
 	}
 	cause := n.info["master_link_error"]
 	p := &problem{Kind: "link_down", Text: withCause("does not follow its master "+n.info.Master(), cause),
-		Remedy: "Check that the master runs, and that this node can reach it and has the right masterauth."}
-	if isOfLogin(cause) {
+		Remedy: "Check that the master runs, and that this node can reach it."}
+	switch {
+	case isOfLogin(cause):
 		p.Kind, p.Remedy = "masterauth", correctLogin
+	case strings.Contains(cause, "the master answers"), strings.Contains(cause, "NOMASTERLINK"):
+		p.Remedy = "The master answers, but sends no copy. See to its own problem first, and keep this node's files."
+	case !n.tellsHealth():
+		p.Remedy += " Check its masterauth too."
 	}
 	return p
 }
@@ -121,7 +125,7 @@ func checkReady(n *node) *problem {
 
 func checkMemory(n *node) *problem {
 	used, most := n.info.Int("used_memory"), n.info.Int("maxmemory")
-	isFull := most > 0 && float64(used) > nearlyFull*float64(most)
+	isFull := most > 0 && float64(used) > shared.NearlyFull*float64(most)
 	p := &problem{Kind: "memory", Remedy: "Give it more memory, and raise maxmemory.", Page: "docs/operate/memory.md#maxmemory-and-eviction"}
 	switch {
 	case slices.ContainsFunc(n.info.List("not_ready"), isOfMemory):
@@ -168,7 +172,7 @@ func checkEvictedClients(n *node) *problem {
 
 func checkClients(n *node) *problem {
 	open, most := n.info.Int("connected_clients"), n.info.Int("maxclients")
-	if most == 0 || float64(open) <= nearlyFull*float64(most) {
+	if most == 0 || float64(open) <= shared.NearlyFull*float64(most) {
 		return nil
 	}
 	return &problem{Kind: "clients", Text: fmt.Sprintf("has %d of at most %d clients.", open, most),
@@ -185,7 +189,7 @@ func checkPolicyFile(n *node) *problem {
 
 func checkClock(n *node) *problem {
 	offset := n.info.Int("clock_offset_ms")
-	if offset = max(offset, -offset); offset <= maxClockOffsetMillis {
+	if offset = max(offset, -offset); offset <= shared.MaxClockOffsetMillis {
 		return nil
 	}
 	return &problem{Kind: "clock", Text: "decides by a time that differs from its machine's clock by " + describe.Wait(offset) + ".",

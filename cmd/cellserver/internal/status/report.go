@@ -43,6 +43,10 @@ type figures struct {
 	PolicyDigest   string `json:"policy_digest,omitempty"`
 	Allowed        int64  `json:"allowed_per_second"`
 	Refused        int64  `json:"refused_per_second"`
+
+	// The two above count limits, and these count calls, except on nodes before 0.9.0.
+	AllowedCalls int64 `json:"allowed_calls_per_second"`
+	RefusedCalls int64 `json:"refused_calls_per_second"`
 }
 
 func newReport(nodes group) report {
@@ -77,6 +81,10 @@ func (g group) rowOf(n *node) row {
 		MemoryBytes: n.info.Int("used_memory"), MaxMemoryBytes: n.info.Int("maxmemory"),
 		Persistence: persistence(n), PolicyDigest: n.info["policy_digest"],
 		Allowed: n.rate("throttle_allowed"), Refused: n.rate("throttle_limited"),
+	}
+	r.AllowedCalls, r.RefusedCalls = r.Allowed, r.Refused
+	if n.info["allowed_calls"] != "" {
+		r.AllowedCalls, r.RefusedCalls = n.rate("allowed_calls"), n.rate("refused_calls")
 	}
 	if lag, ok := g.lag(n); ok {
 		r.LagBytes = &lag
@@ -139,12 +147,12 @@ func (r report) writeNodes(out io.Writer) {
 		if n.MaxMemoryBytes > 0 {
 			memory += "/" + size(n.MaxMemoryBytes)
 		}
-		allowed, refused = allowed+n.Allowed, refused+n.Refused
-		rate := scaled(n.Allowed+n.Refused, 1000, "", "k", "M") + "/s"
+		allowed, refused = allowed+n.AllowedCalls, refused+n.RefusedCalls
+		rate := scaled(n.AllowedCalls+n.RefusedCalls, 1000, "", "k", "M") + "/s"
 		rows = append(rows, []string{n.name, n.Role, n.Version, lag, memory, n.Persistence, shortDigest(n.PolicyDigest), rate})
 	}
 	term.Paragraph(out, "", r.title)
-	fmt.Fprintf(out, "Decisions per second: %s allowed, %s refused\n\n", describe.Number(allowed), describe.Number(refused))
+	fmt.Fprintf(out, "Calls per second: %s allowed, %s refused\n\n", describe.Number(allowed), describe.Number(refused))
 	term.Table(out, []string{"NODE", "ROLE", "VERSION", ">LAG", ">MEMORY", "DISK", "POLICIES", ">RATE"}, rows)
 	fmt.Fprintln(out)
 }

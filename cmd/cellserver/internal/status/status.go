@@ -15,7 +15,8 @@ var Command = cli.Command{
 	Summary: "show all nodes, and name each problem with its remedy",
 	Details: "It exits with 0 only if it can read every node and finds no problem, so run it where it reaches their ordinary ports. " +
 		"Without a cluster or Sentinel, it misses a disconnected replica, unless the URL has `?addr=HOST:PORT` for it.\n" +
-		"LAG is what a replica lacks of its master's changes of a second ago, and RATE the decisions in that second.",
+		"It reads each node twice, a second apart. RATE is the number of calls in that second. " +
+		"LAG is 0 unless a replica still lacks changes that its master had at the first reading.",
 	Shared: remote.ReportOptions,
 	Run:    run,
 }

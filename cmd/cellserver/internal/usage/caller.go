@@ -17,8 +17,10 @@ type caller struct {
 	Exempt      int          `json:"exempt"`
 	Assignments []assignment `json:"assignments"`
 	Policies    []policy     `json:"policies"`
+	Assumptions []string     `json:"assumptions,omitempty"`
 
 	refusals []describe.RankedKey
+	byPlan   []string // the answers of the policies whose plan cannot be told
 }
 
 type assignment struct {
@@ -39,6 +41,8 @@ type policy struct {
 	RetryAfterMillis int64   `json:"retry_after_ms"`
 	BanEndsInMillis  int64   `json:"ban_ends_in_ms,omitempty"`
 	Limits           []limit `json:"limits"`
+
+	isCalledPlan bool // Plan is the one that calls seem to name
 }
 
 type limit struct {

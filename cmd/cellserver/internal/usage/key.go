@@ -3,6 +3,7 @@ package usage
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
@@ -16,6 +17,8 @@ type key struct {
 	Kind     describe.Kind `json:"kind"`
 	Refusals int64         `json:"refusals"`
 	Standing *standing     `json:"standing,omitempty"` // nil unless its limit is known
+
+	maxWaitMillis int64 // of the last refused call, if that was CL.SCHEDULE
 }
 
 // A standing is how a key stands under a limit.
@@ -54,7 +57,7 @@ func (l *lookup) judgeKey(k *key, given *keyLimit) error {
 	limit, rule := given, ""
 	for _, ranked := range l.refused {
 		if ranked.Name == describe.Name(l.name) && ranked.Inexact == "" {
-			k.Refusals, rule = *ranked.Score, ranked.Rule
+			k.Refusals, rule, k.maxWaitMillis = *ranked.Score, ranked.Rule, ranked.MaxWaitMillis
 		}
 	}
 	if arguments, text, err := describe.InspectRankedRule(rule); err == nil && given == nil {
@@ -121,6 +124,29 @@ func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
 	if s.Remaining <= 0 {
 		s.RetryAfterMillis = millis("next_token_in")
 		k.verdict = verdict{refused, "The next call is refused", []string{passAgain(now, s.RetryAfterMillis)}}
+		_, notBucket := strconv.Atoi(limit.arguments[0])
+		if notBucket == nil && s.RetryAfterMillis > 0 {
+			k.allowForWaiting(now)
+		}
 	}
 	k.Reasons = append(k.Reasons, "This assumes a cost of 1 and the limit "+limit.origin+".")
+}
+
+// allowForWaiting corrects the verdict on an empty bucket, in which CL.SCHEDULE can still book a turn.
+func (k *key) allowForWaiting(now time.Time) {
+	wait := k.Standing.RetryAfterMillis
+	switch {
+	case k.maxWaitMillis == 0 && k.Refusals > 0:
+		return
+	case k.maxWaitMillis == 0:
+		k.Reasons = append(k.Reasons, "CL.SCHEDULE would book a turn if it may wait that long.")
+		return
+	case wait <= k.maxWaitMillis:
+		k.Standing.RetryAfterMillis = -1
+		k.verdict = verdict{passes, "The next call books a turn", []string{"That turn comes " + describe.When(now, wait) + "."}}
+	default:
+		k.Standing.RetryAfterMillis = wait - k.maxWaitMillis
+		k.Reasons = []string{passAgain(now, k.Standing.RetryAfterMillis)}
+	}
+	k.Reasons = append(k.Reasons, "The last refused call was CL.SCHEDULE with a wait of up to "+describe.Wait(k.maxWaitMillis)+".")
 }

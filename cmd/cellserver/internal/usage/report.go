@@ -39,6 +39,9 @@ func (r *report) dropUnknown() {
 func (r *report) WriteText(out io.Writer) {
 	if c := r.Caller; c != nil {
 		c.verdict.write(out, "Caller "+r.Name)
+		for _, assumption := range c.Assumptions {
+			term.Paragraph(out, "  ", assumption)
+		}
 		c.writeLimits(out)
 		for i, a := range c.Assignments {
 			if i == 0 {
@@ -80,12 +83,16 @@ func (c *caller) writeLimits(out io.Writer) {
 			idle++
 			continue
 		}
+		name := p.Name
+		if p.isCalledPlan {
+			name += ":" + p.Plan
+		}
 		for _, l := range p.Limits {
 			left := describe.Number(l.Remaining)
 			if l.Limit < 0 {
 				left = "-"
 			}
-			rows = append(rows, []string{p.Name + " " + l.Name, l.Rule, describe.Number(l.Used), left, fullIn(l.ResetAfterMillis), p.stateOf(l)})
+			rows = append(rows, []string{name + " " + l.Name, l.Rule, describe.Number(l.Used), left, fullIn(l.ResetAfterMillis), p.stateOf(l)})
 		}
 	}
 	if len(rows) > 0 {

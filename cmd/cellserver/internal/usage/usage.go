@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
@@ -31,6 +32,8 @@ type lookup struct {
 	name    string
 	now     time.Time // by the server's clock
 	refused []describe.RankedKey
+
+	callsNamePlans bool // the name's master has had such a call since its start
 }
 
 func (l *lookup) do(command string, more ...string) (reply any, err error) {
@@ -48,6 +51,9 @@ func run(call *cli.Call) error {
 	name, err := describe.ParseName(call.Args[0])
 	if err != nil {
 		return err
+	}
+	if strings.HasPrefix(call.Args[0], "redis://") || strings.HasPrefix(call.Args[0], "rediss://") { // the report would show its password
+		return errors.New("give the URL after --url, and then a name; a name that looks like a URL needs double quotes")
 	}
 	var given *keyLimit
 	if call.Has("limit") {
@@ -100,7 +106,11 @@ func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
 		r.Notes = append(r.Notes, fmt.Sprintf("Recent refusals are not shown: %v.", err))
 	}
 	if r.Caller != nil {
-		r.Caller.judge(l.refusalsOf(r.Caller), l.now)
+		r.Caller.refusals = l.refusalsOf(r.Caller)
+		if err := l.allowForPlans(r.Caller, len(policies) > 0); err != nil {
+			return nil, err
+		}
+		r.Caller.judge(l.now)
 	}
 	if r.Key != nil {
 		if err := l.judgeKey(r.Key, given); err != nil {
@@ -109,5 +119,8 @@ func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
 	}
 	r.dropUnknown()
 	r.Similar = l.similarKeys()
+	if given == nil && len(policies) == 0 {
+		l.allowForKeys(r)
+	}
 	return r, nil
 }

@@ -27,8 +27,7 @@ type verdict struct {
 	Reasons  []string `json:"reasons"`
 }
 
-func (c *caller) judge(refusals []describe.RankedKey, now time.Time) {
-	c.refusals = refusals
+func (c *caller) judge(now time.Time) {
 	switch {
 	case len(c.Policies) == 0:
 		c.verdict = verdict{unknown, "This server has no policies", []string{"What is stored for this caller has no effect until it has a policy file again."}}
@@ -73,6 +72,8 @@ func (c *caller) byLimits(now time.Time) (v verdict) {
 			reasons = append(reasons, p.Name+": "+p.reason(now))
 		}
 		v = verdict{refused, "The next call is refused by " + describe.Plural(int64(len(refusing)), "policy"), shorten(reasons, "policy")}
+	case len(c.byPlan) > 0:
+		v = verdict{unknown, "The next call depends on the plan that it names", c.byPlan}
 	case len(off) == len(c.Policies):
 		v = verdict{refused, "The next call is refused", nil}
 	case len(warnings) > 0:
@@ -85,6 +86,9 @@ func (c *caller) byLimits(now time.Time) (v verdict) {
 		v = verdict{passes, passing + ", unless that policy is switched off", nil}
 	default:
 		v = verdict{passes, passing, []string{"A call is refused only if it costs more than is left."}}
+	}
+	if len(refusing) > 0 {
+		c.Assumptions = append(c.Assumptions, c.byPlan...)
 	}
 	if len(off) > listed {
 		off = []string{describe.Plural(int64(len(off)), "policy")}
@@ -104,7 +108,11 @@ func shorten(reasons []string, noun string) []string {
 
 func (p policy) reason(now time.Time) string {
 	if p.RefusedBy == "ban" {
-		return "Banned for going over a limit. The ban ends " + describe.When(now, p.BanEndsInMillis) + "."
+		text := "Banned for going over a limit. The ban ends " + describe.When(now, p.BanEndsInMillis) + "."
+		if p.RetryAfterMillis < 0 || p.RetryAfterMillis > p.BanEndsInMillis {
+			text += " The limit is still used up then. " + passAgain(now, p.RetryAfterMillis)
+		}
+		return text
 	}
 	i := slices.IndexFunc(p.Limits, func(l limit) bool { return l.Name == p.Decisive })
 	if i < 0 { // a node of a later version may know more reasons
