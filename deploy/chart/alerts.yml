@@ -68,9 +68,32 @@ groups:
           why: These clients get no decisions, even if the master is healthy.
           todo: The node's log has the error, and docs/operate/high-availability.md says what to do about each.
 
+      - alert: CellserverCallsFail
+        expr: cellserver_problems{kind=~"errors|login|paused"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients of {{ $labels.instance }} keep getting no decision: {{ $labels.kind }}"
+          why: A caller without a decision has no limit, or no service.
+          todo: Run cellserver status, which names the error, the client and the remedy.
+
+      # Nodes differ for some minutes during a rolling restart.
+      - alert: CellserverFailoverAtRisk
+        expr: cellserver_problems{kind=~"masterauth|no_failover|not_joined|settings_differ|users_differ"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls to {{ $labels.instance }} would not survive a failover: {{ $labels.kind }}"
+          why: No replica would take over, or the new master would refuse clients or other nodes.
+          todo: Run cellserver status, which names the difference and the remedy.
+
       # One refused SELECT counts, since that client may go on in database 0. Others have to recur, unlike a typing error.
+      # increase() misses what was counted before the first scrape, so here and below, all that a new server has counted is recent.
       - alert: CellserverRefusesClients
-        expr: increase(cellserver_commands_refused_total{reason="database"}[30m]) > 0 or increase(cellserver_commands_refused_total[4m]) > 0
+        expr: |
+          increase(cellserver_commands_refused_total{reason="database"}[30m]) > 0 or increase(cellserver_commands_refused_total[4m]) > 0
+            or cellserver_commands_refused_total{reason="database"} > 0 unless cellserver_commands_refused_total{reason="database"} offset 30m
+            or cellserver_commands_refused_total{reason="database"} > 0 and on (job, instance) time() - process_start_time_seconds < 1800
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -124,7 +147,9 @@ groups:
           todo: Raise maxmemory, or find out who sends so many different keys.
 
       - alert: CellserverEvictsBudgets
-        expr: increase(cellserver_evicted_budgets_total[15m]) > 0
+        expr: |
+          increase(cellserver_evicted_budgets_total[15m]) > 0
+            or cellserver_evicted_budgets_total > 0 and on (job, instance) time() - process_start_time_seconds < 900
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} forgets bans or budgets"
@@ -132,7 +157,9 @@ groups:
           todo: Run cellserver status, which names the limit. Stop a flood of new names on it, or raise maxmemory.
 
       - alert: CellserverEvictsTickets
-        expr: increase(cellserver_evicted_tickets_total[15m]) > 0
+        expr: |
+          increase(cellserver_evicted_tickets_total[15m]) > 0
+            or cellserver_evicted_tickets_total > 0 and on (job, instance) time() - process_start_time_seconds < 900
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} forgets reservations"
@@ -140,7 +167,9 @@ groups:
           todo: Raise maxmemory, or find the application that reserves and does not settle.
 
       - alert: CellserverEvictsClients
-        expr: sum without (reason) (increase(cellserver_connections_closed_total{reason="maxmemory-clients"}[15m])) > 0
+        expr: |
+          sum without (reason) (increase(cellserver_connections_closed_total{reason="maxmemory-clients"}[15m])) > 0
+            or sum without (reason) (cellserver_connections_closed_total{reason="maxmemory-clients"}) > 0 and on (job, instance) time() - process_start_time_seconds < 900
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} closes clients for lack of memory"
@@ -185,10 +214,14 @@ groups:
           why: A caller that gets an error instead of a decision has no limit, or no service.
           todo: INFO errorstats counts the errors by their first word, INFO commandstats by command.
 
+      # Servers before 0.9.0 count only limits.
       - alert: CellserverRefusesMost
         expr: |
-          sum without (outcome) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
-            / sum without (outcome) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m])) > 0.5
+          (
+            sum without (outcome) (rate(cellserver_calls_total{outcome="refused"}[5m])) / sum without (outcome) (rate(cellserver_calls_total[5m]))
+            or sum without (outcome) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
+              / sum without (outcome) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m]))
+          ) > 0.5
         for: 15m
         labels: {severity: info}
         annotations:

@@ -13,6 +13,9 @@ tests:
       - {series: 'cellserver_relay_refused_total{instance="bad",reason="full"}', values: '0+1x60'}
       - {series: 'cellserver_commands_refused_total{instance="bad",reason="database"}', values: '0x20 1x40'}
       - {series: 'cellserver_commands_refused_total{instance="bad",reason="permission"}', values: '0+1x60'}
+      - {series: 'cellserver_problems{instance="bad",kind="login"}', values: '1x60'}
+      - {series: 'cellserver_problems{instance="bad",kind="users_differ"}', values: '1x60'}
+      - {series: 'cellserver_problems{instance="good",kind="errors"}', values: '0x47 1x2 0x10'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -90,6 +93,8 @@ tests:
           - {labels: '{alertname="CellserverClockDiffers", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRelayRefuses", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesClients", instance="bad"}', value: 2}
+          - {labels: '{alertname="CellserverCallsFail", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverFailoverAtRisk", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverLogFails", instance="bad"}', value: 1}
@@ -220,3 +225,25 @@ tests:
           - {labels: '{alertname="CellserverReplicaMissing", instance="lost-all"}', value: 1}
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-none"}', value: 1}
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-fewer"}', value: 1}
+
+  # What was counted before the first scrape alerts too, and shares go by calls where a server counts them.
+  - interval: 1m
+    input_series:
+      - {series: 'cellserver_commands_refused_total{instance="new",reason="database"}', values: '_x50 8x10'}
+      - {series: 'cellserver_commands_refused_total{instance="old",reason="database"}', values: '8x60'}
+      - {series: 'cellserver_commands_refused_total{instance="restarted",reason="database"}', values: '8x60'}
+      - {series: 'cellserver_evicted_budgets_total{instance="restarted"}', values: '_x50 8x10'}
+      - {series: 'process_start_time_seconds{instance="restarted"}', values: '0x49 3000x10'}
+      - {series: 'process_start_time_seconds{instance="old"}', values: '0x60'}
+      - {series: 'cellserver_calls_total{instance="two-limits",outcome="allowed"}', values: '0+20x60'}
+      - {series: 'cellserver_calls_total{instance="two-limits",outcome="refused"}', values: '0+30x60'}
+      - {series: 'cellserver_decisions_total{instance="two-limits",outcome="allowed"}', values: '0+40x60'}
+      - {series: 'cellserver_decisions_total{instance="two-limits",outcome="refused"}', values: '0+30x60'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 59m
+        exp_samples:
+          - {labels: '{alertname="CellserverRefusesClients", instance="new"}', value: 1}
+          - {labels: '{alertname="CellserverRefusesClients", instance="restarted"}', value: 1}
+          - {labels: '{alertname="CellserverEvictsBudgets", instance="restarted"}', value: 1}
+          - {labels: '{alertname="CellserverRefusesMost", instance="two-limits"}', value: 1}
