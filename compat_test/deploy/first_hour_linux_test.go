@@ -92,8 +92,8 @@ func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lines := indentedCommands(harness.ReadText(t, "../../README.md"))
-	if len(lines) != 17 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
-		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests, a replay with its report and three commands on a policy: %q", lines)
+	if len(lines) != 20 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
+		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests, a replay with its report, three commands on a policy and status: %q", lines)
 	}
 	reply := ""
 	for _, line := range lines[2:7] {
@@ -108,6 +108,7 @@ func TestReadmeCommands(t *testing.T) {
 	s.serve(lines[14], s.store)
 	s.prints(lines[15], `^OK\n$`)
 	s.prints(lines[16], `(?s)^0\n.*burst 200`)
+	s.prints(strings.TrimPrefix(lines[17], "$ ")+" --url redis://127.0.0.1:6379", lines[19])
 }
 
 func TestPolicyTourCommands(t *testing.T) {
