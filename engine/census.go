@@ -17,8 +17,8 @@ const (
 	// A census is due when one byte in dueBytes has come or gone, or there were as many changes as one key
 	// in dueChanges. It is void at voidAfter times as much.
 	dueBytes, dueChanges, voidAfter = 32, 8, 3
-	// Changes count so many times less while there is room, and bytes so many times more while the first
-	// eviction waits for a census.
+	// Changes count so many times less while there is room, and bytes so many times more until the first
+	// eviction, whose choice must not blame those who have stopped adding keys.
 	roomFactor, waitFactor = 16, 4
 	// idleNanos is how long after the last step an engine keeps what it needs only to evict.
 	idleNanos = int64(10 * time.Minute)
@@ -92,6 +92,13 @@ func (e *Engine) censusAge(bytesFactor, changesDivisor int) int {
 	return max(moved/(c.bytes/dueBytes+4096), int(min(voidAfter, changes)))
 }
 
+func (e *Engine) bytesFactor() int {
+	if e.choice.censuses == nil && e.census.evictedBytes == 0 {
+		return waitFactor
+	}
+	return 1
+}
+
 // Census returns the last census, or nil if the keys have changed too much since.
 func (e *Engine) Census() *eviction.Census {
 	if e.recent.Bytes() == 0 || e.censusAge(1, 1) >= voidAfter {
@@ -106,7 +113,7 @@ func (e *Engine) ShareHistory(h *eviction.History) { e.history = h }
 // WatchGrowth is TakeCensus for a caller who still has room. It takes fewer censuses, which tell later
 // who has filled the memory.
 func (e *Engine) WatchGrowth(expiringOnly bool) (worked bool) {
-	return e.stepCensus(expiringOnly, e.censusAge(1, roomFactor) > 0)
+	return e.stepCensus(expiringOnly, e.censusAge(e.bytesFactor(), roomFactor) > 0)
 }
 
 // TakeCensus does one step of a census, and returns false at once if none is due. A caller who is about
@@ -115,7 +122,7 @@ func (e *Engine) TakeCensus(expiringOnly bool) (worked bool) {
 	if e.recent.Bytes() == 0 {
 		e.census.result = nil
 	}
-	isDue := e.censusAge(1, 1) > 0 || e.choice.censuses == nil && e.censusAge(waitFactor, 1) > 0 && e.history.AwaitsGrowth()
+	isDue := e.censusAge(e.bytesFactor(), 1) > 0
 	worked = e.stepCensus(expiringOnly, isDue)
 	e.census.neededAt = e.now
 	e.recent.Fit(e.census.keys)
