@@ -28,6 +28,7 @@ var allowances = []allowance{
 	{"pubsub|channels pubsub|shardchannels", "channels have no order", sameElements},
 	{"config|get", "directives have no order", samePairs},
 	{"acl|getuser acl|list", "categories have no order", sameWords},
+	{"acl|setuser", "a wrong word may be a password, so only its place is named", sameRuleError},
 	{"slowlog|get", "numbers, times and addresses", sameSlowlog},
 	{"command|list", "commands have no order", sameElements},
 	{"scan", "keys have no order", sameScan},
@@ -190,4 +191,11 @@ func sameClientLines(redis, cell harness.Reply) bool {
 		return laterField.ReplaceAllString(ownFields.ReplaceAllString(r.Text, "$1"), "")
 	}
 	return redis.Kind == cell.Kind && plain(redis) == plain(cell)
+}
+
+var hiddenRule = regexp.MustCompile(`\(word \d+ after the name\)|\(redacted\)`)
+
+func sameRuleError(redis, cell harness.Reply) bool {
+	parts := hiddenRule.Split(cell.Raw, 2)
+	return len(parts) == 2 && strings.HasPrefix(redis.Raw, parts[0]) && strings.HasSuffix(redis.Raw, parts[1])
 }

@@ -97,7 +97,8 @@ func TestConsoleOfCluster(t *testing.T) {
 			})
 		}
 	}
-	shows("Ready: master", "answers calls", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config.Port),
+	// Only the other master has a replica.
+	shows("1 problem. This is a master", "answers calls", "all are served", fmt.Sprintf("127.0.0.1:%d, master, this node | 15,000 | ok", s.config.Port),
 		neighbourAt+", master | 1,384 | ok", "localhost ("+replicaAt+"), replica of "+neighbourAt+" | – | ok")
 	if got := b.Eval("document.documentElement.scrollWidth"); got != "360" {
 		t.Errorf("on a phone the page is %s wide", got)

@@ -181,7 +181,7 @@ func TestConsoleCustomerNames(t *testing.T) {
 		expectStatus(t, c, 1, id, "tokens", "1")
 	}
 	p := openConsole(t, s)
-	p.shows("top", "(name is cut)")
+	p.shows("top", "A long ID, stored as a hash")
 	left := len(ids)
 	for id, name := range ids {
 		if len(id) < 50 {

@@ -54,7 +54,7 @@ func TestConsoleIsLegible(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withMetrics(t))
 	exhaust(dial(t, s), strings.Repeat("x", 100))
-	exhaust(dial(t, s), strings.Repeat("y", 200))
+	exhaust(dial(t, s), strings.Repeat("y", 900))
 	p := openConsole(t, s)
 	p.shows("top", "name is cut")
 	const brokenWords = `[...document.querySelectorAll("th")].flatMap((th) =>
