@@ -187,8 +187,13 @@ func TestFloodPaysForItself(t *testing.T) {
 				r.fillLedger()
 				r.flood(shape)
 				r.wantLedger()
+				r.c.expect("CONFIG SET maxmemory 0", "OK") // or the reply to KEYS would evict more
 				// The counters of the reservations may just fit beside their tickets.
-				if budgets := r.count("evicted_budgets"); (budgets > 0) == slices.Contains(shortFloods, shape.name) && shape.name != "reservations" {
+				budgets, wantsNone := r.count("evicted_budgets"), slices.Contains(shortFloods, shape.name)
+				if shape.name == "three limits" { // so may its months, without its short limits
+					wantsNone = strings.Count(r.c.run("KEYS *:multi:month:*"), ":multi:month:") == r.names
+				}
+				if (budgets > 0) == wantsNone && shape.name != "reservations" {
 					t.Errorf("evicted_budgets is %d", budgets)
 				}
 				if tickets := r.count("evicted_tickets"); (tickets > 0) != strings.Contains(shape.calls, "RESERVE") {
