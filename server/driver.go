@@ -136,9 +136,11 @@ func (d driver) perform(action lifecycle.Action) error {
 	case lifecycle.AnnounceEnd:
 		close(s.endRequested)
 	case lifecycle.HandOver:
+		s.closeStandalone()
 		s.handOverInCluster(d.ctx)
 		return d.send(lifecycle.HandOverEnded{})
 	case lifecycle.Redirect:
+		s.closeStandalone()
 		s.redirect(d.ctx, a.Await)
 		return d.send(lifecycle.RedirectEnded{})
 	case lifecycle.Drain:

@@ -53,6 +53,14 @@ func (s *Server) acceptStandalone() {
 	s.handshakes.AcceptConns(s.sockets.WatchAccepted(s.listeners.StandaloneTLS), s.acceptor, r.Take)
 }
 
+// closeStandalone is the first step of a node's stop. Otherwise a client that the handover has
+// disconnected could come back here, and lose the repetition of its call to a second close. Relayed
+// connections also end before a proxy, which sees that the node is not ready, cuts them in mid-call.
+func (s *Server) closeStandalone() {
+	s.listeners.CloseStandalone()
+	s.standalone.relay.Stop()
+}
+
 func ownsAllSlots(view *cluster.View) bool { return view.Census.Own == slot.Count && !view.IsDown }
 
 // isOnlyMaster reports whether this node may decide on every key.

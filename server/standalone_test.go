@@ -112,6 +112,24 @@ func TestPortInPlannedChanges(t *testing.T) {
 	}
 }
 
+// Many clients repeat a call only once, so a node that stops must not take them back.
+func TestStoppingMasterClosesItsClientsOnce(t *testing.T) {
+	parallel(t)
+	onTestCluster(t, "", 3, func(*Config) {}, func(t *testing.T, c *testCluster) {
+		master := c.awaitMaster(time.Second, nil)
+		var calling sync.WaitGroup
+		calling.Go(func() {
+			var never atomic.Bool
+			if first, second := countUntilClosed(t, master, &never), countUntilClosed(t, master, &never); first == 0 || second > 0 {
+				t.Errorf("the first connection has got %d replies, and the second %d", first, second)
+			}
+		})
+		time.Sleep(100 * time.Millisecond)
+		c.stop(master)
+		calling.Wait()
+	})
+}
+
 // countUntilClosed sends pipelines of INCR on one connection, and returns how many were answered.
 func countUntilClosed(t *testing.T, n *testNode, done *atomic.Bool) (answered int64) {
 	conn, err := dialerOf(t)(t.Context(), "tcp", n.ip+":6380")

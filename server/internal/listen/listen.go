@@ -144,11 +144,19 @@ func listenReason(err error) string {
 // Close stops listening for clients and removes the Unix socket, but only if this server created it: the configured path may by
 // now be another server's socket, or a file.
 func (l *Listeners) Close() {
-	for _, listener := range slices.Concat(l.Plain, l.TLS, l.Standalone, l.StandaloneTLS) {
+	l.CloseStandalone()
+	for _, listener := range slices.Concat(l.Plain, l.TLS) {
 		listener.Close()
 	}
 	if there, err := os.Lstat(l.path); err == nil && l.socket != nil && os.SameFile(there, l.socket) {
 		os.Remove(l.path)
+	}
+}
+
+// CloseStandalone closes standalone-port alone, with and without TLS.
+func (l *Listeners) CloseStandalone() {
+	for _, listener := range slices.Concat(l.Standalone, l.StandaloneTLS) {
+		listener.Close()
 	}
 }
 
