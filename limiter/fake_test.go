@@ -35,6 +35,7 @@ type fakeStore struct {
 	moved     map[int]string
 	stopped   map[string]chan struct{} // closed when the server goes on
 	down      bool                     // connections are refused
+	gone      string                   // and by this server
 	latency   time.Duration
 	intercept func(addr string, args []string) (reply string) // "" to execute the command
 	commands  []string                                        // those with keys that were received
@@ -142,7 +143,7 @@ func (f *fakeStore) limitAt(addr string, lim Limit) Limit {
 func (f *fakeStore) dial(addr string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.down {
+	if f.down || addr == f.gone {
 		return nil, errors.New("connection refused")
 	}
 	client, server := net.Pipe()

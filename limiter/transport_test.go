@@ -116,3 +116,39 @@ func TestRedirectionToAnUnknownEndpointIsNotFollowed(t *testing.T) {
 		})
 	}
 }
+
+func TestCallsFindTheMasterThatHasTakenOver(t *testing.T) {
+	for _, quiet := range []time.Duration{0, 500 * time.Millisecond, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeStore("b:1")
+			l, r := f.limiter(t, Config{})
+			f.set(func() { f.masters, f.latency = []string{"c:1"}, 3*time.Millisecond }) // so connecting outlasts the timeout
+			if quiet == 0 {
+				f.set(func() { f.gone = "b:1" })
+			} else {
+				f.stop("b:1") // the address of a deleted pod does not even refuse
+			}
+			f.set(f.cutConnections)
+			synctest.Wait()
+			time.Sleep(quiet)
+			var calls sync.WaitGroup
+			calls.Go(func() { wantDecision(t, l.Allow(t.Context(), hourly), "allowed by store, 4 left") })
+			calls.Go(func() { wantDecision(t, l.Debit(t.Context(), daily), "allowed by store, 99 left") })
+			calls.Wait()
+			r.wantHealth(t)
+		})
+	}
+}
+
+func TestCallDoesNotWaitForAMasterThatNobodyReplaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore("b:1")
+		l, _ := f.limiter(t, Config{})
+		f.set(func() { f.gone = "b:1"; f.cutConnections() })
+		start := time.Now()
+		wantDecision(t, l.Allow(t.Context(), hourly), "allowed by local, 4 left, error")
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("it has waited for %v", waited)
+		}
+	})
+}

@@ -39,9 +39,9 @@ const (
 )
 
 // startProgram runs a program that answers each line with a number of tokens, and perhaps an error.
-func startProgram(t *testing.T, via *balancer, program []string, arguments ...string) (ask func(line string) (int64, error)) {
+func startProgram(t *testing.T, address string, program []string, arguments ...string) (ask func(line string) (int64, error)) {
 	command := testenv.CommandContext(t.Context(), program[0], slices.Concat(program[1:], arguments)...)
-	host, port, _ := net.SplitHostPort(via.address)
+	host, port, _ := net.SplitHostPort(address)
 	var log strings.Builder
 	command.Env, command.Stderr = append(os.Environ(), "CELLSERVER_HOST="+host, "CELLSERVER_PORT="+port), &log
 	in, inErr := command.StdinPipe()
@@ -99,7 +99,7 @@ func (c *portCluster) startStockClient(t *testing.T, name string, bound errorBou
 	if name == "phpredis" { // it sometimes waits out this timeout of 60 s, as the manual says
 		program = slices.Insert(program, 1, "-d", "default_socket_timeout=3")
 	}
-	s.ask = startProgram(t, s.via, program, name, "calls")
+	s.ask = startProgram(t, s.via.address, program, name, "calls")
 	s.call = func(key string) (int64, error) { return s.send("single", key, 1) }
 	s.used = func(t *testing.T, key string) int64 {
 		reply := harness.Throttle(t, c.master(t).Client, key, stockBurst, 1, 3600, 0)
@@ -118,16 +118,21 @@ func (c *portCluster) ownCaller(t *testing.T, name string, bound errorBound) *ca
 	return &caller{name: name, via: c.startBalancer(t), errors: bound, used: used}
 }
 
+// ownPrograms returns the programs that use our packages, by language.
+func ownPrograms(t *testing.T) map[string][]string {
+	python := []string{"env", "PYTHONPATH=../../clients/python/src", programOf(t, "redis-py")[0], "-B", "python/own.py"}
+	return map[string][]string{"Python": python, "Node": harness.NodeProgram(t, "node/own.cjs")}
+}
+
 // startLibraries starts each of our libraries twice. Checks get a long timeout, since one that times
 // out may count. Reservations must be exact with one of 100 ms too. But one that was never sent becomes
 // a plain charge, which a closed connection can lose. The library must then report it as dropped. A
 // dropped settlement would be a refund, and is not excused.
 func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
-	python := []string{"env", "PYTHONPATH=../../clients/python/src", programOf(t, "redis-py")[0], "-B", "python/own.py"}
-	for language, program := range map[string][]string{"Python": python, "Node": harness.NodeProgram(t, "node/own.cjs")} {
+	for language, program := range ownPrograms(t) {
 		for way, bound := range map[string]errorBound{"check": noErrors, "reserve": unbounded} {
 			each := c.ownCaller(t, language+" "+way, bound)
-			each.call = startProgram(t, each.via, program, way)
+			each.call = startProgram(t, each.via.address, program, way)
 			callers = append(callers, each)
 		}
 	}

@@ -23,6 +23,7 @@ const portPolicies = `
 tokens      total  1000000000/36500d window
 tokens:pro  total  2000000000/36500d window
 tokens:max  total  3000000000/36500d window
+open        total  1000000000/36500d window  fail open
 `
 
 // A portCluster is three nodes with the chart's settings and a standalone port.

@@ -1,6 +1,6 @@
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
-import { Interrupted, isReply, replyError, StoreError, storeError, Unanswered } from './error.js'
+import { Interrupted, isReply, replyError, StoreError, storeError, Unanswered, Unreachable } from './error.js'
 import { closedByPeer, type Link, type Login, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
 
@@ -99,6 +99,11 @@ export class Connection {
       this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, settled: false })
       this.#flushSoon()
     })
+  }
+
+  /** Whether its last link has failed, so that calls wait less for the next, or not at all. */
+  get hasFailed(): boolean {
+    return this.#linkTimeoutMs === 0
   }
 
   /** Closes the sockets once no command is being waited for. */
@@ -286,9 +291,10 @@ export class Connection {
         return
       }
       this.#linkTimeoutMs = 0
+      const wasInOutage = this.#breaker.cause !== undefined
       if (error.code !== 'TIMEOUT' && this.#lastReplyAt > -Infinity) this.#breaker.failed(performance.now(), error)
       else this.#breaker.open(performance.now(), error)
-      this.#failQueue(error)
+      this.#failQueue(wasInOutage ? error : new Unreachable(error.code, error.message))
     }
     const ready = () => {
       cancelDeadline()

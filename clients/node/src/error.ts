@@ -61,6 +61,9 @@ export class Unanswered extends StoreError {
 /** Says that the peer has closed or reset the connection before the reply, and before the deadline. */
 export class Interrupted extends Unanswered {}
 
+/** Says that a command was not sent, since a server that was not known to be down took no connection. */
+export class Unreachable extends StoreError {}
+
 export function isReply(cause: unknown): boolean {
   return (cause as Error).name === 'ReplyError'
 }

@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
 import { waitAtMost } from './deadline.js'
-import { closedError, Interrupted, rejectedPolicy, StoreError } from './error.js'
+import { closedError, Interrupted, rejectedPolicy, StoreError, Unreachable } from './error.js'
 import type { Log } from './log.js'
 import { performance, sleep } from './timers.js'
 import { announced, type Ask, readRole, readTopology, slotOf, type Topology } from './topology.js'
@@ -42,6 +42,8 @@ export class Store {
   #starting: Promise<void> | undefined
   /** Set while the Sentinels are asked because the connection to the master was lost. */
   #relocating: Promise<void> | undefined
+  /** Set while a cluster is asked because a master has taken no connection. */
+  #rerouting: Promise<void> | undefined
   #refreshes = 0
   #stale = false
   /** A server that has answered as a replica does. By now its name may lead to the master. */
@@ -83,12 +85,20 @@ export class Store {
           address = this.#masterOf(key)
           continue
         }
+        const mayHaveMoved = error instanceof Unreachable && this.#masters.length > 1 && !request.asking
+        if (mayHaveMoved && redirects++ < MAX_REDIRECTS && await this.#hasNewMaster(key, address, request)) {
+          address = this.#masterOf(key)
+          continue
+        }
         const nodeIsUnknown = / \?:\d+$/.test(message) // as a redirection says it
         if (nodeIsUnknown || (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK')) this.#stale = true
         if (code === 'READONLY' || code === 'MASTERDOWN') this.#demoted = address
         if ((code === 'MOVED' || code === 'ASK') && !nodeIsUnknown && redirects++ < MAX_REDIRECTS) {
           address = announced(message.slice(message.lastIndexOf(' ') + 1), address)
-          if (code === 'MOVED' && this.#masters.length > 1) this.#masters[slotOf(key)] = address
+          if (code === 'MOVED' && this.#masters.length > 1) {
+            this.#notePromotion(address)
+            this.#masters[slotOf(key)] = address
+          }
         } else if (code === 'TRYAGAIN' && performance.now() < giveUpAt) {
           await sleep(1, !request.background) // its keys are on both sides of a slot's migration
           address = this.#masterOf(key)
@@ -154,12 +164,26 @@ export class Store {
     if (this.#relocating) throw new StoreError('TIMEOUT', `no Sentinel has named the master within ${timeoutMs} ms`)
   }
 
+  /** Reports whether a fresh slot map names another master than the one that a call could not reach. */
+  async #hasNewMaster(key: string | Buffer, former: string, { timeoutMs }: Request): Promise<boolean> {
+    if (this.#masterOf(key) === former) {
+      this.#rerouting ??= this.#refresh(true).then(() => { this.#rerouting = undefined })
+      await waitAtMost(timeoutMs, this.#rerouting)
+    }
+    return this.#masterOf(key) !== former
+  }
+
+  /** A node that becomes a master starts afresh, although it has failed before, as during its restart. */
+  #notePromotion(address: string): void {
+    if (this.#connections.get(address)?.hasFailed && !this.#masters.includes(address)) this.#disconnect(address)
+  }
+
   async #keepFresh(): Promise<void> {
     const interval = this.#target.masterSet ? SENTINEL_REFRESH_MS : SLOW_REFRESH_MS
     for (let due = performance.now() + interval; ;) {
       await sleep(FAST_REFRESH_MS, false)
       if (this.#closed) return
-      if (this.#relocating || (!this.#stale && performance.now() < due)) continue
+      if (this.#relocating || this.#rerouting || (!this.#stale && performance.now() < due)) continue
       due = performance.now() + interval
       await this.#refresh(true)
     }
@@ -177,6 +201,7 @@ export class Store {
         ? this.#askSentinels(trusted, background)
         : this.#askAny(this.#sources, background))
       if (turn !== this.#refreshes) return // the master was lost meanwhile, so this may be out of date
+      for (const member of members) if (masters.includes(member)) this.#notePromotion(member)
       this.#masters = masters
       this.#sources = [...new Set([source, ...members, ...this.#target.addresses])]
       for (const address of this.#connections.keys()) {

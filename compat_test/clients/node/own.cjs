@@ -20,7 +20,7 @@ async function reserve (limiter, key) {
 async function main (way) {
   let dropped = 0
   const onChargeDropped = (_, tokens) => { dropped += Math.max(tokens, 0) }
-  const [call, options] = { check: [check, { timeoutMs: 60_000 }], reserve: [reserve, { onChargeDropped }] }[way]
+  const [call, options] = { check: [check, { timeoutMs: 60_000 }], default: [check, {}], reserve: [reserve, { onChargeDropped }] }[way]
   const limiter = new Limiter(`redis://${process.env.CELLSERVER_HOST}:${process.env.CELLSERVER_PORT}`, options)
   for await (const key of createInterface({ input: process.stdin })) {
     const [tokens, decision] = await call(limiter, key)

@@ -25,7 +25,11 @@ def note_dropped(_name, tokens, _cause):
 
 
 dropped = []
-call, options = {"check": (check, {"timeout": 60}), "reserve": (reserve, {"on_charge_dropped": note_dropped})}[sys.argv[1]]
+call, options = {
+    "check": (check, {"timeout": 60}),
+    "default": (check, {}),
+    "reserve": (reserve, {"on_charge_dropped": note_dropped}),
+}[sys.argv[1]]
 with Limiter("redis://{CELLSERVER_HOST}:{CELLSERVER_PORT}".format_map(os.environ), **options) as limiter:
     for line in sys.stdin:
         tokens, decision = call(limiter, line.strip())

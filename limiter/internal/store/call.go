@@ -161,6 +161,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		c.Start()
 	}
 	for redirects, latest := 0, deadline.Add(maxExtension); ; {
+		if c.refusal != nil && c.hasNewMaster() { // its node was closed as the call started
+			c.Start()
+		}
 		if c.refusal != nil {
 			return nil, c.refusal
 		}
@@ -171,7 +174,10 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 			c.succeed()
 			return c.reply, nil
 		}
-		if c.disconnected && c.resend(ctx) {
+		if former := c.node; c.disconnected && c.resend(ctx, deadline) {
+			if c.node != former {
+				deadline = c.renewed(deadline, latest)
+			}
 			continue
 		}
 		err := errorAt(c.node.addr, c.err)
@@ -194,9 +200,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		if unsupported := c.unsupported(reply); unsupported != nil {
 			return nil, unsupported
 		}
-		if now := time.Now(); now.After(deadline) { // a redirection that the process was late to read
-			deadline = now.Add(min(c.client.options.Timeout, latest.Sub(now)))
-		}
+		deadline = c.renewed(deadline, latest)
 
 		switch fields := strings.Fields(string(reply)); {
 		case fields[0] == "TRYAGAIN" && time.Until(deadline) > 2*tryAgainPause && ctx.Err() == nil:
@@ -218,6 +222,15 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 			return nil, err
 		}
 	}
+}
+
+// renewed returns the deadline for a call that goes to another master. The process may have been late to
+// hear of that.
+func (c *Call) renewed(deadline, latest time.Time) time.Time {
+	if now := time.Now(); now.After(deadline) {
+		return now.Add(min(c.client.options.Timeout, latest.Sub(now)))
+	}
+	return deadline
 }
 
 // Unanswered reports whether the server may execute a command for which Wait has returned an error.

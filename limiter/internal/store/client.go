@@ -35,14 +35,16 @@ type Options struct {
 // A Client sends calls to a single server, the master that Sentinels name, or a cluster. It is safe
 // for concurrent use.
 type Client struct {
-	options Options
-	routes  atomic.Pointer[routes]
-	calls   sync.Pool // of *Call; not global, as channels cannot pass between synctest bubbles
-	health  *health
-	refresh chan struct{} // asks for a new slot map
-	tried   chan struct{} // closed after the first attempt to read the topology
-	stop    chan struct{}
-	running sync.WaitGroup
+	options  Options
+	routes   atomic.Pointer[routes]
+	calls    sync.Pool // of *Call; not global, as channels cannot pass between synctest bubbles
+	health   *health
+	refresh  chan struct{}                 // asks for a new slot map
+	urgent   chan struct{}                 // asks for it at once
+	nextRead atomic.Pointer[chan struct{}] // closed when the read of the slot map that begins next has ended
+	tried    chan struct{}                 // closed after the first attempt to read the topology
+	stop     chan struct{}
+	running  sync.WaitGroup
 
 	mu    sync.Mutex
 	nodes map[string]*node // by address; nil once the Client is closed
@@ -69,10 +71,12 @@ func Open(options Options) *Client {
 		options: options,
 		health:  newHealth(options.OnHealth),
 		refresh: make(chan struct{}, 1),
+		urgent:  make(chan struct{}, 1),
 		tried:   make(chan struct{}),
 		stop:    make(chan struct{}),
 		nodes:   map[string]*node{},
 	}
+	c.nextRead.Store(new(make(chan struct{})))
 	timeout := time.NewTimer(options.StartTimeout)
 	defer timeout.Stop()
 	errSlow := errors.New("not connected yet")
@@ -171,6 +175,16 @@ func (c *Client) requestRefresh() {
 	case c.refresh <- struct{}{}:
 	default:
 	}
+}
+
+// refreshNow has the slot map read without a pause. The channel is closed when that has ended.
+func (c *Client) refreshNow() <-chan struct{} {
+	read := c.nextRead.Load()
+	select {
+	case c.urgent <- struct{}{}:
+	default:
+	}
+	return *read
 }
 
 // failDiscoveryLocked makes err the error of all calls, unless a server has been reached before.

@@ -44,6 +44,7 @@ func (c *Client) clientOption(find func() (string, error), sockets *socketSet) r
 		conn, err := c.dial(ctx, addr, dialer)
 		if err != nil {
 			sockets.hungUp.Store(nil)
+			sockets.lost.Store(true)
 			return nil, err
 		}
 		return sockets.add(conn, addr), nil

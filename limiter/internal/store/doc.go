@@ -7,7 +7,8 @@
 // and the connection stays. Its command is dropped if it was not written yet.
 //
 // A command is sent again after MOVED, ASK and TRYAGAIN, with which a server says that it did nothing. If
-// the master closes the connection, a decision is repeated once, and a charge never; see reconnect.go.
+// the master closes the connection, a decision is repeated once, and a charge never. If a cluster's master
+// takes no connection, the command goes to the one that has replaced it; see reconnect.go.
 //
 // rueidis supplies only the connections. The cluster's slot map is kept here, because
 // rueidis does not tell which master a key belongs to, and queues and breakers must know. Sentinels

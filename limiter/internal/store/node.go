@@ -31,6 +31,7 @@ type node struct {
 	idle       chan struct{} // tells that sender that no batch is in flight
 	stop       chan struct{}
 	demoted    atomic.Bool // the server has answered as a replica does
+	promotedAt time.Time   // when the process heard that it has joined the cluster's masters, or zero
 	lastNeeded time.Time   // when it last had slots or was redirected to; guarded by the Client's lock
 
 	sockets     socketSet
@@ -62,6 +63,8 @@ func (c *Client) startNode(addr string) *node {
 	}
 	if c.options.MasterSet != "" {
 		n.sentinels = &sentinels{client: c, addrs: slices.Clone(c.options.Addrs)}
+	} else if c.Clustered() {
+		n.promotedAt = time.Now()
 	}
 	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) })
 	n.refusals.changed = func(cause error) { c.health.setRefusal(n, cause) }

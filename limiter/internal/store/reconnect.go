@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -10,7 +11,7 @@ import (
 // A crash or a proxy can close a connection after a command has run, and the client cannot tell which it was.
 
 // maxAttempts bounds how often a command meets a closed connection.
-const maxAttempts = 4
+const maxAttempts = 5
 
 // repeatable has the commands that are written a second time. Those on tickets and permits count once
 // anyway. A decision that counts twice refuses a little early, while its failure mode could admit anybody.
@@ -21,31 +22,54 @@ var repeatable = map[string]bool{
 	"CL.ACQUIRE": true, "CL.RENEW": true, "CL.RELEASE": true,
 }
 
-// resend queues the command again if it has failed for a connection that the master has just closed.
-func (c *Call) resend(ctx context.Context) (queued bool) {
+// resend queues a command again whose connection has failed: for the same master if that has just closed
+// the connection, and otherwise for the one that has replaced it in the cluster.
+func (c *Call) resend(ctx context.Context, deadline time.Time) (queued bool) {
 	n := c.node
-	hungUp := n.sockets.hungUp.Load()
 	c.attempts++
-	switch {
-	case c.abandoned, c.attempts == maxAttempts, ctx.Err() != nil:
-		return false
-	case hungUp == nil || time.Since(*hungUp) > max(n.client.options.LongTimeout, maxExtension):
-		return false
-	case !c.unwritten && (c.lost || !repeatable[c.Args[0]]):
+	if c.abandoned || c.attempts >= maxAttempts || ctx.Err() != nil || !c.unwritten && (c.lost || !repeatable[c.Args[0]]) {
 		return false
 	}
 	c.lost = c.lost || !c.unwritten
-	c.taken.Store(false)
-	return n.enqueue(c) == nil
+	hungUp := n.sockets.hungUp.Load()
+	if hungUp != nil && time.Since(*hungUp) <= max(n.client.options.LongTimeout, maxExtension) && !c.hasNewMaster() {
+		c.taken.Store(false)
+		if n.enqueue(c) == nil {
+			return true
+		}
+	}
+	if !c.awaitNewMaster(ctx, deadline) {
+		return false
+	}
+	c.report(errNoVerdict)
+	c.Start()
+	return true
 }
 
-// reconnectingUntil returns the time before which no call times out, because the master has closed a
-// connection and the next one is being made or is new. It may be in the past.
-func (n *node) reconnectingUntil() time.Time {
-	if hungUp := n.sockets.hungUp.Load(); hungUp != nil {
-		return hungUp.Add(n.client.options.LongTimeout)
+// hasNewMaster reports whether the slot map has changed the call's master since the call was started.
+func (c *Call) hasNewMaster() bool {
+	routes := c.client.routes.Load()
+	return routes.slots != nil && !c.asking && routes.nodeFor(c.key()) != c.node
+}
+
+// awaitNewMaster is hasNewMaster, by a slot map that is newer than the failure. An open breaker shows an
+// outage, in which no call waits for one.
+func (c *Call) awaitNewMaster(ctx context.Context, deadline time.Time) bool {
+	if client := c.client; client.Clustered() && !c.node.breaker.open.Load() && !c.hasNewMaster() {
+		select {
+		case <-client.refreshNow():
+		case <-time.After(time.Until(halfwayTo(ctx, deadline, time.Now().Add(client.options.LongTimeout)))):
+		case <-ctx.Done():
+		case <-client.stop:
+		}
 	}
-	return time.Time{}
+	return c.hasNewMaster()
+}
+
+// reconnectingUntil returns the time before which no call times out, because the master is new or has
+// closed a connection, and the next one is being made or is new. It may be in the past.
+func (n *node) reconnectingUntil() time.Time {
+	return cmp.Or(n.sockets.hungUp.Load(), &n.promotedAt).Add(n.client.options.LongTimeout)
 }
 
 // halfwayTo returns how far a deadline may move within ctx. A call whose context ends is refused, whatever

@@ -23,6 +23,7 @@ type socketSet struct {
 	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
 
 	hungUp atomic.Pointer[time.Time] // when the master last closed a connection; nil once it refuses one
+	lost   atomic.Bool               // set when it does either; a reader may clear it
 
 	mu   sync.Mutex
 	open map[*socket]struct{}
@@ -126,6 +127,7 @@ func (s *socket) note(err error) error {
 		defer s.set.mu.Unlock()
 		if now := time.Now(); !s.ended.Swap(true) {
 			s.set.hungUp.Store(&now)
+			s.set.lost.Store(true)
 		}
 	}
 	return err

@@ -48,6 +48,7 @@ func (c *Client) watchTopology(tried chan<- struct{}) {
 	var known topology
 	var lastRead time.Time
 	read := func() {
+		defer close(*c.nextRead.Swap(new(make(chan struct{}))))
 		t, err := c.askAny(known)
 		if err != nil {
 			c.mu.Lock()
@@ -64,6 +65,9 @@ func (c *Client) watchTopology(tried chan<- struct{}) {
 		select {
 		case <-c.stop:
 			return
+		case <-c.urgent:
+			read()
+			continue
 		case <-time.After(fastRefresh):
 		}
 		select {
@@ -77,10 +81,12 @@ func (c *Client) watchTopology(tried chan<- struct{}) {
 	}
 }
 
-// failing reports whether a master cannot be used, or has failed a call since it was last asked.
+// failing reports whether a master cannot be used, or has failed a call or lost its connection since it
+// was last asked. So a process without calls also hears of a master that has stopped.
 func (c *Client) failing() bool {
 	failing := false
 	for _, n := range c.masters() {
+		failing = n.sockets.lost.Swap(false) || failing
 		failing = n.breaker.failed.Swap(false) || n.healthy() == nil || failing
 	}
 	return failing

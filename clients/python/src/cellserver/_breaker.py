@@ -20,6 +20,10 @@ class Breaker:
         self._next_probe = 0.0
         self._cause: StoreError | None = None  # while it is open
 
+    @property
+    def is_open(self) -> bool:
+        return self._cause is not None
+
     def refusal(self, call: Call) -> StoreError | None:
         """Return why the call must not be sent, if so."""
         cause = self._cause
@@ -41,7 +45,7 @@ class Breaker:
 
     def answered(self) -> bool:
         """Close the breaker, and report whether it was open."""
-        was_open = self._cause is not None
+        was_open = self.is_open
         self.failures = 0
         self._cause = None
         return was_open

@@ -89,6 +89,10 @@ class Node:
         self._dialer = Dialer(lambda: router.connect(self), self.flush)
         self._thread: threading.Thread | None = None
 
+    @property
+    def in_outage(self) -> bool:
+        return self._breaker.is_open
+
     def start(self) -> None:
         """Start its thread. After a RuntimeError, call `end`."""
         self._thread = start_thread(self._run)
@@ -300,11 +304,11 @@ class Node:
 
     def _requeue(self, cause: Exception) -> None:
         """Move the calls of a connection that the peer has closed to the next one, or end them."""
+        self._router.suspect()  # so a process without calls also hears of a master that has stopped
         if not (self._connection and self._sent):
             return
         with suppress(Exception):  # a write can fail while replies are still unread
             self._read()
-        self._router.suspect()
         unwritten_bytes = len(self._connection.unsent)
         askings = {call.asking for call in self._sent}
         failed = False

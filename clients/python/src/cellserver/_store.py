@@ -9,7 +9,7 @@ from typing import Any
 
 from ._call import Call
 from ._connect import Connection, Connector, announced
-from ._errors import Address, store_error
+from ._errors import Address, StoreError, store_error
 from ._node import Node
 from ._process import Signal, start_thread, uptime
 from ._resp import ReplyError
@@ -148,7 +148,14 @@ class Store:
             connection.close()
         if not node.address:
             raise store_error(None, _CLOSED)
-        return self._connector.open(node.address)
+        try:
+            return self._connector.open(node.address)
+        except OSError:
+            # If it has handed over and stopped, this retires the node, whose calls then move on.
+            if self._slots and not node.in_outage:
+                with suppress(StoreError):
+                    self._discover()[0].close()
+            raise
 
     def _discover(self) -> tuple[Connection, Address]:
         """Learn the masters from the first server that answers, and return the connection to it."""
