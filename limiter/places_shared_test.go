@@ -29,6 +29,9 @@ type workload struct {
 	Places, Processes, Workers int
 	JobMs                      []int64 `json:"job_ms"`
 	ForMs                      int64   `json:"for_ms"`
+	ApartMs                    int64   `json:"apart_ms"`
+	TimeoutMs                  int64   `json:"timeout_ms"`
+	MaxWaitMs                  int64   `json:"max_wait_ms"`
 	MinBusy                    float64 `json:"min_busy"`
 	MaxCommands                float64 `json:"max_commands"`
 }
@@ -110,13 +113,23 @@ func (w workload) run(t *testing.T, limit LimitOrPolicy) {
 	end := time.Now().Add(inMs(w.ForMs))
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(time.Until(end), cancel)
+	reserve := func(l *Limiter) *Reservation {
+		waiting, stop := context.WithTimeout(ctx, cmp.Or(inMs(w.TimeoutMs), time.Hour))
+		defer stop()
+		start := time.Now()
+		r := l.ReserveWait(waiting, "acme", limit)
+		if waited := time.Since(start); !r.Allowed && ctx.Err() == nil || waited > cmp.Or(inMs(w.MaxWaitMs), time.Hour) {
+			t.Errorf("after %v, a call is %s", waited, summary(r.Decision))
+		}
+		return r
+	}
 	jobs := make([]int, w.Processes*w.Workers)
 	var busy, total atomic.Int64
 	var workers sync.WaitGroup
 	for p, l := range f.processes(t, w.Processes) {
 		for i := p * w.Workers; i < (p+1)*w.Workers; i++ {
 			workers.Go(func() {
-				for r := l.ReserveWait(ctx, "acme", limit); r.Allowed; r = l.ReserveWait(ctx, "acme", limit) {
+				for r := reserve(l); r.Allowed; r = reserve(l) {
 					took := min(inMs(w.JobMs[(jobs[i]+i)%len(w.JobMs)]), time.Until(end)+1)
 					jobs[i]++
 					total.Add(1)
@@ -126,7 +139,7 @@ func (w workload) run(t *testing.T, limit LimitOrPolicy) {
 				}
 			})
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(inMs(cmp.Or(w.ApartMs, 10)))
 	}
 	workers.Wait()
 	used := float64(busy.Load()) / float64(inMs(w.ForMs)) / float64(w.Places)

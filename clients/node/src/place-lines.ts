@@ -14,6 +14,8 @@ const MIN_POLL_MS = 5
 const MAX_POLL_MS = 5000
 /** Those of a process that has no place. */
 const POLLS_PER_JOB = 12
+/** The same once half of the timeout is over, so that the oldest call mostly wins. */
+const LATE_POLLS_PER_JOB = 48
 /** Makes polls rarer while a line does not move. */
 const POLLS_PER_WAIT = 256
 /** Those of the first in line before its deadline, whatever the pauses. */
@@ -23,7 +25,8 @@ const YIELD_DIVISOR = 8
 const MAX_YIELD_MS = MAX_POLL_MS * 1.25
 /** A process yields once in so many jobs' times. */
 const YIELD_EVERY = 1.5
-const YIELD_LAST_PLACE_EVERY = 8
+const MIN_YIELD_LAST_EVERY = 3
+const MAX_YIELD_LAST_EVERY = 8
 /** How long the line of a full limit is kept without a call, for a worker between two jobs. */
 const IDLE_MS = 10_000
 
@@ -64,7 +67,7 @@ export class PlaceLines {
   granted(waiter: PlaceWaiter, holder: object, places: Map<string, Status>): void {
     const { line } = waiter
     line?.detach(waiter)
-    for (const [name, status] of places) this.#lineOf(name, status).granted(holder, status)
+    for (const [name, status] of places) this.#lineOf(name, status).granted(waiter, holder, status)
     line?.advance()
   }
 
@@ -103,6 +106,10 @@ class PlaceLine {
   #freedPlainly = 0
   /** A moving average. */
   #jobMs: number | undefined
+  /** That of the latest call. */
+  #timeoutMs = Infinity
+  /** Whether other processes have had all places since the latest yield. */
+  #contended = false
   #movedAt = this.#alarm.now()
   #askedAt = this.#movedAt
   #pollAt = -Infinity
@@ -128,7 +135,8 @@ class PlaceLine {
   }
 
   refused(waiter: PlaceWaiter, status: Status): void {
-    this.#noteReply(status)
+    this.#contended ||= this.#held.size === 0 && !waiter.asking?.taken
+    this.#noteReply(waiter, status)
     if (waiter.asking) { // a place that was freed since it asked is still to be had
       this.#share = Math.max(Math.min(this.#share, waiter.asking.taken), this.#held.size)
       if (waiter.asking.freedPlainly < this.#freedPlainly) this.#pollAt = -Infinity
@@ -137,11 +145,11 @@ class PlaceLine {
     this.#join(waiter)
   }
 
-  granted(holder: object, status: Status): void {
+  granted(waiter: PlaceWaiter, holder: object, status: Status): void {
     this.#movedAt = this.#alarm.now()
     this.#held.set(holder, this.#movedAt)
     this.#share = Math.max(this.#share, this.#held.size)
-    this.#noteReply(status)
+    this.#noteReply(waiter, status)
     this.advance()
   }
 
@@ -205,11 +213,13 @@ class PlaceLine {
     return Infinity
   }
 
-  #noteReply(status: Status): void {
+  #noteReply({ timeoutMs }: PlaceWaiter, status: Status): void {
+    this.#timeoutMs = timeoutMs
     this.status = status
     if (this.#free > 0) return
     const now = this.#alarm.now()
-    const usualMs = (this.#jobMs ?? GUESSED_JOB_MS) / (this.#held.size === 0 ? POLLS_PER_JOB : 1)
+    const polls = this.#jobMs && now - this.#movedAt > timeoutMs / 2 ? LATE_POLLS_PER_JOB : POLLS_PER_JOB
+    const usualMs = (this.#jobMs ?? GUESSED_JOB_MS) / (this.#held.size === 0 ? polls : 1)
     const pauseMs = Math.min(Math.max(usualMs, (now - this.#movedAt) / POLLS_PER_WAIT, MIN_POLL_MS), MAX_POLL_MS)
     this.#pollAt = now + pauseMs * (0.75 + Math.random() / 2)
   }
@@ -218,15 +228,22 @@ class PlaceLine {
   #endJob(since: number): void {
     const now = this.#alarm.now()
     const tookMs = now - since
-    if (this.#jobMs === undefined) {
-      this.#jobMs = tookMs
-      if (this.#share === 1) this.#yield.at = now
-    }
+    const isFirst = this.#jobMs === undefined
+    this.#jobMs ??= tookMs
     this.#jobMs += (tookMs - this.#jobMs) / 4
-    const every = this.#share === 1 ? YIELD_LAST_PLACE_EVERY : YIELD_EVERY
+    const every = this.#jobsBetweenYields(this.#jobMs)
+    if (isFirst && every === MAX_YIELD_LAST_EVERY) this.#yield.at = now
     const othersMayWait = this.status.source === 'store' && this.#free === 0
     if (!othersMayWait || now - this.#yield.at < every * this.#jobMs) return
     const until = now + Math.min(this.#jobMs / YIELD_DIVISOR, MAX_YIELD_MS)
     this.#yield = { at: now, until, keep: this.#share - Math.ceil(this.#share / 4) }
+    this.#contended = false
+  }
+
+  #jobsBetweenYields(jobMs: number): number {
+    if (this.#share !== 1) return YIELD_EVERY
+    if (this.#contended) return 0
+    // Two jobs are left for the one that is running when a yield is due, and as a margin.
+    return Math.min(Math.max(this.#timeoutMs / Math.max(jobMs, 1) - 2, MIN_YIELD_LAST_EVERY), MAX_YIELD_LAST_EVERY)
   }
 }

@@ -10,11 +10,11 @@ import type { Rule } from './rule.js'
 
 /** How much of a bucket's time a process may hold before it stops booking. */
 const BOOK_AHEAD_MS = 250
-/** How long a process expects cancellations after the last, once it has lost a turn. */
+/** How long a process expects cancellations after the last, once it has lost tokens. */
 const CAUTION_MS = 60_000
 /** If the store offers a turn so much earlier than one that it has granted, the bucket was reset. */
 const RESET_MARGIN_MS = 1000
-/** Bounds the search for a call that spare tokens suffice for. */
+/** Bounds the search for a call that spare tokens suffice for, or that will stay. */
 const MAX_SKIPPED = 100
 
 /** The store's reply, or undefined after a failure. */
@@ -77,9 +77,10 @@ export class TurnQueue {
   #leftOver: Turn[] = []
   /** Of the unbooked calls; of all turns to come; and of those that have no reply yet, or no holder. */
   readonly #tokens = { wanted: 0, booked: 0, inFlight: 0, spare: 0 }
-  #newestSince = -Infinity
-  /** When the queue was last empty. */
-  #busySince = -Infinity
+  /** By all processes, as of the latest reply. */
+  #bookedUntil = -Infinity
+  /** When the queue was last empty, became cautious or got a turn in time. */
+  #stuckSince = -Infinity
   #cancelledAfterMs = 0
   #cautiousUntil = -Infinity
 
@@ -109,8 +110,8 @@ export class TurnQueue {
         },
       }
       call.signal?.addEventListener('abort', abort)
-      if (this.#isEmpty) this.#busySince = now
-      this.#newestSince = Math.max(this.#newestSince, waiter.since)
+      if (this.#isEmpty) this.#stuckSince = now
+      this.#bookedUntil = now + call.offeredMs - this.#timeFor(call.cost)
       this.#noteOffer(waiter, now + call.offeredMs, this.#tokens.wanted + this.#tokens.inFlight)
       this.#enqueue(waiter)
       this.#advance()
@@ -188,7 +189,7 @@ export class TurnQueue {
       this.#turns.shift()
       this.#discount(turn)
       if (turn.holder) this.#end(turn.holder, 'served')
-      else if (this.#isEmpty) this.#cautiousUntil = now + CAUTION_MS
+      else if (this.#isEmpty) this.#noteLoss(now)
       else this.#handOn(turn, now)
     }
     let next = Math.min(this.#bookAhead(now), this.#turns[0]?.at ?? Infinity)
@@ -222,25 +223,46 @@ export class TurnQueue {
       turn.tokens -= part
       used -= part
     }
+    if (spare.tokens > 0) this.#noteLoss(now)
+  }
+
+  /** Makes the process cautious, since spare tokens have found no call. */
+  #noteLoss(now: number): void {
+    if (now >= this.#cautiousUntil) this.#stuckSince = now
+    this.#cautiousUntil = now + CAUTION_MS
   }
 
   /** Books for the calls that may. If only time keeps the next from that, it returns when. */
   #bookAhead(now: number): number {
     const tokens = this.#tokens
     while (tokens.wanted > tokens.spare && this.#timeFor(tokens.booked) < BOOK_AHEAD_MS) {
-      const waiter = this.#unbooked[0]
+      const next = this.#nextToBook(now)
+      if ('retryAt' in next) return next.retryAt
+      const { waiter, goneAt } = next
       // The listeners of a signal that many calls share run one by one, and this call's is to come.
-      if (!waiter || waiter.call.signal?.aborted) break
-      let latest = waiter.deadline + this.#timeFor(tokens.spare) // spare turns will serve it before its own
-      const provenAt = Math.min(waiter.since + 2 * this.#cancelledAfterMs, this.#busySince + 10 * this.#cancelledAfterMs)
-      if (now < this.#cautiousUntil && now < provenAt) {
-        const goneAt = this.#newestSince + 0.9 * this.#cancelledAfterMs
-        if (waiter.offeredAt > Math.max(goneAt, now)) return Math.min(waiter.offeredAt, provenAt)
-        latest = Math.min(latest, goneAt)
-      }
+      if (waiter.call.signal?.aborted) break
+      const latest = Math.min(goneAt, waiter.deadline + this.#timeFor(tokens.spare)) // spare turns will serve it before its own
       void this.#book(waiter, Math.max(0, Math.min(Math.floor(latest - now), MAX_SLEEP_MS)), now)
     }
     return Infinity
+  }
+
+  /** Chooses the first unbooked call, or while the process is cautious, the first that would stay until its turn. */
+  #nextToBook(now: number): { waiter: Waiter; goneAt: number } | { retryAt: number } {
+    const first = this.#unbooked[0]
+    if (!first) return { retryAt: Infinity }
+    const provenAt = Math.min(first.since + 2 * this.#cancelledAfterMs, this.#stuckSince + 10 * this.#cancelledAfterMs)
+    if (now >= Math.min(this.#cautiousUntil, provenAt)) return { waiter: first, goneAt: Infinity }
+    let retryAt = provenAt
+    let equalCosts = true // so the first call's turn would fit this one
+    for (const waiter of this.#unbooked.slice(-MAX_SKIPPED)) {
+      equalCosts &&= waiter.call.cost === first.call.cost
+      const at = this.#bookedUntil + this.#timeFor(waiter.call.cost)
+      const goneAt = waiter.since + 0.9 * this.#cancelledAfterMs
+      if (at <= Math.max(goneAt, now)) return { waiter: equalCosts ? first : waiter, goneAt }
+      retryAt = Math.min(retryAt, at)
+    }
+    return { retryAt }
   }
 
   async #book(waiter: Waiter, maxWaitMs: number, sentAt: number): Promise<void> {
@@ -262,12 +284,16 @@ export class TurnQueue {
   }
 
   #granted(turn: Turn): void {
+    const now = this.#alarm.now()
+    this.#bookedUntil = turn.at
+    if (turn.at < now + this.#cancelledAfterMs) this.#stuckSince = now
     if (turn.holder) this.#noteOffer(turn.holder, turn.at, 0)
     this.#turns.splice(this.#turns.findLastIndex(other => other.at <= turn.at) + 1, 0, turn)
   }
 
   #tooFar(turn: Turn): void {
     const { holder } = turn
+    this.#bookedUntil = turn.at - this.#timeFor(turn.tokens)
     this.#discount(turn)
     if (!holder) return
     this.#detach(holder)

@@ -33,7 +33,8 @@ for (const { about, places, calls } of file.scenarios) {
   })
 }
 
-for (const { about, places, processes, workers, job_ms, for_ms, min_busy, max_commands } of file.workloads) {
+for (const { about, places, processes, workers, job_ms, for_ms, min_busy, max_commands, ...optional } of file.workloads) {
+  const { apart_ms = 10, timeout_ms = Infinity, max_wait_ms = Infinity } = optional
   simulate(`workload: ${about}`, async (t, now) => {
     const store = new FakeStore(t, { places })
     const limiters = Array.from({ length: processes }, () => store.limiter())
@@ -41,10 +42,12 @@ for (const { about, places, processes, workers, job_ms, for_ms, min_busy, max_co
     const jobs = await times(processes * workers, async worker => {
       const process = Math.floor(worker / workers)
       const signal = abortAfter(for_ms)
-      await sleep(10 * process)
+      await sleep(apart_ms * process)
       for (let n = 0; ; n++) {
-        const reservation = await limiters[process].reserve('acme', 'jobs', { ...forever, signal }).catch(() => undefined)
-        if (!reservation?.decision.allowed) return n
+        const start = now()
+        const reservation = await limiters[process].reserve('acme', 'jobs', { waitMs: timeout_ms, signal }).catch(() => undefined)
+        if (!reservation) return n
+        assert.ok(reservation.decision.allowed && now() - start <= max_wait_ms, `a call has waited for ${now() - start} ms`)
         const tookMs = Math.min(job_ms[(n + worker) % job_ms.length], for_ms - now())
         busyMs += tookMs
         await sleep(tookMs)

@@ -43,9 +43,12 @@ def test_scenario(scenario, monkeypatch):
 def test_workload(load, monkeypatch):
     async def work(w):
         process = w // load["workers"]
-        await asyncio.sleep(process / 100)
+        await asyncio.sleep(process * load.get("apart_ms", 10) / 1000)
+        timeout_ms = load.get("timeout_ms", 3_600_000)
         while True:
-            async with limiters[process].reserve("acme", "jobs", wait=3600):
+            start = simulation.now
+            async with limiters[process].reserve("acme", "jobs", wait=timeout_ms / 1000):
+                assert simulation.now - start <= load.get("max_wait_ms", timeout_ms) / 1000
                 seconds = load["job_ms"][(len(jobs[w]) + w) % len(load["job_ms"])] / 1000
                 jobs[w].append(min(seconds, end - simulation.now))
                 await asyncio.sleep(seconds)

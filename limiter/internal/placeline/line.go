@@ -14,15 +14,17 @@ const (
 	// The pause between polls has these bounds, and then varies by a quarter.
 	minPoll, maxPoll = 5 * time.Millisecond, 5 * time.Second
 
-	pollsPerJob  = 12  // of a process that has no place
-	pollsPerWait = 256 // so polls get rarer while a line does not move, but not within many yields
-	minTries     = 4   // of the first in line before its deadline, whatever the pauses
+	pollsPerJob     = 12  // of a process that has no place
+	latePollsPerJob = 48  // once half of the timeout is over, so that the oldest call mostly wins
+	pollsPerWait    = 256 // so polls get rarer while a line does not move, but not within many yields
+	minTries        = 4   // of the first in line before its deadline, whatever the pauses
 
 	yieldDivisor = 8 // of a job's time
 	maxYield     = maxPoll * 5 / 4
 
 	// A process yields once in so many jobs' times.
-	yieldEvery, yieldLastPlaceEvery = 1.5, 8
+	yieldEvery                           = 1.5
+	minYieldLastEvery, maxYieldLastEvery = 3, 8
 )
 
 // A line is what a process knows of one caller's places in one limit. Its methods need the lock.
@@ -37,12 +39,14 @@ type line struct {
 	shared bool              // other processes count in the same limit
 
 	jobTime time.Duration // a moving average, or 0
+	timeout time.Duration // of the latest call
 
 	movedAt, askedAt, pollAt time.Time
 	freedByOthers            int // places that calls of this process have freed which did not wait
 
 	yieldedAt, yieldUntil time.Time
-	keep                  int // places that it may have until then
+	keep                  int  // places that it may have until then
+	contended             bool // since it last yielded, other processes have had all places
 }
 
 func (l *line) isIdle() bool { return len(l.queue)+l.asking+len(l.held) == 0 }
@@ -87,7 +91,11 @@ func (l *line) noteFree(places int64, now time.Time) {
 		return
 	}
 	pause := cmp.Or(l.jobTime, guessedJobTime)
-	if len(l.held) == 0 {
+	switch {
+	case len(l.held) > 0:
+	case l.jobTime > 0 && now.Sub(l.movedAt) > l.timeout/2:
+		pause /= latePollsPerJob
+	default:
 		pause /= pollsPerJob
 	}
 	pause = min(max(pause, now.Sub(l.movedAt)/pollsPerWait, minPoll), maxPoll)
@@ -96,21 +104,31 @@ func (l *line) noteFree(places int64, now time.Time) {
 
 // endJob notes that a place was held for so long, and yields if it is time.
 func (l *line) endJob(took time.Duration, now time.Time) {
-	if l.jobTime == 0 {
+	isFirst := l.jobTime == 0
+	if isFirst {
 		l.jobTime = max(took, 1)
-		if l.share == 1 {
-			l.yieldedAt = now
-		}
 	}
 	l.jobTime += (took - l.jobTime) / 4
-	every := yieldEvery
-	if l.share == 1 {
-		every = yieldLastPlaceEvery
+	every := l.jobsBetweenYields()
+	if isFirst && every == maxYieldLastEvery {
+		l.yieldedAt = now
 	}
 	if l.shared && l.free == 0 && float64(now.Sub(l.yieldedAt)) >= every*float64(l.jobTime) {
+		l.contended = false
 		l.yieldedAt, l.yieldUntil = now, now.Add(min(l.jobTime/yieldDivisor, maxYield))
 		l.keep = l.share - (l.share+3)/4
 	}
+}
+
+func (l *line) jobsBetweenYields() float64 {
+	switch {
+	case l.share != 1:
+		return yieldEvery
+	case l.contended:
+		return 0
+	}
+	// Two jobs are left for the one that is running when a yield is due, and as a margin.
+	return min(max(float64(l.timeout)/float64(l.jobTime)-2, minYieldLastEvery), maxYieldLastEvery)
 }
 
 func later(a, b time.Time) time.Time {

@@ -83,6 +83,7 @@ func (w *Waiter) Refused(name string) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	from, to := w.detach(), ls.lineOf(name)
+	to.timeout, to.contended = w.timeout, to.contended || len(to.held)+w.takenBefore == 0
 	to.noteFree(0, time.Now())
 	if from == to { // a place that was freed since it asked is still to be had
 		to.share = max(min(to.share, w.takenBefore), len(to.held))
@@ -105,7 +106,7 @@ func (w *Waiter) Leave(places ...Place) {
 	for _, place := range places {
 		l := ls.lineOf(place.Name)
 		l.held[place.Holder], l.movedAt, l.shared = now, now, place.Shared
-		l.share = max(l.share, len(l.held))
+		l.share, l.timeout = max(l.share, len(l.held)), w.timeout
 		l.noteFree(place.Free, now)
 		ls.advance(l)
 	}

@@ -9,7 +9,8 @@
 //     suffice for, whose own turns are then spare. No call books while spare turns cover all that queue.
 //   - Spare tokens that are left over last until the bucket would have overflowed with them. Every token
 //     is thus used within one refill of when the bucket gained it, so all processes together keep the limit.
-//   - If a spare turn comes and no call waits, the process expects that calls are cancelled as soon as the
-//     last one was, until none has been for a minute. It books no turn that would come after its newest call
-//     has gone, unless the first call has waited twice that long, or the queue has lasted ten times as long.
+//   - If spare tokens find no call, the process expects that calls are cancelled as soon as the last one
+//     was, until none has been for a minute. It then books for the first call that would stay until its
+//     turn, since the turn of a call with another cost would leave a remainder. It books in order again
+//     if the first call has waited twice that long, or no turn was so near for ten times as long.
 package turns

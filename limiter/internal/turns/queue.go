@@ -10,14 +10,14 @@ const (
 	// bookAhead is how much of a bucket's time a process may hold before it stops booking.
 	bookAhead = 250 * time.Millisecond
 
-	// cautionTime is how long a process expects cancellations after the last, once it has lost a turn.
+	// cautionTime is how long a process expects cancellations after the last, once it has lost tokens.
 	cautionTime = time.Minute
 
 	// resetMargin is more than a reply can be late. If the store offers a turn so much earlier than one
 	// that it has granted, the bucket was reset or refunded.
 	resetMargin = time.Second
 
-	// maxSkipped bounds the search for a call that spare tokens suffice for.
+	// maxSkipped bounds the search for a call that spare tokens suffice for, or that will stay.
 	maxSkipped = 100
 )
 
@@ -41,7 +41,6 @@ type waiter struct {
 	state    state
 	ahead    int64         // while it probes, the tokens that earlier calls have yet to book
 	maxWait  time.Duration // of its booking
-	offered  time.Time     // the last turn that the store has named
 	expected time.Time
 	turn     *turn
 }
@@ -68,8 +67,8 @@ type queue struct {
 	booked int64 // tokens of turns, and of bookings in flight
 	spare  int64 // tokens of spare turns to come
 
-	busySince      time.Time // when the queue was last empty
-	newest         time.Time // arrival
+	bookedUntil    time.Time // by all processes, as of the latest reply
+	stuckSince     time.Time // when the queue was last empty, became cautious or got a turn in time
 	cancelledAfter time.Duration
 	cautiousUntil  time.Time
 }
@@ -78,10 +77,7 @@ func (q *queue) isEmpty() bool { return len(q.holders)+len(q.unbooked) == 0 }
 
 func (q *queue) add(w *waiter, now time.Time) {
 	if q.isEmpty() {
-		q.busySince = now
-	}
-	if w.since.After(q.newest) {
-		q.newest = w.since
+		q.stuckSince = now
 	}
 	w.state, w.ahead = queued, q.wanted
 	q.wanted += w.cost
@@ -140,11 +136,22 @@ func (q *queue) sent(w *waiter) {
 }
 
 // answer takes the outcome of a probe or a booking.
-func (q *queue) answer(w *waiter, outcome Outcome, at time.Time) {
+func (q *queue) answer(w *waiter, outcome Outcome, at, now time.Time) {
 	if outcome != Decided {
 		q.discountAfter(at.Add(resetMargin))
 	}
-	w.offered, w.expected, w.ahead = at, at.Add(q.timeFor(w.ahead)-q.timeFor(q.spare)), 0
+	switch outcome {
+	case Booked:
+		q.bookedUntil = at
+	case TooFar:
+		q.bookedUntil = at.Add(-q.timeFor(w.cost))
+	default:
+		q.bookedUntil = time.Time{}
+	}
+	if outcome != TooFar && at.Before(now.Add(q.cancelledAfter)) {
+		q.stuckSince = now
+	}
+	w.expected, w.ahead = at.Add(q.timeFor(w.ahead)-q.timeFor(q.spare)), 0
 	switch {
 	case outcome == Booked:
 		q.move(w, holding)
@@ -190,7 +197,7 @@ func (q *queue) advance(now time.Time) (next time.Time) {
 		case t.holder != nil:
 			q.move(t.holder, served)
 		case q.isEmpty():
-			q.cautiousUntil = now.Add(cautionTime)
+			q.noteLoss(now)
 		default:
 			q.handOn(t, now)
 		}
@@ -227,6 +234,9 @@ func (q *queue) handOn(spare *turn, now time.Time) {
 		part := min(t.tokens, used)
 		t.tokens, used = t.tokens-part, used-part
 	}
+	if spare.tokens > 0 {
+		q.noteLoss(now)
+	}
 }
 
 // bookNext lets the first unbooked call book, if it may. If only time keeps it from that, it returns when.
@@ -235,18 +245,44 @@ func (q *queue) bookNext(now time.Time) (retryAt time.Time) {
 		return time.Time{}
 	}
 	w := q.unbooked[0]
-	latest := w.deadline.Add(q.timeFor(q.spare) - 1) // spare turns will serve it before its own
-	proven := earlier(w.since.Add(2*q.cancelledAfter), q.busySince.Add(10*q.cancelledAfter))
-	if now.Before(q.cautiousUntil) && now.Before(proven) {
-		gone := q.newest.Add(q.cancelledAfter / 10 * 9)
-		if w.offered.After(gone) && w.offered.After(now) {
-			return earlier(w.offered, proven)
-		}
-		latest = earlier(latest, gone)
+	proven := earlier(w.since.Add(2*q.cancelledAfter), q.stuckSince.Add(10*q.cancelledAfter))
+	if !now.Before(earlier(q.cautiousUntil, proven)) {
+		q.book(w, forever, now)
+		return time.Time{}
 	}
+	retryAt = proven
+	equalCosts := true
+	for _, next := range q.unbooked[max(len(q.unbooked)-maxSkipped, 0):] {
+		equalCosts = equalCosts && next.cost == w.cost
+		at := q.bookedUntil.Add(q.timeFor(next.cost))
+		timeLeft := max(next.since.Add(q.cancelledAfter/10*9).Sub(now), 0)
+		if at.Sub(now) > timeLeft {
+			retryAt = earlier(retryAt, at)
+			continue
+		}
+		if !equalCosts { // or else the first call keeps its place, since its turn would fit the next
+			w = next
+		}
+		if w.state == queued { // or else the answer to its probe is still to come
+			q.book(w, timeLeft, now)
+		}
+		return time.Time{}
+	}
+	return retryAt
+}
+
+func (q *queue) book(w *waiter, maxWait time.Duration, now time.Time) {
+	latest := w.deadline.Add(q.timeFor(q.spare) - 1) // spare turns will serve it before its own
 	q.move(w, booking)
-	q.sending, w.maxWait = w, max(latest.Sub(now), 0)
-	return time.Time{}
+	q.sending, w.maxWait = w, max(min(latest.Sub(now), maxWait), 0)
+}
+
+// noteLoss makes the process cautious, since spare tokens have found no call.
+func (q *queue) noteLoss(now time.Time) {
+	if !now.Before(q.cautiousUntil) {
+		q.stuckSince = now
+	}
+	q.cautiousUntil = now.Add(cautionTime)
 }
 
 func earlier(a, b time.Time) time.Time {

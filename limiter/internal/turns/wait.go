@@ -73,7 +73,7 @@ func (qs *Queues) Wait(ctx context.Context, call Call) error {
 			return nil
 		case probing, booking:
 			outcome, turn := call.Book(maxWait, func() { q.update(func(time.Time) { q.sent(w) }) })
-			q.update(func(time.Time) { q.answer(w, outcome, turn) })
+			q.update(func(now time.Time) { q.answer(w, outcome, turn, now) })
 			continue
 		}
 		call.Expect(expected)

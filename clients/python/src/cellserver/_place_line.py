@@ -21,6 +21,7 @@ _MIN_POLL = 0.005
 _MAX_POLL = 5.0
 
 _POLLS_PER_JOB = 12  # of a process that has no place
+_LATE_POLLS_PER_JOB = 48  # once half of the timeout is over, so that the oldest call mostly wins
 _POLLS_PER_WAIT = 256  # so polls get rarer while a line does not move, but not within many yields
 _MIN_TRIES = 4  # of the first in line before its deadline, whatever the pauses
 
@@ -29,7 +30,8 @@ _MAX_YIELD = _MAX_POLL * 5 / 4
 
 # A process yields once in so many jobs' times.
 _YIELD_EVERY = 1.5
-_YIELD_LAST_PLACE_EVERY = 8
+_MIN_YIELD_LAST_EVERY = 3
+_MAX_YIELD_LAST_EVERY = 8
 
 _IDLE_TIME = 10.0  # for which the line of a full limit lasts, for a worker between two jobs
 _LONGEST_TRY = 1.0  # after which a call is passed over, since its event loop may be blocked
@@ -62,10 +64,12 @@ class PlaceLine:
         self._share = 0  # places that it holds, or has freed and expects to get back
         self._freed_by_others = 0  # places of this process's calls that did not wait
         self._job_time = 0.0  # a moving average, or 0
+        self._timeout = math.inf  # of the latest call
 
         self._used_at = self._moved_at = self._asked_at = now
         self._poll_at = self._yielded_at = self._yield_until = -math.inf
         self._keep = 0  # places that it may have while it yields
+        self._contended = False  # since it last yielded, other processes have had all places
 
     @property
     def _free(self) -> float:
@@ -83,7 +87,8 @@ class PlaceLine:
 
     def refused(self, waiter: PlaceWaiter, status: Status, now: float) -> None:
         """Queue a call of this line or of none, ahead of later arrivals."""
-        self._note(status, now)
+        self._contended |= not (self._held or waiter.taken_before)
+        self._note(waiter, status, now)
         if waiter.line:  # a place that was freed since it asked is still to be had
             self._share = max(min(self._share, waiter.taken_before), len(self._held))
             if self._freed_by_others != waiter.freed_before:
@@ -98,10 +103,10 @@ class PlaceLine:
         self._used_at = now
         waiter.line = None
 
-    def hold(self, holder: object, status: Status, now: float) -> None:
+    def hold(self, waiter: PlaceWaiter, holder: object, status: Status, now: float) -> None:
         self._held[holder] = self._moved_at = now
         self._share = max(self._share, len(self._held))
-        self._note(status, now)
+        self._note(waiter, status, now)
 
     def freed(self, holder: object, now: float) -> None:
         """The garbage collector may do this within any other method, so it moves no call itself."""
@@ -153,25 +158,36 @@ class PlaceLine:
         self.alarm.remove(waiter, waiter.loop)
         waiter.queued = False
 
-    def _note(self, status: Status, now: float) -> None:
-        self.status = status
+    def _note(self, waiter: PlaceWaiter, status: Status, now: float) -> None:
+        self.status, self._timeout = status, waiter.deadline - waiter.since
         if self._free > 0:
             self._poll_at = -math.inf
             return
-        pause = (self._job_time or _GUESSED_JOB_TIME) / (1 if self._held else _POLLS_PER_JOB)
+        pause = self._job_time or _GUESSED_JOB_TIME
+        if not self._held:
+            is_late = self._job_time and now - self._moved_at > self._timeout / 2
+            pause /= _LATE_POLLS_PER_JOB if is_late else _POLLS_PER_JOB
         pause = min(max(pause, (now - self._moved_at) / _POLLS_PER_WAIT, _MIN_POLL), _MAX_POLL)
         self._poll_at = now + pause * (0.75 + random.random() / 2)
 
     def _end_job(self, took: float, now: float) -> None:
         """Note that a place was held for so long, and yield if it is time."""
-        if not self._job_time:
-            self._job_time = took
-            if self._share == 1:
-                self._yielded_at = now
-        self._job_time += (took - self._job_time) / 4
-        every = _YIELD_LAST_PLACE_EVERY if self._share == 1 else _YIELD_EVERY
+        is_first = not self._job_time
+        self._job_time += (took - self._job_time) / (1 if is_first else 4)
+        every = self._jobs_between_yields()
+        if is_first and every == _MAX_YIELD_LAST_EVERY:
+            self._yielded_at = now
         shared = self.status.source == "store"
         if shared and not self._free and now - self._yielded_at >= every * self._job_time:
-            self._yielded_at = now
+            self._yielded_at, self._contended = now, False
             self._yield_until = now + min(self._job_time / _YIELD_DIVISOR, _MAX_YIELD)
             self._keep = self._share - (self._share + 3) // 4
+
+    def _jobs_between_yields(self) -> float:
+        if self._share != 1:
+            return _YIELD_EVERY
+        if self._contended:
+            return 0
+        # Two jobs are left for the one that is running when a yield is due, and as a margin.
+        jobs = self._timeout / self._job_time - 2 if self._job_time else math.inf
+        return min(max(jobs, _MIN_YIELD_LAST_EVERY), _MAX_YIELD_LAST_EVERY)

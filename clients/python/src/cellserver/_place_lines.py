@@ -52,7 +52,7 @@ class PlaceLines:
         with self._lock:
             now = time.monotonic()
             for triple, status in places.items():
-                self._line_of(triple, status, now).hold(holder, status, now)
+                self._line_of(triple, status, now).hold(waiter, holder, status, now)
             self.leave(waiter)
             for line in self._find(places, now):
                 line.advance(now)

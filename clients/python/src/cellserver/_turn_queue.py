@@ -18,9 +18,9 @@ from ._call import Call
 from ._rule import Rule
 
 _BOOK_AHEAD = 0.25  # how much of a bucket's time a process may hold before it stops booking
-_CAUTION_TIME = 60.0  # for which it expects cancellations after the last, once it lost a turn
+_CAUTION_TIME = 60.0  # for which it expects cancellations after the last, once it lost tokens
 _RESET_MARGIN = 1.0  # an offer that is so much earlier than a granted turn shows a reset or refund
-_MAX_SKIPPED = 100  # calls, in the search for one that spare tokens suffice for
+_MAX_SKIPPED = 100  # calls, in the search for one that spare tokens suffice for, or that stays
 
 _ARRIVAL = attrgetter("arrival")
 
@@ -47,7 +47,6 @@ class TurnWaiter(Sleeper):
         self.cost = cost
         self.loop = loop
         self.state: State = "queued"
-        self.offered = 0.0  # the last turn that the store has named
         self.expected = 0.0  # when it is likely to pass
         self.command: Call | None = None  # of its latest booking
         self.turn: _Turn | None = None
@@ -85,8 +84,8 @@ class TurnQueue:
         self._booked = 0  # of turns to come
         self._spare = 0  # of those turns that have no holder
 
-        self._busy_since = 0.0  # when the queue was last empty
-        self._newest = -math.inf  # when the last call began
+        self._booked_until = -math.inf  # by all processes, as of the latest reply
+        self._stuck_since = 0.0  # when it was last empty, became cautious or got a turn in time
         self._cancelled_after = 0.0
         self._cautious_until = -math.inf
 
@@ -94,12 +93,13 @@ class TurnQueue:
         """Take a call that the bucket has just refused for so many seconds, or has not seen."""
         self._serve(now)  # an empty queue has had nobody to keep its time
         if not (self._holders or self._queued):
-            self._busy_since = now
+            self._stuck_since = now
         offered = now + (pause or 0)
-        if pause is None and self._turns:
+        if pause is not None:
+            self._booked_until = offered - self._time_for(waiter.cost)
+        elif self._turns:
             offered = self._turns[-1].at
         ahead = self._wanted + self._in_flight
-        self._newest = max(self._newest, waiter.since)
         self._wanted += waiter.cost
         insort(self._queued, waiter, key=_ARRIVAL)
         self.alarm.add(waiter, waiter.loop)
@@ -112,6 +112,9 @@ class TurnQueue:
         waiter = booking.waiter
         turn = _Turn(now + wait, waiter.cost, waiter.cost)
         self._note_offer(waiter, turn.at)
+        self._booked_until = turn.at
+        if wait < self._cancelled_after:
+            self._stuck_since = now
         insort(self._turns, turn, key=attrgetter("at"))
         self._booked += turn.weight
         if waiter.state == "booking":
@@ -125,6 +128,7 @@ class TurnQueue:
     def too_far(self, booking: Booking, offered: float) -> None:
         waiter = booking.waiter
         self._note_offer(waiter, offered)
+        self._booked_until = offered - self._time_for(waiter.cost)
         self._end_booking(waiter, "queued" if waiter.expected < waiter.deadline else "late")
 
     def failed(self, booking: Booking) -> None:
@@ -180,7 +184,6 @@ class TurnQueue:
             if turn.at <= at + _RESET_MARGIN:
                 break
             self._discount(turn)
-        waiter.offered = at
         waiter.expected = at + self._time_for(ahead - self._spare)
 
     def _discount(self, turn: _Turn) -> None:
@@ -198,7 +201,7 @@ class TurnQueue:
             elif self._holders or self._queued:
                 self._hand_on(turn, now)
             else:
-                self._cautious_until = turn.at + _CAUTION_TIME
+                self._note_loss(turn.at)
 
     def _hand_on(self, spare: _Turn, now: float) -> None:
         """Give a spare turn, and what is left of earlier ones, to the first calls that fit."""
@@ -221,23 +224,40 @@ class TurnQueue:
             part = min(turn.tokens, used)
             turn.tokens -= part
             used -= part
+        if spare.tokens:
+            self._note_loss(now)
+
+    def _note_loss(self, at: float) -> None:
+        """Become cautious, since spare tokens have found no call."""
+        if at >= self._cautious_until:
+            self._stuck_since = at
+        self._cautious_until = at + _CAUTION_TIME
 
     def _book_next(self, now: float) -> tuple[Booking | None, float]:
-        """Return the first queued call's booking, or else when to try again."""
+        """Return the next booking, or else when to try again."""
         held = self._time_for(self._booked + self._in_flight)
         if self._wanted <= self._spare or self.sending or held >= _BOOK_AHEAD:
             return None, math.inf
-        waiter = self._queued[0]
-        latest = waiter.deadline + self._time_for(self._spare)  # spare turns will serve it earlier
+        first = self._queued[0]
         proven = min(
-            waiter.since + 2 * self._cancelled_after, self._busy_since + 10 * self._cancelled_after
+            first.since + 2 * self._cancelled_after, self._stuck_since + 10 * self._cancelled_after
         )
-        if now < min(self._cautious_until, proven):
-            gone = self._newest + 0.9 * self._cancelled_after
-            if waiter.offered > max(gone, now):
-                return None, min(waiter.offered, proven)
-            latest = min(latest, gone)
+        if now >= min(self._cautious_until, proven):
+            return self._book(first, math.inf, now), math.inf
+        retry_at, equal_costs = proven, True
+        for waiter in self._queued[-_MAX_SKIPPED:]:
+            equal_costs &= waiter.cost == first.cost  # then the first call's turn would fit it
+            at = self._booked_until + self._time_for(waiter.cost)
+            gone = waiter.since + 0.9 * self._cancelled_after
+            if at <= max(gone, now):
+                return self._book(first if equal_costs else waiter, gone, now), math.inf
+            retry_at = min(retry_at, at)
+        return None, retry_at
+
+    def _book(self, waiter: TurnWaiter, latest: float, now: float) -> Booking:
+        # Spare turns will serve it before its own.
+        latest = min(latest, waiter.deadline + self._time_for(self._spare))
         self._move(waiter, "booking")
         self._in_flight += waiter.cost
         self.sending = True
-        return Booking(waiter, now, max(latest - now, 0)), math.inf
+        return Booking(waiter, now, max(latest - now, 0))
