@@ -69,6 +69,7 @@ type Access struct {
 	PasswordDir            string // has a file for each user
 	ACLLogMaxLen           int64
 	ACLPubSubDefault       string // allchannels or resetchannels
+	TestMode               bool   // DEBUG can advance the clock, and list the rejected calls
 	EnableDebugCommand     string // no, yes or local
 	EnableModuleCommand    string // no, yes or local
 	EnableProtectedConfigs string // no, yes or local

@@ -382,7 +382,7 @@ func TestRedisHasTheSameDirectives(t *testing.T) {
 		}
 		delete(ours, lines[i])
 	}
-	for _, own := range []string{"shards", "log-refusals", "password-dir", "tls-auto-reload-interval", "strict-load", "accept-machine-clock", "sync-replicas", "aof-min-ttl", "aof-slack-percent", "cluster-lease", "cluster-nodes", "cluster-masters", "standalone-port", "tls-standalone-port", "top-keys-privacy", "limits-only", "policy-file", "notify-denied", "metrics-port", "metrics-bind", "log-format", "availability-zone"} {
+	for _, own := range []string{"shards", "test-mode", "log-refusals", "password-dir", "tls-auto-reload-interval", "strict-load", "accept-machine-clock", "sync-replicas", "aof-min-ttl", "aof-slack-percent", "cluster-lease", "cluster-nodes", "cluster-masters", "standalone-port", "tls-standalone-port", "top-keys-privacy", "limits-only", "policy-file", "notify-denied", "metrics-port", "metrics-bind", "log-format", "availability-zone"} {
 		delete(ours, own)
 	}
 	if len(ours) > 0 {

@@ -75,6 +75,7 @@ var working = []directive{
 	{name: "password-dir", kind: anyText, when: atStart, field: func(c *Config) any { return &c.PasswordDir }},
 	{name: "acllog-max-len", kind: long, value: "128", field: func(c *Config) any { return &c.ACLLogMaxLen }},
 	{name: "acl-pubsub-default", kind: choice{"allchannels", "resetchannels"}, value: "resetchannels", field: func(c *Config) any { return &c.ACLPubSubDefault }},
+	{name: "test-mode", kind: boolean{}, value: "no", when: atStart, field: func(c *Config) any { return &c.TestMode }},
 	{name: "enable-debug-command", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableDebugCommand }},
 	{name: "enable-module-command", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableModuleCommand }},
 	{name: "enable-protected-configs", kind: noYesLocal, value: "no", when: atStart, field: func(c *Config) any { return &c.EnableProtectedConfigs }},

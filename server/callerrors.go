@@ -51,6 +51,9 @@ func (c *conn) noteError(cmd *operation, words [][]byte, reply string) {
 	}
 	s := c.loop.server
 	reply, _, _ = strings.Cut(strings.TrimPrefix(reply, "-"), "\r\n")
+	if s.config().TestMode && strings.HasPrefix(cmd.Name, "cl.") {
+		s.rejectedCalls.Add(reply)
+	}
 	code, _, _ := strings.Cut(reply[:min(len(reply), maxLoggedNameBytes)], " ")
 	key := health.ErrorKey{Code: strings.Clone(code), Command: cmd.Name}
 	switch {

@@ -29,6 +29,7 @@ type debugCommand struct {
 }
 
 var debugCommands = []debugCommand{
+	{"advance-clock", 3, "ADVANCE-CLOCK <milliseconds>", "Let time pass at once. It needs test-mode.", debugAdvanceClock},
 	{"digest", 2, "DIGEST", "Output a hex signature representing the current DB content.", debugDigest},
 	{"digest-value", -2, "DIGEST-VALUE <key> [<key> ...]", "Output a hex signature of the values of all the specified keys.", debugDigestValue},
 	{"error", 3, "ERROR <string>", "Return an error with <string> as message.",
@@ -36,6 +37,7 @@ var debugCommands = []debugCommand{
 	{"log", 3, "LOG <message>", "Write <message> to the server log.", debugLog},
 	{"object", -3, "OBJECT <key>", "Show how <key> is stored.", debugObject},
 	{"quicklist-packed-threshold", 3, "QUICKLIST-PACKED-THRESHOLD <size>", "Accepted: there are no lists.", debugListThreshold},
+	{"rejected-calls", 2, "REJECTED-CALLS", "List and forget the error replies to calls on limits. It needs test-mode.", debugRejectedCalls},
 	{"set-active-expire", 3, "SET-ACTIVE-EXPIRE <0|1>", "Setting it to 0 ends the sweeping for dead keys, setting it to 1 resumes it.", debugSetActiveExpire},
 	{"sleep", 3, "SLEEP <seconds>", "Stop the server for <seconds>. Decimals allowed.", debugSleep},
 }

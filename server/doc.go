@@ -168,6 +168,7 @@
 //	standalone.go standaloneconn.go         the port on which a cluster looks like one server
 //	databases.go                            who may use a database other than 0
 //	refusals.go                             reporting the clients that cannot work
+//	testmode.go                             the clock and the rejected calls of a server for tests
 //	callerrors.go problems.go               what package health learns of errors and of other nodes
 //	redact.go                               keeping passwords out of what others see
 //

@@ -25,6 +25,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/refusallog"
 	"github.com/cellserver/cellserver/server/internal/refusals"
+	"github.com/cellserver/cellserver/server/internal/rejected"
 	"github.com/cellserver/cellserver/server/internal/sockmem"
 	"github.com/cellserver/cellserver/server/internal/stats"
 	"github.com/cellserver/cellserver/server/internal/storage"
@@ -75,9 +76,10 @@ type Server struct {
 	memory    process.MemoryWatch
 	maxmemory maxMemory
 
-	durability durability.Watch
-	progress   progress
-	health     health.Watch
+	durability    durability.Watch
+	progress      progress
+	health        health.Watch
+	rejectedCalls rejected.Replies // only with test-mode
 }
 
 // An entrance is where clients connect.
