@@ -52,7 +52,10 @@ function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: E
   const decide = decider(limiter, limits, options, reserving, (req, name) => req.headers[name])
   const { onRefusal } = options
 
-  /** Answers the request, unless it may go on. */
+  /**
+   * Answers the request, unless it may go on. It uses only Node's own methods, since NestJS on Fastify
+   * passes a response that has no others.
+   */
   const admit = async (req: Request, res: Response): Promise<boolean> => {
     const started = res.headersSent
     const decision = await decide(req, { incoming: req, outgoing: res })
@@ -62,14 +65,15 @@ function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: E
     }
     if (res.headersSent) return false // other middleware has answered meanwhile, as for a timeout
     if (!decision) {
-      res.status(PEER_GONE).end()
+      res.writeHead(PEER_GONE).end()
       return false
     }
-    res.set(responseHeaders(decision, name => res.getHeader(name)))
+    for (const [name, value] of Object.entries(responseHeaders(decision, name => res.getHeader(name)))) res.setHeader(name, value)
     if (decision.allowed) return true
     const { status, headers, body, stale } = refusal(decision, req.headers.accept)
     for (const name of stale) res.removeHeader(name)
-    if (onRefusal) await onRefusal(req, res.status(status), decision)
+    res.statusCode = status
+    if (onRefusal) await onRefusal(req, res, decision)
     else res.writeHead(status, { ...headers, 'Content-Length': body.length }).end(body)
     return false
   }

@@ -48,7 +48,7 @@ const reservations = new WeakMap<object, Reservation[]>()
 
 /** Returns the latest decision on a request of Express or Fastify, or on a context of Hono. */
 export function decisionOf(request: object): Decision | undefined {
-  return decisions.get(request)
+  return decisions.get(request) ?? decisions.get(rawOf(request))
 }
 
 /**
@@ -56,9 +56,14 @@ export function decisionOf(request: object): Decision | undefined {
  * throws a TypeError if no reserve middleware has run for it.
  */
 export function reservationOf(request: object): Reservation {
-  const reservation = reservations.get(request)?.at(-1)
+  const reservation = (reservations.get(request) ?? reservations.get(rawOf(request)))?.at(-1)
   check(reservation, 'reservationOf wants the request, or the context of Hono, of a route with the reserve middleware')
   return reservation
+}
+
+/** In NestJS on Fastify, middleware gets Node's request, and a handler gets Fastify's, which wraps that. */
+function rawOf(request: object): object {
+  return (request as { raw?: object } | undefined)?.raw ?? request
 }
 
 /**
