@@ -9,8 +9,9 @@
 //
 // Each test gets a server of its own, so it begins with empty counts and may run in parallel. The test fails
 // if a call names an unknown policy or plan, is invalid or is decided by a failure mode, or if a cost is
-// dropped.
+// dropped. It also fails if the server rejects the call of any other client.
 //
 // The server runs in the test's process, on a port of the loopback interface and on the real clock. So it
-// does not work under testing/synctest. It also tunes that process's garbage collector.
+// does not work under testing/synctest: let time pass with [Server.Advance]. It also tunes that process's
+// garbage collector.
 package limitertest

@@ -85,6 +85,7 @@ func Start(t testing.TB, policyFile string) *Server {
 func listen(dir, policyFile string) (running *server.Server, address string, err error) {
 	config := server.DefaultConfig()
 	config.Bind, config.Shards, config.Dir, config.Save, config.LogLevel = []string{"127.0.0.1"}, 1, dir, nil, "nothing"
+	config.TestMode, config.EnableDebugCommand = true, "local"
 	if policyFile != "" {
 		config.PolicyFile, err = filepath.Abs(policyFile)
 		if err != nil {
@@ -114,13 +115,27 @@ func (s *Server) Do(command string, arguments ...any) any {
 	for _, argument := range arguments {
 		words = append(words, fmt.Sprint(argument))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	reply, err := s.client.Do(ctx, s.client.B().Arbitrary(words...).Build()).ToAny()
+	reply, err := s.send(words...).ToAny()
 	if err != nil && !rueidis.IsRedisNil(err) {
 		s.t.Fatalf("limitertest: %s: %v", command, err)
 	}
 	return reply
+}
+
+// Advance lets time pass on the server at once, so that a test can see a ban or a month end. The clock of
+// the test's process stays as it is. It ends the test if d is negative.
+func (s *Server) Advance(d time.Duration) {
+	s.t.Helper()
+	if d < 0 {
+		s.t.Fatalf("limitertest: the clock cannot advance by %v", d)
+	}
+	s.Do("DEBUG", "ADVANCE-CLOCK", (d + time.Millisecond - 1).Milliseconds())
+}
+
+func (s *Server) send(words ...string) rueidis.RedisResult {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return s.client.Do(ctx, s.client.B().Arbitrary(words...).Build())
 }
 
 func (s *Server) info(section string) string { return fmt.Sprint(s.Do("INFO", section)) }
@@ -128,6 +143,9 @@ func (s *Server) info(section string) string { return fmt.Sprint(s.Do("INFO", se
 func (s *Server) report(watch *testwatch.Watch) {
 	s.t.Helper()
 	faults, plans := watch.Seen()
+	if len(faults) == 0 { // but another client may have had some
+		faults, _ = s.send("DEBUG", "REJECTED-CALLS").AsStrSlice() // the test may have changed the users
+	}
 	for _, fault := range faults {
 		s.t.Errorf("limitertest: a call did not count on the server: %s", fault)
 	}

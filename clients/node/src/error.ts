@@ -71,9 +71,13 @@ export function isReply(cause: unknown): boolean {
 /** Returns the error for an error reply to a call, as opposed to one in a handshake. */
 export function replyError(address: string, cause: unknown): StoreError {
   const error = storeError(address, cause)
-  // The server's own advice names commands, which the application does not send.
-  error.message = error.message.replace(/ limits requests in flight: .*/, ` ${NEEDS_RESERVE}`)
+  error.message = reworded(error.message)
   return new (REJECTIONS.includes(error.code) && !lacksAgo(error) ? Rejection : ErrorReply)(error.code, error.message)
+}
+
+/** Replaces the server's own advice, which names commands that the application does not send. */
+export function reworded(reply: string): string {
+  return reply.replace(/ limits requests in flight: .*/, ` ${NEEDS_RESERVE}`)
 }
 
 /** Reports whether the server is too old for a command, or its ACL user may not run it. */

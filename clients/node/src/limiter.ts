@@ -262,6 +262,12 @@ export class Limiter {
     return (this.#closed ??= this.#close())
   }
 
+  /** @internal Begins or ends a test. The real store is left alone until a call needs it again. */
+  delegateTo(delegate: Limiter | undefined): void {
+    this.delegate = delegate
+    this.#store?.pause()
+  }
+
   /** @internal Returns the options that hold with any server. */
   delegateOptions(): LimiterOptions {
     return this.#delegateOptions

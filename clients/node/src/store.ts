@@ -48,6 +48,11 @@ export class Store {
   #stale = false
   /** A server that has answered as a replica does. By now its name may lead to the master. */
   #demoted: string | undefined
+  /**
+   * A store that cannot be reached is logged only while it is "used", which lasts from a call until the
+   * next failure. Jest fails a run for a line that comes after its tests.
+   */
+  #activity: 'used' | 'idle' | 'paused' = 'used'
   #closed = false
 
   constructor(target: Target, tls: ConnectionOptions | undefined, timeoutMs: number, log: Log) {
@@ -69,6 +74,7 @@ export class Store {
    * to find the store.
    */
   async send(request: Request): Promise<unknown> {
+    if (this.#activity !== 'used') this.#resume()
     if (this.#starting) await this.#starting
     if (this.#relocating) await this.#awaitMaster(request)
     const key = request.key ?? request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
@@ -109,6 +115,18 @@ export class Store {
         request = { ...request, asking: code === 'ASK' }
       }
     }
+  }
+
+  /** Stops looking for the store until the next command. */
+  pause(): void {
+    this.#activity = 'paused'
+  }
+
+  #resume(): void {
+    if (this.#activity === 'paused' && this.#masters.length === 0) {
+      this.#starting ??= this.#refresh(false).then(() => { this.#starting = undefined })
+    }
+    this.#activity = 'used'
   }
 
   async isCluster(): Promise<boolean> {
@@ -154,6 +172,7 @@ export class Store {
    */
   #onLost(address: string): StoreError | undefined {
     this.#stale = true
+    if (this.#activity === 'used') this.#activity = 'idle'
     if (!this.#target.masterSet || address !== this.#masters[0]) return undefined
     this.#relocating ??= this.#refresh(true).then(() => { this.#relocating = undefined })
     return new MasterLost('DISCONNECTED', `${address}: the connection was lost`)
@@ -183,7 +202,8 @@ export class Store {
     for (let due = performance.now() + interval; ;) {
       await sleep(FAST_REFRESH_MS, false)
       if (this.#closed) return
-      if (this.#relocating || this.#rerouting || (!this.#stale && performance.now() < due)) continue
+      if (this.#activity === 'paused' || this.#starting || this.#relocating || this.#rerouting) continue
+      if (!this.#stale && performance.now() < due) continue
       due = performance.now() + interval
       await this.#refresh(true)
     }
@@ -213,7 +233,9 @@ export class Store {
       const failure = new StoreError(code, message)
       this.#failure = failure
       this.#stale = true
-      if (!this.#closed) this.#log.deref()?.unreachable(failure)
+      if (this.#closed || this.#activity !== 'used') return
+      this.#activity = 'idle'
+      this.#log.deref()?.unreachable(failure)
     }
   }
 

@@ -12,6 +12,9 @@ export class RecordingLimiter extends Limiter {
   /** The policies that calls have named, with their plans, as in "api:pro". */
   readonly policies = new Set<string>()
 
+  /** Ends its test, which may have timed out, so that the next can have the application's Limiter. */
+  release: (() => void) | undefined
+
   constructor(url: string, options: LimiterOptions) {
     super(url, options)
     this.log.onFailure = error => this.failures.add(error.message)

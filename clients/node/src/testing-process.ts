@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path'
 import { deadline } from './deadline.js'
 
 const HOST = '127.0.0.1'
+const TEST_MODE = ['--test-mode', 'yes', '--enable-debug-command', 'local']
 const START_TIMEOUT_MS = 30_000
 /** Another process can take a free port before the server listens on it. */
 const MAX_TRIES = 5
@@ -38,11 +39,13 @@ export interface ServerProcess {
 
 /** Resolves when the server accepts connections. It does not keep this process alive. */
 export async function startProcess(policyPath: string): Promise<ServerProcess> {
-  for (let tries = 1; ; tries++) {
+  for (let tries = 1, testMode = TEST_MODE; ; tries++) {
     try {
-      return await startOn(await freePort(), policyPath)
+      return await startOn(await freePort(), [...testMode, '--policy-file', policyPath])
     } catch (error) {
-      if (tries === MAX_TRIES || !/address already in use/i.test((error as Error).message)) throw error
+      const { message } = error as Error
+      if (testMode.length > 0 && message.includes('test-mode')) testMode = [] // an older server
+      else if (tries >= MAX_TRIES || !/address already in use/i.test(message)) throw error
     }
   }
 }
@@ -55,9 +58,9 @@ async function freePort(): Promise<number> {
   return port
 }
 
-async function startOn(port: number, policyPath: string): Promise<ServerProcess> {
+async function startOn(port: number, flags: string[]): Promise<ServerProcess> {
   const dir = mkdtempSync(join(resolve(tmpdir()), 'cellserver-test-'))
-  const args = ['--bind', HOST, '--port', `${port}`, '--save', '', '--shards', '1', '--policy-file', policyPath]
+  const args = ['--bind', HOST, '--port', `${port}`, '--save', '', '--shards', '1', ...flags]
   // In a process group of its own, the shell outlives a Ctrl-C for long enough to clean up.
   const child = spawn('/bin/sh', ['-c', SUPERVISOR, 'sh', dir, ...args], { detached: true })
   await once(child, 'spawn').catch((cause: unknown) => {

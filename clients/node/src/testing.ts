@@ -3,12 +3,14 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { check, checkFields } from './check.js'
 import { Connection } from './connection.js'
+import { reworded } from './error.js'
 import type { Limiter } from './limiter.js'
 import { RecordingLimiter } from './testing-limiter.js'
 import { startProcess } from './testing-process.js'
 
 /** Only a server that hangs takes so long, however busy the machine is. */
 const TIMEOUT_MS = 30_000
+const ONE_AT_A_TIME = 'tests that share one must run one after the other'
 
 export interface TestServerOptions {
   /**
@@ -24,9 +26,11 @@ export interface TestServer {
   readonly limiter: Limiter
   /** Sends a command, as in send('CL.ASSIGN', 'alice', 'PLAN', 'pro'). An error reply rejects. */
   readonly send: (command: string, ...args: (string | number | Buffer)[]) => Promise<unknown>
+  /** Lets so many milliseconds pass on the server, at once. This process's clock stays as it is. */
+  readonly advance: (ms: number) => Promise<void>
   /**
-   * Restores the application's Limiter, and ends the server. It rejects if a call has named an
-   * unknown policy or plan, or was not decided by the server.
+   * Restores the application's Limiter, and ends the server. It rejects if the server has rejected any
+   * client's call, if a call has named an unknown plan, or if the Limiter has decided one by itself.
    */
   readonly stop: () => Promise<void>
 }
@@ -39,7 +43,7 @@ export function withServer(policyFile: string | URL, options: TestServerOptions,
 export async function withServer(policyFile: string | URL, ...rest: [Test] | [TestServerOptions, Test]): Promise<void> {
   const [options, test] = rest.length === 1 ? [{}, rest[0]] : rest
   check(typeof test === 'function', 'the last argument of withServer is the test, a function')
-  const server = await startServer(policyFile, options)
+  const server = await start(policyFile, options, 'withServer')
   try {
     await test(server)
   } catch (cause) {
@@ -56,17 +60,27 @@ export async function withServer(policyFile: string | URL, ...rest: [Test] | [Te
  * Starts an empty cellserver from the PATH, as in a beforeEach hook. Await its stop after the test.
  * A relative path begins at the working directory.
  */
-export async function startServer(policyFile: string | URL, options: TestServerOptions = {}): Promise<TestServer> {
+export function startServer(policyFile: string | URL, options: TestServerOptions = {}): Promise<TestServer> {
+  return start(policyFile, options, 'startServer')
+}
+
+/**
+ * A runner cannot end a test that times out, so withServer would never stop its server. The next test does
+ * that. The hook that follows startServer runs after a timeout too.
+ */
+async function start(policyFile: string | URL, options: TestServerOptions, by: 'withServer' | 'startServer'): Promise<TestServer> {
   const path = readPath(policyFile)
   const application = readLimiter(options)
   const child = await startProcess(path)
-  if (application?.delegate) {
+  const former = application?.delegate as RecordingLimiter | undefined
+  if (former && !former.release) {
     await child.stop()
-    throw new Error('cellserver: another test still uses this Limiter; tests that share one must run one after the other')
+    throw new Error(`cellserver: another test still uses this Limiter; ${ONE_AT_A_TIME}, and call stop in an afterEach hook`)
   }
+  former?.release?.()
   const url = `redis://${child.address}`
   const limiter = new RecordingLimiter(url, { ...application?.delegateOptions(), timeoutMs: TIMEOUT_MS })
-  if (application) application.delegate = limiter
+  application?.delegateTo(limiter)
 
   // It is apart from the Limiter's connection, which the application may close.
   const connection = new Connection(child.address, {
@@ -75,30 +89,49 @@ export async function startServer(policyFile: string | URL, options: TestServerO
   })
   const request: TestServer['send'] = (command, ...args) =>
     connection.send({ command, args: args.map(arg => (typeof arg === 'number' ? `${arg}` : arg)), timeoutMs: TIMEOUT_MS })
-  const stop = async () => {
+  const faults: string[] = []
+  const sendErrors: string[] = []
+  const finish = async () => {
     await limiter.close()
-    const faults = await findFaults(limiter, request)
+    faults.push(...await findFaults(limiter, request, sendErrors))
     connection.abort()
     await child.stop()
-    if (application) application.delegate = undefined
+    if (application?.delegate === limiter) application.delegateTo(undefined)
     if (faults.length > 0) throw new Error([`cellserver: the test of ${path} has failed:`, ...faults].join('\n- '))
   }
   let stopped: Promise<void> | undefined
-  return {
-    url, limiter,
-    send: async (...words) => {
-      check(!stopped, 'the test server is stopped') // and its port may be another's by now
-      check(typeof words[0] === 'string' && words.every(isWord), 'each word of a command is a string, a number or a Buffer')
-      return request(...words)
-    },
-    stop: () => (stopped ??= stop()),
+  const stop = () => (stopped ??= finish())
+  if (by === 'withServer') {
+    limiter.release = () => {
+      faults.push(`another test has taken its Limiter; ${ONE_AT_A_TIME}`)
+      stop().catch(() => undefined) // withServer reports it, if the test ever ends
+    }
   }
+  const send: TestServer['send'] = async (...words) => {
+    check(!stopped, 'the test server is stopped') // and its port may be another's by now
+    check(typeof words[0] === 'string' && words.every(isWord), 'each word of a command is a string, a number or a Buffer')
+    return request(...words).catch((error: Error) => {
+      sendErrors.push(error.message)
+      throw error
+    })
+  }
+  return { url, limiter, send, stop, advance: ms => advance(send, ms) }
 }
 
-/** It never rejects. */
-async function findFaults({ failures, policies }: RecordingLimiter, send: TestServer['send']): Promise<string[]> {
+async function advance(send: TestServer['send'], ms: number): Promise<void> {
+  check(Number.isFinite(ms) && ms >= 0, 'the time is a number of milliseconds from 0')
+  await send('DEBUG', 'ADVANCE-CLOCK', Math.ceil(ms)).catch((error: Error) => {
+    throw error.message.includes('DEBUG command not allowed') ? new Error('cellserver: advance needs a newer cellserver on the PATH') : error
+  })
+}
+
+/** It never rejects. The test has been told of sendErrors already, and may have expected them. */
+async function findFaults({ failures, policies }: RecordingLimiter, send: TestServer['send'], sendErrors: string[]): Promise<string[]> {
   const plans = await findUnknownPlans(policies, send).catch((error: Error) => [`the plans cannot be checked: ${error.message}`])
-  return [...[...failures].map(reason => `the server did not decide a call: ${reason}`), ...plans]
+  // The command fails on an older server, or if the test has changed its users.
+  const rejected = await send('DEBUG', 'REJECTED-CALLS').catch(() => []) as string[]
+  const isNews = (reply: string) => ![...failures, ...sendErrors].some(told => told.endsWith(reply))
+  return [...[...failures, ...rejected.map(reworded).filter(isNews)].map(reason => `the server did not decide a call: ${reason}`), ...plans]
 }
 
 /** An unknown plan is no error to the server. It counts such calls, but does not keep the names. */

@@ -1,7 +1,7 @@
 // The helper for an application's own tests.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import net from 'node:net'
 import { relative } from 'node:path'
 import { test } from 'node:test'
@@ -44,6 +44,7 @@ test('a mistake fails the test by name, although the application swallows it', a
   const limiter = newLimiter(t, undefined)
   for (const [call, culprit] of [
     [() => limiter.check('a', ['api', { policy: 'apii', fallback: 'open' }]), /unknown policy 'apii'/],
+    [({ url }) => newLimiter(t, url).check('a', { policy: 'apii', fallback: 'open' }), /unknown policy 'apii'/],
     [() => void limiter.charge('a', 'tokns', 5), /unknown policy 'tokns'/],
     [() => limiter.charge('a', 'tokns', 5, { id: 'x' }), /unknown policy 'tokns'/],
     [() => limiter.reserve('a', 'stream'), /unknown policy 'stream'/],
@@ -78,6 +79,55 @@ test('tests run in parallel and under fake timers, unless they share a Limiter',
   await assert.rejects(send('GET', undefined), /each word of a command/)
   await times(2, stop)
   await assert.rejects(send('PING'), /is stopped/)
+})
+
+test('the cases that the libraries share', async () => {
+  const cases = JSON.parse(readFileSync(`${root}/clients/testdata/helpers.json`, 'utf8'))
+  const [, shared] = policyFile(cases.policy_file)
+  await withServer(shared, async ({ limiter, advance, send }) => {
+    for (const { advance_ms, policy, allowed } of cases.time) {
+      await advance(advance_ms)
+      for (const want of allowed) assert.equal((await limiter.check('a', policy)).allowed, want, `${policy} after ${advance_ms}`)
+    }
+    for (const faulty of [-1, NaN, '1h', undefined, 1e16]) await assert.rejects(advance(faulty), /the time (is|must be)/)
+    // A test may expect the error of its own command.
+    for (const { command, text } of cases.rejected) await assert.rejects(send(...command.split(' ')), new RegExp(text))
+  })
+  for (const { command, text } of cases.rejected) {
+    await assert.rejects(withServer(shared, ({ url }) => run('redis-cli', ['-u', url, ...command.split(' ')])), new RegExp(text))
+  }
+})
+
+test('a test that has timed out leaves its Limiter to the next, and fails if it ever ends', async t => {
+  const limiter = newLimiter(t, undefined)
+  let end
+  const hanging = withServer(file, { limiter }, () => limiter.check('a', 'login').then(() => new Promise(resolve => { end = resolve })))
+  await until(() => end)
+  await withServer(file, { limiter }, async () => {
+    end()
+    await assert.rejects(hanging, /another test has taken its Limiter/)
+    assert.equal((await limiter.check('a', 'login')).decisive.remaining, 4)
+  })
+})
+
+test('after a test, no Limiter logs, and that of the application leaves its real server alone', async t => {
+  const closing = async () => {
+    const listener = net.createServer(socket => { socket.destroy(); listener.dials++ }).listen(0, '127.0.0.1')
+    t.after(() => listener.close())
+    await once(listener, 'listening')
+    return Object.assign(listener, { dials: 0, limiter: newLimiter(t, `redis://127.0.0.1:${listener.address().port}`) })
+  }
+  const [real, unused] = await times(2, closing)
+  const dialsPass = n => (start => until(() => unused.dials >= start + n))(unused.dials)
+  let fromFactory
+  await until(() => real.limiter.lines.length > 0 && unused.limiter.lines.length > 0)
+  await withServer(file, { limiter: real.limiter }, ({ url }) => (fromFactory = newLimiter(t, url)).check('a', 'api'))
+  await dialsPass(2)
+  const { dials } = real
+  const { now } = Date
+  t.mock.method(Date, 'now', () => now() + 3_600_000) // so a line would be due again
+  await dialsPass(3)
+  assert.deepEqual([real.dials, ...[real.limiter, unused.limiter, fromFactory].map(({ lines }) => lines.length)], [dials, 1, 1, 0])
 })
 
 test('a port that is taken meanwhile is replaced', async t => {

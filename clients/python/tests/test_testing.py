@@ -1,16 +1,23 @@
 """The fixture for an application's tests, in runs of pytest of their own."""
 
+import json
 import os
 import re
 import socket
 import subprocess
 import sys
+import time
+from datetime import timedelta
 
 import pytest
+from freezegun import freeze_time
 from servers import LONG, ROOT, eventually, free_port
 
-from cellserver import Limiter, _test_process
-from cellserver.testing import Server, server_fixture
+from cellserver import Limit, Limiter, _test_process
+from cellserver._process import start_thread
+from cellserver.testing import Server, ServerContext, server_fixture
+
+CASES = json.loads((ROOT / "clients/testdata/helpers.json").read_text())
 
 APPLICATION = """
 import multiprocessing, os, flask, pytest
@@ -72,6 +79,7 @@ def teardown_module():
 def test_a_mistake_fails_its_own_test(run):
     mistakes = {
         "limiter.check('a', Policy('apii', fallback='open'))": "unknown policy 'apii'",
+        "Limiter(server.url, timeout=60).check('a', Policy('apii', fallback='open'))": "'apii'",
         "offline.check('a', 'api', 'apii')": "unknown policy 'apii'",
         "limiter.charge('a', 'token', 5)": "unknown policy 'token'",
         "limiter.reset('a', 'logon')": "unknown policy 'logon'",
@@ -125,3 +133,124 @@ def test_faulty_arguments(server):
     for words in [], [["PING"]]:
         with pytest.raises(TypeError, match="words"):
             Server(server.url).command(*words)
+
+
+@pytest.fixture
+def context(program, tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
+    (tmp_path / "shared.conf").write_text("\n".join(CASES["policy_file"]) + "\n")
+    yield ServerContext(tmp_path / "shared.conf")
+    _test_process._stop_idle()
+
+
+def test_time_passes_for_one_test(context):
+    with context as server:
+        for step in CASES["time"]:
+            server.advance(step["advance_ms"] / 1000)
+            got = [server.limiter.check("a", step["policy"]).allowed for _ in step["allowed"]]
+            assert got == step["allowed"], step
+        for faulty in -1, float("nan"), "1h", timedelta(days=10**6):
+            with pytest.raises((TypeError, ValueError, RuntimeError), match="the time must be"):
+                server.advance(faulty)
+    with context as server:
+        assert int(server.command("TIME")[0]) == pytest.approx(time.time(), abs=600)
+
+
+def test_any_rejected_call_fails_a_test_unless_the_test_was_told(context):
+    for case in CASES["rejected"]:
+        words = case["command"].split()
+        with (
+            pytest.raises(AssertionError, match=case["text"]),
+            context as server,
+            pytest.raises(RuntimeError),
+        ):
+            Server(server.url).command(*words)
+        with context as server, pytest.raises(RuntimeError, match=case["text"]):
+            server.command(*words)
+
+
+def test_a_changed_file_takes_effect_and_blocks_nest(context, tmp_path):
+    with context as outer, context as inner:
+        assert outer.limiter.check("a", "exports")
+        assert inner.limiter.check("a", "exports")
+    (tmp_path / "shared.conf").write_text("exports month 7/month\n")
+    with context as server:
+        assert server.limiter.check("a", "exports").decisive.remaining == 6
+
+
+@pytest.mark.parametrize("day", ["2020-01-01", "2100-01-01"])
+def test_under_freezegun(context, day):
+    budget = Limit("budget", "100000/3650d window", cost=2000)
+    with freeze_time(day), context as server:
+        for _ in range(5):
+            with server.limiter.reserve("a", "jobs", budget) as reservation:
+                reservation.add(5)
+            server.limiter.wait("a", Limit("paced", "50/1s burst 1"))
+        assert server.limiter.check("a", budget, cost=0).decisive.remaining == 100000 - 25
+        seen = []
+        start_thread(lambda: seen.append(time.time())).join()
+        assert seen == [time.time()]
+
+
+def test_fixtures_with_a_wider_scope_use_the_server(run):
+    output = run("""
+@pytest.fixture(scope="module")
+def signed_in():
+    assert limiter.check("a", "login").error is None
+    yield
+    assert limiter.check("a", "login").error is None
+
+@pytest.fixture(scope="session")
+def mistyped():
+    limiter.check("a", "logon")
+
+def test_right(signed_in):
+    assert limiter.check("a", "login").decisive.remaining == 4
+
+def test_wrong(mistyped): pass
+""")
+    assert re.search("ERROR test_app.py::test_wrong .*unknown policy 'logon'", output), output
+    assert "1 passed, 1 error in" in output
+
+
+def test_in_a_project_by_djangos_generator(run, tmp_path):
+    def python(*words):
+        command = [sys.executable, *words]
+        return subprocess.run(command, cwd=tmp_path, text=True, capture_output=True, timeout=LONG)
+
+    python("-m", "django", "startproject", "shop", ".").check_returncode()
+    (tmp_path / "pytest.py").write_text("raise ImportError")
+    (tmp_path / "shop/urls.py").write_text("""
+from django import http, urls
+from cellserver import Limiter
+from cellserver.django import rate_limit
+limiter = Limiter("unix:///none")
+limited = rate_limit(limiter, lambda request: request.GET["policy"])
+urlpatterns = [urls.path("", limited(lambda request: http.HttpResponse()))]
+""")
+    (tmp_path / "shop/tests.py").write_text("""
+from django.test import TestCase
+from cellserver.testing import ServerContext
+from .urls import limiter
+
+class Login(TestCase):
+    def setUp(self):
+        self.server = self.enterContext(ServerContext("policies.conf", limiter))
+
+    def test(self):
+        for _ in range(2):
+            got = [self.client.get("/?policy=login").status_code for _ in range(6)]
+            self.assertEqual(got, [200] * 5 + [429])
+            self.server.advance(86400)
+
+class Again(Login): pass
+
+class Mistyped(Login):
+    def test(self):
+        self.client.get("/?policy=logon")
+""")
+    passed = python("manage.py", "test", "--parallel", "2", "-k", "Login", "-k", "Again")
+    assert re.search(r"Ran 2 tests.*\s+OK", passed.stderr), passed.stderr
+    failed = python("manage.py", "test", "-k", "Mistyped").stderr
+    assert re.search("(?s)AssertionError: .*unknown policy 'logon'.*failures=1", failed), failed
+    eventually(lambda: not list(tmp_path.glob("cellserver-*")))

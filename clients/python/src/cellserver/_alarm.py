@@ -2,10 +2,10 @@
 
 import asyncio
 import math
-import time
 from collections import OrderedDict
 
 from ._call import Call, wake
+from ._process import monotonic
 
 LONGEST_SLEEP = 0.25  # seconds, after which a wait looks whether the limiter was closed
 
@@ -23,7 +23,7 @@ class Sleeper(Call):
         self.done = self.left = False
 
     def until(self, end: float) -> "Sleeper":
-        self.max_wait = min(max(end - time.monotonic(), 0), _LONGEST_WAIT)
+        self.max_wait = min(max(end - monotonic(), 0), _LONGEST_WAIT)
         return self
 
     def flush(self) -> None:
@@ -73,7 +73,7 @@ class Alarm:
         """Return when this call must wake up for the queue's sake."""
         if sleeper is not self._first(loop):
             return math.inf
-        return min(self._at, time.monotonic() + LONGEST_SLEEP)
+        return min(self._at, monotonic() + LONGEST_SLEEP)
 
     def _first(self, loop: object) -> Sleeper | None:
         return next(iter(self._sleepers[loop]), None)

@@ -32,7 +32,7 @@ class Call:
     urgent = False  # it passes an open circuit breaker
     repeatable = True  # it may be sent again although the store may have run it
     grace = 0.0  # seconds that the store may take beyond the timeout
-    send_by = math.inf  # the Unix time from which it must not be written
+    send_by = math.inf  # the uptime from which it must not be written
 
     done = False  # it has an outcome
     ended = False  # it has a result

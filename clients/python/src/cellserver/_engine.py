@@ -15,7 +15,7 @@ from ._lines import Lines
 from ._local import Local
 from ._outbox import Debt, Outbox
 from ._place_lines import PlaceLines
-from ._process import start_thread, uptime
+from ._process import monotonic, start_thread, uptime
 from ._rejections import Rejections
 from ._renewals import Renewals
 from ._report import Reporter, log
@@ -80,7 +80,7 @@ class Engine:
 
     def grace(self, deadline: float) -> float:
         """Return the Call.grace for one try of a call that waits until that monotonic time."""
-        timeout = min((deadline - time.monotonic()) / 2, _MAX_WAITING_TIMEOUT)
+        timeout = min((deadline - monotonic()) / 2, _MAX_WAITING_TIMEOUT)
         return max(timeout - DEFAULT_TIMEOUT, 0) if self._default_timeout else 0
 
     def ask(self, triples: Sequence[Triple], grace: float) -> Call:

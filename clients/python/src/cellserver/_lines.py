@@ -7,13 +7,13 @@ line at a time, and so holds up only those that need the limit which it is waiti
 
 import itertools
 import threading
-import time
 from bisect import insort
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 
 from ._alarm import Sleeper
 from ._decision import Decision, Status
+from ._process import monotonic
 
 _NOTICE = 0.25  # a pause of more seconds is told to those who cannot wait for so long
 
@@ -41,7 +41,7 @@ class Waiter(Sleeper):
 
     def must_wait(self) -> bool:
         """Report whether others are ahead, who may pass in time. It can then be waited for."""
-        now = time.monotonic()
+        now = monotonic()
         self.reset()
         self.until(self.deadline)
         line = self.line
@@ -77,7 +77,7 @@ class Lines:
             _join(waiter, line, cost)
             if not line.called:
                 line.refusal, line.retry_at = by, until
-                for other in list(line.queue) if until > time.monotonic() + _NOTICE else ():
+                for other in list(line.queue) if until > monotonic() + _NOTICE else ():
                     if other.deadline <= until:
                         other.call()
             self._advance(line, 0)

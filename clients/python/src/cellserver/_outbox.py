@@ -102,7 +102,7 @@ class Outbox:
         call.keep = True
         call.may_probe = False  # a write to a store that is failing would leave it in doubt
         call.repeatable = isinstance(debt, Settlement)
-        call.send_by = debt.send_by
+        call.send_by = uptime() + debt.send_by - now
         self._sent[call] = _Sent(debt, now)
         return call
 

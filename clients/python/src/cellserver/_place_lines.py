@@ -1,11 +1,11 @@
 """Keeps a process's lines for places, which all its threads and event loops share."""
 
 import threading
-import time
 from collections.abc import Iterable, Mapping
 
 from ._decision import Status
 from ._place_line import PlaceLine, PlaceWaiter
+from ._process import monotonic
 from ._triples import PolicyTriple, Triple
 
 _MIN_SWEEP = 64  # lines, from which those that are over are removed
@@ -28,7 +28,7 @@ class PlaceLines:
         Return the monotonic time until which it sleeps, or None if it may ask.
         """
         with self._lock:
-            now = time.monotonic()
+            now = monotonic()
             waiter.reset()
             if not waiter.line and (lines := self._find(triples, now)):
                 max(lines, key=lambda line: len(line.queue)).arrive(waiter, now)
@@ -40,7 +40,7 @@ class PlaceLines:
     def refused(self, waiter: PlaceWaiter, triple: Triple, status: Status) -> None:
         """Put a call into the line of the policy that had no place."""
         with self._lock:
-            now = time.monotonic()
+            now = monotonic()
             line = self._line_of(triple, status, now)
             if waiter.line is not line:
                 self.leave(waiter)
@@ -50,7 +50,7 @@ class PlaceLines:
     def granted(self, waiter: PlaceWaiter, holder: object, places: Mapping[Triple, Status]) -> None:
         """Take a call out of its line, with the places that it has got."""
         with self._lock:
-            now = time.monotonic()
+            now = monotonic()
             for triple, status in places.items():
                 self._line_of(triple, status, now).hold(waiter, holder, status, now)
             self.leave(waiter)
@@ -60,13 +60,13 @@ class PlaceLines:
     def leave(self, waiter: PlaceWaiter) -> None:
         with self._lock:
             if line := waiter.line:
-                line.leave(waiter, time.monotonic())
-                line.advance(time.monotonic())
+                line.leave(waiter, monotonic())
+                line.advance(monotonic())
 
     def freed(self, holder: object, triples: Iterable[Triple]) -> None:
         """Note the end of a reservation, also of one that did not wait."""
         with self._lock:
-            now = time.monotonic()
+            now = monotonic()
             for line in self._find(triples, now):
                 line.freed(holder, now)
 

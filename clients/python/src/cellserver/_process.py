@@ -1,6 +1,7 @@
 """What the package's threads rely on in a process that is forked, frozen or under test."""
 
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -18,15 +19,31 @@ else:
 _parked: list[threading.Event] = []  # the garbage collector would resume a greenlet to end it
 
 
+def monotonic() -> float:
+    """Return time.monotonic(), which goes on under freezegun, as the store's clock does."""
+    freezegun = sys.modules.get("freezegun.api")
+    if freezegun and time.monotonic is getattr(freezegun, "fake_monotonic", None):
+        return float(freezegun.real_monotonic())
+    return time.monotonic()
+
+
 def start_thread(run: Callable[[], object]) -> threading.Thread:
     """Start a daemon thread, or raise RuntimeError. The caller must hold no lock.
 
     Starting waits for the new thread. The garbage collector may run there first, and settle a
     reservation, which takes the locks of this package.
     """
-    thread = threading.Thread(target=run, name="cellserver", daemon=True)
+    thread = threading.Thread(target=_run_deep, args=[run], name="cellserver", daemon=True)
     thread.start()
     return thread
+
+
+def _run_deep(run: Callable[[], object], frames: int = 5) -> object:
+    """Have a thread see the same time.time() as the callers whose times it compares with that.
+
+    freezegun gives the real time to code that is within five frames of the module threading.
+    """
+    return _run_deep(run, frames - 1) if frames else run()
 
 
 def park_if_forked(pid: int) -> None:

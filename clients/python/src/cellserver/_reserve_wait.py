@@ -1,7 +1,6 @@
 """Lets a reservation wait: for tokens as a call of `wait` that books no turn, and for places."""
 
 import math
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
@@ -10,6 +9,7 @@ from ._decision import Decision, Status
 from ._engine import Engine
 from ._local import PLACE_RETRY
 from ._place_line import PlaceWaiter
+from ._process import monotonic
 from ._triples import Triple, owner
 from ._waiting import InLine, closed_refusal, never_passes
 
@@ -59,7 +59,7 @@ class WaitingReservation(InLine):
                 no_place, self._retry_at = decision, -math.inf
                 engine.lines.leave(waiter)
                 engine.place_lines.refused(self._for_place, owner(by, self._triples), by)
-                if time.monotonic() >= self._deadline:
+                if monotonic() >= self._deadline:
                     return decision
             elif late or not (pause := self._pause(decision)):
                 return decision
@@ -75,7 +75,7 @@ class WaitingReservation(InLine):
             until = engine.place_lines.stand(waiter, self._triples)
             if not waiter.line or (until is None and not engine.closed):
                 return None
-            if until is None or engine.closed or time.monotonic() >= self._deadline:
+            if until is None or engine.closed or monotonic() >= self._deadline:
                 status = waiter.line.status
                 return replace(status, exceeded=True, remaining=0, retry_after=PLACE_RETRY)
             engine.lines.leave(self._waiter)  # it must not hold up calls that need only its tokens

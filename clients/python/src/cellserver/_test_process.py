@@ -1,11 +1,14 @@
 """Runs the program `cellserver` for an application's tests."""
 
+import atexit
+import os
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from ._process import uptime
@@ -13,6 +16,9 @@ from ._process import uptime
 TIMEOUT = 30.0  # seconds, which a busy machine does not reach
 
 _PORT_TRIES = 5  # a parallel runner can take a free port before the server does
+_MAX_IDLE = 8  # servers that wait for the next test with their policy file
+
+_TEST_MODE = ["--test-mode", "yes", "--enable-debug-command", "local"]
 
 # The watchdog's input ends when this process does, even by SIGKILL.
 _WATCHDOG = 'read _; kill -9 "$1"; command -p rm -rf "$2"'
@@ -26,20 +32,26 @@ _NOT_FOUND = (
 class ServerProcess:
     """A server on a free loopback port, in a temporary folder. It raises if it cannot start."""
 
-    def __init__(self, policy_file: Path | None) -> None:
+    def __init__(self, policy_file: Path | None, port: int = 0) -> None:
         if not (program := shutil.which("cellserver")):
             raise RuntimeError(_NOT_FOUND)
         command = [program, "--bind", "127.0.0.1", "--save", "", "--shards", "1"]
         if policy_file:
             command += ["--policy-file", str(policy_file)]
+        self.policies = _read(policy_file)
+        test_mode = _TEST_MODE
         for _ in range(_PORT_TRIES):
             with ExitStack() as stack:
-                self._start(command, stack)
+                self._start(command + test_mode, port or _free_port(), stack)
                 if self._becomes_ready():
                     self.stop = stack.pop_all().close
                     return
                 log = self._log()
-            if "address already in use" not in log.lower():
+            if "address already in use" in log.lower():
+                port = 0
+            elif test_mode and "test-mode" in log:  # an older server
+                test_mode = []
+            else:
                 break
         raise RuntimeError(f"cellserver did not start:\n{log}")
 
@@ -47,11 +59,11 @@ class ServerProcess:
     def running(self) -> bool:
         return self._process.poll() is None
 
-    def _start(self, command: list[str], stack: ExitStack) -> None:
+    def _start(self, command: list[str], port: int, stack: ExitStack) -> None:
         # TemporaryDirectory would also be removed at the exit of a child that a test has forked.
         self.folder = Path(tempfile.mkdtemp(prefix="cellserver-"))
         stack.callback(shutil.rmtree, self.folder, ignore_errors=True)
-        self.port = _free_port()
+        self.port = port
         command = [*command, "--port", str(self.port), "--dir", str(self.folder)]
         self._process = self._spawn(command, stack)
         pid = str(self._process.pid)
@@ -78,6 +90,40 @@ class ServerProcess:
 
     def _log(self) -> str:
         return (self.folder / "log").read_text(errors="replace")
+
+
+# By the ID of the process that has started them, since a runner may fork, and by policy file.
+_idle: dict[int, dict[Path | None, ServerProcess]] = {}
+
+
+@contextmanager
+def borrow_process(policy_file: Path | None) -> Iterator[ServerProcess]:
+    """Yield a server that nobody else uses. Tests share it one after the other, to save its start.
+
+    If it must be replaced, the next one gets its port, since an application may have kept the URL.
+    """
+    idle = _idle.setdefault(os.getpid(), {})
+    process = idle.pop(policy_file, None) or ServerProcess(policy_file)
+    if not process.running or process.policies != _read(policy_file):
+        process.stop()
+        process = ServerProcess(policy_file, process.port)
+    try:
+        yield process
+    finally:
+        if idle.setdefault(policy_file, process) is not process:
+            process.stop()
+        if len(idle) > _MAX_IDLE:
+            idle.pop(next(iter(idle))).stop()
+
+
+@atexit.register
+def _stop_idle() -> None:
+    for process in _idle.pop(os.getpid(), {}).values():
+        process.stop()
+
+
+def _read(policy_file: Path | None) -> bytes | None:
+    return policy_file.read_bytes() if policy_file and policy_file.is_file() else None
 
 
 def _free_port() -> int:

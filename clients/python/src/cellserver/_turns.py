@@ -17,6 +17,7 @@ from ._commands import lacks_command
 from ._decision import Status
 from ._errors import StoreError
 from ._local import Local
+from ._process import monotonic
 from ._resp import Words
 from ._store import Store
 from ._table import Table
@@ -85,21 +86,21 @@ class _Bucket:
         self, waiter: TurnWaiter, pause: float | None, expect: Callable[[float], None]
     ) -> Steps[None]:
         with self._lock:
-            self._queue.add(waiter, pause, time.monotonic())
+            self._queue.add(waiter, pause, monotonic())
         try:
             while until := self._next_sleep(waiter):
-                expect(waiter.expected - time.monotonic())
+                expect(waiter.expected - monotonic())
                 yield waiter.until(until)
         except BaseException:
             with self._lock:
-                self._queue.cancel(waiter, time.monotonic())
+                self._queue.cancel(waiter, monotonic())
             raise
         finally:
             self._advance()
 
     def _next_sleep(self, waiter: TurnWaiter) -> float | None:
         """Do what is due. Return until when the call sleeps, or None if it has ended."""
-        now = time.monotonic()  # first, so that a turn at the deadline is served
+        now = monotonic()  # first, so that a turn at the deadline is served
         self._advance()
         with self._lock:
             if waiter.state in ENDED:
@@ -115,7 +116,7 @@ class _Bucket:
     def _advance(self) -> None:
         while not self._host.closed:
             with self._lock:
-                booking = self._queue.advance(time.monotonic())
+                booking = self._queue.advance(monotonic())
             if not booking:
                 return
             try:
@@ -141,10 +142,10 @@ class _Bucket:
             case [0, int(wait_ms)]:
                 self._remember(wait_ms / 1000)
                 with self._lock:
-                    self._queue.granted(booking, wait_ms / 1000, time.monotonic())
+                    self._queue.granted(booking, wait_ms / 1000, monotonic())
             case [_, int(wait_ms)] if wait_ms > longest_ms:
                 with self._lock:
-                    self._queue.too_far(booking, time.monotonic() + wait_ms / 1000)
+                    self._queue.too_far(booking, monotonic() + wait_ms / 1000)
             case _:
                 with self._lock:
                     self._queue.failed(booking)

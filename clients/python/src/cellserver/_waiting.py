@@ -5,7 +5,6 @@ clients/README.md has the algorithm, which the Go and Node libraries share.
 
 import math
 import random
-import time
 from collections.abc import Hashable, Sequence
 from dataclasses import replace
 
@@ -14,6 +13,7 @@ from ._call import Steps
 from ._decision import Decision, Refused, Status
 from ._engine import Engine
 from ._errors import StoreError
+from ._process import monotonic
 from ._request import check, joined
 from ._successors import with_costs
 from ._triples import RuleTriple, Triple, owner
@@ -53,7 +53,7 @@ class InLine:
         self._all: Hashable = tuple((t.key, name) for t, name in self._names.items())
         self._costs = {name: t.cost for t, name in self._names.items()} | {self._all: 1}
         self._loop = loop
-        self._since = time.monotonic()
+        self._since = monotonic()
         self._deadline = self._since + timeout
         self._waiter = engine.lines.arrive(self._costs, self._deadline)
         self._retry_at = -math.inf
@@ -68,7 +68,7 @@ class InLine:
         return min((status.remaining for status in own), default=0)
 
     def _join_line(self, line: Hashable, by: Status, pause: float) -> None:
-        until = time.monotonic() + pause
+        until = monotonic() + pause
         jitter = random.random() * min(pause / 10, _MAX_JITTER)
         self._retry_at = min(until + jitter, self._deadline)
         self._engine.lines.refused(self._waiter, line, self._costs[line], by, until)
@@ -76,20 +76,20 @@ class InLine:
     def _pause(self, decision: Decision) -> float | None:
         """Return the seconds after which a refused call can pass, if it can wait for so long."""
         pause = decision.retry_after if decision.status_code == 429 else None
-        return pause if pause and time.monotonic() + pause <= self._deadline else None
+        return pause if pause and monotonic() + pause <= self._deadline else None
 
     def _stand_in_line(self) -> Steps[None]:
         waiter = self._waiter
         while waiter.must_wait():
             yield waiter
             self._retry_at = -math.inf  # those ahead have asked since its own refusal
-        while not (waiter.queued or self._engine.closed) and time.monotonic() < self._retry_at:
-            yield from self._sleep(min(self._retry_at, time.monotonic() + _LINE_PAUSE))
+        while not (waiter.queued or self._engine.closed) and monotonic() < self._retry_at:
+            yield from self._sleep(min(self._retry_at, monotonic() + _LINE_PAUSE))
             if waiter.line and waiter.line.queue:  # a reset or a refund may have ended their wait
                 break
 
     def _sleep(self, until: float) -> Steps[None]:
-        while not self._engine.closed and (left := until - time.monotonic()) > 0:
+        while not self._engine.closed and (left := until - monotonic()) > 0:
             yield min(left, LONGEST_SLEEP)
 
 
@@ -173,7 +173,7 @@ class _Waiting(InLine):
             if waiter.state == "failed":
                 break
             if waiter.state == "late":
-                pause = max(waiter.expected, self._deadline) - time.monotonic()
+                pause = max(waiter.expected, self._deadline) - monotonic()
                 return replace(decision, retry_after=max(math.ceil(pause * 1000), 1) / 1000)
             refill = triple.rule.burst / triple.rule.rate
             turns[triple] = replace(
