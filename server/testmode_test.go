@@ -6,7 +6,7 @@ func TestTestMode(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		start := func(testMode bool) *client {
-			return dial(t, startServer(t, func(c *Config) {
+			return dial(t, startRealTimeServer(t, func(c *Config) {
 				configure(c)
 				c.EnableDebugCommand, c.TestMode, c.AppendOnly, c.Save = debugForLocal, testMode, false, nil
 			}))

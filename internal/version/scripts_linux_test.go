@@ -15,7 +15,7 @@ import (
 const copyOfRepository = `
 here=$PWD
 (cd "$0" && cp -r --no-preserve=mode --parents -t "$here" .ci *.md docs deploy internal/{version,oldrelease} \
-	clients/node/package*.json clients/python/src/cellserver/__init__.py)
+	package.json clients/node/package*.json clients/python/src/cellserver/__init__.py)
 chmod +x .ci/*
 sed -i -E '/^\| [0-9.]+ \|/d' CONTRIBUTING.md
 sed -i 's|^Not released yet\.|& See [this](docs/a.md#b), [that](#c) and [more](https://example.com/d).|' CHANGELOG.md
@@ -54,7 +54,7 @@ func TestReleaseScripts(t *testing.T) {
 			git grep -E 'cell(server|gate)[:-]NOW' docs deploy || echo none left`,
 			[]string{
 				`Number = "90.0.0"`, `__version__ = "90.0.0"`, "\nversion: 90.0.0\nappVersion: 90.0.0", "## 90.0.0", "cellserver-90.0.0.tgz",
-				"1\t1\tclients/node/package.json", "2\t2\tclients/node/package-lock.json", "none left",
+				"1\t1\tpackage.json", "1\t1\tclients/node/package.json", "2\t2\tclients/node/package-lock.json", "none left",
 				"Commit FIRST.", "| NOW | FIRST |", `Last = "FIRST"`,
 			}, nil,
 		},

@@ -172,7 +172,7 @@ export class Store {
    */
   #onLost(address: string): StoreError | undefined {
     this.#stale = true
-    if (this.#activity === 'used') this.#activity = 'idle'
+    if (this.#activity === 'used' && !this.#target.masterSet) this.#activity = 'idle' // as when a test's server ends
     if (!this.#target.masterSet || address !== this.#masters[0]) return undefined
     this.#relocating ??= this.#refresh(true).then(() => { this.#relocating = undefined })
     return new MasterLost('DISCONNECTED', `${address}: the connection was lost`)

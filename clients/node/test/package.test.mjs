@@ -23,8 +23,8 @@ function examples(path, count) {
 const PAGE = 'docs/reference/node.md'
 const [first, policyTest] = examples('docs/start/node.md', 2)
 const [readme] = examples('clients/node/README.md', 1)
-const reference = examples(PAGE, 12)
-const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler] = reference.slice(3)
+const reference = examples(PAGE, 13)
+const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler, worker] = reference.slice(3)
 const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/,\sreturn\s`(.*?)`/g)].map(match => match[1])
 // These run to their end, and a comment after a console.log says what it prints.
 const scripts = reference.slice(0, 3)
@@ -62,7 +62,7 @@ function streaming(example, framework, raw, route) {
 }
 
 const programs = {
-  first, readme, express, fastify, hono,
+  first, readme, express, fastify, hono, worker,
   bundled: first,
   limiter: "import { Limiter } from 'cellserver'\nexport const limiter = new Limiter()",
   'policy-test': policyTest,
@@ -80,6 +80,16 @@ const programs = {
   'fastify-stream': streaming(fastify, 'fastify', 'req.raw', `app.post('/chat', { preHandler: budget }, async request => ${fastifyBody})`),
   'hono-stream': streaming(hono, 'hono', 'req.env.incoming', `app.post('/chat', budget, c => ${honoBody})`),
 }
+
+// It is too large for the tools that every build of the package installs.
+const WORKERD = 'workerd@1.20260426.1'
+const workerdConfig = port => `using Workerd = import "/workerd/workerd.capnp";
+  const config :Workerd.Config = (
+    services = [
+      (name = "main", worker = (
+        modules = [(name = "main", esModule = embed "bundle.mjs")], compatibilityDate = "2026-04-01", compatibilityFlags = ["nodejs_compat"])),
+      (name = "internet", network = (allow = ["local"]))],
+    sockets = [(name = "http", address = "127.0.0.1:${port}", http = (), service = "main")]);`
 
 async function install() {
   const copy = folder()
@@ -146,6 +156,20 @@ test('the packed package', { concurrency: 3 }, async t => {
 
     t.test('runs the route handler for Next.js', async t => {
       assert.equal((await run(process.execPath, [(await prepare(t, 'next')).file], { cwd })).stdout, '200\n200\n429\n')
+    }),
+
+    t.test("runs the worker in Cloudflare's runtime", async t => {
+      const { store, port, file } = await prepare(t, 'worker')
+      const here = { cwd: folder() }
+      await run('npm', ['install', '--prefix', '.', '--prefer-offline', '--ignore-scripts', '--no-audit', WORKERD], here)
+      const banner = "--banner:js=import { createRequire } from 'node:module'; const require = createRequire('/');"
+      await run(join(source, 'node_modules/.bin/esbuild'), [file, '--bundle', '--platform=node', '--format=esm', '--outfile=bundle.mjs', banner], here)
+      writeFileSync(join(here.cwd, 'config.capnp'), workerdConfig(port))
+      const workerd = (await run(process.execPath, ['-p', "require('workerd').default"], here)).stdout.trim()
+      await startProcess(t, port, workerd, ['serve', 'config.capnp'], here)
+      assert.deepEqual(await inTurn(7, async () => (await request(port)).status), [200, 200, 200, 200, 200, 429, 429])
+      await store.kill()
+      assert.equal((await request(port)).status, 503)
     }),
 
     t.test('runs the test of a policy file', async () => {

@@ -78,7 +78,7 @@ def until_refused(app, *request):
 
 def test_every_example_has_a_test():
     assert len(EXAMPLES) == len(BLOCKS)
-    others = "readme app routes shop views throttles story stream test_app".split()
+    others = "readme app routes shop views throttles story stream test_app tests".split()
     assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
 
 
@@ -148,6 +148,7 @@ def test_an_applications_own_test(example, program, store, tmp_path, monkeypatch
     monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
     (tmp_path / "policies.conf").write_text((ROOT / "deploy/policies.conf").read_text())
     assert "1 passed" in python(tmp_path, "-m", *EXAMPLES["test_app.py"][0].split())
+    python(tmp_path, "-m", "unittest", "tests.Login.test_the_limit_ends")
     assert store.call("DBSIZE") == 0
 
 

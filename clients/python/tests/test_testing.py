@@ -213,6 +213,18 @@ def test_wrong(mistyped): pass
     assert "1 passed, 1 error in" in output
 
 
+def test_a_wider_fixture_may_write_the_policy_file(run, tmp_path):
+    (tmp_path / "policies.conf").rename(tmp_path / "template")
+    assert "1 passed in" in run("""
+@pytest.fixture(scope="session", autouse=True)
+def policies():
+    os.rename("template", "policies.conf")
+
+def test():
+    assert limiter.check("a", "login")
+""")
+
+
 def test_in_a_project_by_djangos_generator(run, tmp_path):
     def python(*words):
         command = [sys.executable, *words]

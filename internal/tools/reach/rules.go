@@ -47,7 +47,7 @@ var rules = map[string]rule{
 		subject: []string{"server/internal/web", "server/internal/policycmd", "server/internal/info", "internal/describe", usage},
 	},
 
-	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
+	"clients/node":   {starts: []string{cellserver}, reads: []string{"clients/node", "package.json", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
 	"clients/python": {starts: []string{cellserver}, reads: []string{"clients/python", "clients/testdata", "deploy/policies.conf"}, subject: ofLibraries},
 
 	"compat_test/cellgate":    {starts: []string{cellserver, cellgate}, reads: []string{"deploy", "compat_test/clients"}},

@@ -1,7 +1,7 @@
 """Makes a pytest fixture of a ServerContext."""
 
 from collections.abc import Generator, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, Literal
 
 import pytest
@@ -55,13 +55,18 @@ class _Plugin:
             return
         stack = ExitStack()
         fixturedef.addfinalizer(stack.close)  # finalizers run in reverse order
-        stack.enter_context(self._context)
+        self._enter(stack)
         outcome = yield
-        fixturedef.addfinalizer(lambda: stack.enter_context(self._context))
+        fixturedef.addfinalizer(lambda: self._enter(stack))
         try:
             stack.close()
         except AssertionError as error:
             outcome.force_exception(error)
+
+    def _enter(self, stack: ExitStack) -> None:
+        """That fixture may be the one that installs the server or writes its policy file."""
+        with suppress(RuntimeError):  # or else the test says why the server does not start
+            stack.enter_context(self._context)
 
 
 @contextmanager

@@ -25,7 +25,7 @@ class Server:
         self.url = url
         self.limiter = Limiter(url, timeout=TIMEOUT)
         self._raised: set[str] = set()  # error replies that the test has been told of
-        self._advanced = False
+        self._changed = False  # in a way that FLUSHALL does not undo
 
     def command(self, *words: str | bytes | int) -> Any:
         """Send a command, as in `command("CL.ASSIGN", "acme", "PLAN", "pro")`.
@@ -34,6 +34,7 @@ class Server:
         """
         if not words or not all(isinstance(word, str | bytes | int) for word in words):
             raise TypeError("a command is one or more words, each a str, bytes or an int")
+        self._changed |= str(_decoded(words[0])).upper() in ("CONFIG", "ACL")
         target = parse_url(self.url, None)
         with closing(Connector(target, TIMEOUT).open(target.addresses[0])) as connection:
             try:
@@ -50,7 +51,7 @@ class Server:
             raise TypeError("the time must be seconds or a timedelta")
         if not 0 <= seconds < math.inf:
             raise ValueError("the time must be finite, and not negative")
-        self._advanced = True
+        self._changed = True
         try:
             self.command("DEBUG", "ADVANCE-CLOCK", math.ceil(seconds * 1000))
         except RuntimeError as error:
@@ -94,7 +95,7 @@ class ServerContext:
         with ExitStack() as stack:
             process = stack.enter_context(borrow_process(self._path))
             server = Server(f"redis://127.0.0.1:{process.port}")
-            stack.callback(lambda: process.stop() if server._advanced else None)
+            stack.callback(lambda: process.stop() if server._changed else None)
             server.command("FLUSHALL")
             audit = _Audit(server, Faults(process.folder / "faults"))
             stack.callback(audit.verify)  # after closing has settled the open reservations
