@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -25,16 +26,16 @@ import (
 func TestPlannedStops(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	c := startPortCluster(t)
-	for name, addressOf := range map[string]func(*testing.T) string{
-		"cluster":    func(t *testing.T) string { return c.master(t).Address },
-		"standalone": func(t *testing.T) string { return c.startBalancer(t).address },
+	for name, start := range map[string]func(*testing.T) entry{
+		"cluster":    func(t *testing.T) entry { return entry{address: c.master(t).Address} },
+		"standalone": func(t *testing.T) entry { return entry{address: c.startBalancer(t).address} },
 		"HAProxy":    c.startHAProxy,
 	} {
 		for _, timeouts := range testenv.Size([]string{"long"}, []string{"long", "default"}) {
 			t.Run(name+"/"+timeouts, func(t *testing.T) {
-				address := addressOf(t)
-				busy, quiet := startLedgers(t, "busy", address, timeouts), startLedgers(t, "quiet", address, timeouts)
-				c.stopMasters(t, busy, quiet)
+				via := start(t)
+				busy, quiet := startLedgers(t, "busy", via.address, timeouts), startLedgers(t, "quiet", via.address, timeouts)
+				c.stopMasters(t, via, busy, quiet)
 				for _, l := range append(busy, quiet...) {
 					used := c.master(t).Used(t, fmt.Sprintf(l.counter, l.key))
 					t.Logf("%-16s %6d calls, %6d counted, %3d undecided %v", l.name, l.calls, used, l.calls-l.decided, l.failures)
@@ -47,7 +48,13 @@ func TestPlannedStops(t *testing.T) {
 	}
 }
 
-func (c *portCluster) stopMasters(t *testing.T, busy, quiet []*ledger) {
+// An entry is the address that clients have.
+type entry struct {
+	address      string
+	seesAllNodes func() bool // nil without health checks
+}
+
+func (c *portCluster) stopMasters(t *testing.T, via entry, busy, quiet []*ledger) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -60,6 +67,9 @@ func (c *portCluster) stopMasters(t *testing.T, busy, quiet []*ledger) {
 		})
 	}
 	for range testenv.Size(3, 30) {
+		if via.seesAllNodes != nil {
+			harness.WaitFor(t, "the proxy sees all nodes", via.seesAllNodes)
+		}
 		master := c.master(t)
 		_ = master.Client.Close() // the node would wait for this client to move
 		master.Stop(syscall.SIGTERM)
@@ -132,8 +142,8 @@ func startLedgers(t *testing.T, pace, address, timeouts string) (ledgers []*ledg
 	return ledgers
 }
 
-// startHAProxy runs the shipped file in front of the nodes, and returns its address.
-func (c *portCluster) startHAProxy(t *testing.T) string {
+// startHAProxy runs the shipped file in front of the nodes, with a page of statistics.
+func (c *portCluster) startHAProxy(t *testing.T) entry {
 	address, path := testenv.Address(testenv.FreePort(t)), filepath.Join(t.TempDir(), "haproxy.cfg")
 	pairs := []string{"127.0.0.1:6400", address}
 	for i, n := range c.nodes {
@@ -144,11 +154,16 @@ func (c *portCluster) startHAProxy(t *testing.T) string {
 	if err != nil || strings.Contains(text, "10.0.0.") {
 		t.Fatalf("an address is not replaced: %v\n%s", err, text)
 	}
-	harness.WriteText(t, path, text)
+	stats := testenv.Address(testenv.FreePort(t))
+	harness.WriteText(t, path, text+"listen stats\n bind "+stats+"\n mode http\n stats uri /\n")
 	proxy := testenv.CommandContext(t.Context(), realredis.Tool(t, "haproxy"), "-f", path)
 	if err := proxy.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = proxy.Wait() })
-	return address
+	isUp := regexp.MustCompile(`(?m)^cellserver,node.*,UP,.*L7OK`)
+	return entry{address, func() bool {
+		_, page := harness.AskGate(http.MethodGet, "http://"+stats+"/;csv", "")
+		return len(isUp.FindAllString(page, -1)) == clusterSize
+	}}
 }
