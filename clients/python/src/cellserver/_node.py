@@ -193,10 +193,10 @@ class Node:
             self._connect()
         if not self._connection:
             return
-        commands, now = [], uptime()
+        commands = []
         while self._unsent and self._takes_calls() and len(self._sent) < _MAX_IN_FLIGHT:
             call = self._unsent.popleft()
-            if (call.left and not call.keep) or now >= call.send_by:
+            if (call.left and not call.keep) or uptime() >= call.send_by:
                 self._finish(call, store_error(self.address, "it was too late to send the call"))
                 continue
             if call.asking:
