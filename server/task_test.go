@@ -319,6 +319,10 @@ func TestRandomKeyAmongTheDead(t *testing.T) {
 	s.now = s.server.clock.Now()
 	c, transport := s.join()
 	s.ask(c, "CL.THROTTLE", "live", "15", "30", "60000")
+	if got := s.ask(c, "RANDOMKEY"); got != "$4\r\nlive\r\n" {
+		t.Errorf("RANDOMKEY: %q", got)
+	}
+	s.ask(c, "DEL", "live") // or the first step could find it by chance
 	transport.got.Reset()
 	s.say(c, encode("RANDOMKEY"))
 	s.turn()
@@ -326,11 +330,7 @@ func TestRandomKeyAmongTheDead(t *testing.T) {
 		t.Error("a search among many keys is done in a pass")
 	}
 	s.rest()
-	if got := transport.got.String(); got != "$4\r\nlive\r\n" {
-		t.Errorf("RANDOMKEY: %q", got)
-	}
-	s.ask(c, "DEL", "live")
-	if got := s.ask(c, "RANDOMKEY"); got != "$-1\r\n" {
+	if got := transport.got.String(); got != "$-1\r\n" {
 		t.Errorf("RANDOMKEY where all are dead: %q", got)
 	}
 }
