@@ -97,6 +97,7 @@ func (n *node) run() {
 	if conn := n.connection(); conn != nil {
 		conn.Close()
 	}
+	n.sockets.close()
 	<-done
 }
 

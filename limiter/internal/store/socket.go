@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/tls"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"sync"
@@ -25,8 +26,9 @@ type socketSet struct {
 	hungUp atomic.Pointer[time.Time] // when the master last closed a connection; nil once it refuses one
 	lost   atomic.Bool               // set when it does either; a reader may clear it
 
-	mu   sync.Mutex
-	open map[*socket]struct{}
+	mu     sync.Mutex
+	open   map[*socket]struct{}
+	closed bool
 }
 
 type socket struct {
@@ -44,11 +46,26 @@ func (set *socketSet) add(conn net.Conn, addr string) net.Conn {
 	s := &socket{Conn: conn, addr: addr, set: set, opened: time.Now()}
 	set.mu.Lock()
 	defer set.mu.Unlock()
+	if set.closed {
+		conn.Close()
+	}
 	if set.open == nil {
 		set.open = map[*socket]struct{}{}
 	}
 	set.open[s] = struct{}{}
 	return s
+}
+
+// close closes all sockets, also those that are added later. rueidis keeps a connection that it was still
+// making when it was closed.
+func (set *socketSet) close() {
+	set.mu.Lock()
+	set.closed = true
+	open := maps.Clone(set.open)
+	set.mu.Unlock()
+	for s := range open {
+		s.Close()
+	}
 }
 
 // leadElsewhere reports whether a socket is open to another server than the one at addr.
