@@ -190,13 +190,10 @@ func startGate(t *testing.T, c *caller, route, cost string, count func(g *harnes
 	g := harness.StartCellgate(t, "--rules="+rules, "--store=redis://"+c.via.address, harness.LongStoreTimeout)
 	var sent, counted int64
 	c.call = func(key string) (int64, error) {
-		request, _ := http.NewRequest(http.MethodPost, "http://"+g.HTTP+route, nil)
-		request.Header = http.Header{"X-Customer": {key}, "X-Cellgate-Cost": {"1"}}
-		response, err := harness.GateHTTP.Do(request)
+		response, err := postToGate(g, route, key)
 		if err != nil {
 			return 0, err
 		}
-		response.Body.Close()
 		sent++
 		before := counted
 		if counted = count(g, sent); counted != before+1 {
@@ -204,4 +201,15 @@ func startGate(t *testing.T, c *caller, route, cost string, count func(g *harnes
 		}
 		return 1, nil
 	}
+}
+
+// postToGate sends a request of one token under gateRules. The response's body is closed.
+func postToGate(g *harness.Gate, route, key string) (*http.Response, error) {
+	request, _ := http.NewRequest(http.MethodPost, "http://"+g.HTTP+route, nil)
+	request.Header = http.Header{"X-Customer": {key}, "X-Cellgate-Cost": {"1"}}
+	response, err := harness.GateHTTP.Do(request)
+	if err == nil {
+		response.Body.Close()
+	}
+	return response, err
 }

@@ -127,13 +127,10 @@ func startLedgers(t *testing.T, pace, address, timeouts string) (ledgers []*ledg
 
 	gate := harness.StartCellgate(t, flags...)
 	add("cellgate", "%s open", func(key string) error {
-		request, _ := http.NewRequest(http.MethodPost, "http://"+gate.HTTP+"/check", nil)
-		request.Header = http.Header{"X-Customer": {key}, "X-Cellgate-Cost": {"1"}}
-		response, err := harness.GateHTTP.Do(request)
+		response, err := postToGate(gate, "/check", key)
 		if err != nil {
 			return err
 		}
-		response.Body.Close()
 		if !strings.Contains(response.Header.Get("RateLimit"), ";r=") { // only the store knows what remains
 			return errors.New("failed open")
 		}
