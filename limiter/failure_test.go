@@ -271,6 +271,7 @@ func TestCloseWhileTheStoreIsStopped(t *testing.T) {
 			t.Errorf("Close took %v", took)
 		}
 		// The Observer's gauge goes back to 0, but the log does not claim a recovery.
+		synctest.Wait() // Close may have left the disconnecting to the background
 		if !slices.Equal(r.health, []string{"a:1 false", "a:1 true"}) || r.logged("leaving") != 0 {
 			t.Errorf("health reports %q, and the log is:\n%s", r.health, &r.log)
 		}
