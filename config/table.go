@@ -110,8 +110,10 @@ var working = []directive{
 		field: func(c *Config) any { return &c.AOFMinTTLSeconds }},
 	{name: "aof-slack-percent", kind: percentage{}, value: "0", help: "share of a window's count that a crash may forget, so that the AOF can skip most calls",
 		field: func(c *Config) any { return &c.AOFSlackPercent }},
-	{name: "auto-aof-rewrite-percentage", kind: count, value: "100", field: func(c *Config) any { return &c.AutoAOFRewritePercentage }},
-	{name: "auto-aof-rewrite-min-size", kind: anyBytes, value: "67108864", field: func(c *Config) any { return &c.AutoAOFRewriteMinSize }},
+	{name: "auto-aof-rewrite-percentage", kind: count, value: "100", field: func(c *Config) any { return &c.AutoAOFRewritePercentage },
+		givenMatters: true},
+	{name: "auto-aof-rewrite-min-size", kind: anyBytes, value: "67108864", field: func(c *Config) any { return &c.AutoAOFRewriteMinSize },
+		givenMatters: true},
 	{name: "aof-load-truncated", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.AOFLoadTruncated }},
 	{name: "aof-timestamp-enabled", kind: boolean{}, value: "no", field: func(c *Config) any { return &c.AOFTimestampEnabled }},
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/cellserver/cellserver/internal/staging"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -47,6 +48,9 @@ type aofReader struct {
 
 	preloaded int64 // the sink has been told the keys before this offset
 	nextKeys  [preloadedKeys][]byte
+
+	tats      [preloadedKeys]staging.Entry // see usualSets
+	collected int                          // how many of them the sink has yet to get
 }
 
 func newAOFReader(path string, file vfs.File, start, size int64) *aofReader {
@@ -61,6 +65,7 @@ func (r *aofReader) at() int64 { return r.offset + int64(r.pos) }
 
 // fill reads at least one more byte; io.EOF if there is none.
 func (r *aofReader) fill() error {
+	r.storeCollected()
 	if r.options.Progress != nil {
 		if err := r.options.Progress(r.loaded.doneBytes+r.offset, r.loaded.totalBytes); err != nil {
 			return readError{err}
@@ -107,6 +112,7 @@ func (r *aofReader) need(n int) error {
 
 // all reads the file to its end, or to a torn tail. Everything up to whole is then intact.
 func (r *aofReader) all() error {
+	defer r.storeCollected()
 	for {
 		if !r.applier.InTransaction() {
 			r.whole = r.at()
@@ -239,7 +245,7 @@ func (r *aofReader) block(header blockHeader) error {
 	if err := r.clock(header.clockNanos, 1, func(int64) {}); err != nil {
 		return err
 	}
-	for r.pos < end {
+	for ; r.pos < end; r.usualSets(end) {
 		if err := r.command(end); err != nil {
 			return err
 		}
@@ -258,14 +264,14 @@ func (r *aofReader) command(end int) error {
 	if c := r.buf[r.pos+1]; r.buf[r.pos] != '*' || c < '1' || c > '9' {
 		return errors.New("no command where one should begin")
 	}
-	if r.at() >= r.preloaded {
-		r.preload()
-	}
 	for {
 		args, n, err := r.parser.Next(r.buf[r.pos:min(end, len(r.buf))], r.args)
 		r.args = args[:0]
 		switch {
 		case err == nil:
+			if string(args[0]) == "SET" && r.at() >= r.preloaded {
+				r.preload()
+			}
 			r.pos += n
 			if offset, ok := parseOffset(args); ok && r.blocks {
 				r.loaded.Stream.Offset = max(r.loaded.Stream.Offset, offset)
@@ -274,6 +280,9 @@ func (r *aofReader) command(end int) error {
 			if revision, ok := parseRevision(args); ok && r.blocks {
 				r.loaded.Revision = r.loaded.Revision.Then(revision)
 				return nil
+			}
+			if end == math.MaxInt || string(args[0]) != "SELECT" { // with which each block begins
+				r.storeCollected()
 			}
 			return r.applier.Apply(args, r.history.times())
 		case !errors.Is(err, resp.ErrIncomplete):

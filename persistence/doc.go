@@ -79,6 +79,7 @@
 //	manifest.go logplace.go                    which files a log has, and where
 //	loaded.go loghistory.go                    what is known of the files read so far
 //	aofreader.go aofpreload.go                 one file of a log; looking ahead for its keys
+//	aofusual.go                                its usual record, read faster
 //	load.go check.go                           all of them, at the start and for cellserver check
 //	stamp.go unloaded.go                       how recent files are; keeping those that were not loaded
 //	logdisk.go                                 the files of a log in use

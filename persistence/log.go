@@ -24,6 +24,8 @@ const (
 	maxQueuedItems = 1 << 16
 	// keptSpares is how many empty batches are kept, of a megabyte or two each.
 	keptSpares = 4
+	// keptItems is the longest queue whose memory is reused.
+	keptItems = 1024
 )
 
 // ErrClosed is returned by a closed log.
@@ -48,6 +50,7 @@ type Log struct {
 	settings Settings
 	queue    []item
 	writing  []item // taken from the queue by the goroutine that uses disk
+	emptied  []item // the memory of an earlier queue, so that a write allocates nothing
 	appended uint64 // number of items ever queued
 	written  uint64 // how many of them the operating system has
 	durable  uint64 // how many of them are synced
@@ -132,9 +135,11 @@ func (l *Log) take(b *Batch, continues bool) {
 	if len(b.records) == 0 {
 		return
 	}
-	taken := &Batch{}
+	var taken *Batch
 	if n := len(l.spare); n > 0 {
 		taken, l.spare = l.spare[n-1], l.spare[:n-1]
+	} else {
+		taken = &Batch{}
 	}
 	*taken, *b = *b, *taken
 	b.epoch = l.epoch.Load()
@@ -173,7 +178,6 @@ func (l *Log) writeQueue(maySync bool) {
 	l.settle()
 	items, position := l.queue, l.appended
 	settings, clock := l.settings, l.clock.Load()
-	l.queue = nil
 	syncs := maySync && settings.Policy != No
 	var offset int64
 	if l.offset > l.writtenOffset {
@@ -187,7 +191,7 @@ func (l *Log) writeQueue(maySync bool) {
 	if len(items) > 0 && !l.outdated {
 		end.revision = l.revisions.forWrite()
 	}
-	l.writing = items
+	l.writing, l.queue, l.emptied = items, l.emptied, nil
 	l.mu.Unlock()
 	records, err := l.disk.append(items, end, settings, clock)
 	if err == nil && settings.Policy != Always {
@@ -276,6 +280,10 @@ func (l *Log) recycle(items []item) {
 			i.batch.empty()
 			l.spare = append(l.spare, i.batch)
 		}
+	}
+	if cap(items) <= keptItems {
+		clear(items)
+		l.emptied = items[:0]
 	}
 }
 
@@ -471,3 +479,6 @@ func (l *Log) Close() error {
 
 // Unlisted returns the names of existing files that look like a log whose manifest is missing. They are left alone.
 func (l *Log) Unlisted() []string { return l.unlisted }
+
+// Folder returns the path of the folder that has the log's files.
+func (l *Log) Folder() string { return l.place.folder() }

@@ -148,6 +148,9 @@ func (l *Log) rewriteFailed(err error) {
 // Write writes entries of a database, made by AppendEntry. After an error, the rewrite must be aborted.
 func (r *Rewrite) Write(db int, entries []byte) error { return r.base.writer.Write(db, entries) }
 
+// Flush hands what Write has buffered to the operating system. Write reports a failure.
+func (r *Rewrite) Flush() { r.base.writer.flush() }
+
 // Abort ends a rewrite without a base. The log continues as it is.
 func (r *Rewrite) Abort(reason error) {
 	l := r.log

@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/staging"
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // staged is the part of a Load that holds back the entries of an RDB file. Package staging says why.
@@ -53,6 +56,25 @@ func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
 	var e staging.Entry // a literal would be built elsewhere and copied
 	e.DB, e.Hash, e.Key, e.Deadline = db, l.Hash(bytes), bytes, tatNanos
 	l.stage(&e)
+}
+
+// StoreTATs gives keys their TATs and levels, in order. It waits for the memory of all of them at once.
+// No entries may be staged.
+func (l *Load) StoreTATs(entries []staging.Entry) {
+	var room [keyspace.PreloadKeys]engine.Key
+	keys := slices.Grow(room[:0], len(entries))[:len(entries)]
+	for i := range entries {
+		e, key := &entries[i], &keys[i]
+		key.DB, key.Hash, key.Bytes = e.DB, l.Hash(e.Key), e.Key
+		l.shards[l.OfHash(key.Hash)].engine.Announce(key)
+	}
+	for _, shard := range l.shards {
+		shard.engine.Preload()
+	}
+	for i := range entries {
+		e, key := &entries[i], &keys[i]
+		l.shards[l.OfHash(key.Hash)].engine.StoreLeveled(*key, l.putBack(e.Key, e.Deadline), e.Level)
+	}
 }
 
 // StoreString is Sink.StoreString.

@@ -2,6 +2,8 @@ package vfs
 
 import (
 	"os"
+	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,6 +13,8 @@ import (
 func quickStatus(file *os.File) (size int64, named, ok bool) {
 	const wanted = unix.STATX_SIZE | unix.STATX_NLINK
 	var status unix.Statx_t
-	err := unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, wanted, &status)
-	return int64(status.Size), status.Nlink > 0, err == nil && status.Mask&wanted == wanted
+	var emptyPath byte // which unix.Statx would allocate
+	_, _, errno := syscall.Syscall6(unix.SYS_STATX, file.Fd(), uintptr(unsafe.Pointer(&emptyPath)),
+		unix.AT_EMPTY_PATH, wanted, uintptr(unsafe.Pointer(&status)), 0)
+	return int64(status.Size), status.Nlink > 0, errno == 0 && status.Mask&wanted == wanted
 }

@@ -54,3 +54,11 @@ type File interface {
 	// system that can't tell reports that it has.
 	Status() (size int64, named bool, err error)
 }
+
+// Room returns how large a new file in the folder could become, or 0 if fsys cannot tell.
+func Room(fsys FS, dir string) int64 {
+	if measured, ok := fsys.(interface{ Room(dir string) int64 }); ok {
+		return measured.Room(dir)
+	}
+	return 0
+}

@@ -82,6 +82,7 @@ func (s *Store) logHeader() persistence.RDBHeader {
 // KeepLog does the log's timed work until the loops have ended.
 func (s *Store) KeepLog() {
 	var trouble error
+	var postponed postponement
 	resting := everyTick
 	for s.StandBy(everyTick, resting) {
 		aof := s.aof.Load()
@@ -93,7 +94,7 @@ func (s *Store) KeepLog() {
 		now := s.Clock.Now()
 		aof.Tick(now)
 		trouble = s.tellOfTrouble(trouble, aof.Err())
-		if aof.RewriteDue(now) || s.isSlackRewriteDue(aof, now) {
+		if s.isSlackRewriteDue(aof, now) || aof.RewriteDue(now) && postponed.isOver(aof.Stats(), s.allowance(aof)) {
 			if err := s.RewriteLog(aof); err != nil {
 				s.Log.Warning("Background append only file rewriting failed: %v", err)
 			}
@@ -138,7 +139,8 @@ func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, us
 	rewrite.WriteScripts(s.Scripts.Texts())
 	base := &baseWriter{PieceWriter: rewrite, stats: aof.Stats, startBytes: aof.Stats().CurrentBytes}
 	out := s.paced(base)
-	out.isUrgent = base.isUrgent
+	base.allowance = func() int64 { return s.allowance(aof) }
+	out.isUrgent, out.mayBeSlow, out.flush = base.isUrgent, base.hasTime, rewrite.Flush
 	if err := s.Shards.WriteBase(out, use, base.piecesAtOnce); err != nil {
 		rewrite.Abort(err)
 		return err
@@ -213,6 +215,7 @@ func (s *Store) CloseLog() error {
 		return nil
 	}
 	_ = s.rewriteSlack(aof) // after a failure, WriteSkipped has the counters to write too
+	s.shortenLog(aof)
 	s.Shards.WriteSkipped() // only a crash may lose them
 	s.Shards.HandOverRest()
 	if !s.Config().ClusterEnabled {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/persistence"
@@ -11,6 +12,8 @@ const (
 	// pacedBytes of a snapshot or a base take some 100 µs to encode and write. A pause follows each.
 	pacedBytes = 32 << 10
 	pause      = time.Millisecond
+	// slowBytes take some 40 µs to checksum and write.
+	slowBytes = 16 << 10
 	// quietAfter is how long keys must stay unchanged for the pauses to end.
 	quietAfter = 20 * time.Millisecond
 	// maxPiecesAtOnce make calls wait for some 5 ms, and give 2 MB: as much as 20,000 calls append.
@@ -24,6 +27,9 @@ type pacer struct {
 	changes  func() uint64 // of the keyspace, ever
 	isUrgent func() bool   // there are no pauses while it returns true; nil: never
 
+	mayBeSlow func() bool // there is time for writeSlowly; nil: never
+	flush     func()      // empties the buffer of the PieceWriter
+
 	seen    uint64    // the last result of changes
 	changed time.Time // when that was new
 	bytes   int       // since the last pause
@@ -34,18 +40,39 @@ func (s *Store) paced(w shard.PieceWriter) *pacer {
 }
 
 func (p *pacer) Write(db int, entries []byte) error {
+	if p.mayBeSlow != nil && p.isBusy() && p.mayBeSlow() {
+		return p.writeSlowly(db, entries)
+	}
 	err := p.PieceWriter.Write(db, entries)
 	if p.bytes += len(entries); p.bytes < pacedBytes {
 		return err
 	}
 	p.bytes = 0
-	if changes := p.changes(); changes != p.seen {
-		p.seen, p.changed = changes, time.Now()
-	}
-	if time.Since(p.changed) < quietAfter && (p.isUrgent == nil || !p.isUrgent()) {
+	if p.isBusy() && (p.isUrgent == nil || !p.isUrgent()) {
 		time.Sleep(pause)
 	}
 	return err
+}
+
+func (p *pacer) isBusy() bool {
+	if changes := p.changes(); changes != p.seen {
+		p.seen, p.changed = changes, time.Now()
+	}
+	return time.Since(p.changed) < quietAfter
+}
+
+// writeSlowly pauses between encoding a piece and writing it, and after each part that it writes. On a
+// core that the loop shares, a call then waits for one of these steps at most.
+func (p *pacer) writeSlowly(db int, entries []byte) error {
+	time.Sleep(pause)
+	for part := range slices.Chunk(entries, slowBytes) {
+		if err := p.PieceWriter.Write(db, part); err != nil {
+			return err
+		}
+		p.flush()
+		time.Sleep(pause)
+	}
+	return nil
 }
 
 // A baseWriter keeps a rewrite from falling behind the calls, whose records fill the disk meanwhile.
@@ -53,7 +80,8 @@ func (p *pacer) Write(db int, entries []byte) error {
 type baseWriter struct {
 	shard.PieceWriter
 	stats      func() persistence.Stats // of the AOF
-	startBytes int64                    // of the AOF when the rewrite began
+	startBytes int64                    // of the AOF when the rewrite began, plus what hasTime has excused
+	allowance  func() int64
 
 	baseBytes int64 // written so far
 	lagBytes  int64 // by which the increment was too long at the last write
@@ -67,6 +95,16 @@ func (b *baseWriter) Write(db int, entries []byte) error {
 	b.lagBytes = max(0, stats.CurrentBytes-b.startBytes-b.baseBytes-persistence.RewriteLagBytes)
 	b.awaited = stats.WaitingForBase
 	return err
+}
+
+// hasTime reports whether the AOF is within its allowance. What it has grown until then is no lag.
+func (b *baseWriter) hasTime() bool {
+	bytes := b.stats().CurrentBytes
+	if bytes >= b.allowance() {
+		return false
+	}
+	b.startBytes = max(b.startBytes, bytes-b.baseBytes)
+	return true
 }
 
 func (b *baseWriter) isUrgent() bool { return b.awaited || b.lagBytes > 0 }

@@ -1,0 +1,21 @@
+//go:build linux || darwin
+
+package vfs
+
+import (
+	"math"
+
+	"golang.org/x/sys/unix"
+)
+
+// Room returns how large a new file in the folder could become, or 0 if that is unknown.
+func (OS) Room(dir string) int64 {
+	var system unix.Statfs_t
+	var limit unix.Rlimit
+	if unix.Statfs(dir, &system) != nil || unix.Getrlimit(unix.RLIMIT_FSIZE, &limit) != nil {
+		return 0
+	}
+	// Some FUSE file systems give the size of a transfer as Bsize, which is more than a block's.
+	const largestBlock = 4096
+	return int64(min(system.Bavail*uint64(min(system.Bsize, largestBlock)), limit.Cur, math.MaxInt64))
+}
