@@ -52,26 +52,33 @@ func (b *bench) startFilled(ctx context.Context, name string, c contender, form 
 	case null:
 		f.Limit, f.LongLived = 101, false // as its constant reply has it
 	}
-	workload := loadgen.Workload{Form: f, Keys: b.keys, Distribution: loadgen.Uniform}
-	if s.calls, err = loadgen.New(testenv.Address(cmp.Or(s.tlsPort, s.port)), workload); err != nil {
-		return nil, err
+	return s, b.fill(ctx, s, cmp.Or(s.tlsPort, s.port), f)
+}
+
+// fill gives the server a generator that calls it at a port, and makes one call on each key.
+func (b *bench) fill(ctx context.Context, s *server, port int, f loadgen.Form) error {
+	calls, err := loadgen.New(testenv.Address(port), loadgen.Workload{Form: f, Keys: b.keys, Distribution: loadgen.Uniform})
+	if err != nil {
+		return err
 	}
-	if c.user {
-		s.calls.Access.User, s.calls.Access.Password = appUser, appPassword
+	s.calls = calls
+	if s.user {
+		calls.Access.User, calls.Access.Password = appUser, appPassword
 	}
-	if c.tls {
-		if s.calls.Access.TLS, err = clientTLS(); err != nil {
-			return nil, err
+	if s.tls {
+		calls.Access.TLS, err = clientTLS()
+		if err != nil {
+			return err
 		}
 	}
 	err = b.onClientCores(func() error {
-		_, err := s.calls.Fill(ctx)
+		_, err := calls.Fill(ctx)
 		return err
 	})
 	if err != nil {
-		return nil, s.failed(err)
+		return s.failed(err)
 	}
-	return s, s.settle(ctx)
+	return s.settle(ctx)
 }
 
 // generate runs a loop of the server's generator, which calls connected after its handshakes.

@@ -7,11 +7,13 @@
 //	go run ./bench/compare shards        # several shards beside separate servers, and peers with I/O threads
 //	go run ./bench/compare latency       # latency against offered load, for the plot
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
+//	go run ./bench/compare sustained     # ten minutes under durable.conf: one server, three nodes, a busy disk
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
 //	go run ./bench/compare growth        # each command beside 10 and 100 times the tickets, callers or places
 //	go run ./bench/compare flood         # new names at maxmemory: CPU time, and another caller's longest wait
 //	go run ./bench/compare startup       # the time to start from an RDB file and from an AOF
+//	go run ./bench/compare crash         # the same after kill -9 at the worst moment
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
 //	go run ./bench/compare cellgate      # cellgate beside envoyproxy/ratelimit
@@ -113,6 +115,24 @@
 //	check-rewrite   CL.CHECK                  as shipped, with BGREWRITEAOF after an eighth of each turn
 //	check-0         CL.CHECK                  as shipped, but with aof-slack-percent 0
 //
+// # Mode sustained
+//
+// This is mode steady with new servers for each turn, whose AOFs have just been rewritten. A server that
+// cannot carry the rate shows fewer calls a second, and its turn takes longer. -rows selects from:
+//
+//	bare         a bare server
+//	floor        the same, while another process writes 92 bytes for each call, as an AOF's record has
+//	durable      the AOF of deploy/durable.conf
+//	baseline     the same with the binary of -baseline
+//	redis        the peer, with an AOF that is synced once a second
+//	tmpfs        durable, with its files in /dev/shm
+//	rewrite      the same, with BGREWRITEAOF after an eighth of the turn; meant for -seconds 8
+//	busy         durable, while another process writes as fast as the disk allows
+//	busy-bare    bare, beside that process
+//	busy-redis   redis, beside that process
+//	master       three durable nodes on one disk; the replicas share the clients' cores
+//	relay        the same, through a replica's standalone-port
+//
 // # Modes policies and algorithms
 //
 // A turn makes the same call once on each key, in random order and in pipelines of 16. Memory is the growth
@@ -131,6 +151,12 @@
 // A server is filled by SET with buckets that expire hours later. It is restarted with an RDB file, and
 // then with an AOF that has a million records after its base. The time runs from the launch of the process
 // until the server answers PING and has all keys.
+//
+// # Mode crash
+//
+// A closed loop saturates a server until a rewrite is complete, which shows the AOF's largest size. The
+// AOF then grows to that size again, and the server is killed. Redis finds its files in the page cache,
+// while cellserver has dropped them from there.
 //
 // # Mode relay
 //
@@ -158,6 +184,7 @@
 //	callers.go                      calls through a client library, in a process of their own
 //	throughput.go                   modes throughput and deployed
 //	latency.go                      modes latency and steady
-//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go relay.go library.go cellgate.go cellgate_client.go replay.go
+//	sustained.go neighbour.go       mode sustained, and another user of its disk
+//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go crash.go relay.go library.go cellgate.go cellgate_client.go replay.go
 //	                                the other modes
 package main

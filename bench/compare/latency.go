@@ -27,6 +27,7 @@ const (
 	p50Column, p99Column, p999Column = "p50 µs", "p99 µs", "p99.9 µs"
 	appendedColumn, rewrittenColumn  = "MB appended", "MB rewritten"
 	lagColumn                        = "replica's lag, ms"
+	diskColumn, rewritesColumn       = "bytes to the disk a call", "rewrites"
 )
 
 func latencyTable(rate int) *table {
@@ -180,6 +181,8 @@ func (b *bench) openLoop(s *server, rate int) func(context.Context) (figures, er
 		disk := after.diskBytes - before.diskBytes
 		rewritten := min(disk, (after.rewrites-before.rewrites)*after.baseBytes)
 		f[appendedColumn], f[rewrittenColumn] = (disk-rewritten)/1e6, rewritten/1e6
+		f[diskColumn], f[rewritesColumn] = disk/float64(r.Calls), after.rewrites-before.rewrites
+		f[waitColumn] = micros(r.Latency(100)) / 1000
 		if behind > 0 {
 			f[lagColumn] = 1000 * r.Elapsed.Seconds() * behind / max(behind, after.streamBytes-before.streamBytes)
 		}
@@ -201,7 +204,7 @@ func (b *bench) offer(ctx context.Context, s *server, rate int, begin func()) (l
 			asked <- err
 		})
 	}
-	s.calls.Sleeps = s.idleReplica || b.serverCores == b.clientCores // or else they would get no time
+	s.calls.Sleeps = s.replica || b.serverCores == b.clientCores // or else they would get no time
 	r, err := b.generate(s, connected, func() (loadgen.Result, error) { return s.calls.Open(ctx, b.clients, float64(rate), b.length) })
 	switch {
 	case err != nil:

@@ -43,3 +43,5 @@ func (p *process) setPaused(paused bool) {
 func peakBytes(state *os.ProcessState) int64 {
 	return int64(state.SysUsage().(*syscall.Rusage).Maxrss) << 10
 }
+
+const directIO = syscall.O_DIRECT

@@ -14,3 +14,5 @@ func pinThread(string) error              { return errNotLinux }
 func cpuClock(int) (time.Duration, error) { return 0, errNotLinux }
 func (*process) setPaused(bool)           {}
 func peakBytes(*os.ProcessState) int64    { return 0 }
+
+const directIO = 0

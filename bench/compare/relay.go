@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -47,7 +46,7 @@ type endpoint struct {
 
 // relay measures standalone-port on a master, through a relay, and in handovers.
 func (b *bench) relay(ctx context.Context) error {
-	nodes, ports, err := b.startPair(ctx)
+	nodes, ports, err := b.startCluster(ctx, contender{kind: cellserver}, b.clientCores, b.serverCores)
 	if err != nil {
 		return err
 	}
@@ -88,26 +87,6 @@ func (b *bench) relay(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// startPair starts a master and its replica, and returns them with their standalone ports.
-func (b *bench) startPair(ctx context.Context) (nodes []*server, ports []endpoint, err error) {
-	nodes, ports = make([]*server, 2), make([]endpoint, 2)
-	for i := range nodes {
-		nodes[i], err = b.newServer(contender{kind: cellserver})
-		if err = errors.Join(err, b.reservePorts(&ports[i].port)); err != nil {
-			return nil, nil, err
-		}
-	}
-	list := testenv.Address(nodes[0].port) + " " + testenv.Address(nodes[1].port)
-	for i, s := range nodes {
-		s.options = []string{"--cluster-enabled", "yes", "--cluster-nodes", list, "--standalone-port", strconv.Itoa(ports[i].port)}
-		if err := b.boot(ctx, s, []string{"master", "relay"}[i], []string{b.clientCores, b.serverCores}[i]); err != nil {
-			return nil, nil, err
-		}
-		ports[i].process = s.process
-	}
-	return nodes, ports, awaitLink(ctx, nodes[1])
 }
 
 func awaitLink(ctx context.Context, replica *server) error {

@@ -30,7 +30,7 @@ const (
 	quietShare    = 0.02
 	quietLimit    = 15 * time.Second
 	// sweepShare is added for each key, since an idle server keeps looking for those that have expired.
-	sweepShare = 0.003 / 1e6
+	sweepShare = 0.01 / 1e6
 
 	// aofLag is how long after the replies an AOF may still have work left: it is synced once a second.
 	aofLag = 1300 * time.Millisecond

@@ -89,6 +89,11 @@ func (b *bench) restart(ctx context.Context, s *server) (float64, error) {
 	case <-time.After(startLimit):
 		return 0, s.failed(errors.New("it does not shut down"))
 	}
+	return b.timeBoot(ctx, s)
+}
+
+// timeBoot is restart for a server that has ended.
+func (b *bench) timeBoot(ctx context.Context, s *server) (float64, error) {
 	began := time.Now()
 	if err := b.boot(ctx, s, s.name, b.serverCores); err != nil {
 		return 0, err
