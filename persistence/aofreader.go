@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 
-	"github.com/cellserver/cellserver/internal/staging"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -49,8 +48,8 @@ type aofReader struct {
 	preloaded int64 // the sink has been told the keys before this offset
 	nextKeys  [preloadedKeys][]byte
 
-	tats      [preloadedKeys]staging.Entry // see usualSets
-	collected int                          // how many of them the sink has yet to get
+	tats      [preloadedKeys]TATRecord // see usualSets
+	collected int                      // how many of them the sink has yet to get
 }
 
 func newAOFReader(path string, file vfs.File, start, size int64) *aofReader {

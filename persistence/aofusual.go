@@ -6,7 +6,6 @@ import (
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/staging"
 )
 
 // This file reads the record that nearly all of a log consists of, without the general parser.
@@ -49,10 +48,18 @@ func parseUsualTAT(in *[len(usualTAT)]byte) (tatNanos int64, level eviction.Leve
 	return tatNanos, eviction.Level(spelling), ok
 }
 
+// A TATRecord is a log's SET of a TAT that has not passed.
+type TATRecord struct {
+	DB       int
+	Key      []byte
+	TATNanos int64
+	Level    eviction.Level
+}
+
 // A batchSink is a Sink that stores many TATs faster at once than one by one.
 type batchSink interface {
-	// StoreTATs is SetLevel and Store for each entry in turn. Their hashes are not set.
-	StoreTATs(entries []staging.Entry)
+	// StoreTATs is SetLevel and Store for each entry in turn.
+	StoreTATs(entries []TATRecord)
 }
 
 // usualSets reads the next commands of a block that ends at buf[end], as long as they store TATs. After
@@ -76,7 +83,7 @@ func (r *aofReader) usualSets(end int) {
 		r.loaded.Entries++
 		a.Shadow.forget(a.db, key)
 		e := &r.tats[r.collected]
-		e.DB, e.Key, e.Deadline, e.Level = a.db, key, tatNanos, level
+		e.DB, e.Key, e.TATNanos, e.Level = a.db, key, tatNanos, level
 		r.collected++
 		if r.collected == len(r.tats) {
 			r.storeCollected()

@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/staging"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/persistence"
 )
 
 // staged is the part of a Load that holds back the entries of an RDB file. Package staging says why.
@@ -60,7 +61,7 @@ func (l *Load) Store(db int, bytes []byte, tatNanos int64) {
 
 // StoreTATs gives keys their TATs and levels, in order. It waits for the memory of all of them at once.
 // No entries may be staged.
-func (l *Load) StoreTATs(entries []staging.Entry) {
+func (l *Load) StoreTATs(entries []persistence.TATRecord) {
 	var room [keyspace.PreloadKeys]engine.Key
 	keys := slices.Grow(room[:0], len(entries))[:len(entries)]
 	for i := range entries {
@@ -73,7 +74,7 @@ func (l *Load) StoreTATs(entries []staging.Entry) {
 	}
 	for i := range entries {
 		e, key := &entries[i], &keys[i]
-		l.shards[l.OfHash(key.Hash)].engine.StoreLeveled(*key, l.putBack(e.Key, e.Deadline), e.Level)
+		l.shards[l.OfHash(key.Hash)].engine.StoreLeveled(*key, l.putBack(e.Key, e.TATNanos), e.Level)
 	}
 }
 

@@ -69,15 +69,15 @@ func (p *postponement) isOver(stats persistence.Stats, allowance int64) bool {
 }
 
 // shortenLog makes a postponed rewrite at a shutdown. If that fails, the AOF is complete all the same.
-// Nothing else may use the shards.
+// The AOF must have got all changes, and nothing else may use the shards.
 func (s *Store) shortenLog(aof *persistence.Log) {
 	c, stats := s.Config(), aof.Stats()
-	isLong := stats.CurrentBytes > max(basesAtShutdown*stats.BaseBytes, minAllowance)
-	if !isLong || !choosesRewrites(c) || aof.Err() != nil || s.abandoned.Load() {
+	isLong := stats.CurrentBytes > max(basesAtShutdown*stats.BaseBytes, c.AutoAOFRewriteMinSize)
+	isQuick := stats.BaseBytes < maxAllowance/basesAtShutdown
+	if !isLong || !isQuick || !choosesRewrites(c) || aof.Err() != nil || s.Snapshots.savingAtEnd.Load() == saveNever {
 		return
 	}
 	s.Log.Notice("Rewriting the AOF, so that the next start is quick.")
-	s.Shards.HandOverRest() // older records must not follow the base
 	if err := s.rewriteAtOnce(aof); err != nil {
 		s.Log.Warning("The AOF stays as long as it is: %v", err)
 	}

@@ -215,9 +215,9 @@ func (s *Store) CloseLog() error {
 		return nil
 	}
 	_ = s.rewriteSlack(aof) // after a failure, WriteSkipped has the counters to write too
-	s.shortenLog(aof)
 	s.Shards.WriteSkipped() // only a crash may lose them
 	s.Shards.HandOverRest()
+	s.shortenLog(aof)
 	if !s.Config().ClusterEnabled {
 		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
 	}

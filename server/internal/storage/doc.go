@@ -44,13 +44,18 @@
 // rewrite or the start. At 100, that is at the latest when the AOF has three times the size of its
 // base, plus 1 MiB.
 //
-// While keys change, a rewrite or a snapshot slows itself to about 600,000 keys a second, so that calls
-// do not wait. Once a rewrite's increment is 1 MiB longer than the base that it has written so far, it
+// Unless that directive or auto-aof-rewrite-min-size is set, a due rewrite waits for up to a minute, or
+// until the AOF has three quarters of its allowance (allowance.go). Within the allowance, it copies about
+// 200,000 keys a second while keys change. docs/dev/decisions/0033-rare-rewrites.md says why.
+//
+// Otherwise, while keys change, a rewrite or a snapshot slows itself to about 600,000 keys a second.
+// Once a rewrite's increment is 1 MiB longer than the base that it has written so far, it
 // stops pausing. One goroutine writes the base, so enough busy shards can still outrun it. The AOF's
 // first rewrite always runs at full speed.
 //
 // A snapshot takes up to 1.6 times the memory of its keys, and there are two while one replaces the
-// other. During a rewrite, the AOF takes up to five times the size of a snapshot.
+// other. During a rewrite, the AOF takes up to five times the size of a snapshot, or its allowance and
+// two snapshots.
 //
 // # Skipped calls
 //

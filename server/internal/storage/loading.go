@@ -19,7 +19,7 @@ import (
 
 // firstBase writes the base of a new log, without which its increments could not be replayed.
 func (s *Store) firstBase(aof *persistence.Log) error {
-	if !aof.RewriteDue(s.Clock.Now()) {
+	if !aof.Stats().WaitingForBase || !aof.RewriteDue(s.Clock.Now()) {
 		return nil
 	}
 	rewrite, err := aof.Rewrite(s.logHeader())

@@ -49,7 +49,10 @@ func (s *Store) Status() (status Status) {
 	a := &status.AOF
 	a.LastRewriteSeconds, a.CurrentRewriteSeconds = s.rewriting.seconds(s.Clock.Uptime())
 	if aof := s.aof.Load(); aof != nil {
-		a.Enabled, a.Stats, a.Err, a.RewriteDue = true, aof.Stats(), aof.Err(), aof.RewriteDue(s.Clock.Now())
+		a.Enabled, a.Stats, a.Err = true, aof.Stats(), aof.Err()
+		// Scripts wait for a scheduled rewrite, so one that may be postponed does not count.
+		mayWait := choosesRewrites(s.Config()) && a.Err == nil && !a.Stats.WaitingForBase
+		a.RewriteDue = !mayWait && aof.RewriteDue(s.Clock.Now())
 	}
 	return status
 }
