@@ -302,14 +302,14 @@ func (d *disk) listIncrement(nowNanos int64) error {
 // removeHistory removes files that are no longer needed.
 func (d *disk) removeHistory() {
 	if len(d.manifest.history) > 0 {
-		d.removeFiles(d.manifest.history)
+		d.removeFiles(d.manifest.history, nil)
 		d.unlistHistory()
 	}
 }
 
-func (d *disk) removeFiles(files []listed) {
+func (d *disk) removeFiles(files []listed, pause func() bool) {
 	for _, file := range files {
-		_ = d.place.FS.Remove(d.place.path(file.name))
+		_ = vfs.RemoveSlowly(d.place.FS, d.place.path(file.name), pause)
 	}
 }
 

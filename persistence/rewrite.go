@@ -167,7 +167,10 @@ func (r *Rewrite) Abort(reason error) {
 }
 
 // Finish makes the completed base the log's. After an error, the log continues without it, and the rewrite is over.
-func (r *Rewrite) Finish() error {
+func (r *Rewrite) Finish() error { return r.FinishSlowly(nil) }
+
+// FinishSlowly is Finish, but frees the old files in small steps, as long as pause returns true before each.
+func (r *Rewrite) FinishSlowly(pause func() bool) error {
 	l := r.log
 	l.mu.Lock()
 	swapped := l.swaps != r.swaps
@@ -199,7 +202,8 @@ func (r *Rewrite) Finish() error {
 		l.rewriteFailed(err)
 		return err
 	}
-	l.removeHistory()
+	l.updateSizes()
+	l.removeHistory(pause)
 	l.disk.rewrite = nil
 	l.rewriteNext, l.rewriteWait = 0, retryEvery
 	l.stats.Rewrites++
@@ -246,7 +250,7 @@ func (l *Log) switchBase(base *newBase) (err error) {
 
 // removeHistory removes the files that a rewrite has replaced, while writes continue. That is slow for a
 // large file, so Close need not wait either. The caller holds listing and mu, and has acquired the disk.
-func (l *Log) removeHistory() {
+func (l *Log) removeHistory(pause func() bool) {
 	history := l.disk.manifest.history
 	if len(history) == 0 {
 		return
@@ -254,7 +258,7 @@ func (l *Log) removeHistory() {
 	l.aside(func() {
 		l.listing.Unlock()
 		defer l.listing.Lock()
-		l.disk.removeFiles(history)
+		l.disk.removeFiles(history, pause)
 	})
 	if !l.closed && !l.disk.lost {
 		l.aside(l.disk.unlistHistory)

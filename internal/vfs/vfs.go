@@ -62,3 +62,16 @@ func Room(fsys FS, dir string) int64 {
 	}
 	return 0
 }
+
+// RemoveSlowly is Remove for a large file, whose removal at once would keep a core and the disk busy. Where
+// nobody can notice, it frees the space in small steps, for as long as pause returns true before each.
+func RemoveSlowly(fsys FS, name string, pause func() bool) error {
+	if slow, ok := fsys.(slowRemover); ok && pause != nil {
+		return slow.removeSlowly(name, pause)
+	}
+	return fsys.Remove(name)
+}
+
+type slowRemover interface {
+	removeSlowly(name string, pause func() bool) error
+}

@@ -145,7 +145,7 @@ func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, us
 		rewrite.Abort(err)
 		return err
 	}
-	return rewrite.Finish()
+	return rewrite.FinishSlowly(out.pausesUntil(time.Now().Add(maxRemoval)))
 }
 
 // rewriteTimes records how long rewrites take.

@@ -14,6 +14,8 @@ const (
 	pause      = time.Millisecond
 	// slowBytes take some 40 µs to checksum and write.
 	slowBytes = 16 << 10
+	// maxRemoval bounds how long replaced files keep their space, on a disk that is slow to free it.
+	maxRemoval = 4 * time.Second
 	// quietAfter is how long keys must stay unchanged for the pauses to end.
 	quietAfter = 20 * time.Millisecond
 	// maxPiecesAtOnce make calls wait for some 5 ms, and give 2 MB: as much as 20,000 calls append.
@@ -73,6 +75,17 @@ func (p *pacer) writeSlowly(db int, entries []byte) error {
 		time.Sleep(pause)
 	}
 	return nil
+}
+
+// pausesUntil returns a function that pauses and returns true, as long as there is time for that.
+func (p *pacer) pausesUntil(deadline time.Time) func() bool {
+	return func() bool {
+		if time.Now().After(deadline) || !p.isBusy() || !p.mayBeSlow() {
+			return false
+		}
+		time.Sleep(pause)
+		return true
+	}
 }
 
 // A baseWriter keeps a rewrite from falling behind the calls, whose records fill the disk meanwhile.
