@@ -54,7 +54,8 @@ type faultRun struct {
 	ranAlone *testNode
 }
 
-func runFaults(t *testing.T, seed uint64) {
+// runFaults runs the faults of a seed. The extras start other work, whose context ends with the calls.
+func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *faultRun)) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	variant := random.IntN(6)
 	c := newTestCluster(t, []int{3, 3, 5}[seed%3], func(c *Config) {
@@ -80,6 +81,9 @@ func runFaults(t *testing.T, seed uint64) {
 	c.expectScripts("[1]", ledgerScript)
 	ctx, endCalls := context.WithCancel(t.Context())
 	defer endCalls()
+	for _, start := range extras {
+		start(ctx, r)
+	}
 	for _, n := range c.nodes {
 		go r.ledger.keepCalling(ctx, n, command)
 		go r.ledger.keepCallingPort(ctx, n)

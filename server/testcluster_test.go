@@ -29,6 +29,8 @@ type testCluster struct {
 	network *fakenet.Network
 	nodes   []*testNode
 
+	slowRewrites slowRewrites
+
 	mu     sync.Mutex
 	events []string
 }
@@ -212,7 +214,7 @@ func (n *testNode) startWith(c *Config) {
 	gate := func(kind vfs.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
 		memory: new(fakeContainer), clockError: n.clockError,
-		network: p.host, newPoller: newFakeTimePoller, disk: vfs.Gated{FS: n.disk, Gate: gate},
+		network: p.host, newPoller: newFakeTimePoller, disk: rewriteDisk{vfs.Gated{FS: n.disk, Gate: gate}, &n.cluster.slowRewrites},
 		delayRaft: func() { _ = gate(vfs.OpSync) }, // it has room in reserve, so it never fails
 	}
 	go func() {
