@@ -40,6 +40,10 @@ type disk struct {
 
 	background *backgroundSync // of file; nil: none
 
+	// isManifestUnsynced means that a power cut may bring back a manifest without file. So the next sync
+	// must include the folder.
+	isManifestUnsynced bool
+
 	// unlisted is the name of the increment while no manifest can contain it, not even one whose writing failed with an unknown
 	// result.
 	unlisted string
@@ -152,12 +156,25 @@ func (d *disk) sync() error {
 	if err := d.awaitSync(); err != nil {
 		return err
 	}
-	if err := d.file.Sync(); err != nil {
+	sync := d.nextSync()
+	if err := sync(); err != nil {
 		d.giveUp()
 		return err
 	}
-	d.synced = d.size
+	d.synced, d.isManifestUnsynced = d.size, false
 	return nil
+}
+
+// nextSync returns a function that makes safe what has been written so far. It may run while others use
+// the disk.
+func (d *disk) nextSync() func() error {
+	file, lock, withFolder := d.file, d.lock, d.isManifestUnsynced
+	return func() error {
+		if err := file.Sync(); err != nil || !withFolder {
+			return err
+		}
+		return vfs.SyncLockedDir(d.place.FS, d.place.folder(), lock)
+	}
 }
 
 // giveUp closes the increment. A rewrite must replace it. A rewrite already under way is useless, since it relies on the

@@ -6,12 +6,43 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
+// A preparedIncrement is a new increment together with a manifest that lists it. Both are synced, so
+// that writes can move to the increment after a rename.
+type preparedIncrement struct {
+	*newIncrement
+	manifest     manifest
+	manifestFile *vfs.Replacement
+}
+
+// prepareIncrement creates the next increment and its manifest. Of the disk, it uses only what belongs
+// to the rewrite.
+func (d *disk) prepareIncrement(clockNanos int64) (*preparedIncrement, error) {
+	created, err := d.createIncrement(clockNanos)
+	if err != nil {
+		return nil, err
+	}
+	next := &preparedIncrement{newIncrement: created, manifest: d.manifest}
+	next.manifest.incrs = append(slices.Clone(d.manifest.incrs), created.listed)
+	next.manifestFile, err = prepareManifest(d.place.FS, d.place.manifestPath(), &next.manifest)
+	if err != nil {
+		d.discard(created)
+		return nil, err
+	}
+	return next, nil
+}
+
+// discardPrepared removes an increment that was never used, and its manifest.
+func (d *disk) discardPrepared(unused *preparedIncrement) {
+	unused.manifestFile.Abort()
+	d.discard(unused.newIncrement)
+}
+
 // beginRewrite starts a base and the increment that belongs to it. That has been created ahead, unless the disk was
 // waiting.
-func (d *disk) beginRewrite(header RDBHeader, next *newIncrement) (*newBase, error) {
+func (d *disk) beginRewrite(header RDBHeader, next *preparedIncrement) (*newBase, error) {
 	if d.waiting {
 		if next != nil {
-			d.discard(next)
+			d.discardPrepared(next)
 		}
 		if err := d.replaceIncrement(header.ClockNanos); err != nil {
 			return nil, err
@@ -42,27 +73,22 @@ func (d *disk) replaceIncrement(clockNanos int64) error {
 }
 
 // nextIncrement closes the increment and lists another. The old one must be completely safe, since it won't be the last any
-// more.
-func (d *disk) nextIncrement(next *newIncrement) error {
+// more. That is the only sync that writes wait for: the folder is left to the new increment's first one.
+func (d *disk) nextIncrement(next *preparedIncrement) error {
 	if d.synced < d.size || d.background != nil {
 		if err := d.sync(); err != nil {
-			d.discard(next)
+			d.discardPrepared(next)
 			return err
 		}
 	}
-	ended, current, size := d.file, d.current, d.size
-	d.use(next)
-	listing := d.manifest
-	listing.incrs = append(slices.Clone(d.manifest.incrs), d.current)
-	d.unlisted = ""
-	if err := writeManifest(d.place.FS, d.place.manifestPath(), &listing); err != nil {
-		_ = d.file.Close() // it may or may not be in the manifest, but it is empty
-		d.file, d.current, d.size, d.synced = ended, current, size, size
+	if err := next.manifestFile.Rename(); err != nil {
+		_ = next.file.Close() // it may or may not be in the manifest, but it is empty
 		return err
 	}
-	d.manifest = listing
-	d.earlierBytes += size
-	_ = ended.Close()
+	_ = d.file.Close()
+	d.earlierBytes += d.size
+	d.use(next.newIncrement)
+	d.manifest, d.unlisted, d.isManifestUnsynced = next.manifest, "", true
 	return nil
 }
 

@@ -68,6 +68,10 @@ func (d *disk) take(found *Loaded) {
 
 // resume cuts off torn tails and opens the last increment.
 func (d *disk) resume(found *Loaded, nowNanos int64) error {
+	// The last process may have been killed before it synced the manifest's name.
+	if err := d.place.FS.SyncDir(d.place.folder()); err != nil {
+		return err
+	}
 	for i, file := range d.manifest.incrs {
 		size := found.incrs[i].whole
 		goOn := i == len(d.manifest.incrs)-1 && found.incrs[i].ours

@@ -82,10 +82,10 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	l.followClockBack(header.ClockNanos)
 	l.beginning = true
 	defer func() { l.beginning = false }()
-	var next *newIncrement
+	var next *preparedIncrement
 	var err error
 	if !l.disk.waiting {
-		l.aside(func() { next, err = l.disk.createIncrement(header.ClockNanos) })
+		l.aside(func() { next, err = l.disk.prepareIncrement(header.ClockNanos) })
 	}
 	l.release()
 	l.syncAhead()
@@ -99,7 +99,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	}
 	if failure := l.err; failure != nil && !l.disk.waiting {
 		if next != nil {
-			l.aside(func() { l.disk.discard(next) })
+			l.aside(func() { l.disk.discardPrepared(next) })
 		}
 		if errors.Is(failure, syscall.EFBIG) {
 			l.rewriteFailed(failure) // or RewriteDue would ask again at once

@@ -45,16 +45,17 @@ func (l *Log) syncInBackground() {
 	l.mu.Lock()
 	l.acquire()
 	defer l.release()
-	file, position, revision := l.disk.file, l.written, l.revisions.written
-	if file == nil {
+	position, revision := l.written, l.revisions.written
+	if l.disk.file == nil {
 		return
 	}
 	running := &backgroundSync{size: l.disk.size, done: make(chan struct{})}
 	l.disk.background, l.unsynced = running, false
+	sync := l.disk.nextSync()
 	l.release()
 	l.mu.Unlock()
 
-	running.err = file.Sync()
+	running.err = sync()
 	close(running.done)
 
 	l.mu.Lock()
@@ -85,7 +86,7 @@ func (d *disk) awaitSync() error {
 		d.giveUp()
 		return running.err
 	}
-	d.synced = running.size
+	d.synced, d.isManifestUnsynced = running.size, false
 	return nil
 }
 

@@ -179,7 +179,7 @@ func (f watchedFile) Sync() error {
 	return f.File.Sync()
 }
 
-// Of a rewrite's syncs, replies wait only for those that switch to the next increment. What is answered
+// Of a rewrite's syncs, replies wait only for the last one of the old increment. What is answered
 // during the others survives, and the log does not take its own changes for another program's.
 func TestRepliesDuringRewrite(t *testing.T) {
 	disk := &watchedFS{FS: vfs.NewDisk(1), syncs: func() {}}
@@ -198,8 +198,8 @@ func TestRepliesDuringRewrite(t *testing.T) {
 	}
 	rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 	must(t, err)
-	if waits != 3 {
-		t.Errorf("replies wait for %d syncs at the start, want those of the increment, the manifest and the folder", waits)
+	if waits != 1 {
+		t.Errorf("replies wait for %d syncs at the start, want only that of the old increment", waits)
 	}
 	for key := range offset {
 		must(t, rewrite.Write(0, AppendEntry(nil, fmt.Append(nil, key+1), later)))

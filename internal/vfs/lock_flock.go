@@ -27,6 +27,8 @@ func (OS) Lock(dir string) (io.Closer, error) {
 
 type folderLock struct{ file *os.File }
 
+func (l folderLock) sync() error { return l.file.Sync() }
+
 // Close unlocks first, because a child that the program has just forked shares the open file.
 func (l folderLock) Close() error {
 	return errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close())

@@ -31,14 +31,29 @@ func NewReplacement(fsys FS, path string) (*Replacement, error) {
 // Finish puts the file in place. If it returns without an error, the file is on disk under its name; after an error, either the
 // old one or the new one is there, and intact.
 func (r *Replacement) Finish() error {
-	err := r.Sync()
-	if err = errors.Join(err, r.Close()); err == nil {
-		err = r.fsys.Rename(r.temp, r.path)
+	if err := r.Prepare(); err != nil {
+		return err
 	}
-	if err != nil {
-		return errors.Join(err, r.fsys.Remove(r.temp))
+	if err := r.Rename(); err != nil {
+		return err
 	}
 	return r.fsys.SyncDir(filepath.Dir(r.path))
+}
+
+// Prepare is the first step of Finish: it syncs and closes the file. An error ends the replacement.
+func (r *Replacement) Prepare() error {
+	return r.removeAfter(errors.Join(r.Sync(), r.Close()))
+}
+
+// Rename puts a prepared file in place without a sync. Until the folder is synced, a power cut may
+// bring the old file back.
+func (r *Replacement) Rename() error { return r.removeAfter(r.fsys.Rename(r.temp, r.path)) }
+
+func (r *Replacement) removeAfter(err error) error {
+	if err == nil {
+		return nil
+	}
+	return errors.Join(err, r.fsys.Remove(r.temp))
 }
 
 // Abort discards the replacement.

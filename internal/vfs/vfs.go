@@ -75,3 +75,12 @@ func RemoveSlowly(fsys FS, name string, pause func() bool) error {
 type slowRemover interface {
 	removeSlowly(name string, pause func() bool) error
 }
+
+// SyncLockedDir is SyncDir for a folder whose lock the caller has. It opens nothing, so it works even if
+// the process has run out of file descriptors.
+func SyncLockedDir(fsys FS, dir string, lock io.Closer) error {
+	if open, ok := lock.(interface{ sync() error }); ok {
+		return open.sync()
+	}
+	return fsys.SyncDir(dir)
+}

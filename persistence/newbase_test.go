@@ -1,0 +1,114 @@
+package persistence
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/vfs"
+)
+
+// A rewrite lists its increment without syncing the folder. Whatever calls a change in that increment
+// safe must therefore have synced the folder too.
+func TestSyncedChangeInNewIncrement(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		policy Policy
+		change func(*shop)
+	}{
+		{"reply under always", Always, func(s *shop) { s.reply(2) }},
+		{"background sync", EverySecond, func(s *shop) { s.reply(2); s.wait(2 * second) }},
+		{"close", No, func(s *shop) { s.reply(2); must(s.t, s.log.Close()) }},
+		{"reply after a kill", Always, func(s *shop) {
+			must(s.t, s.log.disk.unlock())
+			*s = *openShop(s.t, s.place, Settings{Policy: Always})
+			s.reply(2)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for seed := range uint64(20) {
+				s := openWriteThrough(t, vfs.NewDisk(seed), c.policy)
+				s.reply(1)
+				_, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+				must(t, err)
+				c.change(s)
+				s.disk.Crash()
+				got, _ := s.reload()
+				sameState(t, got, s.state)
+			}
+		})
+	}
+}
+
+func TestFolderIsSyncedOnceForAnIncrement(t *testing.T) {
+	for _, policy := range []Policy{Always, EverySecond} {
+		s := openWriteThrough(t, vfs.NewDisk(1), policy)
+		_, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+		must(t, err)
+		syncs := 0
+		s.disk.FailWith(func(op vfs.Operation) error {
+			if op.Kind == vfs.OpSyncDir {
+				syncs++
+			}
+			return nil
+		})
+		for offset := range int64(3) {
+			s.reply(offset + 1)
+			s.wait(2 * second)
+		}
+		if syncs != 1 {
+			t.Errorf("%v: the folder was synced %d times", policy, syncs)
+		}
+	}
+}
+
+// If the folder's sync fails, nothing in the new increment counts as safe, and a rewrite makes up for it.
+func TestFolderOfNewIncrementFails(t *testing.T) {
+	for seed := range uint64(20) {
+		s := openWriteThrough(t, vfs.NewDisk(seed), EverySecond)
+		s.reply(1)
+		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
+		must(t, err)
+		s.reply(2)
+		failOn(s.disk, vfs.OpSyncDir, "")
+		s.wait(2 * second)
+		s.disk.FailWith(nil)
+		if s.log.Err() == nil || s.log.IsSynced(s.log.Position()) || rewrite.Finish() == nil {
+			t.Fatalf("the failure went unnoticed: error %v", s.log.Err())
+		}
+		s.survivesKill(2)
+		must(t, s.rewrite())
+		s.disk.Crash()
+		got, _ := s.reload()
+		sameState(t, got, s.state)
+	}
+}
+
+// A rewrite that cannot begin leaves no file behind, since the disk may be full.
+func TestFailedStartOfRewriteLeavesNoFile(t *testing.T) {
+	for _, failure := range []vfs.Operation{
+		{Kind: vfs.OpCreate, Name: "manifest"}, {Kind: vfs.OpWrite, Name: "manifest"}, {Kind: vfs.OpSync, Name: "manifest"},
+		{Kind: vfs.OpWrite, Name: "1.incr.aof"},
+	} {
+		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+		before, err := s.disk.List(s.place.folder())
+		must(t, err)
+		s.set(0, "queued", later)
+		s.shard("queued").Append()
+		s.disk.FailWith(func(op vfs.Operation) error {
+			if op.Kind == failure.Kind && strings.HasSuffix(op.Name, failure.Name) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		if _, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now}); err == nil {
+			t.Fatalf("%v: the rewrite began", failure)
+		}
+		after, err := s.disk.List(s.place.folder())
+		must(t, err)
+		if !slices.Equal(after, before) {
+			t.Errorf("%v: the folder has %q, want %q", failure, after, before)
+		}
+	}
+}
