@@ -130,6 +130,9 @@
 //	busy         durable, while another process writes as fast as the disk allows
 //	busy-bare    bare, beside that process
 //	busy-redis   redis, beside that process
+//	copy         durable, while another process writes through the page cache, as a backup does
+//	copy-bare    bare, beside that process
+//	copy-old     baseline, beside that process
 //	master       three durable nodes on one disk; the replicas share the clients' cores
 //	relay        the same, through a replica's standalone-port
 //

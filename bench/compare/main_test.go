@@ -113,7 +113,7 @@ func TestModesMiniature(t *testing.T) {
 		{"shards -seconds 0.02 -counts 3 -depths 16 -references one", 3*(2+3+2+6) + 2 + 2 + 2 + 2},
 		{"latency -seconds 0.05 -rates 2000", 2 + 4},
 		{"steady -seconds 0.05 -rate 2000 -rows check-bare,check-rewrite,check", 2 + 3 + 2 + 2},
-		{"sustained -seconds 0.05 -rate 2000 -rows floor,busy-redis,tmpfs,rewrite,relay", 2 + 5 + 2 + 1},
+		{"sustained -seconds 0.05 -rate 2000 -rows floor,busy-redis,copy,tmpfs,rewrite,relay", 2 + 6 + 2 + 1},
 		{"crash", 2 + 2 + 2 + 1},
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
 		{"algorithms -memory-calls 1000", 2 * (2 + 7)},

@@ -15,17 +15,22 @@ const (
 	noNeighbour  neighbour = iota
 	writesAsMuch           // as the records of long-lived calls take
 	keepsDiskBusy
+	copiesFiles // through the page cache, as a backup does, which slows the fsyncs of other processes
 )
 
-// write writes to a file in the folder until ctx ends, and syncs once a second. It bypasses the page cache
-// where it can, so that it takes little time from the cores.
+// write writes to a file in the folder until ctx ends, and syncs once a second. Unless it copies files, it
+// bypasses the page cache where it can, so that it takes little time from the cores.
 func (n neighbour) write(ctx context.Context, folder string, callsPerSecond int) error {
 	const pieceBytes, fileBytes, recordBytes = 512 << 10, 1 << 30, 92
 	if n == noNeighbour {
 		return nil
 	}
 	path := filepath.Join(folder, "neighbour")
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|directIO, 0o600)
+	flags := os.O_CREATE | os.O_WRONLY
+	if n != copiesFiles {
+		flags |= directIO
+	}
+	file, err := os.OpenFile(path, flags, 0o600)
 	if err != nil {
 		file, err = os.Create(path)
 	}

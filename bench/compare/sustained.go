@@ -48,6 +48,9 @@ var (
 		"busy-bare":  {kind: cellserver, neighbour: keepsDiskBusy},
 		"busy":       {kind: cellserver, deployment: durableConf, neighbour: keepsDiskBusy, beside: []string{"busy-bare", "busy-redis"}},
 		"busy-redis": {kind: besidePeer, deployment: durableConf, neighbour: keepsDiskBusy},
+		"copy":       {kind: cellserver, deployment: durableConf, neighbour: copiesFiles, beside: []string{"copy-bare", "copy-old"}},
+		"copy-bare":  {kind: cellserver, neighbour: copiesFiles},
+		"copy-old":   {kind: baseline, deployment: durableConf, options: strings.Fields(shipped), neighbour: copiesFiles},
 		"master":     {kind: cellserver, deployment: durableConf, route: toMaster, beside: []string{"durable"}},
 		"relay":      {kind: cellserver, deployment: durableConf, route: throughRelay, beside: []string{"master"}},
 	}
@@ -67,8 +70,9 @@ func (b *bench) sustained(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(b.rows, baseline) != (b.baseline != "") {
-		return errors.New("the row baseline and -baseline need each other")
+	runsBaseline := slices.ContainsFunc(b.rows, func(row string) bool { return scenes[row].kind == baseline })
+	if runsBaseline != (b.baseline != "") {
+		return errors.New("the rows baseline and copy-old need -baseline, and it needs one of them")
 	}
 	t := &table{title: fmt.Sprintf("%d calls a second for %v", b.rate, b.length), compared: 1, columns: []string{
 		p99Column, p50Column, p999Column, waitColumn, rateColumn, diskColumn, rewritesColumn, lagColumn}}
