@@ -203,19 +203,3 @@ func readManifest(fsys vfs.FS, path string) (manifest, error) {
 func writeManifest(fsys vfs.FS, path string, m *manifest) error {
 	return vfs.Replace(fsys, path, m.encode())
 }
-
-// prepareManifest writes and syncs a manifest that is yet to be renamed.
-func prepareManifest(fsys vfs.FS, path string, m *manifest) (*vfs.Replacement, error) {
-	file, err := vfs.NewReplacement(fsys, path)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := file.Write(m.encode()); err != nil {
-		file.Abort()
-		return nil, err
-	}
-	if err := file.Prepare(); err != nil {
-		return nil, err
-	}
-	return file, nil
-}

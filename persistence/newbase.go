@@ -23,7 +23,7 @@ func (d *disk) prepareIncrement(clockNanos int64) (*preparedIncrement, error) {
 	}
 	next := &preparedIncrement{newIncrement: created, manifest: d.manifest}
 	next.manifest.incrs = append(slices.Clone(d.manifest.incrs), created.listed)
-	next.manifestFile, err = prepareManifest(d.place.FS, d.place.manifestPath(), &next.manifest)
+	next.manifestFile, err = vfs.Prepare(d.place.FS, d.place.manifestPath(), next.manifest.encode())
 	if err != nil {
 		d.discard(created)
 		return nil, err

@@ -31,7 +31,7 @@ func NewReplacement(fsys FS, path string) (*Replacement, error) {
 // Finish puts the file in place. If it returns without an error, the file is on disk under its name; after an error, either the
 // old one or the new one is there, and intact.
 func (r *Replacement) Finish() error {
-	if err := r.Prepare(); err != nil {
+	if err := r.prepare(); err != nil {
 		return err
 	}
 	if err := r.Rename(); err != nil {
@@ -40,8 +40,8 @@ func (r *Replacement) Finish() error {
 	return r.fsys.SyncDir(filepath.Dir(r.path))
 }
 
-// Prepare is the first step of Finish: it syncs and closes the file. An error ends the replacement.
-func (r *Replacement) Prepare() error {
+// prepare is the first step of Finish: it syncs and closes the file. An error ends the replacement.
+func (r *Replacement) prepare() error {
 	return r.removeAfter(errors.Join(r.Sync(), r.Close()))
 }
 
@@ -64,10 +64,26 @@ func (r *Replacement) Abort() {
 
 // Replace writes content to a file, which it replaces or creates.
 func Replace(fsys FS, path string, content []byte) error {
-	return replace(fsys, path, func(file File) error {
+	return replace(fsys, path, writing(content))
+}
+
+// Prepare is Replace up to the rename. The caller must call Rename or Abort on the result.
+func Prepare(fsys FS, path string, content []byte) (*Replacement, error) {
+	r, err := written(fsys, path, writing(content))
+	if err != nil {
+		return nil, err
+	}
+	if err := r.prepare(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+func writing(content []byte) func(File) error {
+	return func(file File) error {
 		_, err := file.Write(content)
 		return err
-	})
+	}
 }
 
 // ReplaceAs is Replace for a file with the given permissions.
@@ -89,13 +105,22 @@ func Copy(fsys FS, path string, source io.Reader) error {
 }
 
 func replace(fsys FS, path string, write func(File) error) error {
-	r, err := NewReplacement(fsys, path)
+	r, err := written(fsys, path, write)
 	if err != nil {
 		return err
 	}
+	return r.Finish()
+}
+
+// written returns a replacement with its content, and leaves no file after an error.
+func written(fsys FS, path string, write func(File) error) (*Replacement, error) {
+	r, err := NewReplacement(fsys, path)
+	if err != nil {
+		return nil, err
+	}
 	if err := write(r); err != nil {
 		r.Abort()
-		return err
+		return nil, err
 	}
-	return r.Finish()
+	return r, nil
 }
