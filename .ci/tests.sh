@@ -47,7 +47,7 @@ run_tests() {
   fi
   [[ $stage != laptop ]] || return 0 # it lacks root and tools on purpose
   skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
-  [[ $stage == guest ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only that stage has a kernel
+  [[ $stage == guest* ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only those stages have a kernel
   [[ $stage == kubernetes ]] || skipped=$(sed '\|/compat_test/kubernetes |d' <<<"$skipped")
   [[ -z $skipped ]] || { printf 'skipped:\n%s\n' "$skipped"; return 1; }
 }

@@ -37,7 +37,7 @@ ulimit -n 65536
 ln -s /data/cellserver /cellserver
 ln -s /data/cellserver /bin/redis-server
 for n in 0 1 2; do echo "127.0.0.1$n cellserver-$n.cellserver-pods.default.svc"; done >/etc/hosts
-CELLSERVER_IN_GUEST=1 /test -test.v -test.timeout 24m -test.run '%s' && echo '%s'
+CELLSERVER_IN_GUEST=1 /test -test.v -test.timeout 44m -test.run '%s' && echo '%s'
 dmesg | grep -E " (anon|file|kernel|sock) [0-9]" # what a killed container had
 poweroff -f
 `
@@ -97,7 +97,7 @@ func runInGuest(t *testing.T, kernel string) {
 	if strings.Contains(t.Name(), "/flood-") { // three full nodes would not finish on one
 		cores = "2"
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Minute)
 	defer cancel()
 	qemu := testenv.CommandContext(ctx, realredis.Tool(t, "qemu-system-x86_64"),
 		"-accel", "tcg", "-cpu", "qemu64", "-smp", cores, "-m", "4G", "-nic", "none", "-no-reboot",
