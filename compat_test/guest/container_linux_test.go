@@ -261,7 +261,9 @@ func (c *container) fill() {
 	}
 }
 
+// exchange renews the connection's deadline, since the emulator can take longer than that for a fill.
 func exchange(conn *respclient.Conn, commands []byte, replies int) error {
+	_ = conn.SetDeadline(time.Now().Add(2 * patience))
 	_, err := conn.Write(commands)
 	for ; replies > 0 && err == nil; replies-- {
 		err = respclient.Skip(conn.In)
