@@ -100,6 +100,7 @@ type Sample struct {
 	hasLast       bool
 	lost, back    []Key         // evicted since the last census, and made again after that
 	evictedHashes *[4096]uint32 // of some keys, by their other bits
+	buffer        spending      // of all groups, until they are thinned
 }
 
 // Begin begins a census, and gives up one that is under way.
@@ -146,6 +147,7 @@ func (s *Sample) complete(k Key, hash uint64, text []byte, bytes int64) Key {
 func (s *Sample) Finish(h *History) *Census {
 	c := s.next
 	c.beginnings.count(s.keys)
+	s.divideBuffer()
 	eachInGroup(c, s.keys, c.groups, func(k *Key, g *counted) {
 		g.byRank[k.Level.Rank()] = append(g.byRank[k.Level.Rank()], spending{{k.Spent, k.bytes}}...)
 		g.life, g.hasHalf = max(g.life, k.Life), g.hasHalf || k.Level == Half
@@ -160,6 +162,20 @@ func (s *Sample) Finish(h *History) *Census {
 	h.note(s, c.bytes, s.changes())
 	s.keys, s.last, s.hasLast, s.lost, s.back = s.last, s.keys, true, s.lost[:0], s.back[:0]
 	return c
+}
+
+// divideBuffer gives each rank of each group room for its keys, so that a census leaves little garbage.
+func (s *Sample) divideBuffer() {
+	counts := map[Group]*[Levels]int{}
+	eachInGroup(s.next, s.keys, counts, func(k *Key, byRank *[Levels]int) { byRank[k.Level.Rank()]++ })
+	s.buffer = slices.Grow(s.buffer[:0], len(s.keys))
+	free := s.buffer[:len(s.keys)]
+	for group, byRank := range counts {
+		g := entryOf(s.next.groups, group)
+		for rank, n := range byRank {
+			g.byRank[rank], free = free[:0:n], free[n:]
+		}
+	}
 }
 
 // A change is what has happened to a group between two censuses, in bytes.

@@ -2,6 +2,7 @@ package eviction
 
 import (
 	"math"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -177,5 +178,30 @@ func TestSpentNamesShieldNoFlood(t *testing.T) {
 	}
 	if n := s.count("user"); n != 740 {
 		t.Errorf("%d are left", n)
+	}
+}
+
+// A full server takes one census after another, and their garbage comes on top of maxmemory.
+func TestCensusLeavesLittleGarbage(t *testing.T) {
+	const keys, rounds = 2000, 50
+	var s Sample
+	var h History
+	census := func() {
+		s.Begin()
+		for i := range keys {
+			s.Add(Key{Group: Group{Limit: 1}, Level: Little, Spent: int64(i)}, uint64(i), nil, 100)
+		}
+		s.Finish(&h)
+	}
+	census()
+	census()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range rounds {
+		census()
+	}
+	runtime.ReadMemStats(&after)
+	if bytes := (after.TotalAlloc - before.TotalAlloc) / rounds; bytes > 16<<10 {
+		t.Errorf("a census of %d keys allocates %d bytes", keys, bytes)
 	}
 }
