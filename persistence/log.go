@@ -453,6 +453,7 @@ func (l *Log) Stats() Stats {
 }
 
 // Close writes and syncs the queued items, whatever the policy, and closes the files. Batches that were not appended are lost.
+// A rewrite that is under way fails with ErrClosed.
 func (l *Log) Close() error {
 	l.listing.Lock()
 	defer l.listing.Unlock()
@@ -466,10 +467,8 @@ func (l *Log) Close() error {
 	defer l.release()
 	l.writeLastRevision()
 	l.closed = true
-	if l.disk.rewrite != nil {
-		l.disk.rewrite.doomed = ErrClosed
-	}
 	err := l.err
+	l.unlocked(l.disk.cancelRewrite)
 	l.unlocked(func() { err = errors.Join(err, l.disk.close(), l.disk.unlock()) })
 	if err == nil {
 		l.revisions.synced = l.revisions.written

@@ -61,7 +61,7 @@ type disk struct {
 
 // newBase is the output of a rewrite in progress.
 type newBase struct {
-	file   vfs.File
+	file   *baseFile
 	writer *RDBWriter
 	incr   listed // the first increment that belongs to it
 	offset int64  // the log's replication offset when the rewrite began

@@ -51,11 +51,24 @@ func (d *disk) beginRewrite(header RDBHeader, next *preparedIncrement) (*newBase
 		return nil, err
 	}
 	header.AOFBase = true
-	base, err := d.place.FS.Create(d.baseTemp())
+	base, err := createBaseFile(d.place.FS, d.baseTemp())
 	if err != nil {
 		return nil, err
 	}
 	return &newBase{file: base, writer: NewRDBWriter(base, header), incr: d.current}, nil
+}
+
+// cancelRewrite removes the files of a rewrite that is under way when the log is closed. The rewrite
+// cannot do so itself, since their names may belong to another log by then.
+func (d *disk) cancelRewrite() {
+	if d.rewrite == nil {
+		return
+	}
+	d.rewrite.doomed = ErrClosed
+	d.rewrite.file.discard()
+	if d.waiting {
+		d.dropIncrement()
+	}
 }
 
 func (d *disk) baseTemp() string { return d.place.path(vfs.TempPrefix + d.place.FileName + baseSuffix) }

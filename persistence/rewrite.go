@@ -153,15 +153,12 @@ func (r *Rewrite) Flush() { r.base.writer.flush() }
 
 // Abort ends a rewrite without a base. The log continues as it is.
 func (r *Rewrite) Abort(reason error) {
+	r.base.file.discard()
 	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acquire()
 	defer l.release()
-	l.unlocked(func() {
-		_ = r.base.file.Close()
-		_ = l.place.FS.Remove(l.disk.baseTemp())
-	})
 	l.disk.rewrite = nil
 	l.rewriteFailed(reason)
 }
@@ -181,13 +178,9 @@ func (r *Rewrite) FinishSlowly(pause func() bool) error {
 	}
 	err := r.base.writer.Close()
 	if err == nil {
-		err = r.base.file.Sync()
+		err = r.base.file.finish()
 	}
 	if err != nil {
-		r.Abort(err)
-		return err
-	}
-	if err := r.base.file.Close(); err != nil {
 		r.Abort(err)
 		return err
 	}
@@ -198,6 +191,7 @@ func (r *Rewrite) FinishSlowly(pause func() bool) error {
 	l.acquire()
 	defer l.release()
 	if err := l.switchBase(r.base); err != nil {
+		l.unlocked(r.base.file.discard)
 		l.disk.rewrite = nil
 		l.rewriteFailed(err)
 		return err
