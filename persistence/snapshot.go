@@ -11,7 +11,7 @@ type Snapshot struct {
 
 // NewSnapshot begins a snapshot.
 func NewSnapshot(fsys vfs.FS, path string, header RDBHeader) (*Snapshot, error) {
-	file, err := vfs.NewReplacement(fsys, path)
+	file, err := vfs.NewSharedReplacement(fsys, path)
 	if err != nil {
 		return nil, err
 	}

@@ -11,16 +11,24 @@ import (
 const TempPrefix = "temp-"
 
 // A Replacement is a file being written that will replace another. Until Finish puts it in place, the path refers to the old
-// file, which stays intact, or to none. There can be only one at a time for a path.
+// file, which stays intact, or to none.
 type Replacement struct {
 	File
 	fsys       FS
 	temp, path string
+	lock       io.Closer // on the folder, until Finish or Abort; may be nil
 }
 
-// NewReplacement begins a replacement.
+// NewReplacement begins a replacement. There can be only one at a time for a path.
 func NewReplacement(fsys FS, path string) (*Replacement, error) {
-	temp := filepath.Join(filepath.Dir(path), TempPrefix+filepath.Base(path))
+	return newReplacement(fsys, path, tempPath(path))
+}
+
+func tempPath(path string) string {
+	return filepath.Join(filepath.Dir(path), TempPrefix+filepath.Base(path))
+}
+
+func newReplacement(fsys FS, path, temp string) (*Replacement, error) {
 	file, err := fsys.Create(temp)
 	if err != nil {
 		return nil, err
@@ -31,6 +39,7 @@ func NewReplacement(fsys FS, path string) (*Replacement, error) {
 // Finish puts the file in place. If it returns without an error, the file is on disk under its name; after an error, either the
 // old one or the new one is there, and intact.
 func (r *Replacement) Finish() error {
+	defer r.unlock()
 	if err := r.prepare(); err != nil {
 		return err
 	}
@@ -60,6 +69,13 @@ func (r *Replacement) removeAfter(err error) error {
 func (r *Replacement) Abort() {
 	_ = r.Close()
 	_ = r.fsys.Remove(r.temp) // if it remains, the next replacement empties it
+	r.unlock()
+}
+
+func (r *Replacement) unlock() {
+	if r.lock != nil {
+		_ = r.lock.Close()
+	}
 }
 
 // Replace writes content to a file, which it replaces or creates.
@@ -86,14 +102,20 @@ func writing(content []byte) func(File) error {
 	}
 }
 
-// ReplaceAs is Replace for a file with the given permissions.
+// ReplaceAs is Replace for a file with the given permissions, which several servers may share.
 func ReplaceAs(fsys FS, path string, content []byte, mode fs.FileMode) error {
-	return replace(fsys, path, func(file File) error {
-		if _, err := file.Write(content); err != nil {
-			return err
-		}
-		return file.Chmod(mode)
-	})
+	r, err := NewSharedReplacement(fsys, path)
+	if err != nil {
+		return err
+	}
+	if _, err = r.Write(content); err == nil {
+		err = r.Chmod(mode)
+	}
+	if err != nil {
+		r.Abort()
+		return err
+	}
+	return r.Finish()
 }
 
 // Copy is Replace with the content of a reader.
