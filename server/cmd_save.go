@@ -38,22 +38,27 @@ func backgroundSave(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	w.Simple("Background saving started")
 }
 
-// backgroundRewrite answers BGREWRITEAOF.
-func backgroundRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
+// backgroundRewrite answers BGREWRITEAOF. Beginning a rewrite takes several fsyncs, during which the
+// loop serves other clients.
+func backgroundRewrite(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	aof := l.server.store.AOF()
 	if aof == nil {
 		w.Error("ERR there is no append only file: appendonly is no")
 		return
 	}
-	switch err := l.server.store.RewriteLog(aof); err {
-	case nil:
-		w.Simple("Background append only file rewriting started")
-	case persistence.ErrRewriting:
-		w.Error(err.Error())
-	default:
-		l.server.log.Warning("Can't rewrite append only file in background: %v", err)
-		w.Error("ERR Can't execute an AOF background rewriting. Please check the server logs for more information.")
-	}
+	l.inBackground(args, w, func() func(w *resp.Writer) {
+		switch err := l.server.store.RewriteLog(aof); err {
+		case nil:
+			return func(w *resp.Writer) { w.Simple("Background append only file rewriting started") }
+		case persistence.ErrRewriting:
+			return func(w *resp.Writer) { w.Error(err.Error()) }
+		default:
+			l.server.log.Warning("Can't rewrite append only file in background: %v", err)
+			return func(w *resp.Writer) {
+				w.Error("ERR Can't execute an AOF background rewriting. Please check the server logs for more information.")
+			}
+		}
+	})
 }
 
 func lastSave(l *loop, _ *session, _ [][]byte, w *resp.Writer) {

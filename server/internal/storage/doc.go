@@ -29,9 +29,8 @@
 // Up to 512 calls share a write, and under always an fsync.
 //
 // Under everysec, calls do not wait for each second's fsync. They do wait for a write that the kernel
-// delays, and for one fsync at the start of a rewrite, or for up to five after BGREWRITEAOF. On Linux,
-// the server hands its files to the disk in small pieces as they grow, and then drops those pieces from
-// the page cache.
+// delays, and for one fsync at the start of a rewrite. On Linux, the server hands its files to the disk
+// in small pieces as they grow, and then drops those pieces from the page cache.
 //
 // While writes fail under everysec or no, the server buffers up to 16 MB of changes, and retries every
 // few seconds. Beyond that, after a failed fsync, or when another program has changed a file, it
