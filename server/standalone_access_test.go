@@ -30,6 +30,9 @@ func (a *authority) dialPort(t *testing.T, s *Server, path string) *client {
 		config.Certificates = []tls.Certificate{pair}
 	}
 	tc := tls.Client(dialTo(t, "tcp", fmt.Sprint("127.0.0.1:", s.config().TLSStandalonePort)).Conn, config)
+	if err := tc.Handshake(); err != nil { // the first command may come after the server's timeout for it
+		t.Fatal(err)
+	}
 	return &client{t: t, Conn: tc, in: bufio.NewReader(tc)}
 }
 
