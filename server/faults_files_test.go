@@ -102,8 +102,10 @@ func (l *faultLedger) checkFiles(master *testNode, by *Server, kept int) {
 	}
 	started := time.Now().Add(-by.clock.Uptime())
 	for n, c := range l.copies {
-		c.isLeftBehind = c.isLeftBehind || c.saved > kept
 		wasCutOff := c.server == l.last().by && c.cutUntil.After(l.last().at) // as in checkLoss
+		// A replica that has resynced just before a partition takes over like any other.
+		isFailover := wasCutOff && l.copies[master].link == ledgerLink{by, c.server}
+		c.isLeftBehind = c.isLeftBehind || c.saved > kept && !isFailover
 		if l.isHealthy(n) && !wasCutOff && c.healthySince.Before(started.Add(time.Second)) && c.saved > kept {
 			l.fail("%s goes on from %d, although the files of the healthy %s had %d", master, kept, n, c.saved)
 		}

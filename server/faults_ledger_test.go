@@ -62,7 +62,11 @@ type ledgerCopy struct {
 	cutUntil      time.Time // the end of the last cut of a route to or from it
 	isSpoiled     bool      // its files were, and it has not had the keys since
 	isLeftBehind  bool      // its files had more than those from which a master went on
+
+	link ledgerLink // its last one that was up, even if it has brought no answer
 }
+
+type ledgerLink struct{ replica, master *Server }
 
 func newFaultLedger(c *testCluster) *faultLedger {
 	l := &faultLedger{cluster: c, copies: map[*testNode]*ledgerCopy{}, answers: []ledgerAnswer{{at: time.Now()}}}
@@ -204,7 +208,12 @@ func (l *faultLedger) check() {
 		if s == nil {
 			continue
 		}
-		if link := s.status().link; link != nil && link.IsUp() && s.stream.Has(last.stream.ID, last.stream.Offset) {
+		link := s.status().link
+		isUp := link != nil && link.IsUp()
+		if isUp && s.stream.History().ID == last.stream.ID {
+			c.link = ledgerLink{s, last.by}
+		}
+		if isUp && s.stream.Has(last.stream.ID, last.stream.Offset) {
 			c.server, c.usage, c.isSpoiled = s, last.usage, false
 			if aof := s.store.AOF(); aof.Trouble() == nil && aof.Stats().QueuedBytes == 0 && n.trouble.Load() == diskWorks {
 				c.saved = max(c.saved, c.usage-budgetSlack) // it may have skipped calls as a master
