@@ -80,12 +80,12 @@ func (r *Replacement) unlock() {
 
 // Replace writes content to a file, which it replaces or creates.
 func Replace(fsys FS, path string, content []byte) error {
-	return replace(fsys, path, writing(content))
+	return replace(NewReplacement, fsys, path, writing(content))
 }
 
 // Prepare is Replace up to the rename. The caller must call Rename or Abort on the result.
 func Prepare(fsys FS, path string, content []byte) (*Replacement, error) {
-	r, err := written(fsys, path, writing(content))
+	r, err := written(NewReplacement, fsys, path, writing(content))
 	if err != nil {
 		return nil, err
 	}
@@ -104,30 +104,26 @@ func writing(content []byte) func(File) error {
 
 // ReplaceAs is Replace for a file with the given permissions, which several servers may share.
 func ReplaceAs(fsys FS, path string, content []byte, mode fs.FileMode) error {
-	r, err := NewSharedReplacement(fsys, path)
-	if err != nil {
-		return err
-	}
-	if _, err = r.Write(content); err == nil {
-		err = r.Chmod(mode)
-	}
-	if err != nil {
-		r.Abort()
-		return err
-	}
-	return r.Finish()
+	return replace(NewSharedReplacement, fsys, path, func(file File) error {
+		if _, err := file.Write(content); err != nil {
+			return err
+		}
+		return file.Chmod(mode)
+	})
 }
 
 // Copy is Replace with the content of a reader.
 func Copy(fsys FS, path string, source io.Reader) error {
-	return replace(fsys, path, func(file File) error {
+	return replace(NewReplacement, fsys, path, func(file File) error {
 		_, err := io.Copy(file, source)
 		return err
 	})
 }
 
-func replace(fsys FS, path string, write func(File) error) error {
-	r, err := written(fsys, path, write)
+type beginFunc func(fsys FS, path string) (*Replacement, error)
+
+func replace(begin beginFunc, fsys FS, path string, write func(File) error) error {
+	r, err := written(begin, fsys, path, write)
 	if err != nil {
 		return err
 	}
@@ -135,8 +131,8 @@ func replace(fsys FS, path string, write func(File) error) error {
 }
 
 // written returns a replacement with its content, and leaves no file after an error.
-func written(fsys FS, path string, write func(File) error) (*Replacement, error) {
-	r, err := NewReplacement(fsys, path)
+func written(begin beginFunc, fsys FS, path string, write func(File) error) (*Replacement, error) {
+	r, err := begin(fsys, path)
 	if err != nil {
 		return nil, err
 	}

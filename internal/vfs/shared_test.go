@@ -5,7 +5,6 @@ package vfs
 import (
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -22,8 +21,8 @@ func beginShared(t *testing.T, fsys FS, path, content string) *Replacement {
 
 func expectContent(t *testing.T, path, want string) {
 	t.Helper()
-	if got, err := os.ReadFile(path); string(got) != want {
-		t.Errorf("got %q, %v; want %q", got, err, want)
+	if got := content(t, OS{}, path); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
