@@ -11,7 +11,8 @@ const maxVoters = 5
 
 // Voters returns the IDs of the nodes that are to vote on changes: an odd number, since one more would only be one more to wait for. The
 // leader, which asks, is always one of them. Then come nodes that can be reached before those that can't, those on hosts without other
-// voters, and masters; and among equals those that vote already, so that a node which fails is replaced and nothing else changes.
+// voters, those that vote already, and last masters before replicas. So a node which fails is replaced and nothing else changes, and
+// a master may be left without a vote.
 func (t *Topology) Voters(leader string, now []string) []string {
 	left := slices.Clone(t.nodes)
 	hosts := make(map[string]int)

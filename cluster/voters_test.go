@@ -18,6 +18,7 @@ func TestVoters(t *testing.T) {
 		{"a1 b2! c3", "abc", "abc"},
 		{"a1 b1 c2 d3", "", "acd"},
 		{"a1 b2~ c3~ d4", "", "adb"},
+		{"a1 b2 c3 d4~ e5~ f6~", "abdef", "abdef"},
 		{"a1 b2 c3 d4 e5 f6 g7", "", "abcde"},
 		{"a1 b1 c1 d1 e1", "", "abcde"},
 	} {

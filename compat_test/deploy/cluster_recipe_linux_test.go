@@ -53,11 +53,7 @@ func TestShippedClusters(t *testing.T) {
 				n.start()
 			}
 			masters, _ := f.awaitRoles(1, 2)
-			harness.WaitFor(t, "all nodes vote, which can take a second after they have joined", func() bool {
-				return slices.ContainsFunc(nodes, func(n *managedNode) bool {
-					return n.HasLogged("the number of voters is now 3")
-				})
-			})
+			f.awaitVoters(3)
 			f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].Address)
 			// The step's key is one of the fleet's, whose calls are counted.
 			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)

@@ -79,7 +79,18 @@ func (f *fleet) create(replicas int, lines string) (masters []*managedNode) {
 	}
 	f.join(addresses, replicas)
 	masters, _ = f.awaitRoles(3, 3*replicas)
+	f.awaitVoters(min(len(addresses), 5))
 	return masters
+}
+
+// awaitVoters waits until a growing cluster has so many voters. It serves before it has them all,
+// but cannot yet lose as many nodes as the manual says.
+func (f *fleet) awaitVoters(count int) {
+	f.t.Helper()
+	line := fmt.Sprint("the number of voters is now ", count)
+	harness.WaitFor(f.t, line, func() bool {
+		return slices.ContainsFunc(f.nodes, func(n *managedNode) bool { return n.HasLogged(line) })
+	})
 }
 
 func (f *fleet) join(addresses []string, replicas int) {

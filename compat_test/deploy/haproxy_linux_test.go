@@ -60,9 +60,7 @@ func TestFromOneServerToHAProxy(t *testing.T) {
 		n.start()
 	}
 	f.awaitRoles(1, 2)
-	harness.WaitFor(t, "all nodes vote", func() bool {
-		return slices.ContainsFunc(nodes, func(n *managedNode) bool { return n.HasLogged("the number of voters is now 3") })
-	})
+	f.awaitVoters(3)
 	nodes[1].do("CLUSTER", "FAILOVER")
 	f.awaitRoles(1, 2)
 	call(single.Address)

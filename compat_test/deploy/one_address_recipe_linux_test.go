@@ -3,7 +3,6 @@ package deploy_test
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -36,9 +35,7 @@ func TestRecipeOneAddress(t *testing.T) {
 	}
 	masters, _ := f.awaitRoles(1, 2)
 	f.wantOutput("0\n16\n15\n-1\n2\n", call)
-	harness.WaitFor(t, "all nodes vote", func() bool {
-		return slices.ContainsFunc(nodes, func(n *managedNode) bool { return n.HasLogged("the number of voters is now 3") })
-	})
+	f.awaitVoters(3)
 	f.lose(masters[0])
 	f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(call, "user:1", "user:2", 1))
 }

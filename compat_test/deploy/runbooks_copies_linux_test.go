@@ -27,7 +27,7 @@ func crashWithStaleReplica(t *testing.T) (r *release, master, complete, stale *m
 	r = renderChart(t).install()
 	masters, replicas := r.awaitRoles(1, 2)
 	r.spend()
-	masters[0].Logs("voters is now 3")
+	r.awaitVoters(3)
 	for _, n := range replicas {
 		harness.WaitFor(t, "the replica has saved its role", func() bool {
 			return strings.Count(harness.ReadText(t, n.dir+"/nodes.conf"), `"Master": "`+masters[0].id()) == 2

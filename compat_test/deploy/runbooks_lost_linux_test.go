@@ -96,6 +96,19 @@ func TestRunbookLostMaster(t *testing.T) {
 	f.wantExact()
 }
 
+// createWithVotingMasters starts three masters with a replica each, so that the masters are three of
+// the five voters. If all six nodes joined at once, any of them could be the one without a vote.
+func (f *fleet) createWithVotingMasters() []*managedNode {
+	f.t.Helper()
+	masters := f.create(0, passwordLines)
+	for _, master := range masters {
+		f.addReplica(f.addNode(f.t.TempDir(), passwordLines), master)
+	}
+	f.awaitRoles(3, 3)
+	f.awaitVoters(5)
+	return masters
+}
+
 // loseMajority kills nodes and waits until the others have stopped serving. It returns their IDs.
 func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 	f.t.Helper()
@@ -120,7 +133,7 @@ func TestRunbookLostMajority(t *testing.T) {
 	t.Run("all masters are replaced", func(t *testing.T) {
 		t.Parallel()
 		f := newFleet(t)
-		masters := f.create(1, passwordLines)
+		masters := f.createWithVotingMasters()
 		f.spend()
 		ids := f.loseMajority(masters...)
 		node := "NODE=" + f.nodes[0].Address
@@ -142,7 +155,7 @@ func TestRunbookLostMajority(t *testing.T) {
 	t.Run("the survivors have restarted", func(t *testing.T) {
 		t.Parallel()
 		f := newFleet(t)
-		masters := f.create(1, passwordLines)
+		masters := f.createWithVotingMasters()
 		f.spend()
 		f.loseMajority(masters...)
 		for _, n := range f.nodes {
@@ -186,7 +199,7 @@ func TestRunbookLostMajority(t *testing.T) {
 		t.Run("all masters return after takeovers "+name, func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t)
-			masters := f.create(1, passwordLines)
+			masters := f.createWithVotingMasters()
 			f.spend()
 			f.loseMajority(masters...)
 			survivors := "SURVIVORS="
