@@ -38,9 +38,13 @@ type faultLedger struct {
 	excused  time.Time // until when calls did not have to be answered
 	longest  time.Duration
 	failures int
-	floor    int    // the least usage from which any files may go on
-	leader   string // its ID
-	elected  time.Time
+	floor    int          // the least usage from which any files may go on
+	leader   ledgerLeader // the one that the master knows
+}
+
+type ledgerLeader struct {
+	id    string
+	since time.Time
 }
 
 type ledgerAnswer struct {
@@ -63,7 +67,8 @@ type ledgerCopy struct {
 	isSpoiled     bool      // its files were, and it has not had the keys since
 	isLeftBehind  bool      // its files had more than those from which a master went on
 
-	link ledgerLink // its last one that was up, even if it has brought no answer
+	link   ledgerLink   // its last one that was up, even if it has brought no answer
+	leader ledgerLeader // the one that it knows
 }
 
 type ledgerLink struct{ replica, master *Server }

@@ -54,15 +54,20 @@ func (l *faultLedger) recordPort(n *testNode, reply string) {
 // checkPorts checks that the port of every healthy node answers if a healthy master must, and that a
 // node that is ready answers while the master does, whatever its faults.
 func (l *faultLedger) checkPorts(masters []*testNode) {
-	l.noteLeader(masters)
+	for _, n := range masters {
+		l.leader.note(n)
+	}
 	for n, c := range l.copies {
+		c.leader.note(n)
 		if len(masters) != 1 || time.Since(l.last().at) > time.Second || !n.isReady() || c.readyAnswered.IsZero() {
 			c.readyAnswered = time.Now()
 		}
 		// A replica that loses its master and then the leader cannot tell that from a failover with an
-		// election, during which it must stay ready. So a new leader starts the count again, once.
+		// election, during which it must stay ready. So a new leader starts the count again, once. A master
+		// that is cut off from that leader never hears of it, and is about to be replaced.
 		const maxSilence = 2*testTimeout + time.Second
-		if silent := time.Since(c.readyAnswered); min(silent, time.Since(l.elected)) > maxSilence || silent > maxSilence+2*testTimeout {
+		sinceElection := min(time.Since(l.leader.since), time.Since(c.leader.since))
+		if silent := time.Since(c.readyAnswered); min(silent, sinceElection) > maxSilence || silent > maxSilence+2*testTimeout {
 			l.fail("%s is ready, but its standalone port has answered no call for %v", n, silent)
 		}
 		if !l.isHealthy(n) || len(masters) == 1 && !l.isHealthy(masters[0]) || c.portAnswered.IsZero() {
@@ -74,15 +79,13 @@ func (l *faultLedger) checkPorts(masters []*testNode) {
 	}
 }
 
-// noteLeader notes when a master first knows of another leader.
-func (l *faultLedger) noteLeader(masters []*testNode) {
-	for _, n := range masters {
-		s := n.server()
-		if s == nil {
-			continue
-		}
-		if leader := s.member.Leader(); leader != nil && leader.ID != l.leader {
-			l.leader, l.elected = leader.ID, time.Now()
-		}
+// note records when a node first knows of another leader.
+func (l *ledgerLeader) note(n *testNode) {
+	s := n.server()
+	if s == nil {
+		return
+	}
+	if leader := s.member.Leader(); leader != nil && leader.ID != l.id {
+		*l = ledgerLeader{leader.ID, time.Now()}
 	}
 }
