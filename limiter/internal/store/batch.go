@@ -11,8 +11,7 @@ var errNotConnected = errors.New("not connected")
 
 // A batch is the calls of one pipeline. A sender reuses its batch.
 type batch struct {
-	calls    []*Call
-	commands []rueidis.Completed
+	calls []*Call
 }
 
 // send writes the commands and stores each reply in its call. It blocks until the server has
@@ -27,15 +26,18 @@ func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 	if len(b.calls) == 0 {
 		return false
 	}
+	// The commands are never reused. After a failed read, DoMulti returns while rueidis's writer may
+	// still be reading them.
+	commands := make([]rueidis.Completed, 0, len(b.calls))
 	builder := conn.B()
 	for _, call := range b.calls {
 		if call.asking {
-			b.commands = append(b.commands, builder.Asking().Build())
+			commands = append(commands, builder.Asking().Build())
 		}
-		b.commands = append(b.commands, builder.Arbitrary(call.Args...).Build())
+		commands = append(commands, builder.Arbitrary(call.Args...).Build())
 	}
 	writes := sockets.writes.Load()
-	results := conn.DoMulti(context.Background(), b.commands...)
+	results := conn.DoMulti(context.Background(), commands...)
 	unwritten := sockets.writes.Load() == writes
 	for _, call := range b.calls {
 		if call.asking { // if ASKING was refused, the command was redirected back
@@ -55,8 +57,7 @@ func (b *batch) finish() {
 		call.done <- struct{}{}
 	}
 	clear(b.calls)
-	clear(b.commands)
-	b.calls, b.commands = b.calls[:0], b.commands[:0]
+	b.calls = b.calls[:0]
 }
 
 func (c *Call) readReply(result *rueidis.RedisResult) error {
