@@ -3,11 +3,8 @@ package persistence
 import (
 	"errors"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cellserver/cellserver/internal/longlock"
 )
 
 const (
@@ -39,14 +36,11 @@ type Log struct {
 	clock  atomic.Int64  // the latest time passed in, Unix ns
 	always atomic.Bool   // the policy is Always
 
-	unlisted      []string       // see Unlisted
-	writesThrough func() bool    // see WriteThroughWhen
-	syncing       longlock.Mutex // held during a background sync; taken before mu
-	listing       longlock.Mutex // held while a rewrite changes the files or the manifest; taken before syncing
+	unlisted      []string    // see Unlisted
+	writesThrough func() bool // see WriteThroughWhen
 
-	mu       sync.Mutex
-	free     sync.Cond // signals that busy has become false
-	busy     bool      // a goroutine uses disk
+	logLocks // mu guards all that follows
+
 	settings Settings
 	queue    []item
 	writing  []item // taken from the queue by the goroutine that uses disk
@@ -192,15 +186,17 @@ func (l *Log) writeQueue(maySync bool) {
 		end.revision = l.revisions.forWrite()
 	}
 	l.writing, l.queue, l.emptied = items, l.emptied, nil
-	l.mu.Unlock()
-	records, err := l.disk.append(items, end, settings, clock)
-	if err == nil && settings.Policy != Always {
-		l.disk.answered = l.disk.size
-	}
-	if err == nil && syncs {
-		err = l.disk.sync()
-	}
-	l.mu.Lock()
+	var records uint64
+	var err error
+	l.unlocked(func() {
+		records, err = l.disk.append(items, end, settings, clock)
+		if err == nil && settings.Policy != Always {
+			l.disk.answered = l.disk.size
+		}
+		if err == nil && syncs {
+			err = l.disk.sync()
+		}
+	})
 	l.writing = nil
 	l.note(err)
 	switch {
@@ -240,9 +236,7 @@ func (l *Log) settle() {
 		l.outdated, l.writtenOffset = false, 0
 		l.revisions = revisions{source: l.revisions.source, ofWrite: l.revisions.ofWrite}
 		l.stats.WaitingForBase = true
-		l.mu.Unlock()
-		l.disk.outdate()
-		l.mu.Lock()
+		l.unlocked(l.disk.outdate)
 	}
 }
 
@@ -339,10 +333,10 @@ func (l *Log) Tick(nowNanos int64) {
 		l.epochNanos = nowNanos
 		l.epoch.Add(1)
 	}
-	if nowNanos-l.lookNanos >= lookEvery && !l.closed && !l.busy && l.listing.TryLock() {
+	if nowNanos-l.lookNanos >= lookEvery && !l.closed && !l.busy && l.tryLockListing() {
 		l.lookNanos = nowNanos
 		l.look()
-		l.listing.Unlock()
+		l.unlockListing()
 	}
 	idle := len(l.queue) == 0 && l.offset <= l.writtenOffset && !l.owesSync(l.settings)
 	if l.closed || idle || l.err != nil && nowNanos < l.retryNanos {
@@ -368,48 +362,16 @@ func (l *Log) followClockBack(nowNanos int64) {
 	}
 }
 
-// acquire waits until the disk is free, and takes it. The caller holds mu.
-func (l *Log) acquire() {
-	for l.busy {
-		l.free.Wait()
-	}
-	l.busy = true
-}
-
 // look checks whether the files are as the log left them. The caller holds mu, which is released meanwhile.
 func (l *Log) look() {
 	l.acquire()
 	defer l.release()
-	l.mu.Unlock()
-	err := l.disk.look()
-	l.mu.Lock()
+	var err error
+	l.unlocked(func() { err = l.disk.look() })
 	if err != nil {
 		l.note(err)
 		l.updateSizes()
 	}
-}
-
-func (l *Log) release() {
-	l.busy = false
-	l.free.Broadcast()
-}
-
-// unlocked runs work on the disk without mu, so that a disk that hangs does not hold up Err and Stats.
-// The caller holds mu and has acquired the disk.
-func (l *Log) unlocked(work func()) {
-	l.mu.Unlock()
-	defer l.mu.Lock()
-	work()
-}
-
-// aside runs work that does not use the increment, and lets writes continue meanwhile. The caller holds
-// mu and has acquired the disk.
-func (l *Log) aside(work func()) {
-	l.release()
-	l.mu.Unlock()
-	work()
-	l.mu.Lock()
-	l.acquire()
 }
 
 // Err returns why appended effects do not reach the disk, or nil while they do. Under Always, changes must be refused while it
@@ -455,8 +417,8 @@ func (l *Log) Stats() Stats {
 // Close writes and syncs the queued items, whatever the policy, and closes the files. Batches that were not appended are lost.
 // A rewrite that is under way fails with ErrClosed.
 func (l *Log) Close() error {
-	l.listing.Lock()
-	defer l.listing.Unlock()
+	l.lockListing()
+	defer l.unlockListing()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -466,7 +428,7 @@ func (l *Log) Close() error {
 	l.acquire()
 	defer l.release()
 	l.writeLastRevision()
-	l.closed = true
+	l.closed, l.disk.isClosed = true, true
 	err := l.err
 	l.unlocked(l.disk.cancelRewrite)
 	l.unlocked(func() { err = errors.Join(err, l.disk.close(), l.disk.unlock()) })

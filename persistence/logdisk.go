@@ -22,6 +22,8 @@ var errNoIncrement = errors.New("the increment was given up, a rewrite is to com
 // manifest, unlisted and the sequence numbers belong to the rewrite, which holds Log.listing to change them.
 type disk struct {
 	place    *Place
+	locks    *logLocks // nil while OpenLog has the log to itself
+	isClosed bool      // by Close, which holds listing
 	lock     io.Closer // on the folder; nil: the log does not have it
 	lost     bool      // another program may have removed or changed files, or the folder
 	manifest manifest
@@ -78,6 +80,7 @@ type trailer struct {
 
 // append writes the items and then the trailer. If it fails, the file is as it was before, or abandoned.
 func (d *disk) append(items []item, end trailer, settings Settings, clockNanos int64) (records uint64, err error) {
+	d.assertIncrement()
 	if d.file == nil {
 		return 0, errNoIncrement
 	}
@@ -153,6 +156,7 @@ func (d *disk) drain() error {
 // sync makes the increment safe, or abandons it: after a failed sync, there is no telling which parts are on disk, and the next
 // sync may succeed without them.
 func (d *disk) sync() error {
+	d.assertIncrement()
 	if err := d.awaitSync(); err != nil {
 		return err
 	}
@@ -180,6 +184,7 @@ func (d *disk) nextSync() func() error {
 // giveUp closes the increment. A rewrite must replace it. A rewrite already under way is useless, since it relies on the
 // increment.
 func (d *disk) giveUp() {
+	d.assertIncrement()
 	// This may fail: the next load treats everything beyond the safe part as a torn tail. What was
 	// answered stays, since it is promised to outlive the process.
 	_ = d.file.Truncate(max(d.synced, d.answered))
@@ -188,6 +193,7 @@ func (d *disk) giveUp() {
 
 // closeIncrement closes the increment, which is then of no use until a rewrite.
 func (d *disk) closeIncrement() {
+	d.assertIncrement()
 	_ = d.file.Close()
 	d.file, d.background = nil, nil
 	d.earlierBytes += d.synced
@@ -200,6 +206,7 @@ func (d *disk) closeIncrement() {
 
 // outdate ends the increment, because the keyspace has been replaced. A rewrite must follow.
 func (d *disk) outdate() {
+	d.assertIncrement()
 	if d.file != nil && d.sync() == nil {
 		d.closeIncrement()
 	}
@@ -208,6 +215,7 @@ func (d *disk) outdate() {
 
 // dropIncrement removes an increment whose base was never completed.
 func (d *disk) dropIncrement() {
+	d.assertIncrement()
 	if d.file != nil {
 		_ = d.file.Close()
 	}
@@ -248,6 +256,7 @@ type newIncrement struct {
 
 // createIncrement creates the next increment. Of the disk, it uses only incrSeq.
 func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
+	d.assertManifest()
 	d.incrSeq++
 	next := &newIncrement{listed: listed{name: d.place.incrName(d.incrSeq), seq: d.incrSeq, kind: typeIncremental}}
 	var err error
@@ -274,12 +283,14 @@ func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
 
 // discard removes an increment that was never used.
 func (d *disk) discard(unused *newIncrement) {
+	d.assertManifest()
 	_ = unused.file.Close()
 	_ = d.place.FS.Remove(d.place.path(unused.name))
 }
 
 // use makes an increment the one being written.
 func (d *disk) use(next *newIncrement) {
+	d.assertIncrement()
 	d.file, d.current, d.size, d.synced = next.file, next.listed, next.size, next.size
 	d.answered, d.encoder.lastSecond = 0, 0
 	d.unlisted = next.name
@@ -295,6 +306,7 @@ func (d *disk) startIncrement(clockNanos int64) error {
 }
 
 func (d *disk) close() error {
+	d.assertIncrement()
 	if d.file == nil {
 		return nil
 	}
@@ -332,6 +344,7 @@ func (d *disk) removeFiles(files []listed, pause func() bool) {
 
 // unlistHistory takes the removed files out of the manifest. Of the disk, it uses only that.
 func (d *disk) unlistHistory() {
+	d.assertManifest()
 	left := d.manifest
 	left.history = nil
 	if writeManifest(d.place.FS, d.place.manifestPath(), &left) == nil {

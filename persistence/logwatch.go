@@ -18,6 +18,8 @@ const lookEvery = int64(time.Second)
 // look abandons the log unless the files that a start would need still have their names and the manifest lists them. If it
 // can't find out, it assumes that all is well.
 func (d *disk) look() error {
+	d.assertIncrement()
+	d.assertManifest()
 	if d.file == nil || d.waiting {
 		return nil
 	}

@@ -40,6 +40,7 @@ func (d *disk) discardPrepared(unused *preparedIncrement) {
 // beginRewrite starts a base and the increment that belongs to it. That has been created ahead, unless the disk was
 // waiting.
 func (d *disk) beginRewrite(header RDBHeader, next *preparedIncrement) (*newBase, error) {
+	d.assertManifest()
 	if d.waiting {
 		if next != nil {
 			d.discardPrepared(next)
@@ -117,6 +118,7 @@ func (d *disk) carryOffset(written *newBase, clockNanos int64) (err error) {
 // listBase makes a completed base the log's, and turns everything before it into history. Of the disk, it uses only what belongs to
 // the rewrite.
 func (d *disk) listBase(written *newBase) error {
+	d.assertManifest()
 	d.baseSeq++
 	base := listed{name: d.place.baseName(d.baseSeq), seq: d.baseSeq, kind: typeBase}
 	if err := d.place.FS.Rename(d.baseTemp(), d.place.path(base.name)); err != nil {

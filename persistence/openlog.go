@@ -32,6 +32,7 @@ func OpenLog(place Place, settings Settings, found *Loaded, nowNanos int64) (*Lo
 		return nil, errors.Join(err, l.disk.unlock())
 	}
 	l.updateSizes()
+	l.disk.locks = &l.logLocks
 	return l, nil
 }
 

@@ -67,8 +67,8 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	if l.Stats().Rewriting { // without waiting for that rewrite's syncs
 		return nil, ErrRewriting
 	}
-	l.listing.Lock()
-	defer l.listing.Unlock()
+	l.lockListing()
+	defer l.unlockListing()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acquire()
@@ -110,9 +110,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 	header.Revision = l.revisions.current()
 	var base *newBase
 	if err == nil || l.disk.waiting {
-		l.mu.Unlock()
-		base, err = l.disk.beginRewrite(header, next)
-		l.mu.Lock()
+		l.unlocked(func() { base, err = l.disk.beginRewrite(header, next) })
 	}
 	if err != nil {
 		l.rewriteFailed(err)
@@ -138,9 +136,7 @@ func (l *Log) rewriteFailed(err error) {
 			l.disk.lost = true // nothing watches the files meanwhile, so the folder may be gone
 		}
 		// The increment would have gaps, since effects that can't be written are not kept for it.
-		l.mu.Unlock()
-		l.disk.dropIncrement()
-		l.mu.Lock()
+		l.unlocked(l.disk.dropIncrement)
 	}
 	l.updateSizes()
 }
@@ -184,8 +180,8 @@ func (r *Rewrite) FinishSlowly(pause func() bool) error {
 		r.Abort(err)
 		return err
 	}
-	l.listing.Lock()
-	defer l.listing.Unlock()
+	l.lockListing()
+	defer l.unlockListing()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acquire()
@@ -211,9 +207,7 @@ func (r *Rewrite) FinishSlowly(pause func() bool) error {
 func (l *Log) switchBase(base *newBase) (err error) {
 	d := &l.disk
 	l.settle()
-	l.mu.Unlock()
-	err = d.carryOffset(base, l.clock.Load())
-	l.mu.Lock()
+	l.unlocked(func() { err = d.carryOffset(base, l.clock.Load()) })
 	if err != nil {
 		return err
 	}
@@ -224,9 +218,7 @@ func (l *Log) switchBase(base *newBase) (err error) {
 		return base.doomed
 	}
 	if d.waiting {
-		l.mu.Unlock()
-		err = d.listBase(base)
-		l.mu.Lock()
+		l.unlocked(func() { err = d.listBase(base) })
 		if err == nil {
 			d.waiting, l.err = false, nil
 		}
@@ -250,8 +242,8 @@ func (l *Log) removeHistory(pause func() bool) {
 		return
 	}
 	l.aside(func() {
-		l.listing.Unlock()
-		defer l.listing.Lock()
+		l.unlockListing()
+		defer l.lockListing()
 		l.disk.removeFiles(history, pause)
 	})
 	if !l.closed && !l.disk.lost {

@@ -40,8 +40,8 @@ type backgroundSync struct {
 // The caller holds mu, which is released meanwhile.
 func (l *Log) syncInBackground() {
 	l.mu.Unlock()
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
+	l.lockSyncing()
+	defer l.unlockSyncing()
 	l.mu.Lock()
 	l.acquire()
 	defer l.release()
@@ -52,14 +52,10 @@ func (l *Log) syncInBackground() {
 	running := &backgroundSync{size: l.disk.size, done: make(chan struct{})}
 	l.disk.background, l.unsynced = running, false
 	sync := l.disk.nextSync()
-	l.release()
-	l.mu.Unlock()
-
-	running.err = sync()
-	close(running.done)
-
-	l.mu.Lock()
-	l.acquire()
+	l.aside(func() {
+		running.err = sync()
+		close(running.done)
+	})
 	var err error
 	l.unlocked(func() { err = l.disk.awaitSync() })
 	if err != nil {
@@ -76,6 +72,7 @@ func (l *Log) syncInBackground() {
 // awaitSync waits for the background sync, if there is one, and abandons the increment if that
 // failed. The system may report a failure only once, so no other sync counts before this one.
 func (d *disk) awaitSync() error {
+	d.assertIncrement()
 	running := d.background
 	if running == nil {
 		return nil
