@@ -53,12 +53,7 @@ func TestEventsAsRedis(t *testing.T) {
 		want := eventsOf(t, dialTo(t, "tcp", theirs.Address), dialTo(t, "tcp", theirs.Address), lines)
 		got := eventsOf(t, dial(t, s), dial(t, s), lines)
 		if !slices.Equal(got, want) {
-			for i := range min(len(got), len(want)) {
-				if got[i] != want[i] {
-					t.Errorf("%s: line %d of\n%s\nwant\n%s", letters, i, strings.Join(got[:i+1], "\n"), strings.Join(want[:i+1], "\n"))
-					break
-				}
-			}
+			t.Errorf("%s: the events are\n%s\nwant\n%s", letters, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }

@@ -62,3 +62,30 @@ func TestCommonestErrorOutlastsAFloodUntilItIsMended(t *testing.T) {
 		isMended = true
 	}
 }
+
+func TestCounterCountsOnlyItsGrowth(t *testing.T) {
+	var now time.Duration
+	w := Watch{Options: Options{Uptime: func() time.Duration { return now }}}
+	for _, step := range []struct {
+		what        string
+		after       time.Duration
+		total, want int64
+	}{
+		{"the first errors", time.Second, 5, 5},
+		{"no new error", time.Second, 5, 5},
+		{"two more", time.Second, 7, 7},
+		{"a quiet minute", time.Minute, 7, 0},
+		{"CONFIG RESETSTAT", time.Second, 0, 0},
+		{"one after that", time.Second, 1, 1},
+	} {
+		now += step.after
+		w.sample(&State{Counters: []Counter{{Error{What: "has closed a client"}, step.total}}})
+		var got int64
+		for _, s := range w.errors.current(now) {
+			got += s.count
+		}
+		if got != step.want {
+			t.Errorf("after %s, the last minute has %d errors, want %d", step.what, got, step.want)
+		}
+	}
+}

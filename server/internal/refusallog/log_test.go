@@ -2,6 +2,7 @@ package refusallog
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -47,6 +48,23 @@ func TestCountsAreExactOrTheHeaviest(t *testing.T) {
 		if sum != total {
 			t.Errorf("%d of %d refusals", sum, total)
 		}
+	}
+}
+
+func TestSameKeyCountsApartInEachDatabase(t *testing.T) {
+	counted, want := new(table), map[int]uint64{0: 1, 1: 2, 15: 3, 16: 4, 256: 5}
+	for db, refusals := range want {
+		for range refusals {
+			counted.add(&engine.Refusal{Key: engine.Key{DB: db, Hash: 7, Bytes: []byte("acme")}}, 0)
+		}
+	}
+	lines, _ := heaviest([]*table{counted})
+	got := map[int]uint64{}
+	for _, l := range lines {
+		got[l.db] = l.count
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("the refusals by database are %v, want %v", got, want)
 	}
 }
 

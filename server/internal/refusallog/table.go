@@ -15,6 +15,9 @@ const MaxLines = 4000
 const (
 	slotBits = 13 // so that at most half of the slots are in use
 	slots    = 1 << slotBits
+
+	// goldenRatio is odd, so multiplying by it spreads numbers and keeps different ones apart.
+	goldenRatio = 0x9e3779b97f4a7c15
 )
 
 // A table counts the refusals of one shard. It tells keys apart by their seeded hashes alone, so that a
@@ -41,7 +44,7 @@ type entry struct {
 	sinceNs  int64
 }
 
-func home(hash uint64) uint64 { return hash * 0x9e3779b97f4a7c15 >> (64 - slotBits) }
+func home(hash uint64) uint64 { return hash * goldenRatio >> (64 - slotBits) }
 
 // find returns the slot of a hash, or the free one that it would get.
 func (t *table) find(hash uint64) uint64 {
@@ -55,7 +58,7 @@ func (t *table) find(hash uint64) uint64 {
 // add counts a refusal.
 func (t *table) add(r *engine.Refusal, nowNanos int64) {
 	key, limit := &r.Key, &r.Limit
-	hash := key.Hash + uint64(key.DB)<<60
+	hash := key.Hash + uint64(key.DB)*goldenRatio
 	if r.HasLimit { // a key keeps its name when its limit changes
 		hash += uint64(limit.Count) + bits.RotateLeft64(uint64(limit.Period), 20) + bits.RotateLeft64(uint64(limit.MaxBurst), 40)
 	}
