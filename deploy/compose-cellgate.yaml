@@ -15,7 +15,7 @@ services:
   cellserver:
     <<: *hardened
     build: ..
-    image: cellserver:0.9.0
+    image: cellserver:1.0.0
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
     # secret of a variable for a read-only container.
@@ -33,7 +33,7 @@ services:
   cellgate:
     <<: *hardened
     build: {context: .., target: cellgate}
-    image: cellgate:0.9.0
+    image: cellgate:1.0.0
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml
       # Unlike a URL in CELLGATE_STORE, these take any password without escaping.

@@ -7,7 +7,7 @@
 services:
   cellserver:
     build: ..
-    image: cellserver:0.9.0
+    image: cellserver:1.0.0
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
     # secret of a variable for a read-only container.

@@ -1,7 +1,7 @@
 # docs/operate/kubernetes.md explains how to install, change and back up a release.
 # Turn things off with false or "", as described here. Some versions of Helm ignore null.
 
-# The image that the Dockerfile builds, by default cellserver:0.9.0. Give its whole name, or a map with any of
+# The image that the Dockerfile builds, by default cellserver:1.0.0. Give its whole name, or a map with any of
 # registry, repository, tag, digest and pullPolicy. global.imageRegistry replaces the registry of a map.
 image: null
 imagePullSecrets: [] # in addition to global.imagePullSecrets

@@ -11,7 +11,7 @@ import (
 )
 
 // Last is the commit of the last release.
-const Last = "4c0dd91f"
+const Last = "cf119655"
 
 // Source returns a folder with the files of a commit. All tests of a package share it.
 func Source(t *testing.T, commit string) string {

@@ -15,10 +15,11 @@
 //	billing         billing days and top-ups
 //	tickets         open and settled tickets, places, and top-ups with a period
 //	resets          the stored time of a reset, and tickets from before and after it
+//	scripts*        stored scripts, and records that load, drop and flush them
 //
 // Beside the files, want.txt has that binary's own answers about their contents. No answer changes
-// before the year 2050. The last three were written with the store's clock in 2051, so that they can
-// hold a month's counters, top-ups and leases.
+// before the year 2050. Billing, tickets and resets were written with the store's clock in 2051,
+// so that they can hold a month's counters, top-ups and leases.
 //
 // At level all, the tests also take a release from git's history. Its server replicates with this
 // one, and its Go, Python and Node libraries call this one through the programs in testdata/clients.

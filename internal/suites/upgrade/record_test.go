@@ -41,6 +41,9 @@ func hasResets() bool { return hasTickets() && *releaseFlag != "8be4364" }
 // hasRevisions reports whether the binary has eviction levels, revisions and databases in a cluster.
 func hasRevisions() bool { return hasResets() && *releaseFlag != "5b619c79" }
 
+// hasScripts reports whether the binary stores scripts.
+func hasScripts() bool { return hasRevisions() && *releaseFlag != withoutScripts }
+
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join("testdata", *releaseFlag), 0o755))
@@ -89,6 +92,51 @@ func TestRecord(t *testing.T) {
 		t.Run("levels", recordLevels)
 		t.Run("revised", recordRevisedCluster)
 	}
+	if hasScripts() {
+		t.Run("scripts", recordScripts)
+		t.Run("flushed", recordFlushedScripts)
+	}
+}
+
+// recordScripts has scripts in an AOF's base, and loads and drops in its increment. It takes 16 MB of
+// scripts to drop one, so the files are those of a replica that is too small for such long scripts.
+func recordScripts(t *testing.T) {
+	master := startBinary(t, oldrelease.Server(t, *releaseFlag), t.TempDir(), "--maxmemory 1gb")
+	c := startRelease(t, "scripts", "--appendonly yes --appendfsync always --maxmemory 64mb --replicaof 127.0.0.1 "+master.port)
+	master.loadScripts("dropped", "base")
+	c.await("master_link_status:up", "INFO")
+	c.rewriteAOF()
+	for i := range 17 {
+		master.do("SCRIPT", "LOAD", fmt.Sprint("return ", i, " --", strings.Repeat("x", 1_000_000)))
+		master.loadScripts("base") // so that it is never the least recently used
+	}
+	master.loadScripts("increment", "binary", "in parts")
+	c.takeOver(master)
+	saveScripts(c, "scripts")
+}
+
+// recordFlushedScripts has a flush between the scripts of the base and those of the increment.
+func recordFlushedScripts(t *testing.T) {
+	c := startRelease(t, "scripts-flushed", "--appendonly yes --appendfsync always")
+	c.loadScripts("flushed")
+	c.rewriteAOF()
+	c.script("SCRIPT FLUSH")
+	c.loadScripts("increment")
+	saveScripts(c, "scripts-flushed")
+}
+
+func (c *client) loadScripts(names ...string) {
+	for _, name := range names {
+		c.do("SCRIPT", "LOAD", fixtureScripts[name])
+	}
+}
+
+// saveScripts takes its answers from a restart of the release, since a dropped script stays cached until then.
+func saveScripts(c *client, name string) {
+	c.do("SAVE")
+	dir := c.t.TempDir()
+	check(c.t, os.CopyFS(dir, os.DirFS(fixtureDir(c.t, name))))
+	write(c.t, name, "want.txt", startBinary(c.t, oldrelease.Server(c.t, *releaseFlag), dir, "--appendonly yes").scripts()...)
 }
 
 // recordLevels stores each eviction level in a snapshot, in an AOF's base and in its increment.
