@@ -31,7 +31,7 @@ stress:
 	.ci/stress
 
 race:
-	.ci/run race
+	.ci/run race_units race_server_1 race_server_2
 
 fuzz:
 	FUZZTIME=$(FUZZTIME) .ci/run long_fuzz

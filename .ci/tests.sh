@@ -25,7 +25,7 @@ as_in_container() {
   setpriv --inh-caps=-all --bounding-set="-all$(printf ',+%s' "${defaults[@]}" "${added[@],,}")" "$@"
 }
 
-go_test=(go test) # stage laptop has its own
+go_test=(go test) # the laptop stages have their own
 
 # run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
 # tests that failed. It fails too if a test is skipped for any reason but the level. Vet has
@@ -45,7 +45,7 @@ run_tests() {
     summarize_failures "$output"
     return $status
   fi
-  [[ $stage != laptop ]] || return 0 # it lacks root and tools on purpose
+  [[ $stage != laptop_* ]] || return 0 # it lacks root and tools on purpose
   skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
   [[ $stage == guest* ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only those stages have a kernel
   [[ $stage == kubernetes ]] || skipped=$(sed '\|/compat_test/kubernetes |d' <<<"$skipped")
@@ -69,15 +69,8 @@ left_for_all() {
   jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n"))) | "\(.Package) \(.Test)"' "$1" | sort -u
 }
 
-# run_pattern turns the names of tests and subtests, one a line, into a -run pattern for just these.
-run_pattern() { sed -E 's/[][\\.+*?()|{}^$]/\\&/g; s|/|$/^|g; s/.*/^&$/' | paste -sd '|'; }
-
-# expect_passed fails unless each PACKAGE TEST on its input has passed in this stage.
-expect_passed() {
-  local missing
-  missing=$(sort -u | comm -23 - <(tests_that pass "$work/events/$stage.json"))
-  [[ -z $missing ]] || { printf 'did not run:\n%s\n' "$missing"; return 1; }
-}
+# run_pattern turns the names of tests, one a line, into a -run pattern for just these.
+run_pattern() { sed 's/.*/^&$/' | paste -sd '|'; }
 
 # note_cpu sets cpu to the CPU seconds of all processes that this shell has waited for.
 note_cpu() {

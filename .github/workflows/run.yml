@@ -26,6 +26,9 @@ jobs:
         ${{ inputs.part == 'kubernetes' && '--privileged' || '' }}
     env:
       PART: ${{ inputs.part }}
+      # A first push and a forced one have no earlier commit to compare with.
+      CELLSERVER_BASE: >-
+        ${{ github.event.pull_request.base.sha || (!github.event.created && !github.event.forced && github.event.before) || '' }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -54,12 +57,4 @@ jobs:
             ~/.cache/cellserver-peers
             ~/go/pkg/mod
           key: tools-${{ hashFiles('go.sum', '.ci/*', 'internal/version/doc.go') }}
-      # A pull request can read the records of main, but cannot add to them.
-      - name: Keep the record of the commits that have passed
-        if: inputs.part == ''
-        uses: actions/cache@v5
-        with:
-          path: ~/.cache/cellserver-landings
-          key: landings-${{ github.sha }}
-          restore-keys: landings-
       - run: .ci/run ${PART:+full "$PART"}
