@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"slices"
@@ -62,7 +63,9 @@ func NewCatalogue(served []Command) *Catalogue {
 		c.entries = append(c.entries, each)
 	}
 	slices.SortFunc(c.entries, func(a, b entry) int {
-		return slices.Compare(strings.Split(a.name, "|"), strings.Split(b.name, "|"))
+		containerA, subcommandA, _ := strings.Cut(a.name, "|")
+		containerB, subcommandB, _ := strings.Cut(b.name, "|")
+		return cmp.Or(strings.Compare(containerA, containerB), strings.Compare(subcommandA, subcommandB))
 	})
 	for i := range c.entries {
 		each := &c.entries[i]
