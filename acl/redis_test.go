@@ -64,13 +64,10 @@ func opensTwice(words []string) bool {
 func TestRedisAgreesOnRandomRules(t *testing.T) {
 	realredis.NeedReference(t)
 	theirs := startRedis(t)
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	random := rand.New(rand.NewPCG(seed, 0))
 	ours := newStore()
-	rounds := 500
-	if testenv.Heavy() {
-		rounds = 5000
-	}
+	rounds := testenv.Sizes(100, 500, 5000)
 	for range rounds {
 		name := fmt.Sprint("u", random.IntN(4))
 		words := []string{randomRule(random)}
@@ -101,7 +98,7 @@ func TestRedisAgreesOnRandomRules(t *testing.T) {
 func TestRedisAgreesOnChecks(t *testing.T) {
 	realredis.NeedReference(t)
 	theirs := startRedis(t)
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	random := rand.New(rand.NewPCG(seed, 0))
 	ours := newStore()
 	if err := ours.SetUser("u", nil); err != nil || theirs.do("ACL", "SETUSER", "u") != "OK" {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // redisCatalogue has Redis's own commands.
@@ -185,7 +187,7 @@ func randomRule(random *rand.Rand) string {
 
 // TestDescriptionMakesTheSameUser: whatever the rules were, the line that describes a user makes the same one.
 func TestDescriptionMakesTheSameUser(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	random := rand.New(rand.NewPCG(seed, 0))
 	s := newStore()
 	for range 2000 {

@@ -219,8 +219,8 @@ func check(t *testing.T, topology *Topology) {
 // TestApplyAtRandom applies changes at random. Each map is sound, survives its encoding, and a refused change leaves it as it was.
 func TestApplyAtRandom(t *testing.T) {
 	seeds := []uint64{123} // the first once had a slot on its way to a replica
-	for range testenv.Size(2, 10) {
-		seeds = append(seeds, rand.Uint64())
+	for i := range testenv.Size[uint64](2, 10) {
+		seeds = append(seeds, testenv.Seed()+i)
 	}
 	all := []Action{Join, Forget, Address, AddSlots, DelSlots, Import, Migrate, Stable, Give, Begin, Open, Hand, End, Replicate, Promote, Resume, Fail, Alive, BumpEpoch}
 	for _, seed := range seeds {

@@ -242,7 +242,7 @@ func TestDepose(t *testing.T) {
 // by everybody at once. Clocks drift, messages are late or lost, the master stops at random. Whenever the replica takes over, the master's
 // last lease must have run out.
 func TestNeverTwoDeciders(t *testing.T) {
-	seeds := testenv.Size[uint64](500, 4_000)
+	seeds := testenv.Sizes[uint64](100, 500, 4_000)
 	const lease = time.Second
 	topology := threeMasters(t)
 	takeovers := 0

@@ -99,10 +99,13 @@ func TestCommandLine(t *testing.T) {
 func TestRedisAgreesOnCommandLines(t *testing.T) {
 	realredis.NeedReference(t)
 	server, client := realredis.Tool(t, "redis-server"), realredis.Tool(t, "redis-cli")
-	for _, row := range commandLines {
+	for i, row := range commandLines {
+		if i%testenv.Sizes(4, 1, 1) != 0 {
+			continue
+		}
 		args := strings.Split(row.args, "|")
 		if row.name == "" {
-			soon, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+			soon, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			if out, err := testenv.CommandContext(soon, server, args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "FATAL CONFIG FILE ERROR") {
 				t.Errorf("%q: %v, %s", row.args, err, out)

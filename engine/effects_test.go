@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -31,7 +32,7 @@ func (f *follower) Swap(a, b int) { f.told++; f.Engine.Swap(a, b) }
 // TestEffectsAreAllChanges: a sink that applies what it is told to an empty engine has the same state after every operation,
 // whatever that was. A sink that comes and goes is told of the changes made meanwhile.
 func TestEffectsAreAllChanges(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	hasher := keyspace.NewHasher()
@@ -83,7 +84,7 @@ func (h *hoarder) Swap(a, b int)                             { h[a], h[b] = h[b]
 // TestReclaimedEntriesAreTold: a copy that never expires keys has the engine's entries after every operation, so it is empty once
 // all are dead and swept. Long keys and short ones, in many and in few groups, reach each place that reclaims entries.
 func TestReclaimedEntriesAreTold(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	hasher := keyspace.NewHasher()

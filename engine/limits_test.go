@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -74,7 +75,7 @@ func throttleOver(engineOf func(Key) *Engine, requests []Request, decisions []gc
 
 // TestThrottleAllIsOneByOne: one engine, and three that share the keys, answer and store what the model does.
 func TestThrottleAllIsOneByOne(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	hasher := keyspace.NewHasher()
@@ -136,7 +137,7 @@ func TestThrottleAllIsOneByOne(t *testing.T) {
 // TestThrottleAllStoresWhereKeysAre: calls on keys that are there, on dead ones and on new ones in any order, while the table grows,
 // give each key its own TAT. An insertion moves entries that the same call has found, and takes the places of dead ones.
 func TestThrottleAllStoresWhereKeysAre(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	hasher := keyspace.NewHasher()

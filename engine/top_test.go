@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
@@ -72,7 +73,7 @@ func TestFloodsAreSampled(t *testing.T) {
 // their quantities.
 func TestAllowedAreSampled(t *testing.T) {
 	const rounds = 100_000
-	for _, keys := range []int{3, 32, 64} {
+	for _, keys := range []int{3, 32, 64}[:testenv.Sizes(1, 3, 3)] {
 		hasher := keyspace.NewHasher()
 		e := New(hasher)
 		e.Advance(1_800_000_000_000_000_000)

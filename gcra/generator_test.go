@@ -24,7 +24,7 @@ type generator struct{ *rand.Rand }
 
 // newGenerator draws by a seed that the test prints.
 func newGenerator(t *testing.T) generator {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Logf("seed %d", seed)
 	return generator{rand.New(rand.NewPCG(seed, 0))}
 }

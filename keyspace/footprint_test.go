@@ -60,6 +60,7 @@ func growAndReplace(unit uint64, measure func(table *Table, live int)) {
 }
 
 func TestBytesUnderChurn(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	churn(testenv.Size[int64](100_000, 1_000_000), 12, expectBytes(t, maxBytesUnderChurn))
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/invariants"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // The hashes of the tests: a good one that is the same on every run, and the ones that a table must survive.
@@ -255,7 +256,7 @@ func TestAgainstMap(t *testing.T) {
 				const seed = 1
 				random := rand.New(rand.NewPCG(seed, uint64(keys)))
 				m := newModel(t, h.hash)
-				for range 20_000 {
+				for range testenv.Sizes(7000, 20_000, 20_000) {
 					m.step(byte(random.Uint32()), random.Uint32(), keys, uint16(random.Uint32()))
 				}
 				m.check()

@@ -3,6 +3,8 @@ package keyspace
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestScanUnderChange(t *testing.T) {
@@ -16,7 +18,7 @@ func TestScanSegmentUnderChange(t *testing.T) { testUnderChange(t, 1_500, (*Tabl
 // A scan's promise, while keys come in between its calls and make segments split, and go and make them merge: a key
 // that exists throughout is visited exactly once.
 func testUnderChange(t *testing.T, changes int, scan func(table *Table, cursor uint64, visit func([]byte, int64)) uint64) {
-	for _, h := range hashes[:3] {
+	for _, h := range hashes[:testenv.Sizes(2, 3, 3)] {
 		t.Run(h.name, func(t *testing.T) {
 			stay, come := uint64(scaled(2_000)), uint64(scaled(30_000))
 			table := New(h.hash)

@@ -1,6 +1,10 @@
 package keyspace
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
 
 // sweepRound sweeps the whole table once, and checks that each step keeps to its bounds.
 func sweepRound(t *testing.T, table *Table, now int64, budget int) (steps, removed int) {
@@ -100,7 +104,7 @@ func TestSweepShrinksAfterDeletes(t *testing.T) {
 
 // Whatever share of the keys has died, after a few rounds the table holds at most half as much again as one that never had them.
 func TestSweepKeepsProportion(t *testing.T) {
-	n := scaled(200_000)
+	n := scaled(testenv.Sizes(50_000, 200_000, 200_000))
 	for _, percent := range []int{10, 45, 65} {
 		table, _ := filled(uint64(n), goodHash) // the value of key i is i
 		left := n * percent / 100

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/invariants"
 	"github.com/cellserver/cellserver/internal/slab"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const never = -1 // as now: all values of the tests that use it are later
@@ -224,8 +225,9 @@ func TestValueAtNowIsDead(t *testing.T) {
 
 // The longest operation: what one Insert moves is bounded, in entries and in bytes, for keys of all lengths.
 func TestInsertMovesBoundedPieces(t *testing.T) {
+	testenv.DefaultCases(t, "16 bytes", "5000 bytes")
 	for _, c := range []struct{ keyBytes, keys int }{{16, 150_000}, {300, 30_000}, {5_000, 4_000}, {MaxKeyBytes, 400}} {
-		t.Run(fmt.Sprintf("%d bytes", c.keyBytes), func(t *testing.T) {
+		testenv.Run(t, fmt.Sprintf("%d bytes", c.keyBytes), func(t *testing.T) {
 			table := New(goodHash)
 			var most moves
 			padding := bytes.Repeat([]byte("p"), c.keyBytes-16)

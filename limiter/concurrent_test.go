@@ -25,7 +25,7 @@ func TestCallsAmidFaults(t *testing.T) {
 		{Name: "window", Count: 200, Period: time.Second, Algorithm: Window, OnFailure: FailClosed},
 		{Name: "small", Count: 20, Period: time.Second, OnFailure: FailOpen},
 	}
-	for seed := range testenv.Size[uint64](2, 10) {
+	for seed := range testenv.Sizes[uint64](1, 2, 10) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore("a:1", "b:1")
 			f.latency = 200 * time.Microsecond

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestRejectedPolicyIsReportedAndCostsNoRoundTrip(t *testing.T) {
@@ -58,8 +60,9 @@ func TestSingleTimeoutIsReported(t *testing.T) {
 
 // Plain rules time out at such distances, and open the breaker.
 func TestDistantStoreDecidesPolicies(t *testing.T) {
+	testenv.DefaultCases(t, "80")
 	for _, c := range []struct{ roundTripMs, timeoutMs int }{{2, 0}, {10, 0}, {40, 0}, {80, 0}, {1200, 5000}} {
-		t.Run(fmt.Sprint(c.roundTripMs), func(t *testing.T) {
+		testenv.Run(t, fmt.Sprint(c.roundTripMs), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newTicketStore()
 				f.latency, f.refused = time.Duration(c.roundTripMs)*time.Millisecond, []string{"acme"}

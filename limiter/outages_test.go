@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 )
 
@@ -87,6 +88,9 @@ func TestSharedOutages(t *testing.T) {
 	}
 	for _, scenario := range file.Scenarios {
 		t.Run(scenario.About, func(t *testing.T) {
+			if slices.ContainsFunc(scenario.Steps, func(s outageStep) bool { return s.AdvanceMs > time.Hour.Milliseconds() }) {
+				testenv.SkipUnlessAll(t) // the connection is pinged in each second of that time
+			}
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.UnixMilli(file.NowMs)))
 				r := &outageRun{t: t, file: &file, store: newFakeStore(), dropped: map[string]int64{}, tickets: map[string]bool{}}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func forEachAlgorithm(t *testing.T, test func(t *testing.T, f *fakeStore, lim Limit)) {
@@ -74,7 +76,7 @@ func TestPausedStoreAdmitsNothingMore(t *testing.T) {
 func TestRefusedCallerWaitsThroughAnOutage(t *testing.T) {
 	forEachAlgorithm(t, func(t *testing.T, f *fakeStore, lim Limit) {
 		random := rand.New(rand.NewPCG(4, 1))
-		for i := range 60 {
+		for i := range testenv.Sizes(10, 60, 60) {
 			lim.Key, lim.Count, lim.Period = fmt.Sprint(i), 3+random.Int64N(40), time.Duration(2+random.IntN(5))*time.Second
 			lim.Cost = 1 + random.Int64N(3)
 			limits := []Limit{lim, ample}[:1+random.IntN(2)]

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A sharedWait is a call in clients/testdata/waits.json, which explains its fields.
@@ -59,7 +61,10 @@ func TestSharedWaits(t *testing.T) {
 		})
 	}
 	for _, scenario := range file.Overloads {
-		t.Run(scenario.About, func(t *testing.T) { synctest.Test(t, scenario.run) })
+		t.Run(scenario.About, func(t *testing.T) {
+			testenv.SkipUnlessAll(t)
+			synctest.Test(t, scenario.run)
+		})
 	}
 }
 

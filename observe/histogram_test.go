@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestHistogramBuckets: buckets are gapless, in order, and as narrow as promised.
@@ -65,7 +67,7 @@ func TestHistogramLimits(t *testing.T) {
 
 // TestHistogramTwin compares percentiles with those of a sorted slice.
 func TestHistogramTwin(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var h, half Histogram

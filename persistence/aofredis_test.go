@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -88,6 +89,7 @@ func fill(t *testing.T, client *redis.Client) (want *state, others int64) {
 }
 
 func TestWeLoadRedisLog(t *testing.T) {
+	testenv.DefaultCases(t, "base in RDB", "commands")
 	for _, c := range []struct {
 		name      string
 		options   []string
@@ -99,7 +101,7 @@ func TestWeLoadRedisLog(t *testing.T) {
 		{"base in commands", []string{"--aof-use-rdb-preamble", "no"}, []string{"BGREWRITEAOF"}},
 		{"named otherwise", []string{"--appenddirname", "log files", "--appendfilename", "a log"}, []string{"BGREWRITEAOF"}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		testenv.Run(t, c.name, func(t *testing.T) {
 			folder := t.TempDir()
 			client, stop := startRedis(t, folder, append([]string{"--appendonly", "yes"}, c.options...)...)
 			want, _ := fill(t, client)

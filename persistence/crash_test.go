@@ -321,10 +321,7 @@ func (c *trial) restart(found *state) {
 // than about a second before; under no, none from before the last rewrite. A kill alone leaves none from before
 // the last Persist that succeeded.
 func TestCrashes(t *testing.T) {
-	seeds := uint64(150)
-	if testenv.Heavy() {
-		seeds = 5000
-	}
+	seeds := testenv.Sizes[uint64](40, 150, 5000)
 	for _, policy := range []Policy{Always, EverySecond, No} {
 		t.Run(policy.String(), func(t *testing.T) {
 			t.Parallel()

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -216,6 +217,7 @@ func TestFullDisk(t *testing.T) {
 
 // TestFullDiskForLong: new keys that keep coming while the disk is full do not fill the memory. A new base has them all.
 func TestFullDiskForLong(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
 	s.disk.SetCapacity(400)
 	const keyLength = 10_000

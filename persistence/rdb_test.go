@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -410,6 +412,7 @@ func TestLaterKindsCutAnywhere(t *testing.T) {
 }
 
 func TestTemplatesAreBounded(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	var items []byte
 	for id := range uint64(maxTemplates + 1) {
 		items = append(appendLength(append(items, opTemplate), id), 0)

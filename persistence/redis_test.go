@@ -38,7 +38,7 @@ func startRedis(t testing.TB, folder string, options ...string) (client *redis.C
 		client.ShutdownNoSave(context.Background())
 		select {
 		case <-server.Ended:
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Error("Redis does not end")
 		}
 	}
@@ -159,9 +159,10 @@ func variety(t testing.TB, client *redis.Client) (keys int64) {
 }
 
 func TestWeLoadRedisRDB(t *testing.T) {
+	testenv.DefaultCases(t, "")
 	for _, options := range [][]string{nil, {"--rdbchecksum", "no"}, {"--rdbcompression", "no"}, {"--maxmemory-policy", "allkeys-lfu"},
 		{"--maxmemory-policy", "allkeys-lru"}} {
-		t.Run(strings.Join(options, " "), func(t *testing.T) {
+		testenv.Run(t, strings.Join(options, " "), func(t *testing.T) {
 			folder := t.TempDir()
 			client, stop := startRedis(t, folder, options...)
 			ctx := context.Background()

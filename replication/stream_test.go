@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const (
@@ -115,7 +117,7 @@ func TestHas(t *testing.T) {
 
 // TestReaders: each gets all bytes from its place on, whatever the others do, and the backlog keeps no more than it must.
 func TestReaders(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testenv.Sizes[uint64](4, 20, 20) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		size := random.Int64N(4 * chunkBytes)
 		s := NewStream(History{ID: first}, size)

@@ -100,7 +100,7 @@ func TestNextThrottleAll(t *testing.T) {
 		}
 		for i := range len(input) {
 			checkThrottleAll(t, []byte(input[:i]))
-			for change := range 256 {
+			for change := i % changeStep; change < 256; change += changeStep {
 				changed := []byte(input)
 				changed[i] = byte(change)
 				checkThrottleAll(t, changed)

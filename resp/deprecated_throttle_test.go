@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // asThrottle says what NextThrottle should find in input: what Next does, if that is a call in the short form.
@@ -127,7 +129,7 @@ func TestNextThrottle(t *testing.T) {
 			if got, want := nextThrottle([]byte(input[:i]), limits), asThrottle([]byte(input[:i]), limits); got != want {
 				t.Errorf("%.80q cut at %d: %s, want %s", input, i, got, want)
 			}
-			for change := range 256 {
+			for change := i % changeStep; change < 256; change += changeStep {
 				changed := []byte(input)
 				changed[i] = byte(change)
 				if got, want := nextThrottle(changed, limits), asThrottle(changed, limits); got != want {
@@ -183,3 +185,6 @@ func FuzzNextThrottle(f *testing.F) {
 		}
 	})
 }
+
+// changeStep thins out the values that each byte of an input is changed to.
+var changeStep = testenv.Sizes(7, 1, 1)

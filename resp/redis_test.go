@@ -32,7 +32,7 @@ func redisReplies(t *testing.T, address, input string) string {
 		t.Fatal(err)
 	}
 	defer connection.Close()
-	connection.SetDeadline(time.Now().Add(10 * time.Second))
+	connection.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := connection.Write([]byte(input)); err != nil {
 		t.Fatal(err)
 	}

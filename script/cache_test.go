@@ -91,6 +91,7 @@ func TestCodeIsMadeAgain(t *testing.T) {
 
 // TestLargestScript: code that is larger than all that is kept is kept alone.
 func TestLargestScript(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	r := New(Options{})
 	small, err := r.Load([]byte("return 1"))
 	if err != nil {

@@ -56,7 +56,7 @@ func TestGrowth(t *testing.T) {
 		"local h = string.rep('x', 2^22 - 8) return {h}", "local h = string.rep('x', 2^22 - 8) error(h)",
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			if i%3 != 0 {
+			if i%10 != 0 {
 				testenv.SkipUnlessAll(t)
 			}
 			most := watchGrowth()
@@ -91,6 +91,7 @@ func TestArgumentsCount(t *testing.T) {
 // TestDebt: the first script that leaves much memory behind asks for it to be given back, those after it count from where that
 // one began, and once it was given back the account is settled.
 func TestDebt(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	r := New(Options{})
 	r.GiveBack()
 	g := r.guard

@@ -143,7 +143,10 @@ func (h *yieldingHost) Yield() {
 // TestYield: whatever a script is doing, its host gets to do something else now and then, and can kill it from there.
 func TestYield(t *testing.T) {
 	r := New(Options{})
-	for _, body := range endless {
+	for i, body := range endless {
+		if i%testenv.Sizes(6, 1, 1) != 0 {
+			continue
+		}
 		p, err := r.Load([]byte(body))
 		if err != nil {
 			t.Fatal(err)
@@ -227,6 +230,7 @@ func TestStop(t *testing.T) {
 
 // TestTailCalls: many of them, and an error behind them, take neither time nor memory.
 func TestTailCalls(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	r := New(Options{})
 	for _, body := range []string{
 		"local function f(n) if n == 0 then error('end') end return f(n - 1) end f(2e6)",

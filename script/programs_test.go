@@ -11,7 +11,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("first-seed", 0, "of TestRedisAgreesOnPrograms")
-	seedCount = flag.Uint64("seeds", testenv.Size[uint64](100, 600), "how many programs TestRedisAgreesOnPrograms runs")
+	seedCount = flag.Uint64("seeds", testenv.Sizes[uint64](25, 100, 600), "how many programs TestRedisAgreesOnPrograms runs")
 )
 
 // TestRedisAgreesOnPrograms runs random programs on Redis and here, and compares their traces.

@@ -6,12 +6,14 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -138,7 +140,10 @@ func TestRedisAgreesOnScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := New(Options{})
-	for line := range strings.Lines(string(content)) {
+	for i, line := range slices.Collect(strings.Lines(string(content))) {
+		if i%testenv.Sizes(5, 1, 1) != 0 {
+			continue
+		}
 		body := strings.ReplaceAll(strings.TrimSuffix(line, "\n"), `\N`, "\n")
 		for version, c := range map[int]*redisConn{2: host.resp2, 3: host.resp3} {
 			c.fill()

@@ -179,15 +179,10 @@ func TestGreed(t *testing.T) {
 		{"return #string.rep('x', 8 * 1024 * 1024)", ":8388608"},
 		{"return string.rep('x', 8 * 1024 * 1024 + 1)", "string is longer than"},
 		{"return string.rep('abc', 2^31 - 1)", "string is longer than"},
-		{"return string.gsub(string.rep('x', 1e6), 'x', 'xxxxxxxxxx')", "string is longer than"},
 		{"return string.format(string.rep('%99d', 2e5), unpack({}))", "bad argument"},
 		{"local t = {} for i = 1, 1e9 do t[i] = string.rep('x', 1000) end", "not enough memory"},
-		{"local t = {} while true do t = {t, {}, {}} end", "not enough memory"},
-		{"local t = {} for i = 1, 40 do t = {t, t} end return t", "too long"},
-		{"local t = {} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "string is longer than"},
 		{"local t = {1} t[1] = t return t", "reached lua stack limit"},
 		{"local function f() return 1 + f() end f()", "stack overflow"},
-		{"local function f() return {pcall(f)} end f() return 1", ":1\r\n"},
 		{"local f f = function() return coroutine.wrap(f)() end f()", "C stack overflow"},
 		{"return string.find(string.rep('a', 300), string.rep('(', 40))", "too many captures"},
 		{"return string.match(string.rep('a', 300), string.rep('a?', 300))", "pattern too complex"},
@@ -223,6 +218,11 @@ func TestGreed(t *testing.T) {
 	t.Run("slow", func(t *testing.T) {
 		testenv.SkipUnlessAll(t)
 		check(t, []script{
+			{"local t = {} while true do t = {t, {}, {}} end", "not enough memory"},
+			{"local t = {} for i = 1, 40 do t = {t, t} end return t", "too long"},
+			{"local t = {} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "string is longer than"},
+			{"return string.gsub(string.rep('x', 1e6), 'x', 'xxxxxxxxxx')", "string is longer than"},
+			{"local function f() return {pcall(f)} end f() return 1", ":1\r\n"},
 			{"local t = {} for i = 1, 1e6 do t[i] = {} t[i][131000] = 1 end", "not enough memory"},
 			{"local t = {} while true do t[#t + 1] = coroutine.create(function() end) end", "not enough memory"},
 			{"local t = {} while true do pcall(function() while true do t[#t + 1] = {} end end) end", "not enough memory"},

@@ -21,7 +21,6 @@ func keepBusy(t *testing.T, s *Server) (stop func()) {
 	var clients sync.WaitGroup
 	for range 3 {
 		c := dial(t, s)
-		_ = c.SetDeadline(time.Now().Add(5 * patience))
 		clients.Go(func() {
 			for {
 				select {
@@ -99,7 +98,6 @@ func TestInputIsBounded(t *testing.T) {
 		var senders sync.WaitGroup
 		for range 4 {
 			c := dial(t, s)
-			_ = c.SetDeadline(time.Now().Add(5 * patience))
 			calls := testenv.Size(10_000, 40_000)
 			var b strings.Builder
 			for i := range calls {

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // clockedCalls are on limits that a wrong clock would refill.
@@ -44,6 +46,7 @@ func (c *testCluster) expectTime(ahead time.Duration) {
 
 func TestOneWrongClock(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "replica/AOF/960h0m0s")
 	for _, wrong := range []time.Duration{40 * 24 * time.Hour, -40 * 24 * time.Hour} {
 		for name, configure := range map[string]func(*Config){"AOF": stopsAtOnce, "snapshot": withSnapshots, "no files": stopsAtOnce} {
 			onTestCluster(t, fmt.Sprint("replica/", name, "/", wrong), 3, configure, func(t *testing.T, c *testCluster) {
@@ -110,6 +113,7 @@ func TestOneWrongClock(t *testing.T) {
 }
 
 func TestClusterReturnsToTheRightTime(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	for name, configure := range map[string]func(*Config){"AOF": stopsAtOnce, "snapshot": withSnapshots} {
 		onTestCluster(t, name, 3, configure, func(t *testing.T, c *testCluster) {

@@ -332,7 +332,7 @@ func TestACLFile(t *testing.T) {
 	}.run(t, admin)
 	config := DefaultConfig()
 	config.ACLFile = filepath.Join(t.TempDir(), "missing")
-	if _, err := New(config); err == nil || !strings.Contains(err.Error(), "Error loading ACLs, opening file '"+config.ACLFile) {
+	if _, err := newOn(machineOf(t, "127.0.0.1"), config); err == nil || !strings.Contains(err.Error(), "Error loading ACLs, opening file '"+config.ACLFile) {
 		t.Error(err)
 	}
 }

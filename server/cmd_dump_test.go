@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"strconv"
@@ -168,7 +167,7 @@ func TestMigrateWhileCalled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	received := &client{t: t, Conn: conn, in: bufio.NewReader(conn)}
+	received := newClient(t, conn)
 	first := received.reply()
 	dialogue{{"CL.THROTTLE k 9 1 3600", "[0 10 8 -1 *]"}}.run(t, caller)
 	tat := caller.run("GET k")

@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -147,7 +146,6 @@ func TestSoftOutputLimit(t *testing.T) {
 			t.Fatal(got)
 		}
 		request := []byte(strings.Repeat(encode("ECHO", strings.Repeat("x", 1000)), 1000))
-		_ = deaf.SetWriteDeadline(time.Now().Add(patience))
 		for err := error(nil); err == nil; {
 			_, err = deaf.Write(request) // ends when the server has closed the connection
 			if timeout, isTimeout := err.(net.Error); isTimeout && timeout.Timeout() {
@@ -226,7 +224,7 @@ func TestRenameCommandErrors(t *testing.T) {
 		broken := DefaultConfig()
 		broken.Bind, broken.Port = []string{"127.0.0.1"}, testenv.FreePort(t)
 		readLines(t, &broken, row.line)
-		_, err := New(broken)
+		_, err := newOn(machineOf(t, "127.0.0.1"), broken)
 		want := "*** FATAL CONFIG FILE ERROR (cellserver) ***\nReading standard input, at line 1\n>>> '" + row.line + "'\n" + row.want
 		if err == nil || err.Error() != want {
 			t.Errorf("%s: %v", row.line, err)

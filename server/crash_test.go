@@ -24,11 +24,12 @@ type diskTrial struct {
 // TestDiskFaults: every change to a customer that got OK survives a kill, and every answered call
 // survives a shutdown that was not forced.
 func TestDiskFaults(t *testing.T) {
+	testenv.DefaultCases(t, "always/save=false", "everysec/save=true")
 	for _, policy := range []string{"always", "everysec", "no"} {
 		for _, savePoints := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s/save=%t", policy, savePoints), func(t *testing.T) {
+			testenv.Run(t, fmt.Sprintf("%s/save=%t", policy, savePoints), func(t *testing.T) {
 				parallel(t)
-				for seed := range uint64(testenv.Size(2, 50)) {
+				for seed := range uint64(testenv.Sizes(1, 2, 50)) {
 					t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 						r := &diskTrial{diskServer: startOnDisk(t, seed, policy, savePoints), random: rand.New(rand.NewPCG(seed, 1))}
 						for range 5 {

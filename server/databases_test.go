@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func (n *testNode) dialDatabase(db int) *client {
@@ -18,6 +20,7 @@ func (n *testNode) dialDatabase(db int) *client {
 
 func TestDatabasesOutlastFaults(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "AOF")
 	for name, configure := range map[string]func(*Config){
 		"AOF":       nil,
 		"snapshots": func(c *Config) { c.AppendOnly, c.Save = false, DefaultConfig().Save },

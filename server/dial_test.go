@@ -142,7 +142,7 @@ func TestUnreadableClientCertificate(t *testing.T) {
 	}
 	needed := *s.config().Clone()
 	needed.TLSReplication = true
-	if _, err := New(needed); err == nil || !strings.Contains(err.Error(), "tls-client-key-file") {
+	if _, err := newOn(machineOf(t, "127.0.0.1"), needed); err == nil || !strings.Contains(err.Error(), "tls-client-key-file") {
 		t.Error(err)
 	}
 }

@@ -66,7 +66,7 @@ func TestASinkSeesAllChanges(t *testing.T) {
 			c.AppendOnly = true
 		})
 		followers := follow(t, s)
-		seed := rand.Uint64()
+		seed := testenv.Seed()
 		t.Log("seed", seed)
 		random := rand.New(rand.NewPCG(seed, 1))
 		clients := []*client{dial(t, s), dial(t, s), dial(t, s)}

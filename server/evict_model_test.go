@@ -17,7 +17,7 @@ import (
 // is counted and told to the sinks of the shard, such as the log. A transaction fails if one of its watched keys was evicted.
 func TestEvictionAgainstModel(t *testing.T) {
 	steps := testenv.Size[uint64](6_000, 10_000)
-	for seed, policy := range []string{"volatile-ttl", "allkeys-random", "allkeys-lru"} {
+	for seed, policy := range []string{"volatile-ttl", "allkeys-random", "allkeys-lru"}[:testenv.Sizes(1, 3, 3)] {
 		m := newEvictionModel(t, policy, uint64(seed))
 		for step := range steps {
 			m.change()
@@ -189,8 +189,8 @@ func TestEvictionIsLogged(t *testing.T) {
 		}))
 		c := dial(t, s)
 		leaveRoom(t, s, c)
-		const keys = 2 * roomForKeys / 300
-		long := strings.Repeat("x", 300)
+		keyBytes := testenv.Sizes(3000, 300, 300)
+		keys, long := 2*roomForKeys/keyBytes, strings.Repeat("x", keyBytes)
 		for i := range keys {
 			c.do("CL.THROTTLE", fmt.Sprint(i, long), "15", "1", "3600")
 		}

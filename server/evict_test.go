@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/observe"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -56,6 +57,7 @@ func TestEviction(t *testing.T) {
 // TestEvictionWhileBusy: clients are kept within their memory while a script runs that never ends. The script's own client stays, though
 // it uses most, and so do those that use little.
 func TestEvictionWhileBusy(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, func(c *Config) {

@@ -48,6 +48,7 @@ func fakeNetworkOf(t testing.TB) *fakenet.Network {
 // machineOf returns the machine for one more server or client of a test.
 func machineOf(t testing.TB, ip string) machine {
 	m := realMachine
+	m.stdout = logOnFailure(t)
 	if n := fakeNetworkOf(t); n != nil {
 		m.network, m.newPoller = n.NewHost(ip), newFakeTimePoller
 		m.memory = new(fakeContainer)

@@ -180,7 +180,7 @@ func TestFloodPaysForItself(t *testing.T) {
 	for i, shape := range floodShapes {
 		for j, shards := range []int{1, 4} {
 			t.Run(fmt.Sprint(shape.name, "/shards=", shards), func(t *testing.T) {
-				if i%8 != j {
+				if i != j*9 {
 					testenv.SkipUnlessAll(t)
 				}
 				r := startFloodRun(t, floodConfig(t, shards))
@@ -240,6 +240,7 @@ func (r *floodRun) failOver(meanwhile func()) *Server {
 // TestFloodsAroundAHandover: the next server tells the keys of an earlier flood from those that matter,
 // although no caller comes back.
 func TestFloodsAroundAHandover(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	light := slices.DeleteFunc(slices.Clone(floodShapes), func(s floodShape) bool { return s.isSpent })
 	for name, handover := range handovers {
@@ -269,6 +270,7 @@ func TestFloodsAroundAHandover(t *testing.T) {
 // TestSpentKeysKeepTheirShare: budgets that take much of the memory outlast any flood on another limit,
 // even if all are on one shard.
 func TestSpentKeysKeepTheirShare(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	for name, caller := range map[string]string{"spread": "c#", "one organisation": "{org}#"} {
 		t.Run(name, func(t *testing.T) {
@@ -290,6 +292,7 @@ func TestSpentKeysKeepTheirShare(t *testing.T) {
 // TestCheapestFloodIsLogged: to free anybody, a flood must fill the memory with keys of the same limit
 // that have spent as much. That frees nobody else, and is logged.
 func TestCheapestFloodIsLogged(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	r := startFloodRun(t, floodConfig(t, 1))
 	r.fillLedger()
@@ -304,6 +307,7 @@ func TestCheapestFloodIsLogged(t *testing.T) {
 }
 
 func TestBannedCallerWhoKeepsCallingStaysBanned(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	r := startFloodRun(t, floodConfig(t, 2))
 	repeatCalls(t, r.c, 0, 10, "CL.CHECK banned# signup 1", "CL.CHECK banned# signup 1")

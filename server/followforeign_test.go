@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // These tests follow a Redis that holds more than limits.
@@ -61,6 +62,7 @@ func refusesFailover(t *testing.T, redis, replica *client) {
 // server without the rest, whether that came with the full resync or in the stream.
 func TestFailoverSparesOtherKeys(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "list/stream=false", "limits-only string/stream=true")
 	for name, commands := range map[string]string{
 		"limits-only string":         "SET other x",
 		"limits-only timestamp":      "SET other $TAT",
@@ -73,7 +75,7 @@ func TestFailoverSparesOtherKeys(t *testing.T) {
 		"moved to 16":                "SET k $LIMIT; MOVE k 16",
 	} {
 		for _, inStream := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, "/stream=", inStream), func(t *testing.T) {
+			testenv.Run(t, fmt.Sprint(name, "/stream=", inStream), func(t *testing.T) {
 				parallel(t)
 				master, redis := startRedisMaster(t)
 				if !inStream {
@@ -208,7 +210,8 @@ func TestFollowEveryType(t *testing.T) {
 // have exactly the limits of the first 16.
 func TestOtherDatabases(t *testing.T) {
 	parallel(t)
-	for _, c := range []struct{ commands, fullResyncs string }{
+	testenv.DefaultCases(t, "0", "7")
+	for i, c := range []struct{ commands, fullResyncs string }{
 		{"SELECT 16; SET a $LIMIT; SET b x; SET c $LIMIT; RENAME c a; DEL a; PEXPIREAT b 1; FLUSHDB", "1"},
 		{"MULTI; SELECT 20; FLUSHDB; SELECT 15; SET c $LIMIT; EXEC", "1"},
 		{"SELECT 20; FLUSHALL", "1"},
@@ -219,7 +222,7 @@ func TestOtherDatabases(t *testing.T) {
 		{"SELECT 20; MOVE far 0", "2"},
 		{"SELECT 20; SET far $LIMIT; COPY far a DB 0 REPLACE", "2"},
 	} {
-		t.Run("", func(t *testing.T) {
+		testenv.Run(t, fmt.Sprint(i), func(t *testing.T) {
 			parallel(t)
 			t.Log(c.commands)
 			master, redis := startRedisMaster(t)

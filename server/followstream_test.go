@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"strconv"
@@ -48,10 +47,7 @@ func meetReplica(t *testing.T, s *Server, listener net.Listener) fakeMaster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
-	m := fakeMaster{&client{t: t, Conn: nc, in: bufio.NewReader(nc)}}
+	m := fakeMaster{newClient(t, nc)}
 	m.expect(`["PING"]`, "+PONG\r\n")
 	m.expect(fmt.Sprintf(`["REPLCONF" "listening-port" "%d"]`, s.config().Port), "+OK\r\n")
 	m.expect(`["REPLCONF" "capa" "eof" "capa" "psync2" "capa" "reclaims" "capa" "policies:none"]`, "+OK\r\n")

@@ -56,6 +56,7 @@ var frozenTimes sync.Map // by test
 
 // frozenTime returns the instant at which a test first asked for it, so that all its servers agree.
 func frozenTime(t testing.TB) time.Time {
+	testenv.AvoidMidnight(t)
 	at, _ := frozenTimes.LoadOrStore(t, time.Now())
 	return at.(time.Time)
 }
@@ -63,6 +64,7 @@ func frozenTime(t testing.TB) time.Time {
 // startRealTimeServer is startServer for a test in which time has to pass for keys.
 func startRealTimeServer(t testing.TB, configure func(*Config)) *Server {
 	t.Helper()
+	testenv.AvoidMidnight(t)
 	s := newServer(t, configure)
 	serveLoaded(t, s)
 	return s
@@ -150,7 +152,7 @@ func serveLoaded(t testing.TB, s *Server) {
 func startFails(t testing.TB, config Config) error {
 	t.Helper()
 	config.Port = testenv.FreePort(t)
-	s, err := New(config)
+	s, err := newOn(machineOf(t, ipOf(&config)), config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,13 +167,13 @@ func startFails(t testing.TB, config Config) error {
 	return nil
 }
 
-// everySetting runs a test on every front end, with one shard and with several. At the default level,
-// the system's own front end runs with several shards and the portable one with one.
+// everySetting runs a test on every front end, with one shard and with several. The default level has
+// only the system's own front end with several shards. The tests in fake time use the portable one.
 func everySetting(t *testing.T, test func(t *testing.T, configure func(*Config))) {
 	for _, frontEnd := range netio.FrontEnds() {
 		for _, shards := range []int{1, 4} {
 			t.Run(fmt.Sprintf("%s/shards=%d", frontEnd, shards), func(t *testing.T) {
-				if len(netio.FrontEnds()) > 1 && (frontEnd == netio.Goroutines) != (shards == 1) {
+				if isOwn := len(netio.FrontEnds()) == 1 || frontEnd != netio.Goroutines; !isOwn || shards == 1 {
 					testenv.SkipUnlessAll(t)
 				}
 				test(t, func(c *Config) { c.IO, c.Shards = frontEnd, shards })
@@ -183,8 +185,14 @@ func everySetting(t *testing.T, test func(t *testing.T, configure func(*Config))
 // A client talks to a server, or to anything that speaks RESP.
 type client struct {
 	t testing.TB
-	net.Conn
+	testenv.PatientConn
 	in *bufio.Reader
+}
+
+func newClient(t testing.TB, conn net.Conn) *client {
+	c := &client{t: t}
+	c.Conn, c.in = conn, bufio.NewReader(c)
+	return c
 }
 
 func dial(t testing.TB, s *Server) *client {
@@ -210,10 +218,7 @@ func dialTo(t testing.TB, network, address string) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	if err := nc.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
-	return &client{t: t, Conn: nc, in: bufio.NewReader(nc)}
+	return newClient(t, nc)
 }
 
 // dialerOf returns net.Dialer's DialContext for the test's network.

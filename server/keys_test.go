@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // keyCommands are all commands with keys that Redis has too, by name, with how a call of each may begin.
@@ -40,7 +40,7 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 			t.Errorf("%s is not among the commands with keys", name)
 		}
 	}
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	random := rand.New(rand.NewPCG(seed, 0))
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 	rounds := 15
@@ -48,9 +48,6 @@ func TestRedisAgreesOnKeys(t *testing.T) {
 		rounds = 2000
 	}
 	for range rounds {
-		for _, c := range []*client{theirs, ours} {
-			_ = c.SetDeadline(time.Now().Add(patience))
-		}
 		rules := []string{"ACL", "SETUSER", "u", "reset", "on", "nopass", "+@all"}
 		for random.IntN(4) > 0 {
 			rules = append(rules, pick("~a*", "%R~b*", "%W~c*", "%RW~d*", "~1", "%R~GET", "allkeys", "-get", "-eval", "(+@read ~c*)", "(+eval +set %W~b*)", "(+@all %R~*)", "&a*"))

@@ -364,15 +364,11 @@ func TestSyncReplicas(t *testing.T) {
 					t.Errorf("%s meanwhile: %s", looks, got)
 				}
 			}
-			if err := c.SetReadDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
-				t.Fatal(err)
-			}
-			if got, err := c.in.Peek(1); err == nil {
-				t.Errorf("%s is answered before the replica has it: %q", step.words, got)
-			}
-			if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
-				t.Fatal(err)
-			}
+			c.Impatiently(10*time.Millisecond, func() {
+				if got, err := c.in.Peek(1); err == nil {
+					t.Errorf("%s is answered before the replica has it: %q", step.words, got)
+				}
+			})
 			f.acknowledge(0)
 			if got := c.reply(); step.reply != "" && got != step.reply {
 				t.Errorf("%s: %s, want %s", step.words, got, step.reply)

@@ -185,9 +185,9 @@ func TestLimitsModel(t *testing.T) {
 		l := s.loops[0]
 		l.client = s.newConn(&scripted{})
 		twin := &limitTwin{stored: map[string]int64{}, now: s.clock.Now()}
-		seed := rand.Uint64()
+		seed := testenv.Seed() + uint64(shards)
 		random := rand.New(rand.NewPCG(seed, 0))
-		for range testenv.Size(8_000, 50_000) {
+		for range testenv.Sizes(2000, 8_000, 50_000) {
 			twin.now += random.Int64N(1 << random.IntN(34))
 			for _, i := range s.shards.All() {
 				s.shards.At(i).Engine().Advance(twin.now)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // The limits of these tests are buckets of so many tokens, none of which comes back while they run: so a bucket is a count.
@@ -127,20 +129,15 @@ func keysOnShards(s *Server, round int) (keys []string) {
 func TestSeveralLimitsAreLinearizable(t *testing.T) {
 	parallel(t)
 	const clients, callsEach = 4, 40
-	rounds := 40
-	if heavy {
-		rounds = 1_000
-	}
+	rounds := testenv.Sizes(5, 40, 1_000)
 	for _, shards := range []int{2, 3, 8} {
 		s := startServer(t, func(c *Config) { c.Shards = shards })
 		conns := make([]*client, clients)
-		began, seed := time.Now(), rand.Uint64()
+		for i := range conns {
+			conns[i] = dial(t, s)
+		}
+		began, seed := time.Now(), testenv.Seed()
 		for round := range rounds {
-			if round%100 == 0 { // a connection of a test has a deadline, for all that it does
-				for i := range conns {
-					conns[i] = dial(t, s)
-				}
-			}
 			keys := keysOnShards(s, round)
 			histories := make([][]porcupine.Operation, clients)
 			var calling sync.WaitGroup

@@ -40,7 +40,7 @@ func TestReplayRefusesAsTheServerDoes(t *testing.T) {
 		{"--rule=30/day@Europe/Berlin", "CL.THROTTLE d%s WINDOW 30 DAY@Europe/Berlin %d"},
 		{"--policy=api", "CL.CHECK %s api %d"},
 	}
-	for seed := range uint64(testenv.Size(2, 30)) {
+	for seed := range uint64(testenv.Sizes(1, 2, 30)) {
 		random, now := rand.New(rand.NewPCG(94, seed)), manualTime.UTC()
 		s := startFrozenServer(t, now, policyFileWith(t, replayedPolicies))
 		c := dial(t, s)
@@ -49,7 +49,7 @@ func TestReplayRefusesAsTheServerDoes(t *testing.T) {
 		}
 		var rows []string
 		want, got := map[string]refused{}, map[string]refused{}
-		for range 1200 {
+		for range testenv.Sizes(400, 1200, 1200) {
 			longest := 3 * time.Second
 			if random.IntN(80) == 0 {
 				longest = 120 * time.Hour

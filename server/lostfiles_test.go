@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func stopsAtOnce(c *Config) { c.ShutdownOnSIGTERM = "default" }
@@ -60,6 +61,7 @@ func (n *testNode) expectLog(texts ...string) {
 
 func TestMasterLosesItsFiles(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "a full stop/they are lost", "all are killed/they are from an older backup")
 	for name, row := range map[string]struct {
 		configure func(*Config)
 		stop      func(*testCluster)
@@ -94,6 +96,7 @@ func TestMasterLosesItsFiles(t *testing.T) {
 
 func TestMostCompleteFilesWin(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "one complete replica is enough")
 	onTestCluster(t, "a backup with its seal", 3, stopsAtOnce, func(t *testing.T, c *testCluster) {
 		c.makeCalls(1, 5)
 		c.stopInOrder()
@@ -151,6 +154,7 @@ func TestMostCompleteFilesWin(t *testing.T) {
 
 func TestDeliberateLossHolds(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "FLUSHALL")
 	onTestCluster(t, "FLUSHALL", 3, stopsAtOnce, func(t *testing.T, c *testCluster) {
 		c.makeCalls(1, 5)
 		c.stop(c.nodes[2])

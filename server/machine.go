@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
@@ -18,6 +19,7 @@ type machine struct {
 	// delayRaft is called before each write to the Raft directory, so that a test can make it wait.
 	delayRaft  func()
 	clockError time.Duration // is added to the wall clock
+	stdout     io.Writer     // for a server without a logfile; nil: that of the process
 }
 
 var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, memory: process.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}

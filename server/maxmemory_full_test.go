@@ -49,19 +49,17 @@ func fill(t *testing.T, s *Server, command string) (keys int) {
 // TestFullStoreReusesRoom: once a twentieth of the keys are deleted or have expired, there is room
 // for new ones. The server finds it without a call that needs it.
 func TestFullStoreReusesRoom(t *testing.T) {
+	testenv.DefaultCases(t, "buckets")
 	for name, row := range map[string]struct{ policy, add, remove string }{
-		"buckets":              {config.NoEviction, "CL.THROTTLE k:# 4 1 86400", "DEL k:#"},
-		"counters":             {"volatile-ttl", "INCR k:#", "DEL k:#"},
-		"all/expired counters": {config.NoEviction, "INCR k:#", "EXPIRE k:# 60"},
-		"all/expired":          {config.NoEviction, "CL.THROTTLE k:# 4 1 86400", ""},
-		"all/sliding":          {config.NoEviction, "CL.THROTTLE k:# SLIDING 5 86400", "DEL k:#"},
-		"all/logs":             {config.NoEviction, "CL.THROTTLE k:# LOG 100 86400 50", "DEL k:#"},
-		"all/permits":          {"allkeys-lru", "CL.ACQUIRE k:# 1 86400000 a", "CL.RELEASE k:# a"},
+		"buckets":          {config.NoEviction, "CL.THROTTLE k:# 4 1 86400", "DEL k:#"},
+		"counters":         {"volatile-ttl", "INCR k:#", "DEL k:#"},
+		"expired counters": {config.NoEviction, "INCR k:#", "EXPIRE k:# 60"},
+		"expired":          {config.NoEviction, "CL.THROTTLE k:# 4 1 86400", ""},
+		"sliding":          {config.NoEviction, "CL.THROTTLE k:# SLIDING 5 86400", "DEL k:#"},
+		"logs":             {config.NoEviction, "CL.THROTTLE k:# LOG 100 86400 50", "DEL k:#"},
+		"permits":          {"allkeys-lru", "CL.ACQUIRE k:# 1 86400000 a", "CL.RELEASE k:# a"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			if strings.HasPrefix(name, "all/") {
-				testenv.SkipUnlessAll(t)
-			}
+		testenv.Run(t, name, func(t *testing.T) {
 			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, row.policy })
 			c := dial(t, s)
 			leaveRoom(t, s, c)

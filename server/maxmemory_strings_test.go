@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // Keys without an expiry outlast any flood under a volatile policy, and once nothing else is left,
@@ -39,6 +41,7 @@ func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
 }
 
 func TestScriptOfLongLogsStaysWithinMaxMemory(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, "volatile-ttl" })
 	c := dial(t, s)
 	bound := leaveRoom(t, s, c) + 2*evictionSlackBytes

@@ -81,7 +81,6 @@ func TestKeysAreEvicted(t *testing.T) {
 		}
 		const rounds, calls = 25, 5000
 		for i := range rounds {
-			c = dial(t, s) // whose deadline is a new one
 			var b strings.Builder
 			for n := range calls {
 				b.WriteString(encode("CL.THROTTLE", fmt.Sprintf("client:%d:%d", i, n), "15", "1", "3600"))
@@ -117,6 +116,7 @@ func TestKeysAreEvicted(t *testing.T) {
 // TestEvictionSparesKeysInUse: under each policy that is not random, a flood of day-long keys frees
 // no caller who is being refused, and no key that a client keeps reading.
 func TestEvictionSparesKeysInUse(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
 	for i, policy := range policies {
 		t.Run(policy, func(t *testing.T) {
@@ -133,7 +133,6 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 			const rounds, calls = 150, 1000
 			allowed := 0
 			for i := range rounds {
-				c = dial(t, s) // whose deadline is a new one
 				repeatCalls(t, c, 0, 10, "GET flood:1GET", "TOUCH flood:1TOUCH", "TTL flood:1TTL#",
 					"CLIENT NO-TOUCH ON", "GET flood:1untouched#", "CLIENT NO-TOUCH OFF")
 				for caller := range 10 {
@@ -191,6 +190,7 @@ func TestMaxMemoryBounds(t *testing.T) {
 // TestScriptsStayWithinMaxMemory: a script that makes keys without end takes the server at most evictionSlackBytes beyond maxmemory. Its
 // keys push out others where the policy allows that; otherwise it gets Redis's error, even if it ignores that.
 func TestScriptsStayWithinMaxMemory(t *testing.T) {
+	testenv.DefaultCases(t, "noeviction call")
 	const greedy = "local x = string.rep('x', 1000) for i = 1, tonumber(ARGV[1]) do redis.%s('SET', i .. x, '" + far + "') end return 'done'"
 	for _, row := range []struct {
 		policy, call, want string
@@ -199,7 +199,7 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 		{config.NoEviction, "call", errOOMReply + " script: *"},
 		{config.NoEviction, "pcall", `"done"`},
 	} {
-		t.Run(row.policy+" "+row.call, func(t *testing.T) {
+		testenv.Run(t, row.policy+" "+row.call, func(t *testing.T) {
 			eachShardCount(t, func(t *testing.T, shards int) {
 				s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
 				c := dial(t, s)

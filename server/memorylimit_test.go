@@ -134,7 +134,7 @@ func TestFilesThatDoNotFit(t *testing.T) {
 	if ranInOwnProcess(t) {
 		return
 	}
-	for _, appendOnly := range []bool{false, true} {
+	for _, appendOnly := range []bool{true, false}[:testenv.Sizes(1, 2, 2)] {
 		dir := t.TempDir()
 		configure := func(c *Config) { c.Dir, c.AppendOnly, c.Shards = dir, appendOnly, 1 }
 		stop := func(s *Server) {
@@ -168,7 +168,7 @@ func TestFilesThatDoNotFit(t *testing.T) {
 		}
 		needed, _ := strconv.ParseInt(found[1], 10, 64)
 		// Keys beyond maxmemory are loaded too, also into swap space. Only noeviction shows that.
-		for _, room := range [][2]int64{{needed, 0}, {26, 0}, {12, 14}} {
+		for _, room := range [][2]int64{{needed, 0}, {26, 0}, {12, 14}}[:testenv.Sizes(1, 3, 3)] {
 			s := inContainer(room[0], room[1])
 			s.config().MaxMemoryPolicy = "noeviction"
 			serveLoaded(t, s)

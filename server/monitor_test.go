@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 var feedTime = regexp.MustCompile(`^\d{10}\.\d{6} `)
@@ -109,6 +111,7 @@ func TestMonitorSeesSteps(t *testing.T) {
 
 // TestMonitorOfALongScript: the feed of a script that does too much is not kept in memory, and its monitors are closed.
 func TestMonitorOfALongScript(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	s := startServer(t, func(c *Config) { c.OutputLimits.PubSub.HardBytes = 0 })
 	m, c := dial(t, s), dial(t, s)

@@ -1,7 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
+	"io"
+	"os"
 
 	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/replication"
@@ -27,7 +30,7 @@ import (
 func New(config Config) (*Server, error) { return newOn(realMachine, config) }
 
 func newOn(m machine, config Config) (*Server, error) {
-	log, err := logging.New(&config)
+	log, err := logging.NewWithStdout(&config, cmp.Or[io.Writer](m.stdout, os.Stdout))
 	if err != nil {
 		return nil, err
 	}

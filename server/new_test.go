@@ -21,7 +21,7 @@ func TestFailedStartFreesPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close a forgotten listener
-	if _, err := New(c); err == nil || !strings.Contains(err.Error(), c.ClusterConfigFile) {
+	if _, err := newOn(machineOf(t, "127.0.0.1"), c); err == nil || !strings.Contains(err.Error(), c.ClusterConfigFile) {
 		t.Fatal(err)
 	}
 	for _, port := range []int{c.Port, c.MetricsPort} {

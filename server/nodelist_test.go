@@ -113,7 +113,7 @@ func TestNodeMustBeListed(t *testing.T) {
 	c := DefaultConfig()
 	c.Bind, c.Port, c.Dir = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir()
 	c.ClusterEnabled, c.ClusterNodes = true, fmt.Sprint("localhost:", c.Port)
-	if _, err := New(c); !strings.Contains(fmt.Sprint(err), "cluster-nodes lacks this node") {
+	if _, err := newOn(machineOf(t, "127.0.0.1"), c); !strings.Contains(fmt.Sprint(err), "cluster-nodes lacks this node") {
 		t.Error(err)
 	}
 }

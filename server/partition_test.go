@@ -7,14 +7,16 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestMasterIsCutOff: whichever direction fails, the master stops deciding before a replica begins,
 // and it follows that replica once the network is back.
 func TestMasterIsCutOff(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "in and out")
 	for _, direction := range []string{"in", "out", "in and out"} {
-		t.Run(direction, func(t *testing.T) {
+		testenv.Run(t, direction, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) { testMasterIsCutOff(t, direction) })
 		})
 	}

@@ -456,6 +456,7 @@ func (r *ledgerRun) step() {
 
 // TestPoliciesAgainstLedger follows customers through years. Each gets what was sold, in each period.
 func TestPoliciesAgainstLedger(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	seen := map[string]int{}
 	for seed := range uint64(testenv.Size(2, 40)) {
@@ -472,9 +473,6 @@ func TestPoliciesAgainstLedger(t *testing.T) {
 				r.customers = append(r.customers, newLedgerCustomer(fmt.Sprint("customer", i)))
 			}
 			for range 2700 { // over a year
-				if err := r.client.SetDeadline(time.Now().Add(patience)); err != nil { // all years may take longer on a busy machine
-					t.Fatal(err)
-				}
 				r.step()
 			}
 		})

@@ -227,7 +227,7 @@ func TestFaultyPolicyFileStopsAStart(t *testing.T) {
 		config := DefaultConfig()
 		config.Dir, config.Port = t.TempDir(), 0
 		configure(&config)
-		if _, err := New(config); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := newOn(machineOf(t, "127.0.0.1"), config); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 const notWhileSubscribed = ": only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
@@ -241,6 +242,7 @@ func TestUnsubscribeIsFinal(t *testing.T) {
 // TestSlowSubscriber: one that does not read is closed at the hard limit, and after a time past the soft one. Others hear
 // everything, and memory stays bounded.
 func TestSlowSubscriber(t *testing.T) {
+	testenv.DefaultCases(t, "hard")
 	const size = 64 << 10
 	for _, row := range []struct {
 		name     string
@@ -250,7 +252,7 @@ func TestSlowSubscriber(t *testing.T) {
 		{"hard", config.OutputLimit{HardBytes: 1 << 20}, 600},
 		{"soft", config.OutputLimit{HardBytes: 64 << 20, SoftBytes: 1 << 20, SoftSeconds: 1}, 400},
 	} {
-		t.Run(row.name, func(t *testing.T) {
+		testenv.Run(t, row.name, func(t *testing.T) {
 			everySetting(t, func(t *testing.T, configure func(*Config)) {
 				s := startServer(t, func(c *Config) {
 					configure(c)
@@ -303,11 +305,11 @@ func TestCongestion(t *testing.T) {
 		for range 20 {
 			other.expect("PUBSUB NUMSUB ch", `["ch" 1]`)
 		}
-		_ = publisher.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
-		if got, err := publisher.in.Peek(1); err == nil {
-			t.Errorf("a message was published past the limit: %q", got)
-		}
-		_ = publisher.SetDeadline(time.Now().Add(patience))
+		publisher.Impatiently(20*time.Millisecond, func() {
+			if got, err := publisher.in.Peek(1); err == nil {
+				t.Errorf("a message was published past the limit: %q", got)
+			}
+		})
 		busy.undelivered.Add(-1)
 		publisher.expectReplies("afterwards", `1 "after"`)
 		subscriber.expectReplies("afterwards", `["message" "ch" "beyond"]`)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -86,6 +87,7 @@ func (c *testCluster) crashAfter(stale *testNode) {
 
 func TestRecoveryPicksBestCopy(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "the master is lost/0")
 	for i := range 2 {
 		onTestCluster(t, fmt.Sprint("the master is lost/", i), 3, nil, func(t *testing.T, c *testCluster) {
 			stale, complete := c.nodes[1+i], c.nodes[2-i]
@@ -140,6 +142,7 @@ func TestRecoveryPicksBestCopy(t *testing.T) {
 
 func TestRunOutsideCluster(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "the replicas are ahead/SET plan alone", "killed/node 0")
 	fullStop := func(c *testCluster) { c.stop(c.nodes...) }
 	for name, row := range map[string]struct {
 		configure func(*Config)
@@ -211,6 +214,7 @@ func TestRunOutsideCluster(t *testing.T) {
 
 func TestDivergedKeysAreSetAside(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "a forced failover")
 	onTestCluster(t, "the cluster has gone on", 3, nil, func(t *testing.T, c *testCluster) {
 		for i, want := range []string{"[[0] [] []]", "[[1 0] [] []]", "[[2 1] [] []]"} {
 			c.stop(c.nodes[0])

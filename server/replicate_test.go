@@ -142,7 +142,7 @@ func TestRedisForgets(t *testing.T) {
 // master's keys change. All have the same keys in the end, and hardly ever is a copy needed: ids and offsets agree whoever leads.
 func TestRandomLayouts(t *testing.T) {
 	parallel(t)
-	layouts := testenv.Size(20, 40)
+	layouts := testenv.Sizes(5, 20, 40)
 	random := rand.New(rand.NewPCG(5, 14))
 	servers := make([]*Server, 5)
 	for i := range servers {
@@ -188,6 +188,7 @@ func TestRandomLayouts(t *testing.T) {
 
 // TestMixedChain has a Redis between two cellservers, and another behind them. What a Redis passes on is the master's stream, byte by byte.
 func TestMixedChain(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	master, third := startRealTimeServer(t, nil), startRealTimeServer(t, nil)
 	stop := keepCalling(t, master, 2)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -154,6 +155,7 @@ func TestAOFWithoutKeys(t *testing.T) {
 
 // TestResyncEvicts while it loads, if the replica is told to keep to maxmemory.
 func TestResyncEvicts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	for _, ignores := range []bool{true, false} {
 		s := startServer(t, func(c *Config) {
 			c.Shards, c.MaxMemoryPolicy, c.ReplicaIgnoreMaxMemory = 2, "volatile-ttl", ignores

@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
@@ -82,7 +83,7 @@ func TestMoveSlotsUnderLoad(t *testing.T) {
 			tags = append(tags, tag)
 		}
 	}
-	for _, shards := range []int{1, 4} {
+	for _, shards := range testenv.Sizes([]int{4}, []int{1, 4}, []int{1, 4}) {
 		nodes := startCluster(t, 2, 0, func(c *Config) { c.Shards = shards })
 		ids := idsOf(nodes)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -226,8 +227,9 @@ func expectOwnKeys(t *testing.T, nodes []*Server) {
 // TestSlotJobOutlivesFailover: whichever end dies, its replica goes on, and no key forgets what it owes.
 func TestSlotJobOutlivesFailover(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "source")
 	for end, name := range []string{"source", "target"} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				nodes := startCluster(t, 2, 2, quickFailover)
 				expect := owe(t, nodes[0])

@@ -17,7 +17,7 @@ const writtenCall = "CL.THROTTLE k 999999 1 3600"
 
 // onTestCluster runs a subtest on a new cluster.
 func onTestCluster(t *testing.T, name string, size int, configure func(*Config), test func(t *testing.T, c *testCluster)) {
-	t.Run(name, func(t *testing.T) {
+	testenv.Run(t, name, func(t *testing.T) {
 		inFakeTime(t, func(t *testing.T) { test(t, newTestCluster(t, size, configure)) })
 	})
 }
@@ -39,6 +39,7 @@ func expectNoReply(c *client) {
 
 func TestMasterDiskHangs(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "call/leader")
 	for name, command := range map[string]string{
 		"call":        writtenCall,
 		"script":      `EVAL "return redis.call('CL.THROTTLE', 'k', 999999, 1, 3600)" 1 k`,
@@ -76,6 +77,7 @@ func TestMasterDiskHangs(t *testing.T) {
 
 func TestStallsWithoutFailover(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "short ones")
 	onTestCluster(t, "short ones", 3, nil, func(t *testing.T, c *testCluster) {
 		caller := c.nodes[0].dial()
 		for i := range 10 {

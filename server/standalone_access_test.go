@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -33,7 +32,7 @@ func (a *authority) dialPort(t *testing.T, s *Server, path string) *client {
 	if err := tc.Handshake(); err != nil { // the first command may come after the server's timeout for it
 		t.Fatal(err)
 	}
-	return &client{t: t, Conn: tc, in: bufio.NewReader(tc)}
+	return newClient(t, tc)
 }
 
 func TestRelayLendsNoRights(t *testing.T) {
@@ -68,7 +67,7 @@ func TestRelayLendsNoRights(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return &client{t: t, Conn: conn, in: bufio.NewReader(conn)}
+			return newClient(t, conn)
 		}
 		remote(c.nodes[1]).expectPart("DEBUG SLEEP 0", "not allowed")
 		c.nodes[1].dialPort().expect("DEBUG SLEEP 0", "OK")

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func (n *testNode) isReady() bool {
@@ -20,6 +22,7 @@ func withSharedPassword(c *Config) { c.RequirePass, c.MasterAuth = "old", "old" 
 
 func TestNodeThatCannotRelayIsNotReady(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "its password is wrong")
 	expectCause := func(n *testNode, cause string) {
 		n.cluster.within(2*testTimeout, "it says "+cause, func() bool { return strings.Contains(fmt.Sprint(n.server().obstacles()), cause) })
 	}
@@ -55,6 +58,7 @@ func TestNodeThatCannotRelayIsNotReady(t *testing.T) {
 
 func TestFailoverLeavesANodeReady(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "the leader is killed")
 	for name, fail := range map[string]func(*testNode){
 		"is killed":  (*testNode).kill,
 		"is stopped": (*testNode).terminate,
@@ -98,6 +102,7 @@ func TestFailoverLeavesANodeReady(t *testing.T) {
 
 func TestHalfWrittenCertificates(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "an empty key")
 	for name, spoil := range map[string]func(a *authority) error{
 		"a certificate without its key": func(a *authority) error { return os.Rename(a.file("next.crt"), a.file("node.crt")) },
 		"an empty key":                  func(a *authority) error { return os.Truncate(a.file("node.key"), 0) },
@@ -106,7 +111,7 @@ func TestHalfWrittenCertificates(t *testing.T) {
 			return os.WriteFile(a.file("ca.crt"), append(other, "-----BEGIN CERTIFICATE-----\nMII"...), 0o600)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				a := newAuthority(t)
 				a.sign("node", a.cert)
@@ -134,6 +139,7 @@ func useTLSBetweenNodes(c *Config) {
 
 // TestTLSInThreeRounds follows docs/operate/security.md, with a call after each restart.
 func TestTLSInThreeRounds(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	inFakeTime(t, func(t *testing.T) {
 		a, c, calls := newAuthority(t), newTestCluster(t, 3, nil), 0
 		a.sign("node", a.cert)
@@ -151,8 +157,7 @@ func TestTLSInThreeRounds(t *testing.T) {
 				var client *client
 				if n.config.TLSCluster {
 					client = dialTo(t, "tcp", n.ip+":7380")
-					client.Conn = tls.Client(client.Conn, &tls.Config{InsecureSkipVerify: true})
-					client.in.Reset(client.Conn)
+					client = newClient(t, tls.Client(client.Conn, &tls.Config{InsecureSkipVerify: true}))
 				} else {
 					client = n.dialPort()
 				}

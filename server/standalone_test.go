@@ -80,6 +80,7 @@ func TestPortLooksStandalone(t *testing.T) {
 // TestPortInPlannedChanges: each call is answered or not counted, and no client sees an error.
 func TestPortInPlannedChanges(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "sync-replicas=0")
 	for _, replicas := range []int{0, 1} {
 		configure := func(c *Config) { c.SyncReplicas = replicas }
 		onTestCluster(t, fmt.Sprint("sync-replicas=", replicas), 3, configure, func(t *testing.T, c *testCluster) {
@@ -158,6 +159,7 @@ func countUntilClosed(t *testing.T, n *testNode, done *atomic.Bool) (answered in
 // TestPortAfterFailure: clients without a timeout are closed, and the next connection finds the new master.
 func TestPortAfterFailure(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "killed")
 	for name, fault := range map[string]func(n *testNode){
 		"killed":     (*testNode).kill,
 		"cut off":    func(n *testNode) { n.cluster.isolate(n, n.cluster.network.Cut) },
@@ -212,6 +214,7 @@ func TestPortAfterFailure(t *testing.T) {
 // TestPortLosesNoReply: a client that sends throughout a handover, and reads only afterwards, is never
 // reset. It gets a reply for exactly the calls that have counted.
 func TestPortLosesNoReply(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	a := newAuthority(t)
 	a.sign("server", a.cert)

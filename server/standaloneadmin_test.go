@@ -7,10 +7,13 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 func TestResentShutdownStopsOneNode(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "SHUTDOWN")
 	for _, command := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE NOW"} {
 		onTestCluster(t, command, 3, nil, func(t *testing.T, c *testCluster) {
 			reply := ""

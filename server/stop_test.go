@@ -48,6 +48,9 @@ func everyTransport(t *testing.T, test func(t *testing.T, s *Server, c *client))
 				continue
 			}
 			t.Run(kind, func(t *testing.T) {
+				if kind != "tcp" {
+					testenv.SkipUnlessAll(t)
+				}
 				s := startServer(t, func(c *Config) {
 					configure(c)
 					c.TLSPort, c.TLS = testenv.FreePort(t), a.options("server", "no")
@@ -157,6 +160,7 @@ func TestSignalLetsScriptFinish(t *testing.T) {
 // TestNoClientHoldsUpAStop: the stop ends by its own timeouts, whatever a client does.
 func TestNoClientHoldsUpAStop(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "never closes")
 	times := endlessStopTimes
 	times.lastReads, times.close = 10*time.Millisecond, 50*time.Millisecond
 	for name, behave := range map[string]func(c *client){
@@ -168,7 +172,7 @@ func TestNoClientHoldsUpAStop(t *testing.T) {
 		},
 		"waits": func(c *client) { c.send(encode("WAIT", "1", "0")) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			everyTransport(t, func(t *testing.T, s *Server, c *client) {
 				behave(c)
 				terminate(t, s, times)()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/script"
 )
 
@@ -40,6 +41,7 @@ func (c *testCluster) expectScripts(want string, texts ...string) {
 
 func TestScriptsOutliveFaults(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "kill")
 	always := func(c *Config) { c.AppendFsync = "always" }
 	killAlone := func(c *testCluster, change func()) { // so that only the master's files have the change
 		c.nodes[1].kill()
@@ -104,6 +106,7 @@ func TestScriptsOutliveFaults(t *testing.T) {
 
 func TestStoredScripts(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "EVAL and a repeated load write nothing", "a flood of loads spares a script in use", "a replica's own")
 	const once = "return 'once'"
 	smallCaches := func(c *testCluster) {
 		for _, n := range c.nodes {

@@ -46,7 +46,7 @@ func TestDeafStrangers(t *testing.T) {
 	}
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s, socket := startForStrangers(t, configure)
-		each := testenv.Size(4, 20)
+		each := testenv.Sizes(1, 4, 20)
 		deaf := int64(each * len(requests))
 		for _, request := range requests {
 			for range each {
@@ -57,7 +57,7 @@ func TestDeafStrangers(t *testing.T) {
 		c, admin := dial(t, s), dial(t, s)
 		c.expect("AUTH secret", "OK")
 		admin.expect("AUTH secret", "OK")
-		calls := testenv.Size(20_000, 100_000)
+		calls := testenv.Sizes(5000, 20_000, 100_000)
 		c.send(strings.Repeat(encode("CL.THROTTLE", "k", "15", "30", "60", "0"), calls))
 		for range calls {
 			if got := c.reply(); got != "[0 16 16 -1 0]" {

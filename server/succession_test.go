@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // expectNoMaster checks that nobody takes over, and that a node says so and why.
@@ -27,6 +28,7 @@ func (c *testCluster) expectNoMaster(at *testNode, reason string) {
 
 func TestAgeOfCopy(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "CLUSTER FAILOVER FORCE")
 	onTestCluster(t, "it stops with the master's lease", 3, nil, func(t *testing.T, c *testCluster) {
 		c.stop(c.nodes[1])
 		expectCall(c.nodes[0].dial(), 1)
@@ -60,13 +62,14 @@ func TestAgeOfCopy(t *testing.T) {
 
 func TestTwoOfThreeStartAfterFullStop(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "safe")
 	for name, configure := range map[string]func(*Config){
 		"safe":    nil,
 		"default": func(c *Config) { c.ShutdownOnSIGTERM = "default" },
 		"no AOF":  func(c *Config) { c.AppendOnly, c.Save = false, []config.SavePoint{{Seconds: 3600, Changes: 1}} },
 	} {
 		onTestCluster(t, name, 3, configure, func(t *testing.T, c *testCluster) {
-			for round := range 9 {
+			for round := range testenv.Sizes(2, 9, 9) {
 				expectCall(c.awaitMaster(0, nil).dial(), 2*round+1)
 				for i := range c.nodes { // at once, or in quick succession
 					c.nodes[(round+i)%3].terminate()
@@ -86,6 +89,7 @@ func TestTwoOfThreeStartAfterFullStop(t *testing.T) {
 
 func TestRestartedReplicaIsNotAlwaysComplete(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "it stopped first")
 	for name, stopAll := range map[string]func(c *testCluster){
 		"it stopped first": func(c *testCluster) {
 			c.stop(c.nodes[1:]...)
@@ -120,6 +124,7 @@ func TestRestartedReplicaIsNotAlwaysComplete(t *testing.T) {
 
 func TestMasterRestartsUnderFsyncAlways(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "its files are complete")
 	const spend = "CL.THROTTLE budget WINDOW 50000000 MONTH 30000"
 	always := func(c *Config) { c.AppendFsync, c.AOFMinTTLSeconds, c.AOFSlackPercent = "always", 0, 0 }
 	for name, before := range map[string]func(c *testCluster){
@@ -156,6 +161,7 @@ func TestMasterRestartsUnderFsyncAlways(t *testing.T) {
 
 func TestSafeStopWhileNodeIsDown(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "the master of 3")
 	onTestCluster(t, "names fail", 3, nil, func(t *testing.T, c *testCluster) {
 		c.nodes[1].kill()
 		c.nodes[2].terminate()

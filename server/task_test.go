@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
 
@@ -411,6 +412,7 @@ func TestTasksOverShards(t *testing.T) {
 
 // TestMemoryOfLargeRepliesGoesBack: soon after a large reply is sent, the process holds about as much as before.
 func TestMemoryOfLargeRepliesGoesBack(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	s := startServer(t, func(c *Config) { c.Shards = 1 })
 	c := dial(t, s)
 	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixNano(), 10)

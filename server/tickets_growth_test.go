@@ -9,15 +9,13 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // repeatCalls sends commands, in which # stands for each of the numbers, and wants no error.
 func repeatCalls(t *testing.T, c *client, from, to int, commands ...string) {
 	t.Helper()
 	for ; from < to; from += 200 {
-		if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
-			t.Fatal(err)
-		}
 		var calls strings.Builder
 		n := min(200, to-from)
 		for i := range n {
@@ -54,6 +52,7 @@ func startEvicting(t *testing.T, shards int) (*Server, *client) {
 
 func TestTicketsEvictNoBudget(t *testing.T) {
 	parallel(t)
+	testenv.DefaultCases(t, "open")
 	for name, flood := range map[string]struct {
 		shards, calls int
 		commands      []string
@@ -62,7 +61,7 @@ func TestTicketsEvictNoBudget(t *testing.T) {
 		"beside a key in use":  {1, 15_000, []string{"CL.RESERVE r# 86400000 acme bulk 1", "CL.CHECK carol search 1"}},
 		"settled for one year": {2, 35_000, []string{"CL.SETTLE r# 31536000000 0 acme bulk 1"}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			s, c := startEvicting(t, flood.shards)
 			repeatCalls(t, c, 0, flood.calls, flood.commands...)
 			eventually(t, "the server is within maxmemory", func() bool {

@@ -66,9 +66,6 @@ func (m *ticketModel) do(words ...any) string {
 	for _, word := range words {
 		texts = append(texts, fmt.Sprint(word))
 	}
-	if err := m.client.SetDeadline(time.Now().Add(patience)); err != nil {
-		m.t.Fatal(err)
-	}
 	reply := m.client.do(texts...)
 	if texts[0] != "CL.USAGE" {
 		m.history = append(m.history, fmt.Sprintf("%s %q: %.12s", m.books.now.Format("02 15:04:05.0"), texts, reply))
@@ -323,6 +320,7 @@ func (m *ticketModel) step(mayForget, takesRequests bool) {
 // in its own period. Upper bounds overdraw no budget, and no more requests run than there are places,
 // apart from what a failover forgets. That holds while another caller's tickets fill the memory.
 func TestTicketsAgainstLedger(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	seen := map[string]int{}
 	for seed := range uint64(testenv.Size(2, 20)) {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"crypto/tls"
 	"os"
 	"runtime"
@@ -16,7 +15,7 @@ import (
 // stays open, but the client's half of TLS is garbage afterwards.
 func pipelineOverTLS(t *testing.T, s *Server, config *tls.Config, calls int) {
 	tc := tls.Client(dialTo(t, "tcp", testenv.Address(s.config().TLSPort)).Conn, config)
-	c := &client{t: t, Conn: tc, in: bufio.NewReader(tc)}
+	c := newClient(t, tc)
 	c.send(strings.Repeat(encode("CL.THROTTLE", "user:1234567", "15", "30", "60"), calls))
 	for range calls {
 		c.reply()
@@ -48,6 +47,7 @@ func ranInOwnProcess(t *testing.T) bool {
 // TestTLSConnectionsAreChargedWhatTheyHold compares the charge with the heap, so it notices if a new
 // version of crypto/tls keeps more. The charge may be higher, since it includes goroutines' stacks.
 func TestTLSConnectionsAreChargedWhatTheyHold(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	if ranInOwnProcess(t) {
 		return
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -99,10 +98,7 @@ func (a *authority) dialTLS(s *Server, clientCert string, maxVersion uint16) (*c
 		return nil, nil, err
 	}
 	a.t.Cleanup(func() { tc.Close() })
-	c := &client{t: a.t, Conn: tc, in: bufio.NewReader(tc)}
-	if err := tc.SetDeadline(time.Now().Add(patience)); err != nil {
-		a.t.Fatal(err)
-	}
+	c := newClient(a.t, tc)
 	c.send(encode("PING"))
 	_, err = readReply(c.in)
 	return c, tc, err

@@ -31,10 +31,7 @@ func startWithUnsentBytes(t testing.TB, configure func(*Config)) *Server {
 // TestPipelineBeforeReading: a client that sends a whole pipeline before it reads the first reply gets all of them in order.
 func TestPipelineBeforeReading(t *testing.T) {
 	parallel(t)
-	calls := 150_000
-	if heavy {
-		calls = 1_000_000
-	}
+	calls := testenv.Sizes(50_000, 150_000, 1_000_000)
 	var pipeline strings.Builder
 	for i := range calls {
 		pipeline.WriteString(encode("CL.THROTTLE", fmt.Sprint("k", i%5), "2000000", "1", "60"))
@@ -42,7 +39,6 @@ func TestPipelineBeforeReading(t *testing.T) {
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c, other := dial(t, s), dial(t, s)
-		_ = c.SetDeadline(time.Now().Add(5 * patience))
 		c.send(pipeline.String())
 		other.expect("PING", "PONG")
 		for i := range calls {
@@ -60,6 +56,7 @@ func TestPipelineBeforeReading(t *testing.T) {
 // TestDeafClients: clients that send without end and never read take bounded memory together, whatever the length of
 // their replies, and others are answered meanwhile, with a pipeline of some length too.
 func TestDeafClients(t *testing.T) {
+	testenv.DefaultCases(t, "echo")
 	rows := []struct {
 		name, request string
 		reply         int // the longest, bytes
@@ -69,7 +66,7 @@ func TestDeafClients(t *testing.T) {
 		{"calls", strings.Repeat(encode("CL.THROTTLE", "deaf", "15", "30", "60"), 1000), 100},
 	}
 	for _, row := range rows {
-		t.Run(row.name, func(t *testing.T) {
+		testenv.Run(t, row.name, func(t *testing.T) {
 			if row.name == "calls" { // it takes millions of them
 				testenv.SkipUnlessAll(t)
 			}
@@ -82,7 +79,6 @@ func testDeafClients(t *testing.T, configure func(*Config), request string, long
 	deaf := testenv.Size(8, 50)
 	s := startWithUnsentBytes(t, configure)
 	other := dial(t, s)
-	_ = other.SetDeadline(time.Now().Add(5 * patience))
 	bytes := []byte(request)
 	before := heapBytes()
 	for range deaf {
@@ -121,7 +117,6 @@ func TestReadsAfterTheBound(t *testing.T) {
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startWithUnsentBytes(t, configure)
 		c, other := dial(t, s), dial(t, s)
-		_ = c.SetDeadline(time.Now().Add(5 * patience))
 		calls := testenv.Size(2_000, 12_000)
 		padding := strings.Repeat("x", 10_000)
 		go func() {

@@ -221,10 +221,10 @@ func TestNeverReads(t *testing.T) {
 		request := []byte(strings.Repeat(encode("ECHO", strings.Repeat("x", 1000)), 100))
 		sent := 0
 		for stopped := false; !stopped; {
-			_ = deaf.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-			n, err := deaf.Write(request)
-			sent += n
-			stopped = err != nil
+			deaf.Impatiently(100*time.Millisecond, func() {
+				n, err := deaf.Write(request)
+				sent, stopped = sent+n, err != nil
+			})
 			if sent > 1<<30 {
 				t.Fatal("the server reads on")
 			}
@@ -237,7 +237,6 @@ func TestNeverReads(t *testing.T) {
 			t.Errorf("the heap grew by %d bytes", grown)
 		}
 		// It is served again once it reads.
-		_ = deaf.SetDeadline(time.Now().Add(patience))
 		for range sent / 1100 {
 			if got := deaf.read().Text; len(got) != 1000 {
 				t.Fatalf("got %.50s", got)
@@ -285,7 +284,6 @@ func TestLongPipeline(t *testing.T) {
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		s := startServer(t, configure)
 		c := dial(t, s)
-		_ = c.SetDeadline(time.Now().Add(10 * patience))
 		other := dial(t, s)
 		before := heapBytes()
 		go func() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/eviction"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -58,7 +59,7 @@ func randomAOF(t *testing.T, seed uint64, nowNanos int64) persistence.Place {
 // A Load gets an AOF's TATs in batches, and a plain Sink one by one.
 func TestBatchesLoadLikeSingleRecords(t *testing.T) {
 	const nowNanos int64 = 1.9e18
-	for seed := range uint64(30) {
+	for seed := range testenv.Sizes[uint64](6, 30, 30) {
 		place := randomAOF(t, seed, nowNanos)
 		load := func(sinkOf func(*Load) persistence.Sink) (*persistence.Loaded, map[string]string) {
 			l := New(1 + int(seed%3)).NewLoad()

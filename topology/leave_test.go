@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestOthersOutlastLeaver: however a node leaves, the others never miss a lease and can change the map.
 func TestOthersOutlastLeaver(t *testing.T) {
 	t.Parallel()
+	testenv.DefaultCases(t, "leader of three/shutdown", "leader of three/forget", "follower of three/soft reset", "only voter/hard reset")
 	reset := func(hard bool) func(t *testing.T, leaver, other *Member) {
 		return func(t *testing.T, leaver, _ *Member) {
 			if err := leaver.Reset(hard); err != nil {
@@ -43,7 +45,7 @@ func TestOthersOutlastLeaver(t *testing.T) {
 			if row.down != "" && way == "shutdown" {
 				continue // the node stays in the map, so one of three is left
 			}
-			t.Run(row.name+"/"+way, func(t *testing.T) {
+			testenv.Run(t, row.name+"/"+way, func(t *testing.T) {
 				inFakeTime(t, func(t *testing.T) {
 					n := newNetwork(t)
 					others := n.startVoters(row.nodes, row.voters)

@@ -57,7 +57,9 @@ func TestBadFlags(t *testing.T) {
 
 // startServer returns the address of a server that has finished loading.
 func startServer(t *testing.T) string {
+	testenv.AvoidMidnight(t)
 	config := server.DefaultConfig()
+	config.LogFile = testenv.LogFile(t)
 	config.Bind, config.Port, config.Dir, config.Save = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir(), nil
 	check, _ := loadgen.FormNamed("check")
 	config.PolicyFile = filepath.Join(config.Dir, "policies.conf")

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // A gateScenario is a line of testdata/envoy-ratelimit.jsonl, which was recorded from /json of
@@ -74,6 +75,9 @@ func TestCellgateVectors(t *testing.T) {
 				continue
 			}
 			t.Run(name+"/"+s.Name, func(t *testing.T) {
+				if name != "grpc" {
+					testenv.SkipUnlessAll(t)
+				}
 				t.Parallel()
 				err := errWindowEnded
 				for try := 0; try < 20 && errors.Is(err, errWindowEnded); try++ {

@@ -30,9 +30,8 @@ func TestBudgetsPageInCluster(t *testing.T) {
 	if len(want) < 5 {
 		t.Fatalf("the page has only these commands:\n%s", commands)
 	}
-	policies := filepath.Join(t.TempDir(), "policies.conf")
-	// No month ends during the test.
-	if err := os.WriteFile(policies, []byte(strings.ReplaceAll(harness.ReadText(t, "../../deploy/policies.conf"), "/month", "/10000d window")), 0o600); err != nil {
+	policies, err := filepath.Abs("../../deploy/policies.conf")
+	if err != nil {
 		t.Fatal(err)
 	}
 	nodes := harness.CreateCluster(t, 3, 0, "--policy-file", policies, "--shards", "2")

@@ -18,10 +18,11 @@ import (
 // wantBudgetsKept starts a server three times by one command: on a dump.rdb that a server without the
 // AOF has left in its folder, and twice after kill -9. All plans and usage must be there each time.
 func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *exec.Cmd) {
+	testenv.AvoidMidnight(t)
 	use := func(client *redis.Client, id string) {
 		for _, words := range [][]any{
 			{"CL.ASSIGN", id, "PLAN", "pro"},
-			{"CL.ASSIGN", id, "LIMIT", "tokens", "month", "1000000/10000d window"}, // no month ends during the test
+			{"CL.ASSIGN", id, "LIMIT", "tokens", "month", "1000000/month"},
 			{"CL.CHECK", id, "tokens", 900_000},
 		} {
 			if err := client.Do(t.Context(), words...).Err(); err != nil {

@@ -417,10 +417,10 @@ func TestLimiterPolicyThroughSentinel(t *testing.T) {
 
 func TestLimiterBillingDay(t *testing.T) {
 	t.Parallel()
+	testenv.AvoidMidnight(t, "Asia/Tokyo")
 	s := harness.StartSingleStore(t)
 	l := harness.OpenLimiter(t, limiter.Config{URL: s.URL()})
-	// A fortnight from now, so that no month ends during the test.
-	day := min(time.Now().UTC().AddDate(0, 0, 14).Day(), 27) + 1
+	const day = 15
 	lim, err := limiter.ParseRule(fmt.Sprintf("2/month:%d@Asia/Tokyo", day))
 	if err != nil {
 		t.Fatal(err)

@@ -113,7 +113,6 @@ type crowd struct {
 	perPercent int      // callers who take a hundredth of isolationRoom
 	keys       []string // that a caller has, with placeholders as in calls
 	forgiven   float64
-	month      time.Month
 }
 
 // crowd returns a new one, without callers.
@@ -125,7 +124,7 @@ func (s *fullServer) crowd(calls string) *crowd {
 		triedCrowds.Store(calls, tried)
 	}
 	c := *tried.(*crowd)
-	c.server, c.first, c.month = s, s.crowds*1_000_000, time.Now().UTC().Month()
+	c.server, c.first = s, s.crowds*1_000_000
 	return &c
 }
 
@@ -196,9 +195,6 @@ func (c *crowd) lostPercent() float64 {
 		if n, _ := reply.Integer(); int(n) < len(c.keys) {
 			lost++
 		}
-	}
-	if time.Now().UTC().Month() != c.month {
-		c.server.t.Skip("the month has ended")
 	}
 	return 100*float64(lost)/float64(c.size) - c.forgiven
 }

@@ -33,6 +33,7 @@ func wantRule(t *testing.T, n *harness.StoreNode, id, rule string) {
 
 func TestSync(t *testing.T) {
 	t.Parallel()
+	testenv.AvoidMidnight(t, "Europe/Berlin")
 	n := harness.StartSingleStore(t, withPlans(t)...)[0]
 	run, dry := harness.SyncRun{URL: n.URL()}, harness.SyncRun{URL: n.URL(), Flags: []string{"--dry-run"}}
 	trialEnd := time.Now().Add(time.Hour).Unix()

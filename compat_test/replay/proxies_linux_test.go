@@ -41,6 +41,7 @@ http {
 }
 
 func TestReplayAgreesWithCellgate(t *testing.T) {
+	testenv.DefaultCases(t, "nginx")
 	const own = `$msec $request_time "$http_x_forwarded_for" $remote_addr $request_method $host$request_uri $http_user_agent`
 	for name, p := range map[string]proxy{
 		"nginx": nginx(`$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent ` +
@@ -71,7 +72,7 @@ listen front
 	server back 127.0.0.1:BACK
 `},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			t.Parallel()
 			compare(t, p)
 		})

@@ -103,7 +103,7 @@ func TestPromotedHasTheSameBuckets(t *testing.T) {
 	if harness.Heavy {
 		kills = 12
 	}
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	servers := startTrio(t, "--sync-replicas", "1", "--min-replicas-max-lag", "1")
 	var master atomic.Pointer[redis.Client]

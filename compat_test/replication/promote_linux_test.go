@@ -119,7 +119,7 @@ func BenchmarkPromotionAfterKill(b *testing.B) {
 
 // promoteAfterKills returns the age of the oldest answer that was forgotten.
 func promoteAfterKills(t testing.TB, syncReplicas int) (forgot time.Duration) {
-	seed := rand.Uint64()
+	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	servers := startTrio(t, "--shards", "2", "--sync-replicas", fmt.Sprint(syncReplicas), "--min-replicas-max-lag", "1")

@@ -2,6 +2,7 @@ package testenv
 
 import (
 	"flag"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
@@ -10,10 +11,13 @@ import (
 // Heavy reports whether CELLSERVER_HEAVY=1 asks for the long versions of the tests.
 func Heavy() bool { return os.Getenv("CELLSERVER_HEAVY") == "1" }
 
+// All reports whether the level is all or heavy.
+func All() bool { return os.Getenv("CELLSERVER_ALL") == "1" || Heavy() }
+
 // SkipUnlessAll skips a test or subtest at the default level.
 func SkipUnlessAll(t *testing.T) {
 	t.Helper()
-	if os.Getenv("CELLSERVER_ALL") != "1" && !Heavy() {
+	if !All() {
 		t.Skip("needs CELLSERVER_ALL=1") // .ci/run looks for this text
 	}
 }
@@ -25,6 +29,17 @@ func Size[T any](short, long T) T {
 	}
 	return short
 }
+
+// Sizes is Size for a number that is too large for the default level even in its short form.
+func Sizes[T any](quick, short, long T) T {
+	if !All() {
+		return quick
+	}
+	return Size(short, long)
+}
+
+// Seed returns the seed for a test's random numbers. Only level heavy tries a new one each time.
+func Seed() uint64 { return Size(1, rand.Uint64()) }
 
 // SetParallel lets n parallel tests run at once, unless go test is given -parallel. The default,
 // one for each core, is too few for tests that mostly wait. Call it in TestMain, before m.Run.

@@ -39,6 +39,7 @@ first=$(git rev-parse --short=8 HEAD)
 
 // TestReleaseScripts runs .ci/release and .ci/publish. NOW stands for the current version.
 func TestReleaseScripts(t *testing.T) {
+	testenv.DefaultCases(t, "next", "publish")
 	realredis.Tool(t, "git")
 	root, err := filepath.Abs("../..")
 	if err != nil {
@@ -85,7 +86,7 @@ func TestReleaseScripts(t *testing.T) {
 		"published":          {"release 90.0.0; ! IS_DRAFT=false" + publish, []string{"published already"}, []string{"docker"}},
 		"another version":    {"git tag v90.0.0; ! .ci/publish v90.0.0 example.com/o", []string{"do not say 90.0.0"}, []string{"docker"}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			expand := strings.NewReplacer("NOW", Number).Replace
 			shell := testenv.Command(realredis.Tool(t, "bash"), "-euo", "pipefail", "-c", copyOfRepository+expand(test.script), root)
 			shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "GIT_CONFIG_GLOBAL="+os.DevNull, "LC_ALL=C")

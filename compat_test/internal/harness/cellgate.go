@@ -61,6 +61,7 @@ func StartCellgateWithEnv(t testing.TB, environment []string, flags ...string) *
 // the given variables, which may replace those, and nothing of the test's own.
 func LaunchGate(t testing.TB, program string, environment []string, flags ...string) *Gate {
 	t.Helper()
+	testenv.AvoidMidnight(t)
 	g := &Gate{T: t, Command: testenv.Command(program, flags...), Ended: make(chan struct{})}
 	for prefix, address := range map[string]*string{"": &g.HTTP, "GRPC_": &g.GRPC, "DEBUG_": &g.Debug} {
 		port := testenv.FreePort(t)

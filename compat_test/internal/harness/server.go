@@ -66,6 +66,7 @@ func Launch(t testing.TB, race bool, port int, arguments []string, environment .
 // LaunchCommand is Launch for a command that is a server, or replaces itself with one.
 func LaunchCommand(t testing.TB, command *exec.Cmd, port int, environment ...string) *Process {
 	t.Helper()
+	testenv.AvoidMidnight(t)
 	p := &Process{
 		T:       t,
 		Command: command,

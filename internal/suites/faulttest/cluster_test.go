@@ -42,6 +42,7 @@ type cluster struct {
 
 // startCluster creates a cluster whose nodes have these directives besides the settings.
 func startCluster(t *testing.T, s settings, config ...string) *cluster {
+	testenv.AvoidMidnight(t)
 	c := newCluster(t, s)
 	for _, n := range c.nodes {
 		n.config = append(n.config, config...)

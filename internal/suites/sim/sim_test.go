@@ -32,7 +32,7 @@ import (
 var (
 	oneSeed   = flag.Uint64("seed", 0, "simulate this seed alone, and tell what happens")
 	firstSeed = flag.Uint64("first", 1, "the first seed to simulate")
-	seeds     = flag.Uint64("seeds", testenv.Size[uint64](25, 250), "how many seeds to simulate")
+	seeds     = flag.Uint64("seeds", testenv.Sizes[uint64](6, 25, 250), "how many seeds to simulate")
 )
 
 var errUnknown = errors.New("it is unknown whether this was done")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -87,9 +88,13 @@ func eachRelease(t *testing.T, name string, test func(t *testing.T, release stri
 	if len(dirs) == 0 {
 		t.Fatalf("no fixture %s (%v)", name, err)
 	}
+	isCluster := strings.HasSuffix(name, "0") // its nodes are numbered
 	for _, dir := range dirs {
 		release := filepath.Base(filepath.Dir(dir))
 		t.Run(release, func(t *testing.T) {
+			if release != oldrelease.Last && isCluster {
+				testenv.SkipUnlessAll(t) // a cluster takes seconds to start
+			}
 			t.Parallel()
 			test(t, release)
 		})

@@ -48,6 +48,7 @@ func waitFor(t *testing.T, what string, done func() bool) {
 // start runs this version of the server in dir until the test ends.
 func start(t *testing.T, dir string, port int, args ...string) *client {
 	t.Helper()
+	testenv.AvoidMidnight(t)
 	config := server.DefaultConfig()
 	args = append(args, "--dir", dir, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--logfile", "log")
 	check(t, config.Load(args, nil))
@@ -75,6 +76,7 @@ func start(t *testing.T, dir string, port int, args ...string) *client {
 
 // startBinary runs a release's server in dir until the test ends.
 func startBinary(t *testing.T, binary, dir, args string) *client {
+	testenv.AvoidMidnight(t)
 	port := testenv.FreePort(t)
 	cmd := testenv.Command(binary, strings.Fields(fmt.Sprint(args, " --save --shards 2 --bind 127.0.0.1 --port ", port))...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr

@@ -48,6 +48,7 @@ func TestPoliciesOfOldMaster(t *testing.T) {
 }
 
 func testPoliciesOfOldMaster(t *testing.T, binary string) {
+	testenv.AvoidMidnight(t, "Asia/Tokyo", "Europe/Berlin")
 	old := startBinary(t, binary, dirWithPolicies(t, policyFile), policyArgs)
 	c := start(t, dirWithPolicies(t, policyFile), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+old.port)...)
 	c.await("master_link_status:up", "INFO")
@@ -66,6 +67,7 @@ func TestNewAssignmentsOnOldServer(t *testing.T) {
 	for _, way := range []string{"replica", "snapshot", "AOF"} {
 		t.Run(way, func(t *testing.T) {
 			binary, dir := oldrelease.Server(t, withoutCycles), dirWithPolicies(t, monthPolicy)
+			testenv.AvoidMidnight(t, "Europe/Berlin")
 			args := policyArgs
 			if way == "AOF" {
 				args += " --appendonly yes"

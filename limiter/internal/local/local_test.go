@@ -25,12 +25,13 @@ func allow(t testing.TB, table *Table, key []byte) bool {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
+	testenv.DefaultCases(t, "keys used once")
 	for name, c := range map[string]struct{ keyBytes, keys, callsEach int }{
 		"keys used once": {24, testenv.Size(300_000, 2_000_000), 1},
 		"refused keys":   {24, 200_000, 5},
 		"longest keys":   {65535, 1000, 1},
 	} {
-		t.Run(name, func(t *testing.T) {
+		testenv.Run(t, name, func(t *testing.T) {
 			table := New(maxBytes)
 			key := make([]byte, c.keyBytes)
 			passed := 0

@@ -52,9 +52,11 @@ type Logger struct {
 type systemLog func(level logLevel, text string)
 
 // New returns a logger, or an error if the log can't be written.
-func New(c *config.Config) (*Logger, error) {
+func New(c *config.Config) (*Logger, error) { return NewWithStdout(c, os.Stdout) }
+
+// NewWithStdout is New with another writer in place of standard output.
+func NewWithStdout(c *config.Config, out io.Writer) (*Logger, error) {
 	l := &Logger{path: c.Path(c.LogFile), form: c.LogFormat, timeout: stdoutTimeout}
-	var out io.Writer = os.Stdout
 	if l.path != "" {
 		out, l.timeout = logFile(l.path), fileTimeout
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
@@ -104,6 +105,7 @@ func TestRewriteIsPostponed(t *testing.T) {
 
 // However many calls come, a slow rewrite leaves the AOF no longer than its allowance and a base.
 func TestSlowRewriteHurriesAtItsAllowance(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	const keys, turnBytes = 100_000, 120_000
 	var took []time.Duration
 	for _, allowance := range []int64{0, 13 << 20, 100 << 20} {
@@ -140,6 +142,7 @@ func TestSlowRewriteHurriesAtItsAllowance(t *testing.T) {
 
 // A long AOF does not delay a start by a rewrite, even on a full disk. A shutdown shortens it if it can.
 func TestLongAOFAtStartAndShutdown(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := startRoomy(t)
 		f.growTo(65 << 20)

@@ -89,7 +89,7 @@ type crashModel struct {
 // after a shutdown all is.
 func TestMinTTLCrashes(t *testing.T) {
 	losses, forgotten := 0, int64(0)
-	for seed := range uint64(testenv.Size(12, 300)) {
+	for seed := range uint64(testenv.Sizes(3, 12, 300)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := runCrashModel(t, seed)

@@ -186,16 +186,17 @@ func TestReloadThatChangesALimit(t *testing.T) {
 }
 
 func TestMonthFromABillingDay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // it is 1 January
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		time.Sleep(14*day - time.Minute) // from 1 January, before the gate has timers that would tick meanwhile
 		g := gatetest.New(t, gate.Config{}, `
 domain: d
 descriptors:
   - {key: k, rate_limit: {unit: month, requests_per_unit: 1}, metadata: {cellserver: {calendar: month:15}}}`)
-		const day = 24 * time.Hour
 		for _, step := range []struct {
 			sleep, reset time.Duration
 			verdict      gate.Verdict
-		}{{0, 14 * day, gate.Allowed}, {13 * day, day, gate.OverLimit}, {day, 31 * day, gate.Allowed}} {
+		}{{0, time.Minute, gate.Allowed}, {59 * time.Second, time.Second, gate.OverLimit}, {time.Second, 31 * day, gate.Allowed}} {
 			time.Sleep(step.sleep)
 			r, err := g.Decide(&gate.Request{Domain: "d", Descriptors: []gate.Descriptor{{Entries: []rules.Entry{{Key: "k"}}}}})
 			if err != nil || r.Verdict != step.verdict || r.Statuses[0].Uses[0].ResetAfter != step.reset {

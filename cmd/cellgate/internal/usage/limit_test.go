@@ -81,7 +81,9 @@ descriptors:
 
 // startStore returns the URL of a server that has finished loading.
 func startStore(t *testing.T) string {
+	testenv.AvoidMidnight(t)
 	config := server.DefaultConfig()
+	config.LogFile = testenv.LogFile(t)
 	config.Bind, config.Port, config.Dir, config.Save = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir(), nil
 	s, err := server.New(config)
 	if err != nil {

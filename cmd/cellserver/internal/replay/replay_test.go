@@ -48,7 +48,7 @@ func reportOn(t *testing.T, log string, args ...string) (r report) {
 }
 
 func TestSuggestionsHold(t *testing.T) {
-	for seed := range uint64(testenv.Size(3, 50)) {
+	for seed := range uint64(testenv.Sizes(1, 3, 50)) {
 		random, rows := rand.New(rand.NewPCG(94, seed)), []byte("ts,caller,n\n")
 		for range 6000 {
 			id := int(math.Pow(5000, random.Float64()))

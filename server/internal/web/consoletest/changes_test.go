@@ -211,7 +211,6 @@ func TestConsoleChangesAtAnotherNode(t *testing.T) {
 // suspended or end at another time.
 func TestConsolePreviewsAChange(t *testing.T) {
 	t.Parallel()
-	avoidMidnight(t, patience)
 	s := startServer(t, policyFileWith(t, `
 		api          minute  10/1h
 		api:pro      minute  10/1h burst 100

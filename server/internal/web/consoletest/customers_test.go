@@ -37,7 +37,6 @@ func expectStatus(t *testing.T, c *client, want int, words ...string) {
 func TestConsoleSupport(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	avoidMidnight(t, 5*patience)
 	s := startServer(t, withConsolePolicies(t))
 	c := dial(t, s)
 	c.expect("ACL SETUSER support on >right ~* +cl.usage +cl.reset +cl.assign +cl.unassign +cl.policy|list", "OK")

@@ -30,7 +30,6 @@ func (p consolePage) confirmIsOutdated(wants ...string) {
 func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	avoidMidnight(t, 5*patience)
 	s := startServer(t, withPlanPolicies(t))
 	c := dial(t, s)
 	p := openConsoleAsSupport(t, s)
@@ -115,7 +114,6 @@ func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 func TestConsoleSaysWhatRefuses(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	avoidMidnight(t, 5*patience)
 	s := startServer(t, policyFileWith(t, `
 		tokens        quota  1000000/year
 		tokens:pro    quota  50000000/year

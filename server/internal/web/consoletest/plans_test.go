@@ -28,7 +28,6 @@ search minute 2/1m sliding shadow
 func TestConsoleFollowsACustomer(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	avoidMidnight(t, 5*patience)
 	s := startServer(t, withPlanPolicies(t))
 	c := dial(t, s)
 	c.run("CL.CHARGE acme tokens 1000")

@@ -45,6 +45,7 @@ var frozenTimes sync.Map // by test
 // frozenTime returns the instant at which a test first asked for it, so that all its servers agree.
 // It cannot be a fixed date, since the console reads the machine's clock.
 func frozenTime(t *testing.T) time.Time {
+	testenv.AvoidMidnight(t)
 	at, _ := frozenTimes.LoadOrStore(t, time.Now())
 	return at.(time.Time)
 }
@@ -60,6 +61,7 @@ func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *tes
 	t.Helper()
 	raiseProcessors()
 	config := unittest.Config(t, "bind 127.0.0.1", fmt.Sprint("port ", testenv.FreePort(t)))
+	config.LogFile = testenv.LogFile(t)
 	configure(config)
 	if err := config.Validate(); err != nil {
 		t.Fatal(err)
