@@ -88,26 +88,9 @@ func (l *faultLedger) noteSpoiled(n *testNode) {
 	defer l.mu.Unlock()
 	own := l.copies[n]
 	recorded := own.saved - unrecordedCalls
-	own.saved, own.isSpoiled, own.isLeftBehind = 0, true, false
+	own.saved, own.isSpoiled, own.isLeftBehind, own.spoiledAt = 0, true, false, time.Now()
 	best := slices.MaxFunc(slices.Collect(maps.Values(l.copies)), func(a, b *ledgerCopy) int { return a.saved - b.saved })
 	if own.server == l.last().by {
 		l.floor = max(l.floor, min(recorded, best.saved))
-	}
-}
-
-// checkFiles checks a master that goes on from its files against those of the other nodes.
-func (l *faultLedger) checkFiles(master *testNode, by *Server, kept int) {
-	if kept < l.floor {
-		l.fail("%s goes on from %d, although intact files had %d", master, kept, l.floor)
-	}
-	started := time.Now().Add(-by.clock.Uptime())
-	for n, c := range l.copies {
-		wasCutOff := c.server == l.last().by && c.cutUntil.After(l.last().at) // as in checkLoss
-		// A replica that has resynced just before a partition takes over like any other.
-		isFailover := wasCutOff && l.copies[master].link == ledgerLink{by, c.server}
-		c.isLeftBehind = c.isLeftBehind || c.saved > kept && !isFailover
-		if l.isHealthy(n) && !wasCutOff && c.healthySince.Before(started.Add(time.Second)) && c.saved > kept {
-			l.fail("%s goes on from %d, although the files of the healthy %s had %d", master, kept, n, c.saved)
-		}
 	}
 }

@@ -95,20 +95,20 @@ func (r *faultRun) runAlone(n *testNode, rewrites bool) {
 func (l *faultLedger) noteRecovery() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.floor, l.excused = 0, time.Now()
+	l.floor, l.excused, l.recoveredAt = 0, time.Now(), time.Now()
 }
 
 // checkSetAside checks in the end that what a recovery has left behind is in a file.
 func (r *faultRun) checkSetAside() {
 	isKept := func(n *testNode) bool { return slices.Contains(n.setAside("alone"), "yes") }
 	if r.ranAlone != nil && r.nodes[0].dialPort().run("EXISTS alone") != "1" && !slices.ContainsFunc(r.nodes, isKept) {
-		r.t.Errorf("the run of %s outside the cluster is lost", r.ranAlone)
+		r.t.Errorf(safety+": the run of %s outside the cluster is lost", r.ranAlone)
 	}
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
 	for n, c := range r.ledger.copies {
 		if c.isLeftBehind && len(n.setAside("budget")) == 0 {
-			r.t.Errorf("%s had more than a master that went on from its files, and has set nothing aside", n)
+			r.t.Errorf(safety+": %s had more than a master that went on from its files, and has set nothing aside", n)
 		}
 	}
 	for _, event := range []string{"runs alone", "FORCE at", "its own aside"} {

@@ -47,6 +47,7 @@ func (f slowFile) Write(data []byte) (int, error) {
 
 // TestFaultsDuringRewrites is TestOverlappingFaults with nodes that rewrite their AOFs most of the time.
 func TestFaultsDuringRewrites(t *testing.T) {
+	testenv.SkipUnlessAll(t)
 	parallel(t)
 	for seed := range uint64(testenv.Size(1, 100)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-var faultSeeds = flag.Int("fault-seeds", testenv.Size(3, 1000), "how many seeds TestOverlappingFaults runs")
+var faultSeeds = flag.Int("fault-seeds", testenv.Sizes(1, 3, 1000), "how many seeds TestOverlappingFaults runs")
 
 // hardSeeds run at level all. A master's disk hangs in the first, it restarts under appendfsync always in the
 // second, and it dies while a replica is down in the third. In the fourth, a replica misses its restart.
@@ -122,22 +122,22 @@ func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *fault
 		faults.Go(func() { r.inject(kind, n, other, lasts) })
 	}
 	faults.Wait()
-	c.within(2*time.Minute, "calls are answered in the end", func() bool {
+	c.within(2*time.Minute, liveness+": calls are answered in the end", func() bool {
 		r.ledger.mu.Lock()
 		defer r.ledger.mu.Unlock()
 		return r.ledger.last().at.After(r.ledger.excused.Add(maxPortOutage))
 	})
 	endCalls()
-	c.within(time.Minute, "failed rewrites are repeated", func() bool {
+	c.within(time.Minute, liveness+": failed rewrites are repeated", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.server().diskTrouble() != nil })
 	})
-	c.within(time.Minute, "setting keys aside is repeated", func() bool {
+	c.within(time.Minute, liveness+": setting keys aside is repeated", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
 			return strings.Contains(r.askAt(n.ip+":6379", "INFO health"), "cannot set them aside")
 		})
 	})
 	c.awaitAllUp()
-	c.within(time.Minute, "all nodes have the same keys", func() bool {
+	c.within(time.Minute, safety+": all nodes have the same keys", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return digest(n.server()) != digest(c.nodes[0].server()) })
 	})
 	c.expectScripts("[1]", ledgerScript)
@@ -234,6 +234,9 @@ func (r *faultRun) restart(n *testNode, grace, lasts time.Duration, whileDown ..
 			time.Sleep(50 * time.Millisecond)
 		}
 		r.ledger.affect(0)
+		if !n.hasExited() {
+			r.ledger.update(n, func(c *ledgerCopy) { c.killedAt = time.Now() })
+		}
 		n.kill()
 		for _, do := range whileDown {
 			do()
@@ -269,6 +272,7 @@ func (r *faultRun) failName(n *testNode, lasts time.Duration) {
 
 func (r *faultRun) troubleDisk(n *testNode, trouble diskTrouble, lasts time.Duration) {
 	r.during("disk "+n.name, func() {
+		r.ledger.noteDisk(n, trouble, lasts)
 		n.setDisk(trouble)
 		time.Sleep(lasts)
 		n.setDisk(diskWorks)
