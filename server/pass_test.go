@@ -97,7 +97,7 @@ func TestPassAllocatesNothing(t *testing.T) {
 		for _, depth := range []int{1, 16, 128, 600} { // the deepest takes several batches, and input has to wait
 			l, conns := newLoopOfCalls(t, 50, depth, 10_000, call)
 			runPass(l, conns)
-			if allocated := testing.AllocsPerRun(testenv.Sizes(2, 10, 50), func() { runPass(l, conns) }); allocated != 0 {
+			if allocated := testing.AllocsPerRun(testenv.Size(10, 50), func() { runPass(l, conns) }); allocated != 0 {
 				t.Errorf("%s, depth %d: %v allocations in a pass", call(0)[0], depth, allocated)
 			}
 			if transport := conns[0].transport.(*scripted); transport.written == 0 || transport.closed {
