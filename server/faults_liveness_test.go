@@ -6,6 +6,12 @@ import "time"
 
 const liveness = "liveness"
 
+// The two cases in which calls may fail for longer. TestLedgersExceptions brings each about.
+const (
+	masterAwaitsLeader = "a restarted master is cut off from the leader"
+	readyInElection    = "a replica stays ready in an election"
+)
+
 const (
 	// maxOutage is how long calls may fail after the last fault has begun or ended, if a majority and a
 	// complete copy are healthy.
@@ -70,7 +76,7 @@ func (l *faultLedger) isOverdue(answered time.Time, limit time.Duration) bool {
 	}
 	if time.Since(l.masterCutOff) <= limit {
 		// A restarted master needs the leader, and its restarted replicas may not take over without it.
-		l.allow("a restarted master is cut off from the leader")
+		l.allow(masterAwaitsLeader)
 		return false
 	}
 	return true
@@ -91,7 +97,7 @@ func (l *faultLedger) checkPorts(masters []*testNode) {
 		case silent <= maxReadySilenceInElection && time.Since(l.electedAt) <= maxReadySilence:
 			// A replica that loses its master and then the leader cannot tell that from a failover with an
 			// election, during which it must stay ready.
-			l.allow("a replica stays ready in an election")
+			l.allow(readyInElection)
 		default:
 			l.fail(liveness, "%s is ready, but its standalone port has answered no call for %v", n, silent)
 		}

@@ -26,6 +26,9 @@ const (
 	noLoss          loss = "A planned restart or failover | Nothing."
 )
 
+// restartedSuccessor is the case of lossInPartition in which the new master goes on from its files.
+const restartedSuccessor = "a restarted replica succeeds a master that is cut off"
+
 // maxLostSpan is how far back a failover may lose calls: cluster-replica-validity-factor's default,
 // the period of a master's pings, and its last lease.
 const maxLostSpan = 10*testTimeout + 12*time.Second + testTimeout
@@ -99,7 +102,7 @@ func (l *faultLedger) checkLoss(a ledgerAnswer) {
 	case hasRestarted && kept < own.saved:
 		l.fail(safety, "%s goes on from %d, but its files had %d", master, kept, own.saved)
 	case hasRestarted:
-		l.checkFiles(a, cause)
+		l.checkFiles(a)
 	case kept < own.usage:
 		l.fail(safety, "%s goes on from %d, but it had %d", master, kept, own.usage)
 	case last.at.Sub(firstLost.at) > maxLostSpan && firstLost.by == last.by:
@@ -149,7 +152,7 @@ func (l *faultLedger) causeOfLoss(master *testNode, since time.Time) loss {
 }
 
 // checkFiles checks a master that goes on from its files against those of the other nodes.
-func (l *faultLedger) checkFiles(a ledgerAnswer, cause loss) {
+func (l *faultLedger) checkFiles(a ledgerAnswer) {
 	kept := a.usage - 1
 	if kept < l.floor {
 		l.fail(safety, "%s goes on from %d, although intact files had %d", a.node, kept, l.floor)
@@ -164,7 +167,7 @@ func (l *faultLedger) checkFiles(a ledgerAnswer, cause loss) {
 			continue
 		}
 		if l.isCutOffMaster(c) {
-			l.allow("a restarted replica succeeds a master that is cut off, in " + string(cause))
+			l.allow(restartedSuccessor)
 		} else {
 			l.fail(safety, "%s goes on from %d, although the files of the healthy %s had %d", a.node, kept, n, c.saved)
 		}

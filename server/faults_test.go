@@ -47,6 +47,9 @@ type faultRun struct {
 	ledger *faultLedger
 	inUse  sync.Map // a process, disk or route, while it has a fault
 
+	calls    context.Context // ends with the calls
+	endCalls context.CancelFunc
+
 	// Only one node of a run has bad files or a wrong clock, so that the others can make up for it.
 	unlucky *testNode
 	backup  map[string][]byte // of its files
@@ -72,28 +75,14 @@ func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *fault
 		}
 	})
 	c.note("variant %d", variant)
-	r := &faultRun{testCluster: c, ledger: newFaultLedger(c)}
 	command := encode(budgetCall...)
 	if random.IntN(4) == 0 {
 		command = encode(slices.Concat([]string{"EVALSHA", shaOf(ledgerScript), "1", "budget"}, budgetCall)...)
 	}
-	c.nodes[0].dial().loadScript(ledgerScript)
-	c.expectScripts("[1]", ledgerScript)
-	ctx, endCalls := context.WithCancel(t.Context())
-	defer endCalls()
+	r := startFaultRun(c, command)
 	for _, start := range extras {
-		start(ctx, r)
+		start(r.calls, r)
 	}
-	for _, n := range c.nodes {
-		go r.ledger.keepCalling(ctx, n, command)
-		go r.ledger.keepCallingPort(ctx, n)
-	}
-	go func() {
-		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-			synctest.Wait() // so that all nodes are seen at one moment
-			r.ledger.check()
-		}
-	}()
 
 	upTo := func(seconds ...time.Duration) time.Duration {
 		return time.Duration(random.Int64N(int64(seconds[random.IntN(len(seconds))] * time.Second)))
@@ -103,7 +92,7 @@ func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *fault
 	recoveryAt := -1
 	if seed%2 == 0 && !slices.Contains(hardSeeds, int(seed)) {
 		recoveryAt = ofNode.IntN(6)
-		go r.keepFollowingAdvice(ctx)
+		go r.keepFollowingAdvice(r.calls)
 	}
 	for i := range 6 {
 		time.Sleep(upTo(1, 5, 10, 30))
@@ -122,29 +111,53 @@ func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *fault
 		faults.Go(func() { r.inject(kind, n, other, lasts) })
 	}
 	faults.Wait()
-	c.within(2*time.Minute, liveness+": calls are answered in the end", func() bool {
+	r.finish()
+}
+
+// startFaultRun sends a command to all nodes again and again, and has a ledger check the answers.
+func startFaultRun(c *testCluster, command string) *faultRun {
+	r := &faultRun{testCluster: c, ledger: newFaultLedger(c)}
+	c.nodes[0].dial().loadScript(ledgerScript)
+	c.expectScripts("[1]", ledgerScript)
+	r.calls, r.endCalls = context.WithCancel(c.t.Context())
+	for _, n := range c.nodes {
+		go r.ledger.keepCalling(r.calls, n, command)
+		go r.ledger.keepCallingPort(r.calls, n)
+	}
+	go func() {
+		for ; r.calls.Err() == nil; time.Sleep(50 * time.Millisecond) {
+			synctest.Wait() // so that all nodes are seen at one moment
+			r.ledger.check()
+		}
+	}()
+	return r
+}
+
+// finish checks that the cluster becomes whole again after its last fault.
+func (r *faultRun) finish() {
+	r.within(2*time.Minute, liveness+": calls are answered in the end", func() bool {
 		r.ledger.mu.Lock()
 		defer r.ledger.mu.Unlock()
 		return r.ledger.last().at.After(r.ledger.excused.Add(maxPortOutage))
 	})
-	endCalls()
-	c.within(time.Minute, liveness+": failed rewrites are repeated", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.server().diskTrouble() != nil })
+	r.endCalls()
+	r.within(time.Minute, liveness+": failed rewrites are repeated", func() bool {
+		return !slices.ContainsFunc(r.nodes, func(n *testNode) bool { return n.server().diskTrouble() != nil })
 	})
-	c.within(time.Minute, liveness+": setting keys aside is repeated", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
+	r.within(time.Minute, liveness+": setting keys aside is repeated", func() bool {
+		return !slices.ContainsFunc(r.nodes, func(n *testNode) bool {
 			return strings.Contains(r.askAt(n.ip+":6379", "INFO health"), "cannot set them aside")
 		})
 	})
-	c.awaitAllUp()
-	c.within(time.Minute, safety+": all nodes have the same keys", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return digest(n.server()) != digest(c.nodes[0].server()) })
+	r.awaitAllUp()
+	r.within(time.Minute, safety+": all nodes have the same keys", func() bool {
+		return !slices.ContainsFunc(r.nodes, func(n *testNode) bool { return digest(n.server()) != digest(r.nodes[0].server()) })
 	})
-	c.expectScripts("[1]", ledgerScript)
+	r.expectScripts("[1]", ledgerScript)
 	r.checkSetAside()
 	r.ledger.mu.Lock()
 	defer r.ledger.mu.Unlock()
-	t.Logf("longest outage: %.1f s", r.ledger.longest.Seconds())
+	r.t.Logf("longest outage: %.1f s", r.ledger.longest.Seconds())
 }
 
 // planNodeFault returns a fault after which a node is alive and wrong.
