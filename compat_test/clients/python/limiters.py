@@ -37,6 +37,7 @@ def api():
     want(limiter.get_window_stats(ten, "a").remaining, 10)
     want(limiter.hit(ten, "a", cost=4), True)
     want([limiter.test(ten, "a", cost=cost) for cost in (6, 7)], [True, False])
+    time.sleep(0.002)  # in a window's first millisecond, the sliding counter reports that it ends now
     reset, remaining = limiter.get_window_stats(ten, "a")
     want(remaining, 6)
     want(0 < reset - time.time() <= DAY, True)
