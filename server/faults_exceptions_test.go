@@ -17,6 +17,7 @@ func TestLedgersExceptions(t *testing.T) {
 	for exception, inject := range map[string]func(*faultRun){
 		restartedSuccessor: (*faultRun).restartBestReplicaInPartition,
 		masterAwaitsLeader: (*faultRun).restartMasterWithoutLeader,
+		readyWithoutLeader: (*faultRun).cutReplicaFromMasterAndLeader,
 		readyInElection:    (*faultRun).cutReplicaBeforeElection,
 	} {
 		t.Run(exception, func(t *testing.T) {
@@ -93,8 +94,16 @@ func (r *faultRun) restartMasterWithoutLeader() {
 	r.separate(master, r.leaderAmong(replicas...), time.Minute)
 }
 
-// A replica loses its master, and then the leader restarts. To the replica, that looks like a failover.
+func (r *faultRun) cutReplicaFromMasterAndLeader() {
+	r.cutReplicaThen(func(replica, leader *testNode) { r.separate(leader, replica, 20*time.Second) })
+}
+
 func (r *faultRun) cutReplicaBeforeElection() {
+	r.cutReplicaThen(func(_, leader *testNode) { r.restart(leader, 0, time.Second) })
+}
+
+// cutReplicaThen has a replica lose its master, and later the leader. To the replica, that looks like a failover.
+func (r *faultRun) cutReplicaThen(loseLeader func(replica, leader *testNode)) {
 	leader, master, replica := r.nodes[0], r.nodes[1], r.nodes[2]
 	master.dial().expect("CLUSTER FAILOVER", "OK")
 	time.Sleep(testTimeout)
@@ -102,5 +111,5 @@ func (r *faultRun) cutReplicaBeforeElection() {
 	defer faults.Wait()
 	faults.Go(func() { r.separate(master, replica, 30*time.Second) })
 	time.Sleep(testTimeout)
-	r.restart(leader, 0, time.Second)
+	loseLeader(replica, leader)
 }

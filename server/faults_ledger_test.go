@@ -120,9 +120,12 @@ func (l *faultLedger) affect(change int, nodes ...*testNode) {
 }
 
 // noteCut says that a route between two nodes is cut from now on.
-func (l *faultLedger) noteCut(lasts time.Duration, ends ...*testNode) {
-	for _, n := range ends {
+func (l *faultLedger) noteCut(lasts time.Duration, from, to *testNode) {
+	for n, other := range map[*testNode]*Server{from: to.server(), to: from.server()} {
 		l.update(n, func(c *ledgerCopy) {
+			if other != nil && other.view.Load().Self.ID == c.leader {
+				c.leaderCutAt = time.Now()
+			}
 			if until := time.Now().Add(lasts); until.After(c.cutUntil) {
 				c.cutUntil = until
 			}

@@ -6,10 +6,11 @@ import "time"
 
 const liveness = "liveness"
 
-// The two cases in which calls may fail for longer. TestLedgersExceptions brings each about.
+// The cases in which calls may fail for longer. TestLedgersExceptions brings each about.
 const (
 	masterAwaitsLeader = "a restarted master is cut off from the leader"
 	readyInElection    = "a replica stays ready in an election"
+	readyWithoutLeader = "a replica stays ready after its route to the leader is cut"
 )
 
 const (
@@ -20,9 +21,9 @@ const (
 	maxPortOutage = maxOutage + testTimeout
 
 	// maxReadySilence is how long a node may call itself ready while it cannot reach the master that answers.
-	// docs/operate/monitoring.md promises it, and twice as many timeouts during an election.
-	maxReadySilence           = 2*testTimeout + time.Second
-	maxReadySilenceInElection = maxReadySilence + 2*testTimeout
+	// docs/operate/monitoring.md promises it, and twice as many timeouts if the node also loses the leader.
+	maxReadySilence      = 2*testTimeout + time.Second
+	maxLeaderlessSilence = maxReadySilence + 2*testTimeout
 )
 
 type ledgerLiveness struct {
@@ -36,6 +37,7 @@ type copyLiveness struct {
 	portAnswered  time.Time // when its standalone-port last did, or did not have to
 	readyAnswered time.Time // the same, if only a node that is ready has to
 	leader        string    // the ID of the last one that it knew
+	leaderCutAt   time.Time // when a route between it and that leader was last cut
 }
 
 // checkOutage checks that there is a master if there can be one.
@@ -94,10 +96,13 @@ func (l *faultLedger) checkPorts(masters []*testNode) {
 		}
 		switch silent := time.Since(c.readyAnswered); {
 		case silent <= maxReadySilence:
-		case silent <= maxReadySilenceInElection && time.Since(l.electedAt) <= maxReadySilence:
+		case silent <= maxLeaderlessSilence && time.Since(l.electedAt) <= maxReadySilence:
 			// A replica that loses its master and then the leader cannot tell that from a failover with an
 			// election, during which it must stay ready.
 			l.allow(readyInElection)
+		case silent <= maxLeaderlessSilence && time.Since(c.leaderCutAt) <= maxReadySilence:
+			// Nor can it tell a leader that it no longer reaches from one that is being replaced.
+			l.allow(readyWithoutLeader)
 		default:
 			l.fail(liveness, "%s is ready, but its standalone port has answered no call for %v", n, silent)
 		}
