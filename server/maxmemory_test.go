@@ -118,11 +118,8 @@ func TestKeysAreEvicted(t *testing.T) {
 func TestEvictionSparesKeysInUse(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
-	for i, policy := range policies {
+	for _, policy := range policies {
 		t.Run(policy, func(t *testing.T) {
-			if i >= 2 {
-				testenv.SkipUnlessAll(t)
-			}
 			s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 2, policy })
 			c := dial(t, s)
 			leaveRoom(t, s, c)
@@ -148,12 +145,10 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 				for range calls {
 					c.reply()
 				}
-				c.Close()
 			}
 			if allowed != 50 {
 				t.Errorf("%s: %d calls were allowed, want 50", policy, allowed)
 			}
-			c = dial(t, s)
 			c.expect("EXISTS flood:1GET flood:1TOUCH", "2")
 			for _, group := range []string{"TTL", "untouched"} { // chance spares a few
 				if left := strings.Count(c.run("KEYS flood:1"+group+"*"), group); left > 7 {
