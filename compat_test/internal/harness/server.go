@@ -92,11 +92,15 @@ func LaunchCommand(t testing.TB, command *exec.Cmd, port int, environment ...str
 	}
 	p.Stdout = banner
 	go func() {
+		// A stopping server waits only briefly for its reader, so no line may cost a copy of all earlier ones.
+		var written strings.Builder
+		written.WriteString(banner)
 		for more := true; more; {
 			line, err := out.ReadString('\n')
 			more = err == nil // a process that ends closes its end
+			written.WriteString(line)
 			p.mu.Lock()
-			p.Stdout += line
+			p.Stdout = written.String()
 			p.mu.Unlock()
 		}
 		p.Err = p.Command.Wait()
