@@ -10,35 +10,36 @@ import (
 // This file takes the shard's eviction.Census.
 
 const (
-	// censusKeys is about the size of a sample. It tells a share to about a hundredth of all memory.
-	censusKeys = 1024
+	// censusKeys is about the size of a sample. It tells a share to better than a hundredth of all memory.
+	censusKeys = 4096
+	// leastStride is in bytes. It keeps the small shards of a small server from reading all their keys each time.
+	leastStride = 256
 	// censusStepKeys are read in one step, which takes about as long as one of Evict.
 	censusStepKeys = 256
-	// A census is due when one byte in dueBytes has come or gone, or there were as many changes as one key
-	// in dueChanges. It is void at voidAfter times as much.
+	// A census is due when one byte in dueBytes has come or gone, or the choice has ended, or there were
+	// as many changes as one key in dueChanges. It is void at voidAfter times as much.
 	dueBytes, dueChanges, voidAfter = 32, 8, 3
-	// Changes count so many times less while there is room, and bytes so many times more until the first
-	// eviction, whose choice must not blame those who have stopped adding keys.
-	roomFactor, waitFactor = 16, 4
+	// dueNanos makes it due in any case, since keys change their class as they age.
+	dueNanos = int64(10 * time.Second)
 	// idleNanos is how long after the last step an engine keeps what it needs only to evict.
 	idleNanos = int64(10 * time.Minute)
 )
 
 // A census is the last result, and the progress of the next.
 type census struct {
-	result           *eviction.Census // nil: there is none
-	expiringOnly     bool
-	followsEvictions bool
-	neededAt         int64 // Unix ns
+	result       *eviction.Census // nil: there is none
+	expiringOnly bool
+	neededAt     int64 // Unix ns
 
 	// The shard when the result was complete.
-	bytes, keys    int // bytes that can be evicted
+	takenAt        int64 // Unix ns
+	bytes, keys    int   // bytes that can be evicted
 	usedBytes      int
 	changes, swaps uint64
 	evictedBytes   int // since then
 
 	sample      eviction.Sample
-	stride      int // of the sample; 0: the engine takes no census
+	stride      int // of the sample
 	at          tableCursor
 	key         eviction.Key // the last result of classify
 	stepAt      int64        // Unix ns
@@ -81,73 +82,52 @@ func (e *Engine) evictableBytes() int {
 }
 
 // censusAge returns 0 for a fresh census, and 1 or more once another is due.
-func (e *Engine) censusAge(bytesFactor, changesDivisor int) int {
+func (e *Engine) censusAge() int {
 	c := &e.census
 	if c.result == nil || c.swaps != e.swaps {
 		return voidAfter
 	}
 	grown := e.UsedBytes() - c.usedBytes
-	moved := max(-grown, c.evictedBytes, c.evictedBytes+grown) * bytesFactor
-	changes := (e.stats.Changes - c.changes) / uint64(changesDivisor*(c.keys/dueChanges+1024))
-	return max(moved/(c.bytes/dueBytes+4096), int(min(voidAfter, changes)))
-}
-
-func (e *Engine) bytesFactor() int {
-	if e.choice.censuses == nil && e.census.evictedBytes == 0 {
-		return waitFactor
+	byBytes := max(-grown, c.evictedBytes, c.evictedBytes+grown) / (c.bytes/dueBytes + 4096)
+	if e.choice.EndsAt(c.evictedBytes) {
+		byBytes = max(byBytes, 1)
 	}
-	return 1
+	byChanges := (e.stats.Changes - c.changes) / uint64(c.keys/dueChanges+1024)
+	return max(byBytes, int(min(voidAfter, byChanges)), int(min(voidAfter, (e.now-c.takenAt)/dueNanos)))
 }
 
 // Census returns the last census, or nil if the keys have changed too much since.
 func (e *Engine) Census() *eviction.Census {
-	if e.recent.Bytes() == 0 || e.censusAge(1, 1) >= voidAfter {
+	if e.recent.Bytes() == 0 || e.censusAge() >= voidAfter {
 		return nil
 	}
 	return e.census.result
 }
 
-// ShareHistory gives the engine the history that all shards of its server use.
-func (e *Engine) ShareHistory(h *eviction.History) { e.history = h }
-
-// WatchGrowth is TakeCensus for a caller who still has room. It takes fewer censuses, which tell later
-// who has filled the memory.
-func (e *Engine) WatchGrowth(expiringOnly bool) (worked bool) {
-	return e.stepCensus(expiringOnly, e.censusAge(e.bytesFactor(), roomFactor) > 0)
-}
-
 // TakeCensus does one step of a census, and returns false at once if none is due. A caller who is about
 // to run short of memory calls it until then.
 func (e *Engine) TakeCensus(expiringOnly bool) (worked bool) {
-	if e.recent.Bytes() == 0 {
-		e.census.result = nil
-	}
-	isDue := e.censusAge(e.bytesFactor(), 1) > 0
-	worked = e.stepCensus(expiringOnly, isDue)
+	worked = e.stepCensus(expiringOnly)
 	e.census.neededAt = e.now
 	e.recent.Fit(e.census.keys)
 	return worked
 }
 
-func (e *Engine) stepCensus(expiringOnly, isDue bool) (worked bool) {
+func (e *Engine) stepCensus(expiringOnly bool) (worked bool) {
 	c := &e.census
-	if c.expiringOnly != expiringOnly || c.swaps != e.swaps {
-		e.ForgetGrowth()
-		c.expiringOnly, c.swaps, isDue = expiringOnly, e.swaps, true
+	if c.expiringOnly != expiringOnly || c.swaps != e.swaps { // it has counted other keys
+		c.result, c.at, c.expiringOnly, c.swaps = nil, tableCursor{}, expiringOnly, e.swaps
 	}
 	if c.at != (tableCursor{}) && e.now-c.stepAt > int64(time.Second) && e.stats.Changes != c.stepChanges {
 		c.at = tableCursor{} // it was given up
 	}
 	c.stepAt, c.stepChanges = e.now, e.stats.Changes
 	if c.at == (tableCursor{}) {
-		if !isDue {
+		if e.censusAge() == 0 {
 			return false
 		}
 		c.sample.Begin()
-		// Another stride samples other keys, which looks like growth.
-		if stride := 1 + max(e.evictableBytes(), e.UsedBytes()/8)/censusKeys; stride > 2*c.stride || stride < c.stride/2 {
-			c.stride = stride
-		}
+		c.stride = max(leastStride, max(e.evictableBytes(), e.UsedBytes()/8)/censusKeys)
 	}
 	for left := censusStepKeys; left > 0; left-- {
 		next, read := e.sampleSegment(c.at)
@@ -168,32 +148,26 @@ func (e *Engine) sampleSegment(at tableCursor) (next uint64, read int) {
 	return candidates.Sample(at.cursor, e.census.stride, func(c *keyspace.Candidate, bytes int64) {
 		if c.Deadline <= clock {
 			e.census.sample.AddDead(at.table, bytes)
-		} else if k := e.classify(at.table, c); k.Class != settledTicket {
-			e.census.sample.Add(*k, c.Hash, c.Key, bytes)
+		} else if k := e.classify(at.table, c); k != nil {
+			e.census.sample.Add(k, c.Key, bytes, e.recent.IsYoung(c.Hash))
 		}
 	})
 }
 
 func (e *Engine) finishCensus() {
 	c := &e.census
-	c.result, c.bytes, c.usedBytes = c.sample.Finish(e.history), e.evictableBytes(), e.UsedBytes()
-	c.changes, c.evictedBytes, c.keys = e.stats.Changes, 0, 0
+	addedBytes := max(0, c.evictedBytes+e.UsedBytes()-c.usedBytes)
+	c.result, c.bytes, c.usedBytes = c.sample.Finish(), e.evictableBytes(), e.UsedBytes()
+	e.recent.Follow(c.result, int64(addedBytes))
+	c.takenAt, c.changes, c.evictedBytes, c.keys = e.now, e.stats.Changes, 0, 0
 	for db := range e.databases {
 		c.keys += e.Len(db)
-	}
-}
-
-// ForgetGrowth undoes WatchGrowth, for a caller who has plenty of room again.
-func (e *Engine) ForgetGrowth() {
-	if e.census.stride > 0 {
-		e.history.Forget(&e.census.sample)
-		e.census, e.choice, e.recent = census{}, choice{}, eviction.Recent{}
 	}
 }
 
 // dropIdleCensus frees the memory of eviction once the engine has had room for a while.
 func (e *Engine) dropIdleCensus() {
 	if e.recent.Bytes() > 0 && (e.now-e.census.neededAt > idleNanos || e.census.keys > 0 && e.UsedBytes() == 0) {
-		e.choice, e.recent = choice{}, eviction.Recent{}
+		e.census, e.choice, e.recent = census{}, choice{}, eviction.Recent{}
 	}
 }

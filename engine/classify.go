@@ -3,7 +3,6 @@ package engine
 import (
 	"bytes"
 	"fmt"
-	"math/bits"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -17,44 +16,33 @@ import (
 
 // This file tells to which eviction.Group a key belongs.
 
-// The classes of keys. Outside policies, the eviction.Life is added, since names need not tell limits apart.
-const (
-	byExpiry = iota << 2
-	byCount
-	settledTicket // is in no census, and left to EvictTickets
-	// A client's counter may count up or down, so its value says nothing of what it has spent. But the names
-	// of a flood all have about the same, so each value is a class from here on, and larger ones by their size.
-	firstValue
-	exactValues = 15
-)
-
-// classify returns what eviction needs to know of a live key. That is valid until the next call.
+// classify returns what eviction needs to know of a live key, which is valid until the next call. For a
+// settled ticket it returns nil, since that is left to EvictTickets.
 func (e *Engine) classify(table int, c *keyspace.Candidate) *eviction.Key {
 	k := &e.census.key
-	k.Group, k.Level, k.Spent = eviction.Group{Table: uint16(table), Class: byExpiry}, levelIn(c.Use), c.Deadline-e.now
+	*k = eviction.Key{Group: eviction.Group{Table: uint8(table)}, Level: levelIn(c.Use)}
 	if c.Data == nil {
-		k.Life = lifeOf(k.Spent / nanosPerMilli)
+		k.Spent = (c.Deadline - e.now) / nanosPerMilli
 	} else {
 		k.Spent = c.Deadline - e.now/nanosPerMilli
-		k.Life = lifeOf(k.Spent)
-		switch count, isCounter := limitstate.RoughCount(c.Data); {
-		case isCounter && '0' <= c.Data[0] && c.Data[0] <= '9':
-			k.Class = firstValue + uint16(int(min(count, exactValues))+bits.Len64(uint64(count/(exactValues+1))))<<2
-		case isCounter:
-			k.Class, k.Spent = byCount, count
+	}
+	k.Life = lifeOf(k.Spent)
+	if c.Data != nil {
+		if count, isCounter := limitstate.RoughCount(c.Data); isCounter {
+			k.IsCounts, k.Spent = true, count
 		}
 	}
-	limit, shape := limitOf(c.Key)
-	if limit == nil {
-		k.Class += uint16(k.Life)
-		if c.Data == nil && slot.IsTicket(c.Key) {
-			k.Class = settledTicket
+	switch limit, shape := limitOf(c.Key); {
+	case limit != nil:
+		k.Limit = hashOfLimit(limit)
+		if period, isWindow := bytes.CutPrefix(shape, []byte("w/")); isWindow && len(period) > 0 {
+			k.IsCounts, k.Spent = true, c.Deadline%int64(alignmentOf(period))
 		}
-		return k
-	}
-	k.Limit = uint32(xxhash.Sum64(limit)) | 1
-	if period, isWindow := bytes.CutPrefix(shape, []byte("w/")); isWindow && len(period) > 0 {
-		k.Class, k.Spent = byCount, c.Deadline%int64(alignmentOf(period))
+	case c.Data == nil && slot.IsTicket(c.Key):
+		return nil
+	case c.Data == nil:
+		// The name does not tell whether this is a window. If it is, it ends with the others, and this is its count.
+		k.TieBreaker = c.Deadline % int64(time.Second)
 	}
 	return k
 }
@@ -70,6 +58,9 @@ func limitOf(key []byte) (limit, shape []byte) {
 	}
 	return nil, nil
 }
+
+// hashOfLimit is never 0, which stands for a key outside policies.
+func hashOfLimit(limit []byte) uint64 { return xxhash.Sum64(limit) | 1 }
 
 func lifeOf(millis int64) eviction.Life {
 	switch hour := time.Hour.Milliseconds(); {

@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/cellserver/cellserver/internal/eviction"
+
 // Changes returns how often a key has changed since it was first watched. The key must be watched.
 //
 // Deprecated: Use [Engine.Glimpse] and [Engine.HasChanged].
@@ -23,3 +25,23 @@ func (e *Engine) Record(effects Effects) {
 //
 // Deprecated: Keep the result of [Engine.Stats] and use [Stats.Since].
 func (e *Engine) ResetStats() { e.stats = Stats{Changes: e.stats.Changes} }
+
+// ShareHistory does nothing.
+//
+// Deprecated: Eviction goes only by the keys that exist.
+func (e *Engine) ShareHistory(*eviction.History) {}
+
+// WatchGrowth does nothing, and returns false.
+//
+// Deprecated: Eviction goes only by the keys that exist.
+func (e *Engine) WatchGrowth(expiringOnly bool) (worked bool) { return false }
+
+// ForgetGrowth does nothing.
+//
+// Deprecated: Eviction goes only by the keys that exist.
+func (e *Engine) ForgetGrowth() {}
+
+// FollowEvictions does nothing.
+//
+// Deprecated: Eviction goes only by the keys that exist.
+func (e *Engine) FollowEvictions(isLikely bool) {}

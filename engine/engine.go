@@ -51,7 +51,6 @@ type Engine struct {
 	tickets  tickets
 	census   census
 	choice   choice
-	history  *eviction.History
 
 	lastEvicted struct{ budget, other []byte } // keys
 
@@ -77,7 +76,7 @@ type Stats struct {
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 
 	EvictedTickets uint64 // the tickets, open or settled, among Evicted
-	EvictedBudgets uint64 // among Evicted: bans, keys with over an hour left, and half-spent limits except a flood's own
+	EvictedBudgets uint64 // among Evicted: bans, keys with over an hour left, and keys that have spent a tenth and over one token
 
 	// A call counts once in these, however many limits it has, and a charge does not count.
 	AllowedCalls, RefusedCalls uint64
@@ -121,7 +120,6 @@ func (s Stats) Since(earlier Stats) Stats {
 // New returns an empty engine. The engines of one server must have the same hasher, since the hash chooses the shard.
 func New(hasher keyspace.Hasher) *Engine {
 	e := &Engine{hasher: hasher, sampler: sampler{left: maxGap / 2}, text: []byte{}, preload: new(keyspace.Preload)}
-	e.history = new(eviction.History)
 	for db := range e.databases {
 		e.databases[db] = keyspace.New(hasher.Sum)
 	}

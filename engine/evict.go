@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/keyspace"
@@ -13,7 +12,7 @@ import (
 
 // This file evicts the keys that package eviction chooses, and counts all evictions.
 
-// A choice is the result of eviction.History.Choose, its arguments, and how far it has been carried out.
+// A choice is the result of eviction.Choose, its arguments, and how far it has been carried out.
 type choice struct {
 	eviction.Choice
 	censuses       []*eviction.Census
@@ -21,8 +20,6 @@ type choice struct {
 
 	at      tableCursor
 	evicted uint64 // Stats.Evicted when the round began
-
-	isOfFlood bool // all keys of the step under way are of groups that have been adding keys
 }
 
 // EvictChosen is a step of Evict with keyspace.StaleOnly for one of several shards. all has the Census of
@@ -34,11 +31,14 @@ func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64) (work
 		return false
 	}
 	if !slices.Equal(all, c.censuses) || uncountedBytes != c.uncountedBytes {
-		c.Choice = e.history.Choose(own, all, uncountedBytes)
+		c.Choice = eviction.Choose(own, all, uncountedBytes)
 		c.censuses, c.uncountedBytes = append(c.censuses[:0], all...), uncountedBytes
 	}
 	if c.IsEmpty() || !e.hasEvictable(e.census.expiringOnly) {
 		return false
+	}
+	if c.EndsAt(e.census.evictedBytes) {
+		return true // TakeCensus has work now
 	}
 	for isDone := false; !isDone; {
 		next := uint64(0)
@@ -67,45 +67,25 @@ func (e *Engine) evictInSegment(at tableCursor) (next uint64, looked bool) {
 	for use := range among {
 		among[use] = e.choice.HasLevel(levelIn(keyspace.Use(use)))
 	}
-	before := e.UsedBytes()
-	e.choice.isOfFlood = true
+	before, evictedBytes := e.UsedBytes(), e.census.evictedBytes
 	next = candidates.Evict(at.cursor, clock, among, func(hash uint64, c *keyspace.Candidate) bool {
-		isChosen, isBlamed := e.choice.Has(e.classify(at.table, c), c.Key)
-		if !isChosen || e.recent.Spares(hash) {
+		k := e.classify(at.table, c)
+		if k == nil || e.choice.EndsAt(evictedBytes) || !e.choice.Has(k, c.Key) || e.recent.Spares(hash) {
 			return false
 		}
-		e.choice.isOfFlood = e.choice.isOfFlood && isBlamed
-		e.sampleEvicted(at.table, c)
+		evictedBytes += keyspace.EntryBytes(len(c.Key)) + len(c.Data)
 		return true
 	}, e.evictedFrom(at.table/2, at.table%2 == 1))
-	e.choice.isOfFlood = false
 	e.census.evictedBytes += max(0, before-e.UsedBytes())
 	return next, true
 }
 
-func (e *Engine) sampleEvicted(table int, c *keyspace.Candidate) {
-	if bytes := c.SampledBytes(e.census.stride); bytes > 0 && !slot.IsTicket(c.Key) {
-		e.census.sample.Evicted(*e.classify(table, c), c.Hash, c.Key, bytes)
-	}
-}
-
-// FollowEvictions says whether the keys of DeleteCopy are likely those that a master has evicted.
-func (e *Engine) FollowEvictions(isLikely bool) { e.census.followsEvictions = isLikely }
-
 // DeleteCopy is Delete for a key that a master or a file says is gone. It frees the memory about as soon
-// as an eviction has, and lets a replica know of a flood when it is promoted.
+// as an eviction has.
 func (e *Engine) DeleteCopy(key Key) {
-	entry, v, live := e.findValue(&key)
+	_, v, live := e.findValue(&key)
 	if !live {
 		return
-	}
-	table := 2 * key.DB
-	if !v.IsTAT() {
-		table++
-	}
-	if e.census.followsEvictions && !limitstate.IsPermits(v.Bytes) && !limitstate.IsAssignments(v.Bytes) {
-		e.sampleEvicted(table, &keyspace.Candidate{Key: key.Bytes, Data: v.Bytes, Deadline: *entry.Value(), Use: entry.Use(), Hash: key.Hash})
-		e.census.evictedBytes += keyspace.EntryBytes(len(key.Bytes)) + len(v.Bytes)
 	}
 	e.Delete(key)
 	if v.IsTAT() {
@@ -155,7 +135,7 @@ func (e *Engine) isBudget(key *Key, v Value) bool {
 	if !v.IsTAT() && level != eviction.Unknown {
 		left /= 2 // a sliding counter lives for two periods
 	}
-	return lifeOf(left) > eviction.UpToAnHour || level == eviction.Half && !e.choice.isOfFlood || isBan(key.Bytes)
+	return lifeOf(left) > eviction.UpToAnHour || level >= eviction.Some || isBan(key.Bytes)
 }
 
 // DescribeEvicted names the limit or the kind of the last evicted key that was a budget, or that was
@@ -165,6 +145,23 @@ func (e *Engine) DescribeEvicted(isBudget bool) string {
 		return e.describeGroup(e.lastEvicted.budget)
 	}
 	return e.describeGroup(e.lastEvicted.other)
+}
+
+// EvictedShare returns how much of the evictable memory of all shards the limit has that DescribeEvicted
+// names, from 0 to 1. It is not known if the keys were evicted at random.
+func (e *Engine) EvictedShare(isBudget bool) (share float64, isKnown bool) {
+	key := e.lastEvicted.other
+	if isBudget {
+		key = e.lastEvicted.budget
+	}
+	if e.census.result == nil || len(e.choice.censuses) == 0 {
+		return 0, false
+	}
+	var k eviction.Key
+	if limit, _ := limitOf(key); limit != nil {
+		k.Limit = hashOfLimit(limit)
+	}
+	return e.census.result.Share(&k, key, e.choice.censuses), true
 }
 
 func isBan(key []byte) bool {

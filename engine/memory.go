@@ -83,7 +83,7 @@ const evictedSegments = 64
 // left. To free more, call it again, as often as a pass has time for. Each removal is an effect, like one by Delete.
 //
 // keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
-// removes keys of the limit that is growing, which have spent little and were not used lately; some steps only
+// removes keys of a limit that has more than its share, which have spent little and were not used lately; some steps only
 // look, and free nothing. keyspace.Shuffled removes any keys.
 //
 // Keys that hold permits are never removed, and do not count as left.
@@ -100,6 +100,7 @@ func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int,
 	if order == keyspace.StaleOnly {
 		freedBytes = e.evictAlone(expiringOnly)
 	} else {
+		e.choice = choice{}
 		freedBytes = e.evictInOrder(order, expiringOnly)
 	}
 	return freedBytes, e.hasEvictable(expiringOnly)

@@ -53,7 +53,7 @@ func (c *call) refuseWrite() {
 // over those that are locked, and waits only when all that remain are.
 func (l *loop) executeOnShards(b *batch) {
 	s, left := l.server, b.sortByShard()
-	lacksRoom := s.isFilling(s.config())
+	lacksRoom := s.isNearLimit(s.config())
 	for len(left) > 0 {
 		at := slices.IndexFunc(left, func(i int) bool { return s.shards.At(i).TryLock() })
 		if at < 0 {

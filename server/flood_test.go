@@ -26,10 +26,7 @@ multi  month  6000/month
 signup day    1/day ban 24h
 `
 
-const (
-	floodRoom     = 1 << 20 // bytes for keys
-	ledgerCallers = 60      // in each row
-)
+const floodRoom = 1 << 20 // bytes for keys
 
 // ledger has what a flood must not erase: the calls that leave it, and one that shows that it is there.
 // The proof takes no token, so it does not change how the key stands. # is the caller's number.
@@ -82,8 +79,8 @@ var floodShapes = []floodShape{
 	{"bans", "CL.CHECK f# signup 1; CL.CHECK f# signup 1", 85, true},
 }
 
-// shortFloods are those whose keys end within an hour, so that their loss fires no alert.
-var shortFloods = []string{"the lockouts' limit", "plain bucket", "counters", "one-time codes"}
+// shortFloods are those whose keys end within an hour and have spent little, so that their loss fires no alert.
+var shortFloods = []string{"plain bucket", "counters"}
 
 // A floodRun is a server with a full ledger.
 type floodRun struct {
@@ -92,6 +89,8 @@ type floodRun struct {
 	c     *client
 	db    int // of the floods
 	names int
+
+	callers int // in each row of the ledger
 }
 
 func floodConfig(t *testing.T, shards int) func(*Config) {
@@ -102,7 +101,7 @@ func floodConfig(t *testing.T, shards int) func(*Config) {
 
 func startFloodRun(t *testing.T, configure func(*Config)) *floodRun {
 	frozenTimes.Store(t, manualTime)
-	r := &floodRun{t: t}
+	r := &floodRun{t: t, callers: 60}
 	r.use(startServer(t, configure))
 	return r
 }
@@ -116,7 +115,7 @@ func (r *floodRun) use(s *Server) {
 
 func (r *floodRun) fillLedger() {
 	for _, row := range ledger {
-		repeatCalls(r.t, r.c, 0, ledgerCallers, strings.Split(row.calls, ";")...)
+		repeatCalls(r.t, r.c, 0, r.callers, strings.Split(row.calls, ";")...)
 	}
 }
 
@@ -155,7 +154,7 @@ func (r *floodRun) count(name string) int {
 func (r *floodRun) losses() map[string]int {
 	lost := map[string]int{}
 	for _, row := range ledger {
-		for n := range ledgerCallers {
+		for n := range r.callers {
 			reply := ""
 			for call := range strings.SplitSeq(strings.ReplaceAll(row.proof, "#", strconv.Itoa(n)), "; ") {
 				reply = r.c.run(call)
@@ -252,6 +251,7 @@ func TestFloodsAroundAHandover(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, uint64(len(name))))
 				draw := func(from []floodShape) floodShape { return from[random.IntN(len(from))] }
 				r := startFloodRun(t, floodConfig(t, 1+3*random.IntN(2)))
+				r.callers = 15 // with floods in all classes, the short rows must fit into a third of a sixteenth
 				// By its name and expiry, this key looks more spent than the ledger's plain buckets.
 				alike := floodShape{"alike", "CL.THROTTLE k:l# 99 1 3000", 25, false}
 				r.use(handover(r, func() {
@@ -267,7 +267,7 @@ func TestFloodsAroundAHandover(t *testing.T) {
 	}
 }
 
-// TestSpentKeysKeepTheirShare: budgets that take much of the memory outlast any flood on another limit,
+// TestSpentKeysKeepTheirShare: budgets that take nearly half of the memory outlast any flood on another limit,
 // even if all are on one shard.
 func TestSpentKeysKeepTheirShare(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -275,7 +275,7 @@ func TestSpentKeysKeepTheirShare(t *testing.T) {
 	for name, caller := range map[string]string{"spread": "c#", "one organisation": "{org}#"} {
 		t.Run(name, func(t *testing.T) {
 			r, budgets := startFloodRun(t, floodConfig(t, 4)), 0
-			for ; r.s.entryMemory() < floodRoom/2; budgets += 100 {
+			for ; r.s.entryMemory() < floodRoom*2/5; budgets += 100 {
 				repeatCalls(t, r.c, budgets, budgets+100, "CL.CHECK "+caller+" tokens 500000")
 			}
 			left := func() int { return strings.Count(r.c.run("KEYS *:tokens:*"), "cl:{") }
@@ -303,7 +303,7 @@ func TestCheapestFloodIsLogged(t *testing.T) {
 	if lost := r.losses(); len(lost) != 1 || lost["lockout"] == 0 {
 		t.Errorf("freed: %v", lost)
 	}
-	wantInLog(t, r.s, `short-lived keys are being evicted: limit "tries" of policy "login".`)
+	wantInLog(t, r.s, `their callers start anew: limit "tries" of policy "login", with `)
 }
 
 func TestBannedCallerWhoKeepsCallingStaysBanned(t *testing.T) {
@@ -323,25 +323,53 @@ func TestBannedCallerWhoKeepsCallingStaysBanned(t *testing.T) {
 	}
 }
 
-// TestFullStartWaitsForTheFlood: a server that has loaded too much cannot know whose keys must go.
-func TestFullStartWaitsForTheFlood(t *testing.T) {
-	s := newStage(t)
-	c, _ := s.join()
-	add := func(prefix string, from, to int, burst string) {
-		for i := from; i < to; i++ {
-			s.ask(c, "CL.THROTTLE", fmt.Sprint(prefix, i), burst, "1", "900")
-		}
-		s.weighShard()
+// TestLossIsReported: the limit that loses keys is named with its share, and a short limit's usage counts as a budget.
+func TestLossIsReported(t *testing.T) {
+	parallel(t)
+	r := startFloodRun(t, floodConfig(t, 2))
+	repeatCalls(t, r.c, 100_000, 110_000, "CL.THROTTLE shop365:login:# 4 5 900")
+	repeatCalls(t, r.c, 100_000, 120_000, "CL.THROTTLE shop365:quota:# 99 100 900 20")
+	eventually(t, "the server is within maxmemory", func() bool { return !r.s.isOverLimit(r.s.config()) })
+	keys, budgets, last := r.count("evicted_keys"), r.count("evicted_budgets"), field(r.c, "stats", "last_evicted_budget")
+	if keys == 0 || budgets != keys || last != `keys named "shop365:quota:*"` {
+		t.Errorf("%d keys and %d budgets were evicted, lately %s", keys, budgets, last)
 	}
-	add("api:", 0, 7000, "99")
-	add("otp:", 0, 3000, "0")
-	bounded := s.server.config().Clone()
-	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/50, "volatile-ttl"
-	s.server.settings.Store(bounded)
-	add("otp:", 3000, 6000, "0")
-	left, last := strings.Count(s.ask(c, "KEYS", "api:*"), "api:"), s.server.reportMemory().LastEvicted
-	if left != 7000 || last != `keys named "otp:*"` {
-		t.Errorf("%d keys are left, and %q were evicted", left, last)
+	r.c.expect("CONFIG SET maxmemory 0", "OK")
+	all, _ := strconv.Atoi(r.c.run("DBSIZE"))
+	if got, want := r.count("last_evicted_budget_perc"), 100*(all-10_000)/all; got < want-5 || got > want+5 {
+		t.Errorf("the share is %d%%, want about %d%%", got, want)
+	}
+	wantInLog(t, r.s, `start anew: keys named "shop365:quota:*", with `)
+}
+
+// TestMonthlyBudgetsAtTheMonthsEnd: they are in a shorter class then, and keep what that class does.
+func TestMonthlyBudgetsAtTheMonthsEnd(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	parallel(t)
+	logins := floodShape{"logins", "CL.CHECK f# login 1", 70, false}
+	daily := floodShape{"daily", "CL.THROTTLE d:# WINDOW 9 86400", 25, false}
+	yearly := floodShape{"yearly", "CL.CHECK f# later 1", 45, false}
+	for _, test := range []struct {
+		left    time.Duration
+		flood   floodShape
+		percent int64
+	}{
+		{25 * time.Hour, logins, 80}, {25 * time.Hour, daily, 70},
+		{23 * time.Hour, logins, 65}, {23 * time.Hour, daily, 40}, {23 * time.Hour, yearly, 16},
+		{59 * time.Minute, logins, 40}, {59 * time.Minute, yearly, 4},
+	} {
+		t.Run(fmt.Sprint(test.left, " left/", test.flood.name), func(t *testing.T) {
+			r, budgets := startFloodRun(t, floodConfig(t, 2)), 0
+			for ; r.s.entryMemory() < floodRoom*test.percent/100; budgets += 20 {
+				repeatCalls(t, r.c, budgets, budgets+20, "CL.CHECK c# tokens 200000")
+			}
+			setTime(r.s, time.Date(2026, time.February, 1, 0, 0, 0, 0, time.UTC).Add(-test.left))
+			r.flood(test.flood)
+			r.c.expect("CONFIG SET maxmemory 0", "OK") // the reply takes memory too
+			if n := strings.Count(r.c.run("KEYS *:tokens:*"), "cl:{"); n != budgets {
+				t.Errorf("%d of %d budgets are left", n, budgets)
+			}
+		})
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/meter"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/keyspace"
@@ -34,6 +33,9 @@ const (
 	// packAhead says when packing begins: one byte in so many of maxmemory is left. That is room for
 	// the calls that arrive while it goes on, and for those on shards that have nothing to pack.
 	packAhead = 128
+	// packCopyBehind says when a replica packs: one byte in so many of its keys is beyond maxmemory. Any earlier, it would do
+	// little else.
+	packCopyBehind = 26
 	// weighScriptBytes is how much memory the commands of scripts may add before the loop looks at what is in use: that of some
 	// hundred commands.
 	weighScriptBytes = 64 << 10
@@ -44,15 +46,12 @@ type maxMemory struct {
 	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 
-	history eviction.History
-
 	keys, budgets, tickets evictionWarning
 }
 
 // applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory.
 func (s *Server) applyMaxMemory(next *Config) error {
 	if used := s.usedMemory(); 0 < next.MaxMemoryBytes && next.MaxMemoryBytes < used {
-		s.maxmemory.history.EndWait()
 		s.log.Warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
 			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
 	}
@@ -104,7 +103,7 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	c := s.config()
 	if !s.isNearLimit(c) {
 		s.maxmemory.exceeded.Set(now, false)
-		return false, of.prepareForLimit(c, now)
+		return false, of.packCopy(c)
 	}
 	s.maxmemory.exceeded.Set(now, s.isOverLimit(c))
 	began := s.clock.Uptime()
@@ -136,6 +135,21 @@ func (l *loop) pack() (worked bool) {
 	return worked
 }
 
+// packCopy packs the shard of a replica that leaves evictions to its master, so that it needs no more memory than the master. It
+// reports whether it has left work for lack of time. The caller must hold the shard.
+func (l *loop) packCopy(c *Config) (more bool) {
+	s := l.server
+	if c.MaxMemoryBytes == 0 || s.usedMemory()-c.MaxMemoryBytes <= s.entryMemory()/packCopyBehind {
+		return false
+	}
+	for began := s.clock.Uptime(); l.pack(); {
+		if s.clock.Uptime()-began >= evictTime {
+			return true
+		}
+	}
+	return false
+}
+
 // fillsMemory reports whether a script must not run a command that could use more memory, because the server exceeds maxmemory by
 // more than evictionSlackBytes and may not evict keys. If it may, they make room for what the script adds. In Redis neither happens
 // once a script has begun to change keys, so one script can take all memory. Within the slack it is the same here: a script of
@@ -155,8 +169,6 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 	before := s.usedMemory() // a few short words can make a long value
 	for _, each := range s.loops {
 		each.weighShard()
-		each.prepareForLimit(c, l.now)
-		each.weighShard() // eviction goes by the published census, and that may just have been replaced
 	}
 	goal := max(c.MaxMemoryBytes+evictionSlackBytes, min(before, s.usedMemory()-int64(l.unweighedBytes)))
 	for s.usedMemory() > goal {

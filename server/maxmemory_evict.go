@@ -14,7 +14,7 @@ import (
 // evict does a step towards removing keys from the loop's shard, and returns false if that shard has
 // nothing to do now. The caller must hold the shard.
 func (l *loop) evict(c *Config) bool {
-	s, e := l.server, l.evictingEngine()
+	s, e := l.server, l.shard.Engine()
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
@@ -49,7 +49,7 @@ func (l *loop) evictSome(c *Config) bool {
 		}
 		e.EvictTickets()
 	case evictionOrder(c) == keyspace.StaleOnly:
-		return !s.awaitsGrowth(c) && e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
+		return e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/server/internal/info"
 )
 
 // This file tells the log and INFO what is being evicted.
@@ -12,7 +15,7 @@ import (
 // An evictionWarning is about one sort of loss.
 type evictionWarning struct {
 	logging, naming interval
-	last            atomic.Value // the string that names what was evicted
+	last            atomic.Pointer[info.Evicted]
 }
 
 // An interval holds the uptime from which something is due again.
@@ -28,13 +31,27 @@ func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Dura
 	if !w.naming.isDue(uptime, 10*time.Millisecond) {
 		return false
 	}
-	w.last.Store(e.DescribeEvicted(isBudget))
+	last := &info.Evicted{Name: e.DescribeEvicted(isBudget)}
+	if share, isKnown := e.EvictedShare(isBudget); isKnown {
+		last.Percent = max(1, int(math.Round(100*share)))
+	}
+	w.last.Store(last)
 	return w.logging.isDue(uptime, time.Minute)
 }
 
-func (w *evictionWarning) name() string {
-	name, _ := w.last.Load().(string)
-	return name
+func (w *evictionWarning) evicted() info.Evicted {
+	if last := w.last.Load(); last != nil {
+		return *last
+	}
+	return info.Evicted{}
+}
+
+func (w *evictionWarning) describe() string {
+	last := w.evicted()
+	if last.Percent == 0 {
+		return last.Name
+	}
+	return fmt.Sprintf("%s, with %d%% of the memory for keys", last.Name, last.Percent)
 }
 
 // warnOfEvictions logs each sort of loss at most once a minute.
@@ -42,11 +59,11 @@ func (s *Server) warnOfEvictions(e *engine.Engine, step engine.Stats) {
 	m, uptime := &s.maxmemory, s.clock.Uptime()
 	if step.EvictedBudgets > 0 && m.budgets.note(e, true, uptime) {
 		s.log.Warning("Memory is full, so bans or budgets are being evicted, and their callers start anew: %s. "+
-			"evicted_budgets in INFO stats counts them. Stop the flood of new names, or raise maxmemory.", m.budgets.name())
+			"evicted_budgets in INFO stats counts them. Raise maxmemory if that limit needs more.", m.budgets.describe())
 	}
 	if step.Evicted > step.EvictedBudgets+step.EvictedTickets && m.keys.note(e, false, uptime) {
 		s.log.Warning("Memory is full, so short-lived keys are being evicted: %s. "+
-			"Stop the flood of new names, or raise maxmemory.", m.keys.name())
+			"Raise maxmemory if that limit needs more.", m.keys.describe())
 	}
 	if step.EvictedTickets > 0 && m.tickets.logging.isDue(uptime, time.Minute) {
 		s.log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +

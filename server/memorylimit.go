@@ -56,9 +56,6 @@ func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	next := process.WithoutDefaultMaxMemory(s.config(), before.OfGroup).Clone()
 	s.boundMemory(next, limit)
 	s.settings.Store(next)
-	if s.isOverLimit(next) {
-		s.maxmemory.history.EndWait()
-	}
 	s.fitHeap()
 	s.tell(func(*loop) {}) // wakes resting loops, which may have to evict now
 }

@@ -42,7 +42,7 @@ func (l *loop) beginBatch() *batch {
 		l.lookAtDisk() // a remedy applies to the very next command
 	}
 	l.outOfMemory = false
-	if s := l.server; s.isFilling(s.config()) {
+	if s := l.server; s.isNearLimit(s.config()) {
 		l.withOwnShard(func() { l.outOfMemory, _ = s.makeRoom(l, l.now) })
 	}
 	l.quietNs = l.now

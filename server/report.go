@@ -79,7 +79,7 @@ func (s *Server) reportMemory() info.Memory {
 		Scripts: s.scripts.Count(), ScriptBytes: s.scripts.CacheBytes(),
 	}
 	m.Exceeded, m.Exceeding = s.maxmemory.exceeded.Read(s.clock.Now())
-	m.LastEvicted, m.LastEvictedBudget = s.maxmemory.keys.name(), s.maxmemory.budgets.name()
+	m.LastEvicted, m.LastEvictedBudget = s.maxmemory.keys.evicted(), s.maxmemory.budgets.evicted()
 	return m
 }
 

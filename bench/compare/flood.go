@@ -79,7 +79,7 @@ func (b *bench) startFlooded(ctx context.Context, kind, call, before string) (*f
 // send calls with so many new names, in pipelines of 128.
 func (f *flooded) send(ctx context.Context, names int) error {
 	f.sends++
-	call := strings.ReplaceAll(f.each, "#", fmt.Sprintf("f%04d:#", f.sends))
+	call := strings.ReplaceAll(f.each, "#", fmt.Sprintf("f%04d#", f.sends))
 	_, err := f.repeat(ctx, call, func(calls int) int { return min(128, names-calls) })
 	return err
 }

@@ -31,6 +31,15 @@ type fullServer struct {
 	emptyBytes   int
 	process      *harness.Process
 	conn         *respclient.Conn
+	isCompared   bool // with other releases
+}
+
+// percent returns how much victims take: in a test what the manual promises, and in a comparison what any release has.
+func (s *fullServer) percent(compared, promised int) int {
+	if s.isCompared {
+		return compared
+	}
+	return promised
 }
 
 // startFullServer gives the server one shard or four, by the seed.

@@ -2,49 +2,46 @@ package eviction
 
 import (
 	"cmp"
-	"math"
+	"maps"
 	"slices"
 )
 
+// sixteenthsOf has each class's share of the memory.
+var sixteenthsOf = [lives]int64{UpToAnHour: 1, UpToADay: 3, Longer: 12}
+
 // Shares of the memory that can be evicted, each one byte in so many.
 const (
-	// chosenShare is how much the chosen groups take together. It leaves a new caller room in which to reach
-	// its limit, and gives a segment enough keys to be worth rebuilding.
-	chosenShare = 7
-	littleShare = 12 // of a large group, stays with its keys of level Little
+	// littleShare stays with a large group's keys of level Little, so that a new caller can reach its limit.
+	littleShare = 12
+	// offeredShare is how many of a large group's keys may go. It gives a segment enough of them to be worth rebuilding.
+	offeredShare = 8
 	// ignoredShare may be dead, or in shards without a census, and changes no choice.
 	ignoredShare = 32
-)
-
-const (
-	// protectedShare is the half in which spent keys outlast any that have spent less, and room for a sample's error.
-	protectedShare = 9.0 / 16
-	// foundShare is more than the three quarters that are safe from a flood, by the same room.
-	foundShare = 13.0 / 16
+	// stepShare may be evicted by one choice, however close that was. It bounds the time spent on censuses.
+	stepShare = 128
 )
 
 // A Choice says which keys one shard evicts. The zero Choice has none.
 type Choice struct {
-	census  *Census
-	offers  []*offer
-	tables  uint64 // a bit for each
-	ranks   uint8  // the same
-	isBlind bool   // the censuses have found no key, so any may go
+	census    *Census
+	offers    []*offer
+	mostBytes int64
+	tables    uint64 // a bit for each
+	ranks     uint8  // the same
+	isBlind   bool   // the censuses have found no key, so any may go
 }
 
 // An offer is a group on all shards, and the keys that it would lose first.
 type offer struct {
 	Group
-	counted
 	bytes int64
-	rank  Level
-	most  int64 // that those keys have spent
-	blame float64
+	path  []uint64 // the limit's prefixes from the shortest on, and then one that no other limit has
+	last  order    // those keys have its rank, and no higher order
 }
 
 // Choose returns the choice for a shard. all has the censuses of the shards that have one, with own, and
 // uncountedBytes is what the others could evict. Since those may hold a flood, nothing is chosen without them.
-func (h *History) Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
+func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 	var total, dead int64
 	for _, c := range all {
 		total, dead = total+c.bytes, dead+c.deadBytes
@@ -57,122 +54,166 @@ func (h *History) Choose(own *Census, all []*Census, uncountedBytes int64) Choic
 	case total == 0:
 		return Choice{tables: ^uint64(0), ranks: ^uint8(0), isBlind: true}
 	}
-	offers := offersOf(all, total)
-	h.blame(offers, total)
-	bySize := func(a, b *offer) int {
-		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.Limit, b.Limit), cmp.Compare(a.Table, b.Table), cmp.Compare(a.Class, b.Class))
-	}
-	offers = firstOffers(offers, total/chosenShare, func(a, b *offer) int {
-		return cmp.Or(cmp.Compare(b.blame, a.blame), cmp.Compare(a.rank, b.rank), bySize(a, b))
-	})
-	offers = firstOffers(offers, total/chosenShare*3/4, bySize) // the small ones would lose much, and free little
-
-	choice, ownBytes, allBytes := Choice{census: own, offers: offers}, int64(0), int64(0)
-	for _, o := range offers {
-		allBytes += o.byRank[o.rank].bytesUpTo(o.most)
+	life, classLead := furthestOverShare(all)
+	offers, limitLead := largest(offersOf(all, life))
+	choice := Choice{census: own, offers: offers}
+	var ownBytes, allBytes int64
+	for _, o := range choice.offers {
+		byOrder := o.byOrderIn(all)
+		o.last = leastSpent(byOrder, total)
+		allBytes += o.offeredBytes(byOrder)
 		if g := own.groups[o.Group]; g != nil {
-			ownBytes += g.byRank[o.rank].bytesUpTo(o.most)
+			ownBytes += o.offeredBytes(g.byOrder)
 			choice.tables |= 1 << o.Table
-			choice.ranks |= 1 << o.rank
+			choice.ranks |= 1 << o.last.rank()
 		}
 	}
 	// A shard that is used more often than the others would otherwise lose all its keys of those groups.
 	if ownBytes*int64(len(all)) < allBytes*2/3 {
 		return Choice{}
 	}
+	// The others may grow by as much as the chosen groups lose, so the lead is gone when half of it is evicted.
+	mostBytes := max(min(classLead, limitLead)/3, total/stepShare)
+	choice.mostBytes = int64(float64(mostBytes) * float64(ownBytes) / float64(allBytes))
 	return choice
 }
 
-// firstOffers sorts offers, and returns as few as take more than so many bytes.
-func firstOffers(offers []*offer, bytes int64, order func(a, b *offer) int) []*offer {
-	slices.SortFunc(offers, order)
-	n := 0
-	for ; n < len(offers) && bytes >= 0; n++ {
-		bytes -= offers[n].bytes
+// furthestOverShare returns the class that takes the greatest multiple of its share, and by how many bytes it leads.
+func furthestOverShare(all []*Census) (furthest Life, lead int64) {
+	var bytes [lives]int64
+	for _, c := range all {
+		for g, part := range c.groups {
+			bytes[g.Life] += part.bytes
+		}
 	}
-	return offers[:n]
+	for life := range Life(lives) {
+		if bytes[life]*sixteenthsOf[furthest] > bytes[furthest]*sixteenthsOf[life] {
+			furthest = life
+		}
+	}
+	lead = bytes[furthest]
+	for life := range Life(lives) {
+		if life != furthest {
+			lead = min(lead, bytes[furthest]-bytes[life]*sixteenthsOf[furthest]/sixteenthsOf[life])
+		}
+	}
+	return furthest, lead
 }
 
-func offersOf(all []*Census, total int64) (offers []*offer) {
+func offersOf(all []*Census, life Life) []*offer {
 	byGroup := map[Group]*offer{}
 	for _, c := range all {
 		for g, part := range c.groups {
-			o := entryOf(byGroup, g)
-			o.Group, o.life, o.hasHalf = g, max(o.life, part.life), o.hasHalf || part.hasHalf
-			for rank, keys := range part.byRank {
-				o.byRank[rank] = append(o.byRank[rank], keys...)
+			if g.Life != life {
+				continue
+			}
+			if byGroup[g] == nil {
+				path := []uint64{^g.Limit}
+				for prefix := g.Limit; prefix != 0; prefix = c.constants[prefix] {
+					path = append(path, prefix)
+				}
+				slices.Reverse(path)
+				byGroup[g] = &offer{Group: g, path: path}
+			}
+			byGroup[g].bytes += part.bytes
+		}
+	}
+	return slices.Collect(maps.Values(byGroup))
+}
+
+// largest returns the largest group of a class, and by how many bytes it leads. Limits whose names begin alike are
+// weighed together first, word by word. So a flood whose IDs look like many prefixes takes no more from other
+// limits than one prefix does.
+//
+// A small group has too few keys in a segment to be worth a rebuild. So others of nearly its size go with it,
+// up to two thirds of the class.
+func largest(offers []*offer) (chosen []*offer, lead int64) {
+	below, classBytes := map[uint64]int64{}, int64(0)
+	for _, o := range offers {
+		classBytes += o.bytes
+		for _, prefix := range o.path {
+			below[prefix] += o.bytes
+		}
+	}
+	byBranch := func(a, b uint64) int { return cmp.Or(cmp.Compare(below[b], below[a]), cmp.Compare(a, b)) }
+	slices.SortFunc(offers, func(a, b *offer) int {
+		return cmp.Or(slices.CompareFunc(a.path, b.path, byBranch), cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.number(), b.number()))
+	})
+	bytes := offers[0].bytes
+	for n, o := range offers[1:] {
+		bytes += o.bytes
+		if o.bytes < offers[0].bytes*7/8 || bytes > classBytes*2/3 {
+			return offers[:1+n], int64(1+n) * (offers[0].bytes - o.bytes)
+		}
+	}
+	return offers, bytes
+}
+
+// number tells the groups of one limit and Life apart, so that all shards put them in the same order.
+func (g Group) number() int {
+	n := 4 * int(g.Table)
+	if g.IsCounts {
+		n += 2
+	}
+	if g.hasRareLabel {
+		n++
+	}
+	return n
+}
+
+func (o *offer) byOrderIn(all []*Census) map[order]int64 {
+	byOrder := map[order]int64{}
+	for _, c := range all {
+		if g := c.groups[o.Group]; g != nil {
+			for order, bytes := range g.byOrder {
+				byOrder[order] += bytes
 			}
 		}
 	}
-	for _, o := range byGroup {
-		o.bytes = o.bytesOf(Little) + o.bytesOf(Some) + o.bytesOf(Half)
-		switch {
-		case o.bytesOf(Little) > min(total/littleShare, o.bytes/4):
-			o.rank = Little
-		case o.bytesOf(Some) > o.bytes/4:
-			o.rank = Some
-		default:
-			o.rank = Half
-		}
-		// Less than a flood's quarter of the memory is offered, so that those who have spent more stay.
-		keys, half := o.byRank[o.rank], o.bytesOf(o.rank)/2
-		keys.sort()
-		least := keys.spentAt(min(half, total/16))
-		o.most = min(keys.spentAt(min(half, total/5)), max(least, 2*least-1))
-		offers = append(offers, o)
-	}
-	return offers
+	return byOrder
 }
 
-func (o *offer) bytesOf(rank Level) int64 { return o.byRank[rank].bytesUpTo(math.MaxInt64) }
-
-// owingBytes returns what the keys take that have spent up to twice as much as one.
-func (o *offer) owingBytes(debtor *Key) int64 {
-	bytes := o.byRank[debtor.Level.Rank()].bytesUpTo(max(debtor.Spent, 2*debtor.Spent))
-	for rank := range debtor.Level.Rank() {
-		bytes += o.bytesOf(rank)
+// leastSpent returns the last order that a group offers. It is in the lowest rank that has more than the room for new callers.
+func leastSpent(byOrder map[order]int64, total int64) (last order) {
+	var ofRank [Levels]int64
+	for order, bytes := range byOrder {
+		ofRank[order.rank()] += bytes
 	}
-	return bytes
+	rank, quarter := Half, (ofRank[Little]+ofRank[Some]+ofRank[Half])/4
+	switch {
+	case ofRank[Little] > min(total/littleShare, quarter):
+		rank = Little
+	case ofRank[Some] > quarter:
+		rank = Some
+	}
+	wanted := max(1, min(ofRank[rank]/2, total/offeredShare))
+	for _, order := range slices.Sorted(maps.Keys(byOrder)) {
+		if order.rank() == rank && wanted > 0 {
+			last, wanted = order, wanted-byOrder[order]
+		}
+	}
+	return last
 }
 
-// blame puts the groups with a debt first, and then those that have grown most.
-func (h *History) blame(offers []*offer, total int64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	// A key that changes its class is no growth, and a flood gains nothing by using many classes or tables.
-	sum, largest := map[uint32]float64{}, map[uint32]float64{}
-	for g, a := range h.accounts {
-		sum[g.Limit], largest[g.Limit] = sum[g.Limit]+a.growth, max(largest[g.Limit], a.growth)
-	}
-	fastest, protected := offers[0], int64(0)
-	for _, o := range offers {
-		if a := entryOf(h.accounts, o.Group); a.growth > 0 {
-			o.blame = max(0, min(sum[o.Limit], growthSpan)) * a.growth / largest[o.Limit]
-		}
-		if o.blame > fastest.blame {
-			fastest = o
-		}
-		protected += o.bytesOf(Half)
-	}
-	for _, o := range offers {
-		a, share := h.accounts[o.Group], float64(o.bytes)/float64(total)
-		a.wasFound = a.wasFound || !h.hasEvicted && h.grown < growthSpan && share > foundShare
-		switch {
-		case a.debt > 0 && o.rank <= a.debtor.Level.Rank() && o.owingBytes(&a.debtor) > min(o.bytes/2, total/littleShare):
-			o.blame += debtFactor * min(a.debt, float64(o.owingBytes(&a.debtor))/float64(total))
-		case o.rank == Half && o.hasHalf && float64(protected) < protectedShare*float64(total) && !a.addsSpentKeys():
-			o.blame = 0 // those who are adding keys now have spent less
-		case a.debt > 0 && !a.addsSpentKeys():
-			o.blame /= 8 // it would lose keys that have spent more than its flood, so a slower flood goes first
-		case a.wasFound && o.rank == Little && o.life <= fastest.life:
-			o.blame += share
+func (o *offer) includes(order order) bool { return order <= o.last && order.rank() == o.last.rank() }
+
+func (o *offer) offeredBytes(byOrder map[order]int64) (offered int64) {
+	for order, bytes := range byOrder {
+		if o.includes(order) {
+			offered += bytes
 		}
 	}
-	h.hasEvicted = true
+	return offered
 }
 
 // IsEmpty reports whether the shard is to evict nothing.
 func (c *Choice) IsEmpty() bool { return c.tables == 0 }
+
+// EndsAt reports whether a shard that has evicted so many bytes since its census needs another, since
+// other groups may be ahead by now.
+func (c *Choice) EndsAt(evictedBytes int) bool {
+	return c.census != nil && int64(evictedBytes) > c.mostBytes
+}
 
 // HasTable reports whether any key of a table is chosen.
 func (c *Choice) HasTable(table int) bool { return c.tables>>table&1 != 0 }
@@ -180,20 +221,19 @@ func (c *Choice) HasTable(table int) bool { return c.tables>>table&1 != 0 }
 // HasLevel reports whether any key of a level is chosen.
 func (c *Choice) HasLevel(level Level) bool { return c.ranks>>level.Rank()&1 != 0 }
 
-// Has reports whether a key with that text is chosen, and whether its group has been adding keys.
-func (c *Choice) Has(k *Key, text []byte) (isChosen, isBlamed bool) {
-	limit, isKnown := k.Limit, k.Limit != 0
+// Has reports whether a key with that name is chosen.
+func (c *Choice) Has(k *Key, name []byte) bool {
+	order, group, isComplete := k.order(), k.Group, false
 	for _, o := range c.offers {
-		if k.Spent > o.most || k.Class != o.Class || k.Table != o.Table || k.Level.Rank() != o.rank {
+		if k.Life != o.Life || k.Table != o.Table || !o.includes(order) {
 			continue
 		}
-		if !isKnown { // reading the name takes longest
-			k.name.read(text, nameWords)
-			limit, isKnown = c.census.groupOf(k).Limit, true
+		if !isComplete { // reading the name takes longest
+			group, isComplete = c.census.groupOf(k, name), true
 		}
-		if limit == o.Limit {
-			return true, o.blame > tellingGrowth/2
+		if group == o.Group {
+			return true
 		}
 	}
-	return c.isBlind, false
+	return c.isBlind
 }

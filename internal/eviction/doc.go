@@ -1,27 +1,23 @@
-// Package eviction chooses which keys a full server loses, so that a flood of new names evicts its own.
+// Package eviction chooses which keys a full server loses. It shares the memory by a fixed rule, and looks
+// only at the keys that exist now. So a restart, a failover and the order of events change no choice.
 //
-// The worth of keys of different limits cannot be compared, but it can be seen who is adding keys. So the
-// choice has three steps:
-//
-//  1. The Groups that the History blames most, until they take a seventh of the memory. A group that has
-//     added keys to a full server has a debt, and goes first. Next are those that have grown most lately.
-//  2. Within a group, the lowest Level that has more than its share. The shares leave a new caller room in
-//     which to reach its limit.
-//  3. Within that, the keys that have spent least, except those that are Recent.
-//
-// A group is one limit of a policy, its bans, or other keys whose names begin alike and that have about as
-// long left. Groups are separate in each database.
+//  1. The class. A key's Life is up to an hour, up to a day, or longer, and these share the memory as 1 to 3
+//     to 12. The class that takes the greatest multiple of its share loses keys. One class always has at least
+//     its share, so a class that is within its own loses none.
+//  2. The limit that is largest in that class. A limit is one limit of a policy, its bans, or the other keys
+//     whose names have the same constant prefix.
+//  3. The keys that have spent least: first by their Level, and then by their count or the time that they have
+//     left, to within an eighth. The lower levels keep some room, in which a new caller can reach its limit.
+//     Keys that are Recent stay.
 //
 // No part of a table can stand for the whole: a flood can be in another database, table or shard, and
 // with a hash tag in a few segments. So each shard takes a Census, which samples all its segments, and
-// Choose goes by those of all shards. Growth is the difference between two censuses. So it costs a call
-// nothing, and keys that only come and go do not count. A server that is under three quarters full takes no
-// census, and has no history.
-//
-// The history is not stored. A replica keeps its own, and a server that starts full waits for the next new
-// keys. It takes a group with four fifths of the memory for what a flood has left, unless its keys have
-// spent a tenth, or outlive the new ones.
+// Choose goes by those of all shards. A server that has room takes none. The manual's bounds leave room
+// for the error of the samples.
 //
 // The server does not know how much a key has spent if it came from SET, from Redis or from a
 // slot's move, until its next charge. Within its group, such a key is kept like one that is half spent.
 package eviction
+
+// History holds nothing. It exists because a released method of package engine names it.
+type History struct{}

@@ -1,6 +1,7 @@
 package eviction
 
 import (
+	"fmt"
 	"math"
 	"runtime"
 	"slices"
@@ -26,174 +27,128 @@ func TestLevelOf(t *testing.T) {
 	}
 }
 
-// A shard has keys of 100 bytes, all of which are in its sample.
-type shard struct {
-	Sample
-	history *History
-	keys    []named
-	census  *Census
-	made    int
-}
-
-type named struct {
+// A crowd is so many keys of 100 bytes. In their name, # is a new number, $ a new hex ID, and % one of 30 words.
+type crowd struct {
+	n    int
+	name string
 	Key
-	text []byte
 }
 
-func (n named) hashed() uint64 { return xxhash.Sum64(n.text) }
-
-// add adds keys, in whose name # is a new number, with a census after every 30.
-func (s *shard) add(n int, text string, k Key) {
-	for ; n > 0; n-- {
-		s.made++
-		s.keys = append(s.keys, named{k, []byte(strings.ReplaceAll(text, "#", strconv.Itoa(s.made)))})
-		if len(s.keys) >= 750 && (n%30 == 1) {
-			s.makeRoom()
-		}
+func (c crowd) names() (names [][]byte) {
+	for i := range c.n {
+		word := fmt.Sprintf("x%c%c", 'g'+i%30/6, 'g'+i%6)
+		id := fmt.Sprintf("%016x", xxhash.Sum64String(fmt.Sprint(c, i)))
+		names = append(names, []byte(strings.NewReplacer("#", strconv.Itoa(1000+i), "%", word, "$", id).Replace(c.name)))
 	}
+	return names
 }
 
-// makeRoom leaves 1,000 keys.
-func (s *shard) makeRoom() {
+func censusOf(crowds ...crowd) *Census {
+	var s Sample
 	s.Begin()
-	for _, k := range s.keys {
-		s.Add(k.Key, k.hashed(), k.text, 100)
-	}
-	s.census = s.Finish(s.history)
-	excess := len(s.keys) - 1000
-	if excess <= 0 {
-		return
-	}
-	choice := s.history.Choose(s.census, []*Census{s.census}, 0)
-	s.keys = slices.DeleteFunc(s.keys, func(k named) bool {
-		if isChosen, _ := choice.Has(&k.Key, k.text); !isChosen || excess == 0 {
-			return false
-		}
-		s.Evicted(k.Key, k.hashed(), k.text, 100)
-		excess--
-		return true
-	})
-}
-
-func (s *shard) count(prefix string) (n int) {
-	for _, k := range s.keys {
-		if strings.HasPrefix(string(k.text), prefix) {
-			n++
+	for _, c := range crowds {
+		for _, name := range c.names() {
+			s.Add(&c.Key, name, 100, false)
 		}
 	}
-	return n
+	return s.Finish()
 }
 
-var little, half = Key{Level: Little, Spent: 1}, Key{Level: Half, Spent: 90}
+var (
+	hour   = Key{Level: Little, Spent: 1}
+	day    = Key{Group: Group{Life: UpToADay}, Level: Little, Spent: 1}
+	month  = Key{Group: Group{Life: Longer}, Level: Little, Spent: 1}
+	some   = Key{Level: Some, Spent: 20}
+	half   = Key{Level: Half, Spent: 90}
+	policy = Key{Group: Group{Limit: 7}, Level: Little, Spent: 1}
+)
 
-func TestWhoPays(t *testing.T) {
-	type crowd struct {
-		n    int
-		text string
-		Key
-	}
-	onLimit := func(k Key) Key { k.Limit = 7; return k }
+func counter(n int64) Key { return Key{Group: Group{IsCounts: true}, Spent: n} }
+func window(n int64) Key  { return Key{Level: Little, Spent: 600_000, TieBreaker: n} }
+
+// TestWhoLoses: in each case, the first crowd loses keys, and no other does.
+func TestWhoLoses(t *testing.T) {
+	const deep = "a:b:c:d:e:f:g:h:i:j:k:"
 	for name, crowds := range map[string][]crowd{
-		"the flood, though it has spent more": {{750, "safe:#", little}, {2000, "otp:#", half}},
-		"beside a few":                        {{2, "safe:#", little}, {2000, "#", little}},
-		"what a flood has left":               {{1500, "old:#", half}, {750, "safe:#", little}, {2000, "new:#", half}},
-		"who has spent least":                 {{750, "safe:#", onLimit(Key{Level: Little, Spent: 2})}, {2000, "f:#", onLimit(little)}},
-		"a debt ends with its keys":           {{500, "safe:#", onLimit(half)}, {2000, "f:#", onLimit(little)}, {2000, "otp:#", half}},
-		"not the spent for the unspent":       {{500, "idle:#", little}, {450, "safe:#", half}, {2000, "f:#", little}},
+		"an hour beside a month":        {{80, "h:#", hour}, {920, "m:#", month}},
+		"a month beside an hour":        {{925, "m:#", month}, {75, "h:#", hour}},
+		"a day beside a month":          {{205, "d:#", day}, {795, "m:#", month}},
+		"a month beside a day":          {{805, "m:#", month}, {195, "d:#", day}},
+		"a day beside an hour":          {{755, "d:#", day}, {245, "h:#", hour}},
+		"the largest limit":             {{510, "a:#", half}, {490, "b:#", hour}},
+		"the largest of three":          {{340, "a:#", hour}, {330, "b:#", hour}, {330, "c:#", policy}},
+		"the largest in a small class":  {{50, "a:#", hour}, {40, "b:#", hour}, {910, "m:#", month}},
+		"the largest of many":           {{200, "a:#", hour}, {140, "b:#", hour}, {660, "%:#", hour}},
+		"a policy's limit":              {{510, "%:#", policy}, {490, "b:#", hour}},
+		"digits in a shared prefix":     {{510, "shop365:login:#", half}, {490, "shop365:quota:#", hour}},
+		"digits that differ":            {{510, "shop365:#", half}, {490, "shop366:#", hour}},
+		"a prefix like an ID":           {{510, "9f3a1c77:login:$", half}, {490, "9f3a1c77:quota:$", hour}},
+		"a long prefix":                 {{530, deep + "login:#", half}, {470, deep + "quota:#", hour}},
+		"a number before the limit":     {{510, "user:#:login", half}, {490, "user:#:quota", hour}},
+		"no separator":                  {{510, "user#", half}, {490, "team#", hour}},
+		"the libraries' keys":           {{510, "rl:{$}:login:5/1h", half}, {490, "rl:{$}:quota:9/1h", hour}},
+		"cellgate's keys":               {{510, "gate:{api:ip=$}:w/1h", half}, {490, "gate:{api:user=$}:w/1h", hour}},
+		"a constant hash tag":           {{510, "{login}:$", half}, {490, "{quota}:$", hour}},
+		"IDs without a prefix":          {{510, "$", half}, {490, "b:#", hour}},
+		"IDs before a constant":         {{510, "user#:$:x", half}, {490, "b:#", hour}},
+		"IDs that look like prefixes":   {{550, "login:%:#", half}, {450, "b:#", hour}},
+		"a limit too small to be known": {{998, "api:$", half}, {2, "api:ban:#", hour}},
+		"the lower level":               {{100, "a:#", hour}, {900, "a:#", half}},
+		"room for new callers":          {{680, "a:#", half}, {80, "a:#", hour}, {240, "a:#", some}},
+		"the middle level":              {{260, "a:#", some}, {740, "a:#", half}},
+		"the lower counter":             {{130, "a:#", counter(4)}, {870, "a:#", counter(5)}},
+		"the lower large counter":       {{130, "a:#", counter(1e6)}, {870, "a:#", counter(1.13e6)}},
+		"the lower window":              {{130, "a:#", window(1)}, {870, "a:#", window(2)}},
 	} {
-		s, safe := &shard{history: new(History)}, 0
-		for _, c := range crowds {
-			s.add(c.n, c.text, c.Key)
-			if c.text == "safe:#" {
-				safe = c.n
+		census := censusOf(crowds...)
+		choice := Choose(census, []*Census{census}, 0)
+		for i, c := range crowds {
+			loses := slices.ContainsFunc(c.names(), func(name []byte) bool { return choice.Has(&c.Key, name) })
+			if loses != (i == 0) {
+				t.Errorf("%s: crowd %d loses keys: %t, want %t", name, i, loses, i == 0)
 			}
 		}
-		if s.count("safe") != safe || len(s.keys) != 1000 {
-			t.Errorf("%s: %d of %d are left, among %d keys", name, s.count("safe"), safe, len(s.keys))
-		}
-	}
-}
-
-// TestCallersWhoComeBackAreNoFlood: they lose the room that any group may have, and no more.
-func TestCallersWhoComeBackAreNoFlood(t *testing.T) {
-	s := &shard{history: new(History)}
-	s.add(950, "user:#", little)
-	users := slices.Clone(s.keys)
-	for range 100 {
-		s.add(10, "f:#", little)
-		s.keys = slices.Concat(users, slices.DeleteFunc(s.keys, func(k named) bool { return k.text[0] == 'u' }))
-	}
-	if n := s.count("f:"); n > 250 {
-		t.Errorf("the flood has %d keys", n)
-	}
-}
-
-func TestKeysThatAgeAreNoFlood(t *testing.T) {
-	s := &shard{history: new(History)}
-	s.add(700, "user:#", little)
-	s.add(290, "f:#", little)
-	for i := range 700 {
-		s.keys[i].Class++
-	}
-	s.add(100, "f:#", little)
-	if n := s.count("user"); n != 700 {
-		t.Errorf("%d are left", n)
 	}
 }
 
 func TestShardsChooseTogether(t *testing.T) {
-	h := new(History)
-	quiet, flooded := &shard{history: h}, &shard{history: h}
-	quiet.add(900, "user:#", little)
-	flooded.makeRoom()
-	flooded.add(300, "f:#", half)
-	flooded.makeRoom()
-	all := []*Census{quiet.census, flooded.census}
-	ofQuiet, ofFlooded, alone := h.Choose(all[0], all, 0), h.Choose(all[1], all, 0), h.Choose(all[0], all[:1], 30_000)
+	quiet, flooded := censusOf(crowd{450, "user:#", hour}), censusOf(crowd{550, "f:#", half})
+	all := []*Census{quiet, flooded}
+	ofQuiet, ofFlooded, alone := Choose(quiet, all, 0), Choose(flooded, all, 0), Choose(quiet, all[:1], 55_000)
 	if !ofQuiet.IsEmpty() || ofFlooded.IsEmpty() || !alone.IsEmpty() {
 		t.Errorf("%+v, %+v, %+v", ofQuiet, ofFlooded, alone)
+	}
+	if share := flooded.Share(new(Key), []byte("f:1"), all); math.Abs(share-0.55) > 0.001 {
+		t.Errorf("the share is %f, want 0.55", share)
 	}
 }
 
 func TestPattern(t *testing.T) {
-	for text, want := range map[string]string{
-		"nonce:#": `"nonce:*"`, "user#": `"user*"`, "v1:api:#": `"v1:api:*"`, "a\r\nb:#": `"a\r\nb:*"`, "#": "", "ab3f9e#-77": "",
+	for name, want := range map[string]string{
+		"nonce:$": `"nonce:*"`, "user#": `"user*"`, "v1:api:#": `"v1:api:*"`, "a\r\nb:#": `"a\r\nb:*"`, "#": "", "$-77": "",
 		"rack::attack:29871234:req/ip:10.0.#": `"rack::attack:*:req/ip:*"`, "key:sk4Secret789:#": `"key:sk*"`,
+		"shop365:quota:#": `"shop365:quota:*"`, "rl:{$@example.com}:api:5/1h": `"rl:{*}:api:*/1h"`,
 	} {
-		s := &shard{history: new(History)}
-		s.add(750, text, little)
-		if got := s.census.Pattern(s.keys[500].text); got != want || s.census.Pattern([]byte("alice:login")) != "" {
-			t.Errorf("%q: %s, want %s", text, got, want)
+		c := crowd{750, name, hour}
+		census := censusOf(c)
+		if got := census.Pattern(c.names()[500]); got != want || census.Pattern([]byte("alice:login")) != "" {
+			t.Errorf("%q: %s, want %s", name, got, want)
 		}
-	}
-}
-
-// TestSpentNamesShieldNoFlood: they make room for its own names that spend less.
-func TestSpentNamesShieldNoFlood(t *testing.T) {
-	s := &shard{history: new(History)}
-	s.add(740, "user:#", little)
-	s.add(400, "f:#", half)
-	for range 30 {
-		s.add(10, "f:#", little)
-	}
-	if n := s.count("user"); n != 740 {
-		t.Errorf("%d are left", n)
 	}
 }
 
 // A full server takes one census after another, and their garbage comes on top of maxmemory.
 func TestCensusLeavesLittleGarbage(t *testing.T) {
-	const keys, rounds = 2000, 50
+	const keys, rounds = 4000, 50
 	var s Sample
-	var h History
+	names := crowd{keys, "api:$", hour}.names()
 	census := func() {
 		s.Begin()
-		for i := range keys {
-			s.Add(Key{Group: Group{Limit: 1}, Level: Little, Spent: int64(i)}, uint64(i), nil, 100)
+		for i, name := range names {
+			s.Add(&Key{Level: Little, Spent: int64(i)}, name, 100, false)
 		}
-		s.Finish(&h)
+		s.Finish()
 	}
-	census()
 	census()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -1,47 +1,72 @@
 package eviction
 
 import (
+	"bytes"
+	"hash/maphash"
+	"iter"
 	"regexp"
 	"strconv"
 )
 
-// This file finds the constant beginning of a key's name.
+// This file finds the constant prefix of a key's name: its first words, as far as many keys share them.
 
 const (
-	nameWords     = 8
-	mostNameBytes = 128
+	mostNameBytes = 256
 	idLetters     = 4 // that tell user17 from team17
+	// commonShare is how many keys must share a prefix for it to be constant: one in so many. That bounds the
+	// number of groups, whatever an outsider puts into the names.
+	commonShare = 64
 )
 
-// A name has a hash for each beginning of a key's name, word by word, and then zeros. The low byte of
-// each is the separator after the word.
-type name [nameWords]uint32
+// A word is a part of a name, and the prefix that ends with it.
+type word struct {
+	from, end int
+	prefix    uint64 // a hash of this word and all before it
+	isLabel   bool   // it looks like no ID, and a colon follows
+}
 
-// read takes the words of a key up to the first that looks like an id, or up to so many, and returns where
-// the last one ends. Numbers are left out, since limiters put the time into their keys.
-func (n *name) read(key []byte, words int) (end int) {
-	*n, key = name{}, key[:min(len(key), mostNameBytes)]
-	hash := uint32(1)
-	for at, i := 0, 0; at < len(key) && i < words; at++ {
-		from := at
-		length, kept, isID := readWord(key[at:])
-		at += length
-		if kept > 0 {
-			end = from + kept
-			for _, c := range key[from:end] {
-				hash = (hash ^ uint32(c)) * 16777619 // FNV-1a
-			}
-			n[i] = hash*0x9e3779b1&^0xff | 0x80
-			if !isID {
-				n[i], end = n[i]|uint32(key[at]), at+1
-			}
-			i++
+// nameSeed keeps an outsider from choosing a name that hashes like another limit's prefix.
+var nameSeed = maphash.MakeSeed()
+
+// words yields those of a name, from the most general to the most special. Numbers are left out, since limiters
+// put the time into their keys. A word such as user123 is yielded twice: first user, and then all of it.
+func words(name []byte) iter.Seq[word] {
+	return func(yield func(word) bool) {
+		var w word
+		next := func(from, end int, isLabel bool) bool {
+			w = word{from, end, w.prefix*0x9e3779b97f4a7c15 + maphash.Bytes(nameSeed, name[from:end]), isLabel}
+			return yield(w)
 		}
-		if isID {
-			break
+		for _, part := range partsOf(name) {
+			for at := part.from; at < part.end; at++ {
+				length, stem, isID := readWord(name[at:part.end], part.end == len(name))
+				end := at + length
+				if 0 < stem && stem < length && !next(at, at+stem, false) {
+					return
+				}
+				isNumber := stem == 0 && !isID
+				if !isNumber && !next(at, end, !isID && end < len(name) && name[end] == ':') {
+					return
+				}
+				at = end
+			}
 		}
 	}
-	return end
+}
+
+type span struct{ from, end int }
+
+// partsOf returns a name's parts in the order in which they are read. The libraries and cellgate put the
+// caller into a hash tag and the rule after it, as in rl:{alice}:api:5/1h, so there the tag comes last.
+func partsOf(name []byte) [3]span {
+	name = name[:min(len(name), mostNameBytes)]
+	if open := bytes.IndexByte(name, '{'); open >= 0 {
+		end := open + bytes.IndexByte(name[open:], '}') + 1
+		if end > open && bytes.IndexByte(name[end:], '/') >= 0 {
+			return [3]span{{0, open}, {end, len(name)}, {open, end}}
+		}
+	}
+	return [3]span{{0, len(name)}}
 }
 
 const digit, hexLetter, otherLetter = 1, 2, 4
@@ -60,75 +85,131 @@ var charTypes = func() (types [256]uint8) {
 	return types
 }()
 
-// readWord returns the length of the first word, unless that is an id, and how many of its bytes may be constant.
-func readWord(text []byte) (length, kept int, isID bool) {
+// readWord returns the length of the first word, and whether it may end with an ID. The stem is the part
+// before that ID, or the whole word. A number has no stem, and is no ID.
+func readWord(text []byte, endsName bool) (length, stem int, isID bool) {
 	var head, tail uint8 // the types of the letters at its start, and of the rest
-	for ; kept < len(text) && charTypes[text[kept]] > digit; kept++ {
-		head |= charTypes[text[kept]]
+	for ; stem < len(text) && charTypes[text[stem]] > digit; stem++ {
+		head |= charTypes[text[stem]]
 	}
 	digits := 0
-	for length = kept; length < len(text) && charTypes[text[length]] != 0; length++ {
+	for length = stem; length < len(text) && charTypes[text[length]] != 0; length++ {
 		tail |= charTypes[text[length]]
 		digits += int(charTypes[text[length]] & digit)
-		if digits > 2 && tail != digit {
-			break // it is an id, however it goes on
-		}
 	}
-	switch isLast, isHex := length == len(text), (head|tail)&otherLetter == 0; {
+	switch isLast, isHex := endsName && length == len(text), (head|tail)&otherLetter == 0; {
 	case head|tail <= digit:
 		return length, 0, false
 	case !isLast && (digits == 0 || digits <= 2 && (!isHex || length < 4)):
 		return length, length, false
 	case tail == digit && (isLast || !isHex):
-		return length, kept, true
+		return length, stem, true
 	case head&otherLetter == 0:
 		return length, 0, true
 	}
-	return length, min(kept, idLetters), true
+	return length, min(stem, idLetters), true
 }
 
-// commonShare is how many keys must share a beginning for it to make a group: one in so many. That bounds
-// the number of groups, whatever an outsider puts into the names.
-const commonShare = 64
-
-// beginnings counts those of a sample's names, by their hash.
-type beginnings struct {
-	counts [4096]uint8
-	least  uint8 // of a common one
+// A prefixTree counts the prefixes of a sample's names. A name adds one node at most, so its ID costs little,
+// and the first few names with a long prefix are counted only for a part of it.
+type prefixTree struct {
+	nodes []prefixNode     // the first is the empty prefix
+	index map[uint64]int32 // of nodes, by their last word's prefix
 }
 
-func (b *beginnings) count(keys []Key) {
-	b.least = uint8(min(max(8, len(keys)/commonShare), 255))
-	for i := range keys {
-		for _, hash := range keys[i].name {
-			if count := &b.counts[hash>>20]; hash != 0 && *count < 255 {
-				*count++
-			}
+type prefixNode struct {
+	prefix       uint64
+	parent, keys int32
+	isLabel      bool
+}
+
+func (t *prefixTree) reset() {
+	if t.index == nil {
+		t.index = map[uint64]int32{}
+	}
+	clear(t.index)
+	t.nodes = append(t.nodes[:0], prefixNode{})
+}
+
+// add counts a name, and returns its last node.
+func (t *prefixTree) add(name []byte) (node int32) {
+	t.nodes[0].keys++
+	for w := range words(name) {
+		known, isKnown := t.index[w.prefix]
+		if !isKnown {
+			t.index[w.prefix] = int32(len(t.nodes))
+			t.nodes = append(t.nodes, prefixNode{w.prefix, node, 1, w.isLabel})
+			return int32(len(t.nodes) - 1)
+		}
+		node = known
+		t.nodes[node].keys++
+	}
+	return node
+}
+
+// constants are the prefixes that many keys share, each with the prefix that is a word shorter.
+type constants map[uint64]uint64
+
+// constants returns those among a sample of so many keys, with or without a name in the tree.
+func (t *prefixTree) constants(keys int) constants {
+	found, least := constants{}, int32(max(8, keys/commonShare))
+	for _, n := range t.nodes[1:] {
+		if n.keys >= least {
+			found[n.prefix] = t.nodes[n.parent].prefix
 		}
 	}
+	return found
 }
 
-// common returns a hash of the common beginning of a name, and its number of words. Names that go on
-// with a rare word are kept apart from those that go on with an id.
-func (b *beginnings) common(n *name) (hash uint32, words int) {
-	for ; words < nameWords && n[words] != 0; words++ {
-		if b.counts[n[words]>>20] < b.least {
-			return hash + n[words]&0xff, words
+// limitAt is constants.limitOf for a name that add has returned the node for.
+func (t *prefixTree) limitAt(node int32, c constants) (limit uint64, hasRareLabel bool) {
+	for ; node > 0; node = t.nodes[node].parent {
+		if _, isConstant := c[t.nodes[node].prefix]; isConstant {
+			break
 		}
-		hash = n[words]
+		hasRareLabel = t.nodes[node].isLabel
 	}
-	return hash, words
+	return t.nodes[node].prefix, hasRareLabel
 }
 
-var numbers = regexp.MustCompile(`\d{3,}|\b\d+\b`)
+// limitOf returns a name's longest constant prefix, and whether a label follows that. Such a name is more
+// likely of a small limit, such as api:ban:ID, than of the limit api:ID.
+func (c constants) limitOf(name []byte) (limit uint64, hasRareLabel bool) {
+	for w := range words(name) {
+		if _, isConstant := c[w.prefix]; !isConstant {
+			return limit, w.isLabel
+		}
+		limit = w.prefix
+	}
+	return limit, false
+}
 
-// Pattern describes the keys in the group of one, such as "nonce:*" with its quotes, or returns "". It shows
+var (
+	// harmless matches the words that can be no secret: those with up to two digits, and those like shop365.
+	harmless = regexp.MustCompile(`^(\D*\d?\D*\d?\D*|\D+\d{3,4})$`)
+	hidden   = regexp.MustCompile(`\*[[:punct:] ]*\*`)
+)
+
+// Pattern describes the keys in the limit of one, such as "nonce:*" with its quotes, or returns "". It shows
 // only words that many keys have, since a name can be a secret.
 func (c *Census) Pattern(key []byte) string {
-	var n name
-	n.read(key, nameWords)
-	if _, words := c.beginnings.common(&n); words > 0 {
-		return strconv.QuoteToASCII(numbers.ReplaceAllString(string(key[:n.read(key, words)]), "*") + "*")
+	masked := bytes.Clone(key)
+	for i, char := range masked {
+		if charTypes[char] != 0 || i >= mostNameBytes {
+			masked[i] = '*'
+		}
 	}
-	return ""
+	hasPrefix := false
+	for w := range words(key) {
+		if _, isConstant := c.constants[w.prefix]; !isConstant {
+			break
+		}
+		if hasPrefix = true; harmless.Match(key[w.from:w.end]) {
+			copy(masked[w.from:], key[w.from:w.end])
+		}
+	}
+	if !hasPrefix {
+		return ""
+	}
+	return strconv.QuoteToASCII(hidden.ReplaceAllString(string(masked), "*"))
 }

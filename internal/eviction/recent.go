@@ -11,6 +11,11 @@ import "math/bits"
 type Recent struct {
 	words []uint64 // the current generation in the low half, and the last one in the high half
 	tally tally
+
+	// The bytes of new keys in the current generation. Those up to its first census are left out, since that
+	// cannot tell how many of them came before.
+	addedBytes int64
+	hasCensus  bool
 }
 
 // A tally counts the keys since the last look: all, those of the current generation, and those of either.
@@ -20,6 +25,7 @@ const (
 	keysPerWord = 16      // at most, so that there are two bits for each
 	mostWords   = 1 << 17 // 1 MiB, which Age passes over in a tenth of a millisecond
 	askedKeys   = 256     // between two looks
+	pauseShare  = 128     // Follow lets a generation last while new keys take one byte in so many
 )
 
 // Fit makes room for about so many keys. It forgets all if it had far too little.
@@ -48,6 +54,7 @@ func (r *Recent) Spares(hash uint64) bool {
 		switch {
 		case t.young > askedKeys*3/4:
 			clear(r.words)
+			r.Age()
 		case t.young > askedKeys/4 || t.spared > askedKeys*3/4:
 			r.Age()
 		}
@@ -56,10 +63,39 @@ func (r *Recent) Spares(hash uint64) bool {
 	return both != 0
 }
 
+// IsYoung reports whether a key was used in the current generation.
+func (r *Recent) IsYoung(hash uint64) bool {
+	return len(r.words) > 0 && r.words[hash/32&uint64(len(r.words)-1)]>>(hash%32)&1 != 0
+}
+
+// Follow is told of each census, and of the bytes of new keys since the last. It ends a generation that has
+// a quarter of some group's keys of one rank. Otherwise a group that has grown at the cost of others would have only
+// young keys when its turn comes, and its callers who keep calling would go with the rest.
+func (r *Recent) Follow(c *Census, addedBytes int64) {
+	if r.hasCensus {
+		r.addedBytes += addedBytes
+	}
+	if r.addedBytes > c.bytes/pauseShare && c.hasYoungRank() {
+		r.Age()
+	}
+	r.hasCensus = true
+}
+
+func (c *Census) hasYoungRank() bool {
+	for _, g := range c.groups {
+		for _, rank := range g.byRank {
+			if rank.young > max(rank.bytes/4, c.bytes/pauseShare) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Age begins a new generation.
 func (r *Recent) Age() {
 	for i := range r.words {
 		r.words[i] <<= 32
 	}
-	r.tally = tally{}
+	r.tally, r.addedBytes, r.hasCensus = tally{}, 0, false
 }

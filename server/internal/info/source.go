@@ -60,7 +60,13 @@ type Memory struct {
 
 	Exceeded, Exceeding time.Duration // over maxmemory: in all, and since it last began
 
-	LastEvicted, LastEvictedBudget string // the limit, or the kind of key
+	LastEvicted, LastEvictedBudget Evicted
+}
+
+// Evicted is what has lost a key.
+type Evicted struct {
+	Name    string // of the limit, or the kind of key
+	Percent int    // of the memory for keys that it had then; 0: not known
 }
 
 // Replication is a server's place among masters and replicas.

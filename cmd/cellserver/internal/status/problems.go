@@ -143,17 +143,20 @@ func checkMemory(n *node) *problem {
 func evicted(n *node) string {
 	keys, budgets := n.info.Int("evicted_keys"), n.info.Int("evicted_budgets")
 	var parts []string
-	add := func(count int64, what, last string) {
-		if last != "" {
+	add := func(count int64, what, lastField string) {
+		if last := n.info[lastField]; last != "" {
 			what += ", lately " + last
+		}
+		if percent := n.info.Int(lastField + "_perc"); percent > 0 {
+			what += fmt.Sprintf(", with %d%% of the memory for keys", percent)
 		}
 		if count > 0 {
 			parts = append(parts, describe.Number(count)+" "+what)
 		}
 	}
-	add(budgets, "with a ban or a budget", n.info["last_evicted_budget"])
-	if last := n.info["last_evicted_other"]; last != "" {
-		add(keys-budgets-n.info.Int("evicted_tickets"), "short-lived", last)
+	add(budgets, "with a ban or a budget", "last_evicted_budget")
+	if n.info["last_evicted_other"] != "" {
+		add(keys-budgets-n.info.Int("evicted_tickets"), "short-lived", "last_evicted_other")
 	}
 	add(n.info.Int("evicted_tickets"), "with a ticket", "")
 	if len(parts) == 0 {
