@@ -14,6 +14,9 @@ const (
 	censusKeys = 4096
 	// leastStride is in bytes. It keeps the small shards of a small server from reading all their keys each time.
 	leastStride = 256
+	// spareBytes is each key's part of the free slots, in a table whose keys come and go. Without it, a flood of short
+	// names would seem smaller than it is.
+	spareBytes = 6
 	// censusStepKeys are read in one step, which takes about as long as one of Evict.
 	censusStepKeys = 256
 	// A census is due when one byte in dueBytes has come or gone, or the choice has ended, or there were
@@ -149,6 +152,7 @@ func (e *Engine) sampleSegment(at tableCursor) (next uint64, read int) {
 		if c.Deadline <= clock {
 			e.census.sample.AddDead(at.table, bytes)
 		} else if k := e.classify(at.table, c); k != nil {
+			bytes += bytes * spareBytes / int64(keyspace.EntryBytes(len(c.Key))+len(c.Data))
 			e.census.sample.Add(k, c.Key, bytes, e.recent.IsYoung(c.Hash))
 		}
 	})

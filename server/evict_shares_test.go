@@ -60,6 +60,8 @@ type cohort struct {
 	keys         []string
 }
 
+const spareBytes = 6 // of free slots, for each key
+
 type sharesRun struct {
 	*floodRun
 	random  *rand.Rand
@@ -230,7 +232,7 @@ func (r *sharesRun) weigh() (all holding, classes [len(classShares)]classHolding
 				key := r.s.shards.Key(0, []byte(name))
 				return !r.s.shards.EngineOf(key).Live(key)
 			})
-			bytes := keyspace.EntryBytes(len(limit.key)+6) + limit.valueBytes
+			bytes := keyspace.EntryBytes(len(limit.key)+len("1000000")-len("#")) + limit.valueBytes + spareBytes
 			h := holding{float64(before * bytes), float64(len(c.keys) * bytes)}
 			class := &classes[2]
 			if left := c.ends.Sub(r.now).Truncate(time.Second); left <= time.Hour {

@@ -373,6 +373,31 @@ func TestMonthlyBudgetsAtTheMonthsEnd(t *testing.T) {
 	}
 }
 
+// TestFullStartSparesCallersWhoKeepCalling: a server that has loaded too much does not know yet who they are.
+func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
+	s := newStage(t)
+	c, _ := s.join()
+	isAllowed := func(caller int) bool {
+		defer s.weighShard()
+		return strings.HasPrefix(s.ask(c, "CL.THROTTLE", fmt.Sprint("otp:", caller), "0", "1", "900"), "*5\r\n:0")
+	}
+	const loaded, callers = 10_000, 20
+	for caller := range loaded {
+		isAllowed(caller)
+	}
+	bounded := s.server.config().Clone()
+	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/5, "volatile-ttl"
+	s.server.settings.Store(bounded)
+	for n := range 2000 {
+		if isAllowed(loaded + n); isAllowed(n % callers) {
+			t.Fatalf("caller %d was freed after %d new keys", n%callers, n)
+		}
+	}
+	if evicted := s.shard.Engine().Stats().Evicted; evicted < 3000 {
+		t.Errorf("only %d keys were evicted", evicted)
+	}
+}
+
 // TestCopiesFitTheMastersMemory: a flood of strings has taken the place of many TATs.
 func TestCopiesFitTheMastersMemory(t *testing.T) {
 	parallel(t)

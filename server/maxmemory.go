@@ -46,12 +46,16 @@ type maxMemory struct {
 	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 
+	warmUp warmUp
+
 	keys, budgets, tickets evictionWarning
 }
 
-// applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory.
+// applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory. Eviction then begins at once.
 func (s *Server) applyMaxMemory(next *Config) error {
+	s.maxmemory.warmUp.reset()
 	if used := s.usedMemory(); 0 < next.MaxMemoryBytes && next.MaxMemoryBytes < used {
+		s.maxmemory.warmUp.end()
 		s.log.Warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
 			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
 	}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
@@ -11,6 +12,23 @@ import (
 
 // This file chooses what to evict, and from which shard.
 
+// A warmUp delays the first eviction of a server that is full when it starts or is promoted. Meanwhile its engines see
+// which callers keep calling. It lasts while the keys grow by as much as from isNearLimit to isOverLimit, so it does not
+// delay a server that fills up as a master.
+type warmUp struct {
+	untilBytes atomic.Int64 // of all entries; 0: it has not begun
+}
+
+func (w *warmUp) begin(entryBytes int64) {
+	if w.untilBytes.Load() == 0 {
+		w.untilBytes.CompareAndSwap(0, entryBytes+entryBytes/packAhead)
+	}
+}
+
+func (w *warmUp) goesOn(entryBytes int64) bool { return entryBytes < w.untilBytes.Load() }
+func (w *warmUp) end()                         { w.untilBytes.Store(-1) }
+func (w *warmUp) reset()                       { w.untilBytes.Store(0) }
+
 // evict does a step towards removing keys from the loop's shard, and returns false if that shard has
 // nothing to do now. The caller must hold the shard.
 func (l *loop) evict(c *Config) bool {
@@ -18,6 +36,7 @@ func (l *loop) evict(c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
+	s.maxmemory.warmUp.begin(s.entryMemory())
 	last := l.published.Census()
 	// Every shard takes part, even one that loses nothing, since the others go by its census.
 	hasCounted := evictionOrder(c) == keyspace.StaleOnly && e.TakeCensus(evictsExpiringOnly(c))
@@ -49,6 +68,10 @@ func (l *loop) evictSome(c *Config) bool {
 		}
 		e.EvictTickets()
 	case evictionOrder(c) == keyspace.StaleOnly:
+		if s.maxmemory.warmUp.goesOn(s.entryMemory()) && !s.lacksRoom(c, -evictionSlackBytes/2) {
+			return false
+		}
+		s.maxmemory.warmUp.end()
 		return e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false

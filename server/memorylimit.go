@@ -56,6 +56,9 @@ func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	next := process.WithoutDefaultMaxMemory(s.config(), before.OfGroup).Clone()
 	s.boundMemory(next, limit)
 	s.settings.Store(next)
+	if s.isOverLimit(next) {
+		s.maxmemory.warmUp.end()
+	}
 	s.fitHeap()
 	s.tell(func(*loop) {}) // wakes resting loops, which may have to evict now
 }

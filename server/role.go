@@ -62,6 +62,7 @@ func (s *Server) becomeMaster() {
 		s.restartStream() // so that all others copy the keys, with their time
 	}
 	s.follower.Promote()
+	s.maxmemory.warmUp.reset()
 	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
 	s.connectStream(s.replicas.isOn.Load())
 	if s.stream.LeftOut() {

@@ -320,6 +320,7 @@ func TestLimitsAreIsolated(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	if os.Getenv("CELLSERVER_BESIDE") != "" {
+		t.Run("kept", printKeptShares)
 		printBesideReleases(t)
 		return
 	}
@@ -337,6 +338,31 @@ func TestLimitsAreIsolated(t *testing.T) {
 				t.Errorf("%.2f%% of the callers are lost, and %d keys were evicted", lost, evicted)
 			}
 		})
+	}
+}
+
+// printKeptShares prints the table of docs/operate/memory.md. Each figure is the lowest of one shard and four, and
+// of long names against short ones and the reverse.
+func printKeptShares(t *testing.T) {
+	const filled = 95
+	seconds := []int{hour: 900, day: 86400, longer: 864000}
+	for class, ofVictims := range seconds {
+		for _, ofFloods := range [][]int{seconds[:1], seconds[1:2], seconds[2:], {seconds[(class+1)%3], seconds[(class+2)%3]}} {
+			kept := 100.0
+			for seed := range 4 {
+				ids := [2][2]string{{"$uuid", "$n"}, {"$n", "$uuid"}}[seed/2]
+				var calls []string
+				for i, left := range ofFloods {
+					calls = append(calls, fmt.Sprintf("CL.THROTTLE f%d:%s 0 1 %d", i, ids[1], left))
+				}
+				s := startFullServer(t, harness.Binary(t, false), seed)
+				c := s.fill(fmt.Sprintf("CL.THROTTLE q:%s 0 1 %d", ids[0], ofVictims), filled)
+				s.add(strings.Join(calls, "; "), 300)
+				kept = min(kept, filled*(1-c.lostPercent()/100))
+				s.process.Kill()
+			}
+			fmt.Printf("keys of %d s keep %.1f%% against floods of %d s\n", ofVictims, kept, ofFloods)
+		}
 	}
 }
 

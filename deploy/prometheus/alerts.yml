@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} forgets bans or budgets"
           why: Their callers start with a full limit, and get no error.
-          todo: Run cellserver status, which names the limit. Stop a flood of new names on it, or raise maxmemory.
+          todo: Run cellserver status, which names the limit and its share of the memory. Raise maxmemory if that limit needs more.
 
       - alert: CellserverEvictsTickets
         expr: |

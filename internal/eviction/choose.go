@@ -126,7 +126,7 @@ func offersOf(all []*Census, life Life) []*offer {
 // limits than one prefix does.
 //
 // A small group has too few keys in a segment to be worth a rebuild. So others of nearly its size go with it,
-// up to two thirds of the class.
+// until they make up a third of the class.
 func largest(offers []*offer) (chosen []*offer, lead int64) {
 	below, classBytes := map[uint64]int64{}, int64(0)
 	for _, o := range offers {
@@ -141,10 +141,10 @@ func largest(offers []*offer) (chosen []*offer, lead int64) {
 	})
 	bytes := offers[0].bytes
 	for n, o := range offers[1:] {
-		bytes += o.bytes
-		if o.bytes < offers[0].bytes*7/8 || bytes > classBytes*2/3 {
+		if o.bytes < offers[0].bytes*7/8 || bytes > classBytes/3 {
 			return offers[:1+n], int64(1+n) * (offers[0].bytes - o.bytes)
 		}
+		bytes += o.bytes
 	}
 	return offers, bytes
 }

@@ -92,6 +92,7 @@ func TestWhoLoses(t *testing.T) {
 		"IDs without a prefix":          {{510, "$", half}, {490, "b:#", hour}},
 		"IDs before a constant":         {{510, "user#:$:x", half}, {490, "b:#", hour}},
 		"IDs that look like prefixes":   {{550, "login:%:#", half}, {450, "b:#", hour}},
+		"such IDs beside a small limit": {{550, "login:%:#", half}, {20, "b:#", hour}, {430, "c:#", hour}},
 		"a limit too small to be known": {{998, "api:$", half}, {2, "api:ban:#", hour}},
 		"the lower level":               {{100, "a:#", hour}, {900, "a:#", half}},
 		"room for new callers":          {{680, "a:#", half}, {80, "a:#", hour}, {240, "a:#", some}},

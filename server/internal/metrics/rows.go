@@ -83,7 +83,7 @@ var limitMetrics = []metricRow{
 	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit does when it is full again.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
 	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
 	one(counter, "cellserver_evicted_tickets_total", "Tickets among the evicted keys, open or settled: their requests may be charged twice.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedTickets) }),
-	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and half-spent limits other than a flood's own: their callers start anew.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
+	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and keys that have spent over one token and 10% of their limit: their callers start anew.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
 	one(gauge, "cellserver_open_tickets", "Reservations that are not settled. One counts once for each hash slot of its callers.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.OpenTickets) }),
 	one(gauge, "cellserver_tickets_bytes", "Estimated memory of open and settled tickets.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.TicketBytes) }),
 }
