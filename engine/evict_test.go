@@ -147,6 +147,30 @@ func TestNewcomerIsLimitedAmongSpentKeys(t *testing.T) {
 	}
 }
 
+// TestCallersStayLimitedWhenTheirTurnComes: their limit has grown while another lost keys, so all its keys are new.
+func TestCallersStayLimitedWhenTheirTurnComes(t *testing.T) {
+	const callers = 100
+	f, allowed, once := newFlood(t), 0, gcra.Limit{Count: 1, Period: 900}
+	f.add(floodRoomKeys*6/5, 1)
+	for round := range 200 {
+		for caller := range callers {
+			if f.allows(f.key(0, fmt.Sprint("otp:", caller)), once) {
+				allowed++
+			}
+		}
+		for n := range 30 {
+			f.Advance(f.Now() + 1000)
+			f.allows(f.key(0, fmt.Sprintf("otp:%04d%04d", round, n)), once)
+		}
+		for f.UsedBytes() > floodRoomBytes {
+			f.Evict(keyspace.StaleOnly)
+		}
+	}
+	if allowed != callers || f.Stats().Evicted < 6000 {
+		t.Errorf("%d calls were allowed, want %d; %d keys were evicted", allowed, callers, f.Stats().Evicted)
+	}
+}
+
 // TestEvictionEndsWhileAllKeysAreUsed: a flood that keeps all its keys recent cannot jam eviction.
 func TestEvictionEndsWhileAllKeysAreUsed(t *testing.T) {
 	f := newFlood(t)

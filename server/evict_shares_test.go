@@ -278,8 +278,9 @@ func (r *sharesRun) check() {
 		}
 		want("a class keeps its share", class.holding, least, fmt.Sprint("class ", i))
 
-		// A class has at least its share, and what the others do not want. The smaller that is, the more a sample errs.
-		share := max(classShares[i].share, 1-(all.wanted-class.wanted)/memory)
+		// A class has at least its share, and what the others do not want. How many keys fit varies by some
+		// percent within a step. The smaller the class, the more a sample errs.
+		share := max(classShares[i].share, 1-1.05*(all.wanted-class.wanted)/memory)
 		half, largest := (share/2-math.Sqrt(share)/20)*memory, 0.0
 		for _, limit := range class.limits {
 			largest = max(largest, limit.wanted)

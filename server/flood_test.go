@@ -389,9 +389,12 @@ func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
 	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/5, "volatile-ttl"
 	s.server.settings.Store(bounded)
 	for n := range 2000 {
-		if isAllowed(loaded + n); isAllowed(n % callers) {
-			t.Fatalf("caller %d was freed after %d new keys", n%callers, n)
+		for caller := 0; n%10 == 0 && caller < callers; caller++ {
+			if isAllowed(caller) {
+				t.Fatalf("caller %d was freed after %d new keys", caller, n)
+			}
 		}
+		isAllowed(loaded + n)
 	}
 	if evicted := s.shard.Engine().Stats().Evicted; evicted < 3000 {
 		t.Errorf("only %d keys were evicted", evicted)

@@ -55,7 +55,7 @@ func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 		return Choice{tables: ^uint64(0), ranks: ^uint8(0), isBlind: true}
 	}
 	life, classLead := furthestOverShare(all)
-	offers, limitLead := largest(offersOf(all, life))
+	offers, limitLead := largest(offersOf(all, life), total)
 	choice := Choice{census: own, offers: offers}
 	var ownBytes, allBytes int64
 	for _, o := range choice.offers {
@@ -125,9 +125,9 @@ func offersOf(all []*Census, life Life) []*offer {
 // weighed together first, word by word. So a flood whose IDs look like many prefixes takes no more from other
 // limits than one prefix does.
 //
-// A small group has too few keys in a segment to be worth a rebuild. So others of nearly its size go with it,
-// until they make up a third of the class.
-func largest(offers []*offer) (chosen []*offer, lead int64) {
+// A small group has too few keys in a segment to be worth a rebuild. So the next groups go with it while they are
+// few or nearly as large, until they make up a third of the class.
+func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	below, classBytes := map[uint64]int64{}, int64(0)
 	for _, o := range offers {
 		classBytes += o.bytes
@@ -141,7 +141,8 @@ func largest(offers []*offer) (chosen []*offer, lead int64) {
 	})
 	bytes := offers[0].bytes
 	for n, o := range offers[1:] {
-		if o.bytes < offers[0].bytes*7/8 || bytes > classBytes/3 {
+		areFew, isNearlyAsLarge := bytes < total/offeredShare, o.bytes >= offers[0].bytes*7/8
+		if bytes > classBytes/3 || !(areFew || isNearlyAsLarge) {
 			return offers[:1+n], int64(1+n) * (offers[0].bytes - o.bytes)
 		}
 		bytes += o.bytes
@@ -223,8 +224,11 @@ func (c *Choice) HasLevel(level Level) bool { return c.ranks>>level.Rank()&1 != 
 
 // Has reports whether a key with that name is chosen.
 func (c *Choice) Has(k *Key, name []byte) bool {
-	order, group, isComplete := k.order(), k.Group, false
+	order, group, isComplete := k.order(), k.Group, k.Limit != 0
 	for _, o := range c.offers {
+		if isComplete && group.Limit != o.Limit {
+			continue
+		}
 		if k.Life != o.Life || k.Table != o.Table || !o.includes(order) {
 			continue
 		}
