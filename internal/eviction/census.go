@@ -59,11 +59,18 @@ type Census struct {
 	deadTables uint64 // a bit for each
 }
 
-// A counted is what a group takes on one shard.
+// A counted is how many bytes a group takes.
 type counted struct {
 	bytes   int64
 	byOrder map[order]int64
-	byRank  [Levels]struct{ bytes, young int64 }
+	byRank  [Levels]int64
+	young   [Levels]int64 // the part of byRank for which Recent.IsYoung holds
+}
+
+func (c *counted) add(order order, bytes int64) {
+	c.bytes += bytes
+	c.byOrder[order] += bytes
+	c.byRank[order.rank()] += bytes
 }
 
 // groupOf completes a key's group by its name.
@@ -98,24 +105,26 @@ type Sample struct {
 
 type sampled struct {
 	Group
-	order order
-	node  int32 // in Sample.names, if the name decides the limit
-	bytes int64 // that the key stands for
-
+	order   order
 	isYoung bool
+	prefix  uint64 // in Sample.names, if the name decides the limit
+	bytes   int64  // that the key stands for
 }
 
 // Begin begins a census, and gives up one that is under way.
 func (s *Sample) Begin() {
 	s.next, s.keys = &Census{groups: map[Group]*counted{}}, s.keys[:0]
-	s.names.reset()
+	if s.names == nil {
+		s.names = prefixTree{}
+	}
+	clear(s.names)
 }
 
 // Add adds a live key that stands for so many bytes. isYoung is from Recent.IsYoung.
 func (s *Sample) Add(k *Key, name []byte, bytes int64, isYoung bool) {
 	added := sampled{Group: k.Group, order: k.order(), bytes: bytes, isYoung: isYoung}
 	if k.Limit == 0 {
-		added.node = s.names.add(name)
+		added.prefix = s.names.add(name)
 	}
 	s.keys = append(s.keys, added)
 }
@@ -132,19 +141,17 @@ func (s *Sample) Finish() *Census {
 	c.constants = s.names.constants(len(s.keys))
 	for _, k := range s.keys {
 		if k.Limit == 0 {
-			k.Limit, k.hasRareLabel = s.names.limitAt(k.node, c.constants)
+			k.Limit, k.hasRareLabel = s.names.limitAt(k.prefix, c.constants)
 		}
 		g := c.groups[k.Group]
 		if g == nil {
 			g = &counted{byOrder: map[order]int64{}}
 			c.groups[k.Group] = g
 		}
-		g.byOrder[k.order] += k.bytes
-		g.byRank[k.order.rank()].bytes += k.bytes
+		g.add(k.order, k.bytes)
 		if k.isYoung {
-			g.byRank[k.order.rank()].young += k.bytes
+			g.young[k.order.rank()] += k.bytes
 		}
-		g.bytes += k.bytes
 		c.bytes += k.bytes
 	}
 	return c

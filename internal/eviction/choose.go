@@ -34,9 +34,9 @@ type Choice struct {
 // An offer is a group on all shards, and the keys that it would lose first.
 type offer struct {
 	Group
-	bytes int64
-	path  []uint64 // the limit's prefixes from the shortest on, and then one that no other limit has
-	last  order    // those keys have its rank, and no higher order
+	counted
+	path []uint64 // the limit's prefixes from the shortest on, and then one that no other limit has
+	last order    // those keys have its rank, and no higher order
 }
 
 // Choose returns the choice for a shard. all has the censuses of the shards that have one, with own, and
@@ -59,9 +59,8 @@ func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 	choice := Choice{census: own, offers: offers}
 	var ownBytes, allBytes int64
 	for _, o := range choice.offers {
-		byOrder := o.byOrderIn(all)
-		o.last = leastSpent(byOrder, total)
-		allBytes += o.offeredBytes(byOrder)
+		o.last = o.leastSpent(total)
+		allBytes += o.offeredBytes(o.byOrder)
 		if g := own.groups[o.Group]; g != nil {
 			ownBytes += o.offeredBytes(g.byOrder)
 			choice.tables |= 1 << o.Table
@@ -113,9 +112,12 @@ func offersOf(all []*Census, life Life) []*offer {
 					path = append(path, prefix)
 				}
 				slices.Reverse(path)
-				byGroup[g] = &offer{Group: g, path: path}
+				byGroup[g] = &offer{Group: g, path: path, counted: counted{byOrder: map[order]int64{}}}
 			}
-			byGroup[g].bytes += part.bytes
+			o := byGroup[g]
+			for order, bytes := range part.byOrder {
+				o.add(order, bytes)
+			}
 		}
 	}
 	return slices.Collect(maps.Values(byGroup))
@@ -137,7 +139,7 @@ func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	}
 	byBranch := func(a, b uint64) int { return cmp.Or(cmp.Compare(below[b], below[a]), cmp.Compare(a, b)) }
 	slices.SortFunc(offers, func(a, b *offer) int {
-		return cmp.Or(slices.CompareFunc(a.path, b.path, byBranch), cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.number(), b.number()))
+		return cmp.Or(slices.CompareFunc(a.path, b.path, byBranch), cmp.Compare(b.bytes, a.bytes))
 	})
 	bytes := offers[0].bytes
 	for n, o := range offers[1:] {
@@ -150,47 +152,19 @@ func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	return offers, bytes
 }
 
-// number tells the groups of one limit and Life apart, so that all shards put them in the same order.
-func (g Group) number() int {
-	n := 4 * int(g.Table)
-	if g.IsCounts {
-		n += 2
-	}
-	if g.hasRareLabel {
-		n++
-	}
-	return n
-}
-
-func (o *offer) byOrderIn(all []*Census) map[order]int64 {
-	byOrder := map[order]int64{}
-	for _, c := range all {
-		if g := c.groups[o.Group]; g != nil {
-			for order, bytes := range g.byOrder {
-				byOrder[order] += bytes
-			}
-		}
-	}
-	return byOrder
-}
-
 // leastSpent returns the last order that a group offers. It is in the lowest rank that has more than the room for new callers.
-func leastSpent(byOrder map[order]int64, total int64) (last order) {
-	var ofRank [Levels]int64
-	for order, bytes := range byOrder {
-		ofRank[order.rank()] += bytes
-	}
-	rank, quarter := Half, (ofRank[Little]+ofRank[Some]+ofRank[Half])/4
+func (o *offer) leastSpent(total int64) (last order) {
+	rank := Half
 	switch {
-	case ofRank[Little] > min(total/littleShare, quarter):
+	case o.byRank[Little] > min(total/littleShare, o.bytes/4):
 		rank = Little
-	case ofRank[Some] > quarter:
+	case o.byRank[Some] > o.bytes/4:
 		rank = Some
 	}
-	wanted := max(1, min(ofRank[rank]/2, total/offeredShare))
-	for _, order := range slices.Sorted(maps.Keys(byOrder)) {
+	wanted := max(1, min(o.byRank[rank]/2, total/offeredShare))
+	for _, order := range slices.Sorted(maps.Keys(o.byOrder)) {
 		if order.rank() == rank && wanted > 0 {
-			last, wanted = order, wanted-byOrder[order]
+			last, wanted = order, wanted-o.byOrder[order]
 		}
 	}
 	return last

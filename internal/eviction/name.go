@@ -110,66 +110,48 @@ func readWord(text []byte, endsName bool) (length, stem int, isID bool) {
 	return length, min(stem, idLetters), true
 }
 
-// A prefixTree counts the prefixes of a sample's names. A name adds one node at most, so its ID costs little,
-// and the first few names with a long prefix are counted only for a part of it.
-type prefixTree struct {
-	nodes []prefixNode     // the first is the empty prefix
-	index map[uint64]int32 // of nodes, by their last word's prefix
-}
+// A prefixTree counts the prefixes of a sample's names, by their hash. A name adds one prefix at most, so its ID
+// costs little, and the first few names with a long prefix are counted only for a part of it.
+type prefixTree map[uint64]prefixNode
 
 type prefixNode struct {
-	prefix       uint64
-	parent, keys int32
-	isLabel      bool
+	parent  uint64 // the prefix that is a word shorter; 0 is the empty one
+	keys    int32
+	isLabel bool
 }
 
-func (t *prefixTree) reset() {
-	if t.index == nil {
-		t.index = map[uint64]int32{}
-	}
-	clear(t.index)
-	t.nodes = append(t.nodes[:0], prefixNode{})
-}
-
-// add counts a name, and returns its last node.
-func (t *prefixTree) add(name []byte) (node int32) {
-	t.nodes[0].keys++
+// add counts a name, and returns its last prefix in the tree.
+func (t prefixTree) add(name []byte) (last uint64) {
 	for w := range words(name) {
-		known, isKnown := t.index[w.prefix]
-		if !isKnown {
-			t.index[w.prefix] = int32(len(t.nodes))
-			t.nodes = append(t.nodes, prefixNode{w.prefix, node, 1, w.isLabel})
-			return int32(len(t.nodes) - 1)
+		keys := t[w.prefix].keys + 1
+		t[w.prefix], last = prefixNode{last, keys, w.isLabel}, w.prefix
+		if keys == 1 {
+			break
 		}
-		node = known
-		t.nodes[node].keys++
 	}
-	return node
+	return last
 }
 
-// constants are the prefixes that many keys share, each with the prefix that is a word shorter.
+// constants are the prefixes that many keys share, each with its parent.
 type constants map[uint64]uint64
 
-// constants returns those among a sample of so many keys, with or without a name in the tree.
-func (t *prefixTree) constants(keys int) constants {
-	found, least := constants{}, int32(max(8, keys/commonShare))
-	for _, n := range t.nodes[1:] {
-		if n.keys >= least {
-			found[n.prefix] = t.nodes[n.parent].prefix
+func (t prefixTree) constants(sampledKeys int) constants {
+	found := constants{}
+	for prefix, node := range t {
+		if int(node.keys) >= max(8, sampledKeys/commonShare) {
+			found[prefix] = node.parent
 		}
 	}
 	return found
 }
 
-// limitAt is constants.limitOf for a name that add has returned the node for.
-func (t *prefixTree) limitAt(node int32, c constants) (limit uint64, hasRareLabel bool) {
-	for ; node > 0; node = t.nodes[node].parent {
-		if _, isConstant := c[t.nodes[node].prefix]; isConstant {
-			break
-		}
-		hasRareLabel = t.nodes[node].isLabel
+// limitAt is constants.limitOf for a name whose last prefix add has returned.
+func (t prefixTree) limitAt(prefix uint64, c constants) (limit uint64, hasRareLabel bool) {
+	for _, isConstant := c[prefix]; prefix != 0 && !isConstant; _, isConstant = c[prefix] {
+		node := t[prefix]
+		prefix, hasRareLabel = node.parent, node.isLabel
 	}
-	return t.nodes[node].prefix, hasRareLabel
+	return prefix, hasRareLabel
 }
 
 // limitOf returns a name's longest constant prefix, and whether a label follows that. Such a name is more

@@ -83,8 +83,8 @@ func (r *Recent) Follow(c *Census, addedBytes int64) {
 
 func (c *Census) hasYoungRank() bool {
 	for _, g := range c.groups {
-		for _, rank := range g.byRank {
-			if rank.young > max(rank.bytes/4, c.bytes/pauseShare) {
+		for rank, young := range g.young {
+			if young > max(g.byRank[rank]/4, c.bytes/pauseShare) {
 				return true
 			}
 		}
