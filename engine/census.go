@@ -152,11 +152,14 @@ func (e *Engine) sampleSegment(at tableCursor) (next uint64, read int) {
 		if c.Deadline <= clock {
 			e.census.sample.AddDead(at.table, bytes)
 		} else if k := e.classify(at.table, c); k != nil {
-			bytes += bytes * spareBytes / int64(keyspace.EntryBytes(len(c.Key))+len(c.Data))
+			bytes += bytes * spareBytes / int64(bytesOf(c))
 			e.census.sample.Add(k, c.Key, bytes, e.recent.IsYoung(c.Hash))
 		}
 	})
 }
+
+// bytesOf returns about how much memory a key takes, without free slots.
+func bytesOf(c *keyspace.Candidate) int { return keyspace.EntryBytes(len(c.Key)) + len(c.Data) }
 
 func (e *Engine) finishCensus() {
 	c := &e.census

@@ -69,11 +69,14 @@ func (e *Engine) evictInSegment(at tableCursor) (next uint64, looked bool) {
 	}
 	before, evictedBytes := e.UsedBytes(), e.census.evictedBytes
 	next = candidates.Evict(at.cursor, clock, among, func(hash uint64, c *keyspace.Candidate) bool {
-		k := e.classify(at.table, c)
-		if k == nil || e.choice.EndsAt(evictedBytes) || !e.choice.Has(k, c.Key) || e.recent.Spares(hash) {
+		if e.choice.EndsAt(evictedBytes) {
 			return false
 		}
-		evictedBytes += keyspace.EntryBytes(len(c.Key)) + len(c.Data)
+		k := e.classify(at.table, c)
+		if k == nil || !e.choice.Has(k, c.Key) || e.recent.Spares(hash) {
+			return false
+		}
+		evictedBytes += bytesOf(c)
 		return true
 	}, e.evictedFrom(at.table/2, at.table%2 == 1))
 	e.census.evictedBytes += max(0, before-e.UsedBytes())
@@ -141,22 +144,23 @@ func (e *Engine) isBudget(key *Key, v Value) bool {
 // DescribeEvicted names the limit or the kind of the last evicted key that was a budget, or that was
 // neither that nor a ticket. It does not name the caller.
 func (e *Engine) DescribeEvicted(isBudget bool) string {
+	return e.describeGroup(e.lastEvictedKey(isBudget))
+}
+
+func (e *Engine) lastEvictedKey(isBudget bool) []byte {
 	if isBudget {
-		return e.describeGroup(e.lastEvicted.budget)
+		return e.lastEvicted.budget
 	}
-	return e.describeGroup(e.lastEvicted.other)
+	return e.lastEvicted.other
 }
 
 // EvictedShare returns how much of the evictable memory of all shards the limit has that DescribeEvicted
 // names, from 0 to 1. It is not known if the keys were evicted at random.
 func (e *Engine) EvictedShare(isBudget bool) (share float64, isKnown bool) {
-	key := e.lastEvicted.other
-	if isBudget {
-		key = e.lastEvicted.budget
-	}
 	if e.census.result == nil || len(e.choice.censuses) == 0 {
 		return 0, false
 	}
+	key := e.lastEvictedKey(isBudget)
 	var k eviction.Key
 	if limit, _ := limitOf(key); limit != nil {
 		k.Limit = hashOfLimit(limit)

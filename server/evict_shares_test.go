@@ -103,20 +103,16 @@ func (r *sharesRun) step() {
 	case n < 14:
 		r.room = floodRoom + r.random.Int64N(floodRoom)
 		r.tell("maxmemory leaves ", r.room)
-		r.setRoom()
+		r.setRoom(r.room)
 	default:
 		name := []string{"snapshot", "full resync"}[r.random.IntN(2)]
 		r.tell(name)
 		r.use(handovers[name](r.floodRun, func() {}))
-		r.setRoom()
+		r.setRoom(r.room)
 	}
 }
 
 func (r *sharesRun) tell(what ...any) { r.story = append(r.story, fmt.Sprint(what...)) }
-
-func (r *sharesRun) setRoom() {
-	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", r.s.usedMemory()-r.s.entryMemory()+r.room), "OK")
-}
 
 func (r *sharesRun) pass(d time.Duration) {
 	r.tell(d, " pass")

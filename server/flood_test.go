@@ -110,7 +110,11 @@ func startFloodRun(t *testing.T, configure func(*Config)) *floodRun {
 func (r *floodRun) use(s *Server) {
 	r.s, r.c = s, dial(r.t, s)
 	eventually(r.t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
-	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-s.entryMemory()+floodRoom), "OK")
+	r.setRoom(floodRoom)
+}
+
+func (r *floodRun) setRoom(bytes int64) {
+	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", r.s.usedMemory()-r.s.entryMemory()+bytes), "OK")
 }
 
 func (r *floodRun) fillLedger() {

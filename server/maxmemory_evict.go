@@ -16,18 +16,34 @@ import (
 // which callers keep calling. It lasts while the keys grow by as much as from isNearLimit to isOverLimit, so it does not
 // delay a server that fills up as a master.
 type warmUp struct {
-	untilBytes atomic.Int64 // of all entries; 0: it has not begun
+	untilBytes atomic.Int64 // of all entries, or one of the states below
 }
 
-func (w *warmUp) begin(entryBytes int64) {
-	if w.untilBytes.Load() == 0 {
-		w.untilBytes.CompareAndSwap(0, entryBytes+entryBytes/packAhead)
+const warmUpAhead, warmUpOver = 0, -1
+
+func (w *warmUp) end()   { w.untilBytes.Store(warmUpOver) }
+func (w *warmUp) reset() { w.untilBytes.Store(warmUpAhead) }
+
+// beginWarmUp does nothing if it has begun before.
+func (s *Server) beginWarmUp() {
+	if until := &s.maxmemory.warmUp.untilBytes; until.Load() == warmUpAhead {
+		bytes := s.entryMemory()
+		until.CompareAndSwap(warmUpAhead, bytes+bytes/packAhead)
 	}
 }
 
-func (w *warmUp) goesOn(entryBytes int64) bool { return entryBytes < w.untilBytes.Load() }
-func (w *warmUp) end()                         { w.untilBytes.Store(-1) }
-func (w *warmUp) reset()                       { w.untilBytes.Store(0) }
+// finishWarmUp reports whether eviction may begin. Once it may, that costs one load, which no other loop's step disturbs.
+func (s *Server) finishWarmUp(c *Config) bool {
+	until := s.maxmemory.warmUp.untilBytes.Load()
+	if until == warmUpOver {
+		return true
+	}
+	if s.entryMemory() < until && !s.lacksRoom(c, -evictionSlackBytes/2) {
+		return false
+	}
+	s.maxmemory.warmUp.end()
+	return true
+}
 
 // evict does a step towards removing keys from the loop's shard, and returns false if that shard has
 // nothing to do now. The caller must hold the shard.
@@ -36,7 +52,7 @@ func (l *loop) evict(c *Config) bool {
 	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
 		return false
 	}
-	s.maxmemory.warmUp.begin(s.entryMemory())
+	s.beginWarmUp()
 	last := l.published.Census()
 	// Every shard takes part, even one that loses nothing, since the others go by its census.
 	hasCounted := evictionOrder(c) == keyspace.StaleOnly && e.TakeCensus(evictsExpiringOnly(c))
@@ -68,11 +84,7 @@ func (l *loop) evictSome(c *Config) bool {
 		}
 		e.EvictTickets()
 	case evictionOrder(c) == keyspace.StaleOnly:
-		if s.maxmemory.warmUp.goesOn(s.entryMemory()) && !s.lacksRoom(c, -evictionSlackBytes/2) {
-			return false
-		}
-		s.maxmemory.warmUp.end()
-		return e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
+		return s.finishWarmUp(c) && e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):

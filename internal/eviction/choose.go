@@ -72,6 +72,7 @@ func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 		return Choice{}
 	}
 	// The others may grow by as much as the chosen groups lose, so the lead is gone when half of it is evicted.
+	// A third has the next census come before that.
 	mostBytes := max(min(classLead, limitLead)/3, total/stepShare)
 	choice.mostBytes = int64(float64(mostBytes) * float64(ownBytes) / float64(allBytes))
 	return choice

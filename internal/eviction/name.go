@@ -186,7 +186,8 @@ func (c *Census) Pattern(key []byte) string {
 		if _, isConstant := c.constants[w.prefix]; !isConstant {
 			break
 		}
-		if hasPrefix = true; harmless.Match(key[w.from:w.end]) {
+		hasPrefix = true
+		if harmless.Match(key[w.from:w.end]) {
 			copy(masked[w.from:], key[w.from:w.end])
 		}
 	}

@@ -45,9 +45,14 @@ func (r *Recent) Note(hash uint64) {
 	}
 }
 
+// bitsOf returns a key's bit of the current generation in bit 0, and that of the last in bit 32.
+func (r *Recent) bitsOf(hash uint64) uint64 {
+	return r.words[hash/32&uint64(len(r.words)-1)] >> (hash % 32) & (1<<32 | 1)
+}
+
 // Spares reports whether a key that would be evicted was used lately. Fit must have been called.
 func (r *Recent) Spares(hash uint64) bool {
-	both := r.words[hash/32&uint64(len(r.words)-1)] >> (hash % 32) & (1<<32 | 1)
+	both := r.bitsOf(hash)
 	t := &r.tally
 	t.asked, t.young, t.spared = t.asked+1, t.young+int(both&1), t.spared+int(min(both, 1))
 	if t.asked == askedKeys {
@@ -65,7 +70,7 @@ func (r *Recent) Spares(hash uint64) bool {
 
 // IsYoung reports whether a key was used in the current generation.
 func (r *Recent) IsYoung(hash uint64) bool {
-	return len(r.words) > 0 && r.words[hash/32&uint64(len(r.words)-1)]>>(hash%32)&1 != 0
+	return len(r.words) > 0 && r.bitsOf(hash)&1 != 0
 }
 
 // Follow is told of each census, and of the bytes of new keys since the last. It ends a generation that has
