@@ -89,6 +89,7 @@ func (l *loop) authenticate(c *conn, command []byte, name string, password []byt
 		c.noteFailedLogin(name)
 		return err
 	}
+	c.noteLogin(user.Name())
 	c.user = user
 	c.setAuthenticated(true)
 	return nil

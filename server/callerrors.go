@@ -1,134 +1,176 @@
 package server
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/server/internal/health"
-	"github.com/cellserver/cellserver/server/internal/refusals"
-	"github.com/cellserver/cellserver/server/internal/relay"
-	"github.com/cellserver/cellserver/server/internal/stats"
+	"github.com/cellserver/cellserver/server/internal/keycmd"
 )
 
-// This file tells package health of the errors that leave callers without a decision.
+// This file tells package health of calls and their errors, and says which of them count as failures.
 
-// isOfLimiters reports whether a limiter may use a command for its decisions.
-func isOfLimiters(cmd *command.Command) bool {
-	switch cmd.Name {
-	case "cl.inspect", "cl.usage", "cl.assign", "cl.unassign", "dump", "restore", "restore-asking", "migrate":
+// isLimiting reports whether a limiter depends on a command. Logins are counted apart, by the user that
+// they name.
+func isLimiting(cmd *command.Command) bool {
+	switch cmd.FullName() {
+	case "select", "multi", "exec", "watch", "script|load", "eval", "eval_ro", "evalsha", "evalsha_ro", "cl.probe", "cl.pprobe", "cl.mprobe":
+		return true
+	case "restore", "restore-asking", "migrate": // with these, operators move keys
 		return false
 	}
-	return cmd.HasKeys() && cmd.Container == ""
+	return cmd.Has(command.Write) && cmd.HasKeys()
 }
 
-func successes(t *stats.Totals) (calls uint64) {
-	for i, c := range t.ByCommand {
-		if c.Calls > c.Failed && isOfLimiters(command.All()[i]) {
-			calls += c.Calls - c.Failed
-		}
+// limitingNames has the names that are limiting commands even where the server does not know them: it
+// lacks some of Redis's, and rename-command can remove its own.
+var limitingNames = func() map[string]bool {
+	names := map[string]bool{}
+	for _, name := range keycmd.MissingWrites() {
+		names[name] = true
 	}
-	return calls
-}
-
-func (c *conn) describeClient(user string) string {
-	text, _, _ := c.addresses()
-	for _, field := range [][2]string{{"name", c.name}, {"library", c.libName}, {"user", user}} {
-		if field[1] != "" {
-			text += fmt.Sprintf(", %s %.64q", field[0], field[1])
-		}
+	for _, cmd := range command.All() {
+		names[cmd.FullName()] = isLimiting(cmd)
 	}
-	return text
+	return names
+}()
+
+// An errorSource says where the error comes from with which a command has just answered.
+type errorSource uint8
+
+const (
+	fromServer       errorSource = iota
+	fromRedirection              // EXEC, after one of its commands was redirected
+	fromScript                   // which returned it, as some limiters do to refuse a call
+	fromFailedScript             // which raised it, or got an error from a command
+)
+
+func (l *loop) healthTally() *health.Tally { return &l.server.health.Tallies[l.index] }
+
+// userName returns "" for a client that has yet to log in.
+func (c *conn) userName() string {
+	if c.mustAuthenticate() {
+		return ""
+	}
+	return c.user.Name()
 }
 
-// noteError counts an error reply to a command, which may be nil. words may be nil too.
-func (c *conn) noteError(cmd *operation, words [][]byte, reply string) {
-	if c == nil || c.console || cmd == nil || !isOfLimiters(&cmd.Command) {
+// noteCalls counts calls of a command, whether they fail or not.
+func (c *conn) noteCalls(cmd *operation, calls int) {
+	if c != nil && cmd.isLimiting {
+		c.loop.healthTally().CountCalls(c.userName(), cmd.fullName, calls)
+	}
+}
+
+// countError counts an error, and adds the client to its description.
+func (c *conn) countError(key health.ErrorKey, describe func() health.Error) {
+	if c.console { // which shows its errors
 		return
 	}
-	s := c.loop.server
-	reply, _, _ = strings.Cut(strings.TrimPrefix(reply, "-"), "\r\n")
-	if s.config().TestMode && strings.HasPrefix(cmd.Name, "cl.") {
-		s.rejectedCalls.Add(reply)
+	c.loop.healthTally().CountError(key, func() health.Error {
+		e := describe()
+		e.Client, _, _ = c.addresses()
+		for _, field := range [][2]string{{"name", c.name}, {"library", c.libName}, {"user", key.User}} {
+			if field[1] != "" {
+				e.Client += fmt.Sprintf(", %s %.64q", field[0], field[1])
+			}
+		}
+		return e
+	})
+}
+
+// noteRejection counts a command that was refused before it began. An unknown one, nil, is left to
+// noteUnknownCommand.
+func (c *conn) noteRejection(cmd *operation, err error) {
+	if cmd != nil {
+		c.noteCalls(cmd, 1)
+		noteError(c, cmd, nil, err.Error())
 	}
-	code, _, _ := strings.Cut(reply[:min(len(reply), maxLoggedNameBytes)], " ")
-	key := health.ErrorKey{Code: strings.Clone(code), Command: cmd.Name}
+}
+
+// noteError counts a command's error reply, which is given without its '-'. words may be nil, unless the
+// command is a script.
+func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, reply Text) {
+	if c == nil {
+		return
+	}
+	source := c.errorSource
+	c.errorSource = fromServer
+	key := health.ErrorKey{User: c.userName(), Command: cmd.fullName, Code: health.Code(reply)}
 	switch {
-	case code == "ASK", code == "NOAUTH", code == "NOPERM": // noteRefusal has the last two
+	case source == fromScript:
+		key.Code = "an error that the script returns"
+	case source == fromFailedScript:
+		key.Code, key.Weight = "a script's error", health.Failure
+	case key.Code == health.WrongPassword, cmd.Name == "auth": // noteLoginFailure has it
 		return
-	case code == "NOSCRIPT" && len(words) > 1:
-		key.Subject = string(words[1][:min(len(words[1]), maxLoggedNameBytes+1)])
-	case strings.HasPrefix(reply, health.UnknownPolicy):
-		key.Subject = health.UnknownPolicy
+	case key.Code == health.Moved, key.Code == health.Ask:
+		if c.multi != nil {
+			c.multi.isRedirected = true
+		}
+	case cmd.isLimiting && source != fromRedirection:
+		key.Weight = health.Failure
 	}
-	s.health.CountError(key, func() health.Error {
-		e := health.ErrorOfReply(cmd.Name, reply)
-		e.Client = c.describeClient(c.user.Name())
-		if subject := key.Subject; subject == health.UnknownPolicy {
-			digest := s.policies.Digest()
-			e.IsMended = func() bool { return s.policies.Digest() != digest }
-		} else if subject != "" {
-			e.IsMended = func() bool { return s.scripts.Lookup([]byte(subject)) != nil }
+	if s := c.loop.server; s.config().TestMode && cmd.isDecision() && !c.console {
+		s.rejectedCalls.Add(strings.TrimSuffix(string(reply), "\r\n"))
+	}
+	c.countError(key, func() health.Error { return describeError(cmd, words, key, source, string(reply)) })
+}
+
+// isDecision reports whether a command is one of those on limits that an application calls.
+func (c *operation) isDecision() bool {
+	return c.isLimiting && c.Has(command.Module) && c.Name != "cl.assign" && c.Name != "cl.unassign"
+}
+
+// describeError quotes only the server's own errors to limiting commands. A script's text may have anything
+// in it, and other commands may quote a password.
+func describeError(cmd *operation, words [][]byte, key health.ErrorKey, source errorSource, reply string) health.Error {
+	if key.Weight == health.Note || source != fromServer {
+		reply = ""
+	}
+	e := health.ErrorOfReply(cmd.fullName, key.Code, reply)
+	namesPolicy := cmd.isOnIdentity || cmd.verb != 0
+	switch {
+	case source == fromFailedScript:
+		e.Remedy = "Look for the error in that application's log."
+	case key.Code == health.NoScript && len(words) > 1:
+		e.Script = fmt.Sprintf("%.*s", shaDigits+1, words[1])
+	case key.Code == "ERR" && namesPolicy:
+		e.Remedy = "Correct the call in that client, or the server's --policy-file. CL.POLICY LIST shows the policies."
+	case key.Code == "ERR" && cmd.Name == "select":
+		e.Remedy = "Give that client a database that exists. In a cluster, a database other than 0 needs standalone-port."
+	}
+	return e
+}
+
+// noteUnknownName counts a call of a command that the server does not know, by its name in lower case.
+func (c *conn) noteUnknownName(name string, remedy func() string) {
+	key := health.ErrorKey{User: c.userName(), Command: name, Code: health.UnknownCommand}
+	what, verbatim := "has refused an unknown command", name
+	switch {
+	case limitingNames[name]:
+		key.Weight = health.Failure
+	case strings.HasPrefix(name, "cl."): // misspelt, or from a later release
+		key.Weight, key.Command = health.Failure, "cl."
+	case key.User == "": // the word may be a password, or come from a port scanner
+		key.Command, what, verbatim = "", "has refused an unknown command before a login", ""
+	}
+	c.countError(key, func() health.Error {
+		e := health.Error{Kind: "errors", What: what, Remedy: remedy() + "."}
+		if verbatim != "" {
+			e.Verbatim = fmt.Sprintf("has refused the unknown command %q", verbatim)
 		}
 		return e
 	})
 }
 
-// noteRefusedClient counts what noteRefusal logs.
-func (c *conn) noteRefusedClient(r refusals.Refusal, explain func() string) {
-	watch := &c.loop.server.health
-	watch.CountError(health.ErrorKey{Code: r.Reason.String(), Command: r.Command, Subject: r.User}, func() health.Error {
-		why := explain()
-		e := health.Error{Kind: "errors", Client: c.describeClient(r.User), Remedy: strings.ToUpper(why[:1]) + why[1:] + "."}
-		switch {
-		case r.Reason == refusals.UnknownCommand:
-			e.What = fmt.Sprintf("has refused the unknown command %q", r.Command)
-			return e
-		case r.Reason == refusals.Database:
-			e.What = "has refused SELECT"
-		case r.Reason == refusals.Permission:
-			e.What = "has answered " + strings.ToUpper(r.Command) + " with NOPERM"
-		case r.Command == "":
-			e.Kind, e.What = "login", "has answered calls with NOAUTH"
-		default:
-			e.Kind, e.What = "login", "has refused a login (WRONGPASS)"
-		}
-		e.IsMended = watch.UntilLoginsChange()
-		return e
-	})
-}
+// noteLogin counts a login, whether it fails or not. user is "" if there is no such user.
+func (c *conn) noteLogin(user string) { c.loop.healthTally().CountCalls(user, "auth", 1) }
 
-// noteFailedHandshake ignores a peer that only connects and leaves, as a health check does.
-func (s *Server) noteFailedHandshake(peer net.Addr, err error) {
-	failed, isOfSocket := errors.AsType[*net.OpError](err)
-	if errors.Is(err, io.EOF) || isOfSocket && (failed.Op == "read" || failed.Op == "write") {
-		return
-	}
-	s.health.CountError(health.ErrorKey{Code: "TLS"}, func() health.Error {
-		return health.Error{Kind: "errors", What: fmt.Sprintf("has had a TLS handshake fail with %.120q", err), Client: peer.String(),
-			Remedy: "Check that the client uses TLS, and the certificates of both sides.", Page: "docs/operate/security.md#tls"}
+func (c *conn) noteLoginFailure(user, remedy string) {
+	c.noteLogin(user)
+	c.countError(health.ErrorKey{User: user, Command: "auth", Weight: health.Failure}, func() health.Error {
+		return health.Error{Kind: "login", What: "has refused a login (WRONGPASS)", Remedy: strings.ToUpper(remedy[:1]) + remedy[1:] + "."}
 	})
-}
-
-func (s *Server) errorCounters(t *stats.Totals) []health.Counter {
-	const memory, relays = "docs/operate/memory.md", "docs/operate/high-availability.md#errors"
-	rejected, protected, refused := s.rejected.Load(), s.strangers.Load(), s.standalone.relay.Stats().Refused
-	counter := func(total int64, cause health.Cause, kind, what, remedy, page string) health.Counter {
-		return health.Counter{Total: total, Error: health.Error{Cause: cause, Kind: kind, What: what, Remedy: remedy, Page: page}}
-	}
-	return []health.Counter{
-		counter(int64(t.EvictedClients), health.ByLoss, "evicted_clients", "has closed a client for lack of memory",
-			"Look for clients that do not read their replies, or give it more memory.", memory+"#clients-and-scripts"),
-		counter(rejected-protected+refused[relay.Full], health.ByClient, "clients", "has had no room for a new client",
-			"Look for a leak with CLIENT LIST, or raise maxclients.", ""),
-		counter(protected, health.ByClient, "login", "has kept a client out by protected mode (DENIED)", "Set requirepass.", "docs/operate/security.md"),
-		counter(refused[relay.NoMaster]+refused[relay.ManyMasters]+refused[relay.Misconfigured], health.ByState, "errors",
-			"has refused a client of standalone-port", "Its log has the error.", relays),
-		counter(s.progress.stalls.Load(), health.Harmless, "", "has stalled on its disk or in a script", "", ""),
-		counter(int64(t.OutputLimitCloses), health.Harmless, "", "has closed a client by client-output-buffer-limit", "", ""),
-		counter(int64(s.policies.Status().Unknown), health.Harmless, "", "has had a call for a plan or override that its policy file lacks", "", ""),
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/info"
@@ -33,7 +34,21 @@ func infoAll(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		shown := l.server.shownConfig(s)
 		report.Config, report.NodeList = func() *Config { return shown }, nil
 	}
+	report.Health = func() info.Health {
+		h := l.server.reportHealth()
+		if !l.maySeeOthers(l.client) {
+			h.Report = h.Report.Summarized()
+		}
+		return h
+	}
 	report.Info(args, w)
+}
+
+// maySeeOthers reports whether a client may learn of other clients, users and callers. That takes the
+// right to CL.TOP, which an operator has and an application does not.
+func (l *loop) maySeeOthers(c *conn) bool {
+	id, _ := l.server.acl.Catalogue().ID("cl.top")
+	return c.user.Unrestricted() || l.server.acl.Check(c.user, &acl.Request{Command: id}) == nil
 }
 
 func memoryStats(l *loop, _ *session, args [][]byte, w *resp.Writer) { l.report().MemoryStats(args, w) }

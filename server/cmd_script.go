@@ -44,14 +44,19 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 	w := &r.writer
 	w.Buf, w.Version = w.Buf[:0], version
 	if cmd, err := l.judgeScripted(r, words); err != nil {
+		l.client.noteRejection(l.server.commands.find(words), err)
 		w.Error(err.Error())
 	} else {
 		l.bookedTo = l.server.clock.Uptime() // what was before is the script's own time
 		l.carryOut(&r.session, cmd, words, w)
 		l.feedScripted(r.session.db, cmd, words)
 	}
+	r.hasFailed = r.hasFailed || len(w.Buf) > 0 && w.Buf[0] == '-'
 	return w.Buf
 }
+
+// Raised says that the script has ended with an error that it did not return.
+func (r *scriptRun) Raised() { r.hasFailed = true }
 
 // judgeScripted finds a command that a script calls, and returns an error if it may not run.
 func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
@@ -187,10 +192,16 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	c.noteDecision()
 	run := l.script
 	run.session, run.readOnly = session{db: c.db, version: 2, standalone: c.standalone}, readOnly || program.Flags.NoWrites
-	run.yieldAt, run.isBusy = l.busyFrom(), false
+	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(), false, false
 	run.swapLast()
 	l.mayExceed = program.Flags.AllowOOM
+	start := len(w.Buf)
 	owes := l.server.scripts.Run(program, keys, args, run, w)
+	if isError := w.Buf[start] == '-'; isError && run.hasFailed {
+		c.errorSource = fromFailedScript
+	} else if isError {
+		c.errorSource = fromScript
+	}
 	l.mayExceed = false
 	run.swapLast()
 	l.ranSlow = false // after a short script the turn continues, so that one write sends the replies of many

@@ -44,6 +44,9 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 		w.Error(errExecAlone)
 		return
 	case transaction.refused:
+		if transaction.isRedirected {
+			c.errorSource = fromRedirection
+		}
 		w.Error(errExecAborted)
 	default:
 		c.noteDecision()
@@ -76,6 +79,7 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 		err := l.judge(c, queued.command, queued.words, byExec)
 		c.multi = nil
 		if err != nil {
+			c.noteRejection(queued.command, err)
 			w.Error(err.Error())
 			continue
 		}

@@ -45,6 +45,7 @@ type conn struct {
 	isNode         bool          // another node's, which has said CLUSTER BUS
 	inReserve      bool          // accepted beyond maxclients: see busReserve
 	origin         origin
+	errorSource    errorSource // from a command's handler, for noteError
 	tracking       tracking
 	surveyIndex    int // in loop.survey
 	memoryBytes    int // used by the connection: see charge
@@ -220,6 +221,8 @@ type transaction struct {
 	bytes    int  // of memory
 	refused  bool // a command could not be queued: EXEC will discard all of them
 	asked    bool // ASKING came before MULTI, and holds for the whole transaction
+
+	isRedirected bool // a command was refused with MOVED or ASK
 }
 
 type queuedCommand struct {

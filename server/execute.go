@@ -183,7 +183,7 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	if w.Buf[len(dst)] == '-' {
 		l.countError(c.command, w.Buf[len(dst):])
 		if c.command != nil { // admit has noted the others
-			c.conn.noteError(c.command, nil, string(w.Buf[len(dst):]))
+			noteError(c.conn, c.command, nil, w.Buf[len(dst)+1:])
 		}
 	}
 	dst, w.Buf = w.Buf, nil

@@ -63,12 +63,13 @@ type execution struct {
 
 // A scriptRun is the host of a script that its caller's loop runs while it holds all shards. Each loop has one.
 type scriptRun struct {
-	loop     *loop
-	session  session
-	readOnly bool          // it may not write
-	writer   resp.Writer   // of the reply to the last command; its memory is used again
-	yieldAt  time.Duration // when the loop next answers other connections, by the server's uptime
-	isBusy   bool          // it has done so
+	loop      *loop
+	session   session
+	readOnly  bool          // it may not write
+	writer    resp.Writer   // of the reply to the last command; its memory is used again
+	yieldAt   time.Duration // when the loop next answers other connections, by the server's uptime
+	isBusy    bool          // it has done so
+	hasFailed bool          // it has raised an error, or got one from a command
 
 	// What the last script looked up last, as the loop has it of connections; while one runs the two are swapped.
 	lastName    []byte

@@ -174,7 +174,7 @@ var ownHandlers = map[string]handler{
 func newOperations(config *Config) *operations {
 	o := &operations{names: command.NewTable()}
 	for _, row := range command.All() {
-		cmd := &operation{Command: *row, handler: handlers[row.FullName()]}
+		cmd := &operation{Command: *row, handler: handlers[row.FullName()], fullName: row.FullName(), isLimiting: isLimiting(row)}
 		cmd.sparesPolicies = config.PolicyFile != "" && cmd.Has(command.Module) && cmd.Has(command.Write) &&
 			!cmd.isOnIdentity && cmd.verb == 0
 		if config.ConstantReply && cmd.decide != nil {

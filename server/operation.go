@@ -41,7 +41,9 @@ type operation struct {
 	aclID  acl.CommandID
 	change changeKind
 
-	sparesPolicies bool // it changes limits by their keys, on a server with a policy file
+	fullName       string // FullName, which would allocate
+	isLimiting     bool   // see the function
+	sparesPolicies bool   // it changes limits by their keys, on a server with a policy file
 }
 
 // operations are the commands of one server, whose configuration may have renamed them.

@@ -81,6 +81,9 @@ func (l *loop) next(c *conn, data []byte) (words [][]byte, n int, err error) {
 		c.charge(-held.bytes)
 		return held.words, 0, held.err
 	}
+	if c.last == nil && beginsTLS(data) { // otherwise both sides could wait for each other for ever
+		return nil, 0, errTLSAtPlainPort
+	}
 	if cap(l.words) > keptWords {
 		l.words = nil
 	}
@@ -91,6 +94,7 @@ func (l *loop) next(c *conn, data []byte) (words [][]byte, n int, err error) {
 // protocolError answers input that is not a command and closes the connection.
 func (l *loop) protocolError(c *conn, err error) {
 	c.end()
+	c.noteProtocolError(err)
 	if err != resp.ErrCrossProtocol {
 		w := resp.Writer{Buf: c.out, Version: c.version}
 		w.Error(err.Error())
@@ -121,7 +125,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 	}
 	c.asking = false
 	if err != nil {
-		c.noteError(cmd, words, err.Error())
+		c.noteRejection(cmd, err)
 	}
 	if err != nil && cmd != nil && cmd.Name == "exec" {
 		err = l.abort(c, err)
@@ -175,7 +179,9 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 // none into a batch since.
 func (l *loop) admitToTransaction(c *conn, cmd *operation, words [][]byte, err error) {
 	if err == nil && l.looks != nil && c.queues(cmd) {
-		err = l.judgeQueued(c, cmd, words)
+		if err = l.judgeQueued(c, cmd, words); err != nil {
+			c.noteRejection(cmd, err)
+		}
 	}
 	switch {
 	case err != nil:

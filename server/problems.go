@@ -21,7 +21,7 @@ import (
 func (s *Server) healthState() health.State {
 	t := s.stats.Collect()
 	state := health.State{
-		Clients: s.clients(), Successes: successes(t), Counters: s.errorCounters(t),
+		Clients: s.clients(), Counters: s.errorCounters(t),
 		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(), Policies: s.policies.Drift.Own(),
 	}
 	if view := s.view.Load(); view != nil {

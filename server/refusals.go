@@ -25,9 +25,6 @@ func (c *conn) noteRefusal(reason refusals.Reason, name, user string, explain fu
 		return
 	}
 	refusal := refusals.Refusal{Reason: reason, Command: name, User: user}
-	if !refusals.IsOptional(name) {
-		c.noteRefusedClient(refusal, explain)
-	}
 	if s.refusals.Count(refusal, s.clock.Uptime()) {
 		peer, _, _ := c.addresses()
 		s.log.Warning("Refused the client addr=%s name=%.64q lib-name=%.64q user=%.64q: %s.", peer, c.name, c.libName, user, explain())
@@ -48,17 +45,20 @@ func (c *conn) noteRefusedSelect(number []byte, err error) {
 }
 
 func (c *conn) noteUnknownCommand(words [][]byte) {
-	if c.mustAuthenticate() { // the word may be a password, or come from a port scanner
-		return
-	}
 	clip := func(word []byte) string { return strings.ToLower(string(word[:min(len(word), maxLoggedNameBytes)])) }
 	name := clip(words[0])
 	if container := c.loop.server.commands.find(words[:1]); container != nil && len(words) > 1 {
 		name = container.Name + "|" + clip(words[1])
 	}
+	remedy := func() string {
+		return cmp.Or(keycmd.Advice(words[0]), "Send it to a Redis, or see docs/reference/redis.md")
+	}
+	c.noteUnknownName(name, remedy)
+	if c.mustAuthenticate() { // the word may be a password, or come from a port scanner
+		return
+	}
 	c.noteRefusal(refusals.UnknownCommand, name, c.user.Name(), func() string {
-		remedy := cmp.Or(keycmd.Advice(words[0]), "Send it to a Redis, or see docs/reference/redis.md")
-		return fmt.Sprintf("the command %q is unknown, and a limiter that needs it may limit nobody. %s", name, remedy)
+		return fmt.Sprintf("the command %q is unknown, and a limiter that needs it may limit nobody. %s", name, remedy())
 	})
 }
 
@@ -93,5 +93,6 @@ func (c *conn) noteFailedLogin(user string) {
 	case known.NeedsNoPassword():
 		remedy = "it sends a password, and the server has none. Remove the client's, or give the server the same"
 	}
+	c.noteLoginFailure(user, remedy)
 	c.noteRefusal(refusals.Login, "auth", user, func() string { return remedy })
 }

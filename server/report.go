@@ -29,7 +29,6 @@ func (s *Server) report() *info.Source {
 		Memory:      s.reportMemory,
 		Persistence: s.store.Status,
 		Replication: s.reportReplication,
-		Health:      s.reportHealth,
 		NodeList:    s.listed,
 		Leader:      s.leaderAddress(),
 	}

@@ -84,6 +84,8 @@ func (l *loop) finishTransactions(b *batch) {
 		first := &b.calls[t.first]
 		first.reply = slices.Insert(first.reply, 0, head.Buf...)
 		calls += t.calls
+		first.conn.noteCalls(l.server.short[shortMulti], 1)
+		first.conn.noteCalls(l.server.short[shortExec], 1)
 	}
 	l.outputs.give(head.Buf)
 	l.book(l.server.short[shortMulti], len(b.transactions), 0)

@@ -92,6 +92,7 @@ func (l *loop) bookPass() {
 // bookOne counts a command that was timed on its own.
 func (l *loop) bookOne(c *conn, cmd *operation, words [][]byte, spent time.Duration) {
 	l.book(cmd, 1, spent)
+	c.noteCalls(cmd, 1)
 	if l.server.isSlow(spent) && !cmd.Has(command.SkipSlowlog) {
 		l.server.logSlow(c, redacted(cmd, words), spent)
 	}
@@ -103,8 +104,8 @@ func (l *loop) bookBatch(b *batch) {
 	keys := len(b.calls) + b.furtherKeys
 	anySlow := false
 	for first := 0; first < len(b.calls); {
-		cmd, end := b.calls[first].command, first+1
-		for end < len(b.calls) && b.calls[end].command == cmd {
+		cmd, c, end := b.calls[first].command, b.calls[first].conn, first+1
+		for end < len(b.calls) && b.calls[end].command == cmd && (b.calls[end].conn == c || b.calls[end].conn.user == c.user) {
 			end++
 		}
 		if cmd != nil {
@@ -113,6 +114,7 @@ func (l *loop) bookBatch(b *batch) {
 				keysOfRun = keysOf(b.calls[first:end])
 			}
 			l.book(cmd, end-first, b.spent*time.Duration(keysOfRun)/time.Duration(keys))
+			c.noteCalls(cmd, end-first)
 			anySlow = anySlow || cmd.Slow()
 		}
 		first = end

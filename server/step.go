@@ -25,7 +25,7 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 		}
 		if len(w.Buf) > start && w.Buf[start] == '-' {
 			l.countError(cmd, w.Buf[start:])
-			l.client.noteError(cmd, words, string(w.Buf[start:]))
+			noteError(l.client, cmd, words, w.Buf[start+1:])
 		}
 	}
 	l.bookedTo = l.server.clock.Uptime()

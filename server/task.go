@@ -81,6 +81,7 @@ func (t *task) book(spent time.Duration) {
 // long others had to wait at a time.
 func (l *loop) bookTask(c *conn, t *task) {
 	l.book(t.command, 1, t.spent)
+	c.noteCalls(t.command, 1)
 	if l.server.isSlow(t.spent) && !t.command.Has(command.SkipSlowlog) {
 		l.server.logSlow(c, redacted(t.command, t.words), t.spent)
 	}

@@ -17,6 +17,9 @@ const (
 	MaxClockOffsetMillis = 5000
 )
 
+// OnlyTwoNodes is the text of one no_failover problem. Nodes of 0.9.0 send the same words.
+const OnlyTwoNodes = "is one of only two nodes, which are too few to agree on a failover."
+
 // Summaries has the kinds that a server finds by itself, each in words that follow a node's name. They
 // are for those who have not logged in, and so name no client, user or key.
 var Summaries = map[string]string{

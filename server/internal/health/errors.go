@@ -3,139 +3,175 @@ package health
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 )
 
+// This file has the rule: errors are a problem if, in the last minute, at least 1% of one user's calls of
+// one limiting command failed.
+
 const (
 	windowSeconds = 60
-	maxSeries     = 32
+	failedPercent = 1
+	// minFailures keeps a typing mistake on an idle server from being a problem.
+	minFailures = 3
+	// scriptGrace is how long a client may take to send a script after NOSCRIPT.
+	scriptGrace = time.Second
 
-	// Fewer errors may be typing mistakes. It takes fewer if no call has succeeded between them.
-	minErrors, minErrorsInARow = 5, 3
-
-	// A series is over after a silence of gapFactor times its longest gap, and of at least these times.
-	gapFactor                  = 3
-	stateSilence, otherSilence = 3 * time.Second, 10 * time.Second
+	maxFailureSeries, maxNoteSeries = 256, 64
 )
 
-// A Cause says how a series of errors begins and ends to be a problem.
-type Cause int
+// A Weight says whether errors can be a problem.
+type Weight int
 
-// The causes.
+// The weights.
 const (
-	// ByClient errors end with a silence only if calls succeed, since the client may have given up.
-	ByClient Cause = iota
-	// ByState errors, such as LOADING, end with a short silence. Other checks report the state itself.
-	ByState
-	// ByRedirection errors are ByState, but no problem while another node decides: clients may follow them.
-	ByRedirection
-	// ByLoss is for what is never a typing mistake. A single one counts.
-	ByLoss
-	// Harmless events are only worth a note.
-	Harmless
+	// Note is never a problem.
+	Note Weight = iota
+	// Failure is for a call of a limiting command that failed, or a client that could not begin to call.
+	Failure
+	// Loss is for what is never a typing mistake, so a single one is a problem.
+	Loss
 )
 
-// An ErrorKey tells series apart.
-type ErrorKey struct{ Code, Command, Subject string }
+// An ErrorKey tells errors apart. Its User is "" for a client that has not logged in.
+type ErrorKey struct {
+	User, Command, Code string
+	Weight              Weight
+}
 
-// An Error describes a series by one of its errors.
+// An Error describes the errors of one key by an example.
 type Error struct {
-	Cause        Cause
 	Kind         string // of the problem
 	What         string // follows the node's name, as in "has answered GET with NOAUTH"
+	Verbatim     string // unless "", a more exact What that may contain a key or a caller's name
 	Client       string // "": unknown
 	Remedy, Page string
-	// IsMended, unless nil, reports that the cause has gone. It must be quick, and take no lock that is
-	// held while an error is counted.
-	IsMended func() bool
+	Script       string // the SHA for NOSCRIPT. These errors are forgotten once a client sends that script
 }
 
+// A window counts events by the second of the uptime, for a minute.
+type window struct {
+	seconds []second // the oldest first
+	total   int64
+}
+
+type second struct{ at, count int64 }
+
+func (w *window) add(n int64, now time.Duration) {
+	at := int64(now / time.Second)
+	if len(w.seconds) == 0 || w.seconds[len(w.seconds)-1].at < at {
+		w.seconds = append(w.seconds, second{at: at})
+	}
+	w.seconds[len(w.seconds)-1].count += n
+	w.total += n
+}
+
+// advance drops the events from over a minute ago, and reports whether none is left.
+func (w *window) advance(now time.Duration) (isEmpty bool) {
+	for len(w.seconds) > 0 && w.seconds[0].at <= int64(now/time.Second)-windowSeconds {
+		w.total -= w.seconds[0].count
+		w.seconds = w.seconds[1:]
+	}
+	return w.total == 0
+}
+
+// A series is the errors of one key, and for NOSCRIPT of one script.
 type series struct {
+	ErrorKey
 	Error
-	key         ErrorKey
-	seconds     [windowSeconds]int64 // by the uptime
+	window
 	first, last time.Duration
-	longestGap  time.Duration
-	count       int64 // in seconds
-	second      int64 // up to which seconds has been cleared
 }
 
-func (s *series) advance(now time.Duration) {
-	second := int64(now / time.Second)
-	for s.second = max(s.second, second-windowSeconds); s.second < second; s.second++ {
-		oldest := &s.seconds[(s.second+1)%windowSeconds]
-		s.count, *oldest = s.count-*oldest, 0
+type userCommand struct{ user, command string }
+
+// history has the calls and errors of the last minute.
+type history struct {
+	calls           map[userCommand]*window
+	failures, notes []*series // apart, so that no flood of notes displaces a failure
+}
+
+// collect adds what a Tally has counted.
+func (h *history) collect(t *Tally, now time.Duration) {
+	if h.calls == nil {
+		h.calls = map[userCommand]*window{}
+	}
+	for user, counted := range t.take() {
+		for _, c := range counted.calls {
+			key := userCommand{user, c.command}
+			if h.calls[key] == nil {
+				h.calls[key] = new(window)
+			}
+			h.calls[key].add(c.count, now)
+		}
+		for _, e := range counted.errors {
+			h.add(e, now)
+		}
 	}
 }
 
-func (s *series) isGone(now time.Duration) bool {
-	s.advance(now)
-	return s.count == 0 || s.IsMended != nil && s.IsMended()
+// add makes room by dropping the smallest series, so that a flood of made-up commands hides no lasting
+// error.
+func (h *history) add(e errorCount, now time.Duration) {
+	all, most := &h.failures, maxFailureSeries
+	if e.Weight == Note {
+		all, most = &h.notes, maxNoteSeries
+	}
+	i := slices.IndexFunc(*all, func(s *series) bool { return s.ErrorKey == e.ErrorKey && s.Script == e.Script })
+	if i < 0 {
+		if len(*all) == most {
+			smallest := slices.MinFunc(*all, func(a, b *series) int { return cmp.Compare(a.total, b.total) })
+			*all = slices.DeleteFunc(*all, func(s *series) bool { return s == smallest })
+		}
+		i, *all = len(*all), append(*all, &series{ErrorKey: e.ErrorKey, first: now})
+	}
+	s := (*all)[i]
+	s.Error, s.last = e.Error, now
+	s.add(e.count, now)
 }
 
-// isProblem goes by when a call has last succeeded, and whether other nodes decide now.
-func (s *series) isProblem(now, lastSuccess time.Duration, othersDecide bool) bool {
-	if othersDecide {
-		lastSuccess = now
+// forget drops what is over a minute old, and each NOSCRIPT whose script has arrived.
+func (h *history) forget(now time.Duration, hasScript func(sha string) bool) {
+	for key, calls := range h.calls {
+		if calls.advance(now) {
+			delete(h.calls, key)
+		}
 	}
-	isSilent := func(atLeast time.Duration) bool { return now-s.last > max(atLeast, gapFactor*s.longestGap) }
-	recurs := s.count >= minErrors || s.count >= minErrorsInARow && lastSuccess < s.first
-	switch s.Cause {
-	case Harmless:
-		return false
-	case ByState, ByRedirection:
-		isOver := isSilent(stateSilence) || now-s.last > otherSilence // the gap between two failovers says nothing
-		return recurs && !isOver && (s.Cause == ByState || !othersDecide)
-	}
-	hasRecovered := isSilent(otherSilence) && lastSuccess > s.last+sampleInterval
-	return (recurs || s.Cause == ByLoss) && !hasRecovered
+	isOver := func(s *series) bool { return s.advance(now) || s.Script != "" && hasScript(s.Script) }
+	h.failures, h.notes = slices.DeleteFunc(h.failures, isOver), slices.DeleteFunc(h.notes, isOver)
 }
 
-// recentErrors has the series of the last minute, in fixed memory.
-type recentErrors struct {
-	mu  sync.Mutex
-	all []*series
+// A finding is the errors of one user's calls of one command, described by the commonest.
+type finding struct {
+	series
+	failed, calls int64 // of a limiting command. calls is 0 for clients that were refused before any call
 }
 
-// add counts n errors. It calls describe at most once a second for a series.
-func (r *recentErrors) add(key ErrorKey, n int64, now time.Duration, describe func() Error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s := r.place(key, now)
-	if s.key != key || s.isGone(now) {
-		*s = series{Error: describe(), key: key, first: now, last: now, second: int64(now / time.Second)}
-	} else if now/time.Second > s.last/time.Second {
-		s.Error = describe()
-	}
-	s.seconds[s.second%windowSeconds] += n
-	s.count, s.longestGap, s.last = s.count+n, max(s.longestGap, now-s.last), max(s.last, now)
+func (f *finding) isProblem() bool {
+	isFrequent := f.failed >= minFailures && f.failed*100 >= f.calls*failedPercent
+	return isFrequent || f.Weight == Loss
 }
 
-// place returns a key's series, or the one to overwrite: the smallest, so that a flood of made-up
-// commands hides no lasting error.
-func (r *recentErrors) place(key ErrorKey, now time.Duration) *series {
-	if i := slices.IndexFunc(r.all, func(s *series) bool { return s.key == key }); i >= 0 {
-		return r.all[i]
+// findings returns the failures and then the notes, each with the commonest first.
+func (h *history) findings(now time.Duration) (found []finding) {
+	byCount := func(a, b *series) int { return cmp.Compare(b.total, a.total) }
+	places := map[userCommand]int{}
+	for _, s := range slices.SortedStableFunc(slices.Values(h.failures), byCount) {
+		if s.Script != "" && now-s.first < scriptGrace {
+			continue
+		}
+		key := userCommand{s.User, s.Command}
+		if _, isListed := places[key]; !isListed {
+			f := finding{series: *s}
+			if calls := h.calls[key]; calls != nil {
+				f.calls = calls.total
+			}
+			places[key], found = len(found), append(found, f)
+		}
+		found[places[key]].failed += s.total
 	}
-	if len(r.all) < maxSeries {
-		r.all = append(r.all, new(series))
-		return r.all[len(r.all)-1]
+	for _, s := range slices.SortedStableFunc(slices.Values(h.notes), byCount) {
+		found = append(found, finding{series: *s})
 	}
-	for _, s := range r.all {
-		s.advance(now)
-	}
-	return slices.MinFunc(r.all, func(a, b *series) int { return cmp.Or(cmp.Compare(a.count, b.count), cmp.Compare(a.last, b.last)) })
-}
-
-// current returns copies of the series, the commonest first.
-func (r *recentErrors) current(now time.Duration) (found []series) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.all = slices.DeleteFunc(r.all, func(s *series) bool { return s.isGone(now) })
-	for _, s := range r.all {
-		found = append(found, *s)
-	}
-	slices.SortStableFunc(found, func(a, b series) int { return cmp.Compare(b.count, a.count) })
 	return found
 }

@@ -7,65 +7,147 @@ import (
 	"time"
 )
 
+// A testWatch is a Watch with two loops, whose time and scripts a test sets.
+type testWatch struct {
+	Watch
+	now     time.Duration
+	scripts map[string]bool
+}
+
+func newTestWatch() *testWatch {
+	w := &testWatch{now: time.Hour, scripts: map[string]bool{}}
+	w.Uptime = func() time.Duration { return w.now }
+	w.HasScript = func(sha string) bool { return w.scripts[sha] }
+	w.Tallies = make([]Tally, 2)
+	return w
+}
+
+// succeed and fail count on different loops.
+func (w *testWatch) succeed(user, command string, n int) { w.Tallies[0].CountCalls(user, command, n) }
+
+func (w *testWatch) fail(key ErrorKey, e Error, n int) {
+	for range n {
+		w.Tallies[1].CountCalls(key.User, key.Command, 1)
+		w.Tallies[1].CountError(key, func() Error { return e })
+	}
+}
+
+// reportAfter samples, and then lets time pass.
+func (w *testWatch) reportAfter(wait time.Duration) (r Report) {
+	w.collect(w.now)
+	w.now += wait
+	w.collect(w.now)
+	r.addErrors(w.history.findings(w.now), w.now, false)
+	return r
+}
+
+var failedCheck = ErrorKey{User: "app", Command: "cl.check", Code: "ERR", Weight: Failure}
+
 func TestWhenErrorsAreAProblem(t *testing.T) {
-	burst := []int{100, 100, 100, 100, 100}
-	for name, row := range map[string]struct {
-		cause            Cause
-		seconds          []int
-		now, success     int
-		othersDecide, is bool
+	for _, row := range []struct {
+		name          string
+		weight        Weight
+		errors        int
+		user, command string
+		successes     int
+		isProblem     bool
 	}{
-		"a typo":                {ByClient, []int{100}, 101, 0, false, false},
-		"a few among successes": {ByClient, burst[1:], 101, 101, false, false},
-		"all of a few calls":    {ByClient, []int{60, 80, 100}, 101, 50, false, true},
-		"a burst":               {ByClient, burst, 109, 109, false, true},
-		"calls work again":      {ByClient, burst, 111, 105, false, false},
-		"no call since":         {ByClient, burst, 159, 100, false, true},
-		"a minute ago":          {ByClient, burst, 160, 0, false, false},
-		"every 20 seconds":      {ByClient, append([]int{80}, burst...), 119, 119, false, true},
-		"one a minute":          {ByClient, []int{100, 159, 218, 277, 336}, 337, 0, false, false},
-		"loading":               {ByState, burst, 102, 0, true, true},
-		"loaded":                {ByState, burst, 104, 0, false, false},
-		"two failovers":         {ByState, append([]int{70}, burst...), 111, 0, false, false},
-		"a plain client":        {ByRedirection, burst, 101, 0, false, true},
-		"a cluster client":      {ByRedirection, burst, 101, 0, true, false},
-		"a closed client":       {ByLoss, []int{100}, 105, 105, false, true},
-		"harmless":              {Harmless, burst, 100, 0, false, false},
+		{"two typos on an idle server", Failure, 2, "", "", 0, false},
+		{"all of a few calls", Failure, 3, "", "", 0, true},
+		{"exactly 1%", Failure, 10, "app", "cl.check", 990, true},
+		{"just under 1%", Failure, 10, "app", "cl.check", 991, false},
+		{"rare bad input", Failure, 24, "app", "cl.check", 413_000, false},
+		{"beside another user", Failure, 3, "shop", "cl.check", 413_000, true},
+		{"beside another command", Failure, 3, "app", "cl.throttle", 413_000, true},
+		{"a monitor", Note, 1000, "", "", 0, false},
+		{"one closed client", Loss, 1, "app", "cl.check", 413_000, true},
 	} {
-		var errors recentErrors
-		at := func(second int) time.Duration { return time.Duration(second) * time.Second }
-		for _, second := range row.seconds {
-			errors.add(ErrorKey{Code: "ERR"}, 1, at(second), func() Error { return Error{Cause: row.cause} })
-		}
-		var r Report
-		r.addErrors(errors.current(at(row.now)), at(row.now), at(row.success), row.othersDecide)
-		if (len(r.Problems) == 1) != row.is {
-			t.Errorf("%s: %+v", name, r)
+		w, key := newTestWatch(), failedCheck
+		key.Weight = row.weight
+		w.succeed(row.user, row.command, row.successes)
+		w.fail(key, Error{}, row.errors)
+		if r := w.reportAfter(0); (len(r.Problems) == 1) != row.isProblem || len(r.Problems)+len(r.Notes) != 1 {
+			t.Errorf("%s: got %+v, want a problem (%t) or else a note", row.name, r, row.isProblem)
 		}
 	}
 }
 
-func TestCommonestErrorOutlastsAFloodUntilItIsMended(t *testing.T) {
-	var errors recentErrors
-	isMended := false
-	errors.add(ErrorKey{Code: "rarer"}, 6, 0, func() Error { return Error{What: "rarer"} })
-	errors.add(ErrorKey{Code: "commonest"}, 7, 0, func() Error { return Error{What: "commonest", IsMended: func() bool { return isMended }} })
-	for i := range 1000 {
-		errors.add(ErrorKey{Code: UnknownCommand, Command: fmt.Sprint(i)}, 1, 0, func() Error { return Error{What: "hunter2"} })
-	}
-	for _, want := range []string{"commonest 7 times", "rarer 6 times"} {
-		var r Report
-		r.addErrors(errors.current(0), 0, 0, false)
-		if len(errors.all) > maxSeries || len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Text, want) || strings.Contains(fmt.Sprint(r), "hunter2") {
-			t.Errorf("%+v", r)
+func TestProblemEndsAMinuteAfterItsErrors(t *testing.T) {
+	w := newTestWatch()
+	for range 300 { // five minutes in which every call fails
+		w.fail(failedCheck, Error{}, 5)
+		if r := w.reportAfter(time.Second); len(r.Problems) != 1 {
+			t.Fatalf("while the errors go on: %+v", r)
 		}
-		isMended = true
+	}
+	if r := w.reportAfter(58 * time.Second); len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "5 times") {
+		t.Errorf("59 s after the last 5 errors: %+v", r)
+	}
+	if r := w.reportAfter(time.Second); len(r.Problems)+len(r.Notes)+len(w.history.calls) > 0 {
+		t.Errorf("a minute after the last error: %+v, with the calls %v", r, w.history.calls)
+	}
+}
+
+func TestOnlyCallsOfTheLastMinuteCount(t *testing.T) {
+	w := newTestWatch()
+	w.succeed("app", "cl.check", 1_000_000)
+	w.reportAfter(30 * time.Second)
+	w.fail(failedCheck, Error{}, 10)
+	if r := w.reportAfter(29 * time.Second); len(r.Problems) != 0 {
+		t.Errorf("within a minute of the good calls: %+v", r)
+	}
+	if r := w.reportAfter(time.Second); len(r.Problems) != 1 {
+		t.Errorf("a minute after the good calls: %+v", r)
+	}
+}
+
+func TestErrorsOfOneCommandAddUp(t *testing.T) {
+	w, other := newTestWatch(), failedCheck
+	other.Code = "WRONGTYPE"
+	w.succeed("app", "cl.check", 990)
+	w.fail(failedCheck, Error{What: "rarer"}, 4)
+	w.fail(other, Error{What: "commoner"}, 6)
+	r := w.reportAfter(0)
+	if len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Text, "commoner 6 times") || !strings.Contains(r.Problems[0].Text, "10 of 1,000 failed") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestNoScriptFailsOnlyWhileNobodySendsTheScript(t *testing.T) {
+	w, key := newTestWatch(), ErrorKey{User: "app", Command: "evalsha", Code: NoScript, Weight: Failure}
+	w.fail(key, Error{Script: "a"}, 100)
+	if r := w.reportAfter(0); len(r.Problems) != 0 {
+		t.Errorf("before the client could answer: %+v", r)
+	}
+	if r := w.reportAfter(scriptGrace); len(r.Problems) != 1 {
+		t.Errorf("without the script: %+v", r)
+	}
+	w.scripts["a"] = true
+	w.reportAfter(0)
+	delete(w.scripts, "a")
+	if r := w.reportAfter(0); len(r.Problems)+len(r.Notes) != 0 {
+		t.Errorf("after the script was sent, and flushed again: %+v", r)
+	}
+}
+
+func TestFloodOfMadeUpCommandsHidesNothing(t *testing.T) {
+	w := newTestWatch()
+	w.fail(failedCheck, Error{What: "failure"}, 3)
+	w.fail(ErrorKey{Code: "TLS"}, Error{What: "lasting note"}, 5)
+	for i := range 10_000 {
+		w.fail(ErrorKey{User: "app", Command: fmt.Sprint(i), Code: UnknownCommand}, Error{What: "hunter2"}, 1)
+		if i%100 == 0 {
+			w.collect(w.now)
+		}
+	}
+	r := w.reportAfter(0)
+	if len(r.Problems) != 1 || len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "lasting note") || len(w.history.notes) > maxNoteSeries {
+		t.Errorf("%d series give %+v", len(w.history.notes), r)
 	}
 }
 
 func TestCounterCountsOnlyItsGrowth(t *testing.T) {
-	var now time.Duration
-	w := Watch{Options: Options{Uptime: func() time.Duration { return now }}}
+	w := newTestWatch()
 	for _, step := range []struct {
 		what        string
 		after       time.Duration
@@ -78,11 +160,11 @@ func TestCounterCountsOnlyItsGrowth(t *testing.T) {
 		{"CONFIG RESETSTAT", time.Second, 0, 0},
 		{"one after that", time.Second, 1, 1},
 	} {
-		now += step.after
-		w.sample(&State{Counters: []Counter{{Error{What: "has closed a client"}, step.total}}})
+		w.now += step.after
+		w.sample(&State{Counters: []Counter{{Error{What: "has closed a client"}, Loss, step.total}}})
 		var got int64
-		for _, s := range w.errors.current(now) {
-			got += s.count
+		for _, f := range w.history.findings(w.now) {
+			got += f.total
 		}
 		if got != step.want {
 			t.Errorf("after %s, the last minute has %d errors, want %d", step.what, got, step.want)

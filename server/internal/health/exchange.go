@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,9 +42,6 @@ func (w *Watch) Hear(name, text string) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !isKnown || slices.Contains(before.Kinds, "masterauth") && !slices.Contains(p.Kinds, "masterauth") {
-		w.recoveries.Add(1)
-	}
 	if w.heard == nil {
 		w.heard = map[string]heardProfile{}
 	}

@@ -17,7 +17,7 @@ import (
 type profile struct {
 	Version        string
 	Kinds          []string // of its problems
-	IsDeciding     bool     // calls have succeeded there lately
+	IsDeciding     bool     // always true, which keeps a node of 0.9.0 from taking MOVED for a problem
 	NeverTakesOver bool
 	NeedsReplicas  int // to accept calls as a master
 	MaxClients     int

@@ -1,54 +1,74 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
 
+// The codes of the replies that are not simply failures.
 const (
-	troubleshooting = "docs/operate/troubleshooting.md#error-replies"
-	// UnknownPolicy begins the reply to a call that names one.
-	UnknownPolicy = "ERR unknown policy"
+	Moved, Ask    = "MOVED", "ASK"
+	NoScript      = "NOSCRIPT"
+	WrongPassword = "WRONGPASS"
 )
 
-// replies has what is known about errors, by how they begin.
-var replies = []struct {
-	start  string
-	cause  Cause
-	remedy string
-}{
-	{UnknownPolicy, ByClient, "Correct the name in the client, or give the server a --policy-file that has it. CL.POLICY LIST shows the policies."},
-	{"NOSCRIPT", ByClient, "No client loads this script. Restart one process of that application."},
-	{"WRONGTYPE", ByClient, "Give each limit a key of its own, or delete the key that holds something else."},
-	{"CROSSSLOT", ByClient, "Give the keys or callers of one call a common {hash tag}."},
-	{"MOVED", ByRedirection, "Connect a plain client to standalone-port, or use a cluster client."},
-	{"READONLY", ByState, "Connect that client to the master."},
-	{"OOM", ByState, "Give the server more memory, and raise maxmemory."},
-	{"BUSY ", ByState, "Find the script with SLOWLOG GET, or end it with SCRIPT KILL."},
-	{"TRYAGAIN", ByState, "If nobody is moving slots, end the move with redis-cli --cluster fix."},
-	{"NOREPLICAS", ByState, "Start its replicas."},
-	{"MISCONF", ByState, "Make room on its disk, or repair it."},
-	{"LOADING", ByState, "Wait until it has loaded its data."},
-	{"CLUSTERDOWN", ByState, "Start or reconnect the missing nodes."},
-	{"MASTERDOWN", ByState, "Start or reconnect its master."},
+// remedies has the codes that the server's own errors begin with.
+var remedies = map[string]string{
+	"ERR":         "Correct the call in that client.",
+	"NOAUTH":      "Give that client a password.",
+	"NOPERM":      "If that user should have the permission, add +COMMAND or a pattern for the key. ACL LOG says which is missing.",
+	NoScript:      "No client loads this script. Restart one process of that application.",
+	"WRONGTYPE":   "Give each limit a key of its own, or delete the key that holds something else.",
+	"CROSSSLOT":   "Give the keys or callers of one call a common {hash tag}.",
+	"EXECABORT":   "Correct the command in that transaction that was refused.",
+	WrongPassword: "",
+	Moved:         "",
+	Ask:           "",
+	"READONLY":    "Connect that client to the master.",
+	"OOM":         "Give the server more memory, and raise maxmemory.",
+	"BUSY":        "Find the script with SLOWLOG GET, or end it with SCRIPT KILL.",
+	"TRYAGAIN":    "If nobody is moving slots, end the move with redis-cli --cluster fix.",
+	"NOREPLICAS":  "Start its replicas.",
+	"MISCONF":     "Make room on its disk, or repair it.",
+	"LOADING":     "Wait until it has loaded its data.",
+	"CLUSTERDOWN": "Start or reconnect the missing nodes.",
+	"MASTERDOWN":  "Start or reconnect its master.",
 }
 
-// ErrorOfReply describes an error reply to a command on keys.
-func ErrorOfReply(command, reply string) Error {
-	shown, _, _ := strings.Cut(reply, ". ")
-	e := Error{Kind: "errors", Remedy: "Correct the call in that client.", Page: troubleshooting,
-		What: fmt.Sprintf("has answered %s with %.120q", strings.ToUpper(command), shown)}
-	for _, known := range replies {
-		if strings.HasPrefix(reply, known.start) {
-			e.Cause, e.Remedy = known.cause, known.remedy
-			return e
-		}
+var codes = func() map[string]string {
+	same := map[string]string{}
+	for code := range remedies {
+		same[code] = code
 	}
-	if strings.HasPrefix(command, "eval") { // a script's text may have anything in it
-		e.What, e.Remedy = "has answered "+strings.ToUpper(command)+" with a script's error", "Look for the error in that application's log."
-		if !strings.Contains(reply, "script") { // some limiters refuse a call with redis.error_reply
-			e.Cause = Harmless
-		}
+	return same
+}()
+
+// Code returns the code of an error reply without its '-'. It allocates nothing, and never returns a
+// word that a client has chosen: any other code becomes "an error".
+func Code[Text string | []byte](reply Text) string {
+	end := 0
+	for end < len(reply) && 'A' <= reply[end] && reply[end] <= 'Z' {
+		end++
+	}
+	return cmp.Or(codes[string(reply[:end])], "an error")
+}
+
+// ErrorOfReply describes an error reply to a command. reply is "" if it must not be quoted.
+func ErrorOfReply(command, code, reply string) Error {
+	answered := "has answered " + strings.ToUpper(strings.ReplaceAll(command, "|", " ")) + " with "
+	e := Error{
+		Kind: "errors", What: answered + code, Page: "docs/operate/troubleshooting.md#error-replies",
+		Remedy: strings.ReplaceAll(cmp.Or(remedies[code], remedies["ERR"]), "+COMMAND", "+"+command),
+	}
+	if firstSentence, _, _ := strings.Cut(strings.TrimSpace(reply), ". "); firstSentence != "" {
+		e.Verbatim = fmt.Sprintf("%s%.120q", answered, firstSentence)
+	}
+	switch code {
+	case "NOAUTH":
+		e.Kind = "login"
+	case Moved:
+		e.What += ", which only a cluster client follows,"
 	}
 	return e
 }

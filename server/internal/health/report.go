@@ -28,25 +28,61 @@ func (r *Report) addUnless(isMeant bool, p problem.Problem) {
 	}
 }
 
-// addErrors makes a problem of the commonest series of each kind, and notes of a few others.
-func (r *Report) addErrors(all []series, now, lastSuccess time.Duration, othersDecide bool) {
-	const maxNotes = 3
-	notes := 0
-	for _, s := range all {
-		text := fmt.Sprintf("%s %s in the last minute, most recently %s ago.", s.What, describe.Plural(s.count, "time"),
-			describe.Wait(max(time.Second, now-s.last).Milliseconds()))
-		if s.Client != "" {
-			text += " The client was " + s.Client + "."
-		}
-		isListed := slices.ContainsFunc(r.Problems, func(p problem.Problem) bool { return p.Kind == s.Kind })
+// addErrors lists the commonest problems of each kind, and notes of the other errors. With hidesNames, it
+// quotes nothing that a client has sent.
+func (r *Report) addErrors(all []finding, now time.Duration, hidesNames bool) {
+	const maxOfKind, maxNotes = 4, 12
+	listed, notes := map[string]int{}, 0
+	for _, f := range all {
 		switch {
-		case !isListed && s.isProblem(now, lastSuccess, othersDecide):
-			r.add(problem.Problem{Kind: s.Kind, Text: text, Remedy: s.Remedy, Page: s.Page})
-		case notes < maxNotes && (s.count >= minErrorsInARow || s.key.Code != UnknownCommand): // which may be a password
-			r.Notes, notes = append(r.Notes, text), notes+1
+		case f.isProblem() && listed[f.Kind] < maxOfKind:
+			listed[f.Kind]++
+			r.add(problem.Problem{Kind: f.Kind, Text: f.text(now, hidesNames), Remedy: f.Remedy, Page: f.Page})
+		case f.Code == UnknownCommand && f.total < minFailures: // it may be a password that somebody has typed
+		default:
+			if notes++; notes <= maxNotes {
+				r.Notes = append(r.Notes, f.text(now, hidesNames))
+			}
 		}
 	}
+	if notes > maxNotes {
+		r.Notes = append(r.Notes, "has had "+describe.Plural(int64(notes-maxNotes), "rarer error")+" too.")
+	}
 }
+
+func (f *finding) text(now time.Duration, hidesNames bool) string {
+	what := f.What
+	if f.Verbatim != "" && !hidesNames {
+		what = f.Verbatim
+	}
+	text := fmt.Sprintf("%s %s in the last minute, most recently %s ago.", what, describe.Plural(f.total, "time"),
+		describe.Wait(max(time.Second, now-f.last).Milliseconds()))
+	if f.Client != "" {
+		text += " The client was " + f.Client + "."
+	}
+	if f.User != "" && f.calls > 0 {
+		text += fmt.Sprintf(" Of that user's calls of this command, %s of %s failed.", describe.Number(f.failed), describe.Number(max(f.calls, f.failed)))
+	}
+	return text
+}
+
+// Summarized returns the report for a user who must not learn of other clients, users or callers.
+func (r Report) Summarized() Report {
+	const remedy = "For the details, ask as a user that may run CL.TOP, such as support."
+	brief := Report{Kinds: r.Kinds}
+	for _, p := range r.Problems {
+		summary := problem.Problem{Kind: p.Kind, Text: summaryOf(p.Kind) + ".", Remedy: remedy, Page: "docs/operate/security.md#permissions"}
+		if !slices.Contains(brief.Problems, summary) {
+			brief.add(summary)
+		}
+	}
+	if len(r.Notes) > 0 {
+		brief.Notes = []string{"has " + describe.Plural(int64(len(r.Notes)), "note") + ". " + remedy}
+	}
+	return brief
+}
+
+func summaryOf(kind string) string { return cmp.Or(problem.Summaries[kind], "has a problem") }
 
 // UnknownCommand is the Code of the errors for such commands.
 const UnknownCommand = "unknown_command"
@@ -63,7 +99,7 @@ func (w *Watch) Summaries() []Summary {
 	all := []Summary{}
 	add := func(node string, kinds ...string) {
 		for _, kind := range kinds {
-			all = append(all, Summary{kind, node + " " + cmp.Or(problem.Summaries[kind], "has a problem")})
+			all = append(all, Summary{kind, node + " " + summaryOf(kind)})
 		}
 	}
 	for _, p := range peers {

@@ -23,6 +23,10 @@ type Options struct {
 	Users  *acl.Store
 	Uptime func() time.Duration
 	State  func() State
+	// HasScript reports whether the script with that SHA is loaded.
+	HasScript func(sha string) bool
+	// Tallies are where the loops count, one for each.
+	Tallies []Tally
 	// Exchange sends this node's profile to other nodes, and passes theirs to Hear.
 	Exchange func(own string)
 }
@@ -58,7 +62,8 @@ type Peer struct {
 // A Counter counts errors that belong to no command.
 type Counter struct {
 	Error
-	Total int64
+	Weight Weight
+	Total  int64
 }
 
 // A State is the server at one moment.
@@ -69,8 +74,7 @@ type State struct {
 	Clients  int
 	Policies string // their digest
 
-	Successes uint64 // commands on keys that got no error
-	Counters  []Counter
+	Counters []Counter
 
 	Problems         []problem.Problem // to report as they are
 	Kinds            []string          // of the problems that the other fields of INFO show
@@ -81,28 +85,13 @@ type State struct {
 type Watch struct {
 	Options
 
-	errors recentErrors
-	// recoveries counts how often a node has appeared, or has had its masterauth corrected.
-	recoveries  atomic.Uint64
 	users       atomic.Pointer[map[string]user] // as Run has last described them
 	forReplicas atomic.Pointer[profile]
 
-	mu          sync.Mutex
-	heard       map[string]heardProfile
-	totals      map[string]int64 // of the counters
-	successes   uint64
-	lastSuccess time.Duration // 0: there was none
-}
-
-// CountError counts an error that a client got. It calls describe only now and then.
-func (w *Watch) CountError(key ErrorKey, describe func() Error) {
-	w.errors.add(key, 1, w.Uptime(), describe)
-}
-
-// UntilLoginsChange returns an Error's IsMended for a refused login or permission.
-func (w *Watch) UntilLoginsChange() func() bool {
-	changes, recoveries := w.Users.Changes(), w.recoveries.Load()
-	return func() bool { return w.Users.Changes() != changes || w.recoveries.Load() != recoveries }
+	mu      sync.Mutex
+	heard   map[string]heardProfile
+	totals  map[string]int64 // of the counters
+	history history
 }
 
 // Report returns what holds now.
@@ -116,10 +105,12 @@ func (w *Watch) evaluate() (Report, *profile, []peer) { return w.evaluateState(n
 func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []peer) {
 	c, now := w.Config(), w.Uptime()
 	w.mu.Lock()
-	peers, lastSuccess := w.withProfiles(state.Peers, now), w.lastSuccess
+	peers = w.withProfiles(state.Peers, now)
+	w.collect(now)
+	findings := w.history.findings(now)
 	w.mu.Unlock()
 	own = &profile{
-		Version: version.Number, IsDeciding: lastSuccess > 0 && now-lastSuccess < otherSilence,
+		Version: version.Number, IsDeciding: true,
 		NeverTakesOver: c.ReplicaPriority == 0 || c.ClusterEnabled && c.ClusterReplicaNoFailover,
 		NeedsReplicas:  c.SyncReplicas, MaxClients: c.MaxClients,
 		Policies: state.Policies, ListedNodes: len(strings.Fields(c.ClusterNodes)),
@@ -132,7 +123,7 @@ func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []pee
 		own.Users = *users
 	}
 	r.Problems = state.Problems
-	r.addErrors(w.errors.current(now), now, lastSuccess, slices.ContainsFunc(peers, func(p peer) bool { return p.profile != nil && p.IsDeciding }))
+	r.addErrors(findings, now, c.TopKeysPrivacy != "no")
 	r.checkLogin(c, state, peers)
 	if state.IsMaster && own.Users != nil {
 		r.checkSuccessor(state, peers)
@@ -166,21 +157,26 @@ func (w *Watch) Run(standBy func(working, resting time.Duration) bool) {
 	}
 }
 
-// sample notes which counters have grown. CONFIG RESETSTAT makes them fall.
+// collect brings the history up to date. The caller has the lock.
+func (w *Watch) collect(now time.Duration) {
+	for i := range w.Tallies {
+		w.history.collect(&w.Tallies[i], now)
+	}
+	w.history.forget(now, w.HasScript)
+}
+
+// sample collects the tallies, and notes which counters have grown. CONFIG RESETSTAT makes them fall.
 func (w *Watch) sample(state *State) {
 	now := w.Uptime()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if state.Successes > w.successes {
-		w.lastSuccess = now
-	}
-	w.successes = state.Successes
+	w.collect(now)
 	if w.totals == nil {
 		w.totals = map[string]int64{}
 	}
 	for _, c := range state.Counters {
 		if grown := c.Total - w.totals[c.What]; grown > 0 {
-			w.errors.add(ErrorKey{Subject: c.What}, grown, now, func() Error { return c.Error })
+			w.history.add(errorCount{ErrorKey{Command: c.What, Weight: c.Weight}, c.Error, grown}, now)
 		}
 		w.totals[c.What] = c.Total
 	}
