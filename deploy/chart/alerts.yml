@@ -68,8 +68,11 @@ groups:
           why: These clients get no decisions, even if the master is healthy.
           todo: The node's log has the error, and docs/operate/high-availability.md says what to do about each.
 
+      # 0.9.0 also reports the errors of monitors and health checks as a problem, so its "errors" are left out.
       - alert: CellserverCallsFail
-        expr: cellserver_problems{kind=~"errors|login|paused"} == 1
+        expr: |
+          cellserver_problems{kind=~"login|paused"} == 1
+            or (cellserver_problems{kind="errors"} == 1 unless on (job, instance) cellserver_build_info{version="0.9.0"})
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -16,6 +16,10 @@ tests:
       - {series: 'cellserver_problems{instance="bad",kind="login"}', values: '1x60'}
       - {series: 'cellserver_problems{instance="bad",kind="users_differ"}', values: '1x60'}
       - {series: 'cellserver_problems{instance="good",kind="errors"}', values: '0x47 1x2 0x10'}
+      - {series: 'cellserver_problems{instance="bad",kind="errors"}', values: '1x60'}
+      - {series: 'cellserver_build_info{instance="bad",version="1.0.0"}', values: '1x60'}
+      - {series: 'cellserver_problems{instance="old",kind="errors"}', values: '1x60'}
+      - {series: 'cellserver_build_info{instance="old",version="0.9.0"}', values: '1x60'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -93,7 +97,7 @@ tests:
           - {labels: '{alertname="CellserverClockDiffers", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRelayRefuses", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesClients", instance="bad"}', value: 2}
-          - {labels: '{alertname="CellserverCallsFail", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverCallsFail", instance="bad"}', value: 2}
           - {labels: '{alertname="CellserverFailoverAtRisk", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverRefusesChanges", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSnapshotFails", instance="bad"}', value: 1}
