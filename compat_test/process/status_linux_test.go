@@ -165,7 +165,7 @@ var secretOrHash = regexp.MustCompile(`secret-|[0-9a-f]{64}`)
 // It returns all kinds that status has reported on the way.
 func (d *deployment) awaitVerdict(kind, text string) (seen []string) {
 	d.t.Helper()
-	for end := time.Now().Add(harness.Patience); ; {
+	for end := time.Now().Add(time.Minute + harness.Patience); ; { // errors count for a minute
 		d.decides(d.nodes[:1])
 		code, out, _ := harness.ExitCode(d.t, "status", "--json", "--timeout", "1s", "--url", "redis://support:s@"+d.nodes[0].Address)
 		var report struct{ Problems []problem.Problem }
@@ -262,7 +262,7 @@ func TestStatusNamesFailedHandshakes(t *testing.T) {
 	t.Parallel()
 	port, files := testenv.FreePort(t), harness.MakeCertificates(t)
 	p := harness.Start(t, "--tls-port", fmt.Sprint(port), "--tls-cert-file", files.Certificate, "--tls-key-file", files.Key, "--tls-auth-clients", "no")
-	for _, sent := range []string{"", "AUTH secret\r\n"} {
+	for _, sent := range []string{"", "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n"} {
 		for range 5 {
 			conn, err := net.Dial("tcp", testenv.Address(port))
 			if err != nil {
@@ -273,4 +273,49 @@ func TestStatusNamesFailedHandshakes(t *testing.T) {
 		}
 	}
 	terminal{t, "redis://" + p.Address}.await("status", 1, "does not look like a TLS handshake\" 5 times")
+}
+
+func TestStatusFindsTwoMasters(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	a, b := harness.Start(t), harness.Start(t)
+	at := terminal{t, "redis://" + a.Address + "?addr=" + b.Address}
+	terminal{t, "redis://" + a.Address}.await("status", 0, "All is well.", "has no replica")
+	at.await("status", 1, "1 problem", "are all masters")
+	sendAll(t, b, "REPLICAOF "+strings.ReplaceAll(a.Address, ":", " "))
+	at.await("status", 0, "All is well.")
+}
+
+func TestStatusAsksForTheSentinelsQuorum(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	master := harness.StartSingleStore(t, harness.PasswordArguments()...)[0]
+	harness.StartReplicaOf(t, master.Port)
+	address, sentinel := harness.StartLoneSentinel(t, master.Port, time.Minute)
+	at := terminal{t, fmt.Sprintf("redis://:%s@%s?master_set=%s&sentinel_password=%s", harness.StorePassword, address, harness.Monitored, harness.SentinelPassword)}
+	at.await("status", 0, "All is well.")
+	if err := sentinel.Set(t.Context(), harness.Monitored, "quorum", "2").Err(); err != nil {
+		t.Fatal(err)
+	}
+	at.await("status", 1, "1 problem", "NOQUORUM")
+	at.await("status --nodes-only", 1, "NOQUORUM")
+}
+
+func TestUpgradeOfTwoNodesWaitsOnlyForThem(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	d := deploy(t, 2, 0)
+	harness.WaitFor(t, "all nodes serve", func() bool { return d.decides(d.nodes) })
+	d.findMaster()
+	at := terminal{t, "redis://support:s@" + d.nodes[0].Address}
+	d.apply("app CL.CHECK a aip 1; calls")
+	at.await("status", 1, "only two nodes", "unknown policy")
+	at.await("status --nodes-only", 0, "All nodes are up and in sync.", "unknown policy")
+
+	stranger := harness.Start(t, withSupportUser(t)...)
+	terminal{t, at.url + "?addr=" + stranger.Address}.await("status --nodes-only", 1, "outside this cluster", stranger.Address)
+	terminal{t, at.url + "?addr=127.0.0.1:" + d.nodes[1].port}.await("status --nodes-only", 0)
+
+	d.apply("replica stop")
+	at.await("status --nodes-only --timeout 1s", 1, "does not answer")
 }

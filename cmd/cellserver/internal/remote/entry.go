@@ -13,9 +13,8 @@ func (s *Session) Seeds() ([]string, error) {
 	if s.MasterSet == "" {
 		return s.Addrs, nil
 	}
-	sentinels := newSession(s.Server, s.timeout)
+	sentinels := s.forSentinels()
 	defer sentinels.Close()
-	sentinels.Username, sentinels.Password, sentinels.DB = s.SentinelUsername, s.SentinelPassword, 0
 	var failures []error
 	for _, address := range s.Addrs {
 		seeds, err := sentinels.askSentinel(address)
@@ -25,6 +24,25 @@ func (s *Session) Seeds() ([]string, error) {
 		failures = append(failures, fmt.Errorf("the Sentinel %s: %w", address, err))
 	}
 	return nil, errors.Join(failures...)
+}
+
+func (s *Session) forSentinels() *Session {
+	sentinels := newSession(s.Server, s.timeout)
+	sentinels.Username, sentinels.Password, sentinels.DB = s.SentinelUsername, s.SentinelPassword, 0
+	return sentinels
+}
+
+// AskQuorum returns for each of the URL's Sentinels why it could not start a failover, or nil if it could.
+func (s *Session) AskQuorum() []error {
+	if s.MasterSet == "" {
+		return nil
+	}
+	sentinels := s.forSentinels()
+	defer sentinels.Close()
+	return Each(s.Addrs, func(address string) error {
+		_, err := sentinels.Do(address, "SENTINEL", "CKQUORUM", s.MasterSet)
+		return err
+	})
 }
 
 func (s *Session) askSentinel(address string) (seeds []string, err error) {

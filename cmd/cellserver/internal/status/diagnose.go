@@ -16,7 +16,7 @@ import (
 func (g group) problems() []problem {
 	found := g.outages()
 	majority := g.checkMajority()
-	for _, p := range []*problem{majority, g.checkSlots(), g.checkList(), g.checkPolicies()} {
+	for _, p := range []*problem{majority, g.checkMasters(), g.checkSlots(), g.checkList(), g.checkPolicies()} {
 		if p != nil {
 			found = append(found, *p)
 		}
@@ -109,6 +109,27 @@ func (g group) checkMajority() *problem {
 	return p
 }
 
+// checkMasters finds several masters outside a cluster, which the URL or a Sentinel names as one set.
+func (g group) checkMasters() *problem {
+	masters := g.where(func(n *node) bool { return n.answers() && !n.isMember() && !n.isReplica() })
+	if len(masters) < 2 {
+		return nil
+	}
+	return &problem{Kind: "several_masters", Page: "docs/operate/replication.md",
+		Text:   masters.names() + " are all masters. Each counts by itself, so a caller can get its limit from each.",
+		Remedy: "Send REPLICAOF to all but one, which discards their own counts. If they are meant to be apart, ask about one at a time."}
+}
+
+// checkOutsiders finds that the URL names a cluster, and other servers too.
+func checkOutsiders(outsiders group) []problem {
+	if len(outsiders) == 0 {
+		return nil
+	}
+	return []problem{{Kind: "several_masters", Page: "docs/operate/cluster.md#the-list-of-nodes",
+		Text:   "The URL also leads to servers outside this cluster, which do not share its counts: " + outsiders.names() + ".",
+		Remedy: "Correct the URL, or ask those servers alone why they have not joined."}}
+}
+
 func (g group) checkSlots() *problem {
 	missing := slot.Count
 	for _, n := range g {
@@ -185,6 +206,9 @@ func (g group) notes() []string {
 		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
 		codes := recentErrors(n)
 		add(len(codes) > 0, "has just answered clients with errors: "+strings.Join(codes, ", ")+".")
+	}
+	if len(g) == 1 && g[0].answers() && !g[0].isMember() && !g[0].isReplica() && !hasKind(ownProblems(g[0]), "no_failover") {
+		notes = append(notes, g[0].name+" has no replica, so nobody can take over from it.")
 	}
 	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsHealth() }) {
 		notes = append(notes, "Nodes before 0.8.0 tell neither their leader nor why they are not ready.")

@@ -73,7 +73,7 @@ func TestProblems(t *testing.T) {
 	} {
 		g := threeNodes(t, row.flags)
 		maps.Copy(g[1].info, row.ofB)
-		r := newReport(g)
+		r := newReport(g, nil, nil)
 		var kinds []string
 		for _, p := range r.Problems {
 			kinds = append(kinds, p.Kind)
@@ -82,6 +82,51 @@ func TestProblems(t *testing.T) {
 		r.WriteText(&out)
 		if strings.Join(kinds, " ") != row.kinds || r.Well != (row.kinds == "") || !strings.Contains(out.String(), row.text) {
 			t.Errorf("%+v: %s\n%s", row, kinds, &out)
+		}
+	}
+}
+
+func TestWhatHoldsUpARestart(t *testing.T) {
+	reporting := func(kind, text string) remote.Info {
+		return remote.Info{"problem0": fmt.Sprintf(`{"kind":%q,"text":%q}`, kind, text)}
+	}
+	for _, row := range []struct {
+		flags   [3]string
+		ofB     remote.Info
+		mayGoOn bool
+	}{
+		{ofB: reporting("errors", "has answered GET with MOVED"), mayGoOn: true},
+		{ofB: reporting("login", "has refused a login"), mayGoOn: true},
+		{ofB: reporting("users_differ", "has clients that another node would refuse"), mayGoOn: true},
+		{ofB: reporting("no_failover", "is one of only two nodes, which are too few to agree on a failover."), mayGoOn: true},
+		{ofB: remote.Info{"evicted_keys": "3", "policy_digest": "12"}, mayGoOn: true},
+		{ofB: reporting("no_failover", "has only replicas with replica-priority 0")},
+		{ofB: reporting("of_a_later_release", "has a problem")},
+		{flags: [3]string{2: "fail"}},
+		{ofB: remote.Info{"loading": "1"}},
+		{ofB: remote.Info{"slave_repl_offset": "8"}},
+		{ofB: remote.Info{"master_link_status": "down", "master_sync_in_progress": "1"}},
+		{ofB: remote.Info{"aof_last_write_status": "err"}},
+	} {
+		g := threeNodes(t, row.flags)
+		maps.Copy(g[1].info, row.ofB)
+		r := newReport(g, nil, nil)
+		lines := len(r.Problems) + len(r.Notes)
+		r.keepProblemsOfNodes()
+		if r.Well != row.mayGoOn || len(r.Problems)+len(r.Notes) != lines {
+			t.Errorf("%+v gives %+v", row, r)
+		}
+	}
+}
+
+func TestOneSentinelWithAQuorumIsEnough(t *testing.T) {
+	tooFew, down := &remote.ReplyError{Code: "NOQUORUM"}, errors.New("connection refused")
+	for _, row := range []struct {
+		answers         []error
+		problems, notes int
+	}{{nil, 0, 0}, {[]error{tooFew, down, nil}, 0, 0}, {[]error{down, tooFew, tooFew}, 1, 0}, {[]error{&remote.ReplyError{Code: "NOPERM"}}, 0, 1}} {
+		if problems, notes := checkQuorum(row.answers); len(problems) != row.problems || len(notes) != row.notes {
+			t.Errorf("%+v gives %v and %q", row, problems, notes)
 		}
 	}
 }

@@ -14,7 +14,8 @@ const maxNodes = 1000
 
 // discover reads the seeds, their masters and replicas, and theirs in turn. As soon as one of them is in
 // a cluster, it reads that cluster instead. That is also the way from standalone-port to the nodes.
-func discover(session *remote.Session, seeds []string) (found group) {
+// outsiders are the servers that it has read on the way, and that are not in that cluster.
+func discover(session *remote.Session, seeds []string) (found, outsiders group) {
 	tried := map[string]bool{}
 	for next := seeds; len(next) > 0 && len(tried) < maxNodes; {
 		var fresh []string
@@ -25,7 +26,8 @@ func discover(session *remote.Session, seeds []string) (found group) {
 		}
 		nodes := group(remote.Each(fresh, func(address string) *node { return readNode(session, address) }))
 		if nodes.has(func(n *node) bool { return n.view != nil }) {
-			return discoverCluster(session, nodes.bestView())
+			members := discoverCluster(session, nodes.bestView())
+			return members, slices.Concat(found, nodes).where(members.excludes)
 		}
 		next = nil
 		for _, n := range nodes {
@@ -37,7 +39,16 @@ func discover(session *remote.Session, seeds []string) (found group) {
 			}
 		}
 	}
-	return slices.Concat(found.where(func(n *node) bool { return !n.isReplica() }), found.where((*node).isReplica))
+	return slices.Concat(found.where(func(n *node) bool { return !n.isReplica() }), found.where((*node).isReplica)), nil
+}
+
+// excludes reports whether a server is certainly none of a cluster's members. Through standalone-port, a
+// member shows neither its view nor its ID.
+func (g group) excludes(n *node) bool {
+	if n.view == nil {
+		return n.tellsHealth() && !n.info.InCluster() && n.info["node_address"] == ""
+	}
+	return !g.has(func(m *node) bool { return m.member.ID == n.self().ID })
 }
 
 func readNode(session *remote.Session, address string) *node {

@@ -3,6 +3,7 @@ package status
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
@@ -84,6 +85,14 @@ type group []*node
 
 func (g group) where(is func(*node) bool) group {
 	return slices.DeleteFunc(slices.Clone(g), func(n *node) bool { return !is(n) })
+}
+
+func (g group) names() string {
+	var names []string
+	for _, n := range g {
+		names = append(names, n.name)
+	}
+	return strings.Join(names, ", ")
 }
 
 func (g group) has(is func(*node) bool) bool { return slices.ContainsFunc(g, is) }

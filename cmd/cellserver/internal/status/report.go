@@ -18,7 +18,8 @@ type report struct {
 	Problems []problem `json:"problems"`
 	Notes    []string  `json:"notes"`
 
-	title string
+	title   string
+	verdict string // if there is no problem
 }
 
 type row struct {
@@ -49,8 +50,13 @@ type figures struct {
 	RefusedCalls int64 `json:"refused_calls_per_second"`
 }
 
-func newReport(nodes group) report {
-	r := report{Problems: nodes.problems(), Notes: nodes.notes(), title: describe.Plural(int64(len(nodes)), "server")}
+// newReport takes the nodes, the other servers that the URL leads to, and the Sentinels' answers to CKQUORUM.
+func newReport(nodes, outsiders group, quorums []error) report {
+	ofSentinels, notes := checkQuorum(quorums)
+	r := report{
+		Problems: append(nodes.problems(), slices.Concat(checkOutsiders(outsiders), ofSentinels)...), Notes: append(nodes.notes(), notes...),
+		title: describe.Plural(int64(len(nodes)), "server"), verdict: "All is well.",
+	}
 	r.Well = len(r.Problems) == 0
 	if nodes.has((*node).isMember) {
 		r.title = "Cluster of " + describe.Plural(int64(len(nodes)), "node")
@@ -112,7 +118,7 @@ func (r report) WriteText(out io.Writer) {
 		r.writeNodes(out)
 	}
 	if r.Well {
-		fmt.Fprintln(out, "All is well.")
+		fmt.Fprintln(out, r.verdict)
 	} else {
 		fmt.Fprintln(out, describe.Plural(int64(len(r.Problems)), "problem")+":")
 	}

@@ -17,6 +17,10 @@ var Command = cli.Command{
 		"Without a cluster or Sentinel, it misses a disconnected replica, unless the URL has `?addr=HOST:PORT` for it.\n" +
 		"It reads each node twice, a second apart. RATE is the number of calls in that second. " +
 		"LAG is 0 unless a replica still lacks changes that its master had at the first reading.",
+	Options: []cli.Option{{
+		Name: "nodes-only",
+		Help: "ask only whether every node is up, is in sync and could take over, as between the restarts of an upgrade",
+	}},
 	Shared: remote.ReportOptions,
 	Run:    run,
 }
@@ -38,7 +42,7 @@ func run(call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	nodes := discover(session, seeds)
+	nodes, outsiders := discover(session, seeds)
 	if answering := nodes.where((*node).answers); len(answering) > 0 {
 		time.Sleep(sampleTime)
 		var all sync.WaitGroup
@@ -47,7 +51,10 @@ func run(call *cli.Call) error {
 		}
 		all.Wait()
 	}
-	r := newReport(nodes)
+	r := newReport(nodes, outsiders, session.AskQuorum())
+	if call.Has("nodes-only") {
+		r.keepProblemsOfNodes()
+	}
 	if err := call.Print(r); err != nil || r.Well {
 		return err
 	}
