@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"google.golang.org/grpc/grpclog"
 
@@ -55,7 +56,7 @@ func main() {
 			fmt.Fprintln(out, "cellgate:", line)
 		}
 	}
-	serviceLog.flush()
+	serviceLog.Finish(time.After, flushTimeout, os.Stdout, "cellgate")
 	if err != nil {
 		os.Exit(1)
 	}

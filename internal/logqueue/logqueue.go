@@ -18,6 +18,7 @@ type Writer struct {
 	mu      sync.Mutex
 	queue   []entry
 	bytes   int           // of the lines in queue, and of the one being written
+	missing int           // lines that out has neither taken nor been told of in a notice
 	drained chan struct{} // closed when all is written; nil while nothing waits
 }
 
@@ -32,23 +33,46 @@ func New(out io.Writer, notice func(dropped int) []byte) *Writer {
 	return &Writer{out: out, notice: notice}
 }
 
-// Write takes one line. It never blocks and never fails.
+// Write takes one or more whole lines. It never blocks and never fails.
 func (w *Writer) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch last := len(w.queue) - 1; {
-	case w.bytes+len(line) <= MaxBytes:
-		w.queue, w.bytes = append(w.queue, entry{line: bytes.Clone(line)}), w.bytes+len(line)
-	case last >= 0 && w.queue[last].dropped > 0:
-		w.queue[last].dropped++
-	default:
-		w.queue = append(w.queue, entry{dropped: 1})
+	w.missing += countLines(line)
+	if w.bytes+len(line) <= MaxBytes {
+		w.bytes += len(line)
+		w.push(entry{line: bytes.Clone(line)})
+	} else {
+		w.queueNotice(countLines(line))
 	}
+	return len(line), nil
+}
+
+// Drop reports lines as dropped that the caller has given up before it wrote them.
+func (w *Writer) Drop(lines int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.missing += lines
+	w.queueNotice(lines)
+}
+
+func countLines(text []byte) int { return bytes.Count(text, []byte("\n")) }
+
+// queueNotice adds dropped lines to the notice at the end of the queue. The caller holds mu.
+func (w *Writer) queueNotice(dropped int) {
+	if last := len(w.queue) - 1; last >= 0 && w.queue[last].dropped > 0 {
+		w.queue[last].dropped += dropped
+	} else if dropped > 0 {
+		w.push(entry{dropped: dropped})
+	}
+}
+
+// push appends an entry, and makes sure that a goroutine will write it. The caller holds mu.
+func (w *Writer) push(e entry) {
+	w.queue = append(w.queue, e)
 	if w.drained == nil {
 		w.drained = make(chan struct{})
 		go w.drain()
 	}
-	return len(line), nil
 }
 
 func (w *Writer) drain() {
@@ -58,20 +82,31 @@ func (w *Writer) drain() {
 		e := w.queue[0]
 		w.queue[0], w.queue = entry{}, w.queue[1:]
 		w.mu.Unlock()
-		line := e.line
-		if e.dropped > 0 {
-			line = w.notice(e.dropped)
-		}
-		_, _ = w.out.Write(line) // there is nowhere to report a failure
+		written := w.write(e)
 		w.mu.Lock()
 		w.bytes -= len(e.line)
+		w.missing -= written
 	}
 	close(w.drained)
 	w.drained = nil
 }
 
+// write returns how many lines the output has taken or been told of. Finish reports the others.
+func (w *Writer) write(e entry) (lines int) {
+	if e.dropped == 0 {
+		n, _ := w.out.Write(e.line)
+		return countLines(e.line[:n])
+	}
+	if _, err := w.out.Write(w.notice(e.dropped)); err != nil {
+		return 0
+	}
+	return e.dropped
+}
+
 // Flush waits until no line is left to write, and reports false if ctx ends before that.
-func (w *Writer) Flush(ctx context.Context) bool {
+func (w *Writer) Flush(ctx context.Context) bool { return flush(w, ctx.Done()) }
+
+func flush[T any](w *Writer, giveUp <-chan T) bool {
 	w.mu.Lock()
 	drained := w.drained
 	w.mu.Unlock()
@@ -81,7 +116,7 @@ func (w *Writer) Flush(ctx context.Context) bool {
 	select {
 	case <-drained:
 		return true
-	case <-ctx.Done():
+	case <-giveUp:
 		return false
 	}
 }
