@@ -22,6 +22,7 @@ func (s *Server) Serve() error {
 	defer s.sockets.Close()
 	defer s.tellEnd()
 	defer process.RemovePIDFile(s.config())
+	defer s.log.Finish()
 	s.store.BeginLoading()
 	if len(s.listeners.Metrics) > 0 {
 		port := s.openWeb()

@@ -40,13 +40,21 @@ func withFields(message string, fields []slog.Attr) string {
 }
 
 // A Bulk writes many notices that a directive has asked for, whatever the level. It waits for the output
-// without a timeout, and queues only a few lines at a time, so it drops none and displaces none. Other
-// lines do not wait meanwhile. A Logger has one Bulk at a time.
+// without a timeout, and queues only a few lines at a time, so it displaces none, and drops none before
+// EndBulks. Other lines do not wait meanwhile. A Logger has one Bulk at a time.
 type Bulk struct {
 	log     *Logger
 	system  systemLog
 	pending []byte
+	lines   int // in pending
 	wasSlow bool
+}
+
+// ExpectBulk announces the lines of a Bulk, so that EndBulks can count them even if it has not begun.
+func (l *Logger) ExpectBulk(lines int) {
+	l.bulkMu.Lock()
+	defer l.bulkMu.Unlock()
+	l.bulkLines += lines
 }
 
 // NewBulk returns a Bulk, which must be closed.
@@ -65,6 +73,7 @@ func (b *Bulk) Write(r Record) {
 		b.flush()
 	}
 	b.pending = append(b.pending, line...)
+	b.lines++
 	if b.system != nil {
 		b.system(logNotice, withFields(r.Message, r.Fields))
 	}
@@ -73,10 +82,20 @@ func (b *Bulk) Write(r Record) {
 func (b *Bulk) flush() {
 	began := time.Now()
 	b.log.queue.Flush(context.Background()) // other lines may have filled the queue
-	_, _ = b.log.queue.Write(b.pending)
+	b.log.queueBulk(b.pending, b.lines)
 	b.log.queue.Flush(context.Background())
-	b.pending, b.wasSlow = b.pending[:0], b.wasSlow || time.Since(began) > slowWrite
+	b.pending, b.lines, b.wasSlow = b.pending[:0], 0, b.wasSlow || time.Since(began) > slowWrite
 	runtime.Gosched() // an event loop may be waiting for this processor
+}
+
+func (l *Logger) queueBulk(text []byte, lines int) {
+	l.bulkMu.Lock()
+	defer l.bulkMu.Unlock()
+	if l.bulkEnded { // these lines are already reported as dropped
+		return
+	}
+	_, _ = l.queue.Write(text)
+	l.bulkLines -= lines
 }
 
 // Close returns when all lines are written.
@@ -85,10 +104,15 @@ func (b *Bulk) Close() {
 	if b.wasSlow {
 		b.log.noWaitUntil.Store(time.Now().Add(bulkDrainTime).UnixNano())
 	} else {
-		b.log.ResumeWaiting()
+		b.log.noWaitUntil.Store(0)
 	}
 }
 
-// ResumeWaiting makes lines wait until they are written, even after a slow Bulk. A server calls it before
-// its last lines.
-func (l *Logger) ResumeWaiting() { l.noWaitUntil.Store(0) }
+// EndBulks drops the expected lines that are not in the queue yet, and logs how many they are. A server
+// calls it before its last lines.
+func (l *Logger) EndBulks() {
+	l.bulkMu.Lock()
+	defer l.bulkMu.Unlock()
+	l.queue.Drop(l.bulkLines)
+	l.bulkLines, l.bulkEnded = 0, true
+}

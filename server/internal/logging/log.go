@@ -45,7 +45,11 @@ type Logger struct {
 	stalled    bool          // the disk or the reader of standard output has not caught up
 
 	noWaitUntil atomic.Int64 // Unix ns before which no line waits, since a Bulk keeps the output busy
-	bulkSystem  systemLog    // a second connection, so that a Bulk needs no lock
+	bulkSystem  systemLog    // a second connection, so that a Bulk does not need mu
+
+	bulkMu    sync.Mutex // never held while waiting for an output
+	bulkLines int        // expected, and not in the queue yet
+	bulkEnded bool       // by EndBulks
 }
 
 // A systemLog writes a line to the system's log.
@@ -156,3 +160,9 @@ func (l *Logger) writeLine(line []byte) {
 	defer cancel()
 	l.stalled = l.stalled || !l.queue.Flush(ctx)
 }
+
+// finishTimeout is how long the end of a server waits for the last lines.
+const finishTimeout = time.Second
+
+// Finish waits for the last lines. If some are never written, the log or else standard error says how many.
+func (l *Logger) Finish() { l.queue.Finish(time.After, finishTimeout, os.Stderr, "cellserver") }

@@ -10,8 +10,9 @@ import (
 	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
-// stopTimeout is how long a stop waits for a slow log.
-const stopTimeout = 3 * time.Second
+// stopTimeout is how long a stop waits for a slow log. A server that restarts is down meanwhile, and
+// Docker by default kills one after 10 seconds, before it could report the dropped lines.
+const stopTimeout = 5 * time.Second
 
 // A Log has the refusals of all shards that are not written yet.
 type Log struct {
@@ -71,7 +72,8 @@ func (l *Log) Run(stop <-chan struct{}, onEachShard func(func(shard int)) error)
 	}
 }
 
-// Close writes what is left. Run must have returned, and nothing may use the shards any more.
+// Close writes what is left, or as much as the log takes in stopTimeout. Run must have returned, and
+// nothing may use the shards any more.
 func (l *Log) Close() {
 	l.taken = append(l.taken, l.tables...)
 	l.startWriting()
@@ -79,7 +81,7 @@ func (l *Log) Close() {
 	case <-l.written:
 	case <-time.After(stopTimeout):
 	}
-	l.out.ResumeWaiting()
+	l.out.EndBulks()
 }
 
 // startWriting writes the taken tables after any earlier ones, and then closes written.
@@ -91,13 +93,15 @@ func (l *Log) startWriting() {
 		}
 	}
 	clear(l.taken)
+	lines, others := heaviest(tables)
+	l.out.ExpectBulk(len(lines) + int(min(others, 1))) // the others share one line
 	earlier, written := l.written, make(chan struct{})
 	l.written = written
 	go func() {
 		defer close(written)
 		<-earlier
 		if len(tables) > 0 {
-			l.write(heaviest(tables))
+			l.write(lines, others)
 		}
 	}()
 }

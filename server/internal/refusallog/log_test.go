@@ -2,6 +2,7 @@ package refusallog
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -109,6 +110,60 @@ func TestLinesOfEachMinute(t *testing.T) {
 		l.Close()
 		expect(4+MaxLines+1, `caller="some..."`, "not listed count=7")
 	})
+}
+
+// A slowLog takes some time for each write.
+type slowLog struct {
+	io.Writer
+	delay time.Duration
+}
+
+func (s slowLog) Write(p []byte) (int, error) {
+	time.Sleep(s.delay)
+	return s.Writer.Write(p)
+}
+
+func TestStopWritesOrCountsEveryLine(t *testing.T) {
+	const linesPerMinute = MaxLines + 1 // with the line for the others
+	for name, row := range map[string]struct {
+		delay   time.Duration
+		minutes int
+		isWhole bool
+	}{
+		"quick log":                    {time.Millisecond, 1, true},
+		"slow log":                     {300 * time.Millisecond, 1, false},
+		"last minute is still waiting": {300 * time.Millisecond, 2, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, log := config.Default(), new(strings.Builder)
+				out, _ := logging.NewWithStdout(&c, slowLog{log, row.delay})
+				out.SetLevel("nothing")
+				l := New(1, func() *config.Config { return &c }, out)
+				for minute := range row.minutes {
+					if minute > 0 {
+						l.taken[0] = l.tables[0]
+						l.startWriting()
+					}
+					l.tables[0] = new(table)
+					for i := range uint64(MaxLines + 7) {
+						l.tables[0].add(&engine.Refusal{Key: engine.Key{Hash: i, Bytes: []byte("acme")}}, 0)
+					}
+				}
+				l.Close()
+				out.Finish()
+				<-l.written // a dropped line must not be written later
+
+				written, dropped := strings.Count(log.String(), "Refused calls"), 0
+				if _, count, found := strings.Cut(log.String(), "Dropped "); found {
+					dropped, _ = strconv.Atoi(strings.Fields(count)[0])
+				}
+				if want := row.minutes * linesPerMinute; written+dropped != want || (dropped == 0) != row.isWhole {
+					t.Errorf("%d lines are written and %d reported as dropped, want %d in all", written, dropped, want)
+				}
+			})
+		})
+	}
 }
 
 // BenchmarkCount measures what the log adds to a refused call.
