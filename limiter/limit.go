@@ -103,8 +103,9 @@ const (
 	Window
 
 	// Sliding estimates the tokens taken in the last Period: those of the current window, and those
-	// of the previous one by its overlap with that Period. It avoids the double burst that Window
-	// allows around the end of a period.
+	// of the previous one by its overlap with that Period. It allows at most Count at once, where
+	// Window allows twice that around the end of a period. Nearly twice Count can still pass within
+	// one Period.
 	Sliding
 
 	// Log remembers when each token was taken, and so allows at most Count in any stretch of one

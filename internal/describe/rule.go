@@ -30,8 +30,10 @@ func Rule(rule notation.Rule) string {
 		return text
 	}
 	switch period := periodInWords(rule.Period); {
-	case rule.Window && rule.Kind != gcra.Fixed:
+	case rule.Window && rule.Kind == gcra.Log: // every other algorithm can allow more in some stretch of that length
 		return count + " in any " + period
+	case rule.Window && rule.Kind == gcra.Sliding && !rule.Unlimited && rule.Count > 0:
+		return "about " + count + " per " + period
 	case rule.Burst != rule.Count && !rule.Unlimited:
 		return count + " per " + period + " (" + Number(rule.Burst) + " at once)"
 	default:
