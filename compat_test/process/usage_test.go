@@ -112,6 +112,7 @@ func TestUsageSaysWhatItAssumes(t *testing.T) {
 	sendAll(t, p, "CL.CHARGE over window 3")
 	at.await("usage over", 0, "is refused", "calls name window without a plan. A call of window:pro passes.")
 	sendAll(t, p, "CL.CHECK pro window:pro 3", "CL.CHECK spent bucket:pro 5", "CL.CHECK eve ban 3")
+	at.await("usage nobody", 0, "A call of window:off is refused.")
 	at.await("usage pro", 0, "depends on the plan", "window:pro: The call passes.")
 	at.await("usage spent", 0, "is refused", "calls name bucket:pro.", "bucket:pro n 5/1h 5 0")
 	at.await("usage spent --policy bucket", 0, "A call of bucket:pro is refused")
@@ -125,10 +126,32 @@ func TestUsageSaysWhatItAssumes(t *testing.T) {
 	at.await("usage alice --json", 0, `"next_call": "refused"`, "rl:{alice}:api:5/1h")
 	at.await("usage bob --json", 0, `"next_call": "unknown"`, "if it uses the key user:bob")
 	at.await("usage ali --json", 0, `"next_call": "passes"`, "no limit outside the policies")
+	at.await("usage user:bob", 0, "This assumes a cost of 1 and the limit that last refused this key.")
 	at.await("usage queue", 0, "The next call books a turn")
 	at.await("top", 0, long+" bucket n: 2/1h")
 	if code, out, err := harness.ExitCode(t, "usage", "k", "--url", at.url, "--limit", "WINDOW 90000 MONTH@Europe/Berlin"); code != 0 || !strings.Contains(out, "90,000") {
 		t.Error(out, err)
+	}
+}
+
+func TestUsageIsPlainIfNothingIsRefused(t *testing.T) {
+	t.Parallel()
+	p := startWithUsagePolicies(t)
+	sendAll(t, p, "CL.CHECK acme log 1", "CL.THROTTLE quiet LOG 5 86400", "CL.THROTTLE stranger 0 1 1 2")
+	for command, want := range map[string]string{
+		"acme":                          "Caller acme: The next call through a policy passes. LIMIT RULE USED LEFT RESETS IN STATE ",
+		"quiet --limit 5/1d_log":        "Key quiet: The next call passes. RULE USED LEFT RESETS IN 5 in any day 1 4 24 hours",
+		"acme --json":                   `"reasons": [],`,
+		"quiet --json --limit 5/1d_log": `"reasons": [],`,
+	} {
+		arguments := []string{"usage", "--url", "redis://support:s@" + p.Address}
+		for word := range strings.FieldsSeq(command) {
+			arguments = append(arguments, strings.ReplaceAll(word, "_", " "))
+		}
+		_, out, stderr := harness.ExitCode(t, arguments...)
+		if got := strings.Join(strings.Fields(out), " "); !strings.Contains(got, want) {
+			t.Errorf("usage %s printed\n%s%s\nwant %s", command, out, stderr, want)
+		}
 	}
 }
 

@@ -120,7 +120,7 @@ func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
 	}
 	s := &standing{Rule: limit.text, Limit: number("limit"), Remaining: number("remaining"), RetryAfterMillis: -1, ResetAfterMillis: max(0, millis("full_in"))}
 	s.Used = s.Limit - s.Remaining + number("owed")
-	k.Standing, k.verdict = s, verdict{passes, "The next call passes", nil}
+	k.Standing, k.verdict = s, verdict{passes, "The next call passes", []string{}}
 	if s.Remaining <= 0 {
 		s.RetryAfterMillis = millis("next_token_in")
 		k.verdict = verdict{refused, "The next call is refused", []string{passAgain(now, s.RetryAfterMillis)}}
@@ -129,7 +129,9 @@ func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
 			k.allowForWaiting(now)
 		}
 	}
-	k.Reasons = append(k.Reasons, "This assumes a cost of 1 and the limit "+limit.origin+".")
+	if k.Refusals > 0 { // the refused calls may have had another cost or limit
+		k.Reasons = append(k.Reasons, "This assumes a cost of 1 and the limit "+limit.origin+".")
+	}
 }
 
 // allowForWaiting corrects the verdict on an empty bucket, in which CL.SCHEDULE can still book a turn.

@@ -150,7 +150,8 @@ func (c *caller) choose(all, likely []variant, l *lookup) policy {
 	}
 	var others []string
 	for _, v := range all {
-		if disagrees(v) {
+		// A plan that is switched off refuses everybody, which matters only where calls name plans.
+		if disagrees(v) && (l.callsNamePlans || !v.isOff()) {
 			others = append(others, v.word)
 		}
 	}

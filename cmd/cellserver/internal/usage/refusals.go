@@ -84,7 +84,7 @@ func (l *lookup) allowForKeys(r *report) {
 		}
 		*v = verdict{unknown, "The next call is refused if it uses the key " + ranked.Name, k.Reasons}
 	}
-	if v.NextCall == passes {
+	if hasKeys := r.Key != nil || len(r.Similar) > 0; v.NextCall == passes && hasKeys {
 		r.Caller.Assumptions = append(r.Caller.Assumptions, "This assumes that no limit outside the policies refuses the call.")
 	}
 }

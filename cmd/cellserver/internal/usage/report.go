@@ -57,8 +57,8 @@ func (r *report) WriteText(out io.Writer) {
 		k.verdict.write(out, "Key "+r.Name)
 		if s := k.Standing; s != nil {
 			fmt.Fprintln(out)
-			term.Table(out, []string{"RULE", ">USED", ">LEFT", "FULL IN"}, [][]string{
-				{s.Rule, describe.Number(s.Used), describe.Number(s.Remaining), fullIn(s.ResetAfterMillis)},
+			term.Table(out, []string{"RULE", ">USED", ">LEFT", "RESETS IN"}, [][]string{
+				{s.Rule, describe.Number(s.Used), describe.Number(s.Remaining), resetsIn(s.ResetAfterMillis)},
 			})
 		}
 	}
@@ -92,12 +92,12 @@ func (c *caller) writeLimits(out io.Writer) {
 			if l.Limit < 0 {
 				left = "-"
 			}
-			rows = append(rows, []string{name + " " + l.Name, l.Rule, describe.Number(l.Used), left, fullIn(l.ResetAfterMillis), p.stateOf(l)})
+			rows = append(rows, []string{name + " " + l.Name, l.Rule, describe.Number(l.Used), left, resetsIn(l.ResetAfterMillis), p.stateOf(l)})
 		}
 	}
 	if len(rows) > 0 {
 		fmt.Fprintln(out)
-		term.Table(out, []string{"LIMIT", "RULE", ">USED", ">LEFT", "FULL IN", "STATE"}, rows)
+		term.Table(out, []string{"LIMIT", "RULE", ">USED", ">LEFT", "RESETS IN", "STATE"}, rows)
 	}
 	if idle > 0 {
 		fmt.Fprintf(out, "\nThis leaves out %s. --policy NAME shows one.\n", describe.Plural(idle, "unused policy"))
@@ -118,7 +118,7 @@ func (p policy) stateOf(l limit) string {
 	return "ok"
 }
 
-func fullIn(millis int64) string {
+func resetsIn(millis int64) string {
 	if millis <= 0 {
 		return "-"
 	}

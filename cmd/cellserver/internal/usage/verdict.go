@@ -85,7 +85,7 @@ func (c *caller) byLimits(now time.Time) (v verdict) {
 	case len(off) > 0:
 		v = verdict{passes, passing + ", unless that policy is switched off", nil}
 	default:
-		v = verdict{passes, passing, []string{"A call is refused only if it costs more than is left."}}
+		v = verdict{passes, passing, []string{}}
 	}
 	if len(refusing) > 0 {
 		c.Assumptions = append(c.Assumptions, c.byPlan...)

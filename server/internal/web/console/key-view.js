@@ -41,7 +41,8 @@ export function keyVerdict({ state, unranked, of_policies }) {
   }
   if (of_policies) return made("plain", "Policies keep this key for a customer", "To see or change what it holds, find the customer.");
   if (kind === "none") {
-    return made("plain", "Nothing is counted for this key now", "All of its limit is free. Only a call that costs more than the whole limit is refused.", recent);
+    return made("plain", "Nothing is counted for this key now", "All of its limit is free.",
+      refusals && "Only a call that costs more than the whole limit is refused.", recent);
   }
   if (kind === "string") {
     return made("plain", number ? `It holds the number ${exact(BigInt(number))}` : "It holds a plain string",

@@ -57,7 +57,7 @@ export function verdict(usage) {
     };
   }
   if (off.length > 0) return { tone: "good", title: "The next call through a policy passes, unless that policy is switched off", lines: notes };
-  return { tone: "good", title: "The next call through a policy passes", lines: ["A call is refused only if it costs more than is left.", ...notes] };
+  return { tone: "good", title: "The next call through a policy passes", lines: notes };
 }
 
 const left = ({ remaining }) => `It has ${exact(remaining)} left, and refuses a call that costs more.`;
