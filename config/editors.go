@@ -71,3 +71,19 @@ func (r *reader) warnOfInvisible(line textfile.Line, source Source) {
 	}
 	r.config.Warnings = append(r.config.Warnings, fmt.Sprintf("Reading %s: %s", source, warning))
 }
+
+// warnOfQuotes warns of secrets whose quotes the syntax has not removed, such as typographic ones.
+// The quotes stay, because clients may already log in with them.
+func (r *reader) warnOfQuotes() {
+	for _, d := range r.given {
+		if d.secret && textfile.InQuotes(d.get(r.config)) {
+			r.config.Warnings = append(r.config.Warnings, d.as+" begins and ends with quotes, which are part of its value")
+		}
+	}
+	for _, line := range r.config.Users {
+		if slices.ContainsFunc(line.Words[2:], textfile.AddsQuotedPassword) {
+			warning := fmt.Sprintf("Reading %s: a password begins and ends with quotes, which are part of it", line.Source)
+			r.config.Warnings = append(r.config.Warnings, warning)
+		}
+	}
+}

@@ -131,6 +131,34 @@ func TestOddPasswordsKeepTheirMeaning(t *testing.T) {
 	}
 }
 
+func TestQuotedSecretsGetAWarning(t *testing.T) {
+	const ofValue, ofUser = " begins and ends with quotes, which are part of its value", "a password begins and ends with quotes"
+	for _, row := range []struct{ content, option, password, warning string }{
+		{"requirepass “hunter2”", "", "“hunter2”", "requirepass" + ofValue},
+		{`requirepass '"hunter2"'`, "", `"hunter2"`, "requirepass" + ofValue},
+		{"", `"hunter2"`, `"hunter2"`, "requirepass" + ofValue},
+		{"primaryauth ‘hunter2’", "", "", "primaryauth" + ofValue},
+		{"user app on >“hunter2”", "", "", "line 1: " + ofUser},
+		{`requirepass "hunter2"`, "", "hunter2", ""},
+		{"requirepass “hunter2”", "hunter2", "hunter2", ""},
+		{`user app on >"hunter2" ~“x”`, "", "", ""},
+		{"syslog-ident “x”", "", "", ""},
+	} {
+		c, args := Default(), []string{"-"}
+		if row.option != "" {
+			args = append(args, "--requirepass", row.option)
+		}
+		err := c.Load(args, strings.NewReader(row.content))
+		got := strings.Join(c.Warnings, "\n")
+		if err != nil || c.RequirePass != row.password {
+			t.Errorf("%q: %v, password %q", row, err, c.RequirePass)
+		}
+		if !strings.Contains(got, row.warning) || (got == "") != (row.warning == "") || strings.Contains(got, "hunter2") {
+			t.Errorf("%q: the warnings are %q", row, got)
+		}
+	}
+}
+
 func TestRewriteKeepsTheForm(t *testing.T) {
 	const (
 		before = "timeout 30\n# caf\xe9\n\nrequirepass\thunter2\nsave 1 1\n"

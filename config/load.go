@@ -34,6 +34,7 @@ func (c *Config) Load(args []string, stdin io.Reader) error {
 	if err := r.readOptions(args); err != nil {
 		return err
 	}
+	r.warnOfQuotes()
 	r.summarize()
 	return nil
 }

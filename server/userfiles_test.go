@@ -65,6 +65,7 @@ func TestACLLoadOfEditedFile(t *testing.T) {
 		{"user default\u00a0on >hunter2 +@all\n", "no-break space (U+00A0) in column 13", ""},
 		{"user default on >hunter2 +@all\nuser a >hunter2\u00a0\n", "OK", ":2 has a no-break space"},
 		{"user default on >hunter2 +@all\nuser a >hunter2\t+gte\n", "OK", ":2 has a tab after a password"},
+		{"user default on >hunter2 +@all\nuser a >“hunter2”\n", "OK", ":2 has a password that begins and ends with quotes"},
 		{"# nobody\n", "OK", "requirepass has no effect"},
 	} {
 		if got := dial(t, s).run("PING"); !strings.HasPrefix(got, "-NOAUTH") {

@@ -40,14 +40,17 @@ func (u *Users) warnOfUsers(c *config.Config) {
 	if err != nil {
 		return // it has been loaded, and has gone since
 	}
-	onlyCR := !strings.Contains(string(content), "\n")
-	for _, line := range textfile.Lines(string(content), func([]string) bool { return onlyCR }) {
+	text, _ := textfile.Decode(string(content)) // the loader has reported any error
+	onlyCR := !strings.Contains(text, "\n")
+	for _, line := range textfile.Lines(text, func([]string) bool { return onlyCR }) {
 		switch invisible := textfile.Invisible(line.Text); {
 		case strings.HasPrefix(line.Trimmed(), "#"):
 		case invisible != "":
 			u.Log.Warning("%s:%d has %s, which may have become part of a name, password or pattern", path, line.Number, invisible)
 		case tabAfterPassword.MatchString(line.Trimmed()):
 			u.Log.Warning("%s:%d has a tab after a password, which may have become part of it: use a space", path, line.Number)
+		case slices.ContainsFunc(strings.Fields(line.Text), textfile.AddsQuotedPassword):
+			u.Log.Warning("%s:%d has a password that begins and ends with quotes, which are part of it", path, line.Number)
 		}
 	}
 }

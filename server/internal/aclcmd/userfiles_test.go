@@ -28,6 +28,9 @@ func TestLoadUsers(t *testing.T) {
 		{"", "", "user default on nopass", ""},
 		{inFile, "\nuser alice on >p\t~*\n", "user alice on ", "users.acl:2 has a tab after a password"},
 		{inFile, "user alice on >p\u200b\n", "user alice on ", "which may have become part of a name, password or pattern"},
+		{inFile, "user default off\nuser alice on >\"p\"\n", "user alice on ", "users.acl:2 has a password that begins and ends with quotes"},
+		{inFile, "user default off\n# >'p'\nuser alice on >it's ~'k'\n", "user alice on ", ""},
+		{inFile, "\xff\xfe" + strings.Join(strings.Split("user default >'p'\n", ""), "\x00") + "\x00", "user default ", "users.acl:1 has a password that"},
 	} {
 		f := newFixture(t, unittest.Config(t, row.lines))
 		write(t, f.Config.Path("users.acl"), row.file)

@@ -160,6 +160,19 @@ func TestHalfWrittenPassword(t *testing.T) {
 	}
 }
 
+func TestQuotedPasswordGetsAWarning(t *testing.T) {
+	f, err := load(t, files{"default": "\"hunter2\"\n", "node": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.users.Authenticate("default", []byte(`"hunter2"`)); err != nil {
+		t.Errorf("a login with the quotes: %v", err)
+	}
+	if got := f.logged(); !strings.Contains(got, `"default" begins and ends with quotes`) || strings.Contains(got, "hunter2") || strings.Contains(got, `"node"`) {
+		t.Errorf("the log is %q, want a warning about the file default that has no password in it", got)
+	}
+}
+
 func TestPasswordAsTyped(t *testing.T) {
 	for content, want := range map[string]string{
 		"a\n": "a", "a\r\n": "a", "\ufeffa": "a", "\xff\xfea\x00\r\x00\n\x00": "a", "\n": "", "a\nb\n": "",

@@ -40,6 +40,8 @@ func (d *Dir) tellOfSpelling(file, content string) {
 	case typed != strings.TrimSpace(typed) || textfile.Invisible(typed) != "" || !utf8.ValidString(typed):
 		d.log.Warning("password-dir: the file %q has a space at one end, a second line, an invisible character "+
 			"or a byte that is not UTF-8, which is part of the password", file)
+	case textfile.InQuotes(typed):
+		d.log.Warning("password-dir: the file %q begins and ends with quotes, which are part of the password", file)
 	case typed != content && strings.TrimSuffix(file, previous) == d.masterUser:
 		d.log.Notice("password-dir: masterauth is all of the file %q, with any line end or byte order mark, "+
 			"so give other servers an exact copy", file)
