@@ -1,7 +1,7 @@
 package observe
 
 import (
-	"strings"
+	"slices"
 	"time"
 )
 
@@ -91,12 +91,13 @@ func (c *Counters) Fail(command int, reply []byte) {
 	if command != NoCommand {
 		c.ByCommand[command].Failed++
 	}
-	line, _, _ := strings.Cut(string(reply[1:]), "\r\n")
-	kind, _, hasMore := strings.Cut(line, " ")
-	if !hasMore {
-		kind = "ERR" // as in Redis: the word is part of a message, not a code
+	end := slices.IndexFunc(reply, func(b byte) bool { return b == ' ' || b == '\r' })
+	hasCode := end > 0 && reply[end] == ' ' // as in Redis, a single word is a message and not a code
+	kind := "ERR"
+	if hasCode && string(reply[1:end]) != kind { // the usual code needs no copy
+		kind = string(reply[1:end])
 	}
-	if _, known := c.Errors[kind]; known || len(c.Errors) < maxErrorKinds {
+	if len(c.Errors) < maxErrorKinds || c.Errors[kind] > 0 {
 		c.Errors[kind]++
 	}
 }

@@ -24,8 +24,7 @@ func (c *conn) noteRefusal(reason refusals.Reason, name, user string, explain fu
 	if c.console { // which shows its errors
 		return
 	}
-	refusal := refusals.Refusal{Reason: reason, Command: name, User: user}
-	if s.refusals.Count(refusal, s.clock.Uptime()) {
+	if s.refusals.Count(refusals.Refusal{Reason: reason, Command: name, User: user}, s.clock.Uptime()) {
 		peer, _, _ := c.addresses()
 		s.log.Warning("Refused the client addr=%s name=%.64q lib-name=%.64q user=%.64q: %s.", peer, c.name, c.libName, user, explain())
 	}

@@ -14,7 +14,7 @@ import (
 const Last = "cf119655"
 
 // Source returns a folder with the files of a commit. All tests of a package share it.
-func Source(t *testing.T, commit string) string {
+func Source(t testing.TB, commit string) string {
 	t.Helper()
 	// In a folder below the root, git archive would take only that folder.
 	root, err := testenv.Command("git", "rev-parse", "--show-toplevel").Output()
@@ -31,13 +31,13 @@ func Source(t *testing.T, commit string) string {
 }
 
 // Server returns the path of a commit's cellserver.
-func Server(t *testing.T, commit string) string {
+func Server(t testing.TB, commit string) string {
 	t.Helper()
 	return Build(t, commit, "cellserver", "./cmd/cellserver")
 }
 
 // Build compiles a package or files with a commit's module, once for each name, and returns the program's path.
-func Build(t *testing.T, commit, name string, main ...string) string {
+func Build(t testing.TB, commit, name string, main ...string) string {
 	t.Helper()
 	source := Source(t, commit)
 	return testenv.Build(t, commit+"-"+name, func(path string) error {

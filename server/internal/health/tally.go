@@ -10,10 +10,12 @@ const maxNotesPerUser = 16
 type Tally struct {
 	mu    sync.Mutex
 	users map[string]*userTally
-	_     [64]byte // keeps the next Tally out of this one's cache line
+	last  *userTally // spares most calls the lookup
+	_     [64]byte   // keeps the next Tally out of this one's cache line
 }
 
 type userTally struct {
+	name   string
 	calls  []callCount
 	errors []errorCount
 	notes  int // among the errors
@@ -31,14 +33,18 @@ type errorCount struct {
 }
 
 func (t *Tally) of(user string) *userTally {
+	if t.last != nil && t.last.name == user {
+		return t.last
+	}
 	u := t.users[user]
 	if u == nil {
 		if t.users == nil {
 			t.users = map[string]*userTally{}
 		}
-		u = new(userTally)
+		u = &userTally{name: user}
 		t.users[user] = u
 	}
+	t.last = u
 	return u
 }
 
@@ -81,6 +87,6 @@ func (t *Tally) CountError(key ErrorKey, describe func() Error) {
 func (t *Tally) take() (users map[string]*userTally) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	users, t.users = t.users, nil
+	users, t.users, t.last = t.users, nil, nil
 	return users
 }
