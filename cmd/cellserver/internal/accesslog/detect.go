@@ -74,7 +74,10 @@ func (l *Log) tables(lines [][]byte) (formats []Format) {
 			wanted = append(wanted, plainName(given))
 		}
 	}
-	fits := func(f field) bool { return len(f.name) < maxPathBytes && l.names.of(f.name).isOneOf(wanted...) }
+	// This sees every cell of a file that is no log, so it does without the cost of parseFieldName.
+	fits := func(f field) bool {
+		return len(f.name) < maxPathBytes && (&fieldName{aliases: aliasesOf(f.name)}).isOneOf(wanted...)
+	}
 	for i := 0; i < len(lines) && len(formats) < maxHeaders; i++ {
 		if t := tableWithHeader(lines[i], fits); t != nil {
 			formats = append(formats, Format{newReader: func() format { return t }})

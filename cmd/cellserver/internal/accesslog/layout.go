@@ -26,6 +26,7 @@ type layout struct {
 
 	// What the survey has shown:
 	lines, records, calls, paths int
+	hasTimes                     bool
 	fieldList                    string
 	doubts                       []string
 	err                          error // why it can give no calls
@@ -83,7 +84,20 @@ func newLayout(o *Options, s *survey, wrappings []wrapping, f format) *layout {
 	} else {
 		l.err = errUnknownFormat
 	}
+	if o.Format == nil && l.fitsByChance() {
+		l.records, l.err = 0, errUnknownFormat
+	}
 	return l
+}
+
+// fitsByChance reports whether the records are no sign of a log. Any data has some lines with an equals
+// sign or a comma, but those are a minority, and have no times.
+func (l *layout) fitsByChance() bool {
+	switch l.format.(type) {
+	case logfmt, *table:
+		return !l.hasTimes && 2*l.records < l.lines
+	}
+	return false
 }
 
 // choose narrows the survey step by step to the lines of requests, so that the fields of other
@@ -98,6 +112,7 @@ func (c *chooser) choose() error {
 	callers := c.chooseCaller()
 	c.narrow(callers...)
 	stamps := c.chooseTime()
+	l.hasTimes = stamps != nil && stamps.readable > 0
 	c.assign(&l.cost)
 	switch {
 	case method == nil && len(o.Methods) > 0:
@@ -114,7 +129,7 @@ func (c *chooser) choose() error {
 	c.rows = all
 	c.narrow(callers...)
 	l.calls = c.count(stamps.column, isAny)
-	if stamps.readable == 0 {
+	if !l.hasTimes {
 		l.calls = 0
 	}
 	c.checkOneLineEach(method, stamps.column)

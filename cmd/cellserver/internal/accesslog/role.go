@@ -58,19 +58,23 @@ var (
 
 func parseFieldName(name string) *fieldName {
 	lower := strings.ToLower(name)
-	n := &fieldName{
+	return &fieldName{
+		aliases:      aliasesOf(name),
 		isHeader:     strings.Contains(lower, "header") || strings.HasPrefix(lower, "cs("),
 		isKey:        keyName.MatchString(name),
 		isForeign:    foreignName.MatchString(name),
 		isPositional: positionalName.MatchString(name),
 	}
+}
+
+func aliasesOf(name string) (aliases []string) {
 	for more := true; more; _, name, more = strings.Cut(name, ".") {
-		n.aliases = append(n.aliases, plainName(name))
+		aliases = append(aliases, plainName(name))
 		if parts := headerName.FindStringSubmatch(name); parts != nil {
-			n.aliases = append(n.aliases, plainName(parts[1]+parts[2]))
+			aliases = append(aliases, plainName(parts[1]+parts[2]))
 		}
 	}
-	return n
+	return aliases
 }
 
 // unranked is the rank of a name that is not wanted.
