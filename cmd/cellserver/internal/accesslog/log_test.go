@@ -66,6 +66,7 @@ var readings = []struct{ by, content, want string }{
 	{"", "ip,ts\na,1773489600\n\"b,1773489600\n", "a@0s*1 !3+1"},
 	{"", "OK\n" + `1773489600.000001 [2 [::1]:5] "cl.throttle" "a\x41" "1" "1" "1" "7"`, "aA (db 2)@1µs*7"},
 	{"", "caller,kind,ts\n1.2.3.4:login,client,1773489600\n", "1.2.3.4:login@0s*1"},
+	{"key", "#Fields: ts key n\n1773489600 \"a \"\"b\"\"\" 1\n1773489600 \"b\"\n1773489600 c 1 2\n1773489600 d 1\n", `a "b"@0s*1 d@0s*1 !3+2`},
 	{"", "hello\n", "found no common"},
 	{"", "", "found no calls"},
 	{"", strings.Repeat(good+good+"x\n", 11), "11 lines cut off or in another format, first at line 3"},
