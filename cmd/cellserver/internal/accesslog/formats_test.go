@@ -225,3 +225,23 @@ func BenchmarkFormats(b *testing.B) {
 		})
 	}
 }
+
+// A word that the format lacks must not become a part of the caller.
+func TestWordsBesideTheAddress(t *testing.T) {
+	const rest = ` - - [14/Mar/2026:12:00:00 +0000] (0 s) "GET /a HTTP/1.1" 200 5 "-" "x"`
+	given, _ := ParseFormat(`$remote_addr - $remote_user [$time_local] $took "$request"`)
+	for start, want := range map[string]string{
+		"a.example 1.2.3.4":               "1.2.3.4@0s*1",
+		"a.example:443 1.2.3.4:5000":      "1.2.3.4@0s*1",
+		`web1 a.example "1.2.3.4"`:        "1.2.3.4@0s*1",
+		"1.2.3.4 a.example":               "1.2.3.4@0s*1",
+		"a.example 2001:db8::1":           "2001:db8::/64@0s*1",
+		"a.example 1.2.3.4, 10.0.0.1":     "1.2.3.4@0s*1",
+		"client.example":                  "client.example@0s*1",
+		"a.example client.example":        "--log-format",
+		"198.51.100.9 a.example 10.0.0.1": "--log-format",
+	} {
+		checkReading(t, Options{}, start+rest, want)
+		checkReading(t, Options{Format: given}, start+rest, want)
+	}
+}

@@ -33,6 +33,7 @@ const (
 	textValue                 // may have spaces
 	userValue                 // may have spaces and brackets
 	requestLine               // gives the fields method and path
+	clientValue               // an address or a host
 	addressPort               // gives the field address; IPv6 may lack its brackets
 	capturedList              // HAProxy's "{a|b} ", which gives the fields capture1 and so on
 )
@@ -42,6 +43,7 @@ var variableKinds = map[string]variableKind{
 	"request_time": numberValue, "duration_ms": numberValue, "msec": numberValue,
 	"time": timeValue, "start_time": timeValue, "time_local": timeValue, "time_iso8601": timeValue,
 	"http_user_agent": textValue, "http_authorization": textValue, "user": userValue, "remote_user": userValue,
+	"address": clientValue, "remote_addr": clientValue, "remote_host": clientValue,
 	"request": requestLine, "address_port": addressPort, "captures": capturedList,
 }
 
@@ -139,6 +141,9 @@ func (p *pattern) appendValue(to []field, v *variable, value []byte) (_ []field,
 		return append(to, field{v.name, value}), len(value) >= len("999999999")
 	case requestLine:
 		return appendRequest(to, value), true
+	case clientValue:
+		value, ok = clientIn(value)
+		return append(to, field{v.name, value}), ok
 	case addressPort:
 		address := value[:max(0, bytes.LastIndexByte(value, ':'))]
 		return append(to, field{"address", address}), bytes.IndexByte(address, ',') < 0 && isAddress(address) || isHostOrHash(address)
@@ -151,4 +156,21 @@ func (p *pattern) appendValue(to []field, v *variable, value []byte) (_ []field,
 		return to, true
 	}
 	return append(to, field{v.name, value}), true
+}
+
+// clientIn returns the client in a value that may have taken in words which the format lacks, such as a
+// virtual host. Of several words, exactly one must be an address.
+func clientIn(value []byte) (client []byte, ok bool) {
+	var words, addresses int
+	for rest := value; len(rest) > 0; words++ {
+		var word []byte
+		word, rest = cutList(rest)
+		if word = bytes.Trim(word, `"`); isAddress(word) {
+			client, addresses = word, addresses+1
+		}
+	}
+	if words <= 1 && addresses == 0 { // a host name, a hash or nothing
+		return value, true
+	}
+	return client, addresses == 1
 }
