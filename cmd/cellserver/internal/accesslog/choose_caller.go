@@ -98,7 +98,7 @@ func (c *chooser) chooseAddress(isOptional bool) *column {
 	if found := c.checked(usual, isAddress); found != nil {
 		for _, other := range found[1:] {
 			if c.callersIn(other) > c.callersIn(found[0]) && !isOptional {
-				c.doubtAddress(found[0], other)
+				c.doubt("The caller may be in %s, which was taken, or in %s. Name the right one with --by.", shellWord(found[0].name), shellWord(other.name))
 			}
 		}
 		return c.assign(r, found)
@@ -114,15 +114,12 @@ func (c *chooser) chooseAddress(isOptional bool) *column {
 	chosen := c.assign(r, names, others, filter(usual, c.isEmpty))
 	switch {
 	case names != nil && others != nil:
-		c.doubtAddress(chosen, others[0])
+		c.doubt("%s was taken for the caller, but has no addresses, while another field has some. Name the caller's field with --by.", shellWord(chosen.name))
 	case others != nil:
-		c.doubt("No field has a usual name for the caller, so %s was taken for its addresses. Confirm that with --by %[1]s", shellWord(chosen.name))
+		c.doubt("No field has a usual name for the caller, so %s was taken, whose addresses may also be a server's. "+
+			"Name the caller's field with --by.", shellWord(chosen.name))
 	}
 	return chosen
-}
-
-func (c *chooser) doubtAddress(chosen, other *column) {
-	c.doubt("The caller may be in %s, which was taken, or in %s. Name the right one with --by.", shellWord(chosen.name), shellWord(other.name))
 }
 
 // callersIn is like distinct, but an address counts once whatever its port.
@@ -164,6 +161,6 @@ func (c *chooser) checkAgents(address *column) {
 		}
 	}
 	if c.mostly(address, func(peer []byte) bool { return agents[string(peer)] >= proxyAgents && !isTrusted(privateProxies, peer) }) {
-		c.doubt("The busiest addresses each have many user agents, so they look like proxies. %s %s", logForwardedFor, unlessClients)
+		c.doubt("The busiest addresses each have many user agents, so they look like proxies. %s %s", nameTheCaller, unlessClients)
 	}
 }

@@ -112,8 +112,8 @@ func TestWarnings(t *testing.T) {
 		{"10.0.0.~ - -" + tail, "private addresses", Options{}, &Options{Proxies: trusting("")}},
 		{"10.0.0.1 - -" + tail + strings.Repeat("\n1.2.3.# - - [14/Mar/2026:12:00:00 +0000] \"GET /b\" 200 5", 20), "health check", Options{}, &Options{Paths: []string{"/b"}}},
 		{"ts=17734896# ip=1.2.3.# took_ms=5\nts=17734896# ip=1.2.3.# took_ms=~\nts=17734896# ip=1.2.3.# took_ms=1,200", "no readable duration", Options{}, &Options{Duration: None}},
-		{"response.ts=17734896# host.ip=1.2.3.#", "--by host.ip", Options{}, &Options{By: "ip", Time: "ts"}},
-		{"162.158.0.# - u#" + tail, "Cloudflare's proxies. To tell callers apart, try --by user", Options{}, &Options{By: "user"}},
+		{"response.ts=17734896# host.ip=1.2.3.#", "host.ip was taken", Options{}, &Options{By: "ip", Time: "ts"}},
+		{"162.158.0.# - u#" + tail, "Cloudflare's proxies", Options{}, &Options{By: "user"}},
 		{"7.7.7.~ - -" + tail + ` "-" "agent #"`, "many user agents", Options{}, &Options{Proxies: trusting("")}},
 		{proxied("7.7.7.~", "1.2.3.#"), "such as 7.7.7.1", Options{}, &Options{Proxies: trusting("7.7.7.0/24")}},
 		{proxied("10.0.0.1", "1.2.3.#, 7.7.7.#"), "--trusted-proxies", Options{}, &Options{Proxies: trusting("7.7.7.0/24 10.0.0.0/8")}},
@@ -122,7 +122,7 @@ func TestWarnings(t *testing.T) {
 		{"1.2.3.# - -" + tail, "Most calls have no user", Options{By: "user"}, &Options{By: "user", WithoutKey: ByAddress}},
 		{"ts=17734896# key=k", "one caller's", Options{By: "key"}, &Options{OneCaller: true}},
 		{"ts=17734896# key=REDACTED", "REDACTED", Options{By: "key"}, nil},
-		{"ts=17734896# peer=1.2.3.#", "--by peer", Options{}, &Options{By: "peer"}},
+		{"ts=17734896# peer=1.2.3.#", "peer was taken", Options{}, &Options{By: "peer"}},
 		{"ts=17734896# ip=7.7.7.~ req.remote_ip=1.2.3.#", "or in req.remote_ip", Options{}, &Options{By: "remote_ip"}},
 		{"ts=17734896# a.id=a# b.id=b#", "whole name", Options{By: "id"}, &Options{By: "b.id"}},
 		{"seen_at=17734896# ip=1.2.3.#", "--time seen_at", Options{}, &Options{Time: "seen_at"}},
@@ -149,6 +149,25 @@ func TestWarnings(t *testing.T) {
 		}
 		if test.settled != nil && warnings(*test.settled) != "" {
 			t.Errorf("%q: still %q", test.line, warnings(*test.settled))
+		}
+	}
+}
+
+// Neither a field's name nor its values prove that it is the caller.
+func TestWarningsSuggestNoField(t *testing.T) {
+	for _, name := range []string{"request.host", "headers.X-Other", "cache_key", "user", "peer"} {
+		for _, client := range []string{"10.0.0.1", "162.158.0.1", "3fa9c01e"} {
+			content := ""
+			for i := range 30 {
+				content += fmt.Sprintf("ts=1773489600 ip=%s %s=198.51.100.%d\n", client, name, i)
+			}
+			l, calls, err := read(Options{}, content)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := warningsOf(l, calls); !strings.Contains(got, "--by") || strings.Contains(got, name) {
+				t.Errorf("%s beside %s: got %q, want --by without that field", name, client, got)
+			}
 		}
 	}
 }

@@ -113,7 +113,6 @@ type Log struct {
 	names           parsedNames
 	missing         map[string]error // by option; nil once a file has had its field
 	addressFields   []string
-	usedFields      []string // for callers
 	doubts          []string
 	trusted         trustCache
 	unreadDurations int64
@@ -123,13 +122,12 @@ type Log struct {
 	faults       int64
 	pending      []Call
 	visitedNanos int64
-	sample       sample
 }
 
 // Read visits all calls in the order of time, in slices that are valid only during the visit. Calls of
 // one file with the same time keep their order.
 func (l *Log) Read(inputs []Input, visit func([]Call) error) error {
-	l.indexes, l.sample, l.names, l.missing = newCallerIndex(), sample{}, parsedNames{}, map[string]error{}
+	l.indexes, l.names, l.missing = newCallerIndex(), parsedNames{}, map[string]error{}
 	l.trusted = trustCache{}
 	for _, path := range l.Options.Paths {
 		l.prefixes = append(l.prefixes, httproute.NewPrefix(path))

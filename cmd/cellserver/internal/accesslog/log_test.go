@@ -142,8 +142,8 @@ func TestRealLogs(t *testing.T) {
 			t.Error(name, l.Callers, l.By, err)
 		}
 		l, _, err = read(Options{Forwarded: None}, string(content))
-		if err != nil || l.Calls != 4 || l.faults != 0 || !slices.Equal(l.Callers, []string{"127.0.0.1"}) || l.BetterField() != forwarded {
-			t.Error(name, l.Calls, l.Callers, l.Skips, l.BetterField(), err)
+		if err != nil || l.Calls != 4 || l.faults != 0 || !slices.Equal(l.Callers, []string{"127.0.0.1"}) {
+			t.Error(name, l.Calls, l.Callers, l.Skips, err)
 		}
 		l, _, err = read(Options{By: forwarded, Methods: []string{"post"}, Paths: []string{"/api/"}}, string(content))
 		if err != nil || l.Calls != 1 || forwarded != "" && l.Callers[0] != "203.0.113.1" {

@@ -27,6 +27,9 @@ type RoleField struct {
 	Value string `json:"value"`
 }
 
+// The example is chosen from the first calls of a file, and from a few of the rest.
+const firstExamples, exampleEvery = 200, 997
+
 // maxExampleBytes cuts a value that would fill the screen.
 const maxExampleBytes = 200
 

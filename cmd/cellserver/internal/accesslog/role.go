@@ -41,7 +41,6 @@ type fieldName struct {
 	// nginx's http_, W3C's cs() or Traefik's request_.
 	aliases []string
 
-	isKey        bool // it may name a caller
 	isHeader     bool // the client has chosen the value
 	isForeign    bool // it describes a server, the response or the log's file
 	isPositional bool // it says only where the field stands
@@ -51,7 +50,6 @@ var (
 	foreignName = regexp.MustCompile(`(?i)(^|\.)(host|server|service|route|consumer|destination|observer|agent|process|file|` +
 		`kubernetes|resource|tries|response|resp_headers|res)\.|(^|[._])(upstream|backend|sent_http)|` +
 		`(server|local|host|pod|node|origin|target|dest|dst|^s).?(ip|addr)|^target$|^ServiceAddr$`)
-	keyName        = regexp.MustCompile(`(?i)(key|user|user.?name|customer|tenant|account|client|authorization)(.?id)?$`)
 	headerName     = regexp.MustCompile(`^(?i:http_|cs\()(.+)|^request_([A-Z].*)`)
 	positionalName = regexp.MustCompile(`^((extra|capture)\d+|vhost|ident|referer|agent)$`)
 )
@@ -61,7 +59,6 @@ func parseFieldName(name string) *fieldName {
 	return &fieldName{
 		aliases:      aliasesOf(name),
 		isHeader:     strings.Contains(lower, "header") || strings.HasPrefix(lower, "cs("),
-		isKey:        keyName.MatchString(name),
 		isForeign:    foreignName.MatchString(name),
 		isPositional: positionalName.MatchString(name),
 	}

@@ -126,7 +126,6 @@ func (s *source) finish() error {
 	l.Forwarded += s.throughProxies
 	l.Durations, l.addressFields = appendNew(l.Durations, s.duration.name), appendNew(l.addressFields, s.address.name)
 	l.doubts = appendNew(l.doubts, s.doubts...)
-	l.usedFields = appendNew(l.usedFields, s.key.name, s.address.name, s.forwarded.name)
 	l.addReading(s.reading)
 	return nil
 }
@@ -204,8 +203,7 @@ func (s *source) read(e *entry) (err error) {
 
 // count notes how a call was read, given the role that has named its caller.
 func (s *source) count(e *entry, from *role) {
-	if s.taken < sampleFirst || s.taken%sampleEvery == 0 {
-		s.log.sample.add(s.in.fields, s.log.names)
+	if s.taken < firstExamples || s.taken%exampleEvery == 0 {
 		s.offerExample(e, from)
 	}
 	s.taken++

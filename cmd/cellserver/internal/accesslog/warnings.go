@@ -23,8 +23,8 @@ const (
 	// suspectPercent of the calls from likely proxies can decide who the busiest callers are.
 	suspectPercent = 10
 
-	logForwardedFor = "Log X-Forwarded-For or an API key, and name its field with --by."
-	unlessClients   = "If these are your clients, add --trusted-proxies none"
+	nameTheCaller = "Name a field with X-Forwarded-For or an API key with --by, or begin to log one."
+	unlessClients = "If these are your clients, add --trusted-proxies none"
 )
 
 // hopCounts describes the calls with forwarded addresses.
@@ -87,30 +87,26 @@ func (l *Log) proxyWarning(calls []int64) string {
 	most := slices.Max(calls)
 	busiest := l.Callers[slices.Index(calls, most)]
 	dominates := l.Calls >= proxyCalls && most*100 >= l.Calls*proxyPercent || most == l.Calls && most > 1
-	advice := logForwardedFor
-	if field := l.BetterField(); field != "" {
-		advice = "To tell callers apart, try --by " + shellWord(field) + " instead."
-	}
 	tolerated := int64(suspectPercent)
 	if l.Options.Proxies != nil { // the rest are then more likely clients that forge the header
 		tolerated = 50
 	}
 	switch own, cdn := l.percentIn(l.Options.proxies(), calls), l.percentIn(cloudflare, calls); {
 	case dominates && !CallerAddress(busiest).IsValid():
-		return fmt.Sprintf("%d%% of the calls are one caller's. %s For one limit on all calls, use --one-caller.", most*100/l.Calls, advice)
+		return fmt.Sprintf("%d%% of the calls are one caller's. %s For one limit on all calls, use --one-caller.", most*100/l.Calls, nameTheCaller)
 	case l.Options.Proxies != nil && len(l.Options.Proxies.TrustedProxies) == 0:
 	case l.hops.untrusted*100 > l.Calls*tolerated:
 		return fmt.Sprintf("%d%% of the calls come from callers that forward for other addresses, such as %s, so they look like proxies. "+
 			"Name all of your proxies and your CDN with --trusted-proxies.", min(100, l.hops.untrusted*100/l.Calls), l.hops.example)
 	case dominates:
-		return fmt.Sprintf("%d%% of the calls come from %s, which looks like a proxy. %s %s", most*100/l.Calls, busiest, advice, unlessClients)
+		return fmt.Sprintf("%d%% of the calls come from %s, which looks like a proxy. %s %s", most*100/l.Calls, busiest, nameTheCaller, unlessClients)
 	case cdn >= suspectPercent:
-		return fmt.Sprintf("%d%% of the calls come from Cloudflare's proxies. %s", cdn, advice)
+		return fmt.Sprintf("%d%% of the calls come from Cloudflare's proxies. %s", cdn, nameTheCaller)
 	case own >= suspectPercent && l.Options.Proxies == nil:
 		return fmt.Sprintf("%d%% of the calls come from private addresses, which look like proxies. %s "+
-			"If these are your clients, name only the real proxies with --trusted-proxies, or none.", own, advice)
+			"If these are your clients, name only the real proxies with --trusted-proxies, or none.", own, nameTheCaller)
 	case own > tolerated:
-		return fmt.Sprintf("%d%% of the calls come from the trusted proxies themselves. %s", own, advice)
+		return fmt.Sprintf("%d%% of the calls come from the trusted proxies themselves. %s", own, nameTheCaller)
 	case most >= proxyCalls && l.Options.Proxies == nil && (privateProxies.Trusts(CallerAddress(busiest)) || cloudflare.Trusts(CallerAddress(busiest))):
 		return fmt.Sprintf("The busiest caller, %s, looks like a proxy or a health check. Leave its own requests out with --path, "+
 			"or name the field of X-Forwarded-For with --forwarded.", busiest)

@@ -84,7 +84,7 @@ func TestOutput(t *testing.T) {
 `, 10)
 	path, policies := filepath.Join(t.TempDir(), "page.html"), fileWith(t, "api day 5/day shadow\n")
 	for want, args := range map[string][]string{
-		"try --by api_key":                                  nil,
+		"an API key with --by":                              nil,
 		"all 10/1m 9 10 60 0 0":                             {"--by=api_key", "--headroom=0"},
 		"all 20/1m 19 20 60 0 0":                            {"--by=api_key"},
 		"with headroom for 50% more":                        {"--headroom=50%"},
