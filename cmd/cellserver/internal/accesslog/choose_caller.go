@@ -65,25 +65,36 @@ func (c *chooser) chooseForwarded() *column {
 	proxies, peers := c.options.proxies(), cmp.Or(c.usual(addressNames...)...)
 	isClient := func(value []byte) bool { return !proxies.Trusts(forwardedClient(proxies, string(value))) }
 	unnamed := filter(c.columns, func(column *column) bool {
-		// The same address in all lines may be the server's, unless it is in the header's usual place
+		// The same address in all lines is the server's, unless it is in the header's usual place
 		// or the peers look like balancers.
 		return column.isPositional && c.mayBeForwarded(column) && c.count(column, isClient) > 0 &&
-			(column.name == "extra1" || c.distinct(column) > 1 || c.count(column, isAny) < len(c.rows) ||
-				c.count(peers, isClient) == 0 && c.distinct(peers) <= fewPeers)
+			(column.name == "extra1" || !c.isConstant(column) || c.count(peers, isClient) == 0 && c.callersIn(peers) <= fewPeers)
+	})
+	// Taking such an address would make one caller of several peers, so that needs more evidence.
+	likely := filter(unnamed, func(column *column) bool {
+		return !c.isConstant(column) || c.callersIn(peers) == 1 || column.isNginxForwarded() || c.count(column, isList) > 0
 	})
 	named := filter(c.named(forwardedNames...), c.mayBeForwarded)
-	if r.given == "" && named == nil && len(unnamed) > 1 {
-		c.doubt("%s was taken for X-Forwarded-For, but %s has addresses too. Name the right one with --forwarded.", unnamed[0].name, unnamed[1].name)
+	if r.given == "" && named == nil && len(likely) > 1 {
+		c.doubt("%s was taken for X-Forwarded-For, but %s has addresses too. Name the right one with --forwarded.", likely[0].name, likely[1].name)
 	}
 	// A log may begin with health checks, which lack the header.
 	_, isCombined := c.layout.format.(combined)
 	empty := filter(c.named("extra1"), func(column *column) bool { return c.isEmpty(column) && isCombined })
-	chosen := c.assign(r, named, unnamed, empty)
+	chosen := c.assign(r, named, likely, empty)
+	if guess := cmp.Or(slices.Concat(likely, unnamed, empty)...); guess != nil && r.given == "" && named == nil {
+		c.layout.unnamed.name, c.layout.isNginxForwarded = guess.name, guess.isNginxForwarded()
+	}
 	if r.given != "" && !c.isEmpty(chosen) && !c.mayBeForwarded(chosen) && !c.mostly(chosen, isAddress) {
 		c.doubt("%s has no addresses, so --forwarded changes nothing. For a key or a hash, use --by.", shellWord(chosen.name))
 	}
 	return chosen
 }
+
+// isNginxForwarded reports whether a column stands where nginx's shipped format has X-Forwarded-For.
+func (c *column) isNginxForwarded() bool { return c.name == "extra1" && c.isQuoted }
+
+func isList(value []byte) bool { return slices.Contains(value, ',') }
 
 // codeOrListener matches what loggers call a caller, and servers their address.
 var codeOrListener = regexp.MustCompile(`^(\S+\.(go|py|js|ts|rb|java|rs|php)|localhost|):\d+$`)

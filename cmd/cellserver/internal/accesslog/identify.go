@@ -48,6 +48,7 @@ func (s *source) identify(to []byte) ([]byte, *role) {
 // appendClient is like identify, for the client's address as cellgate and the middleware find it.
 func (s *source) appendClient(to []byte) ([]byte, *role) {
 	peer, hops, from := s.address.value(s.in.fields), s.forwardedFor(), &s.forwarded
+	s.log.unnamed.add(s, peer)
 	if isAbsent(hops) {
 		if isAbsent(peer) {
 			return to, nil

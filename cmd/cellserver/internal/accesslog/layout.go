@@ -18,11 +18,13 @@ type layout struct {
 	time, date, duration    role
 	cost, method, path      role
 	logger                  role // Caddy's, which tells requests from messages about them
+	unnamed                 role // a field without a name that may be X-Forwarded-For, whether or not it was taken for that
 
-	trustsAnyPeer bool
-	isStart       bool          // the time is known to be the request's start
-	durationUnit  time.Duration // of a bare number
-	durationStep  time.Duration // to which durations are rounded
+	isNginxForwarded bool // unnamed stands where nginx's shipped format has that header
+	trustsAnyPeer    bool
+	isStart          bool          // the time is known to be the request's start
+	durationUnit     time.Duration // of a bare number
+	durationStep     time.Duration // to which durations are rounded
 
 	// What the survey has shown:
 	lines, records, calls, paths int

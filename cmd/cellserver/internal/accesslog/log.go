@@ -117,6 +117,7 @@ type Log struct {
 	trusted         trustCache
 	unreadDurations int64
 	hops            hopCounts
+	unnamed         unnamedAddresses
 
 	indexes      *callerIndex // in Callers
 	faults       int64

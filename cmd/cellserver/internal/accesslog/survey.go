@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"slices"
@@ -29,6 +30,7 @@ type column struct {
 	name     string
 	values   [][]byte // by record; may end early
 	repeated int      // values that were not the first of their record
+	isQuoted bool     // the first value stands in quotes
 }
 
 // newSurvey reads the lines of a preview.
@@ -53,6 +55,7 @@ func newSurvey(in recordReader, names parsedNames) *survey {
 			c := byName[f.name]
 			if c == nil && len(s.columns) < maxColumns {
 				c = &column{fieldName: names.of(f.name), name: f.name}
+				c.isQuoted = c.isPositional && bytes.Contains(in.line, []byte(`"`+string(f.value)+`"`))
 				s.columns, byName[f.name] = append(s.columns, c), c
 			}
 			if c != nil && len(c.values) > row {
@@ -104,6 +107,11 @@ func (s *survey) distinct(c *column) int {
 		}
 	}
 	return len(seen)
+}
+
+// isConstant reports whether all rows have the same value.
+func (s *survey) isConstant(c *column) bool {
+	return s.distinct(c) == 1 && s.count(c, isAny) == len(s.rows)
 }
 
 // narrow keeps only the rows that have a value in one of the columns, if there are any.
