@@ -18,6 +18,7 @@ type layout struct {
 	time, date, duration    role
 	cost, method, path      role
 	logger                  role // Caddy's, which tells requests from messages about them
+	requestID, outcome      role // show whether lines and requests are one to one
 	unnamed                 role // a field without a name that may be X-Forwarded-For, whether or not it was taken for that
 
 	isNginxForwarded bool // unnamed stands where nginx's shipped format has that header
@@ -134,7 +135,7 @@ func (c *chooser) choose() error {
 	if !l.hasTimes {
 		l.calls = 0
 	}
-	c.checkOneLineEach(method, stamps.column)
+	c.checkOneLineEach(stamps.column)
 	return nil
 }
 
@@ -203,16 +204,3 @@ func (c *chooser) chooseLogger() {
 }
 
 func isAccessLogger(name []byte) bool { return bytes.HasPrefix(name, []byte("http.log.access")) }
-
-// checkOneLineEach looks for signs that lines and requests are not one to one.
-func (c *chooser) checkOneLineEach(method, stamp *column) {
-	id := cmp.Or(c.usual("requestid", "reqid")...)
-	switch {
-	case stamp.repeated >= len(c.rows) && strings.Contains(stamp.name, "."):
-		c.doubt("A line has several values of %s, and only its first request counts. Give each a line of its own, as with jq -c '.records[]'.", shellWord(stamp.name))
-	case 10*c.distinct(id) < 9*c.count(id, isAny):
-		c.doubt("Several lines have the same %s, and each counts as a call. Keep one line for each request, with grep or jq.", shellWord(id.name))
-	case method != nil && len(c.options.Methods)+len(c.options.Paths) == 0 && 10*c.count(method, isAny) < 9*len(c.rows):
-		c.doubt("Many lines have no %s, but count as calls. If they are no requests, leave them out with --path /", shellWord(method.name))
-	}
-}

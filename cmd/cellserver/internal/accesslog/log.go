@@ -117,6 +117,7 @@ type Log struct {
 	trusted         trustCache
 	unreadDurations int64
 	hops            hopCounts
+	repeats         repeats
 	unnamed         unnamedAddresses
 
 	indexes      *callerIndex // in Callers

@@ -207,6 +207,7 @@ func (s *source) count(e *entry, from *role) {
 		s.offerExample(e, from)
 	}
 	s.taken++
+	s.log.repeats.add(s, e.stampNanos)
 	if from == &s.forwarded {
 		s.throughProxies++
 	}

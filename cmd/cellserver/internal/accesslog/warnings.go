@@ -45,7 +45,7 @@ func (h *hopCounts) check(client netip.Addr, hops []byte) {
 // Warnings says why figures about the log may mislead, given the calls of each caller. A warning names
 // no key, since that may be a secret.
 func (l *Log) Warnings(calls []int64) []string {
-	warnings := appendNew(append([]string{}, l.doubts...), l.unnamed.warning())
+	warnings := appendNew(append([]string{}, l.doubts...), l.unnamed.warning(), l.repeats.warning(l.Calls))
 	add := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	var skipped int64
 	for _, s := range l.Skips {
