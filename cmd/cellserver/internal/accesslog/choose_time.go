@@ -125,11 +125,29 @@ func (c *chooser) chooseDuration(stamps *timeColumn) {
 		l.duration.name = ""
 	} else if c.areStarts(stamps, chosen) {
 		l.duration.name, l.isStart = "", true
+	} else {
+		l.mayBeStart = !c.areEnds(stamps.column, chosen)
 	}
+}
+
+// areEnds reports whether the fields are those of a program that is known to stamp a request's end.
+func (c *chooser) areEnds(stamps, durations *column) bool {
+	isNginx := stamps.isOneOf("msec", "timeiso8601", "timelocal")
+	isApache := c.layout.format.String() == apacheFormat // its other stamps are named as starts
+	isWritten := stamps.name == wrappingTime             // a line with a duration is written at the end
+	return isNginx || isApache || isWritten || c.unitOfServer(durations) != 0
 }
 
 // unitOf returns the unit of a column's bare numbers, or 0 if programs differ in it.
 func (c *chooser) unitOf(column *column) time.Duration {
+	if column.isOneOf("eventduration") { // Elastic Common Schema
+		return time.Nanosecond
+	}
+	return cmp.Or(c.unitOfServer(column), unitInName(column.name))
+}
+
+// unitOfServer is like unitOf, but only for the fields of servers that stamp a request's end.
+func (c *chooser) unitOfServer(column *column) time.Duration {
 	hasFractions := c.count(column, hasFraction) > 0
 	switch {
 	case column.isOneOf("requesttime", "rt", "timetaken", "targetprocessingtime") && hasFractions, // nginx, CloudFront
@@ -138,10 +156,8 @@ func (c *chooser) unitOf(column *column) time.Duration {
 		return time.Second
 	case column.name == "time-taken", column.name == "responseTime": // IIS, pino
 		return time.Millisecond
-	case column.isOneOf("eventduration"): // Elastic Common Schema
-		return time.Nanosecond
 	}
-	return unitInName(column.name)
+	return 0
 }
 
 // areStarts reports whether the order of the lines shows that their stamps are not the ends: servers

@@ -6,7 +6,10 @@ import (
 	"sync"
 )
 
-const haproxyLog = "HAProxy's HTTP log"
+const (
+	haproxyLog   = "HAProxy's HTTP log"
+	apacheFormat = "the given Apache format"
+)
 
 const (
 	envoyStart   = `[$start_time] "$request" $status $flags `
@@ -70,7 +73,7 @@ func ParseFormat(text string) (*Format, error) {
 		if err != nil {
 			return nil, err
 		}
-		p = newPattern("the given Apache format", tokens)
+		p = newPattern(apacheFormat, tokens)
 	default:
 		return nil, fmt.Errorf("give nginx's log_format or Apache's LogFormat in single quotes, or one of: %s", strings.Join(keys, ", "))
 	}

@@ -24,6 +24,7 @@ type layout struct {
 	isNginxForwarded bool // unnamed stands where nginx's shipped format has that header
 	trustsAnyPeer    bool
 	isStart          bool          // the time is known to be the request's start
+	mayBeStart       bool          // the duration is subtracted, although the time is not known to be the end
 	durationUnit     time.Duration // of a bare number
 	durationStep     time.Duration // to which durations are rounded
 

@@ -94,6 +94,8 @@ var (
 // A Log reads inputs once, and keeps what it has found out about them.
 type Log struct {
 	Options Options
+	// VisitStamps, if set, gets the calls once more if there are GuessedDurations, with no duration subtracted.
+	VisitStamps func([]Call) error
 
 	Callers    []string // has a call's caller by the time that it is visited
 	Calls      int64
@@ -109,6 +111,9 @@ type Log struct {
 	Overlong   int64    // calls that count at their end, because they began before the window for sorting
 	Readings   []Reading
 
+	// GuessedDurations were subtracted from times that may already be starts.
+	GuessedDurations []string
+
 	prefixes        []httproute.Prefix
 	names           parsedNames
 	missing         map[string]error // by option; nil once a file has had its field
@@ -120,10 +125,9 @@ type Log struct {
 	repeats         repeats
 	unnamed         unnamedAddresses
 
-	indexes      *callerIndex // in Callers
-	faults       int64
-	pending      []Call
-	visitedNanos int64
+	indexes        *callerIndex // in Callers
+	faults         int64
+	starts, stamps window // stamps has no visit unless VisitStamps is needed
 }
 
 // Read visits all calls in the order of time, in slices that are valid only during the visit. Calls of
@@ -139,13 +143,18 @@ func (l *Log) Read(inputs []Input, visit func([]Call) error) error {
 	if err := m.open(l, inputs); err != nil {
 		return err
 	}
+	// Each file has given its first call, so all layouts are chosen.
+	l.starts = window{visit: visit}
+	if l.GuessedDurations != nil {
+		l.stamps = window{visit: l.VisitStamps}
+	}
 	for m.Len() > 0 {
 		if err := m.step(l.take); err != nil {
 			return err
 		}
 		// The last batch of each file can be ahead of the others, and must not use up the window.
-		if kept := SortWindow + m.begun*batchCalls; len(l.pending) >= kept+SortWindow {
-			if err := l.release(len(l.pending)-kept, visit); err != nil {
+		if kept := SortWindow + m.begun*batchCalls; len(l.starts.pending) >= kept+SortWindow {
+			if err := l.release(kept); err != nil {
 				return err
 			}
 		}
@@ -153,21 +162,18 @@ func (l *Log) Read(inputs []Input, visit func([]Call) error) error {
 	if err := l.check(); err != nil {
 		return err
 	}
-	return l.release(len(l.pending), visit)
+	return l.release(0)
 }
 
 func (l *Log) take(file string, batch []entry) {
-	if len(l.pending) > SortWindow/2 && cap(l.pending) < 2*SortWindow { // growing by steps would hold two copies
-		l.pending = append(make([]Call, 0, 2*SortWindow+(maxOpenFiles+1)*batchCalls), l.pending...)
-	}
 	l.indexes.preload(batch)
 	for i := range batch {
 		e := &batch[i]
-		if e.stampNanos < l.visitedNanos {
+		if e.stampNanos < l.starts.visitedNanos {
 			l.skip(errLate, file, e.line, 1)
 			continue
 		}
-		if e.nanos < l.visitedNanos {
+		if e.nanos < l.starts.visitedNanos {
 			e.nanos = e.stampNanos
 			l.Overlong++
 		}
@@ -176,17 +182,20 @@ func (l *Log) take(file string, batch []entry) {
 			l.Callers = append(l.Callers, string(e.caller))
 		}
 		l.Calls++
-		l.pending = append(l.pending, Call{e.nanos, e.cost, index})
+		l.starts.add(Call{e.nanos, e.cost, index})
+		if l.stamps.visit != nil {
+			// A call that is too late only for this window still counts, so that both have the same calls.
+			l.stamps.add(Call{max(e.stampNanos, l.stamps.visitedNanos), e.cost, index})
+		}
 	}
 }
 
-// release visits the n earliest calls.
-func (l *Log) release(n int, visit func([]Call) error) error {
-	sortCalls(l.pending)
-	l.visitedNanos = l.pending[n-1].Nanos
-	err := visit(l.pending[:n])
-	l.pending = slices.Delete(l.pending, 0, n)
-	return err
+// release visits all calls but the latest few.
+func (l *Log) release(kept int) error {
+	if err := l.starts.release(kept); err != nil || l.stamps.visit == nil {
+		return err
+	}
+	return l.stamps.release(kept)
 }
 
 func (l *Log) skip(reason fault, file string, line, lines int64) {

@@ -60,6 +60,9 @@ func openSource(l *Log, input Input, buffer []byte) (*source, error) {
 func (s *source) survey() {
 	s.layout, s.surveyedLine = s.log.detect(s.in.lines.preview())
 	s.in.wrappings, s.in.format, s.isSeeking = s.wrappings, s.format, true
+	if s.err == nil && s.mayBeStart {
+		s.log.GuessedDurations = appendNew(s.log.GuessedDurations, s.duration.name)
+	}
 	if s.nearest == nil || s.layout.beats(s.nearest) {
 		s.nearest = s.layout
 	}

@@ -138,3 +138,10 @@ func shellWord(name string) string {
 	}
 	return "'" + strings.ReplaceAll(describe.Name(name), "'", `'\''`) + "'"
 }
+
+// DurationWarning asks whether the times are starts or ends, given a figure for each reading.
+func (l *Log) DurationWarning(asEnds, asStarts string) string {
+	field := shellWord(l.GuessedDurations[0])
+	return fmt.Sprintf("The times were taken for the requests' ends, and %s was subtracted: %s. If they are starts, %s. "+
+		"For starts add --duration none, and for ends --duration %[1]s", field, asEnds, asStarts)
+}

@@ -78,11 +78,12 @@ func run(call *cli.Call) error {
 	}
 	if len(r.trials) == 0 {
 		r.spool = &spool{}
-		defer r.spool.close()
 	}
 	if len(r.trials) == 0 || call.Has("html") {
 		r.peaks = &peaks{}
 	}
+	defer r.close()
+	r.log.VisitStamps = r.addAsStarts
 	debug.SetGCPercent(gcPercent)
 	if err := r.readFiles(call); err != nil {
 		return err
@@ -127,7 +128,10 @@ func (r *replay) readFiles(call *cli.Call) error {
 	if err := r.log.Read(inputs, r.add); err != nil || r.spool == nil {
 		return err
 	}
-	return r.suggest(meter)
+	if err := r.suggest(meter); err != nil || r.asStarts == nil {
+		return err
+	}
+	return r.asStarts.suggest(meter)
 }
 
 // stat leaves a file that exists unopened, since closing a named pipe would end its writer.

@@ -25,6 +25,10 @@ type policyJudge struct {
 	causes    map[cause]*tally
 }
 
+func (j *policyJudge) fresh() judge {
+	return &policyJudge{set: j.set, policy: j.policy, plan: j.plan, assignments: j.assignments, store: newStore(), causes: map[cause]*tally{}}
+}
+
 // A cause is a limit that refuses calls or would do so, or a ban.
 type cause struct {
 	name   string

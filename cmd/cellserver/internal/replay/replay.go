@@ -18,8 +18,9 @@ type replay struct {
 	trials   []*trial
 	plans    map[string]policy.Assignments // by caller
 	warnings []string
-	peaks    *peaks // nil unless they are shown
-	spool    *spool // nil unless rules are to be suggested
+	peaks    *peaks  // nil unless they are shown
+	spool    *spool  // nil unless rules are to be suggested
+	asStarts *replay // nil unless the log's times may be starts, although a duration was subtracted
 
 	calls                 []int64 // by caller
 	timeline              timeline
@@ -58,6 +59,15 @@ func (r *replay) try(calls []accesslog.Call) error {
 		}
 	}
 	return nil
+}
+
+func (r *replay) close() {
+	if r.spool != nil {
+		r.spool.close()
+	}
+	if r.asStarts != nil {
+		r.asStarts.close()
+	}
 }
 
 // extend appends zeros up to a length.

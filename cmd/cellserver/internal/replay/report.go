@@ -68,7 +68,7 @@ func (r *replay) report() *report {
 	out := &report{
 		Format: strings.Join(l.Formats, ", "), By: strings.Join(l.By, ", "), From: utc(r.firstNanos), To: utc(r.lastNanos),
 		Calls: l.Calls, Callers: int64(len(l.Callers)), Unselected: l.Unselected, Skips: l.Skips, Readings: l.Readings,
-		Warnings: l.Warnings(r.calls),
+		Warnings: append(l.Warnings(r.calls), r.startWarnings()...),
 	}
 	out.Notes = slices.Concat(out.Warnings, r.notes())
 	for _, skip := range l.Skips {

@@ -16,6 +16,8 @@ import (
 // A judge decides calls, which come in the order of time.
 type judge interface {
 	refuses(accesslog.Call) (bool, error)
+	// fresh returns a judge with the same limits that has seen no call.
+	fresh() judge
 }
 
 // A trial counts what one rule or policy refuses.
@@ -79,6 +81,8 @@ type ruleJudge struct {
 func newRuleJudge(rule notation.Rule) *ruleJudge {
 	return &ruleJudge{rule: rule, limit: rule.Limit(), store: newStore()}
 }
+
+func (j *ruleJudge) fresh() judge { return newRuleJudge(j.rule) }
 
 // cachedBytes is how large a store may be and still stay in the processor's cache.
 const cachedBytes = 2 << 20
