@@ -135,7 +135,17 @@ func (c *chooser) areEnds(stamps, durations *column) bool {
 	isNginx := stamps.isOneOf("msec", "timeiso8601", "timelocal")
 	isApache := c.layout.format.String() == apacheFormat // its other stamps are named as starts
 	isWritten := stamps.name == wrappingTime             // a line with a duration is written at the end
-	return isNginx || isApache || isWritten || c.unitOfServer(durations) != 0
+	if isNginx || isApache || isWritten {
+		return true
+	}
+	// Where people name the fields, any program may have one called request_time or responseTime. So it
+	// takes a second field of nginx, pino or Caddy.
+	hasSecondSign := true
+	switch c.layout.format.(type) {
+	case *jsonLines, logfmt, *table:
+		hasSecondSign = c.named("remoteaddr", "resstatuscode") != nil || c.layout.logger.name != ""
+	}
+	return c.unitOfServer(durations) != 0 && hasSecondSign
 }
 
 // unitOf returns the unit of a column's bare numbers, or 0 if programs differ in it.
