@@ -7,7 +7,8 @@
 // A file's layout is its wrappings, its format, and the field for each role. Log.detect surveys the first
 // lines in every format, and takes the layout that finds the most requests. A field gets a role by its name
 // only if its values fit. A choice that could be wrong becomes one of Log.Warnings, with the option that
-// settles it. A new text format is a row of textFormats.
+// settles it. A line that may repeat a request still counts, and no warning suggests a field for the caller.
+// A new text format is a row of textFormats.
 //
 // The window for sorting is a number of calls rather than a time. That bounds its memory, lets a small
 // export have any order, and keeps one stamp from the future from making all later lines late.
