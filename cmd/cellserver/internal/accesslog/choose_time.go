@@ -140,11 +140,7 @@ func (c *chooser) areEnds(stamps, durations *column) bool {
 	}
 	// Where people name the fields, any program may have one called request_time or responseTime. So it
 	// takes a second field of nginx, pino or Caddy.
-	hasSecondSign := true
-	switch c.layout.format.(type) {
-	case *jsonLines, logfmt, *table:
-		hasSecondSign = c.named("remoteaddr", "resstatuscode") != nil || c.layout.logger.name != ""
-	}
+	hasSecondSign := !c.layout.hasFreeFields() || c.named("remoteaddr", "resstatuscode") != nil || c.layout.logger.name != ""
 	return c.unitOfServer(durations) != 0 && hasSecondSign
 }
 

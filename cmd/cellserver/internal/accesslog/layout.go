@@ -52,6 +52,15 @@ func (l *layout) isMonitor() bool {
 	return ok
 }
 
+// hasFreeFields reports whether the log's author has chosen all fields and their names.
+func (l *layout) hasFreeFields() bool {
+	switch l.format.(type) {
+	case *jsonLines, logfmt, *table:
+		return true
+	}
+	return false
+}
+
 // roles returns those that an option can name.
 func (l *layout) roles() [8]*role {
 	return [...]*role{&l.key, &l.address, &l.forwarded, &l.time, &l.duration, &l.method, &l.path, &l.cost}

@@ -28,10 +28,12 @@ const (
 // checkOneLineEach chooses the fields by which repeats judges the lines.
 func (c *chooser) checkOneLineEach(stamp *column) {
 	c.assign(&c.layout.requestID, filter(c.usual(requestIDNames...), func(id *column) bool { return c.count(id, isID) > 0 }))
-	// The status describes the response, so its name may be foreign.
-	outcomes := slices.Concat(c.checked(c.named(statusNames...), isDigits), c.checked(c.usual(durationNames...), isDuration))
-	// A field that few lines have, such as an error's status, does not mark a request's end.
-	c.assign(&c.layout.outcome, filter(outcomes, func(outcome *column) bool { return 4*c.count(outcome, isAny) >= len(c.rows) }))
+	if c.layout.hasFreeFields() { // other formats have a status in every line
+		// The status describes the response, so its name may be foreign.
+		outcomes := slices.Concat(c.checked(c.named(statusNames...), isDigits), c.checked(c.usual(durationNames...), isDuration))
+		// A field that few lines have, such as an error's status, does not mark a request's end.
+		c.assign(&c.layout.outcome, filter(outcomes, func(outcome *column) bool { return 4*c.count(outcome, isAny) >= len(c.rows) }))
+	}
 	if stamp.repeated >= len(c.rows) && strings.Contains(stamp.name, ".") {
 		c.doubt("A line has several values of %s, and only its first request counts. Give each a line of its own, as with jq -c '.records[]'.", shellWord(stamp.name))
 	}
@@ -101,12 +103,15 @@ func (r seenRequest) mayBe(other seenRequest) bool {
 
 // isMissingIn reports whether the role has a field, and a line lacks it. An empty field is not missing.
 func (r *role) isMissingIn(fields []field) bool {
+	if r.name == "" {
+		return false
+	}
 	for i := range fields {
 		if r.names(&fields[i]) {
 			return false
 		}
 	}
-	return r.name != ""
+	return true
 }
 
 // warning returns the plainest sign that some of the calls are no requests of their own, or "".
