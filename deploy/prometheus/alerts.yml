@@ -94,7 +94,7 @@ groups:
       # increase() misses what was counted before the first scrape, so here and below, all that a new server has counted is recent.
       - alert: CellserverRefusesClients
         expr: |
-          increase(cellserver_commands_refused_total{reason="database"}[30m]) > 0 or increase(cellserver_commands_refused_total[4m]) > 0
+          increase(cellserver_commands_refused_total{reason="database"}[30m]) > 0 or increase(cellserver_commands_refused_total{reason="login"}[4m]) > 0
             or cellserver_commands_refused_total{reason="database"} > 0 unless cellserver_commands_refused_total{reason="database"} offset 30m
             or cellserver_commands_refused_total{reason="database"} > 0 and on (job, instance) time() - process_start_time_seconds < 1800
         for: 5m
@@ -102,6 +102,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses a client's commands: {{ $labels.reason }}"
           why: Many limiters swallow the error, and then let every request pass.
+          todo: Search the log for "Refused the client". Each line names the client and the remedy.
+
+      # Monitors and the handshakes of client libraries send such commands too. For a limiting command, CellserverCallsFail fires.
+      - alert: CellserverRefusesClients
+        expr: increase(cellserver_commands_refused_total{reason=~"permission|unknown_command"}[4m]) > 0
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a client's commands: {{ $labels.reason }}"
+          why: That is harmless for a monitor. A limiter whose reads are refused may let every request pass.
           todo: Search the log for "Refused the client". Each line names the client and the remedy.
 
       - alert: CellserverRefusesChanges
