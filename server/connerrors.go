@@ -73,8 +73,10 @@ func (s *Server) errorCounters(t *stats.Totals) []health.Counter {
 		counter(rejected-protected+refused[relay.Full], health.Failure, "clients", "has had no room for a new client",
 			"Look for a leak with CLIENT LIST, or raise maxclients.", ""),
 		counter(protected, health.Failure, "login", "has kept a client out by protected mode (DENIED)", "Set requirepass.", "docs/operate/security.md"),
-		counter(refused[relay.NoMaster]+refused[relay.ManyMasters]+refused[relay.Misconfigured], health.Failure, "errors",
+		counter(refused[relay.ManyMasters]+refused[relay.Misconfigured], health.Failure, "errors",
 			"has refused a client of standalone-port", "Its log has the error.", relays),
+		// A cluster that has just formed is well. For as long as there is no master, other checks report that.
+		counter(refused[relay.NoMaster], health.Note, "", "has found no master for a client of standalone-port", "", ""),
 		counter(s.progress.stalls.Load(), health.Note, "", "has stalled on its disk or in a script", "", ""),
 		counter(int64(t.OutputLimitCloses), health.Note, "", "has closed a client by client-output-buffer-limit", "", ""),
 		counter(int64(s.policies.Status().Unknown), health.Note, "", "has had a call for a plan or override that its policy file lacks", "", ""),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -292,7 +293,7 @@ func TestStatusAsksForTheSentinelsQuorum(t *testing.T) {
 	master := harness.StartSingleStore(t, harness.PasswordArguments()...)[0]
 	harness.StartReplicaOf(t, master.Port)
 	address, sentinel := harness.StartLoneSentinel(t, master.Port, time.Minute)
-	at := terminal{t, fmt.Sprintf("redis://:%s@%s?master_set=%s&sentinel_password=%s", harness.StorePassword, address, harness.Monitored, harness.SentinelPassword)}
+	at := terminal{t, fmt.Sprintf("redis://:%s@%s?master_set=%s&sentinel_password=%s", url.QueryEscape(harness.StorePassword), address, harness.Monitored, harness.SentinelPassword)}
 	at.await("status", 0, "All is well.")
 	if err := sentinel.Set(t.Context(), harness.Monitored, "quorum", "2").Err(); err != nil {
 		t.Fatal(err)
