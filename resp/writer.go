@@ -33,7 +33,13 @@ func (w *Writer) OK() { w.Buf = redcon.AppendOK(w.Buf) }
 
 // Error appends an error: text is what follows the '-', its first word the
 // code (ERR, WRONGTYPE, …). \r and \n become spaces.
-func (w *Writer) Error(text string) { w.Buf = redcon.AppendError(w.Buf, text) }
+func (w *Writer) Error(text string) {
+	if strings.Contains(text, "\r") || strings.Contains(text, "\n") {
+		w.Buf = redcon.AppendError(w.Buf, text) // which is slow, since it looks at each byte by itself
+		return
+	}
+	w.Buf = append(append(append(w.Buf, '-'), text...), "\r\n"...)
+}
 
 // Array appends the head of an array of n replies.
 func (w *Writer) Array(n int) { w.Buf = redcon.AppendArray(w.Buf, n) }

@@ -83,10 +83,13 @@ func (c *conn) countError(key health.ErrorKey, describe func() health.Error) {
 // noteRejection counts a command that was refused before it began. An unknown one, nil, is left to
 // noteUnknownCommand.
 func (c *conn) noteRejection(cmd *operation, err error) {
-	if cmd != nil {
-		c.noteCalls(cmd, 1)
-		noteError(c, cmd, nil, err.Error())
+	if cmd == nil {
+		return
 	}
+	if err != errNoAuth { // no call succeeds without a login, so there is no share to find
+		c.noteCalls(cmd, 1)
+	}
+	noteError(c, cmd, nil, err.Error())
 }
 
 // noteError counts a command's error reply, which is given without its '-'. words may be nil, unless the
@@ -147,21 +150,15 @@ func describeError(cmd *operation, words [][]byte, key health.ErrorKey, source e
 // noteUnknownName counts a call of a command that the server does not know, by its name in lower case.
 func (c *conn) noteUnknownName(name string, remedy func() string) {
 	key := health.ErrorKey{User: c.userName(), Command: name, Code: health.UnknownCommand}
-	what, verbatim := "has refused an unknown command", name
 	switch {
 	case limitingNames[name]:
 		key.Weight = health.Failure
 	case strings.HasPrefix(name, "cl."): // misspelt, or from a later release
 		key.Weight, key.Command = health.Failure, "cl."
-	case key.User == "": // the word may be a password, or come from a port scanner
-		key.Command, what, verbatim = "", "has refused an unknown command before a login", ""
 	}
 	c.countError(key, func() health.Error {
-		e := health.Error{Kind: "errors", What: what, Remedy: remedy() + "."}
-		if verbatim != "" {
-			e.Verbatim = fmt.Sprintf("has refused the unknown command %q", verbatim)
-		}
-		return e
+		return health.Error{Kind: "errors", What: "has refused an unknown command", Remedy: remedy() + ".",
+			Verbatim: fmt.Sprintf("has refused the unknown command %q", name)}
 	})
 }
 

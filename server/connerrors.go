@@ -30,6 +30,11 @@ func (c *conn) noteProtocolError(err error) {
 	case resp.ErrCrossProtocol:
 		what = "has closed a connection that sent HTTP to a Redis port"
 	}
+	c.noteStrayInput(what)
+}
+
+// noteStrayInput makes a note of input that is no command of ours.
+func (c *conn) noteStrayInput(what string) {
 	c.countError(health.ErrorKey{User: c.userName(), Code: what}, func() health.Error { return health.Error{What: what} })
 }
 

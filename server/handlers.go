@@ -4,7 +4,9 @@ import (
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/aclcmd"
+	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/clustercmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/keycmd"
@@ -177,6 +179,10 @@ func newOperations(config *Config) *operations {
 		cmd := &operation{Command: *row, handler: handlers[row.FullName()], fullName: row.FullName(), isLimiting: isLimiting(row)}
 		cmd.sparesPolicies = config.PolicyFile != "" && cmd.Has(command.Module) && cmd.Has(command.Write) &&
 			!cmd.isOnIdentity && cmd.verb == 0
+		cmd.errArity = argv.ReplyError(resp.WrongArity(cmd.fullName))
+		if cmd.Has(command.Module) {
+			cmd.errArity = usage(cmd)
+		}
 		if config.ConstantReply && cmd.decide != nil {
 			cmd.decide = decideConstant
 		}

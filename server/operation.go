@@ -43,6 +43,7 @@ type operation struct {
 
 	fullName       string // FullName, which would allocate
 	isLimiting     bool   // see the function
+	errArity       error  // for the wrong number of arguments
 	sparesPolicies bool   // it changes limits by their keys, on a server with a policy file
 }
 

@@ -209,10 +209,8 @@ func (l *loop) lookup(words [][]byte) (*operation, error) {
 		l.lastCommand, l.lastName = cmd, append(l.lastName[:0], words[0]...)
 	}
 	switch {
-	case !cmd.Takes(len(words)) && cmd.Has(command.Module):
-		return cmd, usage(cmd)
 	case !cmd.Takes(len(words)):
-		return cmd, argv.ReplyError(resp.WrongArity(cmd.FullName()))
+		return cmd, cmd.errArity
 	case cmd.Subcommands != nil && len(words) > 1:
 		return nil, argv.ReplyError(resp.UnknownSubcommand(cmd.Name, words[1]))
 	case cmd.Keys.Step == 0:

@@ -44,6 +44,10 @@ func (c *conn) noteRefusedSelect(number []byte, err error) {
 }
 
 func (c *conn) noteUnknownCommand(words [][]byte) {
+	if c.mustAuthenticate() { // the word may be a password, or come from a port scanner
+		c.noteStrayInput("has refused an unknown command before a login")
+		return
+	}
 	clip := func(word []byte) string { return strings.ToLower(string(word[:min(len(word), maxLoggedNameBytes)])) }
 	name := clip(words[0])
 	if container := c.loop.server.commands.find(words[:1]); container != nil && len(words) > 1 {
@@ -53,9 +57,6 @@ func (c *conn) noteUnknownCommand(words [][]byte) {
 		return cmp.Or(keycmd.Advice(words[0]), "Send it to a Redis, or see docs/reference/redis.md")
 	}
 	c.noteUnknownName(name, remedy)
-	if c.mustAuthenticate() { // the word may be a password, or come from a port scanner
-		return
-	}
 	c.noteRefusal(refusals.UnknownCommand, name, c.user.Name(), func() string {
 		return fmt.Sprintf("the command %q is unknown, and a limiter that needs it may limit nobody. %s", name, remedy())
 	})

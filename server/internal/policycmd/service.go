@@ -109,9 +109,9 @@ func nowMillis(e *engine.Engine) int64 { return e.Now() / nanosPerMilli }
 
 // errUnknown names a policy, plan or limit that the file lacks.
 func (s *Service) errUnknown(what string, name []byte) error {
-	text := "ERR unknown " + what + " '" + argv.Printed(name[:min(len(name), 128)]) + "'"
+	end := "'"
 	if s.path == "" {
-		text += ": the server has no policy-file"
+		end = "': the server has no policy-file"
 	}
-	return argv.ReplyError(text)
+	return argv.ReplyError("ERR unknown " + what + " '" + argv.Printed(name[:min(len(name), 128)]) + end)
 }
