@@ -94,7 +94,11 @@ func (c *Counters) Fail(command int, reply []byte) {
 	end := slices.IndexFunc(reply, func(b byte) bool { return b == ' ' || b == '\r' })
 	hasCode := end > 0 && reply[end] == ' ' // as in Redis, a single word is a message and not a code
 	kind := "ERR"
-	if hasCode && string(reply[1:end]) != kind { // the usual code needs no copy
+	switch { // the usual codes need no copy
+	case !hasCode, string(reply[1:end]) == "ERR":
+	case string(reply[1:end]) == "Cell":
+		kind = "Cell"
+	default:
 		kind = string(reply[1:end])
 	}
 	if len(c.Errors) < maxErrorKinds || c.Errors[kind] > 0 {
