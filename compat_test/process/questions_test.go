@@ -111,7 +111,7 @@ func TestQuestionsToAReplica(t *testing.T) {
 	at := terminal{t, "redis://" + replica.Address}
 	at.await("status", 1, "2 servers", "1 problem", "Correct its masterauth")
 	sendAll(t, replica, "CONFIG SET masteruser default")
-	at.await("status", 0, "2 servers")
+	at.await("status --nodes-only", 0, "2 servers") // the refused logins are a problem for another minute
 	sendAll(t, master, slices.Repeat([]string{"CL.THROTTLE k 0 1 3600"}, 20)...)
 	at.await("top", 0, "k 1/1h")
 	master.Kill()
