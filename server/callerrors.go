@@ -163,11 +163,11 @@ func (c *conn) noteUnknownName(name string, remedy func() string) {
 }
 
 // noteLogin counts a login, whether it fails or not. user is "" if there is no such user.
-func (c *conn) noteLogin(user string) { c.loop.healthTally().CountCalls(user, "auth", 1) }
+func (c *conn) noteLogin(user string) { c.loop.healthTally().CountCalls(user, health.Login, 1) }
 
 func (c *conn) noteLoginFailure(user, remedy string) {
 	c.noteLogin(user)
-	c.countError(health.ErrorKey{User: user, Command: "auth", Weight: health.Failure}, func() health.Error {
+	c.countError(health.ErrorKey{User: user, Command: health.Login, Weight: health.Failure}, func() health.Error {
 		return health.Error{Kind: "login", What: "has refused a login (WRONGPASS)", Remedy: strings.ToUpper(remedy[:1]) + remedy[1:] + "."}
 	})
 }

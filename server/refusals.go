@@ -54,7 +54,7 @@ func (c *conn) noteUnknownCommand(words [][]byte) {
 		name = container.Name + "|" + clip(words[1])
 	}
 	remedy := func() string {
-		return cmp.Or(keycmd.Advice(words[0]), "Send it to a Redis, or see docs/reference/redis.md")
+		return cmp.Or(keycmd.Advice(words[0]), "Correct its name, or send it to a Redis. See docs/reference/redis.md")
 	}
 	c.noteUnknownName(name, remedy)
 	c.noteRefusal(refusals.UnknownCommand, name, c.user.Name(), func() string {

@@ -282,7 +282,7 @@ func TestStatusFindsTwoMasters(t *testing.T) {
 	a, b := harness.Start(t), harness.Start(t)
 	at := terminal{t, "redis://" + a.Address + "?addr=" + b.Address}
 	terminal{t, "redis://" + a.Address}.await("status", 0, "All is well.", "has no replica")
-	at.await("status", 1, "1 problem", "are all masters")
+	at.await("status", 1, "1 problem", "are separate masters")
 	sendAll(t, b, "REPLICAOF "+strings.ReplaceAll(a.Address, ":", " "))
 	at.await("status", 0, "All is well.")
 }

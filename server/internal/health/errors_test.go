@@ -146,6 +146,16 @@ func TestFloodOfMadeUpCommandsHidesNothing(t *testing.T) {
 	}
 }
 
+func TestFewErrorsOfAHandshakeOrATypistAreNoNote(t *testing.T) {
+	w := newTestWatch()
+	w.fail(ErrorKey{Command: "ping", Code: "NOAUTH"}, Error{What: "a replica"}, 2)
+	w.fail(ErrorKey{Command: "hunter2", Code: UnknownCommand}, Error{What: "a password"}, 2)
+	w.fail(ErrorKey{Command: "zadd", Code: UnknownCommand, Weight: Failure}, Error{What: "a write"}, 2)
+	if r := w.reportAfter(0); len(r.Problems) != 0 || len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "a write") {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestCounterCountsOnlyItsGrowth(t *testing.T) {
 	w := newTestWatch()
 	for _, step := range []struct {

@@ -16,7 +16,7 @@ const (
 // remedies has the codes that the server's own errors begin with.
 var remedies = map[string]string{
 	"ERR":         "Correct the call in that client.",
-	"NOAUTH":      "Give that client a password.",
+	"NOAUTH":      "Give that client a password, or the right one if its login was refused.",
 	"NOPERM":      "If that user should have the permission, add +COMMAND or a pattern for the key. ACL LOG says which is missing.",
 	NoScript:      "No client loads this script. Restart one process of that application.",
 	"WRONGTYPE":   "Give each limit a key of its own, or delete the key that holds something else.",
@@ -67,6 +67,9 @@ func ErrorOfReply(command, code, reply string) Error {
 	switch code {
 	case "NOAUTH":
 		e.Kind = "login"
+		if command == "ping" {
+			e.What += ", which is usual for health checks and replicas,"
+		}
 	case Moved:
 		e.What += ", which only a cluster client follows,"
 	}

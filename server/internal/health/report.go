@@ -38,7 +38,7 @@ func (r *Report) addErrors(all []finding, now time.Duration, hidesNames bool) {
 		case f.isProblem() && listed[f.Kind] < maxOfKind:
 			listed[f.Kind]++
 			r.add(problem.Problem{Kind: f.Kind, Text: f.text(now, hidesNames), Remedy: f.Remedy, Page: f.Page})
-		case f.Code == UnknownCommand && f.total < minFailures: // it may be a password that somebody has typed
+		case f.isPassing():
 		default:
 			if notes++; notes <= maxNotes {
 				r.Notes = append(r.Notes, f.text(now, hidesNames))
@@ -48,6 +48,12 @@ func (r *Report) addErrors(all []finding, now time.Duration, hidesNames bool) {
 	if notes > maxNotes {
 		r.Notes = append(r.Notes, "has had "+describe.Plural(int64(notes-maxNotes), "rarer error")+" too.")
 	}
+}
+
+// isPassing reports whether errors are too few even for a note. An unknown command may be a password that
+// somebody has typed, and each replica gets a NOAUTH for its first PING.
+func (f *finding) isPassing() bool {
+	return f.Weight == Note && f.total < minFailures && (f.Code == UnknownCommand || f.Code == "NOAUTH")
 }
 
 func (f *finding) text(now time.Duration, hidesNames bool) string {
@@ -61,7 +67,11 @@ func (f *finding) text(now time.Duration, hidesNames bool) string {
 		text += " The client was " + f.Client + "."
 	}
 	if f.User != "" && f.calls > 0 {
-		text += fmt.Sprintf(" Of that user's calls of this command, %s of %s failed.", describe.Number(f.failed), describe.Number(max(f.calls, f.failed)))
+		calls := "calls of this command"
+		if f.Command == Login {
+			calls = "logins"
+		}
+		text += fmt.Sprintf(" Of that user's %s, %s of %s failed.", calls, describe.Number(f.failed), describe.Number(max(f.calls, f.failed)))
 	}
 	return text
 }
@@ -77,12 +87,15 @@ func (r Report) Summarized() Report {
 		}
 	}
 	if len(r.Notes) > 0 {
-		brief.Notes = []string{"has " + describe.Plural(int64(len(r.Notes)), "note") + ". " + remedy}
+		brief.Notes = []string{"has notes that this user may not read. " + remedy}
 	}
 	return brief
 }
 
 func summaryOf(kind string) string { return cmp.Or(problem.Summaries[kind], "has a problem") }
+
+// Login is the Command of all logins, by AUTH or by HELLO.
+const Login = "auth"
 
 // UnknownCommand is the Code of the errors for such commands.
 const UnknownCommand = "unknown_command"

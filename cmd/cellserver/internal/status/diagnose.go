@@ -116,8 +116,8 @@ func (g group) checkMasters() *problem {
 		return nil
 	}
 	return &problem{Kind: "several_masters", Page: "docs/operate/replication.md",
-		Text:   masters.names() + " are all masters. Each counts by itself, so a caller can get its limit from each.",
-		Remedy: "Send REPLICAOF to all but one, which discards their own counts. If they are meant to be apart, ask about one at a time."}
+		Text:   masters.names() + " are separate masters. Each counts by itself, so a caller can get its limit from each.",
+		Remedy: "Send REPLICAOF to all but one, which discards their own counts. If you want separate masters, name only one in the URL."}
 }
 
 // checkOutsiders finds that the URL names a cluster, and other servers too.

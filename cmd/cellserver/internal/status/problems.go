@@ -58,7 +58,7 @@ func unreadable(what string, err error) *problem {
 		Remedy: "Remove that cause, and ask again.", Page: "docs/operate/troubleshooting.md#error-replies"}
 	switch remote.Code(err) {
 	case "NOAUTH", "WRONGPASS", "NOPERM":
-		p.Remedy, p.Page = "Connect as a user that all nodes have, such as support.", "docs/operate/security.md#permissions"
+		p.Remedy, p.Page = "Check the password, and connect as a user that all nodes have, such as support.", "docs/operate/security.md#permissions"
 	case "MASTERDOWN":
 		p.Remedy, p.Page = "Give --url the ordinary port of a node, which answers without a master.", ""
 	}
