@@ -44,7 +44,7 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 	w := &r.writer
 	w.Buf, w.Version = w.Buf[:0], version
 	if cmd, err := l.judgeScripted(r, words); err != nil {
-		l.client.noteRejection(l.server.commands.find(words), err)
+		l.client.noteRejection(cmd, err)
 		w.Error(err.Error())
 	} else {
 		l.bookedTo = l.server.clock.Uptime() // what was before is the script's own time
@@ -58,7 +58,8 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 // Raised says that the script has ended with an error that it did not return.
 func (r *scriptRun) Raised() { r.hasFailed = true }
 
-// judgeScripted finds a command that a script calls, and returns an error if it may not run.
+// judgeScripted finds a command that a script calls, and returns an error if it may not run. The command
+// is nil only if it is unknown.
 func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 	by := byScript
 	if r.readOnly {
@@ -70,18 +71,18 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 		l.client.noteUnknownCommand(words)
 		return nil, argv.ReplyError(l.unknownInScript(words))
 	case !cmd.Takes(len(words)) && !cmd.Has(command.Module):
-		return nil, argv.ReplyError(errScriptArity)
+		return cmd, argv.ReplyError(errScriptArity)
 	case err != nil:
-		return nil, err
+		return cmd, err
 	case cmd.Has(command.NoScript):
-		return nil, argv.ReplyError(errScriptNotThis)
+		return cmd, argv.ReplyError(errScriptNotThis)
 	}
 	if err := l.judge(l.client, cmd, words, by); err != nil {
-		return nil, err
+		return cmd, err
 	}
 	if cmd.Has(command.Write) {
 		if !l.server.scripts.Commit() { // killed a moment ago
-			return nil, argv.ReplyError(errScriptKilled)
+			return cmd, argv.ReplyError(errScriptKilled)
 		}
 		l.mayExceed = true
 	}

@@ -66,7 +66,7 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 	if cmd.Has(command.InCluster) && (c.loop.view == nil || c.standalone) {
 		return // the client asks whether this is a cluster, and any error says no
 	}
-	name, reason := cmd.FullName(), refusals.Permission
+	name, reason := cmd.fullName, refusals.Permission
 	if name == "select" {
 		reason = refusals.Database
 	}

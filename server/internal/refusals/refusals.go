@@ -56,7 +56,7 @@ type loggedRefusal struct {
 // Count counts a refusal, and reports whether to log it. It ignores the commands that clients send in
 // the knowledge that they may fail.
 func (w *Watch) Count(r Refusal, uptime time.Duration) (shouldLog bool) {
-	if IsOptional(r.Command) {
+	if isOptional(r.Command) {
 		return false
 	}
 	w.mu.Lock()
@@ -84,8 +84,8 @@ func (w *Watch) Counts() Counts {
 	return w.counts
 }
 
-// IsOptional reports whether stock clients send a command as they connect, and work without it.
-func IsOptional(command string) bool {
+// isOptional reports whether stock clients send a command as they connect, and work without it.
+func isOptional(command string) bool {
 	switch command {
 	case "client|setinfo", "client|capa", "client|maint_notifications":
 		return true

@@ -111,7 +111,7 @@ func (g group) checkMajority() *problem {
 
 // checkMasters finds several masters outside a cluster, which the URL or a Sentinel names as one set.
 func (g group) checkMasters() *problem {
-	masters := g.where(func(n *node) bool { return n.answers() && !n.isMember() && !n.isReplica() })
+	masters := g.where((*node).isLoneMaster)
 	if len(masters) < 2 {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (g group) notes() []string {
 		codes := recentErrors(n)
 		add(len(codes) > 0, "has just answered clients with errors: "+strings.Join(codes, ", ")+".")
 	}
-	if len(g) == 1 && g[0].answers() && !g[0].isMember() && !g[0].isReplica() && !hasKind(ownProblems(g[0]), "no_failover") {
+	if len(g) == 1 && g[0].isLoneMaster() && !hasKind(ownProblems(g[0]), "no_failover") {
 		notes = append(notes, g[0].name+" has no replica, so nobody can take over from it.")
 	}
 	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsHealth() }) {

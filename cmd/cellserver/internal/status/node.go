@@ -39,6 +39,9 @@ func (n *node) isReplica() bool {
 }
 func (n *node) isCellserver() bool { return n.info["cellserver_version"] != "" }
 
+// isLoneMaster reports whether the node answers as a master outside a cluster.
+func (n *node) isLoneMaster() bool { return n.answers() && !n.isMember() && !n.isReplica() }
+
 // isFlagged reports whether the cluster misses the node.
 func (n *node) isFlagged() bool { return n.member.Is("fail") || n.member.Is("fail?") }
 
