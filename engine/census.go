@@ -22,6 +22,8 @@ const (
 	// A census is due when one byte in dueBytes has come or gone, or the choice has ended, or there were
 	// as many changes as one key in dueChanges. It is void at voidAfter times as much.
 	dueBytes, dueChanges, voidAfter = 32, 8, 3
+	// voidKeys makes it void at once when one key in so many has gone, and none has taken its place.
+	voidKeys = 128
 	// dueNanos makes it due in any case, since keys change their class as they age.
 	dueNanos = int64(10 * time.Second)
 	// idleNanos is how long after the last step an engine keeps what it needs only to evict.
@@ -33,6 +35,7 @@ type census struct {
 	result       *eviction.Census // nil: there is none
 	expiringOnly bool
 	neededAt     int64 // Unix ns
+	mostKeys     int   // that noteRemoved has seen, since it last made a census void
 
 	// The shard when the result was complete.
 	takenAt        int64 // Unix ns
@@ -166,9 +169,26 @@ func (e *Engine) finishCensus() {
 	addedBytes := max(0, c.evictedBytes+e.UsedBytes()-c.usedBytes)
 	c.result, c.bytes, c.usedBytes = c.sample.Finish(), e.evictableBytes(), e.UsedBytes()
 	e.recent.Follow(c.result, int64(addedBytes))
-	c.takenAt, c.changes, c.evictedBytes, c.keys = e.now, e.stats.Changes, 0, 0
+	c.takenAt, c.changes, c.evictedBytes, c.keys = e.now, e.stats.Changes, 0, e.allKeys()
+}
+
+func (e *Engine) allKeys() (keys int) {
 	for db := range e.databases {
-		c.keys += e.Len(db)
+		keys += e.Len(db)
+	}
+	return keys
+}
+
+// noteRemoved is told of keys that were deleted or have expired, and voids the census if the shard has shrunk.
+// censusAge cannot see that once new keys have taken the room, and a limit would be evicted by its old size.
+func (e *Engine) noteRemoved(removed int) {
+	if removed == 0 || e.recent.Bytes() == 0 {
+		return // nothing has changed, or the engine has room and takes no census
+	}
+	c, keys := &e.census, e.allKeys()
+	c.mostKeys = max(c.mostKeys, keys+removed)
+	if c.mostKeys-keys > c.mostKeys/voidKeys {
+		c.result, c.at, c.mostKeys = nil, tableCursor{}, keys
 	}
 }
 

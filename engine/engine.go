@@ -259,6 +259,7 @@ func (e *Engine) Delete(key Key) bool {
 		return false
 	}
 	e.deleted(&key)
+	e.noteRemoved(1)
 	return true
 }
 
@@ -271,7 +272,8 @@ func (e *Engine) Flush(db int) {
 	if x := e.indexes[db]; x != nil {
 		*x = index{}
 	}
-	if e.Len(db) == 0 {
+	keys := e.Len(db)
+	if keys == 0 {
 		return
 	}
 	e.databases[db].Clear()
@@ -280,6 +282,7 @@ func (e *Engine) Flush(db int) {
 	}
 	e.sweeps[db] = sweeps{}
 	e.stats.Changes++
+	e.noteRemoved(keys)
 }
 
 // Swap exchanges the contents of two databases.

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/eviction"
@@ -245,6 +246,55 @@ func TestEvictionEndsAtAssignments(t *testing.T) {
 		}
 		if spared, _ := f.SparedBytes(); f.Len(0) != identities || spared != f.UsedBytes() {
 			t.Errorf("order %d: %d keys are left; %d of %d bytes are spared", order, f.Len(0), spared, f.UsedBytes())
+		}
+	}
+}
+
+// TestCensusEndsWhenManyKeysGo: new keys take the room of those that went, so the shard is as large as at its
+// census. But the limit that has shrunk may now be within its share, and must not be evicted by its old size.
+func TestCensusEndsWhenManyKeysGo(t *testing.T) {
+	const keys, logins = floodRoomKeys / 2, floodRoomKeys / 100
+	login := func(f *flood, n int) Key { return f.key(1, fmt.Sprintf("login:%09d", n)) }
+	for _, test := range []struct {
+		name        string
+		replace     func(f *flood)
+		keepsCensus bool
+	}{
+		{"deleted", func(f *flood) {
+			for n := range logins {
+				f.Delete(login(f, n))
+			}
+			f.add(logins, 1)
+		}, false},
+		{"flushed", func(f *flood) {
+			f.Flush(1)
+			f.add(logins, 1)
+		}, false},
+		{"expired", func(f *flood) {
+			for f.Len(1) > 0 {
+				f.Advance(f.Now() + int64(time.Millisecond))
+				f.Sweep(true)
+			}
+			f.add(logins, 1)
+		}, false},
+		// Keys come and go all the time on a busy server, which cannot afford a census for each few.
+		{"one by one", func(f *flood) {
+			for n := range logins {
+				f.Delete(login(f, n))
+				f.add(1, 1)
+			}
+		}, true},
+	} {
+		f := newFlood(t)
+		f.add(keys, 1)
+		for n := range logins {
+			f.allows(login(f, n), gcra.Limit{Count: 1, Period: 1})
+		}
+		for f.TakeCensus(false) {
+		}
+		test.replace(f)
+		if hasCensus := f.Census() != nil; hasCensus != test.keepsCensus {
+			t.Errorf("%s: the census is still used: %t, want %t", test.name, hasCensus, test.keepsCensus)
 		}
 	}
 }

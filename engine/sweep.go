@@ -49,6 +49,8 @@ func (e *Engine) sweepTable(table sweptTable, s *sweep, clock int64, idle bool) 
 	next, looked, removed := table.Sweep(s.cursor, clock, budget)
 	s.cursor = next
 	s.pacer.Swept(looked, removed, next == 0)
-	e.stats.Expired += uint64(before - table.Len()) // with those that a shrinking table has dropped
+	expired := before - table.Len() // with those that a shrinking table has dropped
+	e.stats.Expired += uint64(expired)
+	e.noteRemoved(expired)
 	return behind
 }
