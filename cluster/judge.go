@@ -33,6 +33,7 @@ type Verdict struct {
 func (v *View) Judge(r *Request) Verdict {
 	owner := v.Owner(r.Slot)
 	move, isOpen := v.Move(r.Slot)
+	mayAnswer := v.HasLease() || v.ReadsWhenDown && !r.Writes
 	switch {
 	case owner == nil:
 		return Verdict{Refusal: ErrUnserved}
@@ -46,13 +47,13 @@ func (v *View) Judge(r *Request) Verdict {
 		return Verdict{Refusal: v.moved(r, owner)}
 	case r.Moves && isOpen && (owner == v.Self || move.To == v.Self.ID):
 		return Verdict{}
-	case !v.HasLease() && (owner == v.Self || r.Asking || r.ReadOnly) && (r.Writes || !v.ReadsWhenDown):
-		return Verdict{Refusal: ErrDown}
+	case !mayAnswer && v.Self.IsMaster() && (owner == v.Self || r.Asking):
+		return Verdict{Refusal: ErrDown} // there is no other node to send the client to
 	case owner == v.Self:
 		return Verdict{Looks: isOpen && move.Migrating}
 	case isOpen && move.To == v.Self.ID && r.Asking:
 		return Verdict{Looks: true}
-	case r.ReadOnly && !r.Writes && v.Self.Master == owner.ID:
+	case mayAnswer && r.ReadOnly && !r.Writes && v.Self.Master == owner.ID:
 		return Verdict{}
 	}
 	if _, justNow := v.handedOver[r.Slot]; justNow {

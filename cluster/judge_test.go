@@ -50,6 +50,18 @@ func TestJudge(t *testing.T) {
 			t.Errorf("a node that must not decide: %+v: %+v", request, got)
 		}
 	}
+	// A master that has just handed over is a replica without a lease.
+	for _, request := range []Request{{Slot: 9, ReadOnly: true}, {Slot: 9, ReadOnly: true, Writes: true}, {Slot: 9, Asking: true}} {
+		if got := NewView(topology, idD, lax).WithoutLease().Judge(&request); got.Refusal != toA {
+			t.Errorf("a replica without a lease: %+v: %+v", request, got)
+		}
+	}
+	if got := lost.Judge(&Request{Slot: 6000, ReadOnly: true}); got.Refusal != toB {
+		t.Errorf("a master without a lease, on another's slot after READONLY: %+v", got)
+	}
+	if got := NewView(topology, idD, Rules{ReadsWhenDown: true}).WithoutLease().Judge(&Request{Slot: 9, ReadOnly: true}); got != (Verdict{}) {
+		t.Errorf("a replica that may read without a lease: %+v", got)
+	}
 }
 
 // TestHandedOver: a node sends clients of a slot that it has just given away by ASK, which the new owner accepts whether it knows the new map

@@ -78,7 +78,7 @@ func (l *Lease) Resume(number int) { l.void = max(l.void, number) }
 
 // Yield promises to stop for a replica, which has so long to take over.
 func (l *Lease) Yield(now, patience time.Duration) {
-	l.until, l.notFrom = 0, now+patience
+	l.until, l.notFrom = min(l.until, now), now+patience
 	l.promises++
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/cellserver/cellserver/netio"
 )
@@ -29,10 +30,13 @@ func (s *Server) obstacles() (found []string) {
 	add(s.lacksReplicas(s.clock.Now()), "changes are refused: too few replicas follow")
 	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	const noCopy = "no copy of the master's keys yet"
-	master := s.status().link
+	status := s.status()
+	master := status.link
 	if master != nil && !master.IsUp() {
-		add(master.DownSince() < 0, noCopy)
-		add(!s.config().ReplicaServeStaleData, "the master can't be reached")
+		// After a failover the link is new, but the keys are still those of the same shard.
+		hasSynced := master.DownSince() >= 0 || status.IsCopy(s.clock.Uptime(), s.conditionOf(master), math.MaxInt64)
+		add(!hasSynced, noCopy)
+		add(!s.config().ReplicaServeStaleData && !s.config().HasStandalonePort(), "the master can't be reached")
 	}
 	if s.member != nil {
 		add(!s.mayDecide() && !s.relaysThroughElection(), "calls get CLUSTERDOWN: no leader of the cluster has confirmed lately that this node may decide")
@@ -50,7 +54,7 @@ func (s *Server) obstacles() (found []string) {
 
 // relaysThroughElection reports whether a replica's lease has ended so recently that a new leader may be
 // about to renew it. All leases can end in an election, and a load balancer without any node would refuse
-// the clients that a relay keeps waiting.
+// the clients that a relay keeps waiting. A master that has just handed over has given its lease up too.
 func (s *Server) relaysThroughElection() bool {
 	return s.isReplica() && s.config().HasStandalonePort() && s.member.HasHadLease() && s.member.LeaseLeft() > -s.nodeTimeout()
 }
