@@ -11,12 +11,15 @@ import (
 // This file tells an operator which node has the best copy of a master's keys, and keeps a forced
 // failover from choosing another.
 
-// hasMore reports whether a node is known to have a better copy than another of its shard.
+// hasMore reports whether a node is known to have a better copy than another of its shard. If their
+// revisions cannot be compared, any keys are more than none.
 func (r *Report) hasMore(other *Report) bool {
+	// A node has a lineage of its own from its first start, until it has copied a master.
+	isUnrelated := !r.Revision.IsZero() && r.Revision.Lineage != other.Revision.Lineage
 	switch {
 	case r.IsLoading || other.IsLoading:
 		return false
-	case other.Revision.IsZero():
+	case other.Revision.IsZero(), isUnrelated:
 		return other.IsEmpty && !other.IsCopy && !r.IsEmpty
 	}
 	return r.Revision.In(other.Revision.Lineage).Weigh(other.Revision) > 0
@@ -101,7 +104,7 @@ func describeCopy(r *Report) string {
 		return "does not answer"
 	case r.IsLoading:
 		return "is loading its files"
-	case r.Revision.IsZero() && r.IsEmpty:
+	case r.Revision.Offset == 0 && r.IsEmpty:
 		return "has no keys"
 	}
 	return "has " + r.Revision.Describe()
@@ -151,18 +154,17 @@ func (c Copies) CheckForced(id, option string) error {
 	if own == nil { // it has just been forgotten
 		return nil
 	}
-	const orStop = "To go on with less, stop the nodes that have more, and repeat the command"
 	master := c.reports[c.nodes[0].ID]
 	masterHasAll := master != nil && !master.IsNew // a leader has accepted its keys
 	switch {
 	case masterHasAll && !master.hasMore(own):
 		return nil
 	case masterHasAll && option == "FORCE":
-		return refusal("The master runs and has more than this node: %v. Wait until this node has caught up. %s", c, orStop)
+		return refusal("The master runs and has more than this node: %v. Wait until this node has caught up", c)
 	case c.loading() != nil:
 		return refusal("Node %s is loading its files, and may have more than this node: try again", c.loading().name())
 	case slices.ContainsFunc(c.running(), func(n *Node) bool { return c.reports[n.ID].hasMore(own) }):
-		return refusal("Another node has more than this one. %s. %s", orStop, c.Advice(option))
+		return refusal("Another node has more than this one: %s", c.Advice(option))
 	}
 	return nil
 }

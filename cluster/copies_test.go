@@ -24,6 +24,8 @@ func TestCheckForced(t *testing.T) {
 		"after the master's restart": {func(a, d, e *Report) { a.IsNew, e.IsLoading = true, true }, "try again"},
 		"a replica has more":         {func(a, d, e *Report) { a.IsNew, e.Revision = true, at("1:6:0") }, e.CommandLine("CLUSTER FAILOVER FORCE")},
 		"another master's keys":      {func(a, d, e *Report) { a.IsNew, e.Revision = true, at("2:6:0") }, allowed},
+		"it has only just joined":    {func(a, d, e *Report) { a.IsNew, *d = true, Report{IsEmpty: true, Revision: at("2:1:0")} }, e.CommandLine("CLUSTER FAILOVER FORCE")},
+		"the keys were flushed":      {func(a, d, e *Report) { a.IsNew, d.IsEmpty, d.Revision = true, true, at("1:5:101") }, allowed},
 		"a master without revisions": {func(a, d, e *Report) { *a, *d = Report{}, Report{IsEmpty: true, IsCopy: true} }, allowed},
 	} {
 		reports := map[string]*Report{}
@@ -32,7 +34,8 @@ func TestCheckForced(t *testing.T) {
 		}
 		row.change(reports[idA], reports[idD], reports[e.ID])
 		err := topology.CopiesOf(idD, func(id string) *Report { return reports[id] }).CheckForced(idD, "FORCE")
-		if !strings.Contains(fmt.Sprint(err), row.want) {
+		// With three nodes and a master that is down, stopping another one would lose the majority.
+		if text := fmt.Sprint(err); !strings.Contains(text, row.want) || strings.Contains(text, "stop") {
 			t.Errorf("%s: %v, want %s", name, err, row.want)
 		}
 	}

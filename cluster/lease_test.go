@@ -174,7 +174,7 @@ func TestPromises(t *testing.T) {
 		t.Errorf("the lease ends at %d", l.Until())
 	}
 	l.Yield(soon, late-soon)
-	if l.Extend(asked, 6); l.Until() != 0 {
+	if l.Extend(asked, 6); l.Until() != soon {
 		t.Error("a lease that was asked for before the promise counts after it")
 	}
 	expect(&l, soon, Wait)

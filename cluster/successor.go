@@ -64,7 +64,7 @@ func (w *Watch) objection(t *Topology, replica *Node, now, lease time.Duration) 
 // compareReplicas puts the replica first that should take over.
 func compareReplicas(a, b *Report) int {
 	// Offsets begin anew when a master restarts, and a replica may have missed that.
-	later := b.Revision.In(a.Revision.Lineage).Weigh(a.Revision.In(b.Revision.Lineage))
+	later := first(a.hasMore(b), b.hasMore(a))
 	return cmp.Or(cmp.Compare(a.Priority, b.Priority), first(a.IsComplete, b.IsComplete), later, cmp.Compare(b.Offset, a.Offset),
 		cmp.Compare(diskRank(a), diskRank(b)), first(!a.IsStopping, !b.IsStopping), cmp.Compare(a.Node, b.Node))
 }

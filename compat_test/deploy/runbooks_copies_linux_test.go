@@ -3,6 +3,7 @@ package deploy_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +23,14 @@ func (f *fleet) statusAt(n *managedNode, text string) (out string) {
 	return out
 }
 
+// awaitSavedRoles waits until a node's nodes.conf has both replicas of a master.
+func awaitSavedRoles(n, master *managedNode) {
+	t := n.fleet.t
+	harness.WaitFor(t, "the node has saved the roles", func() bool {
+		return strings.Count(harness.ReadText(t, n.dir+"/nodes.conf"), `"Master": "`+master.id()) == 2
+	})
+}
+
 // crashWithStaleReplica kills the three pods of a chart, of which one has missed the last calls.
 func crashWithStaleReplica(t *testing.T) (r *release, master, complete, stale *managedNode) {
 	r = renderChart(t).install()
@@ -29,9 +38,7 @@ func crashWithStaleReplica(t *testing.T) (r *release, master, complete, stale *m
 	r.spend()
 	r.awaitVoters(3)
 	for _, n := range replicas {
-		harness.WaitFor(t, "the replica has saved its role", func() bool {
-			return strings.Count(harness.ReadText(t, n.dir+"/nodes.conf"), `"Master": "`+masters[0].id()) == 2
-		})
+		awaitSavedRoles(n, masters[0])
 	}
 	r.lose(replicas[0])
 	r.spend()
@@ -74,4 +81,43 @@ func TestRunbookKeysSetAside(t *testing.T) {
 	viewer.Stop(syscall.SIGTERM)
 	r.wantOutput("restored ", steps[1], "NODE="+stale.Address, "DIR="+complete.dir)
 	r.wantExact()
+}
+
+// TestRunbookTwoLostDisks loses each pair of the chart's three disks. Empty pods come back at their addresses.
+func TestRunbookTwoLostDisks(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for kept := range 3 {
+		for _, how := range []string{"runs on", "has restarted"} {
+			t.Run(fmt.Sprint("pod ", kept, " ", how), func(t *testing.T) {
+				t.Parallel()
+				r := renderChart(t).install()
+				masters, _ := r.awaitRoles(1, 2)
+				r.spend()
+				r.awaitVoters(3)
+				survivor, lost := r.pods[kept], slices.Delete(slices.Clone(r.pods), kept, kept+1)
+				awaitSavedRoles(survivor, masters[0])
+				r.lose(lost...)
+				if how == "has restarted" {
+					survivor.Kill()
+					survivor.start()
+				}
+				for _, pod := range lost {
+					r.loseVolume(pod)
+					pod.start()
+				}
+				command := advisedCommand.FindString(r.statusAt(survivor, "TAKEOVER"))
+				survivor.Logs(command)
+				for _, pod := range lost {
+					pod.Logs("run cellserver status at the others")
+					if out := r.statusAt(pod, "ask each of them"); pod.HasLogged("TAKEOVER") || strings.Contains(out, "TAKEOVER") {
+						t.Errorf("the empty node %s advises a recovery", pod.Address)
+					}
+				}
+				r.wantOutput("OK", command)
+				r.awaitRoles(1, 2)
+				r.wantExact()
+			})
+		}
+	}
 }

@@ -102,7 +102,7 @@ func (g group) checkMajority() *problem {
 		return nil
 	}
 	p := &problem{Kind: "no_leader",
-		Text:   fmt.Sprintf("The nodes that answer (%d of %d) have no leader, so their calls fail.", len(g.where((*node).answers)), len(g)),
+		Text:   fmt.Sprintf("The nodes that answer (%d of %d) have no leader, so their calls fail.", len(g.where((*node).survives)), len(g)),
 		Remedy: "An election takes a few seconds. If this lasts, start or reconnect the missing nodes, or recover without them.",
 		Page:   "docs/operate/runbooks.md#recovering-a-lost-majority"}
 	g.adviseTakeover(p)

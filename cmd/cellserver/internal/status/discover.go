@@ -52,7 +52,7 @@ func (g group) excludes(n *node) bool {
 }
 
 func readNode(session *remote.Session, address string) *node {
-	n := &node{address: address, name: address}
+	n := &node{address: address, hasTLS: session.TLS, name: address}
 	n.read(session)
 	return n
 }

@@ -12,6 +12,7 @@ import (
 // A node is what was read from one server.
 type node struct {
 	address string        // at which it is read
+	hasTLS  bool          // at that address
 	name    string        // for people
 	member  remote.Member // as the cluster lists it; zero outside a cluster
 

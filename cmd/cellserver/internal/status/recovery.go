@@ -35,25 +35,82 @@ func (g group) outages() []problem {
 	return found
 }
 
-func (n *node) revision() revision.Revision { return revision.Parse(n.info["revision"]) }
+// survives reports whether the node answers, and not another at its address, as after a lost disk.
+func (n *node) survives() bool { return n.answers() && (n.view == nil || n.self().ID == n.member.ID) }
 
-// adviseTakeover adds the best node for a recovery to the problem of a lost majority. That is one of which
-// no other has a better copy. The recovery itself chooses for the other masters.
+// adviseTakeover adds the node for a recovery to the problem of a lost majority. It is the one that the
+// nodes' logs name. With several masters, the recovery itself chooses for the other shards.
 func (g group) adviseTakeover(p *problem) {
-	var best *node
-	var copies []string
-	for _, n := range g.where(func(n *node) bool { return n.isMember() && !n.revision().IsZero() }) {
-		copies = append(copies, n.name+" has "+n.revision().Describe())
-		if best == nil || n.revision().In(best.revision().Lineage).Weigh(best.revision()) > 0 {
-			best = n
-		}
-	}
-	if best == nil || !g.has(func(n *node) bool { return n.self().ID != n.member.ID }) { // none is missing
+	shard := g.shardToRecover()
+	if shard == nil || len(g.where((*node).survives)) == len(g) {
 		return
 	}
-	host, port, _ := net.SplitHostPort(best.member.Address)
-	p.Text += " " + strings.Join(copies, "; ") + "."
-	p.Remedy += " To recover, make sure that they are stopped, and run:"
+	copies, advice, _ := strings.Cut(shard.copies().Advice("TAKEOVER"), ". ")
+	p.Text += " " + copies + "."
+	if remedy, command, hasCommand := strings.Cut(advice, " run: "); hasCommand {
+		p.Remedy += " Before a recovery, make sure that they are stopped or have lost their dir. " + remedy + " run:"
+		p.Command = command
+	} else {
+		p.Remedy += " " + advice + "."
+	}
+}
+
+// shardToRecover returns a master and its replicas, of which one survives, or nil. It prefers a master
+// that has slots, and then one that is missing.
+func (g group) shardToRecover() (best group) {
+	urgency := func(master *node) int {
+		switch {
+		case master.member.Slots == 0:
+			return 0
+		case master.survives():
+			return 1
+		}
+		return 2
+	}
+	for _, master := range g.where(func(n *node) bool { return n.member.MasterID == "" }) {
+		shard := append(group{master}, g.where(func(n *node) bool { return n.member.MasterID == master.member.ID })...)
+		if shard.has((*node).survives) && (best == nil || urgency(master) > urgency(best[0])) {
+			best = shard
+		}
+	}
+	return best
+}
+
+// copies describes a shard, whose master comes first, for the comparison that the nodes use themselves.
+func (g group) copies() cluster.Copies {
+	master := g[0].clusterNode()
+	shard := cluster.New(*master)
+	for _, n := range g[1:] { // neither change can fail, and the map would stay as it is
+		shard, _ = shard.Apply(&cluster.Change{Action: cluster.Join, Joins: n.clusterNode()}, 0)
+		shard, _ = shard.Apply(&cluster.Change{Action: cluster.Replicate, By: n.member.ID, Node: master.ID}, 0)
+	}
+	return shard.CopiesOf(master.ID, func(id string) *cluster.Report {
+		return g.first(func(n *node) bool { return n.member.ID == id }).clusterReport()
+	})
+}
+
+func (n *node) clusterNode() *cluster.Node {
+	host, port, _ := net.SplitHostPort(n.member.Address)
 	number, _ := strconv.Atoi(port)
-	p.Command = (&cluster.Node{Host: host, Port: number}).CommandLine("CLUSTER FAILOVER TAKEOVER")
+	if n.hasTLS {
+		return &cluster.Node{ID: n.member.ID, Host: host, TLSPort: number}
+	}
+	return &cluster.Node{ID: n.member.ID, Host: host, Port: number}
+}
+
+// clusterReport returns what the node would tell its peers about its keys, or nil if it is missing.
+func (n *node) clusterReport() *cluster.Report {
+	if !n.survives() {
+		return nil
+	}
+	r := &cluster.Report{
+		Node: n.member.ID, Revision: revision.Parse(n.info["revision"]), Offset: n.info.Int("master_repl_offset"),
+		Priority: int(n.info.Int("slave_priority")), IsLoading: n.info["loading"] == "1", IsEmpty: true,
+	}
+	for field, value := range n.info {
+		if strings.HasPrefix(field, "db") && strings.HasPrefix(value, "keys=") {
+			r.IsEmpty = false
+		}
+	}
+	return r
 }
