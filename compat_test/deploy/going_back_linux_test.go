@@ -21,8 +21,8 @@ import (
 
 const ledgerLimit = 1_000_000_000
 
-// A ledger makes one kind of call again and again, at whichever node takes it. Each reply must go on from
-// the one before.
+// A ledger makes one kind of call again and again, at each node in turn, so that it finds a second master.
+// Each reply must go on from the one before.
 type ledger struct {
 	call     []any
 	answered atomic.Int64
@@ -30,13 +30,13 @@ type ledger struct {
 
 func (l *ledger) run(ctx context.Context, t *testing.T, nodes []*redis.Client) {
 	var used, unanswered int64
-	for i := 0; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+	for i := 0; ctx.Err() == nil; i++ {
+		time.Sleep(time.Millisecond)
 		reply, err := nodes[i%len(nodes)].Do(ctx, l.call...).Slice()
 		if err != nil {
 			if _, isReply := errors.AsType[redis.Error](err); !isReply && !errors.Is(err, syscall.ECONNREFUSED) {
 				unanswered++
 			}
-			i++
 			continue
 		}
 		remaining := reply[2]
