@@ -50,12 +50,11 @@ func TestUpgradingPage(t *testing.T) {
 			t.Parallel()
 			old, current := oldrelease.Server(t, oldrelease.Last), harness.Binary(t, false)
 			in := install(t, setup, old)
+			in.run(harness.CodeBlocks(t, upgradingPage, "Before you start", 1)[0], "NODE="+in.nodes[0].Address)
 			defer in.keepLedgers()()
 			for _, binary := range []string{current, old, current} {
 				if binary == old {
 					in.checkFiles(old)
-				} else {
-					in.run(harness.CodeBlocks(t, upgradingPage, "Before you start", 1)[0], "NODE="+in.nodes[0].Address)
 				}
 				in.restartAll(binary)
 			}
