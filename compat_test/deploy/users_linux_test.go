@@ -103,11 +103,30 @@ func TestShippedUsers(t *testing.T) {
 			s := startUserStore(t, nodes)
 			s.useLibrary(t)
 			s.useConsole(t)
+			if nodes > 1 {
+				s.exploreCluster(t)
+			}
 			s.WantNothingRefused(t)
 			s.useTools(t)
 			s.typeRecipes(t)
 			s.wantLimited(t)
 		})
+	}
+}
+
+// exploreCluster sends what cluster clients do as they connect, and when a node changes its role.
+func (s userStore) exploreCluster(t *testing.T) {
+	id := s.Store[0].Do(t, "CLUSTER", "MYID")
+	for _, user := range []string{"app", "support"} {
+		client := harness.GoRedis(t, s.Store[0].Process, func(o *redis.Options) { o.Username, o.Password = user, userPassword(user) })
+		for _, words := range [][]any{
+			{"READONLY"}, {"READWRITE"}, {"CLUSTER", "MYID"}, {"CLUSTER", "KEYSLOT", "k"}, {"CLUSTER", "REPLICAS", id}, {"CLUSTER", "SLAVES", id},
+			{"CLUSTER", "NODES"}, {"CLUSTER", "SLOTS"}, {"CLUSTER", "SHARDS"}, {"CLUSTER", "INFO"},
+		} {
+			if err := client.Do(t.Context(), words...).Err(); err != nil {
+				t.Errorf("%s sends %v: %v", user, words, err)
+			}
+		}
 	}
 }
 
