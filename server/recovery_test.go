@@ -1,8 +1,11 @@
 package server
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -278,4 +281,33 @@ func TestDivergedKeysAreSetAside(t *testing.T) {
 		master.expectLog("discards its last changes")
 		c.expectSetAside("[[] [] []]")
 	})
+}
+
+// TestEmptyNodesJoinAfterRecovery loses two disks. The empty nodes are trying to join when the survivor
+// recovers, and each delay meets them at another point of an attempt.
+func TestEmptyNodesJoinAfterRecovery(t *testing.T) {
+	parallel(t)
+	testenv.DefaultCases(t, "node 2 after 9.5s")
+	for kept := range 3 {
+		for _, delay := range []time.Duration{9500 * time.Millisecond, 13 * time.Second} {
+			onTestCluster(t, fmt.Sprint("node ", kept, " after ", delay), 3, nil, func(t *testing.T, c *testCluster) {
+				survivor, lost := c.nodes[kept], slices.Delete(slices.Clone(c.nodes), kept, kept+1)
+				c.makeCalls(1, 2)
+				for _, n := range lost {
+					n.kill()
+				}
+				for _, n := range lost {
+					n.replaceFiles(nil)
+					if err := errors.Join(n.disk.Remove(n.config.Path("nodes.conf")), os.RemoveAll(n.config.Path("nodes.conf.raft"))); err != nil {
+						t.Fatal(err)
+					}
+					n.start()
+				}
+				time.Sleep(delay)
+				survivor.followAdvice(survivor)
+				c.awaitAllUp()
+				c.makeCalls(3, 3)
+			})
+		}
+	}
 }

@@ -77,6 +77,9 @@ func (m *Member) replaceGroup(old *group, r *recovery) error {
 	}
 	known := m.current.Load()
 	next := &record{ID: known.ID, Joined: true, Map: r.Map, Cluster: known.Cluster, Recovery: r, ResetsLog: true, Forks: known.Forks}
+	if known.isNewcomerTo(r.Map) {
+		next.Map = known.Map // or it would take itself for forgotten, and stop asking to be added
+	}
 	if err := m.learn(next); err != nil {
 		return err
 	}

@@ -182,7 +182,7 @@ func (m *Member) update(change func(r *record)) {
 // before and starts with the log's beginning.
 func (m *Member) follow(t *cluster.Topology) {
 	r := m.current.Load()
-	if t.Index <= r.Map.Index || r.Map.Index == 0 && t.Node(r.ID) == nil {
+	if t.Index <= r.Map.Index || r.isNewcomerTo(t) {
 		return
 	}
 	if n := t.Node(r.ID); n != nil && !n.IsMaster() {

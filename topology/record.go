@@ -74,3 +74,8 @@ func (r *record) save(disk vfs.FS, path string) error {
 	}
 	return vfs.Replace(disk, path, append(content, '\n'))
 }
+
+// isNewcomerTo reports whether the member has never been in a cluster's map, and is not in that one either.
+func (r *record) isNewcomerTo(t *cluster.Topology) bool {
+	return r.Map.Index == 0 && t.Node(r.ID) == nil
+}
