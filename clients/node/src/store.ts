@@ -38,7 +38,8 @@ export class Store {
   /** The servers to ask for the topology. The one that answered last comes first. */
   #sources: string[]
   #masters: string[] = []
-  #failure: unknown
+  /** Why the last attempt to read the topology has failed. */
+  #failure: StoreError | undefined
   #starting: Promise<void> | undefined
   /** Set while the Sentinels are asked because the connection to the master was lost. */
   #relocating: Promise<void> | undefined
@@ -48,11 +49,7 @@ export class Store {
   #stale = false
   /** A server that has answered as a replica does. By now its name may lead to the master. */
   #demoted: string | undefined
-  /**
-   * A store that cannot be reached is logged only while it is "used", which lasts from a call until the
-   * next failure. Jest fails a run for a line that comes after its tests.
-   */
-  #activity: 'used' | 'idle' | 'paused' = 'used'
+  #paused = false
   #closed = false
 
   constructor(target: Target, tls: ConnectionOptions | undefined, timeoutMs: number, log: Log) {
@@ -74,8 +71,10 @@ export class Store {
    * to find the store.
    */
   async send(request: Request): Promise<unknown> {
-    if (this.#activity !== 'used') this.#resume()
+    if (this.#paused) this.#resume()
     if (this.#starting) await this.#starting
+    // Only a call logs this, and never a timer, since Jest fails a run for a line that comes after its tests.
+    if (this.#failure && !request.background && !this.#closed) this.#log.deref()?.unreachable(this.#failure)
     if (this.#relocating) await this.#awaitMaster(request)
     const key = request.key ?? request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
     for (let address = this.#masterOf(key), redirects = 0; ;) {
@@ -119,14 +118,14 @@ export class Store {
 
   /** Stops looking for the store until the next command. */
   pause(): void {
-    this.#activity = 'paused'
+    this.#paused = true
   }
 
   #resume(): void {
-    if (this.#activity === 'paused' && this.#masters.length === 0) {
+    if (this.#masters.length === 0) {
       this.#starting ??= this.#refresh(false).then(() => { this.#starting = undefined })
     }
-    this.#activity = 'used'
+    this.#paused = false
   }
 
   async isCluster(): Promise<boolean> {
@@ -162,7 +161,7 @@ export class Store {
   #masterOf(key: string | Buffer): string {
     if (this.#closed) throw closedError()
     const address = this.#masters[this.#masters.length > 1 ? slotOf(key) : 0]
-    if (address === undefined) throw this.#failure
+    if (address === undefined) throw this.#failure as StoreError
     return address
   }
 
@@ -172,7 +171,6 @@ export class Store {
    */
   #onLost(address: string): StoreError | undefined {
     this.#stale = true
-    if (this.#activity === 'used' && !this.#target.masterSet) this.#activity = 'idle' // as when a test's server ends
     if (!this.#target.masterSet || address !== this.#masters[0]) return undefined
     this.#relocating ??= this.#refresh(true).then(() => { this.#relocating = undefined })
     return new MasterLost('DISCONNECTED', `${address}: the connection was lost`)
@@ -202,7 +200,7 @@ export class Store {
     for (let due = performance.now() + interval; ;) {
       await sleep(FAST_REFRESH_MS, false)
       if (this.#closed) return
-      if (this.#activity === 'paused' || this.#starting || this.#relocating || this.#rerouting) continue
+      if (this.#paused || this.#starting || this.#relocating || this.#rerouting) continue
       if (!this.#stale && performance.now() < due) continue
       due = performance.now() + interval
       await this.#refresh(true)
@@ -222,6 +220,7 @@ export class Store {
         : this.#askAny(this.#sources, background))
       if (turn !== this.#refreshes) return // the master was lost meanwhile, so this may be out of date
       for (const member of members) if (masters.includes(member)) this.#notePromotion(member)
+      this.#failure = undefined
       this.#masters = masters
       this.#sources = [...new Set([source, ...members, ...this.#target.addresses])]
       for (const address of this.#connections.keys()) {
@@ -230,12 +229,8 @@ export class Store {
     } catch (error) {
       // Calls that fail with it were not sent, so it must not be an Unanswered or a Rejection.
       const { code, message } = error as StoreError
-      const failure = new StoreError(code, message)
-      this.#failure = failure
+      this.#failure = new StoreError(code, message)
       this.#stale = true
-      if (this.#closed || this.#activity !== 'used') return
-      this.#activity = 'idle'
-      this.#log.deref()?.unreachable(failure)
     }
   }
 

@@ -36,6 +36,10 @@ describe('a failing store', { concurrency: true }, () => {
     ])
     const server = await startServer(t, [], port)
     await connected(limiter)
+    const { now } = Date
+    t.mock.method(Date, 'now', () => now() + 10_000) // so the outage counts as over
+    await connected(limiter)
+    assert.match(limiter.lines.at(-1), /the store decides again/)
     await limiter.close()
     assert.equal(await used(server, 'a'), 5)
   })

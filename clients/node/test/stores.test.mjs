@@ -135,8 +135,10 @@ describe('stores', { concurrency: true }, () => {
     await connected(limiter)
     delete sentinel.replies.sentinel
     await master.cli('CLIENT', 'KILL', 'TYPE', 'normal')
-    await until(() => limiter.lines.some(line => line.includes('no Sentinel has named the master')))
-    await connected(limiter)
+    await until(async () => {
+      await connected(limiter)
+      return limiter.lines.some(line => line.includes('no Sentinel has named the master'))
+    })
   })
 
   test('a redirection to an unknown node is not followed', async t => {

@@ -110,24 +110,43 @@ test('a test that has timed out leaves its Limiter to the next, and fails if it 
   })
 })
 
+/** Returns a server that closes each connection and counts it, with a Limiter that uses it. */
+async function startClosing(t) {
+  const listener = net.createServer(socket => { socket.destroy(); listener.dials++ }).listen(0, '127.0.0.1')
+  t.after(() => listener.close())
+  await once(listener, 'listening')
+  return Object.assign(listener, { dials: 0, limiter: newLimiter(t, `redis://127.0.0.1:${listener.address().port}`) })
+}
+
+test('a server that is down is logged during a call, and never before or after it, which Jest forbids', async t => {
+  const server = await startClosing(t), { limiter } = server
+  const dialsPass = () => (start => until(() => server.dials >= start + 2))(server.dials)
+  const logged = () => limiter.lines.splice(0).map(line => line.split(': ')[1])
+  await dialsPass()
+  assert.deepEqual(logged(), [])
+
+  await limiter.charge('a', { name: 'budget', rule: '10/36500d window' }, 1)
+  assert.deepEqual(logged(), ['cannot reach the store', 'charges have not reached the store'])
+
+  // The charge is kept, and is tried again in the background.
+  const { now } = Date
+  t.mock.method(Date, 'now', () => now() + 3_600_000) // so a line would be due again
+  await dialsPass()
+  assert.deepEqual(logged(), [])
+})
+
 test('after a test, no Limiter logs, and that of the application leaves its real server alone', async t => {
-  const closing = async () => {
-    const listener = net.createServer(socket => { socket.destroy(); listener.dials++ }).listen(0, '127.0.0.1')
-    t.after(() => listener.close())
-    await once(listener, 'listening')
-    return Object.assign(listener, { dials: 0, limiter: newLimiter(t, `redis://127.0.0.1:${listener.address().port}`) })
-  }
-  const [real, unused] = await times(2, closing)
+  const [real, unused] = await times(2, () => startClosing(t))
   const dialsPass = n => (start => until(() => unused.dials >= start + n))(unused.dials)
   let fromFactory
-  await until(() => real.limiter.lines.length > 0 && unused.limiter.lines.length > 0)
+  await until(() => real.dials > 0 && unused.dials > 0)
   await withServer(file, { limiter: real.limiter }, ({ url }) => (fromFactory = newLimiter(t, url)).check('a', 'api'))
   await dialsPass(2)
   const { dials } = real
   const { now } = Date
   t.mock.method(Date, 'now', () => now() + 3_600_000) // so a line would be due again
   await dialsPass(3)
-  assert.deepEqual([real.dials, ...[real.limiter, unused.limiter, fromFactory].map(({ lines }) => lines.length)], [dials, 1, 1, 0])
+  assert.deepEqual([real.dials, ...[real.limiter, unused.limiter, fromFactory].map(({ lines }) => lines.length)], [dials, 0, 0, 0])
 })
 
 test('a port that is taken meanwhile is replaced', async t => {
