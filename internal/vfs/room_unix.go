@@ -15,7 +15,5 @@ func (OS) Room(dir string) int64 {
 	if unix.Statfs(dir, &system) != nil || unix.Getrlimit(unix.RLIMIT_FSIZE, &limit) != nil {
 		return 0
 	}
-	// Some FUSE file systems give the size of a transfer as Bsize, which is more than a block's.
-	const largestBlock = 4096
-	return int64(min(system.Bavail*uint64(min(system.Bsize, largestBlock)), limit.Cur, math.MaxInt64))
+	return int64(min(availableBytes(&system), limit.Cur, math.MaxInt64))
 }
