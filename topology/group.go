@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/raftlog"
 )
 
 // A group is this member's part in the log that the nodes of a cluster share.
@@ -25,7 +25,7 @@ type group struct {
 	machine   *machine
 	stream    *stream
 	transport *transport
-	store     *boltdb.BoltStore
+	store     *raftlog.Store
 	folder    string
 	founds    *cluster.Topology // the map with which the log begins, if this member has founded the group
 

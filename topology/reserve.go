@@ -16,7 +16,7 @@ var reserveKey = []byte("Reserve")
 // keepReserve writes a large value and drops it. bbolt never shrinks its file, and uses the freed pages
 // before it asks the file system for more. A copy-on-write file system needs room for them anyway.
 func (g *group) keepReserve() error {
-	if g.store.Stats().FreeAlloc >= reserveBytes/2 {
+	if g.store.FreeBytes() >= reserveBytes/2 {
 		return nil
 	}
 	return errors.Join(g.store.Set(reserveKey, make([]byte, reserveBytes)), g.store.Set(reserveKey, nil))

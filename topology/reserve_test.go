@@ -25,7 +25,7 @@ func TestReserve(t *testing.T) {
 		for slot := range 300 {
 			change(t, a, addSlots("a", slot, slot))
 		}
-		if free := a.group.Load().store.Stats().FreeAlloc; free < reserveBytes/2 {
+		if free := a.group.Load().store.FreeBytes(); free < reserveBytes/2 {
 			t.Errorf("%d bytes are left", free)
 		}
 		for range 3 {

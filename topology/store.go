@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/raftlog"
 )
 
 // This file has the directory in which raft keeps its log, its vote and its snapshots.
@@ -27,11 +26,9 @@ const (
 )
 
 // openStore opens the log and reads all of it, so that damage stops the start instead of a running node.
-func openStore(folder string) (store *boltdb.BoltStore, err error) {
-	options := *bbolt.DefaultOptions
-	options.Timeout = lockTimeout
+func openStore(folder string) (store *raftlog.Store, err error) {
 	err = catchPanic(func() (err error) {
-		store, err = boltdb.New(boltdb.Options{Path: filepath.Join(folder, storeFile), BoltOptions: &options})
+		store, err = raftlog.Open(filepath.Join(folder, storeFile), lockTimeout)
 		if err != nil {
 			return err
 		}

@@ -2,12 +2,13 @@ package topology
 
 import (
 	"github.com/hashicorp/raft"
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/cellserver/cellserver/internal/raftlog"
 )
 
 // A watchedStore tells Options.Writing of the writes for which raft's main loop waits.
 type watchedStore struct {
-	*boltdb.BoltStore
+	*raftlog.Store
 	writing func() (done func())
 }
 
@@ -17,23 +18,23 @@ func (s watchedStore) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*ra
 // StoreLogs appends entries.
 func (s watchedStore) StoreLogs(entries []*raft.Log) error {
 	defer s.writing()()
-	return s.BoltStore.StoreLogs(entries)
+	return s.Store.StoreLogs(entries)
 }
 
 // DeleteRange removes entries.
 func (s watchedStore) DeleteRange(first, last uint64) error {
 	defer s.writing()()
-	return s.BoltStore.DeleteRange(first, last)
+	return s.Store.DeleteRange(first, last)
 }
 
 // Set stores a value.
 func (s watchedStore) Set(key, value []byte) error {
 	defer s.writing()()
-	return s.BoltStore.Set(key, value)
+	return s.Store.Set(key, value)
 }
 
 // SetUint64 stores a number.
 func (s watchedStore) SetUint64(key []byte, value uint64) error {
 	defer s.writing()()
-	return s.BoltStore.SetUint64(key, value)
+	return s.Store.SetUint64(key, value)
 }

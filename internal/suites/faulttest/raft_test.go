@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/cellserver/cellserver/internal/raftlog"
 )
 
 // This file finds the leader and the voters in the nodes' files, which works for every release.
@@ -59,7 +60,7 @@ func (n *node) raftServers() ([]raft.Server, error) {
 	}
 	path := filepath.Join(n.c.dir, "copy.db")
 	must(n.c.t, os.WriteFile(path, data, 0o600))
-	store, err := boltdb.New(boltdb.Options{Path: path, NoSync: true})
+	store, err := raftlog.Open(path, time.Second)
 	if err != nil {
 		return nil, err
 	}
