@@ -58,12 +58,19 @@ var windowSeconds = map[string]int64{
 	"WEEK": 7 * 86400, "MONTH": 30 * 86400, "YEAR": 365 * 86400,
 }
 
+// sameHeaders turns off Retry-After, which envoyproxy/ratelimit never sends.
+const sameHeaders = "CELLGATE_HEADERS=none"
+
 var errWindowEnded = errors.New("a window ended inside the scenario")
 
 // TestCellgateVectors replays the recording, with cellgate configured by the variables of
-// envoyproxy/ratelimit.
+// envoyproxy/ratelimit, and by the one that the manual adds for the same headers.
 func TestCellgateVectors(t *testing.T) {
 	t.Parallel()
+	page, err := os.ReadFile("../../docs/reference/cellgate-api.md")
+	if step := "Set `" + sameHeaders + "`"; !strings.Contains(string(page), step) {
+		t.Fatalf("the steps for replacing envoyproxy/ratelimit lack %q: %v", step, err)
+	}
 	store := harness.StartSingleStore(t)[0].Address
 	for name, way := range map[string]gateReplay{
 		"json":       {store: store},
@@ -131,7 +138,7 @@ func (r gateReplay) run(t *testing.T, s gateScenario) error {
 	r.t, r.root, r.windows = t, t.TempDir(), map[string]int64{}
 	r.environment = []string{
 		"RUNTIME_ROOT=" + r.root, "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false",
-		"USE_STATSD=false", "CACHE_KEY_PREFIX=" + harness.NewIdentity() + ":",
+		"USE_STATSD=false", "CACHE_KEY_PREFIX=" + harness.NewIdentity() + ":", sameHeaders,
 	}
 	if r.store != "" {
 		r.environment = append(r.environment, "REDIS_SOCKET_TYPE=tcp", "REDIS_URL="+r.store, "CELLGATE_STORE_TIMEOUT=1m")
@@ -256,12 +263,10 @@ func (r *gateReplay) send(step gateStep) (answer gateAnswer, err error) {
 	return answer, err
 }
 
-// generalize gives an answer the form of the recording. It drops Retry-After, which is cellgate's
-// own, and writes untilWindowEnd for each time that was right at some second from..to.
+// generalize gives an answer the form of the recording. It writes untilWindowEnd for each time that
+// was right at some second from..to.
 func (a gateAnswer) generalize(from, to int64) {
-	headers := slices.DeleteFunc(jsonObjects(a.Body["responseHeadersToAdd"]), func(header map[string]any) bool {
-		return strings.EqualFold(fmt.Sprint(header["key"]), "Retry-After")
-	})
+	headers := jsonObjects(a.Body["responseHeadersToAdd"])
 	for _, status := range jsonObjects(a.Body["statuses"]) {
 		limit, _ := status["currentLimit"].(map[string]any)
 		length := windowSeconds[fmt.Sprint(limit["unit"])]
@@ -275,14 +280,6 @@ func (a gateAnswer) generalize(from, to int64) {
 				headers[2]["value"] = untilWindowEnd
 			}
 		}
-	}
-	var kept []any
-	for _, header := range headers {
-		kept = append(kept, header)
-	}
-	delete(a.Body, "responseHeadersToAdd")
-	if kept != nil {
-		a.Body["responseHeadersToAdd"] = kept
 	}
 }
 
