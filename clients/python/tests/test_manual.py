@@ -3,6 +3,7 @@
 import http.client
 import os
 import re
+import shutil
 import subprocess
 import sys
 from contextlib import closing
@@ -66,6 +67,17 @@ def python(folder, *arguments):
     done = subprocess.run([sys.executable, *arguments], cwd=folder, text=True, capture_output=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
+
+
+def test_the_git_url_installs_the_package(tmp_path):
+    clone = tmp_path / "clone"
+    shutil.copytree(ROOT / "clients/python", clone / "clients/python")
+    commit = "git -c user.name=test -c user.email=test@example.com commit -qm test"
+    subprocess.run(f"git init -q && git add . && {commit}", shell=True, cwd=clone, check=True)
+    [url] = re.findall(r'pip install "(git\+.*)"', (ROOT / "docs/start/python.md").read_text())
+    install = ["-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site"]
+    python(tmp_path, *install, url.replace("/path/to/clone", str(clone)))
+    assert (tmp_path / "site/cellserver/asgi.py").exists()
 
 
 def until_refused(app, *request):
