@@ -18,6 +18,7 @@ type Program struct {
 
 	name      [sha1.Size]byte
 	body      string
+	compiles  bool               // false: it was admitted, has not been compiled yet, and must not run
 	code      *lua.FunctionProto // nil: not at hand
 	codeBytes int
 	use       *list.Element // in cache.used; nil as code is
@@ -53,26 +54,36 @@ const programBytes = 304
 // Load compiles a script and keeps it, unless it is loaded already. Errors are replies in the words of Redis: "ERR Error
 // compiling script (new function): ...".
 func (c *cache) Load(body []byte) (*Program, error) {
-	if p := c.loaded(body); p != nil {
+	if p, compiles := c.loaded(body); compiles {
 		return p, nil
+	} else if p != nil {
+		return c.compileAdmitted(p)
 	}
-	if most := c.maxBodyBytes.Load(); int64(len(body)) > most {
-		return nil, fmt.Errorf("ERR Error compiling script (new function): %s:1: script is longer than %d bytes", chunkName, most)
+	if err := c.checkLength(body); err != nil {
+		return nil, err
 	}
 	flags, code, err := build(body)
 	if err != nil {
 		return nil, err
 	}
-	p := &Program{Flags: flags, name: sha1.Sum(body), body: string(body)}
+	p := &Program{Flags: flags, name: sha1.Sum(body), body: string(body), compiles: true}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if other := c.byBody[p.body]; other != nil {
-		return other, nil // loaded by another goroutine meanwhile
+		other.compiles = true
+		return other, nil // loaded or admitted by another goroutine meanwhile
 	}
 	c.add(p)
 	c.keep(p, code)
 	c.trim()
 	return p, nil
+}
+
+func (c *cache) checkLength(body []byte) error {
+	if most := c.maxBodyBytes.Load(); int64(len(body)) > most {
+		return fmt.Errorf("ERR Error compiling script (new function): %s:1: script is longer than %d bytes", chunkName, most)
+	}
+	return nil
 }
 
 // add takes in a new program. The caller has the lock.
@@ -120,14 +131,15 @@ func (c *cache) dropCode(p *Program) {
 }
 
 // asked records a request for a program, if there is one. The caller has the lock.
-func (c *cache) asked(p *Program) *Program {
-	if p != nil {
-		p.queue.MoveToFront(p.request)
+func (c *cache) asked(p *Program) (_ *Program, compiles bool) {
+	if p == nil {
+		return nil, false
 	}
-	return p
+	p.queue.MoveToFront(p.request)
+	return p, p.compiles
 }
 
-func (c *cache) loaded(body []byte) *Program {
+func (c *cache) loaded(body []byte) (p *Program, compiles bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.asked(c.byBody[string(body)])
@@ -148,9 +160,16 @@ func build(body []byte) (Flags, *lua.FunctionProto, error) {
 
 // Lookup finds a script by its SHA1 in digits of either case, or returns nil.
 func (c *cache) Lookup(sha []byte) *Program {
+	if p, compiles := c.named(sha); compiles {
+		return p
+	}
+	return nil
+}
+
+func (c *cache) named(sha []byte) (p *Program, compiles bool) {
 	var name [sha1.Size]byte
 	if n, err := hex.Decode(name[:], sha[:min(len(sha), 2*sha1.Size)]); err != nil || n < sha1.Size || len(sha) > 2*sha1.Size {
-		return nil
+		return nil, false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

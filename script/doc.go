@@ -57,6 +57,7 @@
 //
 //	limits.go literals.go number.go program.go   what a script is, and how long it may be
 //	compile.go fold.go cache.go                  its syntax tree, and the cache of its code
+//	pin.go hook.go                               the scripts that a server stores
 //	emit.go scope.go expressions.go conditions.go assignment.go statements.go
 //	                                             the code generator
 //	guard.go                                     what it may still take

@@ -14,7 +14,7 @@ func (c *cache) Pin(p *Program) (isNew bool, unpinned []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byName[p.name] == nil { // it was forgotten since Load, and somebody may be running it
-		c.add(&Program{Flags: p.Flags, name: p.name, body: p.body})
+		c.add(&Program{Flags: p.Flags, name: p.name, body: p.body, compiles: p.compiles})
 	}
 	p = c.byName[p.name]
 	if p.queue == c.pinned {
@@ -32,7 +32,7 @@ func (c *cache) Pin(p *Program) (isNew bool, unpinned []string) {
 
 // Unpin lets the cache forget a script, by its SHA1, when it needs room.
 func (c *cache) Unpin(sha string) {
-	p := c.Lookup([]byte(sha))
+	p, _ := c.named([]byte(sha))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p != nil && p.queue == c.pinned {

@@ -142,7 +142,7 @@ func eval(l *loop, c *conn, args [][]byte, w *resp.Writer)         { l.eval(c, a
 func evalReadOnly(l *loop, c *conn, args [][]byte, w *resp.Writer) { l.eval(c, args, true, w) }
 
 func (l *loop) eval(c *conn, args [][]byte, readOnly bool, w *resp.Writer) {
-	l.withScript(c, args, readOnly, w, func(scripts *script.Runtime) (*script.Program, error) { return scripts.Load(args[1]) })
+	l.withScript(c, args, readOnly, w, func() (*script.Program, error) { return l.server.scripts.Load(args[1]) })
 }
 
 func evalSHA(l *loop, c *conn, args [][]byte, w *resp.Writer)         { l.evalSHA(c, args, false, w) }
@@ -153,8 +153,8 @@ func (l *loop) evalSHA(c *conn, args [][]byte, readOnly bool, w *resp.Writer) {
 		w.Error(errNoScript)
 		return
 	}
-	l.withScript(c, args, readOnly, w, func(scripts *script.Runtime) (*script.Program, error) {
-		if p := scripts.Lookup(args[1]); p != nil {
+	l.withScript(c, args, readOnly, w, func() (*script.Program, error) {
+		if p := l.server.store.Scripts.Find(args[1]); p != nil {
 			return p, nil
 		}
 		l.server.store.Scripts.NoteMiss(args[1], l.server.clock.Uptime())
@@ -164,7 +164,7 @@ func (l *loop) evalSHA(c *conn, args [][]byte, readOnly bool, w *resp.Writer) {
 
 // withScript runs the script that find returns, with the keys and arguments among the words of the command. As in Redis, the
 // number of keys is checked before the script is looked up.
-func (l *loop) withScript(c *conn, args [][]byte, readOnly bool, w *resp.Writer, find func(*script.Runtime) (*script.Program, error)) {
+func (l *loop) withScript(c *conn, args [][]byte, readOnly bool, w *resp.Writer, find func() (*script.Program, error)) {
 	if l.monitored {
 		l.feedLine(c.db, c.source(), args) // here, so that it comes before the script's own commands
 	}
@@ -173,7 +173,7 @@ func (l *loop) withScript(c *conn, args [][]byte, readOnly bool, w *resp.Writer,
 		w.Error(err.Error())
 		return
 	}
-	program, err := find(l.server.scripts)
+	program, err := find()
 	if err != nil {
 		w.Error(err.Error())
 		return
@@ -250,7 +250,7 @@ func scriptExists(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	w.Array(len(args) - 2)
 	for _, sha := range args[2:] {
 		found := int64(0)
-		if l.server.scripts.Lookup(sha) != nil {
+		if l.server.store.Scripts.Has(sha) {
 			found = 1
 		}
 		w.Int(found)

@@ -51,7 +51,7 @@ func (l *faultLedger) checkAnswer(a ledgerAnswer) {
 	if a.epoch < last.epoch {
 		l.fail(safety, "%s has answered after its successor", a.node)
 	}
-	if a.by.scripts.Lookup([]byte(shaOf(ledgerScript))) == nil {
+	if !a.by.store.Scripts.Has([]byte(shaOf(ledgerScript))) {
 		l.fail(safety, "%s lacks the script", a.node)
 	}
 	if ahead := time.Until(time.Unix(0, a.by.clock.Now())); ahead > time.Second {

@@ -76,7 +76,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.acl = newACL(s.commands)
 	s.health.Options = health.Options{
 		Config: s.config, Users: s.acl, Uptime: s.clock.Uptime, State: s.healthState, Exchange: s.exchangeProfiles,
-		HasScript: func(sha string) bool { return s.scripts.Lookup([]byte(sha)) != nil }, Tallies: make([]health.Tally, config.Shards),
+		HasScript: func(sha string) bool { return s.store.Scripts.Has([]byte(sha)) }, Tallies: make([]health.Tally, config.Shards),
 	}
 	passwordDir, err := passwords.Load(&config, s.acl, log, s.users().LoadUsers)
 	if err != nil {

@@ -86,7 +86,7 @@ var cellserver = house{
 		"shard":       {row: 3, only: []string{"engine", "keyspace", "persistence", "replication", "gcra", "internal/slot", "internal/limitstate", "internal/staging", "internal/eviction", "internal/policykey", "internal/spinlock", "internal/invariants"}},
 		"topology":    {row: 3, only: []string{"cluster", "internal/*"}},
 		"replication": {row: 2, only: []string{"persistence", "resp", "internal/eviction", "internal/revision"}},
-		"script":      {row: 2, only: []string{"resp", "internal/scriptlog"}},
+		"script":      {row: 2, only: []string{"resp", "internal/scripthook", "internal/scriptlog"}},
 		"engine":      {row: 2, only: []string{"gcra", "keyspace", "expiry", "internal/topk", "internal/eviction", "internal/keyindex", "internal/limitstate", "internal/policykey", "internal/slot"}, pure: true},
 		"keyspace":    {row: 1, only: []string{"internal/*"}, pure: true},
 		"persistence": {row: 1, only: []string{"internal/*", "resp", "gcra"}},

@@ -27,7 +27,7 @@ func (s *Store) NoteMiss(sha []byte, uptime time.Duration) {
 	m := &s.misses
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.sha == "" || uptime-m.since > watchFor || s.Cache.Lookup([]byte(m.sha)) != nil {
+	if m.sha == "" || uptime-m.since > watchFor || s.Has([]byte(m.sha)) {
 		m.sha, m.since, m.count = string(sha), uptime, 0
 	}
 	if m.sha != string(sha) {

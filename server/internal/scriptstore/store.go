@@ -1,6 +1,7 @@
 package scriptstore
 
 import (
+	"github.com/cellserver/cellserver/internal/scripthook"
 	"github.com/cellserver/cellserver/internal/scriptlog"
 	"github.com/cellserver/cellserver/script"
 )
@@ -16,7 +17,25 @@ type Store struct {
 	misses misses
 }
 
-// Add stores a script that the cache has compiled from text. Doing that again records nothing.
+func (s *Store) hook() scripthook.Cache[*script.Program] {
+	return scripthook.CacheOf(s.Cache).(scripthook.Cache[*script.Program])
+}
+
+// Find returns the script for an EVALSHA, or nil. It compiles a stored script at its first use, so the
+// caller should hold no shard.
+func (s *Store) Find(sha []byte) *script.Program {
+	if p := s.Cache.Lookup(sha); p != nil {
+		return p
+	}
+	p, err := s.hook().Compile(sha)
+	s.warnIfLeftOut(err)
+	return p
+}
+
+// Has reports whether a script is stored or cached, without compiling it.
+func (s *Store) Has(sha []byte) bool { return s.hook().Has(sha) }
+
+// Add stores a script that the cache has made from text. Doing that again records nothing.
 func (s *Store) Add(p *script.Program, text []byte) {
 	isNew, unpinned := s.Cache.Pin(p)
 	for _, sha := range unpinned {
@@ -43,7 +62,7 @@ func (s *Store) FlushCached() {
 func (s *Store) Apply(c scriptlog.Change) {
 	switch c.Verb {
 	case scriptlog.Load:
-		if p := s.compile(c.Text); p != nil {
+		if p := s.admit(c.Text); p != nil {
 			s.Add(p, []byte(c.Text))
 		}
 	case scriptlog.Drop:
@@ -55,7 +74,7 @@ func (s *Store) Apply(c scriptlog.Change) {
 	}
 }
 
-// Prepare compiles the scripts of a file or a full resync, which may take a while, and returns a function
+// Prepare caches the scripts of a file or a full resync, without compiling them, and returns a function
 // that makes them the stored ones without recording that. A nil set comes from a server that stores no
 // scripts, and changes nothing.
 func (s *Store) Prepare(set *scriptlog.Set) (replace func()) {
@@ -65,7 +84,7 @@ func (s *Store) Prepare(set *scriptlog.Set) (replace func()) {
 	var programs []*script.Program
 	stays := make(map[string]bool)
 	for _, text := range set.Texts() {
-		if p := s.compile(text); p != nil {
+		if p := s.admit(text); p != nil {
 			programs, stays[text] = append(programs, p), true
 		}
 	}
@@ -80,13 +99,17 @@ func (s *Store) Prepare(set *scriptlog.Set) (replace func()) {
 // Texts returns the stored scripts for a file. Any goroutine may call it.
 func (s *Store) Texts() []string { return s.Cache.Pinned() }
 
-// compile returns nil for a script that only a server with more memory accepts.
-func (s *Store) compile(text string) *script.Program {
-	p, err := s.Cache.Load([]byte(text))
+// admit returns nil for a script that only a server with more memory accepts.
+func (s *Store) admit(text string) *script.Program {
+	p, err := s.hook().Admit(text)
+	s.warnIfLeftOut(err)
+	return p
+}
+
+func (s *Store) warnIfLeftOut(err error) {
 	if err != nil {
 		s.Warn("A stored script is left out, so EVALSHA gets NOSCRIPT for it on this server: %q", err)
 	}
-	return p
 }
 
 func (s *Store) record(c scriptlog.Change) {

@@ -1,0 +1,19 @@
+// Package scripthook gives the server the methods of a script.Runtime that only stored scripts need.
+// They are reached through this package so that they do not become part of the public API.
+package scripthook
+
+// A Cache is the cache of a script.Runtime. Program is always *script.Program, which this package cannot
+// import. A script's SHA1 is given as for Runtime.Lookup. Any goroutine may call the methods.
+type Cache[Program any] interface {
+	// Admit is Runtime.Load without the compiling, so it finds no syntax errors. The result is only good for
+	// Runtime.Pin. Runtime.Lookup does not find the script until Compile or Runtime.Load has compiled it.
+	Admit(text string) (Program, error)
+	// Compile is Runtime.Lookup for a script that may only have been admitted. If the script does not
+	// compile, the cache forgets it.
+	Compile(sha []byte) (Program, error)
+	// Has reports whether the cache contains a script, compiled or not.
+	Has(sha []byte) bool
+}
+
+// CacheOf returns the Cache of a *script.Runtime. Package script sets it.
+var CacheOf func(runtime any) any
