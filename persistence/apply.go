@@ -1,7 +1,5 @@
 package persistence
 
-import "github.com/cellserver/cellserver/internal/scriptlog"
-
 // maxNameBytes is the longest name of a command that rename-command allows.
 const maxNameBytes = 128
 
@@ -53,8 +51,7 @@ func (a *Applier) exec(at Times) error {
 
 // apply executes a command and reports its outcome.
 func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
-	if a.ChangeScripts != nil && scriptlog.IsRecord(words) {
-		a.ChangeScripts(a.scripts.Decode(words[2]))
+	if a.ChangeScripts != nil && a.applyToScripts(name, words) {
 		return nil
 	}
 	a.keeper, _ = a.Sink.(StringSink)

@@ -23,7 +23,7 @@ type Found struct {
 	OtherDatabases int64 // left out: limits in databases that do not exist; see RDBOptions
 
 	Revision revision.Revision // of the keys, if a node of a cluster wrote them
-	Scripts  *scriptlog.Set    // nil: the writer stored none, as Redis does
+	Scripts  *scriptlog.Set    // nil: the writer stored none, as Redis 7 does
 
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown

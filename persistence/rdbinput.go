@@ -61,6 +61,21 @@ func (in *rdbInput) next(n int) ([]byte, error) {
 	return in.buf[in.pos-n : in.pos], nil
 }
 
+// nextOfAnyLength is next, but copies what does not fit into the buffer. Only Redis's scripts are read at that length.
+func (in *rdbInput) nextOfAnyLength(n int) (all []byte, err error) {
+	if n <= inputBytes {
+		return in.next(n)
+	}
+	for len(all) < n {
+		part, err := in.next(min(n-len(all), inputBytes))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, part...)
+	}
+	return all, nil
+}
+
 func (in *rdbInput) fill() error {
 	if in.pos > 0 {
 		in.checksum()
@@ -179,7 +194,7 @@ func (in *rdbInput) string(maxBytes int) (s []byte, tooLong bool, err error) {
 	case n > uint64(maxBytes):
 		return nil, true, in.skip(n)
 	}
-	s, err = in.next(int(n))
+	s, err = in.nextOfAnyLength(int(n))
 	return s, false, err
 }
 
@@ -252,7 +267,7 @@ func (in *rdbInput) compressed(maxBytes int) (s []byte, tooLong bool, err error)
 	if stored > size+size/32+1 {
 		return nil, false, errLZF
 	}
-	compressed, err := in.next(int(stored))
+	compressed, err := in.nextOfAnyLength(int(stored))
 	if err != nil {
 		return nil, false, err
 	}

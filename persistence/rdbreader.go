@@ -241,6 +241,8 @@ func (r *rdbReader) aux() error {
 		return r.in.skipStrings(1)
 	case auxScript:
 		return r.auxScript()
+	case auxRedisScript:
+		return r.auxRedisScript()
 	case auxCreated:
 		unitNanos = nanosPerSecond
 	case auxStreamID, auxStreamOffset, auxStreamDB, auxLeftOut, auxCompleteAt:

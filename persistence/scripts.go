@@ -13,6 +13,9 @@ const (
 	auxScript  = "cellserver-script"
 )
 
+// auxRedisScript is the field in which a Redis before 7 writes the text of each script, if it has had a replica.
+const auxRedisScript = "lua"
+
 // WriteScripts writes the stored scripts. It must come before all entries. Close returns any error.
 func (w *RDBWriter) WriteScripts(texts []string) {
 	w.aux(auxScripts, strconv.Itoa(len(texts)))
@@ -49,6 +52,33 @@ func (r *rdbReader) auxScript() error {
 	word, _, err := r.in.string(MaxKeyBytes)
 	r.found.changeScripts(r.scripts.Decode(word))
 	return err
+}
+
+func (r *rdbReader) auxRedisScript() error {
+	text, tooLong, err := r.in.string(scriptlog.MaxTotalBytes)
+	if err == nil && !tooLong {
+		r.found.changeScripts(scriptlog.Change{Verb: scriptlog.Load, Text: string(text)})
+	}
+	return err
+}
+
+// applyToScripts passes on what a command does to the stored scripts, and reports whether it does nothing else.
+// Apart from our own records, these are commands that only a Redis before 7 logs and replicates.
+func (a *Applier) applyToScripts(name []byte, words [][]byte) (isDone bool) {
+	switch {
+	case scriptlog.IsRecord(words):
+		a.ChangeScripts(a.scripts.Decode(words[2]))
+	case string(name) == "script" && len(words) == 3 && isOneOf(words[1], "LOAD"):
+		a.ChangeScripts(scriptlog.Change{Verb: scriptlog.Load, Text: string(words[2])})
+	case string(name) == "script" && len(words) >= 2 && isOneOf(words[1], "FLUSH"):
+		a.ChangeScripts(scriptlog.Change{Verb: scriptlog.Flush})
+	case string(name) == "eval" && len(words) >= 3:
+		a.ChangeScripts(scriptlog.Change{Verb: scriptlog.Load, Text: string(words[1])})
+		return false // it has changed keys too
+	default:
+		return false
+	}
+	return true
 }
 
 func (f *Found) changeScripts(c scriptlog.Change) {

@@ -42,6 +42,7 @@ type cache struct {
 
 	pinned      *list.List // the others, in the same order
 	pinnedBytes int
+	nominated   map[*Program]bool // some of requests: see hook.Nominate
 
 	maxCacheBytes int          // of all programs, without their code
 	maxBodyBytes  atomic.Int64 // of one
@@ -182,7 +183,7 @@ func (c *cache) Flush() {
 	defer c.mu.Unlock()
 	c.byName, c.byBody = make(map[[sha1.Size]byte]*Program), make(map[string]*Program)
 	c.used, c.requests = list.New(), list.New() // a running script may still be in the old list
-	c.pinned = list.New()
+	c.pinned, c.nominated = list.New(), make(map[*Program]bool)
 	c.bodyBytes, c.codeBytes, c.pinnedBytes = 0, 0, 0
 }
 

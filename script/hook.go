@@ -2,6 +2,7 @@ package script
 
 import (
 	"crypto/sha1"
+	"slices"
 
 	"github.com/cellserver/cellserver/internal/scripthook"
 )
@@ -47,6 +48,43 @@ func (h hook) Compile(sha []byte) (*Program, error) {
 func (h hook) Has(sha []byte) bool {
 	p, _ := h.c.named(sha)
 	return p != nil
+}
+
+func (h hook) Nominate(p *Program) {
+	c := h.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p = c.byName[p.name]; p != nil && p.queue == c.requests {
+		c.nominated[p] = true
+	}
+}
+
+func (h hook) Nominated() (texts []string) {
+	c := h.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	room := c.maxPinnedBytes()
+	for e := c.requests.Front(); e != nil && len(texts) < len(c.nominated); e = e.Next() {
+		if p := e.Value.(*Program); c.nominated[p] {
+			if room -= programBytes + len(p.body); room < 0 && len(texts) > 0 {
+				break
+			}
+			texts = append(texts, p.body)
+		}
+	}
+	clear(c.nominated)
+	slices.Reverse(texts)
+	return texts
+}
+
+func (h hook) EachPinned(visit func(name [sha1.Size]byte, text string)) {
+	c := h.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.pinned.Back(); e != nil; e = e.Prev() {
+		p := e.Value.(*Program)
+		visit(p.name, p.body)
+	}
 }
 
 // compileAdmitted compiles a program for the first time, and forgets it if that fails.

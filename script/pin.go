@@ -2,6 +2,7 @@ package script
 
 import (
 	"container/list"
+	"crypto/sha1"
 
 	"github.com/cellserver/cellserver/internal/scriptlog"
 )
@@ -21,7 +22,7 @@ func (c *cache) Pin(p *Program) (isNew bool, unpinned []string) {
 		return false, nil
 	}
 	c.move(p, c.pinned)
-	for c.pinnedBytes > min(c.maxCacheBytes/2, scriptlog.MaxTotalBytes) && c.pinned.Len() > 1 {
+	for c.pinnedBytes > c.maxPinnedBytes() && c.pinned.Len() > 1 {
 		oldest := c.pinned.Back().Value.(*Program)
 		c.move(oldest, c.requests)
 		unpinned = append(unpinned, oldest.SHA())
@@ -29,6 +30,8 @@ func (c *cache) Pin(p *Program) (isNew bool, unpinned []string) {
 	c.trim()
 	return true, unpinned
 }
+
+func (c *cache) maxPinnedBytes() int { return min(c.maxCacheBytes/2, scriptlog.MaxTotalBytes) }
 
 // Unpin lets the cache forget a script, by its SHA1, when it needs room.
 func (c *cache) Unpin(sha string) {
@@ -42,11 +45,7 @@ func (c *cache) Unpin(sha string) {
 
 // Pinned returns the bodies of the pinned scripts, the least recently requested first.
 func (c *cache) Pinned() (bodies []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for e := c.pinned.Back(); e != nil; e = e.Prev() {
-		bodies = append(bodies, e.Value.(*Program).body)
-	}
+	hook{c}.EachPinned(func(_ [sha1.Size]byte, body string) { bodies = append(bodies, body) })
 	return bodies
 }
 
@@ -71,6 +70,7 @@ func (c *cache) move(p *Program, to *list.List) {
 	}
 	if p.queue != nil {
 		p.queue.Remove(p.request)
+		delete(c.nominated, p)
 	}
 	p.queue = to
 	if to != nil {

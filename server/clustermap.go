@@ -197,6 +197,7 @@ func (s *Server) beginTerm(view *cluster.View) {
 		s.stream.AnnounceRevision()
 		s.wakeFeeders()
 	}
+	s.storeLoadedScripts()
 }
 
 // keepMap shows the loops each map that the server learns of.

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/masterlink"
+	"github.com/cellserver/cellserver/server/internal/scriptstore"
 )
 
 // This file has the commands by which replicas follow this server.
@@ -70,6 +71,9 @@ func (r *replica) introduce(s *Server, option, value []byte) error {
 		r.takesNewID = r.takesNewID || argv.Is(value, "PSYNC2")
 		r.reclaims = r.reclaims || argv.Is(value, replication.Reclaims)
 		r.wantsReclaimed = r.wantsReclaimed || argv.Is(value, replication.WantsReclaimed)
+		if list, ok := scriptstore.ParseList(value); ok {
+			r.scripts = list
+		}
 	case argv.Is(option, "VERSION"): // every version reads the RDB format that this server writes
 	case argv.Is(option, "RDB-ONLY"):
 		only, ok := resp.ParseRedisInt(value)
@@ -142,7 +146,10 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	if c.replica.wantsReclaimed {
 		l.exclusively(l.server.shards.All(), l.server.tellReclaimed)
 	}
+	scripts := c.replica.scripts
+	c.replica.scripts = nil
 	if l.resume(c, string(args[1]), next-1) {
+		l.sendMissingScripts(scripts)
 		return
 	}
 	if l.server.isBefore(string(args[1]), next-1) {
@@ -166,7 +173,7 @@ func (l *loop) takeOver(id string, w *resp.Writer) bool {
 	s := l.server
 	s.log.Warning("Failover request received for replid %s.", argv.Printed([]byte(id)))
 	var err error
-	l.exclusively(s.shards.All(), func() { err = s.succeedMaster(id) })
+	l.changeScripts(s.shards.All(), func() { err = s.succeedMaster(id) })
 	l.lookAround()
 	if err != nil {
 		w.Error(err.Error())

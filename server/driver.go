@@ -54,7 +54,7 @@ func (s *Server) notify(event lifecycle.Event) { _ = s.request(event) }
 
 // requestExclusively sends an event with all shards held. The loop's next command sees its effect.
 func (l *loop) requestExclusively(event lifecycle.Event) (err error) {
-	l.exclusively(l.server.shards.All(), func() { err = l.server.request(event) })
+	l.changeScripts(l.server.shards.All(), func() { err = l.server.request(event) }) // a promotion stores scripts
 	l.lookAround()
 	return err
 }

@@ -23,6 +23,8 @@ type replica struct {
 	reclaims       bool // it needs no DEL for dead keys, as a Redis does
 	wantsReclaimed bool // but it has a replica that does
 
+	scripts []byte // the list of its stored scripts, until PSYNC; nil: it has sent none
+
 	follows   bool // it has asked for the stream, or for a copy, and gets nothing else from now on
 	neverAcks bool // it came with SYNC
 	hasAcked  bool // it has said how far it is, so it has read the whole copy

@@ -69,6 +69,9 @@ func (s *Server) becomeMaster() {
 		s.stream.SetLeftOut(false)
 		s.stream.Ping(s.clock.Now()) // tells replicas at once that their master has only limits
 	}
+	if s.member == nil { // in a cluster, changes have to wait for beginTerm
+		s.storeLoadedScripts()
+	}
 	s.replicas.waitFrom(s.clock.Uptime())
 	s.cutReplicas()
 	s.rememberMaster("")

@@ -16,8 +16,10 @@ func scriptLoad(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	l.changeScripts(func() {
-		if !s.isReplica() {
+	l.changeScripts(firstShard, func() {
+		if s.isReplica() {
+			s.store.Scripts.AddLater(program)
+		} else {
 			s.store.Scripts.Add(program, args[2])
 		}
 	})
@@ -32,7 +34,7 @@ func scriptFlush(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	}
 	s := l.server
 	s.memory.LetGo(s.scripts.CacheBytes())
-	l.changeScripts(func() {
+	l.changeScripts(firstShard, func() {
 		if s.isReplica() {
 			s.store.Scripts.FlushCached()
 		} else {
@@ -42,12 +44,32 @@ func scriptFlush(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	w.OK()
 }
 
-// changeScripts makes a change, and writes it to the AOF before the reply. Outside a transaction, neither
+// storeLoadedScripts stores the scripts that clients loaded while this master was a replica. The caller has all shards.
+func (s *Server) storeLoadedScripts() {
+	if !s.isReplica() && s.store.Scripts.Promote() {
+		s.shards.At(0).HandOver(s.clock.Now())
+		s.wakeFeeders()
+	}
+}
+
+// sendMissingScripts repeats in the stream the scripts that are not on the list of a replica that has resumed.
+func (l *loop) sendMissingScripts(list []byte) {
+	if list == nil {
+		return // from a Redis, an earlier release or a full store
+	}
+	l.changeScripts(firstShard, func() {
+		if !l.server.isReplica() { // a replica cannot add to its master's stream
+			l.server.store.Scripts.RecordMissing(list)
+		}
+	})
+}
+
+// changeScripts makes a change on some shards, which include the first, and writes it to the AOF before the reply. Outside a transaction, neither
 // a failing disk nor a missing replica fails the command, because some limiters never repeat it. The first
 // call that is synced or confirmed afterwards covers the change too.
-func (l *loop) changeScripts(change func()) {
+func (l *loop) changeScripts(shards []int, change func()) {
 	before := l.stepped
-	l.exclusively(firstShard, change)
+	l.exclusively(shards, change)
 	if l.stepped != before {
 		l.stepped = before
 		l.server.writeAOF()

@@ -130,7 +130,7 @@ func (e FailoverAccepted) apply(t *transition) error {
 type PsyncFailover struct {
 	AskedID        string // the replication ID in the command
 	ID, PreviousID string // this server's
-	LacksKeys      bool   // it has left out keys of the master that are no limits
+	LacksKeys      bool   // it has left out keys, functions or commands of the master
 	DiskFails      bool   // and would make it refuse writes
 }
 
@@ -145,8 +145,8 @@ func (e PsyncFailover) apply(t *transition) error {
 	case e.AskedID != e.ID:
 		return Refusal("ERR PSYNC FAILOVER replid must match my replid.")
 	case e.LacksKeys:
-		t.warn("Failover refused: the master has keys that are no limits, and would lose them as a replica of this server")
-		return Refusal("ERR this server keeps limits only, and your other keys would be lost.")
+		t.warn("Failover refused: this server has skipped keys, functions or commands, whose data the master would lose as its replica")
+		return Refusal("ERR this server has skipped some of your data, which would be lost. Its log says what.")
 	case e.DiskFails:
 		t.warn("Failover refused: the disk is failing, and as a master this server would answer calls with MISCONF")
 		return Refusal("ERR this server's disk is failing, and it would refuse all writes.")

@@ -2,6 +2,8 @@
 // They are reached through this package so that they do not become part of the public API.
 package scripthook
 
+import "crypto/sha1"
+
 // A Cache is the cache of a script.Runtime. Program is always *script.Program, which this package cannot
 // import. A script's SHA1 is given as for Runtime.Lookup. Any goroutine may call the methods.
 type Cache[Program any] interface {
@@ -13,6 +15,13 @@ type Cache[Program any] interface {
 	Compile(sha []byte) (Program, error)
 	// Has reports whether the cache contains a script, compiled or not.
 	Has(sha []byte) bool
+	// Nominate marks a script that is not pinned for Nominated. The mark ends when the script is pinned or forgotten.
+	Nominate(p Program)
+	// Nominated returns the texts of the marked scripts and removes the marks. If they cannot all be pinned, it
+	// returns the most recently requested ones that can. Those come last.
+	Nominated() []string
+	// EachPinned calls visit for the pinned scripts, the least recently requested first. It must not use the cache.
+	EachPinned(visit func(name [sha1.Size]byte, text string))
 }
 
 // CacheOf returns the Cache of a *script.Runtime. Package script sets it.

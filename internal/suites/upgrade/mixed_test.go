@@ -135,3 +135,18 @@ func TestUpgradedReplicaGetsScripts(t *testing.T) {
 	old.script("SAVE", "REPLICAOF NO ONE")
 	start(t, dir, testenv.FreePort(t), strings.Fields(follow)...).await("kept", "EVALSHA", sha, "0")
 }
+
+// A full resync from 0.8.0 brings no scripts, and the partial resync with their owner has to make up for that.
+func TestReplicaOfOldReplicaGetsScripts(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	master := start(t, t.TempDir(), testenv.FreePort(t))
+	sha := master.do("SCRIPT", "LOAD", "return 'kept'").Text
+	old := startBinary(t, oldrelease.Server(t, withoutScripts), t.TempDir(), "--replicaof 127.0.0.1 "+master.port)
+	old.await("master_link_status:up", "INFO")
+	replica := start(t, t.TempDir(), testenv.FreePort(t), "--replicaof", "127.0.0.1", old.port)
+	replica.await("master_link_status:up", "INFO")
+	replica.do("REPLICAOF", "127.0.0.1", master.port)
+	replica.await("kept", "EVALSHA", sha, "0")
+	master.await("sync_partial_ok:1", "INFO")
+}

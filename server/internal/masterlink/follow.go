@@ -115,6 +115,11 @@ func (f *Follower) converse(k *Link) error {
 	if f.needsResync.Load() || f.keysDropped.Load() {
 		place.ID = ""
 	}
+	if told != "" && place.ID != "" { // only a cellserver understands the list, and a full resync brings all scripts
+		if err := f.listScripts(conn); err != nil {
+			return err
+		}
+	}
 	var settle func(refusal error)
 	if k.failover != nil {
 		settle = k.failover()
@@ -258,7 +263,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	}
 	f.Clock.HearMaster(max(found.ClockNanos-data.PutBackNanos, heard.nanos+int64(f.Clock.Uptime()-heard.at)))
 	warning := (&persistence.Loaded{Found: found}).Warning()
-	replaceScripts := f.Scripts.Prepare(found.Scripts)
+	replaceScripts := f.Scripts.Prepare(found.Scripts, found.ByCellserver())
 	if !f.inStepAt(k, heard, func(int64) {
 		replaceScripts()
 		f.seal.Store(nil)

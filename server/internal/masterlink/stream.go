@@ -148,6 +148,7 @@ func (r *replayer) obey(words [][]byte) (known bool) {
 		r.follower.Publish(words[1], words[2], false)
 	case argv.Is(name, "SPUBLISH") && len(words) == 3:
 		r.follower.Publish(words[1], words[2], true)
+	case argv.Is(name, "FUNCTION") && len(words) > 1 && argv.Is(words[1], "FLUSH"): // this server has none to remove
 	case argv.Is(name, "REPLCONF"):
 		if len(words) > 1 && argv.Is(words[1], "GETACK") {
 			r.mustAnswer = true

@@ -1,6 +1,8 @@
 package scriptstore
 
 import (
+	"sync/atomic"
+
 	"github.com/cellserver/cellserver/internal/scripthook"
 	"github.com/cellserver/cellserver/internal/scriptlog"
 	"github.com/cellserver/cellserver/script"
@@ -15,6 +17,7 @@ type Store struct {
 	Warn   func(format string, args ...any)
 
 	misses misses
+	isFull atomic.Bool // a script had to make room since the stored ones were last flushed or replaced
 }
 
 func (s *Store) hook() scripthook.Cache[*script.Program] {
@@ -37,7 +40,7 @@ func (s *Store) Has(sha []byte) bool { return s.hook().Has(sha) }
 
 // Add stores a script that the cache has made from text. Doing that again records nothing.
 func (s *Store) Add(p *script.Program, text []byte) {
-	isNew, unpinned := s.Cache.Pin(p)
+	isNew, unpinned := s.pin(p)
 	for _, sha := range unpinned {
 		s.record(scriptlog.Change{Verb: scriptlog.Drop, Text: sha})
 	}
@@ -46,9 +49,29 @@ func (s *Store) Add(p *script.Program, text []byte) {
 	}
 }
 
+func (s *Store) pin(p *script.Program) (isNew bool, unpinned []string) {
+	if isNew, unpinned = s.Cache.Pin(p); len(unpinned) > 0 {
+		s.isFull.Store(true)
+	}
+	return isNew, unpinned
+}
+
+// AddLater is Add on a replica, whose stored scripts must remain its master's. Promote completes it.
+func (s *Store) AddLater(p *script.Program) { s.hook().Nominate(p) }
+
+// Promote stores the scripts of AddLater that are still cached, and reports whether there were any.
+func (s *Store) Promote() bool {
+	texts := s.hook().Nominated()
+	for _, text := range texts {
+		s.Apply(scriptlog.Change{Verb: scriptlog.Load, Text: text})
+	}
+	return len(texts) > 0
+}
+
 // Flush forgets all scripts.
 func (s *Store) Flush() {
 	s.Cache.Flush()
+	s.isFull.Store(false)
 	s.misses.reset()
 	s.record(scriptlog.Change{Verb: scriptlog.Flush})
 }
@@ -70,14 +93,16 @@ func (s *Store) Apply(c scriptlog.Change) {
 		s.record(c)
 	case scriptlog.Flush:
 		s.Cache.FlushIf(func(_ string, isPinned bool) bool { return isPinned })
+		s.isFull.Store(false)
 		s.record(c)
 	}
 }
 
 // Prepare caches the scripts of a file or a full resync, without compiling them, and returns a function
-// that makes them the stored ones without recording that. A nil set comes from a server that stores no
-// scripts, and changes nothing.
-func (s *Store) Prepare(set *scriptlog.Set) (replace func()) {
+// that stores them without recording that. A nil set comes from a server that stores no scripts, and
+// changes nothing. Other stored scripts are forgotten only if the set is a cellserver's, because a Redis
+// does not have those.
+func (s *Store) Prepare(set *scriptlog.Set, byCellserver bool) (replace func()) {
 	if set == nil {
 		return func() {}
 	}
@@ -89,9 +114,15 @@ func (s *Store) Prepare(set *scriptlog.Set) (replace func()) {
 		}
 	}
 	return func() {
-		s.Cache.FlushIf(func(text string, isPinned bool) bool { return isPinned && !stays[text] })
+		if byCellserver {
+			s.Cache.FlushIf(func(text string, isPinned bool) bool { return isPinned && !stays[text] })
+		}
+		s.isFull.Store(false)
 		for _, p := range programs {
-			s.Cache.Pin(p)
+			s.pin(p)
+		}
+		if s.isFull.Load() {
+			s.Warn("There are more scripts than this server can store, so EVALSHA may get NOSCRIPT for some of them")
 		}
 	}
 }

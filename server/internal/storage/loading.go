@@ -97,7 +97,7 @@ func (l *load) run() (*persistence.Log, error) {
 		}
 	}
 	l.warnOfOtherDatabases()
-	l.store.Scripts.Prepare(found.Scripts)()
+	l.store.Scripts.Prepare(found.Scripts, found.ByCellserver())()
 	l.finish(found)
 	if l.config.ClusterEnabled {
 		l.store.Stream.SetRevision(l.store.RevisionOfFiles(found.Revision, l.keys() > 0))
