@@ -49,6 +49,8 @@ type rdbReader struct {
 	mark    AOFMark
 	scripts scriptlog.Decoder
 
+	skipsScripts bool // only the file's time and mark are wanted
+
 	db           uint64
 	beyond       bool  // the file has a database that does not exist here
 	expiryMillis int64 // of the next entry

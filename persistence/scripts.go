@@ -49,12 +49,18 @@ func (e *encoder) script(words [][]byte) {
 }
 
 func (r *rdbReader) auxScript() error {
+	if r.skipsScripts {
+		return r.in.skipStrings(1)
+	}
 	word, _, err := r.in.string(MaxKeyBytes)
 	r.found.changeScripts(r.scripts.Decode(word))
 	return err
 }
 
 func (r *rdbReader) auxRedisScript() error {
+	if r.skipsScripts || r.found.Scripts.IsFull() { // such a Redis never drops a script, so there may be gigabytes
+		return r.in.skipStrings(1)
+	}
 	text, tooLong, err := r.in.string(scriptlog.MaxTotalBytes)
 	if err == nil && !tooLong {
 		r.found.changeScripts(scriptlog.Change{Verb: scriptlog.Load, Text: string(text)})

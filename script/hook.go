@@ -77,6 +77,23 @@ func (h hook) Nominated() (texts []string) {
 	return texts
 }
 
+func (h hook) Fitting(texts []string) (fitting []string) {
+	c := h.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	room := c.maxPinnedBytes() - c.pinnedBytes
+	for _, text := range texts {
+		needed := programBytes + len(text)
+		if p := c.byBody[text]; p != nil && p.queue == c.pinned {
+			needed = 0
+		}
+		if needed <= room {
+			room, fitting = room-needed, append(fitting, text)
+		}
+	}
+	return fitting
+}
+
 func (h hook) EachPinned(visit func(name [sha1.Size]byte, text string)) {
 	c := h.c
 	c.mu.Lock()

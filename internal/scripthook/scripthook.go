@@ -20,6 +20,8 @@ type Cache[Program any] interface {
 	// Nominated returns the texts of the marked scripts and removes the marks. If they cannot all be pinned, it
 	// returns the most recently requested ones that can. Those come last.
 	Nominated() []string
+	// Fitting returns as many of the texts as can be pinned without unpinning a script.
+	Fitting(texts []string) []string
 	// EachPinned calls visit for the pinned scripts, the least recently requested first. It must not use the cache.
 	EachPinned(visit func(name [sha1.Size]byte, text string))
 }

@@ -60,6 +60,9 @@ func (s *Set) remove(sha string) {
 	}
 }
 
+// IsFull reports whether the set already contains more than a server can store.
+func (s *Set) IsFull() bool { return s != nil && s.bytes > MaxTotalBytes }
+
 // Texts returns the scripts in the order in which they were loaded.
 func (s *Set) Texts() (texts []string) {
 	for _, e := range slices.SortedFunc(maps.Values(s.bySHA), func(a, b entry) int { return cmp.Compare(a.order, b.order) }) {

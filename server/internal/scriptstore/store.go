@@ -100,15 +100,21 @@ func (s *Store) Apply(c scriptlog.Change) {
 
 // Prepare caches the scripts of a file or a full resync, without compiling them, and returns a function
 // that stores them without recording that. A nil set comes from a server that stores no scripts, and
-// changes nothing. Other stored scripts are forgotten only if the set is a cellserver's, because a Redis
-// does not have those.
+// changes nothing.
+//
+// A cellserver's set replaces the stored scripts. A Redis's only takes the room that they leave, because
+// it includes the text of every EVAL, and lacks what was stored here.
 func (s *Store) Prepare(set *scriptlog.Set, byCellserver bool) (replace func()) {
 	if set == nil {
 		return func() {}
 	}
+	texts := set.Texts()
+	if !byCellserver {
+		texts = s.fitting(texts)
+	}
 	var programs []*script.Program
 	stays := make(map[string]bool)
-	for _, text := range set.Texts() {
+	for _, text := range texts {
 		if p := s.admit(text); p != nil {
 			programs, stays[text] = append(programs, p), true
 		}
@@ -116,15 +122,20 @@ func (s *Store) Prepare(set *scriptlog.Set, byCellserver bool) (replace func()) 
 	return func() {
 		if byCellserver {
 			s.Cache.FlushIf(func(text string, isPinned bool) bool { return isPinned && !stays[text] })
+			s.isFull.Store(false)
 		}
-		s.isFull.Store(false)
 		for _, p := range programs {
 			s.pin(p)
 		}
-		if s.isFull.Load() {
-			s.Warn("There are more scripts than this server can store, so EVALSHA may get NOSCRIPT for some of them")
-		}
 	}
+}
+
+func (s *Store) fitting(texts []string) []string {
+	fitting := s.hook().Fitting(texts)
+	if len(fitting) < len(texts) {
+		s.Warn("Redis has more scripts than this server can store. Send SCRIPT LOAD to this server for those that your clients need")
+	}
+	return fitting
 }
 
 // Texts returns the stored scripts for a file. Any goroutine may call it.

@@ -57,12 +57,14 @@ func numbered(numbers ...int) (texts []string) {
 
 func shaOf(text string) []byte { return fmt.Appendf(nil, "%x", sha1.Sum([]byte(text))) }
 
-func restore(s *Store, texts []string) {
+func restore(s *Store, texts []string) { s.Prepare(setOf(texts), true)() }
+
+func setOf(texts []string) *scriptlog.Set {
 	var set scriptlog.Set
 	for _, text := range texts {
 		set.Apply(scriptlog.Change{Verb: scriptlog.Load, Text: text})
 	}
-	s.Prepare(&set, true)()
+	return &set
 }
 
 func addLater(t *testing.T, s *Store, texts []string) {
@@ -100,6 +102,21 @@ func TestPromoteLeavesWhatTheMasterHasDropped(t *testing.T) {
 	}
 	if s.Promote() {
 		t.Errorf("the promotion stores %.10q again", s.Texts())
+	}
+}
+
+func TestScriptsOfRedisTakeOnlyFreeRoom(t *testing.T) {
+	s, _ := newStore(t)
+	warnings := 0
+	s.Warn = func(string, ...any) { warnings++ }
+	restore(s, numbered(1))
+	for want, fromRedis := range [][]string{numbered(2, 1, 3), numbered(2, 3, 4, 5)} {
+		s.Prepare(setOf(fromRedis), false)()
+		stored := slices.Sorted(slices.Values(s.Texts()))
+		if !slices.Equal(stored, numbered(1, 2, 3)) || s.Cache.Count() != 3 || warnings != want {
+			t.Errorf("after %.10q, it stores %.10q, caches %d and has warned %d times; want the scripts 1 to 3 and %d warnings",
+				fromRedis, stored, s.Cache.Count(), warnings, want)
+		}
 	}
 }
 
