@@ -1,5 +1,3 @@
-// Package scripthook gives the server the methods of a script.Runtime that only stored scripts need.
-// They are reached through this package so that they do not become part of the public API.
 package scripthook
 
 import "crypto/sha1"

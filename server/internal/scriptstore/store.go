@@ -24,8 +24,7 @@ func (s *Store) hook() scripthook.Cache[*script.Program] {
 	return scripthook.CacheOf(s.Cache).(scripthook.Cache[*script.Program])
 }
 
-// Find returns the script for an EVALSHA, or nil. It compiles a stored script at its first use, so the
-// caller should hold no shard.
+// Find returns the script for an EVALSHA, or nil. It compiles a stored script at its first use.
 func (s *Store) Find(sha []byte) *script.Program {
 	if p := s.Cache.Lookup(sha); p != nil {
 		return p
