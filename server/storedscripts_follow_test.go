@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 // These tests follow masters that store no scripts. They play Redis 6.2 themselves, since few machines have it.
@@ -39,6 +42,14 @@ func (m fakeMaster) replicate(s *Server, commands ...string) {
 	end := s.stream.Offset() + int64(len(stream))
 	m.send(stream)
 	eventually(m.t, "the commands are applied", func() bool { return s.stream.Offset() == end })
+}
+
+func awaitCopyInAOF(t *testing.T, s *Server) {
+	t.Helper()
+	c := dial(t, s)
+	eventually(t, "the AOF has the copy", func() bool {
+		return !s.store.AOF().Stats().WaitingForBase && field(c, "persistence", "aof_rewrite_in_progress") == "0"
+	})
 }
 
 // expectRuns checks that EVALSHA finds each script, and that the first returns 0, the second 1, and so on.
@@ -79,9 +90,7 @@ func TestScriptsOutliveMigration(t *testing.T) {
 				redis, c := copyFromRedis6(t, s, texts[0], texts[1]), dial(t, s)
 				follows(t, chained, address(s))
 				if appendOnly {
-					eventually(t, "the AOF has the copy", func() bool {
-						return !s.store.AOF().Stats().WaitingForBase && field(c, "persistence", "aof_rewrite_in_progress") == "0"
-					})
+					awaitCopyInAOF(t, s)
 				}
 				redis.replicate(s, encode("script", "load", texts[2]))
 				c.loadScript(texts[3])
@@ -100,6 +109,27 @@ func TestScriptsOutliveMigration(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The server is the master by then, so an error would mislead whoever promotes it.
+func TestPromotionWithScriptsOnFullDisk(t *testing.T) {
+	parallel(t)
+	var isFull atomic.Bool
+	s := newServerOn(t, vfs.Gated{FS: vfs.OS{}, Gate: func(kind vfs.Kind) error {
+		if kind == vfs.OpWrite && isFull.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	}}, func(c *Config) { c.AppendOnly, c.AppendFsync = true, "always" })
+	serveLoaded(t, s)
+	copyFromRedis6(t, s)
+	awaitCopyInAOF(t, s)
+	c := dial(t, s)
+	c.loadScript("return 0")
+	isFull.Store(true)
+	defer isFull.Store(false)
+	c.expect("REPLICAOF NO ONE", "OK")
+	expectRuns(c, "return 0")
 }
 
 // Only a command whose effect is missing here may stop a failover.
